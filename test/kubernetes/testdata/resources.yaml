@@ -20,7 +20,7 @@ kind: Component
 metadata: {name: routed}
 spec: {type: middleware.http.routeralias}
 ---
-# refused: want "category.driver", such as "state.redis"; the categories are bindings
+# refused: want "category.driver", such as "state.redis"; the categories are binarystore, bindings
 apiVersion: dapr.io/v1alpha1
 kind: Component
 metadata: {name: a}
