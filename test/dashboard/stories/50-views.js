@@ -40,7 +40,7 @@ export default async (tools) => {
   await open(trace);
   await page.locator(".lane.failed", { hasText: "Receive from uploads" }).waitFor();
 
-  await open("traces?q=answered+507");
+  await open("traces?q=responded+with+507");
   await page.locator("tbody tr", { hasText: "Publish to uploads" }).waitFor();
   assert.equal(await page.locator("tbody tr").count(), 1);
   await check("traces-search");
@@ -53,7 +53,7 @@ export default async (tools) => {
   const answer = await page.locator(".event .answer").innerText();
   assert.ok(answer.startsWith("<h1 data-injected>The disk is full</h1>\nand more") && answer.length <= 500, answer);
   await check("dead-letter");
-  assert.match(await dapr("topics", "peek", "uploads", "--dead-letters"), /answered 507: <h1 data-injected>The disk is full<\/h1> and more .*… /);
+  assert.match(await dapr("topics", "peek", "uploads", "--dead-letters"), /responded with 507: <h1 data-injected>The disk is full<\/h1> and more .*… /);
 
   await until("the worker is connected", () => run("album", "holiday").then(() => true, () => false));
   await open("workflow?app=batch&id=holiday");
