@@ -17,7 +17,14 @@ export default async ({ page, open, check, dapr }) => {
   await sleep(20_000);
   // The diagnostics are repeated once a minute, and may still be about the apps of the story before.
   await page.getByText("Diagnostics found").first().waitFor({ state: "detached", timeout: 150_000 });
+  // The commands on the page name the test's home, which those of a user with the default home do not.
+  await page.route("**/*", (route) => route.abort()); // so that no refresh brings it back
+  await page.evaluate(() => {
+    const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+    while (texts.nextNode()) texts.currentNode.data = texts.currentNode.data.replace(/ --runtime-path \S+/, "");
+  });
   await page.screenshot({ path: `${process.env.SHOTS}/readme.png` });
+  await page.unroute("**/*");
   await open("app?id=prices");
   await check("app-busy");
   ordering = false;
