@@ -58,7 +58,14 @@ func TestTheTestsOfCheckout(t *testing.T) {
 	}
 	runs.Wait()
 
-	out, err = sh("dapr test -f . -- node --test tests/prices.test.mjs")
+	// An order that nobody approves expires after three days.
+	p.write(t, "expires.sh", `dapr publish -i shop -p pubsub -t web-orders -d '{"id": "a", "item": "hat", "count": 50}'
+dapr test quiet
+dapr test advance 72h
+dapr workflow list -a shop | grep FAILED
+`)
+	out, err = sh("dapr test -f . -- sh -c 'sh expires.sh && node --test tests/prices.test.mjs'")
 	require.NoError(t, err, out)
+	assert.Regexp(t, `order +a +FAILED`, out)
 	assert.Regexp(t, `pass 1\b`, out)
 }

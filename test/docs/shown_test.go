@@ -329,5 +329,5 @@ func TestStatusLinesAreInCode(t *testing.T) {
 			}
 		}
 	}
-	require.Positive(t, checked, "number of status lines")
+	require.GreaterOrEqual(t, checked, 5, "number of status lines")
 }
