@@ -62,7 +62,8 @@ type Metadata struct {
 	Namespace string `json:"namespace,omitempty"`
 	// Labels have no effect.
 	Labels map[string]string `json:"labels,omitempty"`
-	// Annotations have no effect.
+	// Annotations have no effect on the resource. On a Component, dapr.io/pod-local-data: "true" turns off the warning
+	// that it keeps its data in a pod.
 	Annotations map[string]string `json:"annotations,omitempty"`
 }
 

@@ -47,6 +47,7 @@ func (s *Sidecar) declaredComponent(c *resource.Component) opener.Resource {
 		Close:   func(ctx context.Context) error { return owner.Close(ctx, c.Name()) },
 	}
 	var renewed <-chan struct{} // nil unless the open driver keeps its certificate
+	warnOfPodStorage := s.podStorageWarning(c)
 	d = s.withRotation(d, func(ctx context.Context, env resource.Env) error {
 		ctx = s.attachMock(ctx, c, &env)
 		resolveCtx, cancel := context.WithTimeout(ctx, openTimeout)
@@ -55,6 +56,7 @@ func (s *Sidecar) declaredComponent(c *resource.Component) opener.Resource {
 		if err != nil {
 			return err
 		}
+		warnOfPodStorage(resolved)
 		resolved.Sockets = s.o.sockets()
 		if catalog.Find(resolved.Type, resolved.Version) != nil { // a pluggable component has its own spellings
 			goduration.InSettings(resolved.Metadata)
