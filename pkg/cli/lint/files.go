@@ -217,6 +217,7 @@ func (c *checker) readResources() {
 			continue
 		}
 		text, readErr := c.text(f)
+		c.readManifest(f.path, text)
 		found, err := resource.Parse(f.path, text)
 		sure := f.origin >= loaded || len(found) > 0 || err != nil && hasGroup.Match(text)
 		if readErr != nil {

@@ -36,9 +36,20 @@ func Check(paths []string, home string) (*Result, error) { return CheckWith(nil,
 // CheckWith is Check for sidecars whose environment has these entries, NAME=VALUE, and those of their run files. It
 // inserts them into Configurations.
 func CheckWith(env, paths []string, home string) (*Result, error) {
+	return checkAll(env, paths, home, false)
+}
+
+// CheckForCluster is CheckWith for resources that are all meant for Kubernetes. Otherwise, only the manifests around a
+// resource show that.
+func CheckForCluster(env, paths []string, home string) (*Result, error) {
+	return checkAll(env, paths, home, true)
+}
+
+func checkAll(env, paths []string, home string, allForCluster bool) (*Result, error) {
 	c := checker{
 		env: env, home: home, byPlace: make(map[string]*file), walked: make(map[string]bool), realPaths: make(map[string]string),
 		byName: make(map[string][]resource.Resource), secrets: make(map[secretsKey]func(string) bool),
+		allForCluster: allForCluster, kustomized: make(map[string]bool),
 	}
 	if err := c.read(paths); err != nil {
 		return nil, err
@@ -83,6 +94,11 @@ type checker struct {
 	apps           []string
 	uses           []use
 	resourcesPaths []string
+
+	// These tell which resources are meant for a cluster. kustomized has real paths.
+	allForCluster bool
+	workloads     []workload
+	kustomized    map[string]bool
 }
 
 // use says which resources an app of a run file loads.
@@ -193,8 +209,12 @@ func (c *checker) checkComponent(component *resource.Component) {
 	}
 	c.result.Mistakes = append(c.result.Mistakes, catalog.CheckSettings(component)...)
 	c.result.Mistakes = append(c.result.Mistakes, catalog.CheckRequired(component)...)
-	c.checkPaths(component)
-	c.checkStoreIsNamed(component)
+	if c.forCluster(component.Head()) {
+		c.checkPodStorage(component)
+	} else {
+		c.checkPaths(component)
+		c.checkStoreIsNamed(component)
+	}
 	if name := component.SecretStore(""); name != "" && name != "kubernetes" {
 		refs := make(map[string]resource.SecretKeyRef)
 		for i, item := range component.Spec.Metadata {

@@ -61,7 +61,7 @@ func (c *checker) checkStoreIsNamed(component *resource.Component) {
 // checkMCPServer checks the server's references to secrets. Package resource has checked the rest.
 func (c *checker) checkMCPServer(server *resource.MCPServer) {
 	switch store, field, refs := server.Server.Endpoint.Secrets(); {
-	case len(refs) == 0, store == "kubernetes":
+	case len(refs) == 0, store == "kubernetes", store == "" && c.forCluster(server.Head()):
 	case store == "":
 		c.warning(server.Head(), field, "outside Kubernetes, the sidecar cannot read the secrets of this server: set it to the name of a secret store")
 	default:

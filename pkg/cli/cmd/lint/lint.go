@@ -17,9 +17,10 @@ import (
 type lintOptions struct {
 	*cmdutil.Factory
 
-	paths  []string
-	output string
-	strict bool
+	paths      []string
+	output     string
+	strict     bool
+	kubernetes bool
 }
 
 // NewCmdLint returns the command "dapr lint".
@@ -44,11 +45,19 @@ It warns of files and directories that a component needs and would not find. A r
 path is resolved against the directory of each app of a run file, or else against the
 current directory.
 
+For a component that is meant for a cluster, it warns instead if the data would stay in a
+pod. That applies to all files with --kubernetes, and otherwise to those beside a workload
+that requests a sidecar, in a Kustomization, or in a chart's templates, unless a run file
+loads them. Include the workloads in the paths, because they show the volumes.
+
 Each line of the output names the file and the line, so that editors can open it. The
 exit code is 1 when there are errors. Warnings do not change it, unless --strict makes
 them errors.`,
 		Example: `  dapr lint
   dapr lint resources/ dapr.yaml
+
+  # Check the resources for a cluster
+  dapr lint --kubernetes deploy/
 
   # Print the mistakes as JSON, for a script
   dapr lint --output json`,
@@ -62,6 +71,8 @@ them errors.`,
 		},
 	}
 	cmd.Flags().BoolVar(&opts.strict, "strict", false, "Treat every warning as an error")
+	cmd.Flags().BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Check the resources for use in Kubernetes, without contacting a cluster")
+	cmdutil.CommandLineOnly(cmd.Flags(), "kubernetes") // the variable chooses where apps run, not what files are for
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")
 	return cmd
 }
@@ -82,7 +93,11 @@ type mistake struct {
 
 func lintRun(opts *lintOptions) error {
 	home, _ := opts.Env.Home() // without a home, "~/" in a run file is a mistake
-	result, err := lint.CheckWith(opts.Env, opts.paths, home)
+	check := lint.CheckWith
+	if opts.kubernetes {
+		check = lint.CheckForCluster
+	}
+	result, err := check(opts.Env, opts.paths, home)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,124 @@
+package lint
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/sidecarmounts"
+	"github.com/hyperdapr/dapr/pkg/cli/manifest"
+	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/podstorage"
+	"github.com/hyperdapr/dapr/pkg/resource"
+)
+
+// workload is a manifest whose pods request a sidecar.
+type workload struct {
+	// folder is the real path of its file's directory.
+	folder, namespace string
+	pod               *podstorage.Pod
+}
+
+// readManifest notes the workloads in a file, and the files that it lists if it is a Kustomization. Mistakes in
+// Kubernetes' own kinds are left to other tools.
+func (c *checker) readManifest(path string, text []byte) {
+	if name := filepath.Base(path); strings.TrimSuffix(name, filepath.Ext(name)) == "kustomization" {
+		var kustomization struct{ Resources []string }
+		_ = yaml.Unmarshal(text, &kustomization)
+		for _, listed := range kustomization.Resources {
+			c.kustomized[realPath(filepath.Join(filepath.Dir(path), listed))] = true
+		}
+	}
+	if !bytes.Contains(text, []byte(inject.Prefix+"enabled")) {
+		return
+	}
+	documents, _ := manifest.Parse(path, text)
+	for _, d := range documents {
+		for _, o := range d.Objects() {
+			if w, ok := workloadOf(o); ok {
+				w.folder = c.folderOf(path)
+				c.workloads = append(c.workloads, w)
+			}
+		}
+	}
+}
+
+func workloadOf(o *manifest.Object) (workload, bool) {
+	if !o.HasPod() {
+		return workload{}, false
+	}
+	var controller struct {
+		Spec struct {
+			Replicas             int
+			VolumeClaimTemplates []corev1.PersistentVolumeClaim
+		}
+	}
+	pod, err := o.Pod()
+	if err != nil || !inject.Enabled(pod.Annotations) || o.Decode(&controller) != nil {
+		return workload{}, false
+	}
+	replicated := controller.Spec.Replicas > 1 || o.Kind() == "DaemonSet"
+	return workload{namespace: pod.Namespace, pod: sidecarmounts.Of(pod, controller.Spec.VolumeClaimTemplates, replicated)}, true
+}
+
+// forCluster reports whether a resource is meant for a cluster, and not for this machine. Its namespace is no sign of
+// that, because self-hosted apps have namespaces too.
+func (c *checker) forCluster(h *resource.Header) bool {
+	folder := c.folderOf(h.Source.File)
+	switch {
+	case c.allForCluster:
+		return true
+	case slices.ContainsFunc(c.uses, func(u use) bool { return slices.Contains(u.folders, folder) }):
+		return false
+	}
+	return c.kustomized[realPath(h.Source.File)] || isChartTemplates(folder) ||
+		slices.ContainsFunc(c.workloads, func(w workload) bool { return w.folder == folder })
+}
+
+func isChartTemplates(folder string) bool {
+	if filepath.Base(folder) != "templates" {
+		return false
+	}
+	_, err := os.Stat(filepath.Join(folder, "..", "Chart.yaml"))
+	return err == nil
+}
+
+// workloadsOf returns the workloads that load a resource. Those in its own directory hide the others, which may belong
+// to another environment.
+func (c *checker) workloadsOf(h *resource.Header) []workload {
+	var beside, elsewhere []workload
+	for _, w := range c.workloads {
+		switch {
+		case !h.InScope(w.pod.AppID), w.namespace != "" && !h.InNamespace(w.namespace):
+		case w.folder == c.folderOf(h.Source.File):
+			beside = append(beside, w)
+		default:
+			elsewhere = append(elsewhere, w)
+		}
+	}
+	if len(beside) > 0 {
+		return beside
+	}
+	return elsewhere
+}
+
+// checkPodStorage warns of a component that would keep its data in a pod, once for each risk.
+func (c *checker) checkPodStorage(component *resource.Component) {
+	h := component.Head()
+	workloads := c.workloadsOf(h)
+	if risk, found := podstorage.Check(component, nil, nil); found && len(workloads) == 0 {
+		c.warning(h, "spec.type", "in Kubernetes, %s %s", component.Spec.Type, risk)
+	}
+	reported := make(map[podstorage.Risk]bool)
+	for _, w := range workloads {
+		if risk, found := podstorage.Check(component, nil, w.pod); found && !reported[risk] {
+			reported[risk] = true
+			c.warning(h, "spec.type", "in the pods of the app %s, %s %s", w.pod.AppID, component.Spec.Type, risk)
+		}
+	}
+}
