@@ -295,13 +295,7 @@ func hasStarted(pod *corev1.Pod) bool { return pod.Status.Phase == corev1.PodRun
 // tryWorkload returns the sidecar as the cluster would admit it, or nil if the pod gets none.
 func (t *trial) tryWorkload(ctx context.Context, n *namespace, w Workload) (*corev1.Container, error) {
 	pod := w.Pod.DeepCopy()
-	// Kubernetes does this before it calls the injector, and only for a pod without pull secrets.
-	for _, account := range n.accounts {
-		isOwn := account.Name == pod.Spec.ServiceAccountName || account.Name == "default" && pod.Spec.ServiceAccountName == ""
-		if isOwn && len(pod.Spec.ImagePullSecrets) == 0 {
-			pod.Spec.ImagePullSecrets = account.ImagePullSecrets
-		}
-	}
+	pod.Spec.ImagePullSecrets = w.PullSecrets(n.accounts)
 	injected, err := inject.Pod(pod, n.settings)
 	if err != nil || !injected.Inject {
 		return nil, err
@@ -312,7 +306,28 @@ func (t *trial) tryWorkload(ctx context.Context, n *namespace, w Workload) (*cor
 	}
 	c := *sidecarOf(injected.Pod)
 	c.Command, c.Args = []string{"/daprd"}, []string{"--version"}
-	return sidecarOf(admitted), t.start(ctx, injected.Pod, c)
+	return sidecarOf(admitted), t.startWithoutSyncedSecrets(ctx, w, injected.Pod, c)
+}
+
+// startWithoutSyncedSecrets is like start, but does not need the Secrets that the app's own CSI volumes create. The
+// trial does not mount these volumes, because that would fetch the app's secrets from their store.
+func (t *trial) startWithoutSyncedSecrets(ctx context.Context, w Workload, whole *corev1.Pod, c corev1.Container) error {
+	reading, cancel := context.WithTimeout(ctx, t.Timeout)
+	defer cancel()
+	isSynced, err := SyncedSecrets(reading, t.cluster, whole)
+	if err != nil {
+		t.add(&t.result.Warnings, "the Secrets of %s were not checked: %v", w, err)
+	}
+	makeOptional(&whole.Spec, isSynced)
+	err = t.start(ctx, whole, c)
+	if pull, ok := errors.AsType[pullError](err); ok && pull.denied {
+		for _, secret := range whole.Spec.ImagePullSecrets {
+			if isSynced(secret.Name) {
+				return unprovenError{fmt.Errorf("its pull Secret %s may exist only while the app runs: %w", secret.Name, err)}
+			}
+		}
+	}
+	return err
 }
 
 // sidecarOf returns the sidecar's container, or nil.

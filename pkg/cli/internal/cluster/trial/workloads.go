@@ -1,6 +1,7 @@
 package trial
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -18,6 +19,9 @@ type Workload struct {
 	Kind, Name string
 	// Pod is the next one that it would create.
 	Pod *corev1.Pod
+	// Replicated is true if it wants more than one pod, and ClaimTemplates are those of a StatefulSet.
+	Replicated     bool
+	ClaimTemplates []corev1.PersistentVolumeClaim
 
 	selector *metav1.LabelSelector
 	// needsPods is false if it is asleep, or runs only from time to time.
@@ -31,12 +35,15 @@ func (w Workload) String() string {
 // Workloads returns those of a namespace, or of all if it is "".
 func Workloads(ctx context.Context, cluster *kubernetes.Client, namespace string) ([]Workload, error) {
 	var all []Workload
-	add := func(kind string, own metav1.ObjectMeta, template corev1.PodTemplateSpec, selector *metav1.LabelSelector, replicas *int32) {
+	add := func(kind string, own metav1.ObjectMeta, template corev1.PodTemplateSpec, selector *metav1.LabelSelector, replicas *int32, claims ...corev1.PersistentVolumeClaim) {
 		if !inject.Enabled(template.Annotations) {
 			return
 		}
 		meta := metav1.ObjectMeta{GenerateName: own.Name + "-", Namespace: own.Namespace, Labels: template.Labels, Annotations: template.Annotations}
-		all = append(all, Workload{kind, own.Name, &corev1.Pod{ObjectMeta: meta, Spec: template.Spec}, selector, replicas == nil || *replicas > 0})
+		all = append(all, Workload{
+			Kind: kind, Name: own.Name, Pod: &corev1.Pod{ObjectMeta: meta, Spec: template.Spec}, ClaimTemplates: claims,
+			Replicated: replicas != nil && *replicas > 1, selector: selector, needsPods: replicas == nil || *replicas > 0,
+		})
 	}
 	api, every := cluster.Clientset.AppsV1(), metav1.ListOptions{}
 	deployments, err := api.Deployments(namespace).List(ctx, every)
@@ -67,7 +74,7 @@ func Workloads(ctx context.Context, cluster *kubernetes.Client, namespace string
 			volumes := slices.DeleteFunc(s.Spec.Template.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == claim.Name })
 			s.Spec.Template.Spec.Volumes = append(volumes, corev1.Volume{Name: claim.Name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: source}})
 		}
-		add("StatefulSet", s.ObjectMeta, s.Spec.Template, s.Spec.Selector, s.Spec.Replicas)
+		add("StatefulSet", s.ObjectMeta, s.Spec.Template, s.Spec.Selector, s.Spec.Replicas, s.Spec.VolumeClaimTemplates...)
 	}
 	daemonSets, err := api.DaemonSets(namespace).List(ctx, every)
 	if err != nil {
@@ -75,7 +82,7 @@ func Workloads(ctx context.Context, cluster *kubernetes.Client, namespace string
 	}
 	for _, d := range daemonSets.Items {
 		if d.Status.DesiredNumberScheduled > 0 {
-			add("DaemonSet", d.ObjectMeta, d.Spec.Template, d.Spec.Selector, nil)
+			add("DaemonSet", d.ObjectMeta, d.Spec.Template, d.Spec.Selector, &d.Status.DesiredNumberScheduled)
 		}
 	}
 	cronJobs, err := cluster.Clientset.BatchV1().CronJobs(namespace).List(ctx, every)
@@ -86,6 +93,20 @@ func Workloads(ctx context.Context, cluster *kubernetes.Client, namespace string
 		add("CronJob", c.ObjectMeta, c.Spec.JobTemplate.Spec.Template, nil, new(int32(0)))
 	}
 	return all, nil
+}
+
+// PullSecrets returns those that its next pod has before the injector adds any. Kubernetes gives a pod without pull
+// secrets those of its service account.
+func (w Workload) PullSecrets(accounts []corev1.ServiceAccount) []corev1.LocalObjectReference {
+	if len(w.Pod.Spec.ImagePullSecrets) > 0 {
+		return w.Pod.Spec.ImagePullSecrets
+	}
+	for _, account := range accounts {
+		if account.Namespace == w.Pod.Namespace && account.Name == cmp.Or(w.Pod.Spec.ServiceAccountName, "default") {
+			return account.ImagePullSecrets
+		}
+	}
+	return nil
 }
 
 // podsAmong returns its pods that have not ended.
