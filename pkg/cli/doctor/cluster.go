@@ -72,10 +72,12 @@ var clusterChecks = []check[*snapshot]{
 	{"injection", checkInjection},
 	{"pods", checkPods},
 	{"workloads", checkWorkloads},
+	{"pull-secrets", checkPullSecrets},
 	{"scheduler", checkScheduler},
 	{"demand", checkDemand},
 	{"storage", checkStorage},
 	{"resources", checkClusterResources},
+	{"pod-storage", checkPodStorage},
 }
 
 // Examine runs all checks. If the cluster cannot be reached, that is the only finding.

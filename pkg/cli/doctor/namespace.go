@@ -13,9 +13,11 @@ var namespaceChecks = []check[*snapshot]{
 	{"injection", ifPermitted(func(ctx context.Context, s *snapshot) ([]Finding, error) { return s.tryInjection(ctx, s.only) })},
 	{"pods", checkPods},
 	{"workloads", checkWorkloads},
+	{"pull-secrets", checkPullSecrets},
 	{"connections", checkConnections},
 	{"demand", checkDemand},
 	{"resources", ifPermitted(checkClusterResources)},
+	{"pod-storage", ifPermitted(checkPodStorage)},
 }
 
 const askAdministrator = `ask the cluster's administrator to run "dapr doctor -k"`

@@ -1,0 +1,33 @@
+package doctor
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/trial"
+	"github.com/hyperdapr/dapr/pkg/inject"
+)
+
+// appWorkloads returns the workloads that request a sidecar, also those without pods. An app that has pods but no such
+// workload, as that of a Job, is represented by one of its pods. So are all apps if the user may not list workloads.
+func (s *snapshot) appWorkloads(ctx context.Context) ([]trial.Workload, error) {
+	all, err := trial.Workloads(ctx, s.Client, s.only)
+	if err != nil && !forbidden(err) {
+		return nil, err
+	}
+	known := make(map[string]bool)
+	for _, w := range all {
+		known[appName(w.Pod)] = true
+	}
+	for i := range s.pods {
+		if pod := &s.pods[i]; inject.Enabled(pod.Annotations) && alive(pod) && !known[appName(pod)] {
+			known[appName(pod)] = true
+			all = append(all, trial.Workload{Kind: "Pod", Name: pod.Name, Pod: pod})
+		}
+	}
+	return all, nil
+}
+
+// appName returns the namespace and the ID of a pod's app.
+func appName(pod *corev1.Pod) string { return pod.Namespace + "/" + inject.AppID(pod.Annotations) }
