@@ -1,6 +1,7 @@
 package runfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
-// Namespace is the Kubernetes namespace in which the apps of a run file run.
+// Namespace is the Kubernetes namespace in which the apps of a run file run by default.
 const Namespace = "default"
 
 // servicePort is the port of an app's Service.
@@ -117,7 +118,7 @@ func (a App) object(apiVersion, kind string, spec map[string]any) *unstructured.
 	return &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": apiVersion,
 		"kind":       kind,
-		"metadata":   map[string]any{"name": a.AppID, "namespace": Namespace, "labels": labels},
+		"metadata":   map[string]any{"name": a.AppID, "namespace": cmp.Or(a.ClusterNamespace, Namespace), "labels": labels},
 		"spec":       spec,
 	}}
 }

@@ -47,6 +47,8 @@ type App struct {
 	// app reachable from outside the cluster.
 	Image, PullPolicy string
 	CreateService     bool
+	// ClusterNamespace is the namespace in the app's manifests. A run file does not set it, and empty means Namespace.
+	ClusterNamespace string
 }
 
 // Source says where a run file is.

@@ -11,11 +11,16 @@ import (
 	"sync"
 	"time"
 
+	"github.com/spf13/pflag"
 	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
@@ -38,6 +43,22 @@ type clusterApps struct {
 	objects []*unstructured.Unstructured // created in the cluster
 
 	mu sync.Mutex // held while a line is printed
+}
+
+// chooseNamespace sets the namespace of a run with --kubernetes. A value from the environment or the configuration file
+// may be meant for other commands, such as the control plane's namespace for "dapr init", so it deploys nothing there.
+func (opts *runOptions) chooseNamespace(flag *pflag.Flag) error {
+	opts.namespace = runfile.Namespace
+	switch given := flag.Value.String(); {
+	case !opts.kubernetes || !flag.Changed || given == runfile.Namespace:
+	case !cmdutil.Typed(flag):
+		opts.warnings = append(opts.warnings, fmt.Sprintf("The apps run in the namespace %s. To run them in %s, add --namespace to the command line", runfile.Namespace, given))
+	case len(validation.IsDNS1123Label(given)) > 0:
+		return cmdutil.FlagErrorf("--namespace %q is not a valid name: use at most 63 lower-case letters, digits and dashes", given)
+	default:
+		opts.namespace = given
+	}
+	return nil
 }
 
 func clusterRun(ctx context.Context, opts *runOptions) (err error) {
@@ -71,7 +92,7 @@ func clusterRun(ctx context.Context, opts *runOptions) (err error) {
 
 // manifests writes the Kubernetes manifests of all apps and returns their objects.
 func (c *clusterApps) manifests(ctx context.Context) ([][]*unstructured.Unstructured, error) {
-	configurations, err := c.cluster.Resources(ctx, kubernetes.Configurations, runfile.Namespace)
+	configurations, err := c.cluster.Resources(ctx, kubernetes.Configurations, c.opts.namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -81,6 +102,7 @@ func (c *clusterApps) manifests(ctx context.Context) ([][]*unstructured.Unstruct
 	}
 	var all [][]*unstructured.Unstructured
 	for i, app := range c.apps {
+		app.ClusterNamespace = c.opts.namespace
 		objects, err := app.WriteManifests(config)
 		if err != nil {
 			return nil, fmt.Errorf("run file %s: apps[%d].%w", c.opts.runFile, i, err)
@@ -95,7 +117,10 @@ func (c *clusterApps) start(ctx context.Context, manifests [][]*unstructured.Uns
 	var pods []kubernetes.App
 	for i, app := range c.apps {
 		c.objects = append(c.objects, manifests[i]...) // before Apply, which may fail halfway
-		if err := c.cluster.Apply(ctx, manifests[i]); err != nil {
+		switch err := c.cluster.Apply(ctx, manifests[i]); {
+		case isMissingNamespace(err):
+			return nil, fmt.Errorf("there is no namespace %s: create it with \"kubectl create namespace %[1]s\"", c.opts.namespace)
+		case err != nil:
 			return nil, fmt.Errorf("start the app %s: %w", app.AppID, err)
 		}
 		pod, err := c.await(ctx, app)
@@ -107,16 +132,20 @@ func (c *clusterApps) start(ctx context.Context, manifests [][]*unstructured.Uns
 	return pods, nil
 }
 
+func isMissingNamespace(err error) bool {
+	status, ok := errors.AsType[*apierrors.StatusError](err)
+	return ok && apierrors.IsNotFound(err) && status.ErrStatus.Details != nil && status.ErrStatus.Details.Kind == "namespaces"
+}
+
 func (c *clusterApps) await(ctx context.Context, app runfile.App) (kubernetes.App, error) {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	var hopeless error
-	err := c.cluster.WaitReady(ctx, runfile.Namespace, "app="+app.AppID, kubernetes.Progress{
+	err := c.cluster.WaitReady(ctx, c.opts.namespace, "app="+app.AppID, kubernetes.Progress{
 		Begin: func(w kubernetes.Workload) func(error) { return c.opts.Status.Spin("Starting " + w.Name) },
 		Problem: func(t kubernetes.Problem) {
-			// A pod of an earlier run may have another image.
-			if t.Image == app.Image && (t.Reason == "ErrImageNeverPull" || t.Reason == "InvalidImageName") {
-				hopeless = errors.New(t.String())
+			if t.PullFailed() && c.isCurrent(ctx, app, t) {
+				hopeless = errors.New(t.String() + c.pullAdvice(app, t))
 				cancel()
 				return
 			}
@@ -126,11 +155,35 @@ func (c *clusterApps) await(ctx context.Context, app runfile.App) (kubernetes.Ap
 	if err != nil {
 		return kubernetes.App{}, cmp.Or(hopeless, err)
 	}
-	pod, err := c.cluster.FindApp(ctx, runfile.Namespace, app.AppID, "")
+	pod, err := c.cluster.FindApp(ctx, c.opts.namespace, app.AppID, "")
 	if err != nil {
 		return pod, fmt.Errorf("%w; check the control plane with \"dapr status -k\"", err)
 	}
 	return pod, nil
+}
+
+// isCurrent reports whether a failed pull is in a pod of this run. A pod of an earlier run may have another image, and
+// is about to be replaced.
+func (c *clusterApps) isCurrent(ctx context.Context, app runfile.App, t kubernetes.Problem) bool {
+	if t.Image == app.Image {
+		return true
+	}
+	pod, err := c.cluster.Clientset.CoreV1().Pods(c.opts.namespace).Get(ctx, t.Pod, metav1.GetOptions{})
+	return err == nil && slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Image == app.Image })
+}
+
+// pullAdvice returns the end of the message about a failed pull, or "" if that says enough.
+func (c *clusterApps) pullAdvice(app runfile.App, t kubernetes.Problem) string {
+	switch {
+	case t.Reason == "ErrImageNeverPull", t.Reason == "InvalidImageName":
+		return ""
+	case t.PullDenied():
+		return fmt.Sprintf("; if the image exists, create a pull Secret for its registry in the namespace %s, "+
+			"and name it in the service account \"default\" or in the chart's global.imagePullSecrets", c.opts.namespace)
+	case t.Image == app.Image:
+		return "; check containerImage, and push the image to a registry that the nodes reach"
+	}
+	return "; it is not the app's image, so check the installation with \"dapr doctor -k\""
 }
 
 // show prints the logs of the apps until ctx ends or no pod is left.
@@ -180,7 +233,7 @@ func (c *clusterApps) follow(ctx context.Context, pod kubernetes.App) error {
 
 func (c *clusterApps) untilGone(ctx context.Context) error {
 	for answered := time.Now(); backoff.Sleep(ctx, pollInterval); {
-		pods, err := c.cluster.Apps(ctx, runfile.Namespace)
+		pods, err := c.cluster.Apps(ctx, c.opts.namespace)
 		if err != nil {
 			if ctx.Err() == nil && time.Since(answered) > outageTimeout {
 				return err
@@ -205,7 +258,7 @@ func (c *clusterApps) delete(ctx context.Context) error {
 	_, err := c.cluster.Delete(ctx, c.objects)
 	done(err)
 	if err != nil {
-		return fmt.Errorf("%w; to try again: dapr stop -k -f %s", err, c.opts.runFile)
+		return fmt.Errorf("%w; to try again: dapr stop -k -f %s -n %s", err, c.opts.runFile, c.opts.namespace)
 	}
 	return nil
 }

@@ -35,8 +35,8 @@ func ready(o *unstructured.Unstructured, add func(string, *unstructured.Unstruct
 		map[string]any{"name": "daprd", "args": []any{"/daprd", "--app-id", o.GetName()}},
 	}}}}
 	pod.SetName(o.GetName() + "-1")
-	pod.SetNamespace("default")
-	add(pods+pod.GetName(), pod)
+	pod.SetNamespace(o.GetNamespace())
+	add("/api/v1/namespaces/"+o.GetNamespace()+"/pods/"+pod.GetName(), pod)
 }
 
 // screen is what somebody sees; it is written and read at one time.
@@ -102,6 +102,35 @@ func TestRunInACluster(t *testing.T) {
 	require.Equal(t, []string{pods + "node-1", pods + "python-1", "/apis/dapr.io/v1alpha1/namespaces/default/configurations/appconfig"}, server.Paths(),
 		"what was made is gone; its pods are the cluster's affair")
 	require.Contains(t, out.String(), "✅  Stopping the apps\n")
+}
+
+func TestRunInANamespace(t *testing.T) {
+	const configuration = "/apis/dapr.io/v1alpha1/namespaces/shop/configurations/appconfig"
+	server := kubetest.New(t, configuration)
+	server.Applied, server.Log = ready, "line\n"
+	folder := runFile(t)
+	out, stop, ended := start(t, server, "-k", "-f", folder, "-n", "shop")
+	require.Eventually(t, func() bool { return strings.Contains(out.String(), "== APP - python == line\n") }, 30*time.Second, 10*time.Millisecond, "%s", out)
+	require.Subset(t, server.Paths(), []string{"/apis/apps/v1/namespaces/shop/deployments/node", "/api/v1/namespaces/shop/services/node"})
+	text, err := os.ReadFile(filepath.Join(folder, "node", ".dapr", "deploy", "deployment.yaml"))
+	require.NoError(t, err)
+	require.Contains(t, string(text), "namespace: shop\n", "dapr stop reads it")
+	require.Contains(t, string(text), "dapr.io/config: appconfig\n")
+	stop()
+	require.NoError(t, <-ended)
+	require.Equal(t, []string{"/api/v1/namespaces/shop/pods/node-1", "/api/v1/namespaces/shop/pods/python-1", configuration}, server.Paths())
+}
+
+func TestOnlyTheCommandLineChoosesTheNamespace(t *testing.T) {
+	got, err := parse(t, "-k -f .", "DAPR_NAMESPACE=web")
+	require.NoError(t, err)
+	require.Equal(t, "default", got.namespace)
+	require.Equal(t, []string{"The apps run in the namespace default. To run them in web, add --namespace to the command line"}, got.warnings)
+
+	for _, name := range []string{"", "Shop", "a/b"} {
+		_, err = parse(t, "-k -f . --namespace="+name)
+		require.ErrorContains(t, err, "is not a valid name")
+	}
 }
 
 func TestARunInAClusterKeepsWhatItDidNotCreate(t *testing.T) {
@@ -170,6 +199,32 @@ func TestARunInAClusterDoesNotWaitForAnImageThatCannotCome(t *testing.T) {
 		_, _, ended := start(t, server, "-k", "-f", runFile(t))
 		require.EqualError(t, <-ended, "start the app node: pod node-1: "+want)
 		require.Equal(t, []string{pods + "node-1", pods + "node-old"}, server.Paths())
+	}
+}
+
+func TestARunInAClusterEndsAtAFailedPull(t *testing.T) {
+	for _, tt := range []struct{ image, reason, message, advice string }{
+		{"r/node:1", "ErrImagePull", "r/node:1: not found", "check containerImage"},
+		{"r/node:1", "ImagePullBackOff", "lookup r: no such host", "check containerImage"},
+		{"r/node:1", "ErrImagePull", "401 Unauthorized", "if the image exists, create a pull Secret for its registry in the namespace default"},
+		{"r/dapr:1", "ErrImagePull", "401 Unauthorized", "if the image exists, create a pull Secret"},
+		{"r/dapr:1", "ErrImagePull", "manifest unknown", "it is not the app's image"},
+	} {
+		server := kubetest.New(t)
+		server.Applied = func(_ *unstructured.Unstructured, add func(string, *unstructured.Unstructured)) {
+			pod := &unstructured.Unstructured{Object: map[string]any{
+				"apiVersion": "v1", "kind": "Pod", "spec": map[string]any{"containers": []any{map[string]any{"image": "r/node:1"}}},
+				"status": map[string]any{"containerStatuses": []any{
+					map[string]any{"image": tt.image, "state": map[string]any{"waiting": map[string]any{"reason": tt.reason, "message": tt.message}}},
+				}},
+			}}
+			pod.SetName("node-1")
+			pod.SetLabels(map[string]string{"app": "node"})
+			add(pods+"node-1", pod)
+		}
+		_, _, ended := start(t, server, "-k", "-f", runFile(t))
+		require.ErrorContains(t, <-ended, "start the app node: pod node-1: the image "+tt.image+" cannot be pulled: "+tt.message+"; "+tt.advice)
+		require.Equal(t, []string{pods + "node-1"}, server.Paths())
 	}
 }
 

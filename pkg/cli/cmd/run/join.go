@@ -37,7 +37,7 @@ func addJoinFlags(cmd *cobra.Command, o *joinOptions) {
 	flags.BoolVar(&o.on, "join", false, "Run the app on this machine, with its sidecars in a Kubernetes cluster")
 	flags.StringVar(&o.session, "session", "", "With --join: name of the session (default: your user name)")
 	cmdutil.EnumVar(cmd, &o.take, "take", "", "marked", "With --join: which calls and events come to this machine", "marked", takeAll)
-	flags.StringVarP(&o.namespace, "namespace", "n", "", "With --join: namespace of the app (default: that of the kubeconfig's context)")
+	flags.StringVarP(&o.namespace, "namespace", "n", "", "Namespace in the cluster (default: with -k, \"default\"; with --join, that of the kubeconfig's context)")
 	flags.StringVar(&o.serviceAccount, "service-account", "", "With --join: service account for the sidecar of an app that is not deployed; it determines the cloud identity")
 	flags.BoolVar(&o.newApp, "new-app", false, "With --join: create a sidecar for the app ID although a similar one is deployed, or the ID exists in another namespace")
 	for _, name := range []string{"join", "take", "new-app"} { // a forgotten variable must not take over a cluster's traffic
@@ -45,7 +45,7 @@ func addJoinFlags(cmd *cobra.Command, o *joinOptions) {
 	}
 }
 
-// isJoinFlag reports whether a flag has a meaning only with --join.
+// isJoinFlag reports whether a flag belongs to --join. Of these, only --namespace also works with --kubernetes.
 func isJoinFlag(name string) bool {
 	return slices.Contains([]string{"join", "session", "take", "namespace", "service-account", "new-app"}, name)
 }
@@ -85,6 +85,10 @@ func (opts *runOptions) checkJoin(cmd *cobra.Command) (err error) {
 		case err != nil || !cmdutil.Typed(f) || f.Name == "join":
 		case opts.join.on && reason != "":
 			err = cmdutil.FlagErrorf("--%s does not work with --join: %s", f.Name, reason)
+		case !opts.join.on && f.Name == "namespace":
+			if !opts.kubernetes {
+				err = cmdutil.FlagErrorf("--namespace needs --kubernetes or --join")
+			}
 		case !opts.join.on && isJoinFlag(f.Name):
 			err = cmdutil.FlagErrorf("--%s needs --join", f.Name)
 		}

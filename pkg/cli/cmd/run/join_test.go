@@ -42,7 +42,7 @@ func TestJoinRefusesFlags(t *testing.T) {
 		"--join -a shop --config ./config.yaml": "--config is the name of a Configuration in the cluster",
 		"--join -a shop --take some":            "marked",
 		"-a shop --session fix":                 "--session needs --join",
-		"-k -f . --namespace web":               "--namespace needs --join",
+		"-f . --namespace web":                  "--namespace needs --kubernetes or --join",
 	} {
 		_, err := parse(t, line)
 		require.ErrorContains(t, err, want, line)

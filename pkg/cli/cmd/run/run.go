@@ -2,6 +2,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +26,9 @@ type runOptions struct {
 	componentsPath string
 	runFile        string
 	kubernetes     bool
-	join           joinOptions
+	// namespace is that of the apps with --kubernetes.
+	namespace string
+	join      joinOptions
 	// only has the apps of the run file that run. Empty means all.
 	only []string
 	// detach starts a "dapr run" in the background, which gets inBackground and the arguments.
@@ -93,8 +96,9 @@ fails, but the apps keep running. Use "dapr logs" and "dapr stop" after that.
 
 With --kubernetes, run the apps of a run file in a cluster. Each app runs in a
 Deployment with its containerImage and a sidecar; the manifests are written to
-.dapr/deploy in the directory of the app. When you press Ctrl-C or all pods are gone,
-everything that was created is deleted.
+.dapr/deploy in the directory of the app. The namespace is "default", unless the command
+line has --namespace. When you press Ctrl-C, an image cannot be pulled, or all pods are
+gone, everything that was created is deleted.
 
 With --join, the app runs on this machine and uses the sidecars of the same app ID in a
 cluster. Its state, secrets, events and calls are the cluster's, so writes are real. Calls
@@ -132,7 +136,7 @@ page "Joining a cluster" in the documentation.`,
   dapr stop --run-file .
 
   # Run the apps of a run file in the current cluster
-  dapr run --kubernetes --run-file dapr.yaml
+  dapr run --kubernetes --run-file dapr.yaml --namespace shop
 
   # Develop one app on this machine, among the other apps of the current cluster
   dapr run --join --session cart-fix --app-id shop --app-port 3000 -- npm start`,
@@ -148,7 +152,7 @@ page "Joining a cluster" in the documentation.`,
 				return err
 			}
 			opts.kubernetes = opts.kubernetes && !opts.join.on
-			if err := opts.checkTerminal(cmd); err != nil {
+			if err := cmp.Or(opts.checkTerminal(cmd), opts.chooseNamespace(cmd.Flag("namespace"))); err != nil {
 				return err
 			}
 			switch {
@@ -281,9 +285,6 @@ func namesCluster(flag string) bool {
 }
 
 func runRun(ctx context.Context, opts *runOptions) error {
-	if opts.kubernetes {
-		return clusterRun(ctx, opts)
-	}
 	if opts.detach {
 		return detach(opts)
 	}
@@ -293,6 +294,9 @@ func runRun(ctx context.Context, opts *runOptions) error {
 	}
 	for _, w := range opts.warnings {
 		opts.Status.Warning("%s", w)
+	}
+	if opts.kubernetes {
+		return clusterRun(ctx, opts)
 	}
 	if opts.join.on {
 		return joinRun(ctx, opts)

@@ -1,6 +1,7 @@
 package stop
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,9 @@ func clusterRun(ctx context.Context, opts *stopOptions) error {
 		return err
 	}
 	for _, app := range file.Apps {
+		if opts.namespace.Only {
+			app.ClusterNamespace = opts.namespace.Name
+		}
 		deleted, err := stopApp(ctx, cluster, app)
 		for _, name := range deleted {
 			opts.info("%s: deleted the %s", app.AppID, name)
@@ -54,6 +58,9 @@ func stopApp(ctx context.Context, cluster *kubernetes.Client, app runfile.App) (
 	objects, err := readManifests(app.Manifests())
 	if err != nil {
 		return nil, err
+	}
+	for _, o := range objects {
+		o.SetNamespace(cmp.Or(app.ClusterNamespace, o.GetNamespace(), runfile.Namespace))
 	}
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
@@ -81,9 +88,6 @@ func readManifests(files []string) ([]*unstructured.Unstructured, error) {
 		for i, o := range objects {
 			if o.GetAPIVersion() == "" || o.GetKind() == "" || o.GetName() == "" {
 				return nil, fmt.Errorf("%s, document %d: apiVersion, kind or metadata.name is missing", file, i+1)
-			}
-			if o.GetNamespace() == "" {
-				o.SetNamespace(runfile.Namespace)
 			}
 		}
 		all = append(all, objects...)

@@ -84,3 +84,13 @@ func TestWhatStopInAClusterNeeds(t *testing.T) {
 		require.ErrorContains(t, err, want, line)
 	}
 }
+
+func TestStopInAnotherNamespaceThanThatOfTheLastRun(t *testing.T) {
+	folder := t.TempDir()
+	write(t, filepath.Join(folder, "dapr.yaml"), "version: 1\napps: [{appDirPath: node}]\n")
+	write(t, filepath.Join(folder, "node", ".dapr", "deploy", "service.yaml"), strings.ReplaceAll(service, "NAME", "node"))
+	server := kubetest.New(t, "/api/v1/namespaces/shop/services/node", "/api/v1/namespaces/bank/services/node")
+	_, _, err := types(t, server.Kubeconfig, "-k", "-f", folder, "-n", "bank")
+	require.NoError(t, err)
+	require.Equal(t, []string{"/api/v1/namespaces/shop/services/node"}, server.Paths())
+}

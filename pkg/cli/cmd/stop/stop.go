@@ -52,6 +52,7 @@ the exit code is 1.
 
 With --kubernetes, stop the apps of a run file in a cluster. This deletes the objects
 in the files .dapr/deploy/deployment.yaml and service.yaml in the directory of each app.
+They are in the namespace of the last run, unless the command line has --namespace.
 
 With --kubernetes and --session, end a session of "dapr run --join", whoever started it:
 on the given apps, or on all apps of the namespace. The default namespace is then that of
@@ -92,7 +93,7 @@ the kubeconfig's context.`,
 	flags.StringVarP(&opts.runFile, "run-file", "f", "", "Stop the apps of this run file: a file, a directory that has a dapr.yaml, or - for standard input")
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Stop the apps of a run file, or a session, in a Kubernetes cluster")
 	flags.StringVar(&opts.session, "session", "", "With -k: end this session of \"dapr run --join\"")
-	flags.StringP("namespace", "n", "default", "Namespace of the apps that are named by ID")
+	flags.StringP("namespace", "n", "default", "Namespace of the apps that are named by ID, or that run in a cluster")
 	flags.BoolVar(&opts.all, "all", false, "Stop all apps on this machine")
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")
 	// Users set DAPR_ALL, DAPR_OUTPUT and DAPR_SESSION for other commands.
@@ -109,7 +110,7 @@ func (opts *stopOptions) check() error {
 	switch {
 	case opts.session != "":
 		return opts.checkSession()
-	case opts.namespace.Only && (opts.all || opts.runFile != ""):
+	case opts.namespace.Only && !opts.kubernetes && (opts.all || opts.runFile != ""):
 		return cmdutil.FlagErrorf("--namespace is only for the ids of apps: --all and --run-file stop apps in every namespace")
 	case opts.all && opts.kubernetes:
 		return cmdutil.FlagErrorf("--all works only on this machine; in a cluster, name the apps with --run-file")
