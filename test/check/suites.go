@@ -39,7 +39,7 @@ var suites = []suite{
 	// With the detector, its minute would have only a few histories.
 	{dir: "test/simulation", race: never, left: "the broker's model in the shared suite"},
 	{dir: "test/sdks", needs: "sdks", left: "all SDKs but Python's 1.19"},
-	{dir: "test/released"},
+	{dir: "test/released", needs: "servers", left: "the released data of pgvector"},
 	{dir: "test/install", second: true, needs: "installers", target: "test-release", left: "the install scripts"},
 	{dir: "test/clock"},
 	{dir: "test/brokers/raced", second: true, needs: "servers", left: "MQTT and RabbitMQ"},

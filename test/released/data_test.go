@@ -71,8 +71,9 @@ func checkData(m *machine) {
 
 	// The inventory still tells the files of "dapr init" from those of the user.
 	m.output("dapr", "uninstall")
-	assert.NoFileExists(t, m.path(".dapr/components/pubsub.yaml"))
-	assert.NoFileExists(t, m.path(".dapr/components/statestore.yaml"))
+	for _, name := range []string{"pubsub.yaml", "statestore.yaml", "binarystore.yaml.dapr-default", "searchstore.yaml.dapr-default", "vectorstore.yaml.dapr-default"} {
+		assert.NoFileExists(t, m.path(".dapr/components/"+name))
+	}
 	for _, name := range []string{"config.yaml", "components/redis.yaml", "data/statestore.db"} {
 		assert.FileExists(t, m.path(".dapr/"+name))
 	}

@@ -70,7 +70,7 @@ func (m *machine) pack(fixture string) {
 		}
 		data := m.read(name)
 		switch path.Ext(name) {
-		case ".yaml":
+		case ".yaml", ".dapr-default":
 			data = neutral.Replace(data)
 		case ".wal": // etcd reserves 64 MB. A page of zeros is enough to end the last record and the log.
 			data = data[:min(len(data), len(strings.TrimRight(data, "\x00"))+4096)]
@@ -105,7 +105,7 @@ func (m *machine) unpack(file string) {
 		require.NoError(m.t, err)
 		age = time.Since(header.ModTime) - time.Second // the archive rounds it
 		switch path.Ext(header.Name) {
-		case ".yaml":
+		case ".yaml", ".dapr-default":
 			data = []byte(here.Replace(string(data)))
 		case ".blk":
 			m.renewMessages(path.Base(header.Name), data, age)
@@ -152,13 +152,14 @@ func (m *machine) renewSpans(by time.Duration) {
 	require.NoError(m.t, err)
 }
 
-// moveInventory corrects the checksum of the one file of "dapr init" that names the home folder.
+// moveInventory corrects the checksums of the components of "dapr init", which name the home folder.
 func (m *machine) moveInventory() {
 	var inventory map[string]any
 	require.NoError(m.t, json.Unmarshal([]byte(m.read(".dapr/inventory.json")), &inventory))
 	for _, e := range inventory["entries"].([]any) {
-		if entry := e.(map[string]any); entry["path"] == "components/statestore.yaml" {
-			text := m.read(".dapr/components/statestore.yaml")
+		entry := e.(map[string]any)
+		if name := entry["path"].(string); path.Dir(name) == "components" {
+			text := m.read(".dapr/" + name)
 			entry["size"], entry["sha256"] = len(text), fmt.Sprintf("%x", sha256.Sum256([]byte(text)))
 		}
 	}

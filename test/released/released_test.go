@@ -44,6 +44,8 @@ const (
 	secondRelease = "718692ba"
 	// thirdRelease has no index of instances, delayed events, jobs that start workflows, actors on Redis Cluster or recordings.
 	thirdRelease = "3742e113"
+	// fourthRelease has no alarms of workflows, symptoms, or stores of files, text and vectors.
+	fourthRelease = "de52dc09"
 )
 
 // afterSecondRelease reports whether the programs under test are newer than secondRelease.
@@ -51,6 +53,9 @@ func afterSecondRelease() bool { return *record != firstRelease && *record != se
 
 // afterThirdRelease reports whether the programs under test are newer than thirdRelease.
 func afterThirdRelease() bool { return afterSecondRelease() && *record != thirdRelease }
+
+// afterFourthRelease reports whether the programs under test are newer than fourthRelease.
+func afterFourthRelease() bool { return afterThirdRelease() && *record != fourthRelease }
 
 var programFolder = sync.OnceValues(func() (string, error) {
 	if *given != "" {

@@ -45,6 +45,9 @@ func TestEverythingIsStillServed(t *testing.T) {
 		lists["change-output"], lists["mcp-tools"] = changeOutput, mcpTools
 		lists["variables"], lists["error-codes"], lists["settings"] = flagVariables, errorCodes, componentSettings
 	}
+	if afterFourthRelease() {
+		lists["content-output"], lists["symptom-output"] = contentOutput, symptomOutput
+	}
 	for name, list := range lists {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -141,6 +144,13 @@ const paths = `/v1.0/healthz /v1.0/healthz/outbound /v1.0/metadata /v1.0/metadat
 	/v1.0-alpha1/workflows/dapr/ID/resume /v1.0-alpha1/workflows/dapr/ID/terminate /v1.0-alpha1/workflows/dapr/ID/purge
 	/v1.0/actors/TYPE/ID/reminders /v1.0/actors/TYPE/ID/timers /v1.0/actors/TYPE/ID/state/KEY/REST
 	/v1.0-alpha1/topics/PUBSUB/delayed /v1.0-alpha1/topics/PUBSUB/cancel /v1.0-alpha1/workflow-settings
+	/v1.0-alpha1/symptoms /v1.0-alpha1/binarystore/STORE/NAME /v1.0-alpha1/binarystore/STORE/NAME/REST
+	/v1.0-alpha1/search/STORE/indexes /v1.0-alpha1/search/STORE/indexes/NAME /v1.0-alpha1/search/STORE/indexes/NAME/query
+	/v1.0-alpha1/search/STORE/indexes/NAME/documents /v1.0-alpha1/search/STORE/indexes/NAME/documents/get
+	/v1.0-alpha1/search/STORE/indexes/NAME/documents/delete
+	/v1.0-alpha1/vector/STORE/collections /v1.0-alpha1/vector/STORE/collections/NAME /v1.0-alpha1/vector/STORE/collections/NAME/query
+	/v1.0-alpha1/vector/STORE/collections/NAME/batch-query /v1.0-alpha1/vector/STORE/collections/NAME/vectors
+	/v1.0-alpha1/vector/STORE/collections/NAME/vectors/get /v1.0-alpha1/vector/STORE/collections/NAME/vectors/delete
 	/v1.0-alpha1/pause /v1.0/shutdown`
 
 // bare starts a sidecar without components, whose log names the operation of each request.
@@ -168,20 +178,29 @@ func routes(m *machine) (all []string) {
 		var entry struct{ Method, UserAgent string }
 		_ = json.Unmarshal([]byte(strings.TrimPrefix(line, "== DAPR == ")), &entry)
 		// A request without a route counts as a call of another app.
-		if strings.Contains(entry.UserAgent, " /v1.0") && (entry.Method != "InvokeService" || strings.Contains(entry.UserAgent, "/invoke/")) {
+		hasRoute := entry.Method != "InvokeService" || strings.Contains(entry.UserAgent, "/invoke/")
+		if strings.Contains(entry.UserAgent, " /v1.0") && hasRoute && entry.Method != "Unimplemented" {
 			all = append(all, entry.UserAgent+" "+entry.Method)
 		}
 	}
 	return all
 }
 
+// addedMethods are those that Dapr 1.19 adds, so the linked description of the service lacks them.
+const addedMethods = `GetActorTimer ListActorTimers SetBinaryFileAlpha1 GetBinaryFileAlpha1 DeleteBinaryFileAlpha1
+	CreateIndexAlpha1 GetIndexAlpha1 ListIndexesAlpha1 DeleteIndexAlpha1 IndexDocumentsAlpha1 GetDocumentsAlpha1 DeleteDocumentsAlpha1 SearchAlpha1
+	CreateCollectionAlpha1 GetCollectionAlpha1 ListCollectionsAlpha1 DeleteCollectionAlpha1 UpsertVectorsAlpha1 GetVectorsAlpha1
+	DeleteVectorsAlpha1 QueryVectorsAlpha1 BatchQueryVectorsAlpha1`
+
 // methods lists the methods of the gRPC API that are implemented.
 func methods(m *machine) (all []string) {
 	conn, err := grpc.NewClient("127.0.0.1:"+m.bare().grpcPort, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(m.t, err)
 	defer conn.Close()
-	// Dapr 1.19 adds these two, so the descriptions of the services lack them.
-	names := []string{"/dapr.proto.runtime.v1.Dapr/GetActorTimer", "/dapr.proto.runtime.v1.Dapr/ListActorTimers"}
+	names := []string{"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"}
+	for name := range strings.FieldsSeq(addedMethods) {
+		names = append(names, "/"+runtimev1.Dapr_ServiceDesc.ServiceName+"/"+name)
+	}
 	for _, service := range []grpc.ServiceDesc{runtimev1.Dapr_ServiceDesc, protos.TaskHubSidecarService_ServiceDesc} {
 		for _, s := range service.Streams {
 			if s.StreamName != "GetWorkItems" { // it never answers; the worker of durableApp calls it

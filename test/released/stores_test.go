@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
+	"github.com/dapr/durabletask-go/task"
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -52,9 +51,22 @@ type storeServers struct {
 
 // startStores starts empty servers, and writes the resources that name them.
 func (m *machine) startStores() storeServers {
-	s := storeServers{postgres: servers.Postgres(m.t), cluster: redis.NewClient(&redis.Options{Addr: servers.RedisBehindProxy(m.t)})}
+	s := storeServers{postgres: m.startPostgres(), cluster: redis.NewClient(&redis.Options{Addr: servers.RedisBehindProxy(m.t)})}
 	m.t.Cleanup(func() { s.cluster.Close() })
-	const resources = `apiVersion: dapr.io/v1alpha1
+	m.writeActorStore(onCluster, "state.redis", fmt.Sprintf("{name: redisType, value: cluster}, {name: redisHost, value: %q}", s.cluster.Options().Addr))
+	return s
+}
+
+// startPostgres starts an empty server for the app onPostgres, and returns its URL.
+func (m *machine) startPostgres() string {
+	database := servers.Postgres(m.t)
+	m.writeActorStore(onPostgres, "state.postgresql", fmt.Sprintf("{name: connectionString, value: %q}", database))
+	return database
+}
+
+// writeActorStore writes the resources of an app. The settings are items of a YAML list.
+func (m *machine) writeActorStore(appID, kind, settings string) {
+	m.write(appID+"/all.yaml", fmt.Sprintf(`apiVersion: dapr.io/v1alpha1
 kind: Component
 metadata: {name: statestore}
 spec: {type: %s, version: v1, metadata: [{name: actorStateStore, value: "true"}, %s]}
@@ -63,22 +75,26 @@ apiVersion: dapr.io/v1alpha1
 kind: Component
 metadata: {name: pubsub}
 spec: {type: pubsub.in-memory, version: v1}
-`
-	m.write(onPostgres+"/all.yaml", fmt.Sprintf(resources, "state.postgresql", fmt.Sprintf("{name: connectionString, value: %q}", s.postgres)))
-	m.write(onCluster+"/all.yaml", fmt.Sprintf(resources, "state.redis", fmt.Sprintf("{name: redisType, value: cluster}, {name: redisHost, value: %q}", s.cluster.Options().Addr)))
-	return s
+`, kind, settings))
 }
 
 // runOnStores starts the apps of storesFixture.
 func (m *machine) runOnStores(version string) (apps []*durableApp, stop func()) {
-	for _, id := range []string{onSQLite, onRedis, onPostgres, onCluster} {
-		flags := []string{"--config", "retention.yaml"}
+	return m.runEach([]string{onSQLite, onRedis, onPostgres, onCluster}, version, "retention.yaml", map[string]task.Workflow{"refund": refund})
+}
+
+// runEach starts apps with a Configuration file. Their workers have these workflows beside "order".
+func (m *machine) runEach(ids []string, version, config string, workflows map[string]task.Workflow) (apps []*durableApp, stop func()) {
+	for _, id := range ids {
+		flags := []string{"--config", config}
 		if id != onSQLite {
 			flags = append(flags, "--resources-path", id)
 		}
 		a := m.runWithoutWorker(id, version, flags...)
 		registry := a.orders()
-		require.NoError(m.t, registry.AddWorkflowN("refund", refund))
+		for name, workflow := range workflows {
+			require.NoError(m.t, registry.AddWorkflowN(name, workflow))
+		}
 		a.work(registry)
 		apps = append(apps, a)
 	}
@@ -122,7 +138,7 @@ func writeStores(t *testing.T) {
 	stop()
 	require.Less(t, time.Since(began), delay(), "jobs may have fired: record on a machine that is less busy")
 
-	m.dumpPostgres(stores.postgres)
+	m.dumpPostgres(stores.postgres, postgresDump, "_workflows_v1")
 	m.dumpCluster(stores.cluster)
 	for _, id := range []string{onPostgres, onCluster} { // these files name ports of this machine
 		require.NoError(t, os.RemoveAll(m.path(id)))
@@ -169,7 +185,7 @@ func TestInstancesOpenInEachStore(t *testing.T) {
 	}
 	eachFixture(t, storesFixture, func(m *machine) {
 		stores := m.startStores()
-		m.restorePostgres(stores.postgres)
+		m.restorePostgres(stores.postgres, postgresDump)
 		m.restoreCluster(stores.cluster)
 		for _, check := range []func(*durableApp){checkReleasedInstances, checkChangedInstances} {
 			apps, stop := m.runOnStores(after)
@@ -266,24 +282,6 @@ func (a *durableApp) awaitList(query string, want ...string) {
 		}
 		return nil
 	})
-}
-
-// psqlOnly matches the comments of a dump, and the commands that only psql understands.
-var psqlOnly = regexp.MustCompile(`(?m)^(--|\\).*\n`)
-
-func (m *machine) dumpPostgres(database string) {
-	dump, err := exec.Command("pg_dump", "--inserts", "--no-owner", database).Output()
-	require.NoError(m.t, err)
-	require.Contains(m.t, string(dump), "_workflows_v1")
-	m.write(postgresDump, psqlOnly.ReplaceAllString(string(dump), ""))
-}
-
-func (m *machine) restorePostgres(database string) {
-	conn, err := pgx.Connect(m.t.Context(), database)
-	require.NoError(m.t, err)
-	defer conn.Close(m.t.Context())
-	_, err = conn.Exec(m.t.Context(), m.read(postgresDump))
-	require.NoError(m.t, err)
 }
 
 // redisHashes has the fields of hashes, by their keys. Unlike Redis's own dump, it opens in each version of the server.

@@ -1,0 +1,33 @@
+//go:build linux
+
+package released
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/hyperdapr/dapr/test/eventually"
+)
+
+// symptomOutput is output for what needs attention: a dropped event, and an event that no workflow step takes.
+func symptomOutput(m *machine) (all []string) {
+	m.initialise()
+	m.write(".dapr/components/carts.yaml", "apiVersion: dapr.io/v2alpha1\nkind: Subscription\nmetadata: {name: carts}\n"+
+		"spec: {pubsubname: pubsub, topic: carts, routes: {default: /missing}}\n")
+	a := m.runDurable("shop", after)
+	a.publish([]topic{"pubsub/carts"}, "hat")
+	a.call(http.MethodPost, "/v1.0/workflows/dapr/order/start?instanceID=a", `"event"`)
+	a.awaitInstance("a", "RUNNING", "")
+	a.call(http.MethodPost, "/v1.0/workflows/dapr/a/raiseEvent/gone", "1")
+
+	const symptoms = "/v1.0-alpha1/symptoms"
+	for path, awaited := range map[string]string{symptoms: `"dropped"`, instances + "/a/explain": `"unconsumedEvents"`} {
+		var body string
+		eventually.True(m.t, func() bool {
+			body = a.call(http.MethodGet, path, "").body
+			return strings.Contains(body, awaited)
+		}, "%s has %s", path, awaited)
+		all = append(all, m.fieldsOf("GET "+path, body)...)
+	}
+	return append(all, m.fieldsOf("dapr workflow explain a", m.output("dapr", "workflow", "explain", "a", "--output", "json"))...)
+}
