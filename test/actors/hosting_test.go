@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -81,6 +82,39 @@ func TestActorsWaitForTheirStore(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(folder, "store.yaml"), []byte(memoryForActors), 0o600))
 	s.WaitLog("hosting the actor types Cart")
 	s.Call("POST", carts+"a/method/add", "hat").Is(t, 200, "hat")
+}
+
+func TestEarlyRequestsGetTheResponsesOfLaterOnes(t *testing.T) {
+	t.Parallel()
+	requests := [][2]string{
+		{"POST", "reminders/r"}, {"GET", "reminders/none"}, {"DELETE", "reminders/none"}, {"POST", "timers/t"}, {"GET", "timers/none"},
+		{"GET", "state/k"}, {"POST", "method/add"},
+	}
+	for name, resources := range map[string]string{"with a store": memoryForActors, "without a store": ""} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			app, configure := &cartApp{config: cartTypes}, make(chan struct{})
+			s := rig.NewMachine(t).Start("shop", rig.Given{Resources: resources, AppPort: rig.ServeApp(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				<-configure
+				app.ServeHTTP(w, r)
+			}))})
+			send := func(i int) string {
+				a, err := s.Try(requests[i][0], carts+"a/"+requests[i][1], `{"dueTime":"1h"}`)
+				return fmt.Sprint(a.Status, a.Body, err)
+			}
+			var sending sync.WaitGroup
+			early := make([]string, len(requests))
+			for i := range requests {
+				sending.Go(func() { early[i] = send(i) })
+			}
+			s.Call("GET", "/v1.0/metadata", "")
+			close(configure)
+			sending.Wait()
+			for i, request := range requests {
+				require.Equal(t, send(i), early[i], request)
+			}
+		})
+	}
 }
 
 // savingCarts returns an app whose actors save their state when they are deactivated, and the statuses of that.

@@ -185,15 +185,15 @@ func (b *Block) resolve(c config) (map[string]settings, error) {
 // declares reports whether the app has named a type.
 func (b *Block) declares(actorType string) bool { return (*b.declared.Load())[actorType] != nil }
 
-// awaitDeclares is declares for an app that may have begun to listen just now.
+// awaitDeclares is declares for an app that may have begun to listen just now. It waits until the app's first response
+// has taken effect, because a type is declared a moment before it is hosted.
 func (b *Block) awaitDeclares(ctx context.Context, actorType string) bool {
-	if b.declares(actorType) {
-		return true
-	}
-	select {
-	case <-b.asked:
-	case <-time.After(configWait):
-	case <-ctx.Done():
+	if !closed(b.asked) && !b.hostsType(actorType) {
+		select {
+		case <-b.asked:
+		case <-time.After(configWait):
+		case <-ctx.Done():
+		}
 	}
 	return b.declares(actorType)
 }
@@ -202,6 +202,9 @@ func (b *Block) awaitDeclares(ctx context.Context, actorType string) bool {
 func (b *Block) advice(actorType string) string {
 	if hint := nearest.Hint(actorType, slices.Sorted(maps.Keys(*b.declared.Load()))); hint != "" {
 		return hint
+	}
+	if !closed(b.asked) {
+		return "; this sidecar's app has not responded to GET " + configPath + " yet"
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -85,6 +85,12 @@ func (b *Block) Hosts() bool {
 	return len(b.hosted) > 0
 }
 
+func (b *Block) hostsType(actorType string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.hosted[actorType] != nil
+}
+
 // Suspend drains and deactivates the app's actors before the app is stopped, and hosts none until Resume. When the
 // context ends, it cancels their running calls.
 func (b *Block) Suspend(ctx context.Context) { b.change(ctx, func() { b.suspended = true }) }

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -28,5 +30,26 @@ func TestASuspensionThatRunsOutOfTimeStillGivesUpTheTypes(t *testing.T) {
 
 	b.background.Wait()
 	require.False(t, b.Hosts())
+	require.NoError(t, b.host.Close(t.Context()))
+}
+
+type noStore struct{ fenced.Backend }
+
+func (noStore) ActorStore() (state.ActorStore, error) {
+	return state.ActorStore{}, state.ErrNoActorStore
+}
+
+// The types of a response are declared a moment before the block finds out that it cannot host them.
+func TestARequestBetweenDeclarationAndHostingNamesTheMissingStore(t *testing.T) {
+	b := New(Options{
+		AppID: "shop", SetReady: func(string) {}, Log: slog.New(slog.DiscardHandler), Metrics: telemetry.NewMetrics("shop"), Store: noStore{},
+		DialPlacement: func(context.Context) (*grpc.ClientConn, error) { return nil, errors.New("no placement") },
+	})
+	b.declared.Store(&map[string]*declaration{"Cart": {}})
+	cart := Ref{Type: "Cart", ID: "a"}
+
+	require.ErrorIs(t, b.CreateReminder(t.Context(), Alarm{Actor: cart, Name: "r"}, nil, true), state.ErrNoActorStore)
+	require.ErrorIs(t, b.CreateTimer(t.Context(), Alarm{Actor: cart, Name: "t"}, ""), state.ErrNoActorStore)
+	require.ErrorIs(t, b.SaveState(t.Context(), cart, nil), state.ErrNoActorStore)
 	require.NoError(t, b.host.Close(t.Context()))
 }

@@ -34,7 +34,7 @@ func (b *Block) Invoke(ctx context.Context, actor Ref, req *app.Request) (resp *
 		tracing.Describe(ctx, spanName(actor, req.Path), spanAttributes(actor)...)
 	}
 	if resp, err = b.recordedCall(ctx, host.Call{Actor: actor, Request: req}); err != nil {
-		if errors.Is(err, placementclient.ErrNoHost) { // the app may have named the type meanwhile
+		if errors.Is(err, placementclient.ErrNoHost) || errors.Is(err, placementclient.ErrNoPlacement) { // the app may have named the type meanwhile
 			if err := b.checkStore(actor.Type); err != nil {
 				return nil, err
 			}
@@ -55,7 +55,7 @@ func (b *Block) check(actor Ref) error {
 
 // checkStore returns an error for a type that is not hosted, because there is no store.
 func (b *Block) checkStore(actorType string) error {
-	if b.storeless.Load() && b.declares(actorType) {
+	if b.declares(actorType) && !b.hostsType(actorType) {
 		if _, err := b.o.Store.ActorStore(); errors.Is(err, state.ErrNoActorStore) {
 			return errNoStore(err)
 		}
