@@ -53,7 +53,7 @@ func (p Protocol) secure() bool { return p == HTTPS || p == GRPCS }
 
 var (
 	// ErrUnhealthy is the error of calls while the app fails its health checks.
-	ErrUnhealthy = status.Error(codes.Internal, "app is not in a healthy state")
+	ErrUnhealthy error = &unhealthyError{status.Error(codes.Internal, "app is not in a healthy state")}
 	// ErrNotListening is wrapped by the error of a call when nothing listens on the
 	// app's port, so that the request has not reached the app.
 	ErrNotListening = errors.New("the app is not listening")
@@ -61,6 +61,12 @@ var (
 	// were running until its context ended.
 	ErrBusy = errors.New("the app is busy with other calls")
 )
+
+// unhealthyError is equal only to itself. A plain status would also match the same status in a response of the app,
+// which may have got it from another app.
+type unhealthyError struct{ error }
+
+func (e *unhealthyError) GRPCStatus() *status.Status { return status.Convert(e.error) }
 
 // Options configures a Channel.
 type Options struct {

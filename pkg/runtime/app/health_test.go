@@ -113,3 +113,10 @@ func TestHealthDefaults(t *testing.T) {
 	require.Equal(t, 500*time.Millisecond, o.Timeout)
 	require.Equal(t, 3, o.Threshold)
 }
+
+// An app can return the error of a call to an unhealthy app, and has run all the same.
+func TestAForwardedStatusIsNotErrUnhealthy(t *testing.T) {
+	forwarded := status.ErrorProto(status.Convert(ErrUnhealthy).Proto())
+	require.Equal(t, ErrUnhealthy.Error(), forwarded.Error())
+	require.NotErrorIs(t, answerError{forwarded}, ErrUnhealthy)
+}

@@ -34,8 +34,7 @@ func errInvoke(target string, err error) *apierror.Error {
 const (
 	// notListening says that nothing listens on the app's port.
 	notListening = "APP_NOT_LISTENING"
-	// stopping says that the app is being stopped. An older sidecar does not know this reason, so it looks up the app
-	// again before its retry.
+	// stopping says that the app is being stopped. Only a call with failoverHeader gets it.
 	stopping = "APP_STOPPING"
 )
 

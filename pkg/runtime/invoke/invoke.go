@@ -169,6 +169,7 @@ func (b *Block) Invoke(ctx context.Context, target string, req *app.Request) (*a
 }
 
 func (b *Block) invoke(ctx context.Context, target string, req *app.Request) (*app.Response, error) {
+	removeSignalHeaders(req.Header)
 	if b.endpoints.Declared(target) {
 		resp, err := b.invokeExternal(ctx, target, req)
 		b.metrics.calledEndpoint(target, resp, err)
@@ -220,7 +221,7 @@ func (b *Block) call(ctx context.Context, base *outbound.Target, name string, re
 		resp, err := f(ctx, a)
 		if err == nil {
 			_, a.exhausted = resp.Header[exhaustedHeader]
-			delete(resp.Header, exhaustedHeader)
+			removeSignals(resp)
 		}
 		return resp, err
 	})
@@ -325,11 +326,14 @@ func (b *Block) invokeApp(ctx context.Context, req *app.Request) (*app.Response,
 func (b *Block) invokePeer(ctx context.Context, c callee, req *app.Request) (*app.Response, error) {
 	metrics := b.metrics.callee(c.appID)
 	sent := false
+	if req.Trailer == nil { // a request with a trailer cannot be sent again
+		req.Header[failoverHeader] = yes
+	}
 	resp, err := b.call(ctx, &b.toSidecar, c.appID, req, func(ctx context.Context, a *attempts) (resp *app.Response, err error) {
 		var failures []failedTry
 		err = b.reachOrWake(ctx, c, &a.hold, func(err error) bool { return a.harmless(req, err) }, func(to peer.Target, lastResort bool) (err error) {
 			if lastResort {
-				req.Header[lastResortHeader] = []string{"true"}
+				req.Header[lastResortHeader] = yes
 				defer delete(req.Header, lastResortHeader)
 			}
 			sent = true
@@ -370,8 +374,7 @@ type failedTry struct {
 
 // ServeInvoke answers a call of another sidecar. It implements peer.Handler.
 func (b *Block) ServeInvoke(ctx context.Context, req *app.Request) (*app.Response, error) {
-	// The caller cannot send a request with a trailer again.
-	if err := b.refuseIfStopping(req.Header, lastResortHeader); err != nil && req.Trailer == nil {
+	if err := b.refuseIfStopping(req.Header, failoverHeader, lastResortHeader); err != nil {
 		return nil, err
 	}
 	if err := b.receivePaths(req); err != nil {
@@ -393,7 +396,7 @@ func (b *Block) ServeInvoke(ctx context.Context, req *app.Request) (*app.Respons
 		return nil, err
 	}
 	if exhausted && resp.Failure() != 0 {
-		resp.Header[exhaustedHeader] = []string{"true"}
+		resp.Header[exhaustedHeader] = yes
 	}
 	metrics.sent(resp.Status)
 	return resp, nil

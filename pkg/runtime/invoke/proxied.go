@@ -132,7 +132,7 @@ func (a *proxyAnswer) Close() error {
 	return nil
 }
 
-// pass copies the answer to the caller.
+// pass copies the response to the caller, without the signals of its sender.
 func (a *proxyAnswer) pass(in grpc.ServerStream) error {
 	err := a.failure
 	if a.out == nil { // a fault of this sidecar's app has made it
@@ -140,6 +140,7 @@ func (a *proxyAnswer) pass(in grpc.ServerStream) error {
 		return err
 	}
 	if len(a.header) > 0 {
+		removeSignalKeys(a.header)
 		err = in.SendHeader(a.header)
 	}
 	var m peer.Raw
@@ -149,10 +150,13 @@ func (a *proxyAnswer) pass(in grpc.ServerStream) error {
 		}
 	}
 	trailer := a.out.Trailer()
-	trailer.Delete(exhaustedHeader)
+	removeSignalKeys(trailer)
+	if isRefusal(err) {
+		trailer.Delete(detailsKey) // gRPC would send it for a status without details
+	}
 	in.SetTrailer(trailer)
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
-	return err
+	return withoutRefusal(err)
 }

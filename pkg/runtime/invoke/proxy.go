@@ -21,6 +21,7 @@ const (
 	callerMD          = "dapr-caller-app-id"
 	callerNamespaceMD = "dapr-caller-namespace"
 	apiTokenMD        = "dapr-api-token"
+	failoverMD        = "dapr-failover"
 	lastResortMD      = "dapr-last-resort"
 )
 
@@ -52,13 +53,15 @@ func (b *Block) ProxyFromApp(_ any, in grpc.ServerStream) error {
 	md.Set(callerNamespaceMD, b.o.Namespace)
 	md.Set(calleeMD, c.appID)
 	md.Delete(apiTokenMD) // it is for this sidecar, not for the app
+	removeSignalKeys(md)
 	p := newProxied(in, method, md)
 	p.attempts = b.chains.begin(md["traceparent"])
 	p.stream, p.marked = true, b.marked(md["baggage"])
 	p.request.room = b.replayLimit(c.appID, p.attempts)
 	if b.servesItself(in.Context(), c) {
-		return p.forward(b.target(&b.once, c.appID, p.attempts, p.replayable), b.recordedProxy(c.appID, b.callApp))
+		return withoutRefusal(p.forward(b.target(&b.once, c.appID, p.attempts, p.replayable), b.recordedProxy(c.appID, b.callApp)))
 	}
+	md.Set(failoverMD, "true")
 	metrics := b.metrics.callee(c.appID)
 	metrics.sent(streamType)
 	err = p.forward(b.target(&b.toSidecar, c.appID, p.attempts, p.replayable), b.recordedProxy(c.appID, func(ctx context.Context, p *proxied) (answer *proxyAnswer, err error) {
@@ -85,7 +88,7 @@ func (b *Block) ProxyFromApp(_ any, in grpc.ServerStream) error {
 	}
 	metrics.received(streamType, int(status.Code(err)), 0)
 	b.recordProxied(in.Context(), c.appID, method, err)
-	return err
+	return withoutRefusal(err)
 }
 
 // invokeCallback answers a call of OnInvoke in another app. This is the same as InvokeService, and so
@@ -120,7 +123,7 @@ func (b *Block) ProxyFromPeer(_ any, in grpc.ServerStream) error {
 	if c, err := b.parse(ids[0]); err != nil || c.appID != b.o.AppID {
 		return status.Errorf(codes.PermissionDenied, "this is the sidecar of %s, not of %s", b.o.AppID, ids[0])
 	}
-	if err := b.refuseIfStopping(md, lastResortMD); err != nil {
+	if err := b.refuseIfStopping(md, failoverMD, lastResortMD); err != nil {
 		return err
 	}
 	md.Set(calleeMD, b.o.AppID)
@@ -180,6 +183,7 @@ func (p *proxied) callChannel(ctx context.Context, to *app.Channel) (*proxyAnswe
 		_ = answer.Close()
 		return nil, answer.failure
 	}
+	p.exhausted = false // only a sidecar can say that
 	return answer, err
 }
 

@@ -16,10 +16,13 @@ const (
 	// maxReplicas is how many sidecars of an app one attempt tries in vain to reach. Those that refuse a call answer
 	// at once, and a rolling update stops many together, so it tries up to maxRefusals of these.
 	maxReplicas, maxRefusals = 3, 16
-	// lastResortHeader is in a call that no other replica has taken. A sidecar whose app is being stopped then passes
-	// it on. DNS may name the successor of a pod only some seconds after that is ready.
-	lastResortHeader = "Dapr-Last-Resort"
+	// failoverHeader says that the caller tries other replicas after a refusal, and comes back with lastResortHeader if
+	// none takes the call. DNS may name the successor of a pod only some seconds after that is ready.
+	failoverHeader, lastResortHeader = "Dapr-Failover", "Dapr-Last-Resort"
 )
+
+// yes is the value of the headers that are flags.
+var yes = []string{"true"}
 
 // sender sends a call to one sidecar, with lastResortHeader or without.
 type sender func(to peer.Target, lastResort bool) error
@@ -87,15 +90,17 @@ func (b *Block) resolveOther(ctx context.Context, c callee, tried []peer.Target)
 	return peer.Target{}, false
 }
 
-// refuseIfStopping returns an error while the app is being stopped, unless the call has nowhere else to go. key is
-// lastResortHeader as the header spells it.
-func (b *Block) refuseIfStopping(header map[string][]string, key string) error {
-	_, lastResort := header[key]
-	delete(header, key)
-	if lastResort || !b.o.Gate.Closed() {
-		return nil
+// refuseIfStopping returns an error while the app is being stopped, if the caller has said that it can go elsewhere.
+// An older sidecar would fail the call instead. The keys are failoverHeader and lastResortHeader, as the header
+// spells them.
+func (b *Block) refuseIfStopping(header map[string][]string, failoverKey, lastResortKey string) error {
+	canGoElsewhere := header[failoverKey] != nil && header[lastResortKey] == nil
+	delete(header, failoverKey)
+	delete(header, lastResortKey)
+	if canGoElsewhere && b.o.Gate.Closed() {
+		return errStopping
 	}
-	return errStopping
+	return nil
 }
 
 // servesItself reports whether a call goes straight to this sidecar's app. An app that is being stopped may still

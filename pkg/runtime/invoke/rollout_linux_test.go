@@ -13,8 +13,11 @@ import (
 	"testing"
 
 	contrib "github.com/dapr/components-contrib/nameresolution"
+	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
+	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 	testgrpc "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/metadata"
 
@@ -193,6 +196,34 @@ func TestADrainingReplicaIsTheLastResort(t *testing.T) {
 				d.call(1)
 				return next.calls.Load() > 0
 			}, "the new pod gets calls")
+		})
+	}
+}
+
+// Dapr's sidecars and our older ones would fail a call that is refused.
+func TestADrainingReplicaServesOlderSidecars(t *testing.T) {
+	for _, protocol := range []app.Protocol{app.HTTP, app.GRPC} {
+		t.Run(string(protocol), func(t *testing.T) {
+			t.Parallel()
+			d := newDeployment(t, protocol, false)
+			p := d.add()
+			p.gate.SetClosed(true)
+			conn, err := grpc.NewClient(net.JoinHostPort(p.ip, d.port), grpc.WithTransportCredentials(insecure.NewCredentials()))
+			require.NoError(t, err)
+			defer conn.Close()
+
+			if protocol == app.HTTP {
+				_, err = internalsv1.NewServiceInvocationClient(conn).CallLocal(t.Context(), &internalsv1.InternalInvokeRequest{
+					Ver: internalsv1.APIVersion_V1, Message: &commonv1.InvokeRequest{Method: "m"},
+				})
+			} else {
+				var stream testgrpc.TestService_StreamingInputCallClient
+				stream, err = testgrpc.NewTestServiceClient(conn).StreamingInputCall(metadata.AppendToOutgoingContext(t.Context(), appIDHeader, "shop"))
+				require.NoError(t, err)
+				_, err = stream.CloseAndRecv()
+			}
+			require.NoError(t, err)
+			require.EqualValues(t, 1, p.calls.Load())
 		})
 	}
 }

@@ -13,7 +13,12 @@ import (
 )
 
 // deliver sends a call to its session of "dapr run --join", or else to the sidecar's own app.
-func (b *Block) deliver(ctx context.Context, req *app.Request) (*app.Response, error) {
+func (b *Block) deliver(ctx context.Context, req *app.Request) (resp *app.Response, err error) {
+	defer func() {
+		if err == nil {
+			removeSignals(resp)
+		}
+	}()
 	for {
 		session := b.o.Sessions.Pick(req.Header["Baggage"]...)
 		if session == nil {
@@ -30,7 +35,7 @@ func (b *Block) deliver(ctx context.Context, req *app.Request) (*app.Response, e
 	if b.o.App == nil {
 		return nil, status.Error(codes.Internal, errNoApp.Error())
 	}
-	resp, err := b.o.App.Invoke(ctx, req)
+	resp, err = b.o.App.Invoke(ctx, req)
 	if b.o.Sessions.IsHolder() {
 		err = unrepeatable(err)
 	}

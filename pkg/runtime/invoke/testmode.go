@@ -117,7 +117,6 @@ func recorded(hooks testhooks.Hooks, to string, req *app.Request, attempt sendAt
 		resp, err := attempt(ctx, a)
 		if err == nil {
 			call.Status, call.Injected = new(resp.Status), resp.Header[injectedHeader] != nil
-			delete(resp.Header, injectedHeader)
 		}
 		seen.mu.Lock()
 		defer seen.mu.Unlock()
