@@ -9,10 +9,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
-	"time"
 
 	"golang.org/x/net/http/httpguts"
 
@@ -121,8 +118,6 @@ type clientConn struct {
 	out    *bufio.Writer
 	left   int  // how many bytes may be read
 	reused bool // it is not the first call
-	// keepAlive is how long the connection may be idle.
-	keepAlive time.Duration
 
 	ctx context.Context //nolint:containedctx // that of the call
 	// uncancel stops ctx from closing the connection. It returns false if ctx has already ended.
@@ -132,21 +127,6 @@ type clientConn struct {
 // closedByApp reports whether a call has failed because the app closed the idle connection at the
 // same time.
 func (c *clientConn) closedByApp() bool { return c.reused && c.left == maxHeader }
-
-// keepAlive returns how long the connection can be idle. Many apps say when they close it: Node.js
-// does so after 5 seconds. A request at this moment would be lost.
-func keepAlive(h http.Header) time.Duration {
-	value := h.Get("Keep-Alive")
-	if value == "" {
-		return idleconn.Timeout
-	}
-	_, text, _ := strings.Cut(strings.ToLower(value), "timeout=")
-	text, _, _ = strings.Cut(text, ",")
-	if seconds, err := strconv.Atoi(strings.TrimSpace(text)); err == nil && seconds > 0 {
-		return min(time.Duration(seconds)*time.Second*4/5, idleconn.Timeout)
-	}
-	return idleconn.Timeout
-}
 
 // Read implements io.Reader for in.
 func (c *clientConn) Read(p []byte) (int, error) {
@@ -173,7 +153,6 @@ func (c *clientConn) exchange(req *http.Request) (*http.Response, error) {
 		}
 		if resp.StatusCode >= 200 || resp.StatusCode == http.StatusSwitchingProtocols {
 			c.left = math.MaxInt
-			c.keepAlive = keepAlive(resp.Header)
 			return resp, nil
 		}
 	}
@@ -183,7 +162,7 @@ func (c *clientConn) exchange(req *http.Request) (*http.Response, error) {
 func (c *clientConn) release(reusable bool) {
 	if c.uncancel() && reusable && c.in.Buffered() == 0 {
 		c.reused = true
-		c.client.idle.Put(c, c.keepAlive)
+		c.client.idle.Put(c, maxIdle)
 		return
 	}
 	c.Close()

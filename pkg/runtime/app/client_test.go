@@ -13,8 +13,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/hyperdapr/dapr/pkg/system/idleconn"
 )
 
 func post(ctx context.Context, c *Channel, path string) (*Response, error) {
@@ -227,11 +225,77 @@ func TestRequestOverAClosedConnection(t *testing.T) {
 	require.EqualValues(t, 4, requests.Load())
 }
 
-func TestKeepAlive(t *testing.T) {
-	for header, want := range map[string]time.Duration{
-		"": idleconn.Timeout, "timeout=5": 4 * time.Second, "max=100, timeout=10": 8 * time.Second, "Timeout=5, max=2": 4 * time.Second,
-		"timeout=0": idleconn.Timeout, "timeout=soon": idleconn.Timeout, "timeout=100000": idleconn.Timeout,
-	} {
-		require.Equal(t, want, keepAlive(http.Header{"Keep-Alive": {header}}), header)
+// idleLimited is a connection of a server with an idle timeout, whose timer always fires just as the next request
+// arrives. The client then gets a reset.
+type idleLimited struct {
+	*net.TCPConn
+	limit time.Duration
+	used  atomic.Int64 // the time of the last read or write, in Unix nanoseconds
+}
+
+func (c *idleLimited) idle() time.Duration {
+	now := time.Now().UnixNano()
+	if before := c.used.Swap(now); before != 0 {
+		return time.Duration(now - before)
+	}
+	return 0
+}
+
+func (c *idleLimited) Read(p []byte) (int, error) {
+	n, err := c.TCPConn.Read(p)
+	if n > 0 && c.idle() >= c.limit {
+		_ = c.SetLinger(0)
+		_ = c.Close()
+		return 0, net.ErrClosed
+	}
+	return n, err
+}
+
+type idleLimitedListener struct {
+	net.Listener
+	limit time.Duration
+}
+
+func (l idleLimitedListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return &idleLimited{TCPConn: conn.(*net.TCPConn), limit: l.limit}, nil
+}
+
+func TestNoRequestMeetsTheIdleTimeoutOfTheApp(t *testing.T) {
+	const limit = 2 * time.Second // that of gunicorn; uvicorn and Node.js have 5 seconds
+	for name, tt := range map[string]struct {
+		protocol Protocol
+		size     int
+	}{"small": {HTTP, 10}, "streamed": {HTTP, 2 * SmallBody}, "TLS": {HTTPS, 10}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var calls atomic.Int32
+			server := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+				_, _ = io.Copy(io.Discard, r.Body)
+				calls.Add(1)
+			}))
+			server.Listener = idleLimitedListener{server.Listener, limit}
+			if tt.protocol == HTTPS {
+				server.StartTLS()
+			} else {
+				server.Start()
+			}
+			defer server.Close()
+			c := channelTo(t, server.URL, Options{Protocol: tt.protocol})
+			send := func() {
+				req := &Request{Verb: "POST", Path: "order", Header: http.Header{}}
+				require.NoError(t, req.SetBody(io.NopCloser(strings.NewReader(strings.Repeat("x", tt.size))), int64(tt.size)))
+				resp, err := c.Invoke(t.Context(), req)
+				require.NoError(t, err)
+				require.Empty(t, body(t, resp))
+			}
+			send()
+			time.Sleep(limit) // the idle time is the input of this test
+			send()
+			require.EqualValues(t, 2, calls.Load())
+		})
 	}
 }

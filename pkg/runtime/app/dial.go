@@ -14,6 +14,10 @@ const (
 	loopback     = "127.0.0.1"
 	loopbackIPv6 = "::1"
 	dialTimeout  = 5 * time.Second
+	// maxIdle is how long an idle HTTP/1.1 connection to the app is used again. Servers close theirs after as little as a
+	// second. A request that meets that moment fails with a reset, and cannot be repeated, because an app that has read
+	// it can cause the same reset. A new connection on the same machine costs little.
+	maxIdle = 500 * time.Millisecond
 )
 
 // dial connects to the app. It tries ::1 after 127.0.0.1, because an app that

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/system/idleconn"
 )
 
 // tokenHeader is the header for Options.Token.
@@ -59,12 +60,13 @@ func newTransport(p Protocol) *http.Transport {
 		DialContext:         dial,
 		DisableCompression:  true, // or the transport would decompress responses
 		MaxIdleConnsPerHost: 1 << 10,
-		IdleConnTimeout:     90 * time.Second,
+		IdleConnTimeout:     maxIdle,
 		Protocols:           new(http.Protocols),
 	}
 	switch p {
 	case H2C:
 		t.Protocols.SetUnencryptedHTTP2(true)
+		t.IdleConnTimeout = idleconn.Timeout // an HTTP/2 server says which requests it has not read
 	case HTTPS:
 		t.Protocols.SetHTTP1(true)
 		t.Protocols.SetHTTP2(true)

@@ -87,7 +87,7 @@ func newTransport(config *tls.Config) *http.Transport {
 		ForceAttemptHTTP2:   true,
 		DisableCompression:  true,
 		MaxIdleConnsPerHost: 64,
-		IdleConnTimeout:     90 * time.Second,
+		IdleConnTimeout:     deadpeer.IdleHTTP,
 	}
 }
 

@@ -30,6 +30,9 @@ const (
 	ProbeInterval = time.Second
 	// Probes is the number of unanswered probes after which the connection fails.
 	Probes = int((Limit - PingAfter) / ProbeInterval)
+	// IdleHTTP is how long an idle connection to an outside HTTP server is used again. Many servers close theirs after 5
+	// seconds, and a request that meets that moment fails.
+	IdleHTTP = 4 * time.Second
 
 	// dialTimeout leaves time for the lookup of the name.
 	dialTimeout = 10 * time.Second

@@ -71,7 +71,8 @@ func (d *driver) Init(ctx context.Context, m bindings.Metadata) error {
 		return err
 	}
 	client := *unexported.Field[*http.Client](d.HTTPSource, "client")
-	client.Transport.(*http.Transport).DialContext = deadpeer.Dial
+	transport := client.Transport.(*http.Transport)
+	transport.DialContext, transport.IdleConnTimeout = deadpeer.Dial, deadpeer.IdleHTTP
 	d.transport.next = client.Transport
 	client.Transport = d.transport
 	d.changedURL = address != own.URL

@@ -52,7 +52,7 @@ func New(url string, header http.Header) *Client {
 		Transport: &http.Transport{
 			Proxy:             http.ProxyFromEnvironment,
 			DialContext:       deadpeer.Dialer(connectTimeout).DialContext,
-			ForceAttemptHTTP2: true, TLSHandshakeTimeout: connectTimeout, IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: 20,
+			ForceAttemptHTTP2: true, TLSHandshakeTimeout: connectTimeout, IdleConnTimeout: deadpeer.IdleHTTP, MaxIdleConnsPerHost: 20,
 		},
 		// Another server must not get the key.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -60,7 +60,7 @@ func (s *session) useHTTP(ctx context.Context, e resource.MCPEndpoint, o Options
 	h, _ := e.HTTP()
 	w := &webClient{session: s, base: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: deadpeer.Dial, ForceAttemptHTTP2: true,
-		MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute, MaxResponseHeaderBytes: maxHeader,
+		MaxIdleConnsPerHost: 16, IdleConnTimeout: deadpeer.IdleHTTP, MaxResponseHeaderBytes: maxHeader,
 	}}
 	if w.url, err = url.Parse(h.URL); err != nil {
 		return errors.New("the url is invalid")

@@ -67,7 +67,7 @@ func (c *client) Init(ctx context.Context, base metadata.Base) error {
 		Timeout: s.Timeout,
 		Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, DialContext: deadpeer.Dial, ForceAttemptHTTP2: true,
-			TLSHandshakeTimeout: 10 * time.Second, IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: 20,
+			TLSHandshakeTimeout: 10 * time.Second, IdleConnTimeout: deadpeer.IdleHTTP, MaxIdleConnsPerHost: 20,
 		},
 		// Another server must not get the key or the documents.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
