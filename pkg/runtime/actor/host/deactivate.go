@@ -80,7 +80,7 @@ type cleanupQueue struct {
 }
 
 // Moved drains and deactivates the actors for which moved is true. Their waiting calls go to the next host. It does
-// not wait for the deactivations that the next host has agreed to wait for. When ctx ends or the deactivations stall,
+// not wait for the turns and deactivations that the next host has agreed to wait for. When ctx ends or the deactivations stall,
 // it cancels the turns that still run, and the deactivations go on in the background. It is the callback of the same
 // name for placement.
 func (h *Host) Moved(ctx context.Context, moved func(actorType, id string) bool) {

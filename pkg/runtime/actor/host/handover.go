@@ -14,7 +14,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
-// A round of placement cannot wait for any number of deactivations. So a host that has many left tells their next
+// A round of placement cannot wait for any number of deactivations. Nor can it wait for a running turn, which may call
+// an actor that moves too: that call waits for the end of the round. So a host that has some left tells their next
 // hosts, its successors, to ask it before they activate an actor. Then it lets the round end, deactivates the rest in
 // the background, and takes those first for which a successor asks. predecessor.go has the successor's side.
 //
@@ -32,6 +33,9 @@ const (
 	renewed              = "renewed"
 	// releaseMethod goes to the predecessor. Its data is the type, and its actor id that of the actor to deactivate.
 	releaseMethod = "release"
+	// runsMethod has the same form, and comes from the sidecar of a caller. Its response is running while a turn of the
+	// actor runs.
+	runsMethod, running = "runs", "running"
 )
 
 const (
@@ -47,7 +51,8 @@ const (
 type handover struct {
 	left       map[*ending]struct{}
 	successors map[placementclient.Host]*successor
-	began      time.Time
+	// drained is when the last running turn is cut off, or else when the handover began.
+	drained time.Time
 	// over is closed when no deactivation is left.
 	over chan struct{}
 }
@@ -82,18 +87,17 @@ func (h *Host) handOver(ctx context.Context, endings []*ending) []*ending {
 		var calls sync.WaitGroup
 		var mu sync.Mutex
 		endings = nil
-		refused := false
 		for next, moving := range byHost {
 			calls.Go(func() {
-				rest, agreed := h.handTo(ctx, self, next, moving)
-				mu.Lock()
-				defer mu.Unlock()
-				endings = append(endings, rest...)
-				refused = refused || !agreed
+				if !h.handTo(ctx, self, next, moving) {
+					mu.Lock()
+					defer mu.Unlock()
+					endings = append(endings, moving...)
+				}
 			})
 		}
 		calls.Wait()
-		if refused && endRush == nil {
+		if len(endings) > 0 && endRush == nil {
 			endRush = h.rush()
 		}
 	}
@@ -116,26 +120,30 @@ func unfinished(ctx context.Context, all []*ending, wait time.Duration) []*endin
 	})
 }
 
-// handTo makes a sidecar ask for actors that move to it. It returns those for which the round must still wait.
-func (h *Host) handTo(ctx context.Context, self, next placementclient.Host, endings []*ending) (rest []*ending, agreed bool) {
+// handTo makes a sidecar ask for actors that move to it. It reports false if the round must still wait for them.
+func (h *Host) handTo(ctx context.Context, self, next placementclient.Host, endings []*ending) (agreed bool) {
 	// Nobody else activates an actor that has no host or comes back. A later round calls Moved for it again.
-	staysHere := next == placementclient.Host{} || next == self
+	if next == (placementclient.Host{}) || next == self {
+		return true
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !staysHere && !h.handover.successors[next].asks() && !h.beginHandover(ctx, self, next) {
-		return endings, false
+	if !h.handover.successors[next].asks() && !h.beginHandover(ctx, self, next) {
+		return false
 	}
-	return slices.DeleteFunc(endings, func(e *ending) bool {
-		if len(e.in.running) > 0 && !e.ended() { // its caller gives up soon after the round
-			return false
+	o := &h.handover
+	for _, e := range endings {
+		if e.ended() {
+			continue
 		}
-		if !staysHere && !e.ended() {
-			e.disowned = e.mayHaveSuccessor()
-			e.successor = h.handover.successors[next]
-			h.handover.left[e] = struct{}{}
+		e.disowned = e.mayHaveSuccessor()
+		e.successor = o.successors[next]
+		o.left[e] = struct{}{}
+		if cut := time.Now().Add(e.in.of.settings.DrainTimeout); len(e.in.running) > 0 && cut.After(o.drained) {
+			o.drained = cut
 		}
-		return true
-	}), true
+	}
+	return true
 }
 
 // beginHandover reports whether a sidecar has become a successor. It gives up the lock meanwhile.
@@ -153,7 +161,7 @@ func (h *Host) beginHandover(ctx context.Context, self, next placementclient.Hos
 	}
 	if h.handover.over == nil {
 		h.handover = handover{
-			left: make(map[*ending]struct{}), successors: make(map[placementclient.Host]*successor), began: time.Now(), over: make(chan struct{}),
+			left: make(map[*ending]struct{}), successors: make(map[placementclient.Host]*successor), drained: time.Now(), over: make(chan struct{}),
 		}
 	}
 	h.handover.successors[next] = s
@@ -198,7 +206,7 @@ func (h *Host) checkHandover() {
 	if o.over == nil {
 		return
 	}
-	stalled := min(time.Since(o.began), time.Since(h.cleanup.lastMoved)) >= stallTimeout
+	stalled := min(time.Since(o.drained), time.Since(h.cleanup.lastMoved)) >= stallTimeout
 	if len(o.left) > 0 && !stalled {
 		return
 	}
@@ -231,6 +239,22 @@ func (h *Host) tell(ctx context.Context, s *successor, method string) (*app.Resp
 func (h *Host) callHandover(ctx context.Context, to placementclient.Host, id, method, data string) (*app.Response, error) {
 	header := http.Header{callerHeader: h.caller, callerNamespaceHeader: h.callerNamespace}
 	return h.send(ctx, to, &Call{Actor: Actor{Type: handoverType, ID: id}, Request: &app.Request{Path: method, Header: header, Data: []byte(data)}})
+}
+
+// drains reports whether a sidecar confirms that it runs a turn of an actor.
+func (h *Host) drains(ctx context.Context, at placementclient.Host, a Actor) bool {
+	resp, err := h.callHandover(ctx, at, a.ID, runsMethod, a.Type)
+	return err == nil && string(resp.Data) == running
+}
+
+// turnState is the response to runsMethod.
+func (h *Host) turnState(a Actor) string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if m := h.find(a); m != nil && len(m.running) > 0 {
+		return running
+	}
+	return ""
 }
 
 // releaseActor answers a successor: it returns when an actor is deactivated here, or may be activated all the same.

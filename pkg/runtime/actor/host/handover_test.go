@@ -191,3 +191,37 @@ func TestAShutdownDeactivatesThousandsInItsGracePeriod(t *testing.T) {
 		require.Empty(t, s.List(""))
 	})
 }
+
+// The calls of all actors that move wait for the end of the round, and a running turn may make such a call.
+func TestTheRoundDoesNotWaitForARunningTurn(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.handsOver = true
+	settings := host.Settings{DrainTimeout: time.Minute}
+	old, next := c.add(settings, host.Options{}).listen(), c.add(settings, host.Options{}).listen()
+	release := make(chan struct{})
+	old.turn = func(ctx context.Context, call *host.Call) (*app.Response, error) {
+		select {
+		case <-release:
+		case <-ctx.Done():
+		}
+		return answer(""), old.TransactState(ctx, call.Actor, save("1"))
+	}
+	next.turn = func(ctx context.Context, call *host.Call) (*app.Response, error) {
+		item, err := next.GetState(ctx, call.Actor, "n")
+		assert.Equal(t, "1", string(item.Data), "the running turn comes first")
+		return answer(""), err
+	}
+	running := next.start(t.Context(), old, "a", "place")
+
+	c.owners.Store("a", next)
+	old.Moved(t.Context(), func(string, string) bool { return true })
+	later := make(chan error, 1)
+	go func() { later <- next.call(t.Context(), "a", "read") }()
+	// The turn is longer than the patience of a caller whose host is gone, and than that of a stalled handover.
+	require.Never(t, func() bool { return len(running)+len(later) > 0 }, 6*time.Second, 50*time.Millisecond)
+
+	close(release)
+	require.NoError(t, <-running)
+	require.NoError(t, <-later)
+}

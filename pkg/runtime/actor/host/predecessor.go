@@ -64,10 +64,10 @@ type handoverCalls struct{ host *Host }
 
 var _ Handler = handoverCalls{}
 
-// Turn implements Handler. Only replicas of the app may call: they can take its actors in any case.
+// Turn implements Handler. Only replicas of the app may change a handover: they can take its actors in any case.
 func (r handoverCalls) Turn(ctx context.Context, c *Call) (*app.Response, error) {
 	h := r.host
-	if c.Caller.AppID != h.o.AppID {
+	if c.Caller.AppID != h.o.AppID && c.Request.Path != runsMethod {
 		return nil, fmt.Errorf("%w: only replicas of the app %q hand actors to each other", ErrDenied, h.o.AppID)
 	}
 	var answer string
@@ -79,6 +79,8 @@ func (r handoverCalls) Turn(ctx context.Context, c *Call) (*app.Response, error)
 		h.removePredecessor(c.ID)
 	case releaseMethod:
 		err = h.releaseActor(ctx, Actor{Type: string(c.Request.Data), ID: c.ID})
+	case runsMethod:
+		answer = h.turnState(Actor{Type: string(c.Request.Data), ID: c.ID})
 	default:
 		err = fmt.Errorf("a handover has no method %.100q", c.Request.Path)
 	}

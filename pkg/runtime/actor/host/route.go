@@ -220,13 +220,17 @@ func (h *Host) send(ctx context.Context, to placementclient.Host, c *Call) (resp
 	return nil, fromPeer(ctx, err)
 }
 
-// watch cancels a call whose sidecar has lost the actor without an answer. That sidecar is paused or cut off, so
-// the connection would not fail for minutes.
+// watch cancels a call whose sidecar has lost the actor, unless that confirms that it is still draining the turn.
+// Otherwise it is paused or cut off, so the connection would not fail for minutes.
 func (h *Host) watch(ctx context.Context, a Actor, asked placementclient.Host, cancel context.CancelCauseFunc) {
 	for ctx.Err() == nil {
 		now, err := h.o.Placement.Lookup(ctx, a.Type, a.ID)
-		gone := err == nil && now != asked || errors.Is(err, placementclient.ErrNoHost)
-		if backoff.Sleep(ctx, watchEvery) && gone { // the answer may be on its way
+		moved := err == nil && now != asked || errors.Is(err, placementclient.ErrNoHost)
+		round, end := context.WithTimeout(ctx, watchEvery)
+		gone := moved && !h.drains(round, asked, a)
+		<-round.Done() // the response may be on its way
+		end()
+		if gone {
 			cancel(errHostGone)
 		}
 	}
