@@ -52,7 +52,7 @@ func (s *sidecar) resume() {
 	require.Equal(s.T, http.StatusNoContent, s.Call(http.MethodDelete, instances.PausePath, "", s.pauseKey()).Status)
 }
 
-func TestAPauseWaitsForCallsAndRefusesNewOnes(t *testing.T) {
+func TestAPauseWaitsForCallsAndThenRefusesNewOnes(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []string{"http", "grpc"} {
 		t.Run(protocol, func(t *testing.T) {
@@ -75,11 +75,14 @@ func TestAPauseWaitsForCallsAndRefusesNewOnes(t *testing.T) {
 			eventually.True(t, func() bool { return g.inside.Load() == 2 }, "the calls reach the app")
 
 			until := callee.pause("stop=calls")
-			require.Contains(t, rig.Next(t, beside(callee, path)).Body, "the app is not listening")
+			// The running calls may be waiting for these, which no other replica can take.
+			running = append(running, beside(callee, path), beside(caller, path))
+			eventually.True(t, func() bool { return g.inside.Load() == 4 }, "the further calls reach the app")
 			until(g.open)
 			for _, r := range running {
 				require.Equal(t, http.StatusOK, rig.Next(t, r).Status)
 			}
+			require.Contains(t, rig.Next(t, beside(callee, path)).Body, "the app is not listening")
 			callee.resume()
 			require.Equal(t, http.StatusOK, caller.Call(http.MethodGet, path, "").Status)
 		})
@@ -98,10 +101,12 @@ func TestAPauseWaitsForAProxiedStream(t *testing.T) {
 
 	until := s.pause("stop=calls")
 	_, err = client.UnaryCall(ctx, &testgrpc.SimpleRequest{})
-	require.Equal(t, codes.Unavailable, status.Code(err), err)
+	require.NoError(t, err)
 	until(func() { require.NoError(t, stream.CloseSend()) })
 	_, err = stream.Recv()
 	require.ErrorIs(t, err, io.EOF)
+	_, err = client.UnaryCall(ctx, &testgrpc.SimpleRequest{})
+	require.Equal(t, codes.Unavailable, status.Code(err), err)
 }
 
 func TestAPauseWaitsForTheEventOfAnInputBinding(t *testing.T) {

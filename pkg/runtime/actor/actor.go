@@ -43,6 +43,8 @@ type Options struct {
 	AppID, Namespace string
 	// App is nil if the app takes no calls. It can still host actors on a stream.
 	App *app.Channel
+	// Gate is that of App. While it is closed and does not drain, only the app itself can call its actors. It may be nil.
+	Gate *app.Gate
 	// SkipConfig keeps the block from asking an HTTP app for its actor types.
 	SkipConfig bool
 	// AskOnlyWithStore delays that request until there is a store for actors, or the API for actors is used.

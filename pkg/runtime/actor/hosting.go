@@ -98,7 +98,7 @@ func (b *Block) Suspend(ctx context.Context) { b.change(ctx, func() { b.suspende
 // HandOver is Suspend for an app that will not come back. While nobody else hosts its types and the app still listens,
 // it keeps them, because their calls would fail otherwise. It returns when they are suspended, or when ctx ends.
 func (b *Block) HandOver(ctx context.Context) {
-	for b.servesAlone(ctx) {
+	for b.ServesAlone(ctx) {
 		if !backoff.Sleep(ctx, successorPoll) {
 			return
 		}
@@ -106,8 +106,11 @@ func (b *Block) HandOver(ctx context.Context) {
 	b.Suspend(ctx)
 }
 
-// servesAlone reports whether the app can take calls of a type that has no other host.
-func (b *Block) servesAlone(ctx context.Context) bool {
+// ServesAlone reports whether the app can take calls of a type that has no other host.
+func (b *Block) ServesAlone(ctx context.Context) bool {
+	if b.placement == nil || b.placement.Serving() != nil {
+		return false
+	}
 	b.mu.Lock()
 	types := slices.Collect(maps.Keys(b.hosted))
 	b.mu.Unlock()

@@ -36,6 +36,7 @@ var (
 type eventStream struct {
 	host       *host.Host
 	maxMessage int
+	gate       *app.Gate // may be nil
 	out        chan *toApp
 	ended      chan struct{}
 	lastID     atomic.Uint64
@@ -53,7 +54,7 @@ func (r rpc) SubscribeActorEventsAlpha1(stream runtimev1.Dapr_SubscribeActorEven
 		return status.Error(codes.FailedPrecondition,
 			"this sidecar has an HTTP app, which names its actor types in GET /dapr/config: to host actors on a stream, use --app-protocol grpc, or no --app-port")
 	}
-	s := &eventStream{host: b.host, maxMessage: b.o.MaxBodySize, out: make(chan *toApp), ended: make(chan struct{})}
+	s := &eventStream{host: b.host, gate: b.o.Gate, maxMessage: b.o.MaxBodySize, out: make(chan *toApp), ended: make(chan struct{})}
 	first, failed := make(chan *fromApp, 1), make(chan error, 1)
 	go func() { failed <- s.read(stream, first) }() // Recv returns when this method has returned
 
@@ -134,6 +135,7 @@ func (s *eventStream) ask(ctx context.Context, id, method string, out *toApp) er
 
 // turn is ask for a turn of an actor, which the stream cannot cancel.
 func (s *eventStream) turn(ctx context.Context, actor Ref, id, method string, out *toApp) (*fromApp, error) {
+	defer s.gate.Count()()
 	answer, err := s.send(ctx, id, out)
 	if err != nil {
 		return nil, err

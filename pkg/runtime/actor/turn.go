@@ -30,6 +30,7 @@ func (b *Block) Invoke(ctx context.Context, actor Ref, req *app.Request) (resp *
 	if err := b.checkStore(actor.Type); err != nil {
 		return nil, err
 	}
+	delete(req.Header, app.RepeatedHeader) // the app may have copied it from another request
 	if b.o.Tracer.On() {
 		tracing.Describe(ctx, spanName(actor, req.Path), spanAttributes(actor)...)
 	}
@@ -128,6 +129,10 @@ var _ host.Handler = handler{}
 
 // Turn implements host.Handler.
 func (h handler) Turn(ctx context.Context, c *host.Call) (resp *app.Response, err error) {
+	if ownCall := !c.Caller.Remote && c.Reminder == nil; !ownCall && h.o.Gate.Closed() && !h.o.Gate.Draining() {
+		return nil, fmt.Errorf("%w: its app is being stopped", host.ErrNotRun)
+	}
+	ctx = h.o.Gate.Pass(ctx)
 	h.beginTurn()
 	defer h.endTurn()
 	method, err := methodOf(c)
@@ -185,7 +190,7 @@ func (h handler) deliver(ctx context.Context, c *host.Call) error {
 // Deactivate implements host.Handler.
 func (h handler) Deactivate(ctx context.Context, actor Ref, why host.Reason) error {
 	began := h.o.Clock.Now()
-	err := h.callbacks.deactivate(ctx, actor)
+	err := h.callbacks.deactivate(h.o.Gate.Pass(ctx), actor)
 	h.noteRefusal(began, err)
 	h.metrics.deactivated(actor.Type, why, err)
 	if err != nil {

@@ -16,8 +16,9 @@ import (
 // Gate knows the calls on which the app works, and can keep new ones from it. The zero value is
 // open. It is safe for concurrent use.
 type Gate struct {
-	mu     sync.Mutex
-	closed atomic.Bool // changed only with mu
+	mu       sync.Mutex
+	closed   atomic.Bool // changed only with mu
+	draining atomic.Bool // changed only with mu
 	// running has a channel for each call, which is closed at the call's end.
 	running map[chan struct{}]struct{}
 }
@@ -33,15 +34,48 @@ func (g *Gate) SetClosed(closed bool) {
 	g.closed.Store(closed)
 }
 
-// Closed reports whether the gate is closed. A nil gate is open.
-func (g *Gate) Closed() bool { return g != nil && g.closed.Load() }
+// SetDraining says whether the app is finishing its running work. That closes the gate for Closed and Enter, but not
+// for a guarded channel.
+func (g *Gate) SetDraining(draining bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.draining.Store(draining)
+}
+
+// Draining returns the value of SetDraining. A nil gate does not drain.
+func (g *Gate) Draining() bool { return g != nil && g.draining.Load() }
+
+// Closed reports whether the gate is closed or draining. A nil gate is open.
+func (g *Gate) Closed() bool { return g != nil && (g.closed.Load() || g.draining.Load()) }
 
 // Enter begins a call. Call leave at its end, once or several times. If the gate is closed, the
 // error wraps ErrNotListening.
-func (g *Gate) Enter() (leave func(), err error) {
+func (g *Gate) Enter() (leave func(), err error) { return g.enterUnless(g.Closed) }
+
+// Count is Enter for a call that runs even if the gate is closed. A nil gate counts nothing.
+func (g *Gate) Count() (leave func()) {
+	if g == nil {
+		return func() {}
+	}
+	leave, _ = g.enterUnless(func() bool { return false })
+	return leave
+}
+
+type passKey struct{}
+
+// Pass returns a context with which the calls of a guarded channel pass the closed gate. It is for calls that running
+// work may be waiting for.
+func (g *Gate) Pass(ctx context.Context) context.Context { return context.WithValue(ctx, passKey{}, g) }
+
+// enterChannel is Enter for a call of a guarded channel.
+func (g *Gate) enterChannel(ctx context.Context) (leave func(), err error) {
+	return g.enterUnless(func() bool { return g.closed.Load() && ctx.Value(passKey{}) != g })
+}
+
+func (g *Gate) enterUnless(refuses func() bool) (leave func(), err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.closed.Load() {
+	if refuses() {
 		return nil, errGateClosed
 	}
 	if g.running == nil {
@@ -102,7 +136,7 @@ type gatedHTTP struct {
 }
 
 func (t gatedHTTP) invoke(ctx context.Context, req *Request) (*Response, error) {
-	leave, err := t.gate.Enter()
+	leave, err := t.gate.enterChannel(ctx)
 	if err != nil {
 		return nil, ErrNotListening
 	}
@@ -117,7 +151,7 @@ func (t gatedHTTP) invoke(ctx context.Context, req *Request) (*Response, error) 
 
 func (g *Gate) unary(ctx context.Context, method string, in, out any, conn *grpc.ClientConn, call grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	if method != runtimev1.AppCallbackHealthCheck_HealthCheck_FullMethodName {
-		leave, err := g.Enter()
+		leave, err := g.enterChannel(ctx)
 		if err != nil {
 			return err
 		}
@@ -127,7 +161,7 @@ func (g *Gate) unary(ctx context.Context, method string, in, out any, conn *grpc
 }
 
 func (g *Gate) stream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
-	leave, err := g.Enter()
+	leave, err := g.enterChannel(ctx)
 	if err != nil {
 		return nil, err
 	}

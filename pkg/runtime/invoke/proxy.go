@@ -155,7 +155,7 @@ func (b *Block) callApp(ctx context.Context, p *proxied) (*proxyAnswer, error) {
 		if session != nil {
 			to = session.App
 		}
-		answer, err := p.callChannel(ctx, to)
+		answer, err := p.callChannel(b.whileDraining(ctx), to)
 		switch {
 		case session.Gone(err):
 			continue

@@ -103,6 +103,14 @@ func (b *Block) refuseIfStopping(header map[string][]string, failoverKey, lastRe
 	return nil
 }
 
+// whileDraining lets a call reach an app that is finishing its running work, which may be waiting for that call.
+func (b *Block) whileDraining(ctx context.Context) context.Context {
+	if b.o.Gate.Draining() {
+		return b.o.Gate.Pass(ctx)
+	}
+	return ctx
+}
+
 // servesItself reports whether a call goes straight to this sidecar's app. An app that is being stopped may still
 // call its own app ID after it has closed its port.
 func (b *Block) servesItself(ctx context.Context, c callee) bool {

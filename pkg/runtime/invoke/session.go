@@ -35,7 +35,7 @@ func (b *Block) deliver(ctx context.Context, req *app.Request) (resp *app.Respon
 	if b.o.App == nil {
 		return nil, status.Error(codes.Internal, errNoApp.Error())
 	}
-	resp, err = b.o.App.Invoke(ctx, req)
+	resp, err = b.o.App.Invoke(b.whileDraining(ctx), req)
 	if b.o.Sessions.IsHolder() {
 		err = unrepeatable(err)
 	}

@@ -16,7 +16,7 @@ import (
 
 func (s *Sidecar) newActors(states *state.Block, rules *resiliency.Rules) *actor.Block {
 	o := actor.Options{
-		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, SkipConfig: slices.Contains(s.o.DisableInitEndpoints, "config"),
+		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, Gate: &s.drain.gate, SkipConfig: slices.Contains(s.o.DisableInitEndpoints, "config"),
 		AskOnlyWithStore: len(s.o.PlacementAddresses) == 0, // the user has not asked for the local placement
 		WaitApp:          s.ready.WaitAppAlive, SetReady: func(reason string) { s.ready.Set(health.TargetActors, reason) }, CheckAccess: s.invoke.CheckAccess,
 		DialPlacement: s.placementDialer(), WhyNoPlacement: s.o.whyNoPlacement(), Round: s.o.DisseminateTimeout,
@@ -38,9 +38,14 @@ func (s *Sidecar) newActors(states *state.Block, rules *resiliency.Rules) *actor
 	return actor.New(o)
 }
 
-// leaveActors drains the app's actors within the grace period, and hands them to other sidecars.
+// leaveActors drains the app's actors within the grace period, and hands them to other sidecars. If there are
+// none, the running work has half of that time, because it may call the actors.
 func (s *Sidecar) leaveActors(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.o.GracefulShutdown)
 	defer cancel()
+	if s.actors.ServesAlone(ctx) {
+		s.drain.close()
+		s.drain.stop(ctx, s.o.GracefulShutdown/2)
+	}
 	s.actors.Leave(ctx)
 }

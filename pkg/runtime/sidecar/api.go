@@ -67,7 +67,7 @@ func (s *Sidecar) newServers() (*servers, error) {
 		Log: telemetry.Scope(s.base, "dapr.runtime.grpc.api"),
 		Extra: []grpc.ServerOption{
 			grpc.ForceServerCodecV2(peer.Codec()), // to pass on calls of services of apps
-			grpc.ChainStreamInterceptor(s.pause.intercept),
+			grpc.ChainStreamInterceptor(s.gateSubscriptions),
 		},
 	}
 	s.noteCalls(&api, &rpc)

@@ -38,10 +38,10 @@ func (s *Sidecar) newApp() (*app.Channel, error) {
 		}
 	}
 	channel, err := app.New(options)
-	if err != nil || o.inPod() { // an app that drains still gets deactivations, and calls that no other replica takes
-		return channel, err
+	if err != nil {
+		return nil, err
 	}
-	return channel, s.pause.gate.Guard(channel)
+	return channel, s.drain.gate.Guard(channel)
 }
 
 // appOptions describes the app, without its health checks.

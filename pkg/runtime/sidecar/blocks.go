@@ -61,7 +61,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	s.secrets = secret.New(secret.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics})
 	s.middleware = middleware.New(s.base)
 	s.invoke = invoke.New(invoke.Options{
-		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, Gate: &s.pause.gate, Middleware: s.middleware.ForApp, OpenResolver: s.openResolver, InternalPort: portOf(s.listeners.internal),
+		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, Gate: &s.drain.gate, Middleware: s.middleware.ForApp, OpenResolver: s.openResolver, InternalPort: portOf(s.listeners.internal),
 		HostAddress: s.hostAddress(), Credentials: s.identity.peers(), DisableDirect: s.o.DisableDirect, MaxBodySize: s.o.messageLimit(), Rules: rules, Metrics: s.metrics, Tracer: s.tracer, Log: s.log,
 		Sessions: s.sessions, Work: s.work, Hooks: hooks, Symptoms: s.symptoms,
 	})

@@ -2,95 +2,92 @@ package sidecar
 
 import (
 	"context"
-	"crypto/subtle"
-	"errors"
-	"fmt"
-	"net"
-	"net/http"
+	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/prestop"
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/actor"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/health"
 )
 
-// The kubelet sends a native sidecar SIGTERM only after the app has exited. But it runs all preStop hooks of a pod
-// as soon as that terminates, so the injector adds one that runs "daprd --pre-stop". That process tells the sidecar
-// through a socket, which only the pod's network reaches. Like the shutdown API, the socket demands the API token.
+// portPoll is how often a drain that waits for running work checks whether the app still listens.
+const portPoll = 100 * time.Millisecond
 
-const (
-	tokenHeader = "Dapr-Api-Token"
-	// preStopTimeout limits how long the hook waits. A sidecar that is still starting reads the request later.
-	preStopTimeout = 2 * time.Second
-)
-
-// inPod reports whether the sidecar ends with a pod, while other replicas take over.
-func (o *Options) inPod() bool { return o.Mode == ModeKubernetes || o.PreStopSocket != "" }
-
-// requestDrain implements --pre-stop.
-func requestDrain(ctx context.Context, o *Options) error {
-	if o.PreStopSocket == "" {
-		return fmt.Errorf("--pre-stop needs the variable %s, which the injector gives a sidecar with this hook", prestop.Variable)
-	}
-	ctx, cancel := context.WithTimeout(ctx, preStopTimeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://sidecar/", http.NoBody)
-	if err != nil {
-		return err
-	}
-	req.Header.Set(tokenHeader, o.APIToken)
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", o.PreStopSocket)
-	}}
-	resp, err := transport.RoundTrip(req)
-	if err != nil {
-		return fmt.Errorf("tell the sidecar that its pod is terminating: %w", err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusNoContent {
-		return errors.New("the sidecar has refused the request to drain: run the hook with the sidecar's DAPR_API_TOKEN")
-	}
-	return nil
+// drain takes the work from an app that is about to stop. The preStop hook and "dapr stop" share its sequence:
+//
+//  1. New events, jobs and activities go to other replicas. So do invocations, if another replica takes them.
+//  2. The running work finishes. It can call the app and its actors, also through other apps.
+//  3. The actors move to other replicas, where their remaining turns and deactivations can call them.
+//
+// They differ only in the end. A pod's app exits by itself, so the last replica keeps its actors until then: see
+// handOverActors. "dapr stop" ends the app, so stop also takes them from the last replica, and closes the gate.
+type drain struct {
+	gate   app.Gate
+	app    *app.Channel // nil if the app takes no calls
+	actors *actor.Block
+	ready  *health.Readiness
 }
 
-// servePreStop answers requestDrain.
-func (s *Sidecar) servePreStop(w http.ResponseWriter, r *http.Request) {
-	if subtle.ConstantTimeCompare([]byte(r.Header.Get(tokenHeader)), []byte(s.o.APIToken)) != 1 {
-		w.WriteHeader(http.StatusUnauthorized)
-		return
+// setNoEvents ends the subscriptions, input bindings and jobs, or begins them again.
+func (d *drain) setNoEvents(none bool) {
+	reason := ""
+	if none {
+		reason = "the app is being stopped"
 	}
-	s.drain()
-	w.WriteHeader(http.StatusNoContent)
+	d.ready.Set(health.TargetPause, reason)
 }
 
-// drain sends new calls, events, jobs and activities to other replicas, and makes handOverActors begin. The app can
-// finish its running work, and use the API, until the sidecar ends. drain does not block, and may be called again.
-func (s *Sidecar) drain() {
-	s.startDrain.Do(func() {
-		s.log.Info("the pod is terminating, so other replicas get its new work and its actors")
-		close(s.draining)
-		s.pause.gate.SetClosed(true)
-		s.pause.setNoEvents(true)
+// awaitRunning waits up to a limit for the work that is running now. It does not wait for an app that has closed its
+// port, because only other replicas can take the calls of that work.
+func (d *drain) awaitRunning(ctx context.Context, limit time.Duration) {
+	waiting, end := context.WithCancel(context.WithoutCancel(ctx)) // after a deadline, the gate would forget the work
+	defer context.AfterFunc(ctx, end)()
+	defer time.AfterFunc(limit, end).Stop()
+	var polling sync.WaitGroup
+	polling.Go(func() {
+		for d.app != nil && backoff.Sleep(waiting, portPoll) {
+			if d.app.Refuses(waiting) {
+				end()
+			}
+		}
 	})
+	d.gate.Wait(waiting)
+	end()
+	polling.Wait()
 }
 
-// handOverActors gives the app's actors to other replicas when the sidecar drains, unless ctx ends first.
-func (s *Sidecar) handOverActors(ctx context.Context) {
-	select {
-	case <-s.draining:
-		s.actors.HandOver(ctx)
-	case <-ctx.Done():
-	}
+// await waits up to a limit for the work that is running now, and returns the number of late calls.
+func (d *drain) await(ctx context.Context, limit time.Duration) (late int) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return d.gate.Wait(ctx)
 }
 
-// afterGrace calls cut when the app has had enough time for an event whose subscription has just ended. While the
-// sidecar drains, that time begins only with its own end: until then, the pod's grace period is the limit.
-func (s *Sidecar) afterGrace(grace time.Duration, cut func()) {
-	select {
-	case <-s.draining:
-		go func() {
-			<-s.signalled
-			time.AfterFunc(grace, cut)
-		}()
-	default:
-		time.AfterFunc(grace, cut)
+// close keeps all new work from the app, except invocations and actor calls that nobody else takes. stop must follow.
+func (d *drain) close() {
+	d.gate.SetDraining(true)
+	d.gate.SetClosed(true)
+}
+
+// stop finishes the sequence after close. The running work has the time wait, and the deactivations have until ctx
+// ends. It returns the number of calls that are still running.
+func (d *drain) stop(ctx context.Context, wait time.Duration) (late int) {
+	deadline := time.Now().Add(wait)
+	d.awaitRunning(ctx, wait)
+	if !d.actors.ServesAlone(ctx) {
+		d.actors.Suspend(ctx)
 	}
+	// The calls that nobody else could take meanwhile may finish too, and can still call the last replica's actors.
+	d.gate.SetDraining(false)
+	late = d.await(ctx, time.Until(deadline))
+	d.actors.Suspend(ctx)
+	return late
+}
+
+// resume ends close and setNoEvents.
+func (d *drain) resume(ctx context.Context) {
+	d.gate.SetClosed(false)
+	d.setNoEvents(false)
+	d.actors.Resume(ctx)
 }

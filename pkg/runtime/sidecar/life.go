@@ -143,7 +143,7 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 		})
 		err = s.follow(ctx, updates, reload, failed)
 		if err == nil && s.o.inPod() {
-			s.drain()
+			s.terminate()
 		}
 		if err == nil && s.o.BlockShutdown > 0 {
 			each(s.blocks, func(b block.Streamer) { b.EndStreams() })

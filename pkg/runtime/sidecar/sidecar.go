@@ -78,7 +78,8 @@ type Sidecar struct {
 	kept *keptapp.App
 
 	ready      *health.Readiness
-	pause      *pause
+	drain      *drain
+	pauseKey   string // see pauseRoutes
 	metrics    *telemetry.Metrics
 	tracer     *tracing.Tracer
 	symptoms   *symptoms.Recorder
@@ -105,10 +106,10 @@ type Sidecar struct {
 	end context.CancelCauseFunc
 	// asked has the cause of the first call of end. After a signal, the context of Run cannot tell it.
 	asked chan error
-	// signalled is closed when the sidecar begins to end. draining is closed when its pod terminates.
-	signalled  <-chan struct{}
-	draining   chan struct{}
-	startDrain sync.Once
+	// signalled is closed when the sidecar begins to end. terminating is closed when its pod terminates.
+	signalled     <-chan struct{}
+	terminating   chan struct{}
+	terminateOnce sync.Once
 }
 
 // New opens the ports, adds the sidecar to the registry of this machine and
@@ -138,7 +139,7 @@ func newWith(more []block.Block, o *Options, env LookupEnv, log *slog.Logger) (*
 	s := &Sidecar{
 		o: o, lookupEnv: env, base: log, log: telemetry.Scope(log, scopeRuntime), started: time.Now(),
 		listeners: l, warned: make(map[string]bool), ready: health.New(o.AppID), metrics: telemetry.NewMetrics(o.AppID),
-		draining: make(chan struct{}), symptoms: recorder,
+		terminating: make(chan struct{}), symptoms: recorder,
 	}
 	s.source = disk(o, withOwnVariables(env, o, s))
 	if o.SameUserOnly && o.Mode == ModeStandalone {
@@ -186,7 +187,7 @@ func (s *Sidecar) build(more []block.Block) (err error) {
 	name := rand.Text()
 	s.scheduler = s.newScheduler(name)
 	s.work = s.newTracker(name)
-	s.pause = &pause{key: rand.Text(), ready: s.ready, work: s.work, log: s.log}
+	s.drain, s.pauseKey = &drain{ready: s.ready}, rand.Text()
 	if s.app, err = s.newApp(); err != nil {
 		return err
 	}
@@ -194,7 +195,8 @@ func (s *Sidecar) build(more []block.Block) (err error) {
 	if s.sessions != nil {
 		s.blocks = append(s.blocks, s.sessions)
 	}
-	s.pause.actors, s.owners = s.actors, owners(s.blocks)
+	s.drain.app, s.drain.actors = s.app, s.actors
+	s.owners = owners(s.blocks)
 	s.explainAbsent()
 	s.opener = opener.New(s.ready, s.metrics, s.log)
 	s.opener.Strict = s.o.StrictComponents

@@ -23,7 +23,7 @@ func (s *Sidecar) newWorkflows(states *state.Block, events *pubsub.Block) (*acce
 	policies := access.New(access.Options{AppID: s.o.AppID, MTLS: own != nil, Log: log, Metrics: s.metrics})
 	signer := signing.New(signing.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Identity: own, Log: log, Metrics: s.metrics})
 	return policies, signer, workflow.New(workflow.Options{
-		AppID: s.o.AppID, Namespace: s.o.Namespace, Store: states, Actors: s.actors, Scheduler: s.scheduler, Work: s.work, Gate: &s.pause.gate,
+		AppID: s.o.AppID, Namespace: s.o.Namespace, Store: states, Actors: s.actors, Scheduler: s.scheduler, Work: s.work, Gate: &s.drain.gate,
 		WhyNoPlacement: s.o.whyNoPlacement(), WhyNoScheduler: s.o.whyNoScheduler(), MaxBodySize: s.o.messageLimit(), Broker: lifecycleBroker{events},
 		Access: policies, Signer: signer, MCP: s.mcp, Clock: s.test.Clock(), Hooks: testhooks.Of(s.test), Tracer: s.tracer, Log: s.base, Metrics: s.metrics,
 		Symptoms: s.symptoms, PingInterval: s.o.workerPings,
