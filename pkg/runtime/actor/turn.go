@@ -30,7 +30,9 @@ func (b *Block) Invoke(ctx context.Context, actor Ref, req *app.Request) (resp *
 	if err := b.checkStore(actor.Type); err != nil {
 		return nil, err
 	}
-	delete(req.Header, app.RepeatedHeader) // the app may have copied it from another request
+	// Only sidecars set these, but the app may have copied them from another request.
+	delete(req.Header, app.RepeatedHeader)
+	delete(req.Header, "Dapr-Callee-App-Id")
 	if b.o.Tracer.On() {
 		tracing.Describe(ctx, spanName(actor, req.Path), spanAttributes(actor)...)
 	}

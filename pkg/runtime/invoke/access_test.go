@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"net/http"
 	"net/url"
 	"testing"
@@ -11,8 +12,11 @@ import (
 	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	testgrpc "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
@@ -34,7 +38,7 @@ func TestCertificateNamesTheCaller(t *testing.T) {
 	s := start(t, t.TempDir(), "callee", withApp(t, app.HTTP, serve(t, func(_ http.ResponseWriter, r *http.Request) { received = r.Header })))
 	call := func(ctx context.Context) {
 		resp, err := s.block.ServeInvoke(ctx, &app.Request{Path: "m", Header: http.Header{
-			"Dapr-Caller-App-Id": {"till", "boss"}, "Dapr-Caller-Namespace": {"bank"},
+			"Dapr-Caller-App-Id": {"till", "boss"}, "Dapr-Caller-Namespace": {"bank"}, "Dapr-Callee-App-Id": {"vault", "callee"},
 		}})
 		require.NoError(t, err)
 		require.NoError(t, resp.Close())
@@ -42,6 +46,7 @@ func TestCertificateNamesTheCaller(t *testing.T) {
 	call(fromTill(t.Context()))
 	require.Equal(t, []string{"till"}, received["Dapr-Caller-App-Id"])
 	require.Equal(t, []string{"shop"}, received["Dapr-Caller-Namespace"])
+	require.Equal(t, []string{"callee"}, received["Dapr-Callee-App-Id"])
 	call(t.Context())
 	require.Equal(t, []string{"bank"}, received["Dapr-Caller-Namespace"], "without mTLS")
 }
@@ -75,5 +80,51 @@ func TestCallbacksAreNotProxied(t *testing.T) {
 			require.Equal(t, codes.Unimplemented, status.Code(err), method)
 			require.ErrorContains(t, err, "unknown method "+method)
 		}
+	}
+}
+
+// identityApp responds with the headers that name the caller and the called app.
+type identityApp struct {
+	testgrpc.UnimplementedTestServiceServer
+}
+
+func (identityApp) UnaryCall(ctx context.Context, _ *testgrpc.SimpleRequest) (*testgrpc.SimpleResponse, error) {
+	md, _ := metadata.FromIncomingContext(ctx)
+	return &testgrpc.SimpleResponse{Username: fmt.Sprint(md[callerMD], md[callerNamespaceMD], md[calleeMD])}, nil
+}
+
+func TestAProxiedCallCannotNameAnotherCaller(t *testing.T) {
+	folder := t.TempDir()
+	own := start(t, folder, "orders", withApp(t, app.GRPC, serveTestService(t, identityApp{})))
+	for want, caller := range map[string]*stack{"[shop] [default] [orders]": start(t, folder, "shop"), "[orders] [default] [orders]": own} {
+		ctx := metadata.AppendToOutgoingContext(t.Context(), appIDHeader, "orders", callerMD, "admin", callerNamespaceMD, "bank", calleeMD, "vault")
+		resp, err := testgrpc.NewTestServiceClient(caller.api).UnaryCall(ctx, &testgrpc.SimpleRequest{})
+		require.NoError(t, err)
+		require.Equal(t, want, resp.GetUsername())
+	}
+}
+
+// A sidecar that relayed a call would lend its identity to the caller.
+func TestTheInternalPortProxiesOnlyToItsOwnApp(t *testing.T) {
+	folder, internal, address := t.TempDir(), listen(t), serveTestService(t, identityApp{})
+	startOn(t, internal, false, folder, "orders", withApp(t, app.GRPC, address), func(o *Options) { o.Namespace = "prod" })
+	start(t, folder, "vault", withApp(t, app.GRPC, address), func(o *Options) { o.Namespace = "prod" })
+	conn, err := grpc.NewClient(internal.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	require.NoError(t, err)
+	defer conn.Close()
+	for _, tt := range []struct {
+		md   []string
+		want codes.Code
+	}{
+		{[]string{calleeMD, "orders"}, codes.OK},
+		{[]string{calleeMD, "orders", appIDHeader, "orders.prod"}, codes.OK},
+		{[]string{appIDHeader, "vault"}, codes.PermissionDenied},
+		{[]string{calleeMD, "vault", appIDHeader, "orders"}, codes.PermissionDenied},
+		{[]string{appIDHeader, "orders.staging"}, codes.PermissionDenied},
+		{[]string{calleeMD, "orders.staging"}, codes.PermissionDenied},
+		{[]string{calleeMD, "orders", appIDHeader, "orders.staging"}, codes.PermissionDenied},
+	} {
+		_, err := testgrpc.NewTestServiceClient(conn).UnaryCall(metadata.AppendToOutgoingContext(t.Context(), tt.md...), &testgrpc.SimpleRequest{})
+		require.Equal(t, tt.want, status.Code(err), tt.md)
 	}
 }

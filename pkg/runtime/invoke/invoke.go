@@ -380,6 +380,7 @@ func (b *Block) ServeInvoke(ctx context.Context, req *app.Request) (*app.Respons
 	if err := b.receivePaths(req); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
+	req.Header["Dapr-Callee-App-Id"] = b.caller // this sidecar's app ID
 	metrics := b.metrics.caller(setCaller(ctx, req.Header, "Dapr-Caller-App-Id", "Dapr-Caller-Namespace"))
 	metrics.received.Inc()
 	if err := b.checkAccess(ctx, req); err != nil {

@@ -84,6 +84,18 @@ func TestAccessRulesDecideOnWhatTheAppGets(t *testing.T) {
 	}
 }
 
+// A gRPC caller sends its method as it is, and an HTTP caller can escape it twice.
+func TestAnEscapedMethodCannotAvoidADenial(t *testing.T) {
+	s := start(t, t.TempDir(), "callee", withApp(t, app.HTTP, serve(t, mirror)))
+	s.block.access.Store(denyAdmin(t))
+	for _, method := range []string{"admin%2Fsecret", "admin%5csecret", `admin\secret`, "a/%2E%2E/admin", "public/x%2F..%2F..%2Fadmin", "%61dmin/secret", "admin;x/secret"} {
+		req := &app.Request{Path: method, Header: http.Header{}}
+		require.NoError(t, setPaths(req))
+		_, err := s.block.ServeInvoke(fromTill(t.Context()), req)
+		require.Equal(t, codes.PermissionDenied, status.Code(err), method)
+	}
+}
+
 func TestDeniedGRPCCallsNameTheCode(t *testing.T) {
 	folder := t.TempDir()
 	start(t, folder, "callee", withApp(t, app.GRPC, serveTestService(t, new(flakyApp)))).block.access.Store(denyAdmin(t))

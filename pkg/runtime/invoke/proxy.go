@@ -2,6 +2,7 @@ package invoke
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
@@ -52,6 +53,7 @@ func (b *Block) ProxyFromApp(_ any, in grpc.ServerStream) error {
 	md.Set(callerMD, b.o.AppID)
 	md.Set(callerNamespaceMD, b.o.Namespace)
 	md.Set(calleeMD, c.appID)
+	md.Set(appIDHeader, ids[0])
 	md.Delete(apiTokenMD) // it is for this sidecar, not for the app
 	removeSignalKeys(md)
 	p := newProxied(in, method, md)
@@ -113,15 +115,15 @@ func (b *Block) ProxyFromPeer(_ any, in grpc.ServerStream) error {
 	if err != nil {
 		return err
 	}
-	ids := md.Get(calleeMD)
-	if len(ids) == 0 {
-		ids = md.Get(appIDHeader)
-	}
-	if len(ids) == 0 {
+	// Only the target that the calling app has named can have a namespace.
+	targets := slices.Concat(md[calleeMD], md[appIDHeader])
+	if len(targets) == 0 {
 		return status.Errorf(codes.Unimplemented, "unknown method %s", method)
 	}
-	if c, err := b.parse(ids[0]); err != nil || c.appID != b.o.AppID {
-		return status.Errorf(codes.PermissionDenied, "this is the sidecar of %s, not of %s", b.o.AppID, ids[0])
+	for _, target := range targets {
+		if c, err := b.parse(target); err != nil || c != b.self() {
+			return status.Errorf(codes.PermissionDenied, "this is the sidecar of %s in the namespace %s, not of %.200q", b.o.AppID, b.o.Namespace, target)
+		}
 	}
 	if err := b.refuseIfStopping(md, failoverMD, lastResortMD); err != nil {
 		return err

@@ -114,7 +114,7 @@ func (b *Block) whileDraining(ctx context.Context) context.Context {
 // servesItself reports whether a call goes straight to this sidecar's app. An app that is being stopped may still
 // call its own app ID after it has closed its port.
 func (b *Block) servesItself(ctx context.Context, c callee) bool {
-	if c.appID != b.o.AppID || c.namespace != b.o.Namespace {
+	if c != b.self() {
 		return false
 	}
 	return !b.o.Gate.Closed() || b.o.App == nil || !b.o.App.Refuses(ctx)

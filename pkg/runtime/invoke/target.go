@@ -19,6 +19,9 @@ const (
 // callee is the called app.
 type callee struct{ appID, namespace string }
 
+// self returns the app of this sidecar.
+func (b *Block) self() callee { return callee{appID: b.o.AppID, namespace: b.o.Namespace} }
+
 // parse parses "app" or "app.namespace".
 func (b *Block) parse(target string) (callee, error) {
 	id, namespace, has := strings.Cut(target, ".")
