@@ -3,6 +3,7 @@ package security
 import (
 	"cmp"
 	"fmt"
+	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -87,7 +88,7 @@ func NewPolicy(r AccessRules) (*Policy, error) {
 			if o.allow, err = action(o.field+".action", rule.Action, false); err != nil {
 				return nil, err
 			}
-			ap.paths.add(p.segments(rule.Name), o)
+			ap.paths.add(p.segments(p.pattern(rule.Name)), o)
 			operations[j] = o
 		}
 		for _, o := range operations {
@@ -133,7 +134,7 @@ func (p *Policy) warn(app *appPolicy, o *operation) {
 		}
 	}
 	// A path that the rule is meant for: its own name, without wildcards.
-	example := p.segments(path.Clean("/" + strings.ReplaceAll(o.Name, "*", "x")))
+	example := p.segments(path.Clean("/" + strings.ReplaceAll(p.pattern(o.Name), "*", "x")))
 	switch first := app.paths.find(example); {
 	case first == nil:
 		warn("matches no call: begin its name with one slash and do not end it with one; \"*\" alone can only be the last segment")
@@ -160,6 +161,16 @@ func (p *Policy) Allow(caller *ID, method, verb string) Decision {
 		return Decision{Allowed: app.allowDefault, ByApp: true, Reason: fmt.Sprintf("no operation of the policy for %s matches, so its default action applies", caller)}
 	}
 	return Decision{Allowed: o.allow, ByApp: true, Reason: fmt.Sprintf("the operation %s of the policy for %s decides", o.Name, caller)}
+}
+
+// pattern returns the name of an operation as the rules see the path of a call: unescaped, for an HTTP app. An escaped
+// star stays as it is, so that it never becomes a wildcard.
+func (p *Policy) pattern(name string) string {
+	plain, err := url.PathUnescape(name)
+	if !p.http || err != nil || strings.Count(plain, "*") != strings.Count(name, "*") {
+		return name
+	}
+	return plain
 }
 
 func (p *Policy) segments(name string) []string {

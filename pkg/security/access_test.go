@@ -198,3 +198,12 @@ func FuzzPolicy(f *testing.F) {
 		}
 	})
 }
+
+func TestARuleWithEscapesMatchesEverySpelling(t *testing.T) {
+	p, err := NewPolicy(AccessRules{HTTP: true, Apps: []AppRules{{AppID: "app1", DefaultAction: allow, Operations: ops("deny /my%20files", "deny /all%2A")}}})
+	require.NoError(t, err)
+	require.Empty(t, p.Warnings())
+	for path, allowed := range map[string]bool{"/my%20files": false, "/%6Dy%20files/a": false, "/my%20files;v=1": false, "/myfiles": true, "/allowed": true} {
+		require.Equal(t, allowed, p.AllowPath(callers["app1"], path, "GET").Allowed, path)
+	}
+}
