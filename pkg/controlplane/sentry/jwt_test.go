@@ -216,6 +216,7 @@ func TestAllowedHostsBehindAProxy(t *testing.T) {
 		newOIDC(oidcOptions{allowedHosts: []string{c.allowed}}, &ca{}).ServeHTTP(rec, req)
 		require.Equal(t, c.code, rec.Code, c)
 		if c.code == http.StatusOK {
+			require.Equal(t, "no-store", rec.Header().Get("Cache-Control"))
 			require.Contains(t, rec.Body.String(), `"issuer":"http://`+c.issuer+`","jwks_uri":"http://`+c.issuer+`/jwks.json"`)
 		}
 	}

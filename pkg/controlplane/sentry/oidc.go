@@ -24,6 +24,9 @@ type oidcOptions struct {
 func newOIDC(o oidcOptions, c *ca) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+o.pathPrefix+"/.well-known/openid-configuration", func(w http.ResponseWriter, r *http.Request) {
+		if o.issuer == "" { // a shared cache must not give one client's host to the others
+			w.Header().Set("Cache-Control", "no-store")
+		}
 		writeJSON(w, o.discovery(r.Host))
 	})
 	mux.HandleFunc("GET "+o.pathPrefix+"/jwks.json", func(w http.ResponseWriter, _ *http.Request) {
