@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/mod/modfile"
+	"golang.org/x/mod/semver"
 
 	"github.com/hyperdapr/dapr/test/programs"
 )
@@ -63,4 +64,9 @@ func requiredModules(t *testing.T, name string) map[string]string {
 		versions[required.Mod.Path] = required.Mod.Version
 	}
 	return versions
+}
+
+// Older versions of go-jose crash or hang on a crafted key set or token, such as those of a trust bundle.
+func TestGoJoseHasItsSecurityFixes(t *testing.T) {
+	require.GreaterOrEqual(t, semver.Compare(requiredModules(t, "go.mod")["github.com/go-jose/go-jose/v4"], "v4.1.6"), 0)
 }

@@ -84,3 +84,38 @@ func TestNoAppAddsRemindersToTheWorkflowsOfAnother(t *testing.T) {
 		require.NoError(t, w.trySchedule(key, in("1h"), false))
 	}
 }
+
+func TestNoAppRemovesTheRemindersOfAnothersWorkflows(t *testing.T) {
+	w := start(t, newStore(), scheduler.Options{GuardReminders: true})
+	result := reminder("dapr.internal.default.bank.workflow", "order-1", "activity-result-1")
+	result.AppID = "bank"
+	w.schedule(result, in("0s"))
+
+	// The key of this actor type begins that of every reserved one.
+	_, err := w.DeleteByMetadata(t.Context(), &pb.DeleteByMetadataRequest{Metadata: reminder("dapr", "", "").Metadata(), IdPrefixMatch: new(true)})
+	require.NoError(t, err)
+	foreign, ended := reminder(result.ActorType, result.ActorID, result.Name), make(chan error, 1)
+	for _, call := range []func() error{
+		func() error { return w.trySchedule(foreign, in("0s"), true) },
+		func() error { return w.delete(foreign) },
+	} {
+		go func() { ended <- call() }()
+		eventually.True(t, w.clock.HasWaiters, "the call waits")
+		w.clock.Step(time.Minute)
+		assertStatus(t, <-ended, codes.PermissionDenied, "another app has registered the reminder")
+	}
+	require.Len(t, w.records(), 1)
+	require.Equal(t, result, w.records()[0].Key)
+}
+
+func TestNoAppLimitsTheActivitiesOfAnother(t *testing.T) {
+	const activities = "dapr.internal.default.shop.activity"
+	w := start(t, newStore(), scheduler.Options{GuardReminders: true})
+	w.connect(&pb.WatchJobsRequestInitial{Namespace: "default", AppId: "web", ConcurrencyLimits: []*pb.ConcurrencyLimit{
+		{MaxConcurrent: 1, Target: &pb.ConcurrencyLimit_Actor{Actor: &pb.ConcurrencyLimitActor{Type: activities}}},
+	}})
+	s := w.connect(shop(activities))
+	w.schedule(reminder(activities, "1", "a"), in("0s"))
+	w.schedule(reminder(activities, "2", "b"), in("0s"))
+	require.ElementsMatch(t, []string{"a", "b"}, []string{s.next().GetName(), s.next().GetName()})
+}

@@ -464,6 +464,22 @@ func TestFilter(t *testing.T) {
 	}
 }
 
+// The fallback invokes the app or URL that a header names.
+func TestNoSpellingOfTheHealthCheckReachesTheFallbackWithoutAToken(t *testing.T) {
+	rs := routes("GET /v1.0/healthz")
+	rs[0].AlwaysAllowed = true
+	h := httpapi.New(httpapi.Options{Token: "s3cret", Routes: rs, Fallback: func(_ http.ResponseWriter, r *http.Request) error {
+		t.Errorf("%s has reached the fallback", r.RequestURI)
+		return nil
+	}})
+	for _, target := range []string{"/v1.0/healthz", "/v1.0/healt%68z", "/v1.0%2Fhealthz", "/v1.0//healthz", "/v1.0/healthz/", "/v1.0/healthz/../a", "/a/../v1.0/healthz", "/a?/v1.0/healthz"} {
+		r, rec := httptest.NewRequest("GET", target, nil), httptest.NewRecorder()
+		r.Header.Set("Dapr-App-Id", "orders")
+		h.ServeHTTP(rec, r)
+		require.Contains(t, []string{"invalid api token\n", "GET /v1.0/healthz"}, rec.Body.String(), target)
+	}
+}
+
 func TestPublicServer(t *testing.T) {
 	rs := routes("GET /v1.0/metadata", "GET /v1.0/state/{store}/{key}")
 	rs[0].Public = true
