@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/Masterminds/semver/v3"
@@ -24,6 +25,8 @@ type UpgradeOptions struct {
 	Namespace string
 	// Change edits the values of the existing installation. It may be nil.
 	Change func(helm.Values) error
+	// Unset names values of the existing installation, such as "global.logAsJson", that are removed before Change runs.
+	Unset []string
 	// Timeout bounds the upgrade, and separately the rollback.
 	Timeout time.Duration
 }
@@ -45,10 +48,14 @@ type UpgradePlan struct {
 	// Warnings are the chart's warnings about the values, and say if the scheduler is left
 	// out for lack of a volume.
 	Warnings []string
+	// Pauses are sentences that say which work of the apps pauses, for how long, and why.
+	Pauses []string
 
 	// unfinished means that a later upgrade than that of previous failed or was interrupted. It may
 	// have changed some objects.
 	unfinished bool
+	// unsets means that the release's record loses values, even if no object changes.
+	unsets bool
 
 	runner   helm.Runner
 	request  helm.Request
@@ -67,7 +74,7 @@ type UpgradePlan struct {
 
 // Empty reports whether there is nothing to upgrade.
 func (p *UpgradePlan) Empty() bool {
-	return !p.unfinished && len(p.Objects) == 0 && !slices.ContainsFunc(p.CRDs, func(c kubernetes.CRDChange) bool { return c.Action != kubernetes.Keep })
+	return !p.unfinished && !p.unsets && len(p.Objects) == 0 && !slices.ContainsFunc(p.CRDs, func(c kubernetes.CRDChange) bool { return c.Action != kubernetes.Keep })
 }
 
 // PlanUpgrade finds out what an upgrade changes, and makes all checks that need no
@@ -85,7 +92,7 @@ func (c *ControlPlane) PlanUpgrade(ctx context.Context, o UpgradeOptions) (*Upgr
 	if err := c.refuseDapr(ctx, newest.Namespace, false); err != nil {
 		return nil, err
 	}
-	p := &UpgradePlan{Namespace: newest.Namespace, timeout: o.Timeout}
+	p := &UpgradePlan{Namespace: newest.Namespace, timeout: o.Timeout, unsets: len(o.Unset) > 0}
 	if p.runner, err = c.Helm(p.Namespace); err != nil {
 		return nil, err
 	}
@@ -113,6 +120,9 @@ func (c *ControlPlane) PlanUpgrade(ctx context.Context, o UpgradeOptions) (*Upgr
 		return nil, err
 	}
 	if err := c.findMissing(ctx, p, next); err != nil {
+		return nil, err
+	}
+	if err := c.planPauses(ctx, p, newest, next); err != nil {
 		return nil, err
 	}
 	p.Warnings = slices.Concat(next.Warnings(), p.volumes.warnings(), p.images.warnings)
@@ -217,6 +227,11 @@ func (c *ControlPlane) request(previous *helm.Release, o UpgradeOptions) (helm.R
 		return helm.Request{}, err
 	}
 	v := previous.Values.Clone()
+	for _, name := range o.Unset {
+		if err := unset(v, name); err != nil {
+			return helm.Request{}, err
+		}
+	}
 	v.Put(c.tag(), "global", "tag")
 	// The certificates may have been renewed since the installation. The chart reads
 	// the current ones from the cluster.
@@ -230,6 +245,23 @@ func (c *ControlPlane) request(previous *helm.Release, o UpgradeOptions) (helm.R
 		}
 	}
 	return helm.Request{Name: release, Chart: chart, Values: v, Timeout: o.Timeout}, nil
+}
+
+// unset removes a value, and the maps that are empty without it. A null would not do: it stays in the release's record,
+// where the chart of an older version rejects its name.
+func unset(v helm.Values, name string) error {
+	path := strings.Split(name, ".")
+	if _, found := v.Lookup(path...); !found {
+		return fmt.Errorf(`cannot unset %q: the installation has no such value; "helm get values %s" lists its values`, name, release)
+	}
+	for ; len(path) > 0; path = path[:len(path)-1] {
+		v.Remove(path...)
+		parent, _ := v.Lookup(path[:len(path)-1]...)
+		if siblings, _ := parent.(map[string]any); len(siblings) > 0 {
+			break
+		}
+	}
+	return nil
 }
 
 func (c *ControlPlane) checkPermissions(ctx context.Context, p *UpgradePlan, next *helm.Release) error {

@@ -83,6 +83,20 @@ func TestUpgradeOfValuesOnly(t *testing.T) {
 	require.Contains(t, back.Objects, ObjectChange{Action: kubernetes.Delete, Kind: "PodDisruptionBudget", Name: "dapr-sentry-disruption-budget"})
 }
 
+func TestUnsetLeavesNothingThatAnOlderChartWouldReject(t *testing.T) {
+	f := newFixture(t)
+	f.mustInstall(t, "global.logAsJson=true", "global.ha.enabled=false", "alerts.enabled=null")
+	options := UpgradeOptions{Timeout: time.Minute, Unset: []string{"global.ha.enabled", "alerts.enabled"}}
+	p := f.plan(t, options)
+	require.Empty(t, p.Objects)
+	require.False(t, p.Empty())
+	require.NoError(t, f.Upgrade(t.Context(), p, f.cluster))
+	require.Equal(t, helm.Values{"global": map[string]any{"logAsJson": true, "tag": "1.2.3"}}, f.helm.Releases[1].Values)
+
+	_, err := f.PlanUpgrade(t.Context(), options)
+	require.ErrorContains(t, err, `cannot unset "global.ha.enabled": the installation has no such value`)
+}
+
 func TestStatefulSetIsReplacedIfItCannotChange(t *testing.T) {
 	f := newFixture(t)
 	f.mustInstall(t)

@@ -28,6 +28,12 @@ func show(p *cmdutil.Printer, plan *installer.UpgradePlan) {
 	for _, name := range plan.Recreated {
 		p.Info("Created again while its pods keep running, because an immutable field changes: StatefulSet %s", name)
 	}
+	for _, pause := range plan.Pauses {
+		p.Warning("%s", pause)
+	}
+	if len(plan.Pauses) == 0 {
+		p.Info("No work of the apps pauses")
+	}
 	for _, warning := range plan.Warnings {
 		p.Warning("%s", warning)
 	}

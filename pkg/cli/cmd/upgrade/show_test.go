@@ -37,6 +37,7 @@ func TestShow(t *testing.T) {
 					{Action: kubernetes.Change, Kind: "StatefulSet", Name: "dapr-placement-server"},
 				},
 				Recreated: []string{"dapr-placement-server"},
+				Pauses:    []string{"Actors pause for up to about 45s"},
 			}, `ℹ️  Plan: change version 1.2.3 to 1.3.0 in the namespace dapr-system
 ℹ️  Image r/dapr:1.2.3 changes to r/dapr:1.3.0: dapr-operator/dapr-operator, sidecars of new pods
 ℹ️  Image r/other:1 changes to r/dapr:1.3.0: other
@@ -45,17 +46,19 @@ func TestShow(t *testing.T) {
 ℹ️  Objects to change: Deployment dapr-sentry, StatefulSet dapr-placement-server
 ℹ️  Objects to delete: Service dapr-dashboard
 ℹ️  Created again while its pods keep running, because an immutable field changes: StatefulSet dapr-placement-server
+⚠  Actors pause for up to about 45s
 ⚠  A rollback does not restore the old CustomResourceDefinitions
 `,
 		},
 		"other values": {
 			&installer.UpgradePlan{Namespace: "dapr-system", From: "1.2.3", To: "1.2.3", Objects: []installer.ObjectChange{sentry}},
-			"ℹ️  Plan: change the settings of version 1.2.3 in the namespace dapr-system\nℹ️  Objects to change: Deployment dapr-sentry\n",
+			"ℹ️  Plan: change the settings of version 1.2.3 in the namespace dapr-system\nℹ️  Objects to change: Deployment dapr-sentry\nℹ️  No work of the apps pauses\n",
 		},
 		"an older version": {
 			&installer.UpgradePlan{Namespace: "dapr-system", From: "1.2.3", To: "1.1.0", Downgrade: true, Objects: []installer.ObjectChange{sentry}},
 			`ℹ️  Plan: change version 1.2.3 to 1.1.0 in the namespace dapr-system
 ℹ️  Objects to change: Deployment dapr-sentry
+ℹ️  No work of the apps pauses
 ⚠  Version 1.1.0 is older: the CustomResourceDefinitions are not changed, and version 1.1.0 ignores fields that it does not know
 `,
 		},

@@ -35,7 +35,7 @@ type upgradeOptions struct {
 	version    string
 	registry   string
 	variant    string
-	set        []string
+	set, unset []string
 	ha         *bool // nil keeps the setting
 }
 
@@ -49,9 +49,10 @@ func NewCmdUpgrade(f *cmdutil.Factory) *cobra.Command {
 		Long: `Upgrade the control plane of a Kubernetes cluster to the version of this program.
 
 The command first prints a plan: the images, CustomResourceDefinitions and objects
-that change, and what a rollback cannot restore. The control plane keeps its settings
-and its certificate authority, and running sidecars keep working. If the new control
-plane is not ready in time, the command restores the old one and fails.
+that change, each pause, and what a rollback cannot restore. The control plane keeps its
+settings and its certificate authority. No app restarts, but without high availability,
+actors, workflows and jobs pause while placement and the scheduler restart. If the new
+control plane is not ready in time, the command restores the old one and fails.
 
 If the image changes, the command first tries it in short-lived pods, also with --dry-run.
 It changes nothing if the pods of the control plane or of an app would not start.
@@ -85,6 +86,8 @@ To upgrade the runtime on this machine, use "dapr init".`,
 	flags.StringVar(&opts.version, "runtime-version", "latest", "Version to upgrade to; only the version of this program is possible")
 	flags.BoolVar(&ha, "enable-ha", false, "Run three pods of each service (default: as before)")
 	flags.StringArrayVar(&opts.set, "set", nil, "Value for the Helm chart, as name=value (repeatable)")
+	flags.StringArrayVar(&opts.unset, "unset", nil, "Name of a value that was set earlier, and that returns to the chart's default (repeatable)")
+	cmdutil.CommandLineOnly(flags, "unset")
 	cmdutil.RegistryFlag(flags, &opts.registry)
 	cmdutil.VariantFlag(flags, &opts.variant)
 	cmdutil.ClusterFlags(cmd, f)
@@ -114,6 +117,7 @@ func upgradeRun(ctx context.Context, opts *upgradeOptions) error {
 	plan, err := controlPlane.PlanUpgrade(ctx, installer.UpgradeOptions{
 		Namespace: opts.namespace,
 		Change:    opts.change,
+		Unset:     opts.unset,
 		Timeout:   time.Duration(opts.timeout) * time.Second,
 	})
 	done(err)

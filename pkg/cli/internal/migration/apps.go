@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/pauses"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/workflows"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -87,7 +88,7 @@ func (m *Migration) readyPods(ctx context.Context, app App, stuck func(kubernete
 		return nil, err
 	}
 	pods := byApp[app.String()]
-	if ready := slices.DeleteFunc(slices.Clone(pods), func(p sidecarPod) bool { return startTime(p.Pod) == 0 }); len(ready) > 0 {
+	if ready := slices.DeleteFunc(slices.Clone(pods), func(p sidecarPod) bool { return pauses.StartTime(p.Pod) == 0 }); len(ready) > 0 {
 		return ready, nil
 	}
 	problems, err := m.cluster.AppProblems(ctx, app.Namespace, app.ID)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/pauses"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -237,36 +238,25 @@ func (m *Migration) checkValues(ctx context.Context, p *Plan, members int) error
 const (
 	swapTime   = 20 * time.Second
 	importTime = 200 * time.Microsecond
-	// longestStart bounds a measured start, because a pod that was unready later seems to have needed all that time.
-	longestStart = 2 * time.Minute
 )
 
 // estimate takes the time that a pod of the control plane needs to start from Dapr's.
 func (m *Migration) estimate(ctx context.Context, p *Plan) error {
 	pods, err := m.podsOf(ctx, kubernetes.Scheduler)
-	start := longestStart
-	for i := range pods {
-		if measured := startTime(&pods[i]); measured > 0 {
-			start = min(start, measured)
-		}
-	}
-	if len(pods) == 0 {
-		start = 0
-	}
 	var grace time.Duration
 	for _, app := range p.Apps {
 		if app.Move == Stop {
 			grace = max(grace, app.Grace)
 		}
 	}
-	p.ActorsPause = swapTime + start
+	p.ActorsPause = swapTime + pauses.FastestStart(pods)
 	p.JobsPause = 2*p.ActorsPause + time.Duration(p.Jobs)*importTime + grace
 	return err
 }
 
 // Pause estimates how long an app has no pod that is ready.
 func (p *Plan) Pause(app App) time.Duration {
-	start := min(app.Start, longestStart)
+	start := min(app.Start, pauses.LongestStart)
 	switch {
 	case app.Move == Stop:
 		for _, other := range p.Apps { // it starts when the last of them has ended

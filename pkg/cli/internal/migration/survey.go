@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/pauses"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
@@ -127,11 +128,11 @@ func (m *Migration) survey(ctx context.Context, resources []resource.Resource, f
 func (m *Migration) examine(ctx context.Context, app *App, pods []sidecarPod, resources []resource.Resource) error {
 	// Pods of one controller are alike, but an app may have several, such as a web server and a worker.
 	asked := make(map[string]bool)
-	slices.SortStableFunc(pods, func(a, b sidecarPod) int { return cmp.Compare(startTime(b.Pod), startTime(a.Pod)) }) // ready ones first
+	slices.SortStableFunc(pods, func(a, b sidecarPod) int { return cmp.Compare(pauses.StartTime(b.Pod), pauses.StartTime(a.Pod)) }) // ready ones first
 	var silent bool
 	var unrollable string
 	for _, pod := range pods {
-		if start := startTime(pod.Pod); start > 0 {
+		if start := pauses.StartTime(pod.Pod); start > 0 {
 			app.Ready, app.Start = true, start // the last is the shortest, and a pod may have been unready since
 		}
 		if grace := pod.Spec.TerminationGracePeriodSeconds; grace != nil {
@@ -183,16 +184,6 @@ func (a *App) decide(resources []resource.Resource, silent bool, unrollable stri
 	if a.blocked {
 		a.Move, a.Why = Leave, a.Why+", but "+a.stays
 	}
-}
-
-// startTime returns how long a pod has needed to become ready, or 0 if it is not.
-func startTime(pod *corev1.Pod) time.Duration {
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue && pod.DeletionTimestamp == nil {
-			return max(time.Second, c.LastTransitionTime.Sub(pod.CreationTimestamp.Time))
-		}
-	}
-	return 0
 }
 
 func whyStays(pod *corev1.Pod) string {

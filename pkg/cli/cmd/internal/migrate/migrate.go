@@ -19,6 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/pauses"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/migration"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -228,12 +229,12 @@ func (opts *options) show(p *migration.Plan) error {
 		fmt.Fprintf(opts.IOStreams.Out, "  - %s\n", step)
 	}
 	opts.Status.Info("Jobs, reminders and workflows pause for about %s, and no pod with a sidecar starts meanwhile. Actors pause for about %s",
-		about(p.JobsPause), about(p.ActorsPause))
+		pauses.About(p.JobsPause), pauses.About(p.ActorsPause))
 	table := cmdutil.Table{Headers: []string{"namespace", "app id", "pods", "restart", "expected pause", "because"}}
 	for _, app := range p.Apps {
 		pause := "none"
 		if d := p.Pause(app); d > 0 {
-			pause = "up to " + about(d)
+			pause = "up to " + pauses.About(d)
 		} else if app.Actors {
 			pause = "only its actors"
 		}
@@ -261,10 +262,4 @@ func (opts *options) show(p *migration.Plan) error {
 		opts.Status.Failure("%s", problem)
 	}
 	return nil
-}
-
-// about rounds an estimate up to 5 seconds.
-func about(d time.Duration) string {
-	const unit = 5 * time.Second
-	return (d + unit - 1).Truncate(unit).String()
 }
