@@ -32,6 +32,8 @@ func TestOperations(t *testing.T) {
 		{name: "the policies and the doctor fit the cluster", do: productionChecks},
 		{name: "the injector is scaled to 0", do: injectorScaledDown},
 		{name: "a Job with a sidecar completes", do: jobCompletes},
+		{name: "data in pods and a missing pull Secret are reported", do: hiddenMistakes, optional: true},
+		{name: "a run file runs in another namespace", do: runInNamespace, optional: true},
 		{name: "logs and calls reach all replicas", do: reachReplicas},
 		{name: "certificates are renewed twice", do: secondRenewal},
 	})

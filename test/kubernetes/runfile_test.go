@@ -57,12 +57,12 @@ apps:
 }
 
 // startRun starts "dapr run" with a file. ended receives the result of the command.
-func (c cluster) startRun(t *testing.T, file string) (screen *background, interrupt func(), ended <-chan error) {
+func (c cluster) startRun(t *testing.T, file string, flags ...string) (screen *background, interrupt func(), ended <-chan error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
 	screen = &background{}
-	cmd := exec.CommandContext(ctx, c.cli, "run", "-k", "-f", file)
+	cmd := exec.CommandContext(ctx, c.cli, append([]string{"run", "-k", "-f", file}, flags...)...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = c.env, screen, screen
 	require.NoError(t, cmd.Start())
 	done := make(chan error, 1)
