@@ -32,9 +32,17 @@ func manifestOf(s component.Spec) string {
 	return manifest
 }
 
-// writeThroughSidecar is requestOf for the search and vector blocks, whose packages are internal. It creates an index or
-// a collection at a path. The sidecar runs in this process, where a cable can see its sockets, and its own timeout ends a write.
+// writeThroughSidecar is requestOf for the search and vector blocks, whose packages are internal. The sidecar's own
+// timeout ends a write.
 func writeThroughSidecar(t *testing.T, s component.Spec, path, settings, items, write string) func(context.Context) error {
+	t.Helper()
+	post := throughSidecar(t, s, path, settings)
+	return func(context.Context) error { return errorOf(post(items, write)) }
+}
+
+// throughSidecar creates an index or a collection at a path, and returns a function that posts to a path below it. The
+// sidecar runs in this process, where a cable can see its sockets.
+func throughSidecar(t *testing.T, s component.Spec, path, settings string) func(tail, body string) (string, error) {
 	t.Helper()
 	resources, port := t.TempDir(), servers.FreePort(t)
 	require.NoError(t, os.WriteFile(filepath.Join(resources, "store.yaml"), []byte(manifestOf(s)), 0o600))
@@ -56,14 +64,14 @@ func writeThroughSidecar(t *testing.T, s component.Spec, path, settings, items, 
 	})
 
 	kind, _, _ := strings.Cut(s.Type, ".")
-	post := func(tail, body string) error {
+	post := func(tail, body string) (string, error) {
 		answer, err := rig.Request(client, http.MethodPost, "http://127.0.0.1:"+port+"/v1.0-alpha1/"+kind+"/store"+path+tail, body)
 		created := answer.Status == http.StatusConflict // by an earlier sidecar
 		if err == nil && answer.Status >= http.StatusBadRequest && !created {
-			return errors.New(answer.Body)
+			return "", errors.New(answer.Body)
 		}
-		return err
+		return answer.Body, err
 	}
-	eventually.NoError(t, eventually.Limit, func() error { return post("", settings) })
-	return func(context.Context) error { return post(items, write) }
+	eventually.NoError(t, eventually.Limit, func() error { return errorOf(post("", settings)) })
+	return post
 }

@@ -23,13 +23,13 @@ var (
 
 // connectionURL returns the connection string as a URL, whose query has the single settings. pgx does not know
 // hostaddr, so that is returned apart. No error quotes the connection string, because any part may be of the password.
-func connectionURL(log logger.Logger, s Settings) (address, hostAddr string, err error) {
+func connectionURL(log logger.Logger, s Settings) (address *url.URL, hostAddr string, err error) {
 	text := strings.TrimSpace(s.ConnectionString)
 	isURL := strings.HasPrefix(text, "postgres://") || strings.HasPrefix(text, "postgresql://")
 	u, values := &url.URL{Scheme: "postgres"}, url.Values{}
 	if isURL {
 		if u, err = url.Parse(text); err != nil || endsInPassword(u) {
-			return "", "", errors.New("connectionString is not a valid URL: percent-encode the special characters of the password, or use the setting password")
+			return nil, "", errors.New("connectionString is not a valid URL: percent-encode the special characters of the password, or use the setting password")
 		}
 		values = u.Query()
 	} else {
@@ -53,7 +53,7 @@ func connectionURL(log logger.Logger, s Settings) (address, hostAddr string, err
 		}
 	}
 	if !isURL && len(values) == 0 {
-		return "", "", errors.New("the component names no server: set connectionString, or host")
+		return nil, "", errors.New("the component names no server: set connectionString, or host")
 	}
 	if values.Has("dbname") { // pgx would take either of the two
 		values.Del("database")
@@ -65,7 +65,7 @@ func connectionURL(log logger.Logger, s Settings) (address, hostAddr string, err
 	}
 	u.Path = cmp.Or(u.Path, "/")
 	u.RawQuery = values.Encode()
-	return u.String(), hostAddr, nil
+	return u, hostAddr, nil
 }
 
 // endsInPassword reports whether a slash, a question mark or a hash in the password was taken for the end of the host.

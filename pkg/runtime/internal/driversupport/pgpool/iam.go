@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// iamLifetime is how long the library keeps a connection that has logged in with IAM.
+// iamLifetime is the default of pool_max_conn_lifetime with IAM, as in the library.
 const iamLifetime = 8 * time.Minute
 
 // loginWithIAM makes each new connection log in with a token of AWS IAM. The library's function for that fails
@@ -24,7 +24,6 @@ func loginWithIAM(ctx context.Context, config *pgxpool.Config, o auth.Options) e
 	if err != nil {
 		return err
 	}
-	config.MaxConnLifetime = iamLifetime
 	config.BeforeConnect = func(ctx context.Context, c *pgx.ConnConfig) error {
 		server := net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port)))
 		token, err := rds.BuildAuthToken(ctx, server, o.Region, c.User, account.Credentials)

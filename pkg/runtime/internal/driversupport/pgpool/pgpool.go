@@ -9,8 +9,10 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"net/url"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +22,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/staleconn"
 )
@@ -38,9 +41,16 @@ type Settings struct {
 type Pool struct {
 	*pgxpool.Pool
 
-	timeout      time.Duration
-	connections  staleconn.Group
+	timeout     time.Duration
+	connections staleconn.Group
+
+	// refused says that a server has refused a write since the connections were last replaced, which reconnects limits.
+	refused    atomic.Bool
+	reconnects *rate.Limiter
+	// wantsPrimary makes the next connection search for the preferred server. That is nil before the first search.
 	wantsPrimary atomic.Bool
+	searching    sync.Mutex
+	preferred    atomic.Pointer[server]
 }
 
 // Open connects to the server. properties are all settings of the component, for the login at a cloud.
@@ -48,12 +58,16 @@ func Open(ctx context.Context, log logger.Logger, s Settings, properties map[str
 	if s.Timeout < 0 {
 		return nil, fmt.Errorf("timeout is %v: set a positive duration, such as 20s", s.Timeout)
 	}
-	config, err := configure(ctx, log, s, maps.Clone(properties))
+	address, hostAddr, err := connectionURL(log, s)
 	if err != nil {
 		return nil, err
 	}
-	p := &Pool{timeout: cmp.Or(s.Timeout, defaultTimeout)}
-	p.followFailovers(&config.ConnConfig.Config)
+	config, err := configure(ctx, log, s, address, hostAddr, maps.Clone(properties))
+	if err != nil {
+		return nil, err
+	}
+	p := &Pool{timeout: cmp.Or(s.Timeout, defaultTimeout), reconnects: rate.NewLimiter(rate.Every(reconnectInterval), 1)}
+	p.followFailovers(config, address.Query())
 	if p.Pool, err = pgxpool.NewWithConfig(context.WithoutCancel(ctx), config); err != nil {
 		return nil, err
 	}
@@ -66,14 +80,10 @@ func Open(ctx context.Context, log logger.Logger, s Settings, properties map[str
 	return p, nil
 }
 
-func configure(ctx context.Context, log logger.Logger, s Settings, properties map[string]string) (*pgxpool.Config, error) {
-	address, hostAddr, err := connectionURL(log, s)
-	if err != nil {
-		return nil, err
-	}
+func configure(ctx context.Context, log logger.Logger, s Settings, address *url.URL, hostAddr string, properties map[string]string) (*pgxpool.Config, error) {
 	// The library would add the single settings to the connection string without quotes.
 	login := auth.PostgresAuthMetadata{
-		ConnectionString: address, ConnectionMaxIdleTime: s.ConnectionMaxIdleTime, QueryExecMode: s.QueryExecMode,
+		ConnectionString: address.String(), ConnectionMaxIdleTime: s.ConnectionMaxIdleTime, QueryExecMode: s.QueryExecMode,
 		UseAzureAD: s.UseAzureAD, UseAWSIAM: s.UseAWSIAM && !s.UseAzureAD,
 	}
 	if err := login.InitWithMetadata(properties, auth.InitWithMetadataOpts{AzureADEnabled: true, AWSIAMEnabled: true}); err != nil {
@@ -95,6 +105,9 @@ func configure(ctx context.Context, log logger.Logger, s Settings, properties ma
 		if err != nil {
 			return nil, fmt.Errorf("useAWSIAM: %w", err)
 		}
+		if !address.Query().Has("pool_max_conn_lifetime") {
+			config.MaxConnLifetime = iamLifetime
+		}
 	}
 	if hostAddr != "" { // the name of the host is still what the certificate must have
 		config.ConnConfig.LookupFunc = func(context.Context, string) ([]string, error) { return strings.Split(hostAddr, ","), nil }
@@ -107,11 +120,6 @@ func configure(ctx context.Context, log logger.Logger, s Settings, properties ma
 		defer cancel()
 		return watchClient(ctx, log, conn)
 	}
-	// After a failed ping, the connection keeps its place in the pool while pgx dials its server to cancel the ping.
-	config.ShouldPing = func(ctx context.Context, p pgxpool.ShouldPingParams) bool {
-		return p.IdleDuration > time.Second && isUsable(ctx, p.Conn)
-	}
-	config.PrepareConn = func(ctx context.Context, conn *pgx.Conn) (bool, error) { return isUsable(ctx, conn), nil }
 	return config, nil
 }
 
