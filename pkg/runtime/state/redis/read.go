@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 
 	"github.com/dapr/components-contrib/state"
@@ -24,7 +25,9 @@ func (s *Store) Get(ctx context.Context, r *state.GetRequest) (*state.GetRespons
 	}
 	if s.pipeline != nil && !s.wantsJSON(r) && r.Metadata[stateexpiry.AskKey] == "" {
 		found, err := s.pipeline.get(ctx, r.Key)
-		if _, refused := rueidis.IsRedisErr(err); !refused { // it is if the key has no hash but a string, for example
+		_, refused := rueidis.IsRedisErr(err)        // it is if the key has no hash but a string, for example
+		interrupted := errors.Is(err, net.ErrClosed) // a refused write closes the shared connection
+		if !refused && !interrupted {
 			return found, err
 		}
 	}
