@@ -105,6 +105,7 @@ func TestMongoDB(t *testing.T) {
 		_, err := open(t, with(in("suite"), "operationTimeout", "1ns")).Keys(t.Context(), "statestore", state.KeysRequest{Limit: 1})
 		require.ErrorContains(t, err, "deadline")
 	})
+	t.Run("concerns", func(t *testing.T) { mongoDBConcerns(t, address, admin) })
 	t.Run("query suite", func(t *testing.T) { statetest.RunQueries(t, in("model")) })
 	t.Run("queries", func(t *testing.T) { queryMongoDB(t, newClient(t, in("queries"))) })
 	t.Run("reports a commit that has failed", func(t *testing.T) {

@@ -63,6 +63,7 @@ func TestMySQLSettings(t *testing.T) {
 	t.Run("limit of a transaction's session", m.waitTimeout)
 	t.Run("tables", m.tables)
 	t.Run("a user without rights", m.plainUser)
+	t.Run("parameters", m.parameters)
 	t.Run("timeout", m.timeout)
 	t.Run("certificates", m.certificates)
 	t.Run("connections of the binding", m.bindingConnections)

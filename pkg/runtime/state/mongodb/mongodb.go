@@ -8,12 +8,10 @@
 package mongodb
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
@@ -25,9 +23,8 @@ import (
 	"go.mongodb.org/mongo-driver/bson"
 	"go.mongodb.org/mongo-driver/mongo"
 	"go.mongodb.org/mongo-driver/mongo/options"
-	"go.mongodb.org/mongo-driver/mongo/readconcern"
 	"go.mongodb.org/mongo-driver/mongo/readpref"
-	"go.mongodb.org/mongo-driver/mongo/writeconcern"
+	"go.mongodb.org/mongo-driver/x/mongo/driver/connstring"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
@@ -43,15 +40,17 @@ const maxIdleTime = time.Minute
 type store struct {
 	keyrule.Rule
 
+	log         logger.Logger
 	client      *mongo.Client
 	collection  *mongo.Collection
 	primary     *mongo.Collection // the same, but it never reads a secondary, which may be behind
+	transaction *options.TransactionOptions
 	listTimeout time.Duration
 }
 
 // New returns a store. Call Init before other methods.
-func New(logger.Logger) state.Store {
-	return &store{Rule: keyrule.Rule{UTF8: true, MaxBytes: 4 << 20}}
+func New(log logger.Logger) state.Store {
+	return &store{Rule: keyrule.Rule{UTF8: true, MaxBytes: 4 << 20}, log: log}
 }
 
 type settings struct {
@@ -92,36 +91,26 @@ func (c *settings) uri() (string, error) {
 	return scheme + login + strings.ReplaceAll(c.Host+c.Server, " ", "") + "/" + database + params, nil
 }
 
-func (c *settings) client() (*options.ClientOptions, error) {
+// client returns the options of the client, and the connection string's own. The former do not show which it has left out.
+func (c *settings) client() (*options.ClientOptions, *connstring.ConnString, error) {
 	uri, err := c.uri()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
+	}
+	given, err := connstring.ParseAndValidate(uri)
+	if _, quotesLogin := errors.AsType[url.EscapeError](err); quotesLogin {
+		return nil, nil, errors.New("the connection string has a % that begins no escape: write it as %25")
+	}
+	if err != nil {
+		return nil, nil, err
 	}
 	client := options.Client().SetAppName("dapr").SetDialer(deadpeer.Dialer(0)).SetMaxConnIdleTime(maxIdleTime)
+	if given.ConnectTimeoutSet { // the client applies it through the context
+		client.SetDialer(deadpeer.PatientDialer{})
+	}
 	// The client gives up a member that hangs 10 seconds after a heartbeat was due.
 	client = client.SetHeartbeatInterval(deadpeer.PingAfter).ApplyURI(uri)
-	err = client.Validate()
-	if _, quotesLogin := errors.AsType[url.EscapeError](err); quotesLogin {
-		return nil, errors.New("the connection string has a % that begins no escape: write it as %25")
-	}
-	return client, err
-}
-
-func (c *settings) concerns() (*options.CollectionOptions, error) {
-	write := &writeconcern.WriteConcern{W: c.WriteConcern, Journal: new(true), WTimeout: timeout}
-	if c.WriteConcern != "majority" {
-		members, err := strconv.Atoi(cmp.Or(c.WriteConcern, "1"))
-		if err != nil {
-			return nil, fmt.Errorf("metadata writeConcern is %q: write majority or a number", c.WriteConcern)
-		}
-		write.W = members
-	}
-	switch level := cmp.Or(c.ReadConcern, "local"); level {
-	case "local", "majority", "available", "linearizable", "snapshot":
-		return options.Collection().SetWriteConcern(write).SetReadConcern(&readconcern.ReadConcern{Level: level}), nil
-	default:
-		return nil, fmt.Errorf("metadata readConcern is %q: write local, majority, available, linearizable or snapshot", level)
-	}
+	return client, given, client.Validate()
 }
 
 // Init connects to the server and creates the index with which it removes expired documents.
@@ -130,14 +119,18 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	if err := kitmetadata.DecodeMetadata(md.Properties, &c); err != nil {
 		return err
 	}
-	client, err := c.client()
+	client, given, err := c.client()
 	if err != nil {
 		return err
 	}
-	concerns, err := c.concerns()
+	concerns, err := c.concerns(given)
 	if err != nil {
 		return err
 	}
+	if given.WNumberSet && given.WNumber == 0 && c.WriteConcern == "" {
+		s.log.Warn("w=0 in the connection string has no effect, because the store needs the result of each write to check ETags: remove it")
+	}
+	s.transaction = transactionOptions(given)
 	if s.client, err = mongo.Connect(ctx, client); err != nil {
 		return err
 	}

@@ -2,9 +2,11 @@ package mongodb
 
 import (
 	"testing"
+	"time"
 
 	kitmetadata "github.com/dapr/kit/metadata"
 	"github.com/stretchr/testify/require"
+	"go.mongodb.org/mongo-driver/x/mongo/driver/connstring"
 )
 
 func settingsOf(t *testing.T, properties map[string]string) *settings {
@@ -17,7 +19,7 @@ func settingsOf(t *testing.T, properties map[string]string) *settings {
 // Settings of state.mongodb: host, username, password, params, databaseName.
 func TestSettingsReachTheClient(t *testing.T) {
 	for written, want := range map[string]string{"p@ss w/o:rd?+": "p@ss w/o:rd?+", "100%": "100%", "p%40ss": "p@ss"} {
-		client, err := settingsOf(t, map[string]string{
+		client, _, err := settingsOf(t, map[string]string{
 			"host": "a:1, b:2", "username": "ann@shop", "password": written, "params": "?replicaSet=set&maxPoolSize=7", "databaseName": "shop",
 		}).client()
 		require.NoError(t, err)
@@ -33,20 +35,31 @@ func TestOtherFormsOfTheAddress(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "mongodb+srv://cluster.example.com/?tls=true", uri)
 
-	client, err := settingsOf(t, map[string]string{"connectionString": "mongodb://a:1/?appName=shop", "host": "b:2"}).client()
+	client, _, err := settingsOf(t, map[string]string{"connectionString": "mongodb://a:1/?appName=shop", "host": "b:2"}).client()
 	require.NoError(t, err)
 	require.Equal(t, []string{"a:1"}, client.Hosts)
 
-	_, err = settingsOf(t, map[string]string{"connectionString": "mongodb://ann:se%cret@a:1"}).client()
+	_, _, err = settingsOf(t, map[string]string{"connectionString": "mongodb://ann:se%cret@a:1"}).client()
 	require.EqualError(t, err, "the connection string has a % that begins no escape: write it as %25")
 }
 
 // Settings of state.mongodb: writeconcern, readconcern.
 func TestConcerns(t *testing.T) {
 	for written, want := range map[string]any{"": 1, "2": 2, "majority": "majority"} {
-		concerns, err := settingsOf(t, map[string]string{"writeconcern": written, "readconcern": "majority"}).concerns()
+		concerns, err := settingsOf(t, map[string]string{"writeconcern": written, "readconcern": "majority"}).concerns(new(connstring.ConnString))
 		require.NoError(t, err)
 		require.Equal(t, want, concerns.WriteConcern.W)
 		require.Equal(t, "majority", concerns.ReadConcern.Level)
 	}
+}
+
+func TestTheConnectionStringOverridesDefaultsOfTheClient(t *testing.T) {
+	client, _, err := settingsOf(t, map[string]string{
+		"connectionString": "mongodb://a:1/?appName=shop&maxIdleTimeMS=0&heartbeatFrequencyMS=30000&readPreference=nearest",
+	}).client()
+	require.NoError(t, err)
+	require.Equal(t, "shop", *client.AppName)
+	require.Zero(t, *client.MaxConnIdleTime)
+	require.Equal(t, 30*time.Second, *client.HeartbeatInterval)
+	require.Equal(t, "nearest", client.ReadPreference.Mode().String())
 }

@@ -11,9 +11,6 @@ import (
 	"go.mongodb.org/mongo-driver/bson"
 	"go.mongodb.org/mongo-driver/mongo"
 	"go.mongodb.org/mongo-driver/mongo/options"
-	"go.mongodb.org/mongo-driver/mongo/readconcern"
-	"go.mongodb.org/mongo-driver/mongo/readpref"
-	"go.mongodb.org/mongo-driver/mongo/writeconcern"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
@@ -100,7 +97,7 @@ func (s *store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 			}
 		}
 		return nil, err
-	}, options.Transaction().SetReadConcern(readconcern.Snapshot()).SetWriteConcern(writeconcern.Majority()).SetReadPreference(readpref.Primary()))
+	}, s.transaction)
 
 	const illegalOperation = 20
 	if e, ok := errors.AsType[mongo.ServerError](err); ok && e.HasErrorCode(illegalOperation) {

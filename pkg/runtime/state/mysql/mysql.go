@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -89,14 +90,7 @@ func (s *Store) connect(ctx context.Context, given settings) error {
 		return err
 	}
 	config.DBName = cmp.Or(given.SchemaName, config.DBName, "dapr_state_store")
-	if config.Params == nil {
-		config.Params = make(map[string]string)
-	}
-	// The server may have other defaults. A change to summer time would add an hour to a TTL, or take one from it.
-	config.Params["autocommit"] = "1"
-	config.Params["time_zone"] = "'+00:00'"
-	// Without strict mode, the server stores an expiry after 2038 as one in the past, and reports success.
-	config.Params["sql_mode"] = cmp.Or(config.Params["sql_mode"], "CONCAT(@@sql_mode, ',STRICT_TRANS_TABLES')")
+	config.Params = s.sessionVariables(config.Params)
 	if s.db, err = mysqlpool.Open(config); err != nil {
 		return err
 	}
@@ -112,6 +106,34 @@ func (s *Store) connect(ctx context.Context, given settings) error {
 		return err
 	}
 	return s.db.QueryRowContext(ctx, "SELECT @@max_allowed_packet").Scan(&s.maxPacket)
+}
+
+var (
+	// isOn and hasFixedOffset match the values of autocommit and time_zone with which the store works.
+	isOn           = regexp.MustCompile(`(?i)^['"]?(1|on|true)['"]?$`)
+	hasFixedOffset = regexp.MustCompile(`^['"][+-]\d`)
+)
+
+// sessionVariables returns the variables of the connection string, with those that the store adds. The server may have
+// other defaults.
+func (s *Store) sessionVariables(given map[string]string) map[string]string {
+	all := map[string]string{
+		"autocommit": "1", "time_zone": "'+00:00'",
+		// Without strict mode, the server stores an expiry after 2038 as one in the past, and reports success.
+		"sql_mode": "CONCAT(@@sql_mode, ',STRICT_TRANS_TABLES')",
+	}
+	for name, value := range given {
+		switch name = strings.ToLower(name); { // the server ignores the case, and would get both spellings in any order
+		case name == "autocommit" && !isOn.MatchString(value):
+			s.log.Warnf("autocommit=%s in connectionString has no effect, because single writes would never be committed: remove it", value)
+		case name == "time_zone" && !hasFixedOffset.MatchString(value):
+			s.log.Warnf("time_zone=%s in connectionString has no effect, because a change to summer time would move expiries by an hour: "+
+				"remove it, or write an offset such as '+01:00'", value)
+		default:
+			all[name] = value
+		}
+	}
+	return all
 }
 
 // startCleanup deletes expired values regularly. Of the sidecars that share the table, one does that in each interval.

@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"strconv"
-	"strings"
 	"time"
 
 	client "github.com/go-sql-driver/mysql"
@@ -24,10 +23,8 @@ const waitTimeout = "wait_timeout"
 // It returns the usual pool if the user has chosen a limit, or the server has a lower one or refuses ours.
 func (s *Store) poolForTransactions(ctx context.Context, config *client.Config) (*sql.DB, error) {
 	const limit = int(deadpeer.Limit / time.Second)
-	for name := range config.Params {
-		if strings.EqualFold(name, waitTimeout) {
-			return s.db, nil
-		}
+	if _, chosen := config.Params[waitTimeout]; chosen {
+		return s.db, nil
 	}
 	var current int
 	if err := s.db.QueryRowContext(ctx, "SELECT @@"+waitTimeout).Scan(&current); err == nil && current > 0 && current <= limit {

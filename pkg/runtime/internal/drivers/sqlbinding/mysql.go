@@ -50,7 +50,9 @@ func (m *mySQL) Init(ctx context.Context, md bindings.Metadata) error {
 	if err != nil {
 		return err
 	}
-	config.ParseTime = true
+	if !mysqlpool.Names(s.URL, "parseTime") {
+		config.ParseTime = true
+	}
 	if m.pool, err = mysqlpool.Open(config); err != nil {
 		return err
 	}

@@ -57,8 +57,18 @@ func Parse(log logger.Logger, setting, source, pemPath string) (*mysql.Config, e
 	return config, nil
 }
 
-// watched is before the name of a network whose connections notice a silent server.
-const watched = "watched-"
+// Names reports whether a data source name has a parameter. mysql.Config cannot tell a false one from a missing one.
+func Names(source, parameter string) bool {
+	_, query, _ := strings.Cut(source[strings.LastIndexByte(source, '/')+1:], "?")
+	return strings.Contains("&"+query, "&"+parameter+"=")
+}
+
+// These are before the name of a network whose connections notice a silent server. The second is for a data source name
+// with a timeout, which the client applies through the context.
+const (
+	watched = "watched-"
+	patient = "patient-"
+)
 
 // The client takes dialers only through a table of the process. Names of our own leave its other users alone.
 func init() {
@@ -66,14 +76,21 @@ func init() {
 		mysql.RegisterDialContext(watched+network, func(ctx context.Context, address string) (net.Conn, error) {
 			return deadpeer.Dial(ctx, network, address)
 		})
+		mysql.RegisterDialContext(patient+network, func(ctx context.Context, address string) (net.Conn, error) {
+			return deadpeer.PatientDialer{}.DialContext(ctx, network, address)
+		})
 	}
 }
 
 // Open returns a pool, which connects on its first use.
 func Open(config *mysql.Config) (*sql.DB, error) {
 	if strings.HasPrefix(config.Net, "tcp") {
+		prefix := watched
+		if config.Timeout > 0 {
+			prefix = patient
+		}
 		config = config.Clone()
-		config.Net = watched + config.Net
+		config.Net = prefix + config.Net
 	}
 	connector, err := mysql.NewConnector(config)
 	if err != nil {
