@@ -129,6 +129,21 @@ func TestModels(t *testing.T) {
 	}
 }
 
+func TestBlankTextsOfTheAssistantAreLeftOut(t *testing.T) {
+	t.Parallel()
+	const blank = `"content":[{"text":""},{"text":" "}]`
+	request := only(user("hello") + `,{"ofAssistant":{` + blank + `}},` + user("when?") +
+		`,{"ofAssistant":{` + blank + `,"toolCalls":[{"id":"1","function":{"name":"time"}}]}},{"ofTool":{"toolId":"1","content":[{"text":"noon"}]}}`)
+	server := modeltest.New(t)
+	for name, spec := range models(server.URL) {
+		_, err := converse(t.Context(), t, openModel(t, spec), request)
+		require.NoError(t, err, name)
+		sent := <-server.Requests
+		require.Contains(t, sent, "noon", name)
+		require.NotRegexp(t, `"(content|text)":"( |\\n)*"|{"type":"text"}`, sent, name)
+	}
+}
+
 func TestAnswersWithASchema(t *testing.T) {
 	t.Parallel()
 	server := modeltest.New(t)

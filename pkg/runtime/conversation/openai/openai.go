@@ -17,6 +17,7 @@ import (
 	"net/http"
 	"net/url"
 	"reflect"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -260,6 +261,8 @@ func (t *text) UnmarshalJSON(data []byte) error {
 
 // Converse implements contrib.Conversation.
 func (d *driver) Converse(ctx context.Context, in *contrib.Request) (*contrib.Response, error) {
+	in = new(*in)
+	in.Message = new(slices.DeleteFunc(slices.Clone(*in.Message), isBlankAnswer))
 	out, err := tuning.Send(&d.tuner, in, func(v tuning.Values) (*response, error) {
 		return d.send(ctx, d.request(ctx, in, v), *in.Message)
 	})
@@ -341,6 +344,15 @@ func (d *driver) request(ctx context.Context, in *contrib.Request, v tuning.Valu
 
 var roles = map[llms.ChatMessageType]string{llms.ChatMessageTypeSystem: "system", llms.ChatMessageTypeAI: "assistant", llms.ChatMessageTypeTool: "tool"}
 
+// isBlankAnswer reports whether a message of the assistant has neither text nor tool calls. OpenAI accepts such a message,
+// but other vendors with its API do not.
+func isBlankAnswer(m llms.MessageContent) bool {
+	return m.Role == llms.ChatMessageTypeAI && !slices.ContainsFunc(m.Parts, func(part llms.ContentPart) bool {
+		text, isText := part.(llms.TextContent)
+		return !isText || strings.TrimSpace(text.Text) != ""
+	})
+}
+
 func newMessage(m llms.MessageContent) message {
 	out := message{Role: cmp.Or(roles[m.Role], "user")}
 	var texts []string
@@ -357,7 +369,7 @@ func newMessage(m llms.MessageContent) message {
 			out.ToolCalls = append(out.ToolCalls, call)
 		}
 	}
-	if content := strings.Join(texts, "\n"); content != "" || len(out.ToolCalls) == 0 {
+	if content := strings.Join(texts, "\n"); strings.TrimSpace(content) != "" || len(out.ToolCalls) == 0 {
 		out.Content = &content
 	}
 	return out

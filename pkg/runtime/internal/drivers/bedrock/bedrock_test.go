@@ -1,6 +1,7 @@
 package bedrock_test
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -16,7 +17,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
-func TestTheLimitOfARequestReachesTheModel(t *testing.T) {
+// send returns the request that the model gets.
+func send(ctx context.Context, t *testing.T, messages ...llms.MessageContent) string {
+	t.Helper()
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	requests := make(chan string, 10)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -30,8 +33,21 @@ func TestTheLimitOfARequestReachesTheModel(t *testing.T) {
 	require.NoError(t, d.Init(t.Context(), conversation.Metadata{Base: metadata.Base{Properties: map[string]string{
 		"endpoint": server.URL, "region": "us-east-1", "accessKey": "any", "secretKey": "any", "model": "anthropic.claude-3-haiku-20240307-v1:0",
 	}}}))
-	messages := []llms.MessageContent{llms.TextParts(llms.ChatMessageTypeHuman, "hi")}
-	_, err := d.Converse(tokenlimit.With(t.Context(), 17), &conversation.Request{Message: &messages})
+	_, err := d.Converse(ctx, &conversation.Request{Message: &messages})
 	require.NoError(t, err)
-	require.Contains(t, <-requests, `"max_tokens":17`)
+	return <-requests
+}
+
+func TestTheLimitOfARequestReachesTheModel(t *testing.T) {
+	require.Contains(t, send(tokenlimit.With(t.Context(), 17), t, llms.TextParts(llms.ChatMessageTypeHuman, "hi")), `"max_tokens":17`)
+}
+
+func TestBlankTextsAreLeftOut(t *testing.T) {
+	call := llms.TextParts(llms.ChatMessageTypeAI, "", " \n")
+	call.Parts = append(call.Parts, llms.ToolCall{ID: "1", FunctionCall: &llms.FunctionCall{Name: "time"}})
+	sent := send(t.Context(), t, llms.TextParts(llms.ChatMessageTypeHuman, " hi ", ""), llms.TextParts(llms.ChatMessageTypeAI, ""),
+		llms.TextParts(llms.ChatMessageTypeHuman, "when?"), call)
+	require.Contains(t, sent, `"messages":[{"role":"user","content":[{"type":"text","text":" hi "},{"type":"text","text":"when?"}]},`+
+		`{"role":"assistant","content":[{"type":"tool_use","id":"1","name":"time","input":{}}]}]`)
+	require.Equal(t, llms.TextContent{}, call.Parts[0], "a retry gets the same messages")
 }
