@@ -95,7 +95,7 @@ func (d *driver) subscriber(ctx context.Context, s pubsub.Subscriber) (jetstream
 	if err != nil {
 		return nil, nil, err
 	}
-	name, err := d.findConsumer(ctx, stream.CachedInfo().Config.Name, s.Consumer, s.Topic)
+	name, _, err := d.findConsumer(ctx, stream.CachedInfo().Config.Name, s.Consumer, s.Topic)
 	if err != nil {
 		return nil, nil, err
 	}

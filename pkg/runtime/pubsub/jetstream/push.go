@@ -44,16 +44,19 @@ func (d *driver) subscribeToPush(ctx context.Context, topic string, ordered bool
 	if err != nil {
 		return nil, err
 	}
-	consumer, err := js.AddConsumer(stream, d.settings.pushConsumer(topic, d.conn.NewInbox()))
+	consumer, err := d.updatePushConsumer(ctx, stream, topic)
+	if err == nil && consumer == nil {
+		consumer, err = d.createPushConsumer(js, stream, topic)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("create the consumer: %w", err)
+		return nil, err
 	}
 	p := &pushSession{
-		driver: d, topic: topic, handler: handler, parallel: !ordered && d.settings.mode() == contrib.Parallel,
+		driver: d, topic: topic, config: consumer.Config, handler: handler, parallel: !ordered && d.settings.mode() == contrib.Parallel,
 		blockedLog: rate.Sometimes{Interval: time.Minute},
 	}
 	receive := func(m *nats.Msg) { p.receive(ctx, m) }
-	subscription, err := js.QueueSubscribe(topic, d.settings.QueueGroupName, receive, nats.Bind(stream, consumer.Name), nats.ManualAck())
+	subscription, err := js.QueueSubscribe(topic, consumer.Config.DeliverGroup, receive, nats.Bind(stream, consumer.Name), nats.ManualAck())
 	if err != nil {
 		return nil, fmt.Errorf("subscribe to the consumer %s: %w", consumer.Name, err)
 	}
@@ -73,10 +76,22 @@ func (d *driver) subscribeToPush(ctx context.Context, topic string, ordered bool
 	}, nil
 }
 
+// createPushConsumer creates a consumer. Its result has the name, and those values of the configuration that a session reads.
+func (d *driver) createPushConsumer(js nats.JetStreamContext, stream, topic string) (*jetstream.ConsumerInfo, error) {
+	s := &d.settings
+	created, err := js.AddConsumer(stream, s.pushConsumer(topic, d.conn.NewInbox()))
+	if err != nil {
+		return nil, fmt.Errorf("create the consumer: %w", err)
+	}
+	config := jetstream.ConsumerConfig{DeliverGroup: s.QueueGroupName, AckPolicy: ackPolicies[s.AckPolicy], MaxDeliver: s.MaxDeliver}
+	return &jetstream.ConsumerInfo{Name: created.Name, Config: config}, nil
+}
+
 // pushSession passes the events of a push consumer to a handler.
 type pushSession struct {
 	*driver
 	topic      string
+	config     jetstream.ConsumerConfig // of the consumer, which can differ from the settings
 	handler    contrib.Handler
 	parallel   bool
 	blockedLog rate.Sometimes
@@ -131,11 +146,11 @@ func (p *pushSession) handle(ctx context.Context, m *nats.Msg) {
 		backoff.Sleep(ctx, time.Second) // without an ackWait, the server sends the event again at once
 	}
 	if about, unknown := m.Metadata(); unknown == nil && err != nil {
-		p.warnIfGivenUp(m.Subject, about.Sequence.Stream, about.NumDelivered)
+		p.warnIfGivenUp(p.config.MaxDeliver, m.Subject, about.Sequence.Stream, about.NumDelivered)
 	}
 	// If an answer is lost, the event arrives again after ackWait.
 	switch {
-	case p.settings.AckPolicy == "none":
+	case p.config.AckPolicy == jetstream.AckNonePolicy:
 	case err == nil:
 		_ = m.Ack()
 	case failed:

@@ -3,8 +3,6 @@ package jetstream
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"iter"
 	"maps"
 	"slices"
@@ -73,22 +71,13 @@ func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest) (
 	if err != nil {
 		return nil, err
 	}
-	config := d.settings.consumer(topic)
-	config.Description = d.app
-	config.Durable, err = d.findConsumer(ctx, stream, d.app, topic)
-	if err != nil {
-		return nil, err
-	}
-	if d.settings.AckWait == 0 && config.Durable == firstConsumerName(d.app, topic) {
-		config.AckWait = sharedAckWait
-	}
-	consumer, err := d.js.CreateOrUpdateConsumer(ctx, stream, config)
+	consumer, err := d.pullConsumer(ctx, stream, topic)
 	if err != nil {
 		return nil, err
 	}
 	s = &session{driver: d, topic: topic, consumer: consumer, info: consumer.CachedInfo(), held: make(map[uint64]jetstream.Msg), postponed: make(map[uint64]string)}
 	s.batch = min(max(req.BulkSubscribeConfig.MaxMessagesCount, batch), maxBatch)
-	if d.settings.MaxDeliver > 0 { // the server would count the events that are read ahead
+	if s.info.Config.MaxDeliver > 0 { // the server would count the events that are read ahead
 		s.batch = min(max(req.BulkSubscribeConfig.MaxMessagesCount, 1), maxBatch)
 	}
 	if bits := d.settings.RateLimit; bits > 0 { // the server does the same, but only for push consumers
@@ -103,38 +92,6 @@ func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest) (
 		s.running.Go(func() { s.watch(alive) })
 	}
 	return s, nil
-}
-
-func (s *settings) consumer(topic string) jetstream.ConsumerConfig {
-	config := jetstream.ConsumerConfig{
-		FilterSubject: topic, DeliverPolicy: deliverPolicies[s.DeliverPolicy], OptStartSeq: s.StartSequence, OptStartTime: s.start(),
-		AckPolicy: ackPolicies[s.AckPolicy], AckWait: cmp.Or(s.AckWait, standardAckWait), BackOff: s.BackOff, MaxDeliver: s.MaxDeliver,
-		// A failed event counts towards this limit until it succeeds. -1 means none.
-		MaxAckPending: cmp.Or(s.MaxAckPending, -1), Replicas: s.Replicas, MemoryStorage: s.MemoryStorage,
-	}
-	if config.AckPolicy == jetstream.AckAllPolicy {
-		config.MaxAckPending = 1 // the answer to a later event would acknowledge a failed one
-	}
-	return config
-}
-
-// findConsumer returns the name of the app's consumer. One that the first release has made stays in use, because
-// it has the app's position.
-func (d *driver) findConsumer(ctx context.Context, stream, app, topic string) (string, error) {
-	current := consumerName(app, topic)
-	for _, name := range []string{current, firstConsumerName(app, topic)} {
-		if name == "" {
-			continue
-		}
-		consumer, err := d.js.Consumer(ctx, stream, name)
-		switch {
-		case err == nil && consumer.CachedInfo().Config.FilterSubject == topic:
-			return name, nil
-		case err != nil && !errors.Is(err, jetstream.ErrConsumerNotFound):
-			return "", fmt.Errorf("look for the consumer %s: %w", name, err)
-		}
-	}
-	return current, nil
 }
 
 func (s *session) events(ctx context.Context, ordered bool) iter.Seq2[*pubsub.Delivery, error] {
@@ -299,13 +256,13 @@ func (s *session) take(m jetstream.Msg) *held {
 // warnIfLast is called for an event that goes back to the server.
 func (s *session) warnIfLast(m jetstream.Msg) {
 	if about, err := m.Metadata(); err == nil {
-		s.warnIfGivenUp(m.Subject(), about.Sequence.Stream, about.NumDelivered)
+		s.warnIfGivenUp(s.info.Config.MaxDeliver, m.Subject(), about.Sequence.Stream, about.NumDelivered)
 	}
 }
 
 // warnIfGivenUp logs an event that the server will not deliver again. Only the server's advisories would show that.
-func (d *driver) warnIfGivenUp(topic string, number, deliveries uint64) {
-	if limit := d.settings.MaxDeliver; limit > 0 && deliveries >= uint64(limit) {
+func (d *driver) warnIfGivenUp(limit int, topic string, number, deliveries uint64) {
+	if limit > 0 && deliveries >= uint64(limit) {
 		d.log.Warnf("event dropped: the server gives up the event %d of the topic %s after %d deliveries, which is the limit maxDeliver", number, topic, deliveries)
 	}
 }

@@ -60,7 +60,7 @@ func (d *driver) consumerRefOf(ctx context.Context, topic string) (ref consumerR
 	if err != nil {
 		return ref, err
 	}
-	ref.consumer, err = d.findConsumer(ctx, name, d.app, topic)
+	ref.consumer, _, err = d.findConsumer(ctx, name, d.app, topic)
 	if err == nil {
 		d.consumers.Store(topic, ref)
 	}
