@@ -9,6 +9,8 @@ import (
 	"maps"
 	"net"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -147,12 +149,20 @@ func checkPasswordIsHidden(t *testing.T, scheme string, try login) {
 func (r *rabbit) login(t *testing.T) {
 	g := newGateway(t, r.address)
 	url := "amqps://guest:guest@" + g.address
+	certificate, key := filepath.Join(t.TempDir(), "certificate"), filepath.Join(t.TempDir(), "key")
+	require.NoError(t, os.WriteFile(certificate, []byte(g.certificate), 0o600))
+	require.NoError(t, os.WriteFile(key, []byte(g.key), 0o600))
 	for external, try := range map[string]login{"saslExternal": loginRabbitMQ, "externalSasl": loginRabbitMQBinding} {
 		checkTLS(t, g, url, try)
 		checkPasswordIsHidden(t, "amqp", try)
 		require.ErrorContains(t, try(t.Context(), url, merged(g.mutual(), properties{external: "true"})), "SASL could not negotiate", "the server takes only passwords")
 		require.NoError(t, try(t.Context(), url+"/?server_name_indication=example.com&heartbeat=30\n", g.trust()))
 		require.ErrorContains(t, try(t.Context(), url+"/?server_name_indication=example.org", g.trust()), "not example.org")
+
+		before := g.identified.Load()
+		require.NoError(t, try(t.Context(), url+"/?certfile="+certificate+"&keyfile="+key, g.trust()))
+		require.Greater(t, g.identified.Load(), before, "the setting caCert leaves the URL's client certificate in use")
+		require.NoError(t, try(t.Context(), url+"/?cacertfile="+certificate, properties{"clientCert": g.certificate, "clientKey": g.key}))
 	}
 	require.NoError(t, loginRabbitMQ(t.Context(), "", merged(g.trust(), properties{"host": url})))
 

@@ -112,12 +112,12 @@ func (r *rabbit) failedEvents(t *testing.T) {
 
 func (r *rabbit) ownQueues(t *testing.T) {
 	r.requireQueue(t, "dlq-app-own", true, false, amqp.Table{"x-queue-type": "quorum"})
-	r.requireQueue(t, retryQueue("app-own"), false, false, nil)
+	r.lockQueue(t, retryQueue("app-own"))
 	d := r.open(t, properties{"enableDeadLetter": "true"})
 	s := subscribe(t, d, "own", properties{"queueType": "quorum"})
 	publish(t, d, "own", "x", nil)
 	event := s.expect(t, "x")
-	require.ErrorContains(t, event.Postpone(0), "inequivalent arg", "only failed events need the retry queue")
+	require.ErrorContains(t, event.Postpone(0), "RESOURCE_LOCKED", "only failed events need the retry queue")
 	require.NoError(t, event.Reject())
 	require.Equal(t, "x", string(r.take(t, "dlq-app-own").Body))
 }

@@ -188,6 +188,7 @@ func (r *rabbit) autoAck(t *testing.T) {
 // Settings of pubsub.rabbitmq: reconnectWaitSeconds.
 func (r *rabbit) connections(t *testing.T) {
 	const topics = 12
+	r.lockQueue(t, "locked")
 	for query, want := range map[string]int{"": 2, "&channel_max=5": 4} {
 		cable := servers.NewCable(t, r.address)
 		d := r.open(t, properties{
@@ -198,14 +199,14 @@ func (r *rabbit) connections(t *testing.T) {
 			all = append(all, subscribe(t, d, "shared"+strconv.Itoa(i), nil))
 		}
 		// The server refuses this one, and closes its channel.
-		_, _, err := d.Receive(t.Context(), contrib.SubscribeRequest{Topic: "shared0", Metadata: properties{"maxLen": "1"}}, false)
-		require.ErrorContains(t, err, "inequivalent arg")
+		_, _, err := d.Receive(t.Context(), contrib.SubscribeRequest{Topic: "shared0", Metadata: properties{"queueName": "locked"}}, false)
+		require.ErrorContains(t, err, "RESOURCE_LOCKED")
 		for i, s := range all {
 			publish(t, d, "shared"+strconv.Itoa(i), "x", nil)
 			require.NoError(t, s.expect(t, "x").Postpone(0))
 			require.NoError(t, s.expect(t, "x").Acknowledge())
 		}
-		require.Equal(t, want, cable.Connections(), query)
+		eventually.True(t, func() bool { return cable.Connections() == want }, "%q leaves %d connections", query, want)
 		for _, s := range all[1:] {
 			s.end()
 		}

@@ -41,6 +41,8 @@ func rabbitMQSettings(t *testing.T, address string) {
 		"declarations":                 r.declarations,
 		"passive declarations":         r.passive,
 		"consistent hashing":           r.consistentHash,
+		"changed settings":             r.changedSettings,
+		"refused transient queues":     r.refusedTransientQueues,
 		"routing keys":                 r.routingKeys,
 		"message properties":           r.messageProperties,
 		"prefetching":                  r.prefetch,
@@ -94,6 +96,13 @@ func (r *rabbit) channel(t *testing.T) *amqp.Channel {
 func (r *rabbit) requireQueue(t *testing.T, name string, durable, autoDelete bool, args amqp.Table) {
 	t.Helper()
 	_, err := r.channel(t).QueueDeclare(name, durable, autoDelete, false, false, args)
+	require.NoError(t, err)
+}
+
+// lockQueue creates a queue that the server refuses to all other connections.
+func (r *rabbit) lockQueue(t *testing.T, name string) {
+	t.Helper()
+	_, err := r.channel(t).QueueDeclare(name, false, false, true, false, nil)
 	require.NoError(t, err)
 }
 

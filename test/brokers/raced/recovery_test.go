@@ -72,11 +72,11 @@ func (r *rabbit) recovery(t *testing.T) {
 		"lost-queue": func(_ *servers.Cable, queue string) pubsubtest.Fault {
 			return pubsubtest.Fault{Cause: deleteQueue(queue)}
 		},
-		"other-queue": func(cable *servers.Cable, queue string) pubsubtest.Fault {
-			return pubsubtest.Fault{Reason: "inequivalent arg", Repair: deleteQueue(queue), Cause: func(t *testing.T) {
+		"locked-queue": func(cable *servers.Cable, queue string) pubsubtest.Fault {
+			return pubsubtest.Fault{Reason: "RESOURCE_LOCKED", Repair: deleteQueue(queue), Cause: func(t *testing.T) {
 				cable.Pull()
 				deleteQueue(queue)(t)
-				r.requireQueue(t, queue, true, false, amqp.Table{"x-max-length": 5})
+				r.lockQueue(t, queue)
 				cable.Plug()
 			}}
 		},

@@ -117,7 +117,7 @@ func (b *binding) configure(properties map[string]string) error {
 	if err := checkPrefetch(s.PrefetchCount); err != nil {
 		return err
 	}
-	// The server refuses an existing queue unless it gets the same arguments, so they are those of Dapr.
+	// The arguments are those of Dapr, so that both can declare the queue.
 	b.queueArgs = amqp.Table{}
 	ttl, expires, err := metadata.TryGetTTL(properties)
 	if err != nil {
@@ -151,8 +151,12 @@ func (b *binding) declare(ctx context.Context) (channel, error) {
 		return c, err
 	}
 	s := &b.settings
-	_, err = c.QueueDeclare(s.QueueName, s.Durable, s.DeleteWhenUnused, s.Exclusive, false, b.queueArgs)
-	return c, err // the server closes the channel with its refusal
+	difference, err := b.receiving.declareQueue(ctx, s.QueueName, queueForm{s.Durable, s.DeleteWhenUnused, s.Exclusive, b.queueArgs})
+	if err != nil {
+		c.release()
+	}
+	warnOfQueue(b.log, s.QueueName, difference)
+	return c, err
 }
 
 // run consumes the queue until ctx ends. After each loss it declares the queue again, because calls need it too.

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
+	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -58,7 +60,32 @@ func newServer(address *url.URL, certificates contrib.TLSProperties) (*server, e
 		return nil, fmt.Errorf("metadata caCert, clientCert or clientKey: %w", err)
 	}
 	s.tls.ServerName = uri.ServerName
-	return s, nil
+	if uri.Scheme != "amqps" {
+		return s, nil
+	}
+	return s, addFiles(s.tls, uri)
+}
+
+// addFiles adds the certificates that the URL names and the settings lack. The client reads them only without a tls.Config.
+func addFiles(config *tls.Config, uri amqp.URI) error {
+	if config.RootCAs == nil && uri.CACertFile != "" {
+		pem, err := os.ReadFile(uri.CACertFile)
+		if err != nil {
+			return fmt.Errorf("read the cacertfile of the URL: %w", err)
+		}
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(pem) {
+			return errors.New("the cacertfile of the URL has no certificate in PEM format")
+		}
+	}
+	if len(config.Certificates) == 0 && uri.CertFile != "" && uri.KeyFile != "" {
+		certificate, err := tls.LoadX509KeyPair(uri.CertFile, uri.KeyFile)
+		if err != nil {
+			return fmt.Errorf("read the certfile and keyfile of the URL: %w", err)
+		}
+		config.Certificates = []tls.Certificate{certificate}
+	}
+	return nil
 }
 
 // connection keeps its socket, because the client can wait forever for a server that does not read.
@@ -71,9 +98,13 @@ func (s *server) dial(ctx context.Context) (*connection, error) {
 	c := new(connection)
 	config := amqp.Config{Heartbeat: s.heartbeat, TLSClientConfig: s.tls.Clone(), Properties: amqp.NewConnectionProperties()}
 	stopWatching := func() bool { return true }
+	dial := deadpeer.Dialer(dialTimeout).DialContext
+	if s.timeout > 0 {
+		dial = deadpeer.PatientDialer{Timeout: s.timeout}.DialContext
+	}
 	config.Dial = func(network, address string) (_ net.Conn, err error) {
 		// A server that is short of memory reads nothing from publishers, and would not notice that one has given up.
-		c.socket, err = deadpeer.Dialer(cmp.Or(s.timeout, dialTimeout)).DialContext(ctx, network, address)
+		c.socket, err = dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}

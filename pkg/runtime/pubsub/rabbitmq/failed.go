@@ -101,7 +101,7 @@ func (s *session) reject(ctx context.Context, m *incoming) error {
 	// The server moves only what it still has in the subscription's own queue.
 	inOwnQueue := !m.retried && !m.acknowledged
 	switch {
-	case s.EnableDeadLetter && !inOwnQueue:
+	case s.EnableDeadLetter && (!inOwnQueue || s.queueDiffers):
 		if err := s.mover.store(ctx, deadLetterQueue(s.queue), m.clone()); err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package rabbitmq
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,8 +35,8 @@ func (d *driver) warnOfIgnored(owner string, names []string) {
 }
 
 // findQueue checks that the queue of a subscription exists. Its bindings belong to its owner too.
-func (s *session) findQueue(req contrib.SubscribeRequest) error {
-	if err := s.declareTopic(s.channel, s.topic); err != nil {
+func (s *session) findQueue(ctx context.Context, req contrib.SubscribeRequest) error {
+	if err := s.declareTopic(ctx, s.receiving, s.topic); err != nil {
 		return err
 	}
 	if err := s.channel.findQueue(s.queue); err != nil {

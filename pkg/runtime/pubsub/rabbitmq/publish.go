@@ -183,13 +183,7 @@ func (d *driver) open(ctx context.Context, topic string) (*outlet, error) {
 	if d.topics[topic] {
 		return d.outlet, nil
 	}
-	// The server closes the channel if it refuses the topic. Other events must not be on their way there.
-	once, err := d.publishing.channel(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer once.Close()
-	if err := d.declareTopic(once, topic); err != nil {
+	if err := d.declareTopic(ctx, d.publishing, topic); err != nil {
 		return nil, err
 	}
 	if len(d.topics) >= maxDeclared {

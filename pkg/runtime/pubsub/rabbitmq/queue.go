@@ -88,22 +88,23 @@ func (d *driver) queueType(req contrib.SubscribeRequest) (string, error) {
 	return kind, nil
 }
 
-func (d *driver) declareTopic(c channel, topic string) error {
+func (d *driver) declareTopic(ctx context.Context, p *pool, topic string) error {
 	if d.ExchangeDeclareMode == passiveMode {
-		return explainMissing(c.ExchangeDeclarePassive(topic, d.ExchangeKind, false, false, false, false, nil), "exchange", topic)
+		return p.once(ctx, func(c channel) error {
+			return explainMissing(c.ExchangeDeclarePassive(topic, d.ExchangeKind, false, false, false, false, nil), "exchange", topic)
+		})
 	}
-	err := c.ExchangeDeclare(topic, d.ExchangeKind, d.Durable, d.DeletedWhenUnused, false, false, nil)
+	err := p.declareExchange(ctx, d.log, topic, d.ExchangeKind, d.Durable, d.DeletedWhenUnused)
 	if d.ExchangeKind == consistentHash && err != nil {
 		return fmt.Errorf("declare the exchange %s, which needs the server's plugin rabbitmq_consistent_hash_exchange: %w", topic, err)
 	}
 	return err
 }
 
-// declareQueue declares the queue of a subscription. The server refuses an existing queue unless it gets the same
-// arguments, so they are those of Dapr.
+// declareQueue declares the queue of a subscription. Its arguments are those of Dapr, so that both can declare it.
 func (s *session) declareQueue(ctx context.Context, req contrib.SubscribeRequest, kind string) error {
 	if s.QueueDeclareMode == passiveMode {
-		return s.findQueue(req)
+		return s.findQueue(ctx, req)
 	}
 	if s.ExchangeKind == consistentHash {
 		key := req.Metadata["routingKey"]
@@ -130,7 +131,7 @@ func (s *session) declareQueue(ctx context.Context, req contrib.SubscribeRequest
 	if singleConsumer(req) {
 		args[amqp.SingleActiveConsumerArg] = true
 	}
-	if err := s.declareTopic(s.channel, s.topic); err != nil {
+	if err := s.declareTopic(ctx, s.receiving, s.topic); err != nil {
 		return err
 	}
 	if s.EnableDeadLetter {
@@ -139,9 +140,12 @@ func (s *session) declareQueue(ctx context.Context, req contrib.SubscribeRequest
 			return err
 		}
 	}
-	if err := s.declareOwn(ctx, s.queue, args); err != nil {
+	difference, err := s.declareOwn(ctx, s.queue, args)
+	if err != nil {
 		return err
 	}
+	warnOfQueue(s.log, s.queue, difference)
+	s.queueDiffers = difference != nil
 	return s.bind(req)
 }
 
@@ -149,23 +153,17 @@ func (s *session) declareQueue(ctx context.Context, req contrib.SubscribeRequest
 //
 // The server would delete an auto-delete queue whenever it loses its last channel, such as after a consumer timeout, while
 // the app runs. So with deletedWhenUnused, a new queue expires instead. One that exists as an auto-delete queue stays in use.
-func (s *session) declareOwn(ctx context.Context, queue string, args amqp.Table) error {
+func (s *session) declareOwn(ctx context.Context, queue string, args amqp.Table) (difference, err error) {
 	if s.QueueDeclareMode == passiveMode {
-		return s.channel.findQueue(queue)
+		return nil, s.channel.findQueue(queue)
 	}
-	if s.DeletedWhenUnused {
-		expiring := maps.Clone(args)
-		expiring[amqp.QueueTTLArg] = unusedFor.Milliseconds()
-		_, err := s.channel.QueueDeclare(queue, s.Durable, false, false, false, expiring)
-		if !hasCode(err, amqp.PreconditionFailed) {
-			return err
-		}
-		if err := s.reopen(ctx); err != nil {
-			return err
-		}
+	asInDapr := queueForm{durable: s.Durable, autoDelete: s.DeletedWhenUnused, args: args}
+	if !s.DeletedWhenUnused {
+		return s.receiving.declareQueue(ctx, queue, asInDapr)
 	}
-	_, err := s.channel.QueueDeclare(queue, s.Durable, s.DeletedWhenUnused, false, false, args)
-	return err
+	expiring := queueForm{durable: s.Durable, args: maps.Clone(args)}
+	expiring.args[amqp.QueueTTLArg] = unusedFor.Milliseconds()
+	return s.receiving.declareQueue(ctx, queue, expiring, asInDapr)
 }
 
 // keepBound binds the queue again from time to time, because the server tells no consumer that a binding or an
@@ -196,23 +194,18 @@ func (s *session) bind(req contrib.SubscribeRequest) error {
 func (s *session) declareDeadLetters(ctx context.Context) error {
 	exchange := deadLetterExchange(s.queue)
 	queue := deadLetterQueue(s.queue)
-	if err := s.channel.ExchangeDeclare(exchange, amqp.ExchangeFanout, true, s.DeletedWhenUnused, false, false, nil); err != nil {
+	if err := s.receiving.declareExchange(ctx, s.log, exchange, amqp.ExchangeFanout, true, s.DeletedWhenUnused); err != nil {
 		return err
 	}
-	args := amqp.Table{"x-queue-mode": "lazy"}
-	s.limitLength(args)
-	_, refusal := s.channel.QueueDeclare(queue, true, s.DeletedWhenUnused, false, false, args)
-	if hasCode(refusal, amqp.PreconditionFailed) {
-		if err := s.reopen(ctx); err != nil {
-			return err
-		}
-	} else if refusal != nil {
-		return refusal
+	plain := queueForm{durable: true, autoDelete: s.DeletedWhenUnused, args: amqp.Table{}}
+	s.limitLength(plain.args)
+	asInDapr := plain
+	asInDapr.args = maps.Clone(plain.args)
+	asInDapr.args["x-queue-mode"] = "lazy" // RabbitMQ 4.3 has removed this argument
+	if _, err := s.receiving.declareQueue(ctx, queue, asInDapr, plain); err != nil {
+		return err
 	}
-	if err := s.channel.QueueBind(queue, "", exchange, false, nil); err != nil {
-		return errors.Join(refusal, err)
-	}
-	return nil
+	return s.channel.QueueBind(queue, "", exchange, false, nil)
 }
 
 func (d *driver) limitLength(args amqp.Table) {

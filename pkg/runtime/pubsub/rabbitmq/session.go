@@ -31,6 +31,8 @@ type session struct {
 	fresh, failed <-chan amqp.Delivery
 	// noRetries says why failed events cannot move to the retry queue. It is nil if they can.
 	noRetries error
+	// queueDiffers says that the queue has other arguments than the settings ask for, so it may lack the dead-letter exchange.
+	queueDiffers bool
 }
 
 // Receive implements pubsub.Receiver.
@@ -103,8 +105,9 @@ func (s *session) subscribe(ctx context.Context, req contrib.SubscribeRequest) e
 	if err := s.declareQueue(ctx, req, kind); err != nil {
 		return err
 	}
-	err = s.declareOwn(ctx, s.retryQueue, amqp.Table{amqp.QueueTypeArg: kind})
+	difference, err := s.declareOwn(ctx, s.retryQueue, amqp.Table{amqp.QueueTypeArg: kind})
 	if err == nil {
+		warnOfQueue(s.log, s.retryQueue, difference)
 		s.failed, err = s.channel.consume(s.retryQueue, retryPrefetch)
 	}
 	if err != nil {
