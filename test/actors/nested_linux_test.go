@@ -74,8 +74,9 @@ func (d *orderDesk) start(m *rig.Machine, given rig.Given) *rig.Sidecar {
 	return s
 }
 
-// beginWork starts work of every kind, and returns when all of it runs. finish lets it go on, and checks its results.
-func (d *orderDesk) beginWork(caller, replica *rig.Sidecar) (finish func()) {
+// beginWork starts an invocation and orders, and with a publisher also an event and a job. It returns when all of them
+// run. finish lets them go on, and checks their results.
+func (d *orderDesk) beginWork(caller, publisher *rig.Sidecar) (finish func()) {
 	paths := []string{"/v1.0/invoke/shop/method/work"}
 	for i := range 16 {
 		paths = append(paths, fmt.Sprintf("/v1.0/actors/Order/%d/method/place", i))
@@ -88,9 +89,12 @@ func (d *orderDesk) beginWork(caller, replica *rig.Sidecar) (finish func()) {
 			assert.Equal(d.t, http.StatusOK, a.Status, a.Body)
 		})
 	}
-	replica.Call("POST", "/v1.0/publish/pubsub/orders", "1").Is(d.t, 204, "")
-	replica.Call("POST", "/v1.0/jobs/report", `{"dueTime":"0s"}`).Is(d.t, 204, "")
-	all := int32(len(paths) + 2)
+	all := int32(len(paths))
+	if publisher != nil {
+		publisher.Call("POST", "/v1.0/publish/pubsub/orders", "1").Is(d.t, 204, "")
+		publisher.Call("POST", "/v1.0/jobs/report", `{"dueTime":"0s"}`).Is(d.t, 204, "")
+		all += 2
+	}
 	eventually.True(d.t, func() bool { return d.begun.Load() == all }, "all work has begun")
 	return func() {
 		close(d.proceed)
@@ -137,7 +141,11 @@ func TestRunningWorkCanCallActorsInADrain(t *testing.T) {
 				if replicas == 2 {
 					d.start(m, rig.Given{})
 				}
-				finish := d.beginWork(m.Start("web", rig.Given{}), old)
+				publisher := old
+				if how == "SIGTERM" { // a running event would delay the rest of the shutdown
+					publisher = nil
+				}
+				finish := d.beginWork(m.Start("web", rig.Given{}), publisher)
 				await := tt.stop(old)
 				finish()
 				await()
