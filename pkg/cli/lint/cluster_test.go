@@ -85,11 +85,11 @@ func TestVolumesOfAStore(t *testing.T) {
 
 func TestFilesThatTheUserSaysAreForACluster(t *testing.T) {
 	require.Contains(t, check(t, map[string]string{
-		"a.yaml": component("a", "binarystore.localstorage", "[{name: rootPath, value: files}]", ""),
-		"b.yaml": component("b", "state.mysql", "[{name: connectionString, secretKeyRef: {name: db}}, {name: pemPath, value: /tls/ca.pem}]", ""),
+		"deploy/stores/a.yaml": component("a", "binarystore.localstorage", "[{name: rootPath, value: files}]", ""),
+		"deploy/b.yaml":        component("b", "state.mysql", "[{name: connectionString, secretKeyRef: {name: db}}, {name: pemPath, value: /tls/ca.pem}]", ""),
 	}), "outside Kubernetes")
-	result, err := lint.CheckForCluster(nil, []string{"."}, "")
+	result, err := lint.CheckForCluster(nil, []string{"deploy"}, "")
 	require.NoError(t, err)
-	require.Len(t, result.Mistakes, 1)
+	require.Len(t, result.Mistakes, 1, "paths, secret stores and subdirectories matter only on this machine")
 	require.Contains(t, result.Mistakes[0].Message, "binarystore.localstorage keeps its data in the pod, unless rootPath is on a persistent volume")
 }

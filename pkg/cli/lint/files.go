@@ -59,9 +59,9 @@ func (c *checker) read(paths []string) error {
 			plain = nil
 		}
 	}
-	all := func(*resource.Header) bool { return true }
-	c.result.Mistakes = append(c.result.Mistakes, resource.CheckSubfolders(append(plain, c.resourcesPaths...), all)...)
 	c.readResources()
+	selfHosted := func(h *resource.Header) bool { return !c.forCluster(h) }
+	c.result.Mistakes = append(c.result.Mistakes, resource.CheckSubfolders(append(plain, c.resourcesPaths...), selfHosted)...)
 	return nil
 }
 
