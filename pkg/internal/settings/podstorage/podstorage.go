@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
-// Annotation, with the value "true" on a Component, says that its data is meant to stay in the pod, as that of a cache.
+// Annotation is "true" on a Component whose data is meant to stay in the pod, as that of a cache.
 const Annotation = "dapr.io/pod-local-data"
 
 // Volume is what a mount does with the data that is written to it.
