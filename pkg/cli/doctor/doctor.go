@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 )
 
 // Level is the severity of a finding.
@@ -39,6 +38,8 @@ type Finding struct {
 	Fixable bool `json:"fixable"`
 
 	repair func(context.Context) (done string, err error)
+	// cause is the error from which the check has concluded this, or nil.
+	cause error
 }
 
 func okay(format string, args ...any) Finding    { return finding(OK, format, args) }
@@ -46,9 +47,25 @@ func info(format string, args ...any) Finding    { return finding(Info, format, 
 func warn(format string, args ...any) Finding    { return finding(Warning, format, args) }
 func problem(format string, args ...any) Finding { return finding(Error, format, args) }
 
+// finding takes an error among args for the cause.
 func finding(level Level, format string, args []any) Finding {
-	return Finding{Level: level, Found: fmt.Sprintf(format, args...)}
+	f := Finding{Level: level, Found: fmt.Sprintf(format, args...)}
+	for _, arg := range args {
+		if err, ok := arg.(error); ok {
+			f.cause = err
+		}
+	}
+	return f
 }
+
+// because sets the cause. examine discards a finding whose cause is a timeout or a cancellation.
+func (f Finding) because(err error) Finding {
+	f.cause = err
+	return f
+}
+
+// ofSilence keeps a finding whose cause is a timeout, because it says only that a process does not respond.
+func (f Finding) ofSilence() Finding { return f.because(nil) }
 
 func (f Finding) effect(text string) Finding {
 	f.Why = text
@@ -65,46 +82,6 @@ func (f Finding) fix(format string, args ...any) Finding {
 func (f Finding) repairWith(repair func(context.Context) (done string, err error)) Finding {
 	f.Fixable, f.repair = true, repair
 	return f
-}
-
-// check is a check of an M: a machine or a cluster.
-type check[M any] struct {
-	name string
-	// run returns its findings, or an error if it could not check.
-	run func(context.Context, M) ([]Finding, error)
-}
-
-// examine runs the checks one after the other.
-func examine[M any](ctx context.Context, m M, checks []check[M]) []Finding {
-	var all []Finding
-	for _, c := range checks {
-		if ctx.Err() != nil {
-			break
-		}
-		found, err := runCheck(ctx, m, c)
-		if err != nil {
-			found = append(found, unknown(err))
-		}
-		for _, f := range found {
-			f.Check = c.name
-			all = append(all, f)
-		}
-	}
-	return all
-}
-
-// checkTimeout is the time limit of one check.
-const checkTimeout = 30 * time.Second
-
-func runCheck[M any](ctx context.Context, m M, c check[M]) ([]Finding, error) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-	return c.run(ctx, m)
-}
-
-// unknown is the finding for a check that failed.
-func unknown(err error) Finding {
-	return warn("the check failed: %v", err).fix("fix the cause, and run \"dapr doctor\" again")
 }
 
 // Summary counts findings by level.

@@ -20,8 +20,6 @@ func checkJobs(ctx context.Context, m *Machine) ([]Finding, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
-	case ctx.Err() != nil:
-		return nil, ctx.Err()
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return []Finding{okay("the scheduler has opened %s", path)}, nil
 	case err != nil:

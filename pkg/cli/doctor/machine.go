@@ -91,12 +91,16 @@ func (m *Machine) Examine(ctx context.Context) []Finding { return examine(ctx, m
 
 // answers reports whether a server accepts connections at an address.
 func (m *Machine) answers(ctx context.Context, address string) bool {
+	return m.connect(ctx, address) == nil
+}
+
+// connect opens and closes a connection.
+func (m *Machine) connect(ctx context.Context, address string) error {
 	conn, err := m.Dial(ctx, "tcp", address)
-	if err != nil {
-		return false
+	if err == nil {
+		conn.Close()
 	}
-	conn.Close()
-	return true
+	return err
 }
 
 // alive returns the registry entries of running sidecars.

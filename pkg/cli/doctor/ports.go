@@ -96,10 +96,8 @@ func checkSidecars(ctx context.Context, m *Machine) ([]Finding, error) {
 		}
 		if code, exited := i.AppExitCode(); exited {
 			bad = append(bad, appExited(i.AppID, code))
-		} else if i.AppPort > 0 && !m.answers(ctx, onLoopback(i.AppPort)) {
-			bad = append(bad, warn("the app %s does not listen on port %d", i.AppID, i.AppPort).
-				effect("calls to it fail").
-				fix("make the app listen there, or give its real port with \"dapr run --app-id %s --app-port PORT\"", i.AppID))
+		} else if i.AppPort > 0 {
+			bad = append(bad, m.appListens(ctx, i)...)
 		}
 		if len(bad) == 0 {
 			bad = append(bad, okay("the sidecar of %s (process %d) is ready", i.AppID, i.PID))
@@ -107,6 +105,16 @@ func checkSidecars(ctx context.Context, m *Machine) ([]Finding, error) {
 		found = append(found, bad...)
 	}
 	return found, nil
+}
+
+// appListens returns a finding if an app does not listen on its port.
+func (m *Machine) appListens(ctx context.Context, i instances.Instance) []Finding {
+	err := m.connect(ctx, onLoopback(i.AppPort))
+	if err == nil {
+		return nil
+	}
+	return []Finding{warn("the app %s does not listen on port %d", i.AppID, i.AppPort).because(err).effect("calls to it fail").
+		fix("make the app listen there, or give its real port with \"dapr run --app-id %s --app-port PORT\"", i.AppID)}
 }
 
 // appExited returns the finding for an app that waits for its next start.
@@ -148,7 +156,7 @@ func (m *Machine) ready(ctx context.Context, i instances.Instance) []Finding {
 	ready, reason, err := m.Outbound(ctx, i)
 	switch {
 	case err != nil:
-		return []Finding{problem("the sidecar of %s (process %d) does not respond: %v", i.AppID, i.PID, err).
+		return []Finding{problem("the sidecar of %s (process %d) does not respond: %v", i.AppID, i.PID, err).ofSilence().
 			fix("dapr logs --app-id %s; dapr stop --app-id %s, and run it again", i.AppID, i.AppID)}
 	case !ready:
 		return []Finding{warn("the sidecar of %s is not ready: %s", i.AppID, reason).

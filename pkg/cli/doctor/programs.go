@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"context"
-	"errors"
 	"os"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
@@ -39,8 +38,6 @@ func checkVersion(ctx context.Context, m *Machine) ([]Finding, error) {
 func checkPayload(ctx context.Context, m *Machine) ([]Finding, error) {
 	n, err := m.Source.VerifyPayload(ctx)
 	switch {
-	case errors.Is(err, context.Canceled):
-		return nil, err
 	case err != nil:
 		return []Finding{problem("a program inside this dapr is damaged: %v", err).
 			effect("it can neither be installed nor repaired").fix("download and install dapr again")}, nil

@@ -70,11 +70,8 @@ func checkLoopback(ctx context.Context, m *Machine) ([]Finding, error) {
 			effect("apps and sidecars use it to reach each other").fix("enable the interface, such as with \"ip link set lo up\", and allow it in the firewall")}, nil
 	}
 	addresses, err := m.Resolve(ctx, "localhost")
-	if err != nil {
-		addresses = nil // reported as "nothing"
-	}
 	if !slices.Contains(addresses, "127.0.0.1") {
-		return []Finding{warn("the name localhost resolves to %s, not 127.0.0.1", nothingOr(addresses)).
+		return []Finding{warn("the name localhost resolves to %s, not 127.0.0.1", nothingOr(addresses)).because(err).
 			effect("apps that call their sidecar at localhost do not reach it").fix("add the line \"127.0.0.1 localhost\" to the hosts file")}, nil
 	}
 	return []Finding{okay("127.0.0.1 is reachable, and localhost resolves to it")}, nil
