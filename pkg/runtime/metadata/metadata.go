@@ -9,15 +9,12 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/daprrelease"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
-
-// protocolVersion is the release of Dapr whose protocol the sidecar implements. Dapr Agents and the JavaScript SDK
-// compare it with the releases that they support, so it must not be the version of this program.
-const protocolVersion = "1.19.0"
 
 // Block serves the metadata API. gRPC sends the message of the protocol, HTTP the same as JSON.
 type Block struct {
@@ -41,8 +38,8 @@ func (m *Block) get() *runtimev1.GetMetadataResponse {
 	all := m.extended.all()
 	maps.Copy(all, res.GetExtendedMetadata()) // callers cannot replace what a block says
 	res.ExtendedMetadata = all
-	res.RuntimeVersion = protocolVersion
-	res.ExtendedMetadata["daprRuntimeVersion"] = protocolVersion
+	res.RuntimeVersion = daprrelease.Version
+	res.ExtendedMetadata["daprRuntimeVersion"] = daprrelease.Version
 	res.ExtendedMetadata["implementationVersion"] = version.Version()
 	return res
 }

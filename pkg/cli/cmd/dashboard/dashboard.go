@@ -131,6 +131,9 @@ func dashboardRun(ctx context.Context, opts *options) error {
 	}
 	origin := "http://" + net.JoinHostPort(host.String(), strconv.Itoa(freeport.Port(listener)))
 	opts.Status.Success("The dashboard is at %s", origin+server.Path())
+	if !opts.IOStreams.IsStdoutTTY() && !opts.LogAsJSON { // VS Code's Dapr extension waits for exactly this line
+		fmt.Fprintln(opts.IOStreams.Out, "Dapr Dashboard running on "+origin+server.Path())
+	}
 	if opts.Kubernetes && !opts.allowChanges {
 		opts.Status.Info("It shows %s, and is read-only without --allow-changes.", src.Cluster)
 	}

@@ -45,7 +45,8 @@ func TestClusterIsReadOnlyByDefault(t *testing.T) {
 	for flag, want := range map[string]int{"--no-browser": http.StatusForbidden, "--allow-changes": http.StatusOK} {
 		ctx, stop := context.WithCancel(t.Context())
 		out, ended := start(ctx, env, "-k", "--port", "0", flag)
-		printed := regexp.MustCompile(`(http://127\.0\.0\.1:\d+)/(\?token=\w+)\n`)
+		// VS Code's Dapr extension waits for this line.
+		printed := regexp.MustCompile(`(?m)^Dapr Dashboard running on (http://127\.0\.0\.1:\d+)/(\?token=\w+)\n`)
 		eventually.True(t, func() bool { return printed.MatchString(out.String()) }, "the command prints its address")
 		address := printed.FindStringSubmatch(out.String())
 		jar, err := cookiejar.New(nil)

@@ -72,7 +72,7 @@ func requireVersion(t *testing.T, p *person, warning string) {
 
 	out, errOut, code = p.run("version", "-o", "json")
 	require.Zero(t, code)
-	require.JSONEq(t, `{"Cli version": "edge", "Runtime version": "n/a"}`, out)
+	require.JSONEq(t, `{"Cli version": "edge", "Runtime version": "n/a", "Cli implementation version": "edge", "Runtime implementation version": "n/a"}`, out)
 	var shown string
 	for _, line := range statusLines(t, errOut) {
 		shown += fmt.Sprintln("⚠ ", line["msg"])

@@ -88,7 +88,7 @@ func versionRun(ctx context.Context, opts *versionOptions) error {
 
 func (opts *versionOptions) show(v versions) error {
 	if opts.output == "json" {
-		return cmdutil.WriteData(opts.IOStreams.Out, opts.output, v)
+		return cmdutil.WriteData(opts.IOStreams.Out, opts.output, v.asJSON())
 	}
 	// Existing scripts parse these lines, and expect the space after the first.
 	fmt.Fprintf(opts.IOStreams.Out, "CLI version: %s \nRuntime version: %s\n", v.CLI, v.Runtime)
@@ -131,11 +131,7 @@ func (opts *versionOptions) checkSkew(ctx context.Context) (skew func() string) 
 }
 
 // versions is the command's output.
-type versions struct {
-	CLI          string `json:"Cli version"`
-	Runtime      string `json:"Runtime version"`
-	ControlPlane string `json:"Control plane version,omitempty"`
-}
+type versions struct{ CLI, Runtime, ControlPlane string }
 
 // controlPlane returns the version of the control plane, "n/a" if there is none, or "unknown" if the user
 // may not see it, and a warning if the CLI does not support it.
