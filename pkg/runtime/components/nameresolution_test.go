@@ -3,6 +3,7 @@ package components
 import (
 	"context"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	contrib "github.com/dapr/components-contrib/nameresolution"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard/guardtest"
 	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -56,6 +58,20 @@ func TestSQLite(t *testing.T) {
 	got, err := open("b", 50003).ResolveID(t.Context(), contrib.ResolveRequest{ID: "a", Namespace: "ns"})
 	require.NoError(t, err)
 	require.Equal(t, "10.0.0.1:50002", got)
+}
+
+func TestSQLiteNamesItsLostFile(t *testing.T) {
+	guardtest.SkipOnWindows(t)
+	file := filepath.Join(t.TempDir(), "apps.db")
+	r, err := nameresolution.Open(t.Context(), nameresolution.Options{
+		Driver: "sqlite", Configuration: map[string]any{"connectionString": file + "?_busy_timeout=9000", "disableWAL": false},
+		Instance: contrib.Instance{AppID: "a", Address: "127.0.0.1", DaprInternalPort: 50002},
+	}, telemetry.Discard())
+	require.NoError(t, err)
+	defer r.Close()
+	require.NoError(t, os.Remove(file))
+	_, err = r.ResolveID(t.Context(), contrib.ResolveRequest{ID: "started-later"})
+	require.ErrorContains(t, err, guardtest.Lost)
 }
 
 // cancelling is a log that ends a context when a driver creates a table.

@@ -87,6 +87,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	s.targets.Workflows = workflows.Target()
 	s.targets.invoke = s.actors.InvokeForEvent
 	s.symptoms.AddSource(s.cutOffSubscriptions)
+	s.symptoms.AddSource(s.lostFiles.Symptoms)
 	s.symptoms.AddSource(s.misspelledScopes)
 	s.symptoms.AddSettings(s.unknownActorTypes)
 	s.symptoms.AddSettings(s.misspelledWorkflowTargets)
@@ -193,7 +194,7 @@ func (s *Sidecar) openResolver(ctx context.Context, choice resource.NameResoluti
 	if resolverNeedsAll(driver) {
 		return nil, adviseAll(fmt.Errorf("name resolution: %w for %s", component.ErrOnlyInAll, driver))
 	}
-	return nameresolution.Open(ctx, nameresolution.Options{
+	return nameresolution.Open(s.lostFiles.Attach(ctx, "name resolution", s.log), nameresolution.Options{
 		Driver: driver, Version: choice.Version, Configuration: choice.Configuration,
 		Folder: s.registry(), Private: s.o.SameUserOnly,
 		Instance: contrib.Instance{

@@ -18,7 +18,7 @@ import (
 func (s *Sidecar) openAsApp(ctx context.Context, owner component.Owner, spec component.Spec) error {
 	svids := s.identity.forDrivers()
 	obstacle := loginObstacle(svids, spec)
-	err := owner.Open(svids.Attach(ctx), spec)
+	err := owner.Open(s.lostFiles.Attach(svids.Attach(ctx), spec.Name, s.log), spec)
 	switch {
 	case obstacle == "":
 		return err

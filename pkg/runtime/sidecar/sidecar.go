@@ -23,6 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/lostfiles"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/symptoms"
@@ -83,6 +84,7 @@ type Sidecar struct {
 	metrics    *telemetry.Metrics
 	tracer     *tracing.Tracer
 	symptoms   *symptoms.Recorder
+	lostFiles  lostfiles.List
 	app        *app.Channel            // nil when the app takes no calls
 	sessions   *sessions.Registry      // nil unless "dapr run --join" is allowed
 	scheduler  *schedulerclient.Client // nil without a scheduler

@@ -106,6 +106,10 @@ func (s *Store) commitAlone(w *write) error {
 // commit executes the writes one after the other, and ends tx. After an error, none has taken effect.
 func (s *Store) commit(tx *sql.Tx, group []*write) error {
 	defer tx.Rollback() //nolint:errcheck // it fails after a commit, and if SQLite has rolled back by itself
+	// All writes of the group have arrived, so one check covers them.
+	if err := s.guard.Check(); err != nil {
+		return err
+	}
 	t := transaction{store: s, tx: tx}
 	for _, w := range group {
 		if w.refused = w.ctx.Err(); w.refused != nil {

@@ -101,6 +101,9 @@ func (s *Store) exclusively(ctx context.Context, write func(*sql.Tx) error) erro
 		return s.explain(err)
 	}
 	defer tx.Rollback() //nolint:errcheck // it fails after a commit
+	if err := s.guard.Check(); err != nil {
+		return err
+	}
 	if err := write(tx); err != nil {
 		return s.explain(err)
 	}
@@ -117,7 +120,7 @@ func (d indexDatabase) Query(ctx context.Context, s sqlindex.Statement, columns 
 	defer func() { <-d.readers }()
 	rows, err := d.db.QueryContext(context.WithoutCancel(ctx), s.SQL, s.Args...)
 	if err != nil {
-		return d.noteLoss(err)
+		return d.noteLoss(d.guard.Explain(err))
 	}
 	defer rows.Close()
 	for rows.Next() {

@@ -31,7 +31,7 @@ func (s *Store) Get(ctx context.Context, r *state.GetRequest) (*state.GetRespons
 		return new(state.GetResponse), nil
 	}
 	if err != nil {
-		return nil, err
+		return nil, s.guard.Explain(err)
 	}
 	if binary {
 		if got.Data, err = base64.StdEncoding.AppendDecode([]byte{}, got.Data); err != nil {
@@ -50,7 +50,14 @@ func (s *Store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkG
 		return nil, err
 	}
 	defer func() { <-s.readers }()
-	return s.SQLiteStore.BulkGet(ctx, r, o)
+	got, err := s.SQLiteStore.BulkGet(ctx, r, o)
+	return got, s.guard.Explain(err)
+}
+
+// KeysLike implements state.KeysLiker.
+func (s *Store) KeysLike(ctx context.Context, r *state.KeysLikeRequest) (*state.KeysLikeResponse, error) {
+	keys, err := s.SQLiteStore.KeysLike(ctx, r)
+	return keys, s.guard.Explain(err)
 }
 
 // acquire waits for room in a semaphore, and takes it.

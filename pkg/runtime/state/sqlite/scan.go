@@ -22,7 +22,7 @@ func (s *Store) Index(ctx context.Context, _, suffix string) error {
 	defer func() { <-s.writer }()
 	_, err := s.db.ExecContext(ctx, fmt.Sprintf(
 		`CREATE INDEX IF NOT EXISTS %[1]s_scan_%[2]x ON %[1]s (key, expiration_time, is_binary, value) WHERE %[3]s`, s.table, suffix, endsWith(suffix)))
-	return err
+	return s.guard.Explain(err)
 }
 
 // Scan implements the building block's Scanner. The prefix must end with an ASCII character.
@@ -32,7 +32,7 @@ func (s *Store) Scan(ctx context.Context, prefix, suffix string, visit func(stri
 	last := len(prefix) - 1
 	rows, err := s.db.QueryContext(ctx, query, prefix, prefix[:last]+string(rune(prefix[last]+1)))
 	if err != nil {
-		return err
+		return s.guard.Explain(err)
 	}
 	defer rows.Close()
 	var (

@@ -17,7 +17,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -33,6 +32,8 @@ import (
 	codes "modernc.org/sqlite/lib"
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
+	"github.com/hyperdapr/dapr/pkg/internal/system/sqliteguard"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/lostfiles"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/sqliteopen"
 )
 
@@ -50,6 +51,7 @@ type Store struct {
 	table      string
 	folder     string // of the file, or ""
 	db         *sql.DB
+	guard      *sqliteguard.Guard // nil in memory
 	statements [statements]*sql.Stmt
 	instances  instances
 }
@@ -70,7 +72,8 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	table, _ := md.GetProperty("tableName")
 	s.table = cmp.Or(table, "state")
 	s.folder = folder(md)
-	opened, err := sqliteopen.Init(ctx, func() state.Store { return driver.NewSQLiteStateStore(s.log) }, withoutTempFiles(md))
+	md.Properties = withoutTempFiles(sqliteopen.Settings(md.Properties))
+	opened, err := sqliteopen.Init(ctx, func() state.Store { return driver.NewSQLiteStateStore(s.log) }, md)
 	if err == nil {
 		s.SQLiteStore = opened.(*driver.SQLiteStore)
 		s.db = s.GetDBAccess().GetConnection()
@@ -78,6 +81,9 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 		err = s.prepare(context.WithoutCancel(ctx))
 		if lacksTable(err) && s.createIndex(ctx) == nil { // the triggers of the index have outlived its tables
 			err = s.prepare(context.WithoutCancel(ctx))
+		}
+		if err == nil {
+			s.guard, err = sqliteguard.Start(context.WithoutCancel(ctx), s.db, sqliteguard.RestartSidecars, lostfiles.Reporter(ctx))
 		}
 		return err
 	}
@@ -91,24 +97,37 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 // withoutTempFiles makes SQLite keep temporary data in memory, unless connectionString has a temp_store. In a table with
 // triggers, each statement journals the pages that it changes. Beyond 64 KiB, that journal would need a folder for
 // temporary files, which a container with a read-only root lacks.
-func withoutTempFiles(md state.Metadata) state.Metadata {
-	md.Properties = maps.Clone(md.Properties)
-	for name, value := range md.Properties {
-		isConnection := strings.EqualFold(name, "connectionString") || strings.EqualFold(name, "url")
-		if !isConnection || value == "" || strings.Contains(strings.ToLower(value), "temp_store") {
+func withoutTempFiles(properties map[string]string) map[string]string {
+	for name, value := range properties {
+		if !sqliteopen.IsConnectionString(name) || value == "" {
+			continue
+		}
+		_, query, hasQuery := strings.Cut(value, "?")
+		options, _ := url.ParseQuery(query) // the driver ignores invalid options too
+		if slices.ContainsFunc(options["_pragma"], func(p string) bool { return strings.Contains(strings.ToLower(p), "temp_store") }) {
 			continue
 		}
 		separator := "?"
-		if strings.Contains(value, "?") {
+		if hasQuery {
 			separator = "&"
 		}
-		md.Properties[name] = value + separator + "_pragma=temp_store(MEMORY)"
+		properties[name] = value + separator + "_pragma=temp_store(MEMORY)"
 	}
-	return md
+	return properties
 }
 
-// explain names a full disk, for which SQLite has several errors that name no file.
+// Ping returns an error if the database cannot be used.
+func (s *Store) Ping(ctx context.Context) error { return s.guard.Explain(s.SQLiteStore.Ping(ctx)) }
+
+// Close closes the database. It also works after a failed Init.
+func (s *Store) Close() error {
+	s.guard.Close()
+	return s.SQLiteStore.Close()
+}
+
+// explain names a lost file or a full disk, for which SQLite has several errors that name no file.
 func (s *Store) explain(err error) error {
+	err = s.guard.Explain(err)
 	const primaryCode = 0xff // the low byte of an extended result code
 	e, ok := errors.AsType[*sqlite.Error](err)
 	if !ok || s.folder == "" || !slices.Contains([]int{codes.SQLITE_FULL, codes.SQLITE_IOERR, codes.SQLITE_CANTOPEN}, e.Code()&primaryCode) {

@@ -46,6 +46,32 @@ func TestTemporaryDataStaysInMemoryByDefault(t *testing.T) {
 	}
 }
 
+func TestNoDefaultOverridesTheConnectionString(t *testing.T) {
+	for options, tt := range map[string]struct{ pragma, want string }{
+		"_pragma=temp%5Fstore%3D1":        {"temp_store", "1"},
+		"_pragma=synchronous(OFF)":        {"synchronous", "0"},
+		"_sync=NORMAL":                    {"synchronous", "1"},
+		"_busy_timeout=9000":              {"busy_timeout", "9000"},
+		"_timeout=0":                      {"busy_timeout", "0"},
+		"_journal_mode=TRUNCATE":          {"journal_mode", "truncate"},
+		"_journal=MEMORY":                 {"journal_mode", "memory"},
+		"_pragma=cache_size(-100)":        {"cache_size", "-100"},
+		"_pragma=locking_mode(EXCLUSIVE)": {"locking_mode", "exclusive"},
+		"mode=memory&cache=shared":        {"journal_mode", "memory"},
+	} {
+		file := filepath.Join(t.TempDir(), "state.db")
+		t.Run(options, func(t *testing.T) {
+			s := newStore()
+			require.NoError(t, s.Init(t.Context(), properties(file+"?"+options)))
+			defer s.Close()
+			require.NoError(t, s.Set(t.Context(), &state.SetRequest{Key: "k", Value: 1}))
+			var got string
+			require.NoError(t, s.db.QueryRowContext(t.Context(), "PRAGMA "+tt.pragma).Scan(&got))
+			require.Equal(t, tt.want, got)
+		})
+	}
+}
+
 func TestCanceledWhileWaitingForOtherWrites(t *testing.T) {
 	s := New(telemetry.ForDriver(telemetry.Discard())).(*Store)
 	require.NoError(t, s.Init(t.Context(), properties(filepath.Join(t.TempDir(), "state.db"))))

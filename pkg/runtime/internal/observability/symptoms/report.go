@@ -68,6 +68,8 @@ func (r *Recorder) Report(ctx context.Context) symptom.Report {
 	slices.SortFunc(report.Symptoms, func(a, b symptom.Symptom) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Reason, b.Reason))
 	})
+	// A source may know why the calls of a component fail.
+	report.Symptoms = slices.CompactFunc(report.Symptoms, func(a, b symptom.Symptom) bool { return a.Kind == symptom.Component && a.Subject == b.Subject })
 	if r.subscriptions != nil {
 		report.Subscriptions = r.subscriptions()
 	}

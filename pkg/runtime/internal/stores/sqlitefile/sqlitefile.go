@@ -21,6 +21,8 @@ import (
 	codes "modernc.org/sqlite/lib"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/system/sqliteguard"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/lostfiles"
 )
 
 // ErrNoFile is the error of Read and Update before anything was written.
@@ -43,12 +45,15 @@ type File struct {
 	db     *sql.DB
 	writer chan struct{} // this process has one writer at a time, so that its writers do not poll
 	ready  atomic.Bool   // the tables exist
-	opened fs.FileInfo   // of the file at path; set before ready
 	pinned *sql.Conn     // keeps a database in memory alive; guarded by writer
+
+	guard  *sqliteguard.Guard // nil in memory; set before ready
+	report func(error)        // gets the guard's error
 }
 
-// New returns the database of a connection string, which is a path or a file: URI. It does not touch the file.
-func New(connectionString string, format Format) (*File, error) {
+// New returns the database of a connection string, which is a path or a file: URI. It does not touch the file. ctx is
+// that with which the driver is opened.
+func New(ctx context.Context, connectionString string, format Format) (*File, error) {
 	path, query, _ := strings.Cut(strings.TrimSpace(connectionString), "?")
 	if rest, isURI := strings.CutPrefix(path, "file:"); isURI {
 		var err error
@@ -64,15 +69,15 @@ func New(connectionString string, format Format) (*File, error) {
 		return nil, err
 	}
 	uri := url.URL{Path: "/" + strings.TrimPrefix(filepath.ToSlash(path), "/")}
-	return open(path, "file:"+uri.EscapedPath()+"?mode=rw&_pragma=journal_mode(WAL)&_pragma=synchronous(FULL)", format)
+	return open(path, "file:"+uri.EscapedPath()+"?mode=rw&_pragma=journal_mode(WAL)&_pragma=synchronous(FULL)", format, lostfiles.Reporter(ctx))
 }
 
 // InMemory returns a new database without a file.
 func InMemory(format Format) (*File, error) {
-	return open("", "file:/"+rand.Text()+"?vfs=memdb", format)
+	return open("", "file:/"+rand.Text()+"?vfs=memdb", format, nil)
 }
 
-func open(path, uri string, format Format) (*File, error) {
+func open(path, uri string, format Format, report func(error)) (*File, error) {
 	// SQLite's own wait for a lock ignores the context, so it is short. Temporary data stays in memory, because a container
 	// with a read-only root has no folder for it.
 	db, err := sql.Open("sqlite", uri+"&_txlock=immediate&_pragma=busy_timeout(50)&_pragma=temp_store(MEMORY)")
@@ -80,9 +85,9 @@ func open(path, uri string, format Format) (*File, error) {
 		return nil, err
 	}
 	connections := runtime.GOMAXPROCS(0) + 2
-	db.SetMaxOpenConns(connections)
+	db.SetMaxOpenConns(connections + 1) // with that of the guard
 	db.SetMaxIdleConns(connections)
-	return &File{path: path, format: format, db: db, writer: make(chan struct{}, 1)}, nil
+	return &File{path: path, format: format, db: db, writer: make(chan struct{}, 1), report: report}, nil
 }
 
 // Read calls do with a snapshot. It returns ErrNoFile if there is no database.
@@ -124,10 +129,13 @@ func (f *File) Write(ctx context.Context, do func(*sql.Tx) error) error {
 
 func (f *File) prepare(ctx context.Context) (err error) {
 	switch {
-	case f.db.Stats().OpenConnections > 0 && f.path != "": // an earlier attempt has opened the file
+	case f.guard != nil: // an earlier attempt has opened the file
 	case f.path != "":
-		if err = create(f.path); err == nil {
-			f.opened, err = os.Stat(f.path)
+		if f.db.Stats().OpenConnections == 0 {
+			err = create(f.path)
+		}
+		if err == nil {
+			f.guard, err = sqliteguard.Start(ctx, f.db, sqliteguard.RestartSidecars, f.report)
 		}
 	case f.pinned == nil:
 		f.pinned, err = f.db.Conn(ctx)
@@ -169,26 +177,13 @@ func create(path string) error {
 	return file.Close()
 }
 
-// checkInPlace returns an error unless the path still leads to the open file. SQLite would go on with a file that has no
-// name, and so lose every write. Opening the new file is not safe while any process has the log of the old one.
-func (f *File) checkInPlace() error {
-	if f.path == "" {
-		return nil
-	}
-	now, err := os.Stat(f.path)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(f.opened, now) {
-		return fmt.Errorf("the database %s was deleted or replaced while it was open: restart the sidecars that use it", f.path)
-	}
-	return err
-}
-
 func (f *File) transact(ctx context.Context, readOnly bool, do func(*sql.Tx) error) error {
-	if err := f.checkInPlace(); err != nil {
+	if err := f.guard.Check(); err != nil {
 		return err
 	}
 	tx, err := f.db.BeginTx(ctx, &sql.TxOptions{ReadOnly: readOnly})
 	if err != nil {
-		return err
+		return f.guard.Explain(err)
 	}
 	defer func() { _ = tx.Rollback() }() // it fails after a commit
 	if err := do(tx); err != nil {
@@ -218,5 +213,6 @@ func (f *File) Close() error {
 	if f.pinned != nil {
 		_ = f.pinned.Close() // it only returns to the pool
 	}
+	f.guard.Close()
 	return f.db.Close()
 }

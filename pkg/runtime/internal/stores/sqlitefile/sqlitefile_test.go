@@ -4,64 +4,43 @@ import (
 	"database/sql"
 	"os"
 	"path/filepath"
-	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard/guardtest"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/sqlitefile"
 )
 
 var notes = sqlitefile.Format{Name: "notes", Version: 1, Schema: "CREATE TABLE notes (n)"}
 
-func TestAFileThatIsGoneTakesNoWrites(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("an open file cannot be deleted or replaced")
-	}
-	insert := func(tx *sql.Tx) error {
-		_, err := tx.ExecContext(t.Context(), "INSERT INTO notes VALUES (1)")
-		return err
-	}
-	open := func(t *testing.T, path string) *sqlitefile.File {
+func TestLostFiles(t *testing.T) {
+	guardtest.Run(t, guardtest.Subject{Data: "notes.db", Redundant: []string{"notes.db-wal", "notes.db-shm"}, Open: func(t *testing.T, directory string) guardtest.Store {
 		t.Helper()
-		f, err := sqlitefile.New(path, notes)
+		f, err := sqlitefile.New(t.Context(), filepath.Join(directory, "notes.db"), notes)
 		require.NoError(t, err)
-		require.NoError(t, f.Write(t.Context(), insert))
-		return f
-	}
-	for name, tt := range map[string]struct {
-		change func(backup, path string) error
-		rows   int // after a restart and its write
-	}{
-		"deleted": {func(_, path string) error { return os.RemoveAll(filepath.Dir(path)) }, 1},
-		"restored": {func(backup, path string) error {
-			require.NoError(t, os.RemoveAll(filepath.Dir(path)))
-			return os.Rename(filepath.Dir(backup), filepath.Dir(path))
-		}, 2},
-	} {
-		t.Run(name, func(t *testing.T) {
-			backup, path := filepath.Join(t.TempDir(), "notes.db"), filepath.Join(t.TempDir(), "notes.db")
-			require.NoError(t, open(t, backup).Close())
-			f := open(t, path)
-			require.NoError(t, f.Write(t.Context(), insert))
-			require.NoError(t, tt.change(backup, path))
-			require.ErrorContains(t, f.Write(t.Context(), insert), "deleted or replaced")
-			require.ErrorContains(t, f.Read(t.Context(), func(*sql.Tx) error { return nil }), "deleted or replaced")
-			require.NoError(t, f.Close())
-
-			f = open(t, path)
-			defer f.Close()
-			var rows int
-			require.NoError(t, f.Read(t.Context(), func(tx *sql.Tx) error {
-				return tx.QueryRowContext(t.Context(), "SELECT count(*) FROM notes").Scan(&rows)
-			}))
-			require.Equal(t, tt.rows, rows)
-		})
-	}
+		return guardtest.Store{
+			Write: func(key string) error {
+				err := f.Write(t.Context(), func(tx *sql.Tx) error {
+					_, err := tx.ExecContext(t.Context(), "INSERT INTO notes VALUES (?)", key)
+					return err
+				})
+				require.Equal(t, err, f.Read(t.Context(), func(*sql.Tx) error { return nil }), "reads fail as writes do")
+				return err
+			},
+			Has: func(key string) (has bool) {
+				require.NoError(t, f.Read(t.Context(), func(tx *sql.Tx) error {
+					return tx.QueryRowContext(t.Context(), "SELECT count(*) > 0 FROM notes WHERE n = ?", key).Scan(&has)
+				}))
+				return has
+			},
+			Close: func() { require.NoError(t, f.Close()) },
+		}
+	}})
 }
 
 func TestNeedsNoFolderForTemporaryFiles(t *testing.T) {
-	f, err := sqlitefile.New(filepath.Join(t.TempDir(), "notes.db"), notes)
+	f, err := sqlitefile.New(t.Context(), filepath.Join(t.TempDir(), "notes.db"), notes)
 	require.NoError(t, err)
 	defer f.Close()
 	const inMemory = 2
@@ -71,12 +50,10 @@ func TestNeedsNoFolderForTemporaryFiles(t *testing.T) {
 }
 
 func TestAFileThatIsReplacedAfterARefusalIsNoticed(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("an open file cannot be deleted or replaced")
-	}
+	guardtest.SkipOnWindows(t)
 	nothing := func(*sql.Tx) error { return nil }
 	path := filepath.Join(t.TempDir(), "notes.db")
-	f, err := sqlitefile.New(path, sqlitefile.Format{Name: "notes", Schema: "no SQL"})
+	f, err := sqlitefile.New(t.Context(), path, sqlitefile.Format{Name: "notes", Schema: "no SQL"})
 	require.NoError(t, err)
 	defer f.Close()
 	require.ErrorContains(t, f.Write(t.Context(), nothing), "syntax error")

@@ -44,13 +44,13 @@ func (s *store) GetComponentMetadata() metadata.MetadataMap {
 }
 
 // Init implements search.Driver. It does not touch the file.
-func (s *store) Init(_ context.Context, base metadata.Base) (err error) {
+func (s *store) Init(ctx context.Context, base metadata.Base) (err error) {
 	if s.inMemory {
 		s.file, err = sqlitefile.InMemory(format)
 		return err
 	}
 	path, _ := base.GetProperty("connectionString")
-	s.file, err = sqlitefile.New(path, format)
+	s.file, err = sqlitefile.New(ctx, path, format)
 	return err
 }
 

@@ -56,13 +56,13 @@ func (*store) GetComponentMetadata() metadata.MetadataMap {
 	return metadata.MetadataMap{"connectionString": {Type: "string"}, "maxMemory": {Type: "string"}, "timeout": {Type: "duration"}}
 }
 
-func (s *store) Init(_ context.Context, settings metadata.Base) (err error) {
+func (s *store) Init(ctx context.Context, settings metadata.Base) (err error) {
 	maxMemory, _ := settings.GetProperty("maxMemory")
 	if s.limit, err = exact.ParseLimit(maxMemory); err != nil {
 		return err
 	}
 	connectionString, _ := settings.GetProperty("connectionString")
-	s.file, err = sqlitefile.New(connectionString, format)
+	s.file, err = sqlitefile.New(ctx, connectionString, format)
 	return err
 }
 

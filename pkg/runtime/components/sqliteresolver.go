@@ -1,0 +1,70 @@
+package components
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"maps"
+
+	contrib "github.com/dapr/components-contrib/nameresolution"
+	"github.com/dapr/components-contrib/nameresolution/sqlite"
+	kitlogger "github.com/dapr/kit/logger"
+
+	"github.com/hyperdapr/dapr/pkg/internal/system/sqliteguard"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/lostfiles"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/sqliteopen"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
+)
+
+type sqliteResolver struct {
+	contrib.Resolver
+	log   kitlogger.Logger
+	guard *sqliteguard.Guard
+}
+
+func newSQLiteResolver(log kitlogger.Logger) contrib.Resolver {
+	return &sqliteResolver{Resolver: sqlite.NewResolver(log), log: log}
+}
+
+// Init opens the file, also while other sidecars create it.
+func (r *sqliteResolver) Init(ctx context.Context, md contrib.Metadata) error {
+	if configuration, ok := md.Configuration.(map[string]any); ok {
+		md.Configuration = withOptions(configuration)
+	}
+	opened, err := sqliteopen.Init(ctx, func() contrib.Resolver { return sqlite.NewResolver(r.log) }, md)
+	if err != nil {
+		return err
+	}
+	db := *unexported.Field[*sql.DB](opened, "db")
+	if r.guard, err = sqliteguard.Start(context.WithoutCancel(ctx), db, sqliteguard.RestartSidecars, lostfiles.Reporter(ctx)); err != nil {
+		return errors.Join(err, opened.Close())
+	}
+	r.Resolver = opened
+	return nil
+}
+
+// withOptions is sqliteopen.Settings for values of any type, which it leaves as they are.
+func withOptions(configuration map[string]any) map[string]any {
+	texts := make(map[string]string)
+	for name, value := range configuration {
+		texts[name] = fmt.Sprint(value)
+	}
+	all := make(map[string]any)
+	for name, text := range sqliteopen.Settings(texts) {
+		all[name] = text
+	}
+	maps.Copy(all, configuration)
+	return all
+}
+
+// ResolveID fails after the file is lost, because the sidecars that start later are in another one.
+func (r *sqliteResolver) ResolveID(ctx context.Context, req contrib.ResolveRequest) (string, error) {
+	address, err := r.Resolver.ResolveID(ctx, req)
+	return address, r.guard.Explain(err)
+}
+
+func (r *sqliteResolver) Close() error {
+	r.guard.Close()
+	return r.guard.Explain(r.Resolver.Close())
+}
