@@ -34,6 +34,7 @@ type Store interface {
 	// batch twice. It must not block for ever, and must not keep the slice.
 	//
 	// After ErrFull and ErrTooLarge the scheduler goes on. A batch that only deletes should succeed in a full store.
+	// It also goes on after the error of package fileguard, with which a store refuses batches when its files are lost.
 	// Any other error ends Run, because the batch may have been stored or not.
 	Apply(ctx context.Context, changes []Change) error
 }

@@ -9,6 +9,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
 )
 
 const (
@@ -192,7 +194,17 @@ func (e *engine) keepWriting(ctx context.Context) error {
 	}
 }
 
-func isRefusal(err error) bool { return errors.Is(err, ErrFull) || errors.Is(err, ErrTooLarge) }
+func isRefusal(err error) bool {
+	return errors.Is(err, ErrFull) || errors.Is(err, ErrTooLarge) || fileguard.IsLost(err)
+}
+
+// refusalStatus returns what a client is told about a refusal of the store.
+func refusalStatus(err error) error {
+	if fileguard.IsLost(err) {
+		return status.Error(codes.Internal, "the scheduler cannot store jobs, because "+err.Error())
+	}
+	return status.Error(codes.ResourceExhausted, err.Error())
+}
 
 func (e *engine) writeLastProgress(ctx context.Context) error {
 	for {
@@ -339,7 +351,7 @@ func (e *engine) settle(b *batch, putErr, deleteErr error) {
 	now := e.clock.Now()
 	for _, w := range b.writes {
 		if err := refusal(w.key); err != nil {
-			w.finish(status.Error(codes.ResourceExhausted, err.Error()))
+			w.finish(refusalStatus(err))
 			continue
 		}
 		delete(e.unreadable, w.key)

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
 	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/boltfile"
@@ -36,6 +38,9 @@ type Store struct {
 	db         *bbolt.DB
 	path       string
 	hasReserve bool
+	guard      *fileguard.Guard
+	// committed is the ID of a recent transaction. An older copy that is written onto the file has a lower one.
+	committed atomic.Int64
 }
 
 var _ scheduler.Store = (*Store)(nil)
@@ -54,6 +59,9 @@ func open(goos, path string) (*Store, error) {
 	}
 	if err != nil {
 		return nil, s.explain(err)
+	}
+	if s.guard, err = fileguard.New(fileguard.RestartLocalService(), fileguard.Target{Path: path}); err != nil {
+		return nil, s.explain(errors.Join(err, s.db.Close()))
 	}
 	return s, nil
 }
@@ -106,7 +114,44 @@ func create(path string) error {
 }
 
 // Close closes the file.
-func (s *Store) Close() error { return s.db.Close() }
+func (s *Store) Close() error {
+	s.guard.Close()
+	return s.db.Close()
+}
+
+// CheckFiles returns an error if the file was deleted or replaced. The store then takes no writes.
+func (s *Store) CheckFiles() error {
+	committed := s.committed.Load()
+	if err := s.guard.Check(); err != nil {
+		return err
+	}
+	var current int64
+	err := boltfile.Guard(func() error {
+		return s.db.View(func(tx *bbolt.Tx) error {
+			current = int64(tx.ID())
+			return nil
+		})
+	})
+	if err == nil && current < committed { // the next write reports any other error
+		return s.guard.Overwritten(s.path)
+	}
+	s.committed.CompareAndSwap(committed, max(committed, current))
+	return nil
+}
+
+// write calls change in a transaction, which it commits unless change fails.
+func (s *Store) write(change func(*bbolt.Tx) error) error {
+	if err := s.CheckFiles(); err != nil {
+		return err
+	}
+	return boltfile.Guard(func() error {
+		return s.db.Update(func(tx *bbolt.Tx) error {
+			id := int64(tx.ID())
+			tx.OnCommit(func() { s.committed.Store(id) })
+			return change(tx)
+		})
+	})
+}
 
 // Load implements scheduler.Store.
 func (s *Store) Load(_ context.Context, visit func(key, value []byte) error) error {
@@ -136,21 +181,19 @@ func (s *Store) Apply(_ context.Context, changes []scheduler.Change) error {
 }
 
 func (s *Store) update(changes []scheduler.Change) error {
-	return boltfile.Guard(func() error {
-		return s.db.Update(func(tx *bbolt.Tx) (err error) {
-			b := tx.Bucket([]byte(bucket))
-			if b == nil {
-				return errUnknownLayout
+	return s.write(func(tx *bbolt.Tx) (err error) {
+		b := tx.Bucket([]byte(bucket))
+		if b == nil {
+			return errUnknownLayout
+		}
+		for i := 0; i < len(changes) && err == nil; i++ {
+			if c := changes[i]; c.Value == nil {
+				err = b.Delete([]byte(c.Key))
+			} else {
+				err = b.Put([]byte(c.Key), c.Value)
 			}
-			for i := 0; i < len(changes) && err == nil; i++ {
-				if c := changes[i]; c.Value == nil {
-					err = b.Delete([]byte(c.Key))
-				} else {
-					err = b.Put([]byte(c.Key), c.Value)
-				}
-			}
-			return err
-		})
+		}
+		return err
 	})
 }
 
@@ -166,8 +209,8 @@ var errUnknownLayout = errors.New("a newer version or another program has writte
 
 func (s *Store) explain(err error) error {
 	switch {
-	case err == nil:
-		return nil
+	case err == nil, fileguard.IsLost(err):
+		return err
 	case fulldisk.Is(err):
 		return fmt.Errorf("%w: there is no room for %s; free some space on that disk, or delete jobs", scheduler.ErrFull, s.path)
 	case errors.Is(err, bolterrors.ErrTimeout):

@@ -45,15 +45,13 @@ func (s *Store) Notes(_ context.Context, prefix string) (notes map[string]string
 
 // DeleteNotes deletes the notes whose keys have a prefix.
 func (s *Store) DeleteNotes(_ context.Context, prefix string) error {
-	return s.explain(boltfile.Guard(func() error {
-		return s.db.Update(func(tx *bbolt.Tx) error {
-			for key := range notesWith(tx, prefix) {
-				if err := tx.Bucket([]byte(notesBucket)).Delete([]byte(key)); err != nil {
-					return err
-				}
+	return s.explain(s.write(func(tx *bbolt.Tx) error {
+		for key := range notesWith(tx, prefix) {
+			if err := tx.Bucket([]byte(notesBucket)).Delete([]byte(key)); err != nil {
+				return err
 			}
-			return nil
-		})
+		}
+		return nil
 	}))
 }
 
@@ -70,9 +68,7 @@ func notesWith(tx *bbolt.Tx, prefix string) map[string]string {
 
 // SetNote stores a short text beside the jobs.
 func (s *Store) SetNote(_ context.Context, key, value string) error {
-	return s.explain(boltfile.Guard(func() error {
-		return s.db.Update(func(tx *bbolt.Tx) error { return putNote(tx, key, value) })
-	}))
+	return s.explain(s.write(func(tx *bbolt.Tx) error { return putNote(tx, key, value) }))
 }
 
 func putNote(tx *bbolt.Tx, key, value string) error {

@@ -133,7 +133,8 @@ func (m *Member) Read(ctx context.Context, from, end string, limit int) ([]*mvcc
 }
 
 // Run starts a member, calls use when most members run, and stops the member when use returns. The context of use
-// ends with ctx, or when etcd fails. When the trusted roots change, which etcd reads only once, it all begins again.
+// ends with ctx, or when etcd fails or loses its files.
+// When the trusted roots change, which etcd reads only once, it all begins again.
 func Run(ctx context.Context, c Config, use func(context.Context, *Member) error) error {
 	c.Log, c.Quota = cmp.Or(c.Log, slog.New(slog.DiscardHandler)), min(cmp.Or(c.Quota, MaxQuota), MaxQuota)
 	if c.DiskFree == nil {
@@ -251,6 +252,13 @@ func (c *Config) run(parent context.Context, use func(context.Context, *Member) 
 		defer time.AfterFunc(handOverTime, etcd.Server.HardStop).Stop()
 		etcd.Close()
 	}()
+	files, err := c.guardFiles()
+	if err != nil {
+		return result(err)
+	}
+	defer files.Close()
+	m.Client.KV = guardedKV{m.Client.KV, files}
+	running.Go(func() { end(files.Wait(ctx)) })
 	m.allocateAhead()
 	member.Store(m)
 	peers.serve(m)
