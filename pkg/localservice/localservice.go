@@ -54,6 +54,8 @@ type Status struct {
 	Traces []int `json:"traces"`
 	// Hosted lists the gRPC services that it has started, such as Scheduler.
 	Hosted []string `json:"hosted,omitempty"`
+	// Lost lists the paths that were deleted or replaced while the service had them open. It refuses writes to them.
+	Lost []string `json:"lost,omitempty"`
 }
 
 // Authority is the answer to "PUT /authority", which starts the certificate authority for mTLS
@@ -78,7 +80,9 @@ type Server struct {
 func Folder(data string) string { return filepath.Join(data, "local") }
 
 func file(folder string) string { return filepath.Join(folder, "service.json") }
-func lock(folder string) string { return filepath.Join(folder, "service.lock") }
+
+// Lock returns the path of the file that the service locks while it runs.
+func Lock(folder string) string { return filepath.Join(folder, "service.lock") }
 
 // Log returns the path of the service's log.
 func Log(folder string) string { return filepath.Join(folder, "service.log") }
@@ -94,12 +98,12 @@ func Claim(folder string) (release func() error, err error) {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return nil, fmt.Errorf("create the directory of the service: %w", err)
 	}
-	return filelock.Acquire(lock(folder))
+	return filelock.Acquire(Lock(folder))
 }
 
 // Running reports whether the service runs.
 func Running(folder string) bool {
-	held, err := filelock.Held(lock(folder))
+	held, err := filelock.Held(Lock(folder))
 	return held && err == nil
 }
 

@@ -1,12 +1,14 @@
 package local
 
 import (
-	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
+	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +18,8 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
+	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
+	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
 const (
@@ -45,8 +49,21 @@ type broker struct {
 	own nkeys.KeyPair
 	// failed has an element after the server has logged an error.
 	failed chan struct{}
-	// refuser is the connection that answers messages while the disk is full, or nil.
+	// refuser is the connection that answers messages while they cannot be stored, or nil. refusal is its response.
 	refuser atomic.Pointer[nats.Conn]
+	refusal atomic.Pointer[[]byte]
+
+	// listener has the connections of the clients, which the broker relays to the server.
+	listener net.Listener
+	relaying sync.WaitGroup
+	// connections has those of the clients as its keys.
+	connections sync.Map
+
+	// mu is held while the broker begins or ends a refusal, and while it lets the server replace its files.
+	mu    sync.Mutex
+	files *fileguard.Guard
+	// lost is the error of files, once the broker refuses messages because of it.
+	lost error
 }
 
 // startBroker starts a broker on a port of the loopback address, or on any free port if it is
@@ -59,7 +76,7 @@ func startBroker(ctx context.Context, folder string, port int, key nkeys.KeyPair
 	// By default, the server refuses a stream that may outgrow the free disk space.
 	storage := natsserver.JetStreamConfig{StoreDir: folder, MaxStore: 2 * maxBytes}
 	server, err := natsserver.NewServer(&natsserver.Options{
-		ServerName: localbroker.ServerName, Host: "127.0.0.1", Port: cmp.Or(port, natsserver.RANDOM_PORT),
+		ServerName: localbroker.ServerName, DontListen: true,
 		CustomClientAuthentication: signers{key, own}, AlwaysEnableNonce: true, AuthTimeout: brokerTimeout.Seconds(),
 		MaxPayload: maxMessage, MaxControlLine: 4096,
 		// A message is written to its file before it is acknowledged, so it outlives
@@ -71,7 +88,11 @@ func startBroker(ctx context.Context, folder string, port int, key nkeys.KeyPair
 	if err != nil {
 		return nil, fmt.Errorf("start the broker: %w", err)
 	}
-	b := &broker{server: server, storage: storage, log: log, own: own, failed: make(chan struct{}, 1)}
+	listener, err := freeport.Listen("127.0.0.1", port, "")
+	if err != nil {
+		return nil, fmt.Errorf("start the broker: %w", err)
+	}
+	b := &broker{server: server, storage: storage, log: log, own: own, failed: make(chan struct{}, 1), listener: listener}
 	server.SetLogger(natsLog{log, b.failed}, false, false)
 	server.Start()
 	if !server.ReadyForConnections(diskTimeout) {
@@ -82,7 +103,26 @@ func startBroker(ctx context.Context, folder string, port int, key nkeys.KeyPair
 		b.close()
 		return nil, fmt.Errorf("create the stream of the broker: %w", err)
 	}
+	if err := b.guardFiles(); err != nil {
+		b.close()
+		return nil, fmt.Errorf("find the files of the broker: %w", err)
+	}
+	b.relaying.Go(b.acceptClients)
 	return b, nil
+}
+
+// guardFiles watches the files that the server has now: the last block of messages, and the directory of the consumers.
+func (b *broker) guardFiles() error {
+	stream := filepath.Join(b.server.StoreDir(), natsserver.DEFAULT_GLOBAL_ACCOUNT, "streams", streamName)
+	files, err := fileguard.New(fileguard.RestartLocalService(),
+		fileguard.Target{Path: filepath.Join(stream, "msgs"), Segments: ".blk", AppendOnly: true},
+		fileguard.Target{Path: filepath.Join(stream, "obs")},
+	)
+	if err == nil {
+		b.files.Close()
+		b.files = files
+	}
+	return err
 }
 
 // signers lets clients in that sign the server's nonce with the key. They never send the key,
@@ -134,6 +174,8 @@ func (b *broker) purge(ctx context.Context) error {
 	if b.messages() == 0 {
 		return nil
 	}
+	b.mu.Lock() // the server replaces the directory of the messages
+	defer b.mu.Unlock()
 	return b.manage(ctx, func(ctx context.Context, js jetstream.JetStream) error {
 		stream, err := js.Stream(ctx, streamName)
 		if err != nil {
@@ -168,7 +210,7 @@ func (b *broker) manage(ctx context.Context, f func(context.Context, jetstream.J
 	return f(ctx, js)
 }
 
-func (b *broker) address() string { return b.server.Addr().String() }
+func (b *broker) address() string { return b.listener.Addr().String() }
 
 // clients returns the number of connected clients.
 func (b *broker) clients() int {
@@ -188,8 +230,14 @@ func (b *broker) messages() uint64 {
 }
 
 func (b *broker) close() {
+	b.listener.Close()
 	b.server.Shutdown()
 	b.server.WaitForShutdown()
+	for client := range b.connections.Range { // one that does not read would block its relay
+		client.(net.Conn).Close()
+	}
+	b.relaying.Wait()
+	b.files.Close()
 }
 
 // natsLog writes the warnings and errors of the server to the log of the service.

@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"maps"
 	"net"
@@ -30,7 +29,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/local/traces"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/boltstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
+	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
 	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
@@ -69,6 +70,11 @@ func run(ctx context.Context, p *service.Process, folder string, idle, placement
 		return err
 	}
 	defer func() { err = errors.Join(err, release()) }()
+	lock, err := fileguard.New(fileguard.RestartLocalService(), fileguard.Target{Path: localservice.Lock(folder)})
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
 	if err := fulldisk.Check(folder, fulldisk.Room); err != nil { // the broker would start without some of its data
 		return err
 	}
@@ -106,7 +112,7 @@ func run(ctx context.Context, p *service.Process, folder string, idle, placement
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	l := &local{broker: b, traces: store, folder: folder, started: time.Now(), used: time.Now(), servers: make(map[int]portServer), ending: ctx.Done(), log: p.Log}
+	l := &local{broker: b, traces: store, folder: folder, lock: lock, started: time.Now(), used: time.Now(), servers: make(map[int]portServer), ending: ctx.Done(), log: p.Log}
 	leave, err := l.joinTest(p.Env.Get(testapi.Env))
 	if err != nil {
 		return err
@@ -178,14 +184,18 @@ type local struct {
 	log     *slog.Logger
 	hosted  []*hosted
 	test    *testapi.Mode // nil outside "dapr test"
-	// scheduler is nil until a client has needed it.
+	// scheduler and its store of jobs are nil until a client has needed them.
 	scheduler atomic.Pointer[scheduler.Scheduler]
+	jobs      atomic.Pointer[boltstore.Store]
+	// lock watches the file by which others know that the service runs.
+	lock *fileguard.Guard
 
 	mu       sync.Mutex
 	users    int       // the number of running calls of use and connect
 	used     time.Time // when it was last in use
 	stopping bool
 	servers  map[int]portServer // by port
+	logged   []string           // the lost files that the log has
 }
 
 // portServer is a stand-in for another server that apps or components expect on a port.
@@ -226,6 +236,7 @@ func (l *local) use(w http.ResponseWriter, r *http.Request) {
 func (l *local) count(users int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.stopping = l.stopping || users > 0 && l.isSpent()
 	if !l.stopping {
 		l.users += users
 	}
@@ -283,6 +294,7 @@ func (l *local) status(w http.ResponseWriter, _ *http.Request) {
 	answer(w, localservice.Status{
 		Version: version.Version(), Started: l.started, Clients: l.clients(), Messages: l.broker.messages(),
 		Redis: portsOf[*standIn](l.servers), Traces: portsOf[*collector](l.servers), Hosted: running(l.hosted),
+		Lost: l.lostFiles(),
 	})
 }
 
@@ -339,7 +351,7 @@ func (l *local) end() {
 	l.closeServers()
 }
 
-// unused reports whether the service was not used for the idle time. The stand-ins end as soon as
+// unused reports whether the service was not used for the idle time, or is spent. The stand-ins end as soon as
 // nobody uses the service, so that the real servers can start.
 func (l *local) unused(idle time.Duration) bool {
 	l.mu.Lock()
@@ -349,7 +361,6 @@ func (l *local) unused(idle time.Duration) bool {
 	} else {
 		l.closeServers()
 	}
-	_, err := os.Stat(l.folder)
-	l.stopping = time.Since(l.used) > idle || errors.Is(err, fs.ErrNotExist) // the user has deleted it
+	l.stopping = l.stopping || time.Since(l.used) > idle || l.isSpent()
 	return l.stopping
 }

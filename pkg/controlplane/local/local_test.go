@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nkeys"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
 	"github.com/hyperdapr/dapr/test/servers"
@@ -21,12 +22,12 @@ import (
 const patience = time.Minute
 
 // newKey returns a key, and the option with which a client signs with it.
-func newKey(t *testing.T) (nkeys.KeyPair, nats.Option) {
-	t.Helper()
+func newKey(tb testing.TB) (nkeys.KeyPair, nats.Option) {
+	tb.Helper()
 	key, err := nkeys.CreateUser()
-	require.NoError(t, err)
+	require.NoError(tb, err)
 	public, err := key.PublicKey()
-	require.NoError(t, err)
+	require.NoError(tb, err)
 	return key, nats.Nkey(public, key.Sign)
 }
 
@@ -151,7 +152,10 @@ func TestUnused(t *testing.T) {
 	require.True(t, l.unused(time.Minute))
 	require.False(t, l.count(1), "it ends")
 
-	l.used = time.Now()
+	l.used, l.stopping = time.Now(), false
+	l.lock, err = fileguard.New("", fileguard.Target{Path: l.folder})
+	require.NoError(t, err)
+	defer l.lock.Close()
 	require.False(t, l.unused(time.Minute))
 	require.NoError(t, os.Remove(l.folder))
 	require.True(t, l.unused(time.Minute), "the folder is gone")

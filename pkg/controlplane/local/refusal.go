@@ -15,7 +15,7 @@ import (
 )
 
 // After a failed write, the server neither stores nor answers any message until it opens its files again. While the
-// disk is full, the broker answers in its place.
+// disk is full, the broker answers in its place. It also does so after the files are lost, which the server does not notice.
 const (
 	// refusedPrefix replaces prefix while the broker refuses messages.
 	refusedPrefix = "refused."
@@ -23,15 +23,35 @@ const (
 	repairInterval = 5 * time.Second
 )
 
+// checkFiles returns an error if the files were deleted or replaced, and makes the broker refuse messages from then on.
+func (b *broker) checkFiles() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	lost := b.files.Check()
+	if lost != nil && b.lost == nil {
+		if err := b.refuse(lost); err != nil {
+			b.log.Error("the broker cannot tell its clients about its files", "error", err)
+			return lost
+		}
+		b.lost = lost
+	}
+	return lost
+}
+
 // check makes the broker refuse messages if, and only if, a full disk has stopped the server. It returns the server's
-// problem, or "".
+// problem, or "". It does nothing after the files are lost.
 func (b *broker) check() (problem string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.files.Check() != nil {
+		return ""
+	}
 	problem = b.server.Healthz(nil).Error
 	full := problem != "" && (fulldisk.IsText(problem) || fulldisk.Check(b.storage.StoreDir, fulldisk.Room) != nil)
 	var err error
 	switch refusing := b.refuses(); {
 	case full && !refusing:
-		err = b.refuse()
+		err = b.refuse(fulldisk.Error(b.storage.StoreDir))
 	case !full && refusing:
 		err = b.accept()
 	}
@@ -49,27 +69,40 @@ func (b *broker) repair() {
 		return
 	}
 	b.log.Warn("the broker could not store a message, and opens its files again: " + problem)
-	err := b.server.ShutdownJetStream()
-	if err == nil {
-		err = b.server.EnableJetStream(&b.storage)
-	}
-	if err != nil {
+	if err := b.reopen(); err != nil {
 		b.log.Error("the broker cannot open its files", "error", err)
 	}
 	b.check()
 }
 
+func (b *broker) reopen() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.files.Close() // the server cuts off a block that it could not finish
+	if err := b.server.ShutdownJetStream(); err != nil {
+		return err
+	}
+	if err := b.server.EnableJetStream(&b.storage); err != nil {
+		return err
+	}
+	return b.guardFiles()
+}
+
 func (b *broker) refuses() bool { return b.refuser.Load() != nil }
 
 // refuse answers all further messages with an error, and tells the clients whose messages are on their way.
-func (b *broker) refuse() (err error) {
-	reason := "the local broker cannot store events, because " + fulldisk.Error(b.storage.StoreDir).Error()
+func (b *broker) refuse(cause error) (err error) {
+	reason := "the local broker cannot store events, because " + cause.Error()
 	b.log.Error(reason)
 	answer, err := json.Marshal(map[string]jetstream.APIError{"error": {
 		Code: http.StatusServiceUnavailable, ErrorCode: jetstream.ErrorCode(natsserver.JSStreamStoreFailedF), Description: reason,
 	}})
 	if err != nil {
 		return err
+	}
+	b.refusal.Store(&answer)
+	if b.refuses() {
+		return nil
 	}
 	conn, err := b.connect()
 	if err != nil {
@@ -80,7 +113,7 @@ func (b *broker) refuse() (err error) {
 			conn.Close()
 		}
 	}()
-	_, err = conn.Subscribe(refusedPrefix+">", func(m *nats.Msg) { _ = m.Respond(answer) }) // its sender may want no answer
+	_, err = conn.Subscribe(refusedPrefix+">", func(m *nats.Msg) { _ = m.Respond(*b.refusal.Load()) }) // its sender may want no answer
 	if err := errors.Join(err, conn.FlushTimeout(brokerTimeout)); err != nil {
 		return err
 	}

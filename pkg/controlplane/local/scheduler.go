@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -61,12 +62,13 @@ func (l *local) openScheduler(ctx context.Context, server *grpc.Server) (stop fu
 		return nil, context.Cause(loading)
 	}
 	l.scheduler.Store(s)
+	l.jobs.Store(store)
 	return stop, nil
 }
 
 // markingStore keeps the files of localservice.JobsMarks, by which a sidecar knows whether it must connect.
 type markingStore struct {
-	scheduler.Store
+	*boltstore.Store
 	folder string
 	marked map[app]bool
 }
@@ -104,7 +106,7 @@ func (s *markingStore) Apply(ctx context.Context, changes []scheduler.Change) er
 			continue
 		}
 		if err := s.mark(c.Key); err != nil {
-			return fmt.Errorf("%w, or cannot be written: %w", scheduler.ErrFull, err)
+			return cmp.Or(s.CheckFiles(), fmt.Errorf("%w, or cannot be written: %w", scheduler.ErrFull, err))
 		}
 	}
 	return s.Store.Apply(ctx, changes)

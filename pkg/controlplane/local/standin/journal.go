@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
@@ -27,6 +28,8 @@ type journal struct {
 	path string
 	file *os.File // nil if it must be opened
 	size int64
+	// guard watches the file. It is nil for the draft of a snapshot.
+	guard *fileguard.Guard
 	// unsaved is what must still be appended. It stays while the disk is full.
 	unsaved []byte
 	// excess is by how much the file was too long after the last attempt to shorten it.
@@ -68,7 +71,22 @@ func openJournal(path string, apply func(record)) (*journal, error) {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	_ = os.Remove(path + ".new") // a kill during replace leaves it
-	return &journal{path: path, size: size}, f.Truncate(size)
+	if err := f.Truncate(size); err != nil {
+		return nil, err
+	}
+	j := &journal{path: path, size: size}
+	return j, j.open()
+}
+
+// open opens the file that is at the path, and watches it.
+func (j *journal) open() (err error) {
+	if j.file, err = os.OpenFile(j.path, os.O_APPEND|os.O_WRONLY, 0o600); err != nil {
+		return err
+	}
+	if j.guard, err = fileguard.New(fileguard.RestartLocalService(), fileguard.Target{Path: j.path, AppendOnly: true}); err != nil {
+		return errors.Join(err, j.close())
+	}
+	return nil
 }
 
 // readJournal returns the size of the complete records with the header. A kill can cut the last
@@ -190,15 +208,16 @@ func (j *journal) add(r record) {
 	j.unsaved = appendRecord(j.unsaved, r)
 }
 
-// flush writes the added records. After an error, the next call goes on where this one has ended.
-func (j *journal) flush() (err error) {
-	if len(j.unsaved) == 0 {
-		return nil
-	}
+// flush writes the added records. After an error, the next call goes on where this one has ended. It
+// reports a lost file even if there are none.
+func (j *journal) flush() error {
 	if j.file == nil {
-		if j.file, err = os.OpenFile(j.path, os.O_APPEND|os.O_WRONLY, 0o600); err != nil {
+		if err := j.open(); err != nil {
 			return err
 		}
+	}
+	if err := j.guard.Check(); err != nil || len(j.unsaved) == 0 {
+		return err
 	}
 	n, err := j.file.Write(j.unsaved)
 	j.size += int64(n)
@@ -223,21 +242,25 @@ func (j *journal) replace(snapshot func(add func(record))) error {
 			err = next.flush()
 		}
 	})
-	// Windows cannot rename open files.
-	if err = errors.Join(err, next.flush(), f.Sync(), next.close(), j.close()); err == nil {
+	// The snapshot must not replace a copy that the user has restored. Windows cannot rename open files.
+	if err = errors.Join(err, next.flush(), f.Sync(), next.close(), j.guard.Check()); err == nil {
+		err = j.close()
+	}
+	if err == nil {
 		err = atomicfile.Rename(f.Name(), j.path)
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	*j = *next
-	return nil
+	return j.open()
 }
 
 // close closes the file until the next flush.
 func (j *journal) close() error {
 	f := j.file
-	if j.file = nil; f == nil {
+	j.guard.Close()
+	if j.file, j.guard = nil, nil; f == nil {
 		return nil
 	}
 	return f.Close()

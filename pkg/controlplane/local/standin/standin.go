@@ -25,6 +25,8 @@ import (
 	"time"
 
 	"github.com/alicebob/miniredis/v2/server"
+
+	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
 )
 
 // Server is a running stand-in.
@@ -90,6 +92,13 @@ func (s *Server) accept() {
 
 // Clients returns the number of connected clients.
 func (s *Server) Clients() int { return s.front.ClientsLen() }
+
+// CheckFiles returns an error if the journal was deleted or replaced. The server then takes no writes.
+func (s *Server) CheckFiles() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.journal.guard.Check()
+}
 
 // Flush removes all keys of all databases.
 func (s *Server) Flush() error {
@@ -159,8 +168,11 @@ func (s *Server) execute(run func() string) (reply string, changed <-chan struct
 
 // explain returns what clients are told about an error of the journal.
 func (s *Server) explain(err error) error {
-	if err == nil {
+	switch {
+	case err == nil:
 		return nil
+	case fileguard.IsLost(err):
+		return fmt.Errorf("MISCONF the embedded Redis cannot save changes, because %w", err)
 	}
 	return fmt.Errorf("MISCONF the embedded Redis cannot write to its journal: is the disk full? Free some space in %s: %w", filepath.Dir(s.journal.path), err)
 }
@@ -212,7 +224,7 @@ func (s *Server) compact() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	size := int64(s.data.size())
-	if s.journal.size <= 2*size+journalSlack+s.journal.excess {
+	if s.journal.size <= 2*size+journalSlack+s.journal.excess || s.journal.guard.Check() != nil {
 		return
 	}
 	if err := s.journal.replace(s.data.snapshot); err != nil {

@@ -19,7 +19,9 @@ import (
 	"modernc.org/sqlite"
 
 	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
+	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
 	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
+	"github.com/hyperdapr/dapr/pkg/internal/system/sqliteguard"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 
@@ -40,7 +42,6 @@ const (
 
 const schema = `
 PRAGMA journal_mode = WAL;
-PRAGMA synchronous = NORMAL;
 CREATE TABLE IF NOT EXISTS spans (
 	trace TEXT, id TEXT, parent TEXT, service TEXT, name TEXT, start INTEGER, duration INTEGER, failed INTEGER, json TEXT,
 	PRIMARY KEY (trace, id, service)
@@ -50,6 +51,7 @@ CREATE INDEX IF NOT EXISTS by_start ON spans (start);`
 // Store keeps spans in a file. It is safe for concurrent use.
 type Store struct {
 	db     *sql.DB
+	guard  *sqliteguard.Guard
 	folder string
 
 	mu    sync.Mutex
@@ -61,22 +63,36 @@ func Open(folder string) (*Store, error) {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return nil, err
 	}
-	db, err := sql.Open("sqlite", filepath.Join(folder, "spans.db"))
+	db, err := sql.Open("sqlite", filepath.Join(folder, "spans.db")+"?_pragma=synchronous(NORMAL)")
 	if err != nil {
 		return nil, err
 	}
-	db.SetMaxOpenConns(1) // SQLite has one writer, and a query takes milliseconds
-	if _, err := db.Exec(schema); err != nil {
+	// The guard keeps one connection. One more is enough: SQLite has one writer, and a query takes milliseconds.
+	db.SetMaxOpenConns(2)
+	s := &Store{db: db, folder: folder, added: cleanEvery}
+	if _, err = db.Exec(schema); err == nil {
+		s.guard, err = sqliteguard.Start(context.Background(), db, fileguard.RestartLocalService(), func(error) {})
+	}
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open the traces in %s: %w", folder, err), db.Close())
 	}
-	return &Store{db: db, folder: folder, added: cleanEvery}, nil
+	return s, nil
 }
 
 // Close closes the file.
-func (s *Store) Close() error { return s.db.Close() }
+func (s *Store) Close() error {
+	s.guard.Close()
+	return s.db.Close()
+}
+
+// CheckFiles returns an error if the file was deleted or replaced. The store is then unusable.
+func (s *Store) CheckFiles() error { return s.guard.Check() }
 
 // Add keeps spans. A span that is there already is replaced.
 func (s *Store) Add(ctx context.Context, spans []zipkin.Span) error {
+	if err := s.guard.Check(); err != nil {
+		return err
+	}
 	err := s.add(ctx, spans)
 	if _, ok := errors.AsType[*sqlite.Error](err); ok {
 		return fulldisk.Explain(s.folder, err)
@@ -214,7 +230,7 @@ func (s *Store) Traces(ctx context.Context, q Query) ([][]zipkin.Span, error) {
 	if until.IsZero() {
 		until = time.Now().Add(maxAge) // clocks differ
 	}
-	ids, err := column[string](ctx, s.db, `SELECT trace FROM spans
+	ids, err := column[string](ctx, s, `SELECT trace FROM spans
 		WHERE start >= ? AND start <= ? AND (? = '' OR service = ? COLLATE NOCASE) AND (? = '' OR name = ? COLLATE NOCASE) AND duration >= ? AND failed >= ?
 		GROUP BY trace ORDER BY min(start) DESC LIMIT ?`,
 		max(q.Since.UnixMicro(), 0), until.UnixMicro(), q.Service, q.Service, q.Name, q.Name, q.Longer.Microseconds(), q.Failed, q.Limit)
@@ -241,7 +257,7 @@ func (s *Store) Trace(ctx context.Context, id string) ([]zipkin.Span, error) {
 
 // trace takes the size of the messages that it returns from room.
 func (s *Store) trace(ctx context.Context, id string, room *int) ([]zipkin.Span, error) {
-	texts, err := column[string](ctx, s.db, `SELECT json FROM spans
+	texts, err := column[string](ctx, s, `SELECT json FROM spans
 		WHERE trace = (SELECT trace FROM spans WHERE trace >= ? AND trace < ? ORDER BY trace LIMIT 1) ORDER BY start`, id, id+"g")
 	if err != nil {
 		return nil, err
@@ -265,19 +281,19 @@ func (s *Store) trace(ctx context.Context, id string, room *int) ([]zipkin.Span,
 
 // Services returns the names of all apps with spans.
 func (s *Store) Services(ctx context.Context) ([]string, error) {
-	return column[string](ctx, s.db, "SELECT DISTINCT service FROM spans WHERE service != '' ORDER BY service")
+	return column[string](ctx, s, "SELECT DISTINCT service FROM spans WHERE service != '' ORDER BY service")
 }
 
 // Names returns the names of an app's spans.
 func (s *Store) Names(ctx context.Context, service string) ([]string, error) {
-	return column[string](ctx, s.db, "SELECT DISTINCT name FROM spans WHERE service = ? COLLATE NOCASE ORDER BY name LIMIT 1000", service)
+	return column[string](ctx, s, "SELECT DISTINCT name FROM spans WHERE service = ? COLLATE NOCASE ORDER BY name LIMIT 1000", service)
 }
 
 // column returns the only column of the rows.
-func column[T any](ctx context.Context, db *sql.DB, query string, args ...any) ([]T, error) {
-	rows, err := db.QueryContext(ctx, query, args...)
+func column[T any](ctx context.Context, s *Store, query string, args ...any) ([]T, error) {
+	rows, err := s.db.QueryContext(ctx, query, args...)
 	if err != nil {
-		return nil, err
+		return nil, s.guard.Explain(err)
 	}
 	defer rows.Close()
 	all := []T{}
@@ -305,7 +321,7 @@ func (s *Store) Links(ctx context.Context, since, until time.Time) ([]Link, erro
 		FROM spans c JOIN spans p ON p.trace = c.trace AND p.id = c.parent AND p.service != c.service
 		WHERE c.start >= ? AND c.start <= ? GROUP BY 1, 2 ORDER BY 1, 2`, since.UnixMicro(), until.UnixMicro())
 	if err != nil {
-		return nil, err
+		return nil, s.guard.Explain(err)
 	}
 	defer rows.Close()
 	all := []Link{}
