@@ -110,6 +110,9 @@ func (*Cluster) all(ctx context.Context, s *snapshot) []Finding {
 // Unreachable returns the finding for a cluster that cannot be reached.
 func Unreachable(err error) Finding {
 	f := problem("%v", err).fix("choose the cluster with --kubeconfig and --context; \"kubectl config get-contexts\" lists them")
+	if f.interruption != "" { // it stays an error, because nothing was checked
+		f = problem("%s", f.interruption).fix("run \"dapr doctor\" again, or %s", f.Fix)
+	}
 	f.Check = clusterChecks[0].name
 	return f
 }

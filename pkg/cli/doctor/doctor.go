@@ -38,8 +38,8 @@ type Finding struct {
 	Fixable bool `json:"fixable"`
 
 	repair func(context.Context) (done string, err error)
-	// cause is the error from which the check has concluded this, or nil.
-	cause error
+	// interruption describes the timeout or the cancellation from which the check has concluded this, or is "".
+	interruption string
 }
 
 func okay(format string, args ...any) Finding    { return finding(OK, format, args) }
@@ -52,15 +52,16 @@ func finding(level Level, format string, args []any) Finding {
 	f := Finding{Level: level, Found: fmt.Sprintf(format, args...)}
 	for _, arg := range args {
 		if err, ok := arg.(error); ok {
-			f.cause = err
+			f = f.because(err)
 		}
 	}
 	return f
 }
 
-// because sets the cause. examine discards a finding whose cause is a timeout or a cancellation.
+// because names the error from which the finding follows. examine discards the finding if that is a timeout or a
+// cancellation.
 func (f Finding) because(err error) Finding {
-	f.cause = err
+	f.interruption = interruptionBy(err)
 	return f
 }
 

@@ -51,14 +51,22 @@ func runCheck[M any](ctx context.Context, m M, c check[M]) []Finding {
 		found = append(found, unknown(err))
 	}
 	for i, f := range found {
-		switch {
-		case isTimeout(f.cause):
-			found[i] = inconclusive("the check timed out: " + f.cause.Error())
-		case errors.Is(f.cause, context.Canceled):
-			found[i] = inconclusive("the check was canceled: " + f.cause.Error())
+		if f.interruption != "" {
+			found[i] = inconclusive(f.interruption)
 		}
 	}
 	return found
+}
+
+// interruptionBy describes a timeout or a cancellation, and returns "" for any other error.
+func interruptionBy(err error) string {
+	switch {
+	case isTimeout(err):
+		return "the check timed out: " + err.Error()
+	case errors.Is(err, context.Canceled):
+		return "the check was canceled: " + err.Error()
+	}
+	return ""
 }
 
 func isTimeout(err error) bool {

@@ -61,6 +61,12 @@ func TestNoDiagnosisFollowsFromATimeout(t *testing.T) {
 	}
 }
 
+func TestAClusterThatTimesOut(t *testing.T) {
+	f := Unreachable(fmt.Errorf("list the pods: %w", context.DeadlineExceeded))
+	require.Equal(t, Error, f.Level)
+	require.Equal(t, "the check timed out: list the pods: context deadline exceeded", f.Found)
+}
+
 func TestTimeoutsOnThisMachine(t *testing.T) {
 	m := healthy(t)
 	only := func(run func(context.Context, *Machine) ([]Finding, error)) Finding {
