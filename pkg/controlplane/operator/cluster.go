@@ -8,22 +8,19 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 
+	"github.com/hyperdapr/dapr/pkg/controlplane/internal/apiserver"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
+	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
 // resync is how often every Service is compared with its workload, even if no event
 // arrived.
 const resync = 10 * time.Minute
-
-// configurationWait is how long the operator waits for its Configuration at the start.
-const configurationWait = 30 * time.Second
 
 // cluster reads and writes what the operator needs of Kubernetes.
 type cluster struct {
@@ -58,23 +55,15 @@ func (c *cluster) resources(plural string) kubeapi.Objects[unstructured.Unstruct
 	return kubeapi.Of[unstructured.Unstructured](c.client, resource.Group, versions[plural], plural)
 }
 
-// configuration reads a Configuration. It waits until the Configuration exists, because
-// Helm creates it after the operator.
-func (c *cluster) configuration(ctx context.Context, namespace, name string) (*resource.Configuration, error) {
-	var (
-		data *json.RawMessage
-		err  error
-	)
+// configuration reads a Configuration at the start; see apiserver.Await.
+func (c *cluster) configuration(ctx context.Context, p *service.Process, namespace, name string) (*resource.Configuration, error) {
 	all := kubeapi.Of[json.RawMessage](c.client, resource.Group, versions[configurations], configurations)
-	_ = wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, configurationWait, true, func(ctx context.Context) (bool, error) {
-		last := err
-		if data, err = all.Get(ctx, namespace, name); err != nil && last != nil && ctx.Err() != nil {
-			err = last // the end of the wait has interrupted this request
-		}
-		return !apierrors.IsNotFound(err), nil
-	}) // err says more than the time-out
+	full := namespace + "/" + name
+	data, err := apiserver.Await(ctx, p, "Configuration "+full, func(ctx context.Context) (*json.RawMessage, error) {
+		return all.Get(ctx, namespace, name)
+	})
 	if err != nil {
-		return nil, fmt.Errorf("read Configuration %s/%s: %w", namespace, name, err)
+		return nil, fmt.Errorf("read Configuration %s: %w", full, err)
 	}
-	return resource.ParseConfiguration(namespace+"/"+name, *data)
+	return resource.ParseConfiguration(full, *data)
 }

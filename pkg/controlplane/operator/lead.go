@@ -2,12 +2,13 @@ package operator
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
+	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -26,20 +27,34 @@ type leaseTimes struct{ duration, deadline, retry time.Duration }
 
 var operatorLease = leaseTimes{duration: 15 * time.Second, deadline: 10 * time.Second, retry: 2 * time.Second}
 
-// errLeaseLost ends the process: another replica now does the same work.
-var errLeaseLost = errors.New("the lease " + leaseName + " was lost to another replica")
+// Values of the label reason, which says why a leader has lost the lease.
+const (
+	lostUnrenewed = "not_renewed"
+	lostTaken     = "taken"
+)
 
-// lead runs work in one replica at a time.
-func lead(ctx context.Context, c *cluster, o options, p *service.Process, work func(context.Context) error) error {
+// lead runs work in one replica at a time, until the context ends. work must return when its own context ends, and
+// runs again each time that this replica becomes the leader.
+func lead(ctx context.Context, c *cluster, o options, p *service.Process, work func(context.Context)) error {
+	leader := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "dapr_operator_leader", Help: "1 on the replica that maintains Services and replaces pods, else 0.",
+	})
+	p.Metrics.MustRegister(leader)
+	term := func(ctx context.Context) {
+		leader.Set(1)
+		defer leader.Set(0)
+		work(ctx)
+	}
 	if o.noLeaderElection {
-		return work(ctx)
+		term(ctx)
+		return nil
 	}
 	host, err := os.Hostname() // the pod's name
 	if err != nil {
 		return fmt.Errorf("leader election: %w", err)
 	}
-	l := &lease{leases: c.leases, namespace: o.namespace, self: host, times: operatorLease, log: p.Log}
-	return l.hold(ctx, work)
+	newLease(c, o, p, host).campaign(ctx, term)
+	return nil
 }
 
 // lease is a leader election with a Lease object, as the controllers of Kubernetes
@@ -50,116 +65,143 @@ type lease struct {
 	self      string
 	times     leaseTimes
 	log       *slog.Logger
+	losses    *prometheus.CounterVec // by reason
 
 	// The last version that this replica saw, and when. Only the local clock counts,
 	// because the clocks of replicas differ.
 	seen   string
 	seenAt time.Time
+	// written is the result of the last write, or nil if it has failed. It saves a renewal the read, which matters
+	// when the API server is slow.
+	written *coordinationv1.Lease
+	// renewed is when the last successful write was sent.
+	renewed time.Time
 }
 
-// hold waits for the lease, runs work while it holds it, and releases it when work
-// has ended. It returns when the context ends, or with errLeaseLost.
-func (l *lease) hold(ctx context.Context, work func(context.Context) error) error {
-	renewed, ours := l.acquire(ctx)
-	if !ours {
-		return nil
-	}
-	l.log.Info("this replica is the leader")
-	working, end := context.WithCancelCause(ctx)
-	defer end(nil)
-	done := make(chan error, 1)
-	go func() { done <- work(working) }()
-	for {
-		select {
-		case err := <-done:
-			l.release(context.WithoutCancel(ctx))
-			return err
-		case <-time.After(l.times.retry):
-		}
+func newLease(c *cluster, o options, p *service.Process, self string) *lease {
+	losses := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "dapr_operator_lease_lost_total", Help: "Times that this replica has lost the lease while it was the leader.",
+	}, []string{"reason"})
+	// Without these series at 0, increase() would miss the first loss.
+	losses.WithLabelValues(lostUnrenewed)
+	losses.WithLabelValues(lostTaken)
+	p.Metrics.MustRegister(losses)
+	return &lease{leases: c.leases, namespace: o.namespace, self: self, times: o.lease, log: p.Log, losses: losses}
+}
+
+// campaign runs work whenever this replica holds the lease. When the context ends, it waits for work and releases
+// the lease.
+func (l *lease) campaign(ctx context.Context, work func(context.Context)) {
+	for l.acquire(ctx) {
+		l.log.Info("this replica is the leader")
+		term, end := context.WithCancel(ctx)
+		var working sync.WaitGroup
+		working.Go(func() { work(term) })
+		l.keep(ctx)
+		end()
+		working.Wait()
 		if ctx.Err() != nil {
-			continue // wait for the end of work
-		}
-		began, deadline := time.Now(), renewed.Add(l.times.deadline)
-		ours, err := l.tryUntil(ctx, deadline)
-		switch {
-		case ours:
-			renewed = began
-		case err == nil, !time.Now().Before(deadline):
-			end(errLeaseLost)
-			return errors.Join(errLeaseLost, err, <-done)
-		case ctx.Err() == nil:
-			l.log.Warn("renewing the lease "+leaseName+" failed; retrying", "error", err)
+			l.release(context.WithoutCancel(ctx))
+			return
 		}
 	}
 }
 
-// acquire waits for the lease and returns when this replica got it. ours is false if
-// the context ended first.
-func (l *lease) acquire(ctx context.Context) (since time.Time, ours bool) {
+// acquire waits for the lease. It returns false if the context ends first.
+func (l *lease) acquire(ctx context.Context) bool {
+	l.written = nil // another replica may have held the lease since
 	for logged := ""; ; {
-		since = time.Now()
-		ours, err := l.tryUntil(ctx, since.Add(l.times.deadline))
-		if ours {
-			return since, true
+		holder, err := l.try(ctx, time.Now().Add(l.times.deadline))
+		if holder == l.self {
+			return true
 		}
-		if err != nil && ctx.Err() == nil && err.Error() != logged {
+		outrun := apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err)
+		if err != nil && !outrun && ctx.Err() == nil && err.Error() != logged {
 			logged = err.Error()
 			l.log.Warn("acquiring the lease "+leaseName+" failed; retrying", "error", err)
 		}
 		if !backoff.Sleep(ctx, l.times.retry) {
-			return since, false
+			return false
 		}
 	}
 }
 
-func (l *lease) tryUntil(ctx context.Context, deadline time.Time) (bool, error) {
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	return l.try(ctx)
+// keep renews the lease until the context ends or the lease is lost.
+func (l *lease) keep(ctx context.Context) {
+	const effect = "this replica keeps serving sidecars, but maintains no Services and replaces no pods until it is the leader again"
+	failure := context.DeadlineExceeded
+	for tried := l.renewed; backoff.Sleep(ctx, time.Until(tried.Add(l.times.retry))); {
+		tried = time.Now()
+		deadline := l.renewed.Add(l.times.deadline)
+		if !tried.Before(deadline) {
+			l.losses.WithLabelValues(lostUnrenewed).Inc()
+			l.log.Warn(fmt.Sprintf("the lease %s could not be renewed for %s: %s", leaseName, l.times.deadline, effect), "error", failure)
+			return
+		}
+		holder, err := l.try(ctx, deadline)
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err != nil:
+			failure = err
+			l.log.Warn("renewing the lease "+leaseName+" failed; retrying", "error", err)
+		case holder == l.self:
+			failure = context.DeadlineExceeded
+		default:
+			l.losses.WithLabelValues(lostTaken).Inc()
+			l.log.Warn(fmt.Sprintf("the replica %s has taken the lease %s: %s", holder, leaseName, effect))
+			return
+		}
+	}
 }
 
-// try takes or renews the lease. It returns false without an error if another replica
-// holds the lease.
-func (l *lease) try(ctx context.Context) (ours bool, err error) {
+// try takes or renews the lease, and returns who holds it. After an error, that is unknown: even a conflict may come
+// from an earlier write of this replica that has arrived late.
+func (l *lease) try(ctx context.Context, deadline time.Time) (holder string, err error) {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	have := l.written
+	if have == nil {
+		have, err = l.leases.Get(ctx, l.namespace, leaseName)
+	}
 	now := metav1.NowMicro()
 	seconds := int32(l.times.duration / time.Second)
 	mine := coordinationv1.LeaseSpec{
 		HolderIdentity: &l.self, LeaseDurationSeconds: &seconds, AcquireTime: &now, RenewTime: &now, LeaseTransitions: new(int32),
 	}
-	have, err := l.leases.Get(ctx, l.namespace, leaseName)
-	if apierrors.IsNotFound(err) {
-		_, err = l.leases.Create(ctx, l.namespace, &coordinationv1.Lease{
+	switch {
+	case apierrors.IsNotFound(err):
+		l.written, err = l.leases.Create(ctx, l.namespace, &coordinationv1.Lease{
 			ObjectMeta: metav1.ObjectMeta{Name: leaseName, Namespace: l.namespace}, Spec: mine,
 		})
-		return l.outcome(err)
+	case err != nil:
+		return "", err
+	case l.heldByOther(have):
+		return value(have.Spec.HolderIdentity), nil
+	default:
+		if value(have.Spec.HolderIdentity) == l.self {
+			mine.AcquireTime, mine.LeaseTransitions = have.Spec.AcquireTime, have.Spec.LeaseTransitions
+		} else {
+			*mine.LeaseTransitions = value(have.Spec.LeaseTransitions) + 1
+		}
+		have.Spec = mine
+		l.written, err = l.leases.Update(ctx, l.namespace, leaseName, have)
 	}
 	if err != nil {
-		return false, err
+		return "", err
 	}
+	l.renewed = now.Time
+	return l.self, nil
+}
+
+// heldByOther reports whether another replica holds the lease, and has renewed it within its duration.
+func (l *lease) heldByOther(have *coordinationv1.Lease) bool {
 	if l.seen != have.ResourceVersion {
 		l.seen, l.seenAt = have.ResourceVersion, time.Now()
 	}
 	holder := value(have.Spec.HolderIdentity)
-	switch {
-	case holder == l.self:
-		mine.AcquireTime, mine.LeaseTransitions = have.Spec.AcquireTime, have.Spec.LeaseTransitions
-	case holder != "" && time.Since(l.seenAt) < time.Duration(value(have.Spec.LeaseDurationSeconds))*time.Second:
-		return false, nil
-	default:
-		*mine.LeaseTransitions = value(have.Spec.LeaseTransitions) + 1
-	}
-	have.Spec = mine
-	_, err = l.leases.Update(ctx, l.namespace, leaseName, have)
-	return l.outcome(err)
-}
-
-// outcome translates the error of a write. A conflict is not an error: another replica
-// was faster.
-func (l *lease) outcome(err error) (bool, error) {
-	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
-		return false, nil
-	}
-	return err == nil, err
+	duration := time.Duration(value(have.Spec.LeaseDurationSeconds)) * time.Second
+	return holder != "" && holder != l.self && time.Since(l.seenAt) < duration
 }
 
 // release lets another replica lead at once. Without it the others wait until the

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync"
 	"time"
 
 	operatorv1 "github.com/dapr/dapr/pkg/proto/operator/v1"
@@ -33,6 +34,7 @@ type options struct {
 	watchOnce        bool
 	restartsPerMin   int
 	noLeaderElection bool
+	lease            leaseTimes
 	noServices       bool
 	rollouts         bool
 	patchLabels      bool
@@ -54,7 +56,7 @@ func Main(ctx context.Context, args []string, env service.LookupEnv, stdout, std
 		Name: "operator", About: "The operator gives sidecars in Kubernetes their resources.",
 		Args: args, Env: env, Stdout: stdout, Stderr: stderr,
 	}, func(fs *pflag.FlagSet) service.Body {
-		o := options{namespace: env.Get("NAMESPACE"), webhooks: env.Get("ENABLE_WEBHOOKS") != "false"}
+		o := options{namespace: env.Get("NAMESPACE"), webhooks: env.Get("ENABLE_WEBHOOKS") != "false", lease: operatorLease}
 		fs.StringVar(&o.configuration, "config", "daprsystem", "name of the control plane's Configuration")
 		interval := fs.String("watch-interval", "0", "how often to replace pods that miss their sidecar: a duration of at least 1s, once, or 0 for never")
 		fs.IntVar(&o.restartsPerMin, "max-pod-restarts-per-minute", 20, "how many of these pods to replace per minute")
@@ -160,25 +162,30 @@ func run(ctx context.Context, p *service.Process, o options, config *rest.Config
 		g.Go(func() error { return service.ServeHTTPS(ctx, l, mux, security.OpenServerConfig(identity)) })
 		g.Go(func() error { return keepConversion(ctx, c, identity.Anchors(), p.Log) })
 	}
-	g.Go(func() error {
-		return lead(ctx, c, o, p, func(ctx context.Context) error {
-			g, ctx := errgroup.WithContext(ctx)
-			if !o.noServices {
-				g.Go(func() error { return newServices(c, o, p).run(ctx) })
-			}
-			g.Go(func() error { return newWatchdog(c, o, p.Log).run(ctx) })
-			return g.Wait()
-		})
-	})
+	g.Go(func() error { return lead(ctx, c, o, p, leaderWork(c, o, p)) })
 	p.Log.Info(fmt.Sprintf("the operator is listening on %s", api.Addr()))
 	p.Ready()
 	return g.Wait()
 }
 
+// leaderWork returns the work that only one replica may do at a time. Everything else runs without the lease.
+func leaderWork(c *cluster, o options, p *service.Process) func(context.Context) {
+	metrics, watchdog := newServiceMetrics(p.Metrics), newWatchdog(c, o, p.Log)
+	return func(ctx context.Context) {
+		var parts sync.WaitGroup
+		if !o.noServices {
+			parts.Go(func() { newServices(c, o, p.Log, metrics).run(ctx) }) // an informer runs only once
+		}
+		parts.Go(func() { watchdog.run(ctx) })
+		<-ctx.Done()
+		parts.Wait()
+	}
+}
+
 // newIdentity returns the operator's certificate provider. The control plane's
 // Configuration has the address of the certificate authority.
 func newIdentity(ctx context.Context, p *service.Process, o options, c *cluster) (*security.Provider, error) {
-	config, err := c.configuration(ctx, o.namespace, o.configuration)
+	config, err := c.configuration(ctx, p, o.namespace, o.configuration)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -18,7 +19,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/kubeapitest"
-	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
 )
@@ -85,6 +85,14 @@ func startResources(t *testing.T, c *testCluster) *resources {
 		require.Fail(t, "the resources were not read")
 	}
 	return r
+}
+
+func startServices(t *testing.T, c *testCluster, o options, log *slog.Logger) (stop func()) {
+	t.Helper()
+	return background(t, func(ctx context.Context) error {
+		newServices(c.cluster, o, log, newServiceMetrics(telemetry.NewMetrics(""))).run(ctx)
+		return nil
+	})
 }
 
 const patience = time.Minute
@@ -247,9 +255,8 @@ func deployment(t *testing.T, annotations string) *unstructured.Unstructured {
 
 func TestServicesFollowTheWorkloads(t *testing.T) {
 	c := startCluster(t, deployment(t, `"dapr.io/enabled":"true","dapr.io/id":"nodeapp","dapr.io/metrics-port":"9091","dapr.io/sidecar-svc-annotations":"team=shop"`))
-	p := &service.Process{Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("")}
 	ctx := t.Context()
-	stop := background(t, newServices(c.cluster, options{}, p).run)
+	stop := startServices(t, c, options{}, telemetry.Discard())
 
 	var svc *corev1.Service
 	require.Eventually(t, func() bool {
@@ -315,7 +322,7 @@ func TestServicesOfEveryKindOfWorkload(t *testing.T) {
 	c := startCluster(t, of("apps/v1", "Deployment", "node"), of("apps/v1", "StatefulSet", "store"), of("argoproj.io/v1alpha1", "Rollout", "shop"))
 	const rollouts = "/apis/argoproj.io/v1alpha1/rollouts"
 	c.api.Answer(http.MethodGet, rollouts, kubeapitest.Refuse(http.StatusNotFound, "NotFound", "the server could not find the requested resource"))
-	background(t, newServices(c.cluster, options{rollouts: true}, &service.Process{Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("")}).run)
+	startServices(t, c, options{rollouts: true}, telemetry.Discard())
 	has := func(id, kind string) {
 		t.Helper()
 		require.Eventually(t, func() bool {
@@ -336,7 +343,7 @@ func TestNoSidecarDropsOutOfItsService(t *testing.T) {
 		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "app"}, {Name: "daprd"}}},
 	}
 	c := startCluster(t, old, deployment(t, enabled))
-	background(t, newServices(c.cluster, options{}, &service.Process{Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("")}).run)
+	startServices(t, c, options{}, telemetry.Discard())
 	selects := func(labels int, why string) {
 		t.Helper()
 		require.Eventually(t, func() bool {
@@ -367,9 +374,7 @@ func TestForeignServiceIsNotChanged(t *testing.T) {
 		deployment(t, `"dapr.io/enabled":"true","dapr.io/app-id":"nodeapp"`),
 	)
 	var out lockedbuffer.Buffer
-	background(t, newServices(c.cluster, options{}, &service.Process{
-		Log: telemetry.NewLogger(&out, telemetry.LogOptions{}), Metrics: telemetry.NewMetrics(""),
-	}).run)
+	startServices(t, c, options{}, telemetry.NewLogger(&out, telemetry.LogOptions{}))
 	require.Eventually(t, func() bool {
 		return strings.Contains(out.String(), "belongs to something else; give the app another dapr.io/app-id")
 	}, patience, 5*time.Millisecond)
@@ -390,7 +395,7 @@ func TestDeploymentTakesTheServiceOfAHolder(t *testing.T) {
 		},
 		deployment(t, `"dapr.io/enabled":"true","dapr.io/app-id":"nodeapp"`),
 	)
-	background(t, newServices(c.cluster, options{}, &service.Process{Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("")}).run)
+	startServices(t, c, options{}, telemetry.Discard())
 	var svc *corev1.Service
 	require.Eventually(t, func() bool {
 		var err error
@@ -470,7 +475,10 @@ func TestWatchdogWaitsForTheInjector(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, checked)
 
-	background(t, w.run)
+	background(t, func(ctx context.Context) error {
+		w.run(ctx)
+		return nil
+	})
 	c.api.Add("/apis/apps/v1/namespaces/dapr-system/deployments", object(t,
 		`{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"dapr-sidecar-injector"},"status":{"availableReplicas":1}}`))
 	require.Eventually(t, func() bool {

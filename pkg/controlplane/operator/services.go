@@ -3,13 +3,14 @@ package operator
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"reflect"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -20,7 +21,6 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
-	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/inject"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -30,11 +30,15 @@ import (
 // sidecar. Sidecars resolve this name to call the app.
 type services struct {
 	c         *cluster
-	p         *service.Process
+	log       *slog.Logger
 	workloads map[schema.GroupVersionKind]cache.SharedIndexInformer
 	existing  cache.SharedIndexInformer // the Services with serviceLabel
 	queue     workqueue.TypedRateLimitingInterface[workloadKey]
+	*serviceMetrics
+}
 
+// serviceMetrics outlive a leader's term.
+type serviceMetrics struct {
 	created, updated, deleted *prometheus.CounterVec
 	appIDs                    telemetry.Label
 }
@@ -50,20 +54,23 @@ const byController = "controller"
 // serviceLabel marks the Services that the operator maintains.
 const serviceLabel = "dapr.io/enabled"
 
-func newServices(c *cluster, o options, p *service.Process) *services {
+func newServiceMetrics(r prometheus.Registerer) *serviceMetrics {
 	counter := func(what string) *prometheus.CounterVec {
 		v := prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "dapr_operator_service_" + what + "_total", Help: "Services of apps that were " + what + ".",
 		}, []string{"app_id"})
-		p.Metrics.MustRegister(v)
+		r.MustRegister(v)
 		return v
 	}
+	return &serviceMetrics{created: counter("created"), updated: counter("updated"), deleted: counter("deleted")}
+}
+
+func newServices(c *cluster, o options, log *slog.Logger, metrics *serviceMetrics) *services {
 	s := &services{
-		c: c, p: p, workloads: make(map[schema.GroupVersionKind]cache.SharedIndexInformer),
-		queue:   workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[workloadKey]()),
-		created: counter("created"), updated: counter("updated"), deleted: counter("deleted"),
+		c: c, log: log, serviceMetrics: metrics, workloads: make(map[schema.GroupVersionKind]cache.SharedIndexInformer),
+		queue: workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[workloadKey]()),
 	}
-	s.existing = kubeapi.Informer(c.services.Where(serviceLabel+"=true"), c.namespace, 0, p.Log, func(*corev1.Service) {})
+	s.existing = kubeapi.Informer(c.services.Where(serviceLabel+"=true"), c.namespace, 0, log, func(*corev1.Service) {})
 	// These calls only fail after the informer has started.
 	_ = s.existing.AddIndexers(cache.Indexers{byController: func(o any) ([]string, error) {
 		owner := metav1.GetControllerOf(o.(*corev1.Service))
@@ -82,7 +89,7 @@ func newServices(c *cluster, o options, p *service.Process) *services {
 		kinds = append(kinds, rolloutKind)
 	}
 	for _, kind := range kinds {
-		informer := kubeapi.Informer(kubeapi.Of[workload](c.client, kind.Group, kind.Version, kind.plural), c.namespace, resync, p.Log, (*workload).shrink)
+		informer := kubeapi.Informer(kubeapi.Of[workload](c.client, kind.Group, kind.Version, kind.plural), c.namespace, resync, log, (*workload).shrink)
 		enqueue := func(o any) {
 			if w, ok := o.(*workload); ok {
 				s.queue.Add(workloadKey{kind.GroupVersionKind, w.Namespace, w.Name})
@@ -113,31 +120,25 @@ func (s *services) enqueueOwner(o any) {
 }
 
 // run maintains the Services until the context ends.
-func (s *services) run(ctx context.Context) error {
-	var g errgroup.Group
-	defer g.Wait() //nolint:errcheck // the functions return no errors
-	start := func(informer cache.SharedIndexInformer) {
-		g.Go(func() error {
-			informer.RunWithContext(ctx)
-			return nil
-		})
-	}
-	start(s.existing)
+func (s *services) run(ctx context.Context) {
+	var informers sync.WaitGroup
+	defer informers.Wait()
+	context.AfterFunc(ctx, s.queue.ShutDown)
+	informers.Go(func() { s.existing.RunWithContext(ctx) })
 	if !cache.WaitForCacheSync(ctx.Done(), s.existing.HasSynced) {
-		return nil // the context has ended
+		return // the context has ended
 	}
 	for _, informer := range s.workloads {
-		start(informer)
+		informers.Go(func() { informer.RunWithContext(ctx) })
 	}
-	defer context.AfterFunc(ctx, s.queue.ShutDown)()
 	for {
 		w, shutdown := s.queue.Get()
 		if shutdown {
-			return nil
+			return
 		}
 		if err := s.reconcile(ctx, w); err != nil {
 			if ctx.Err() == nil {
-				s.p.Log.Warn(fmt.Sprintf("updating the Service of %s %s/%s failed; retrying", w.kind.Kind, w.namespace, w.name), "error", err)
+				s.log.Warn(fmt.Sprintf("updating the Service of %s %s/%s failed; retrying", w.kind.Kind, w.namespace, w.name), "error", err)
 			}
 			s.queue.AddRateLimited(w)
 		} else {
@@ -163,7 +164,7 @@ func (s *services) reconcile(ctx context.Context, key workloadKey) error {
 	}
 	want, err := wanted(w, key.kind)
 	if err != nil {
-		s.p.Log.Warn(fmt.Sprintf("%s %s/%s gets no Service", key.kind.Kind, w.Namespace, w.Name), "error", err)
+		s.log.Warn(fmt.Sprintf("%s %s/%s gets no Service", key.kind.Kind, w.Namespace, w.Name), "error", err)
 		return nil // a retry would fail again
 	}
 	item, exists, err = s.existing.GetIndexer().GetByKey(want.Namespace + "/" + want.Name)
@@ -224,7 +225,7 @@ func (s *services) update(ctx context.Context, w *workload, have, want *corev1.S
 		updated.OwnerReferences = want.OwnerReferences
 	}
 	if !metav1.IsControlledBy(updated, w) {
-		s.p.Log.Warn(fmt.Sprintf("%s/%s gets no Service: the Service %q exists and belongs to something else; give the app another dapr.io/app-id", w.Namespace, w.Name, want.Name))
+		s.log.Warn(fmt.Sprintf("%s/%s gets no Service: the Service %q exists and belongs to something else; give the app another dapr.io/app-id", w.Namespace, w.Name, want.Name))
 		return nil
 	}
 	updated.Labels, updated.Annotations = merged(updated.Labels, want.Labels), merged(have.Annotations, want.Annotations)

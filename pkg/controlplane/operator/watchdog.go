@@ -24,6 +24,8 @@ type watchdog struct {
 	log *slog.Logger
 	// replaced has the times at which the first pod of a controller was deleted.
 	replaced map[types.UID]time.Time
+	// finished says that no further check is wanted, even in a later term of this leader.
+	finished bool
 }
 
 // retryAfter is the time after which the watchdog tries again to give sidecars to a
@@ -31,29 +33,19 @@ type watchdog struct {
 const retryAfter = time.Hour
 
 func newWatchdog(c *cluster, o options, log *slog.Logger) *watchdog {
-	return &watchdog{c: c, o: o, log: log, replaced: make(map[types.UID]time.Time)}
+	return &watchdog{c: c, o: o, log: log, replaced: make(map[types.UID]time.Time), finished: o.watchInterval == 0 && !o.watchOnce}
 }
 
-// run checks all pods as often as the flags say.
-func (w *watchdog) run(ctx context.Context) error {
-	interval := w.o.watchInterval
-	if interval == 0 && !w.o.watchOnce {
-		<-ctx.Done()
-		return nil
-	}
-	for {
+// run checks all pods as often as the flags say. It returns when the context ends, or no further check is wanted.
+func (w *watchdog) run(ctx context.Context) {
+	for !w.finished {
 		checked, err := w.check(ctx)
-		switch {
-		case ctx.Err() != nil:
-			return nil //nolint:nilerr // the end of the context caused the error
-		case err != nil:
+		if err != nil && ctx.Err() == nil {
 			w.log.Warn("checking pods for missing sidecars failed", "error", err)
-		case checked && w.o.watchOnce:
-			<-ctx.Done()
-			return nil
 		}
-		if !backoff.Sleep(ctx, max(interval, time.Second)) {
-			return nil
+		w.finished = checked && w.o.watchOnce
+		if !backoff.Sleep(ctx, max(w.o.watchInterval, time.Second)) {
+			return
 		}
 	}
 }

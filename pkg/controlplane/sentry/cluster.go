@@ -55,15 +55,6 @@ func newCluster(config *rest.Config) (*cluster, error) {
 	}, nil
 }
 
-// configuration reads one Configuration.
-func (c *cluster) configuration(ctx context.Context, namespace, name string) (*resource.Configuration, error) {
-	data, err := c.configurations.Get(ctx, namespace, name)
-	if err != nil {
-		return nil, err
-	}
-	return resource.ParseConfiguration(namespace+"/"+name, *data)
-}
-
 // trustDomain reads spec.accessControl.trustDomain of an app's Configuration. It ignores
 // errors in other fields.
 func (c *cluster) trustDomain(ctx context.Context, namespace, name string) (string, error) {

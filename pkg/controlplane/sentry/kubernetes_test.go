@@ -30,8 +30,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/kubeapitest"
+	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 const controlPlane = "dapr-system"
@@ -298,7 +300,7 @@ func TestWaitsForConfiguration(t *testing.T) {
 		}
 		_ = json.NewEncoder(w).Encode(answer) // a client that left
 	})
-	read := settingsFromCluster(c.cluster, controlPlane, "daprsystem")
+	read := settingsFromCluster(c.cluster, &service.Process{Log: discard(), Health: &service.Health{}}, controlPlane, "daprsystem")
 	s, err := read(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, 7*time.Minute, s.ttl)
@@ -308,6 +310,26 @@ func TestWaitsForConfiguration(t *testing.T) {
 	s, err = read(t.Context())
 	require.NoError(t, err, "one that is deleted is not waited for")
 	require.Equal(t, 24*time.Hour, s.ttl)
+}
+
+func TestSentryOutlastsOutagesOfTheAPIServer(t *testing.T) {
+	c := startCluster(t, emptyBundle()...)
+	c.interval = 50 * time.Millisecond
+	const path = "/apis/dapr.io/v1alpha1/namespaces/" + controlPlane + "/configurations/daprsystem"
+	outage := kubeapitest.Refuse(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, "busy")
+	c.api.Answer(http.MethodGet, path, outage)
+	r := c.start(t)
+	health := func() string {
+		_, text := r.get(`healthz server is listening on ([\d.:]+)`, "/healthz")
+		return text
+	}
+	eventually.True(t, func() bool { return strings.Contains(health(), "Configuration dapr-system/daprsystem: busy") }, "sentry waits")
+	c.api.Answer(http.MethodGet, path, nil)
+	r.ready()
+
+	c.api.Answer(http.MethodGet, path, outage)
+	eventually.True(t, func() bool { return strings.Contains(r.out.String(), "the previous ones stay in use") }, "a reload fails")
+	require.Equal(t, "ok\n", health())
 }
 
 func TestIdentitiesOfPods(t *testing.T) {

@@ -2,14 +2,16 @@ package sentry
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/hyperdapr/dapr/pkg/controlplane/internal/apiserver"
+	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -37,32 +39,29 @@ func settingsFromFile(path string, given bool) settingsSource {
 	}
 }
 
-// How long sentry waits for the Configuration at the start, and how often it checks.
-const (
-	configurationWait  = 30 * time.Second
-	configurationRetry = 200 * time.Millisecond
-)
-
 // settingsFromCluster reads a Configuration in the control plane's namespace. The first call
-// waits for it, because Helm creates it after sentry. Without a Configuration the defaults
-// apply.
-func settingsFromCluster(c *cluster, namespace, name string) settingsSource {
-	first := true
+// waits for it; see apiserver.Await. Without a Configuration the defaults apply.
+func settingsFromCluster(c *cluster, p *service.Process, namespace, name string) settingsSource {
+	first, full := true, namespace+"/"+name
+	read := func(ctx context.Context) (*json.RawMessage, error) { return c.configurations.Get(ctx, namespace, name) }
 	return func(ctx context.Context) (settings, error) {
-		conf, err := c.configuration(ctx, namespace, name)
-		if first && apierrors.IsNotFound(err) {
-			_ = wait.PollUntilContextTimeout(ctx, configurationRetry, configurationWait, false, func(context.Context) (bool, error) {
-				// The end of the wait must not interrupt a request: its error would end sentry.
-				conf, err = c.configuration(ctx, namespace, name)
-				return !apierrors.IsNotFound(err), nil
-			}) // err says more than the time-out
+		var data *json.RawMessage
+		var err error
+		if first {
+			data, err = apiserver.Await(ctx, p, "Configuration "+full, read)
+		} else {
+			data, err = read(ctx)
 		}
 		first = false
 		if apierrors.IsNotFound(err) {
-			conf, err = resource.NewConfiguration(), nil
+			return newSettings(resource.NewConfiguration())
+		}
+		var conf *resource.Configuration
+		if err == nil {
+			conf, err = resource.ParseConfiguration(full, *data)
 		}
 		if err != nil {
-			return settings{}, fmt.Errorf("read Configuration %s/%s: %w", namespace, name, err)
+			return settings{}, fmt.Errorf("read Configuration %s: %w", full, err)
 		}
 		return newSettings(conf)
 	}
