@@ -52,7 +52,8 @@ type apiServer struct {
 	replicaSet string
 	optIn      string // the ConfigMap; empty: there is none
 	events     []string
-	refuses    bool // the patch
+	refuses    bool           // the patch
+	outage     *metav1.Status // the response to a read of the webhook configuration
 }
 
 func newAPIServer(t *testing.T) *apiServer {
@@ -115,6 +116,10 @@ func (a *apiServer) configuration(w http.ResponseWriter, _ *http.Request) {
 	defer a.mu.Unlock()
 	if a.refuses {
 		status(w, http.StatusForbidden, "Forbidden", "it cannot patch")
+		return
+	}
+	if a.outage != nil {
+		status(w, int(a.outage.Code), string(a.outage.Reason), "it is in trouble")
 		return
 	}
 	_ = json.NewEncoder(w).Encode(map[string]any{
@@ -424,6 +429,14 @@ func TestReadyWithoutAPIServer(t *testing.T) {
 	k, _ := newTestReconciler(t, a)
 	require.True(t, k.setCABundle(t.Context()))
 	require.Empty(t, k.health.NotReady())
+	for code, reason := range map[int32]metav1.StatusReason{
+		401: metav1.StatusReasonUnauthorized, 429: metav1.StatusReasonTooManyRequests, 500: metav1.StatusReasonInternalError,
+		503: metav1.StatusReasonServiceUnavailable, 504: metav1.StatusReasonTimeout,
+	} {
+		a.set(func() { a.outage = &metav1.Status{Code: code, Reason: reason} })
+		require.True(t, k.setCABundle(t.Context()), reason)
+		require.Empty(t, k.health.NotReady(), reason)
+	}
 	a.CloseClientConnections()
 	a.Close()
 	require.True(t, k.setCABundle(t.Context()))

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hyperdapr/dapr/pkg/controlplane/internal/apiserver"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/inject"
 )
@@ -111,9 +111,8 @@ func (r *reconciler) setCABundle(ctx context.Context) bool {
 		r.log.Info("the webhook configuration has the trust anchors of this injector")
 	case err == nil && changed:
 		r.log.Info("the webhook configuration was changed; it has the trust anchors of this injector again")
-	case err != nil && apierrors.ReasonForError(err) == metav1.StatusReasonUnknown && r.trusted:
-		// The API server cannot be reached. The webhook must stay ready, because the
-		// API server needs it as soon as it is back.
+	case apiserver.Unavailable(err) && r.trusted:
+		// The webhook must stay ready, or the pods that the API server still creates would get no sidecar.
 		return true
 	case err != nil:
 		r.trusted = false

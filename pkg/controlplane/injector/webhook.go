@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"mime"
 	"net/http"
+	"time"
 
 	admissionv1 "k8s.io/api/admission/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -22,6 +23,10 @@ import (
 
 // maxReview limits a request. The API server accepts pods of at most 3 MB.
 const maxReview = 8 << 20
+
+// reviewTimeout limits all reads for one pod. The API server waits 10 seconds for the webhook, and by default then
+// creates the pod without a sidecar. A rejected pod is better, because its controller tries again.
+const reviewTimeout = 9 * time.Second
 
 // webhook answers the API server's admission reviews of new pods.
 type webhook struct {
@@ -50,7 +55,9 @@ func (w *webhook) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 		http.Error(rw, err.Error(), code)
 		return
 	}
-	review.Response = w.review(r.Context(), review.Request)
+	ctx, cancel := context.WithTimeout(r.Context(), reviewTimeout)
+	defer cancel()
+	review.Response = w.review(ctx, review.Request)
 	review.Response.UID = review.Request.UID
 	review.Request = nil
 	rw.Header().Set("Content-Type", "application/json")

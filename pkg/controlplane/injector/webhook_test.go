@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	jsonpatch "github.com/evanphx/json-patch/v5"
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -24,6 +26,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/inject"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -104,6 +107,25 @@ func TestALimitRangeDecidesTheRequests(t *testing.T) {
 		hook.hasLimitRange = func(context.Context, string) (bool, error) { return tt.limited, tt.err }
 		require.Len(t, admitted(t, hook, pod).Spec.InitContainers[0].Resources.Requests, tt.requests, "%+v", tt)
 	}
+}
+
+func TestWebhookRespondsBeforeTheAPIServerGivesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hook, _ := newWebhook(t)
+		hook.components = func(ctx context.Context, _ *corev1.Pod) ([]inject.Component, error) {
+			backoff.Sleep(ctx, time.Minute)
+			return nil, ctx.Err()
+		}
+		pod := podJSON(t, map[string]string{"dapr.io/enabled": "true", "dapr.io/app-id": "orders", "dapr.io/inject-pluggable-components": "true"})
+		body, err := json.Marshal(question(t, controller, pod))
+		require.NoError(t, err)
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/mutate", bytes.NewReader(body))
+		r.Header.Set("Content-Type", "application/json")
+		start := time.Now()
+		hook.ServeHTTP(w, r)
+		require.Less(t, time.Since(start), 10*time.Second)
+		require.Contains(t, w.Body.String(), `"allowed":false`)
+	})
 }
 
 func TestSecondCallAfterAMesh(t *testing.T) {
