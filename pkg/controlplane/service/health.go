@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 // Health records which parts of a service are not ready, and why. The zero value
@@ -42,10 +44,26 @@ func (h *Health) NotReady() []string {
 }
 
 // ServeHTTP answers 200 when every part is ready, else 500 with the reasons.
-func (h *Health) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
-	if list := h.NotReady(); len(list) > 0 {
+//
+// With the query probe=liveness it always answers 200, because a restart does not help a service that waits for
+// another one. That is no path of its own, so that the chart's probe also works with an image that lacks it.
+func (h *Health) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	liveness := r.URL.Query().Get("probe") == "liveness"
+	if list := h.NotReady(); len(list) > 0 && !liveness {
 		http.Error(w, "not ready: "+strings.Join(list, "; "), http.StatusInternalServerError)
 		return
 	}
 	fmt.Fprintln(w, "ok")
+}
+
+// gauge returns the readiness of the named service as a metric.
+func (h *Health) gauge(name string) prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "dapr_control_plane_ready", Help: "1 while this replica is ready, else 0.", ConstLabels: prometheus.Labels{"control_plane": name},
+	}, func() float64 {
+		if len(h.NotReady()) > 0 {
+			return 0
+		}
+		return 1
+	})
 }

@@ -155,6 +155,7 @@ func (c *flags) serve(ctx context.Context, o Options, body Body, log *slog.Logge
 	}
 	p.Health.Set(o.Name, "starting")
 	p.Handle("GET /healthz", p.Health)
+	p.Metrics.MustRegister(p.Health.gauge(o.Name))
 
 	servers, err := c.bind(p)
 	if err != nil {

@@ -164,9 +164,14 @@ func TestHealthAndMetricsLastAsLongAsTheService(t *testing.T) {
 	}
 
 	expect(500, "not ready: toy: starting\n")
+	status, _ := get(healthz + "/healthz?probe=liveness")
+	require.Equal(t, http.StatusOK, status, "a service that waits must not be restarted")
+	_, text := get(metrics + "/")
+	require.Contains(t, text, `dapr_control_plane_ready{control_plane="toy"} 0`)
 	close(start)
 	expect(200, "ok\n")
-	_, text := get(metrics + "/")
+	_, text = get(metrics + "/")
+	require.Contains(t, text, `dapr_control_plane_ready{control_plane="toy"} 1`)
 	require.Contains(t, text, "dapr_toy_total 1")
 	_, text = get(healthz + "/toy/state")
 	require.Equal(t, "toys", text)
