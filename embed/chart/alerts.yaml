@@ -2,6 +2,50 @@
 # the release, and without the groups of services that it does not install. The file also works as it is, if your
 # scrape configuration sets the labels namespace and pod.
 groups:
+  # Both sides of "or" have the same labels, so that a pod in a crash loop does not restart the wait of "for".
+  - name: dapr-operator
+    rules:
+      - alert: DaprOperatorDown
+        expr: >-
+          max by (namespace, control_plane) (dapr_control_plane_ready{namespace="dapr-system", control_plane="operator"}) == 0
+          or absent(dapr_control_plane_ready{namespace="dapr-system", control_plane="operator"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The operator is down, so new sidecars cannot start, and running ones get no changes of resources.
+          description: It has no pod, none is ready, or Prometheus cannot scrape them. Run "dapr doctor -k".
+      - alert: DaprOperatorHasNoLeader
+        expr: max by (namespace) (dapr_operator_leader{namespace="dapr-system"}) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: No replica of the operator holds the lease, so new apps get no Service, and other apps cannot call them.
+          description: The API server is slow or refuses the lease. Read "kubectl logs -n {{ $labels.namespace }} deployment/dapr-operator".
+
+  - name: dapr-injector
+    rules:
+      - alert: DaprInjectorDown
+        expr: >-
+          max by (namespace, control_plane) (dapr_control_plane_ready{namespace="dapr-system", control_plane="injector"}) == 0
+          or absent(dapr_control_plane_ready{namespace="dapr-system", control_plane="injector"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The injector is down, so new pods start without a sidecar, or are rejected.
+          description: It has no pod, none is ready, or Prometheus cannot scrape them. Run "dapr doctor -k".
+
+  - name: dapr-sentry
+    rules:
+      - alert: DaprSentryDown
+        expr: >-
+          max by (namespace, control_plane) (dapr_control_plane_ready{namespace="dapr-system", control_plane="sentry"}) == 0
+          or absent(dapr_control_plane_ready{namespace="dapr-system", control_plane="sentry"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Sentry is down, so new sidecars get no certificate, and running ones cannot renew theirs.
+          description: It has no pod, none is ready, or Prometheus cannot scrape them. Run "dapr doctor -k".
+
   - name: dapr-placement
     rules:
       - alert: DaprPlacementQuorumLost

@@ -1,4 +1,5 @@
-// Package alerts tests the chart's alert rules with promtool, and compares them with the metrics of real processes.
+// Package alerts tests the chart's alert rules with promtool. It also compares the rules and the Grafana dashboards with
+// the metrics of real processes, in a real Prometheus.
 package alerts
 
 import (
@@ -38,6 +39,10 @@ type series map[string]string
 
 const (
 	system      = `{namespace="dapr-system"}`
+	operator    = `dapr_control_plane_ready{namespace="dapr-system",control_plane="operator",pod="o`
+	injector    = `dapr_control_plane_ready{namespace="dapr-system",control_plane="injector",pod="i`
+	sentry      = `dapr_control_plane_ready{namespace="dapr-system",control_plane="sentry",pod="c`
+	leader      = `dapr_operator_leader{namespace="dapr-system",pod="o`
 	placement   = `dapr_placement_leader_status{namespace="dapr-system",pod="p`
 	scheduler   = `dapr_scheduler_leader{namespace="dapr-system",pod="s`
 	memory      = "dapr_scheduler_jobs_memory_bytes" + system
@@ -56,6 +61,7 @@ const (
 
 // healthy is one hour in which nothing is wrong.
 var healthy = series{
+	operator + `0"}`: "1x60", injector + `0"}`: "1x60", sentry + `0"}`: "1x60", leader + `0"}`: "1x60",
 	placement + `0"}`: "1x60", placement + `1"}`: "0x60", placement + `2"}`: "0x60",
 	scheduler + `0"}`: "1x60", scheduler + `1"}`: "0x60", scheduler + `2"}`: "0x60",
 	memory: "790x60", "dapr_scheduler_jobs_memory_limit_bytes" + system: "1000x60",
@@ -70,8 +76,28 @@ type scenario struct {
 	fires  map[string]string
 }
 
+// eachService gives the first pod of the operator, the injector and sentry the same readiness.
+func eachService(values string) series {
+	return series{operator + `0"}`: values, injector + `0"}`: values, sentry + `0"}`: values}
+}
+
+var allDown = map[string]string{"DaprOperatorDown": "The operator is down", "DaprInjectorDown": "The injector is down", "DaprSentryDown": "Sentry is down"}
+
 // topics have no series and no alerts in common.
 var topics = [][]scenario{{
+	{"services restart", eachService("1x56 stale 0 0 0"), nil},
+	{"one of two replicas is not ready", series{operator + `1"}`: "0x60", injector + `1"}`: "0x60", sentry + `1"}`: "0x60"}, nil},
+	{"services are not ready", eachService("1x50 0x9"), allDown},
+	{"services have never had a pod", eachService("_"), allDown},
+	{"services are in a crash loop", eachService("1x50 stale 0 stale 0 stale 0 stale 0 stale 0"), allDown},
+	{"only the injector is gone", series{injector + `0"}`: "1x50 stale"}, map[string]string{"DaprInjectorDown": "The injector is down"}},
+	{"only another installation has a sentry", series{sentry + `0"}`: "_", `dapr_control_plane_ready{namespace="other",control_plane="sentry"}`: "1x60"},
+		map[string]string{"DaprSentryDown": "Sentry is down"}},
+}, {
+	{"an operator stands by", series{leader + `1"}`: "0x60"}, nil},
+	{"the API server is slow for minutes", series{leader + `0"}`: "1x55 0x4"}, nil},
+	{"no operator gets the lease", series{leader + `0"}`: "1x40 0x19"}, map[string]string{"DaprOperatorHasNoLeader": "No replica of the operator holds"}},
+}, {
 	{"one replica of each service", series{placement + `1"}`: "_", placement + `2"}`: "_", scheduler + `1"}`: "_", scheduler + `2"}`: "_"}, nil},
 	{"elections", series{placement + `0"}`: "1x58 0 0", scheduler + `0"}`: "1x58 0 0"}, nil},
 	{"replicas restart", series{placement + `1"}`: "0x50 stale", scheduler + `1"}`: "0x50 stale"}, nil},

@@ -180,8 +180,8 @@ initContainers:
 {{- end -}}
 
 {{- /*
-Container fields that all services share. With "needsMajority" the service is unhealthy while
-other pods are down, which a restart does not cure.
+Container fields that all services share. A service is not ready while it waits for the API server
+or for other pods, which a restart does not cure, so the liveness probe only needs a response.
 */ -}}
 {{- define "dapr.container" -}}
 imagePullPolicy: {{ .root.Values.global.imagePullPolicy }}
@@ -201,7 +201,7 @@ livenessProbe:
   {{- if .needsMajority }}
   tcpSocket: {port: health}
   {{- else }}
-  httpGet: {path: /healthz, port: health}
+  httpGet: {path: "/healthz?probe=liveness", port: health}
   {{- end }}
   {{- toYaml .root.Values.livenessProbe | nindent 2 }}
 readinessProbe:

@@ -5,6 +5,9 @@
 {{- $file := .Files.Get "alerts.yaml" | replace "namespace=\"dapr-system\"" (printf "namespace=%q" .Release.Namespace) | fromYaml }}
 {{- /* The alerts about a service that is not installed would fire for ever. */}}
 {{- $installed := dict
+  "dapr-operator" (include "dapr.hasPods" (dict "root" . "values" .Values.dapr_operator))
+  "dapr-injector" (and .Values.dapr_sidecar_injector.enabled (include "dapr.hasPods" (dict "root" . "values" .Values.dapr_sidecar_injector)))
+  "dapr-sentry" (include "dapr.hasPods" (dict "root" . "values" .Values.dapr_sentry))
   "dapr-placement" (include "dapr.placement.runs" .)
   "dapr-scheduler" (include "dapr.scheduler.enabled" .Values.global)
   "dapr-scheduler-backup" (include "dapr.backup.enabled" .) }}

@@ -229,13 +229,23 @@ func TestThePrometheusRuleHasTheRulesOfTheFile(t *testing.T) {
 	require.NoError(t, yaml.Unmarshal([]byte(strings.ReplaceAll(string(text), "dapr-system", "ops")), &file))
 	require.Equal(t, file, rendered())
 
-	var left []any
-	for _, group := range rendered("global.scheduler.awaitsStorage=true", "dapr_placement.scaleZero=true", "alerts.disabled={DaprDeadLetters,DaprCertificateExpiresSoon}").Groups {
-		for _, rule := range group.Rules {
-			left = append(left, rule["alert"])
+	left := func(expressions ...string) (names []any) {
+		for _, group := range rendered(expressions...).Groups {
+			for _, rule := range group.Rules {
+				names = append(names, rule["alert"])
+			}
 		}
+		return names
 	}
-	require.Equal(t, []any{"DaprCertificateExpiresThisWeek", "DaprCertificateRenewalFailing", "DaprWorkflowsStalled"}, left)
+	require.Equal(t, []any{"DaprOperatorDown", "DaprOperatorHasNoLeader", "DaprSentryDown", "DaprCertificateExpiresThisWeek", "DaprCertificateRenewalFailing", "DaprWorkflowsStalled"},
+		left("global.scheduler.awaitsStorage=true", "dapr_placement.scaleZero=true", "dapr_sidecar_injector.enabled=false",
+			"alerts.disabled={DaprDeadLetters,DaprCertificateExpiresSoon}"))
+	for chart, alert := range map[string]string{
+		"dapr_operator": "DaprOperatorDown", "dapr_sidecar_injector": "DaprInjectorDown", "dapr_sentry": "DaprSentryDown", "dapr_placement": "DaprPlacementQuorumLost",
+	} {
+		require.NotContains(t, left(chart+".replicaCount=0"), alert)
+		require.Contains(t, left(chart+".replicaCount=0", "global.ha.enabled=true"), alert, "HA overrides the number")
+	}
 }
 
 func TestTheBackupPassesTheRestrictedProfile(t *testing.T) {
@@ -247,7 +257,7 @@ func TestRefusalsOfOperations(t *testing.T) {
 	for change, want := range map[string]string{
 		"global.mtls.enabled=false":          "schedulerBackup.enabled needs global.mtls.enabled=true",
 		"global.prometheus.enabled=false":    "needs global.prometheus.enabled=true",
-		"alerts.disabled={DaprLate}":         `there is no alert "DaprLate"; the alerts are DaprPlacementQuorumLost, `,
+		"alerts.disabled={DaprLate}":         `there is no alert "DaprLate"; the alerts are DaprOperatorDown, `,
 		"schedulerBackup.schedule=0 3 * * *": "want six cron fields",
 		"podMonitor.namespaces={Shop}":       "the name of a namespace",
 		"schedulerBackup.keep=0":             "schedulerBackup.keep",

@@ -816,7 +816,7 @@ spec:
               cpu: 10m
               memory: 32Mi
           livenessProbe:
-            httpGet: {path: /healthz, port: health}
+            httpGet: {path: "/healthz?probe=liveness", port: health}
             failureThreshold: 5
             initialDelaySeconds: 180
             periodSeconds: 10
@@ -931,7 +931,7 @@ spec:
               cpu: 10m
               memory: 32Mi
           livenessProbe:
-            httpGet: {path: /healthz, port: health}
+            httpGet: {path: "/healthz?probe=liveness", port: health}
             failureThreshold: 5
             initialDelaySeconds: 180
             periodSeconds: 10
@@ -1067,7 +1067,7 @@ spec:
               cpu: 10m
               memory: 32Mi
           livenessProbe:
-            httpGet: {path: /healthz, port: health}
+            httpGet: {path: "/healthz?probe=liveness", port: health}
             failureThreshold: 5
             initialDelaySeconds: 180
             periodSeconds: 10
@@ -1205,7 +1205,7 @@ spec:
               cpu: 10m
               memory: 16Mi
           livenessProbe:
-            httpGet: {path: /healthz, port: health}
+            httpGet: {path: "/healthz?probe=liveness", port: health}
             failureThreshold: 5
             initialDelaySeconds: 180
             periodSeconds: 10

@@ -915,7 +915,7 @@ spec:
               cpu: 10m
               memory: 32Mi
           livenessProbe:
-            httpGet: {path: /healthz, port: health}
+            httpGet: {path: "/healthz?probe=liveness", port: health}
             failureThreshold: 5
             initialDelaySeconds: 180
             periodSeconds: 10
@@ -1044,7 +1044,7 @@ spec:
               cpu: 10m
               memory: 32Mi
           livenessProbe:
-            httpGet: {path: /healthz, port: health}
+            httpGet: {path: "/healthz?probe=liveness", port: health}
             failureThreshold: 5
             initialDelaySeconds: 180
             periodSeconds: 10
@@ -1194,7 +1194,7 @@ spec:
               cpu: 10m
               memory: 32Mi
           livenessProbe:
-            httpGet: {path: /healthz, port: health}
+            httpGet: {path: "/healthz?probe=liveness", port: health}
             failureThreshold: 5
             initialDelaySeconds: 180
             periodSeconds: 10
@@ -1346,7 +1346,7 @@ spec:
               cpu: 10m
               memory: 16Mi
           livenessProbe:
-            httpGet: {path: /healthz, port: health}
+            httpGet: {path: "/healthz?probe=liveness", port: health}
             failureThreshold: 5
             initialDelaySeconds: 180
             periodSeconds: 10
