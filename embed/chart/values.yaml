@@ -163,6 +163,18 @@ alerts:
   # The names of alerts to leave out.
   disabled: []
 
+# The Grafana dashboards in the chart's directory dashboards, for the sidecar of Grafana's chart.
+grafanaDashboards:
+  # Creates one ConfigMap for each dashboard.
+  enabled: false
+  # The namespace of the ConfigMaps, for a Grafana that searches only its own. It must exist. Empty means that of
+  # the control plane.
+  namespace: ""
+  # More labels for the ConfigMaps. They have the label grafana_dashboard: "1", whose value you can override.
+  labels: {}
+  # Annotations for the ConfigMaps, such as the one that selects a folder in Grafana.
+  annotations: {}
+
 # Scheduled exports of the scheduler's jobs and reminders, to a volume of their own. They need mTLS.
 schedulerBackup:
   # Runs the Deployment dapr-scheduler-backup. Its volume claim outlives it.

@@ -49,7 +49,7 @@ var suites = []suite{
 	{dir: "test/dashboard", second: true, needs: "browser", race: never, left: "the dashboard in a browser"},
 	{dir: "test/faults", second: true, needs: "faults", race: never, left: "network partitions"},
 	{dir: "test/docs", needs: "pages", left: "the examples in the manual, except the workflow patterns"},
-	{dir: "test/alerts", second: true, needs: "alerts", left: "the alert rules"},
+	{dir: "test/alerts", second: true, needs: "alerts", left: "the alert rules and the Grafana dashboards"},
 	{dir: "test/kubernetes", second: true, target: "test-kubernetes", left: "everything in a cluster"},
 	{dir: "test/site", second: true, target: "test-site", left: "the website"},
 	{dir: "test/placement"},

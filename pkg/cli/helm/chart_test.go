@@ -253,7 +253,8 @@ func TestEveryValue(t *testing.T) {
 		require.NotEmpty(t, diff, "%s changes nothing", change)
 		fmt.Fprintf(&all, "### %s\n%s\n", change, diff)
 	}
-	golden.Equal(t, "values.diff", all.String())
+	dashboard := regexp.MustCompile(`(dapr-[a-z-]+\.json): ".*"`) // see TestTheConfigMapsHaveTheDashboards
+	golden.Equal(t, "values.diff", dashboard.ReplaceAllString(all.String(), "$1: …"))
 }
 
 // checkObjects checks the changed objects like the API server: unknown fields and wrong

@@ -33,6 +33,8 @@ var operationsChanges = []string{
 	"podMonitor.enabled=true podMonitor.sidecars=false podMonitor.interval=15s podMonitor.labels.release=1 podMonitor.apiVersion=azmonitoring.coreos.com/v1",
 	"podMonitor.enabled=true podMonitor.namespaces={shop} alerts.enabled=true",
 	"alerts.enabled=true alerts.labels.release=prometheus alerts.disabled={DaprJobsLate}",
+	"grafanaDashboards.enabled=true grafanaDashboards.namespace=monitoring grafanaDashboards.labels.grafana_dashboard=true " +
+		"grafanaDashboards.annotations.grafana_folder=Dapr",
 	"schedulerBackup.enabled=true schedulerBackup.schedule=@daily schedulerBackup.keep=7 schedulerBackup.storageSize=1Gi " +
 		"schedulerBackup.storageClassName=cheap schedulerBackup.resources.requests.cpu=1 schedulerBackup.resources.requests.memory=1Gi",
 	"schedulerBackup.enabled=true schedulerBackup.existingClaim=mine",
@@ -248,6 +250,19 @@ func TestThePrometheusRuleHasTheRulesOfTheFile(t *testing.T) {
 	}
 }
 
+// test/alerts tests the queries of the files.
+func TestTheConfigMapsHaveTheDashboards(t *testing.T) {
+	configMaps := decode[corev1.ConfigMap](t, render(t, loadChart(t), "grafanaDashboards.enabled=true"), "ConfigMap")
+	for _, name := range []string{"dapr-sidecars", "dapr-workflows", "dapr-control-plane"} {
+		text, err := fs.ReadFile(embed.Chart(), "dashboards/"+name+".json")
+		require.NoError(t, err)
+		got := configMaps[name+"-dashboard"]
+		require.Equal(t, map[string]string{name + ".json": string(text)}, got.Data)
+		require.Equal(t, "1", got.Labels["grafana_dashboard"])
+		require.Equal(t, target.Namespace, got.Namespace)
+	}
+}
+
 func TestTheBackupPassesTheRestrictedProfile(t *testing.T) {
 	checkRestricted(t, servicePods(t, render(t, loadChart(t), operations...))["dapr-scheduler-backup"].Spec)
 }
@@ -260,6 +275,7 @@ func TestRefusalsOfOperations(t *testing.T) {
 		"alerts.disabled={DaprLate}":         `there is no alert "DaprLate"; the alerts are DaprOperatorDown, `,
 		"schedulerBackup.schedule=0 3 * * *": "want six cron fields",
 		"podMonitor.namespaces={Shop}":       "the name of a namespace",
+		"grafanaDashboards.namespace=A b":    "the name of a namespace",
 		"schedulerBackup.keep=0":             "schedulerBackup.keep",
 	} {
 		_, err := c.Template(t.Context(), target, values(t, slices.Concat(operations, []string{change})...))
@@ -273,7 +289,7 @@ func TestTheDefaultsOfAnEarlierChart(t *testing.T) {
 	renderWith := func(expressions ...string) error {
 		parsed, err := loadChart(t).parse()
 		require.NoError(t, err)
-		for _, name := range []string{"networkPolicy", "podMonitor", "alerts", "schedulerBackup"} {
+		for _, name := range []string{"networkPolicy", "podMonitor", "alerts", "grafanaDashboards", "schedulerBackup"} {
 			delete(parsed.Values, name)
 		}
 		all, err := util.ToRenderValues(parsed, values(t, expressions...), common.ReleaseOptions{Name: "dapr", Namespace: "dapr-system"}, nil)
@@ -282,6 +298,6 @@ func TestTheDefaultsOfAnEarlierChart(t *testing.T) {
 		return err
 	}
 	require.NoError(t, renderWith())
-	require.NoError(t, renderWith("networkPolicy.enabled=true", "podMonitor.enabled=true", "alerts.enabled=true"))
+	require.NoError(t, renderWith("networkPolicy.enabled=true", "podMonitor.enabled=true", "alerts.enabled=true", "grafanaDashboards.enabled=true"))
 	require.ErrorContains(t, renderWith("schedulerBackup.enabled=true"), "use --reset-then-reuse-values")
 }
