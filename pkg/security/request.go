@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc"
 	grpcbackoff "google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/peer"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 )
@@ -29,6 +30,9 @@ import (
 const (
 	requestTries   = 6
 	requestTimeout = 3 * time.Second
+	// longestRequest is the limit up to which the timeout doubles while the certificate authority is slow. In
+	// Kubernetes, it needs up to three responses of the API server.
+	longestRequest = 24 * time.Second
 	requestPause   = 200 * time.Millisecond
 )
 
@@ -80,11 +84,18 @@ func (p *Provider) request(ctx context.Context) (*identity, error) {
 }
 
 func (p *Provider) sign(ctx context.Context, ca sentryv1.CAClient, req *sentryv1.SignCertificateRequest) (*sentryv1.SignCertificateResponse, error) {
+	timeout := requestTimeout
 	for try := 1; ; try++ {
-		tryCtx, cancel := context.WithTimeout(ctx, requestTimeout)
-		resp, err := ca.SignCertificate(tryCtx, req, grpc.WaitForReady(true))
+		var reached peer.Peer
+		deadline := time.Now().Add(timeout)
+		tryCtx, cancel := context.WithDeadline(ctx, deadline)
+		resp, err := ca.SignCertificate(tryCtx, req, grpc.WaitForReady(true), grpc.Peer(&reached))
 		cancel()
-		if err == nil || try == requestTries || refused(err) || ctx.Err() != nil {
+		if slow := reached.Addr != nil && !time.Now().Before(deadline); slow {
+			timeout *= 2
+		}
+		exhausted := try == requestTries || timeout > longestRequest
+		if err == nil || exhausted || refused(err) || ctx.Err() != nil {
 			return resp, err
 		}
 		p.o.Log.Info("requesting a certificate failed; trying again", "error", err)
