@@ -4,9 +4,11 @@ package brokers
 import (
 	"flag"
 	"testing"
+	"time"
 
 	"github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/nats-io/nats.go"
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
@@ -85,10 +87,24 @@ func TestJetStream(t *testing.T) {
 	server := servers.JetStream(t, pubsubtest.Topics...)
 	cable, silent := servers.NewCable(t, server), servers.NewCable(t, server)
 	b := broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + cable.Address, "deliverPolicy": "all"})
+	b.SmallTopic = addSmallStream(t, server)
 	b.Hasty = map[string]string{"ackWait": "2s"}
 	b.Refused = &pubsub.Event{Data: make([]byte, 2<<20)}
 	b.Disconnect, b.Durable, b.FixedTopics, b.Wildcard, b.Separator = cable.Replug, true, true, "wild.*", "."
 	b.Meter = cable
 	b.Silent = &pubsubtest.SilentRoute{Settings: map[string]string{"natsURL": "nats://" + silent.Address}, Forget: silent.Forget}
 	pubsubtest.Run(t, b)
+}
+
+// addSmallStream adds a stream for messages of at most 10 kB, and returns its topic.
+func addSmallStream(t *testing.T, address string) string {
+	t.Helper()
+	conn, err := nats.Connect(address, nats.Timeout(time.Minute))
+	require.NoError(t, err)
+	defer conn.Close()
+	streams, err := conn.JetStream()
+	require.NoError(t, err)
+	_, err = streams.AddStream(&nats.StreamConfig{Name: "small", Subjects: []string{"small"}, MaxMsgSize: 10_000})
+	require.NoError(t, err)
+	return "small"
 }

@@ -1,6 +1,7 @@
 package binding
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -15,7 +16,7 @@ import (
 
 func newDropCounter(m *telemetry.Metrics) *prometheus.CounterVec {
 	counter := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "dapr_component_input_binding_dropped_total", Help: "The number of failed events that are not delivered again.",
+		Name: "dapr_component_input_binding_dropped_total", Help: "The number of events that the app has not processed, and that are not delivered again.",
 	}, []string{"component", "namespace", "reason"})
 	m.MustRegister(counter)
 	return counter
@@ -23,10 +24,10 @@ func newDropCounter(m *telemetry.Metrics) *prometheus.CounterVec {
 
 // reportingDrops returns the context for a driver's Read, through which it reports the events that it gives up.
 func (b *Block) reportingDrops(ctx context.Context, name string, in *binding) context.Context {
-	const reason = string(eventdrop.RetriesExhausted)
 	return eventdrop.WithReporter(ctx, func(cause error) {
+		reason := string(cmp.Or(eventdrop.ReasonOf(cause), eventdrop.RetriesExhausted))
 		cause = in.spec.HideSecrets(cause)
-		b.dropped.WithLabelValues(name, b.o.Namespace, reason).Inc()
+		b.dropped.WithLabelValues(name, b.o.Namespace, reason).Add(float64(eventdrop.CountOf(cause)))
 		if b.o.Rules != nil {
 			b.o.Rules.Symptoms.Dropped(name, "", reason, cause)
 		}

@@ -72,7 +72,7 @@ func newMetrics(m *telemetry.Metrics, namespace string) *metrics {
 		ingress:        count("ingress", "The number of events passed to the app.", in...),
 		ingressLatency: latency("ingress", "The time until the app has processed an event, in milliseconds.", in...),
 		delayed:        count("delayed", "The number of requests to store or to cancel a delayed event.", "component", "namespace", "operation", "success", "topic"),
-		dropped:        counter("dropped_total", "The number of events acknowledged that are neither handled nor dead letters.", "component", "namespace", "reason", "topic"),
+		dropped:        counter("dropped_total", "The number of events that are gone, and are neither handled nor dead letters.", "component", "namespace", "reason", "topic"),
 		ruleErrors:     counter("rule_errors_total", "The number of times that a rule could not be evaluated for an event.", "component", "namespace", "reason", "topic"),
 		deadLetters:    count("dead_letter", "The number of events given up: sent to the dead-letter topic, or rejected to the broker.", "component", "namespace", "topic"),
 	}
@@ -116,8 +116,8 @@ func (m *metrics) deadLetter(component, topic string) {
 	m.deadLetters.WithLabelValues(component, m.namespace, m.deadLetterTopics.Limit(strings.ToValidUTF8(topic, "\uFFFD"))).Inc()
 }
 
-func (m *metrics) drop(component, topic string, reason eventdrop.Reason) {
-	m.dropped.WithLabelValues(component, m.namespace, string(reason), m.droppedTopics.Limit(strings.ToValidUTF8(topic, "\uFFFD"))).Inc()
+func (m *metrics) drop(component, topic string, reason eventdrop.Reason, events int64) {
+	m.dropped.WithLabelValues(component, m.namespace, string(reason), m.droppedTopics.Limit(strings.ToValidUTF8(topic, "\uFFFD"))).Add(float64(events))
 }
 
 func (m *metrics) ruleError(component, topic string, missingField bool) {

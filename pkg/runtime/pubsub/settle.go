@@ -7,13 +7,10 @@ import (
 	"log/slog"
 	"time"
 
-	contrib "github.com/dapr/components-contrib/pubsub"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
-	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
-	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
@@ -46,8 +43,7 @@ func (e *event) settle(ctx context.Context, o outcome, start time.Time) {
 	case discard:
 		e.log(slog.LevelDebug, "event discarded by the reset of a test")
 	case drop:
-		parent := Trace{Parent: cmp.Or(e.lastTraceParent, e.trace.Parent), State: e.trace.State}
-		c.block.reportDrop(ctx, topicName{c.broker.name, c.topic}, e.id(), parent, o.cause)
+		e.reportDrop(ctx, o.cause)
 	case reject:
 		e.log(slog.LevelWarn, "event rejected: the broker moves it to its dead-letter queue, or drops it if there is none", "error", o.cause)
 		c.block.metrics.deadLetter(c.broker.name, c.topic)
@@ -69,6 +65,12 @@ func (e *event) settle(ctx context.Context, o outcome, start time.Time) {
 	}
 }
 
+func (e *event) reportDrop(ctx context.Context, cause error) {
+	c := e.consumer
+	parent := Trace{Parent: cmp.Or(e.lastTraceParent, e.trace.Parent), State: e.trace.State}
+	c.block.reportDrop(ctx, topicName{c.broker.name, c.topic}, e.id(), parent, cause)
+}
+
 // reportDrop writes the log line, the span and the count of an event that is gone. A cause without a reason is the
 // failure of its last attempt.
 func (b *Block) reportDrop(ctx context.Context, name topicName, id string, parent Trace, cause error) {
@@ -78,7 +80,7 @@ func (b *Block) reportDrop(ctx context.Context, name topicName, id string, paren
 		message = "event dropped after all declared retries"
 		reason = eventdrop.RetriesExhausted
 	}
-	b.metrics.drop(name.pubsub, name.topic, reason)
+	b.metrics.drop(name.pubsub, name.topic, reason, eventdrop.CountOf(cause))
 	b.o.Symptoms.Dropped(name.pubsub, name.topic, string(reason), cause)
 	b.traceFailure(ctx, name.topic, parent, fmt.Errorf("event dropped (%s): %w", reason, cause), attribute.String("dapr.drop_reason", string(reason)))
 	level := slog.LevelDebug
@@ -97,41 +99,4 @@ func (b *Block) traceFailure(ctx context.Context, topic string, parent Trace, er
 	_, link, span := b.o.Tracer.Start(ctx, trace.SpanKindConsumer, "pubsub/"+topic, tracing.Link(parent), attributes...)
 	tracing.End(span, err)
 	return link.Parent
-}
-
-// deadLetter publishes the message to the dead-letter topic. It tries again until that works, or until ctx ends.
-func (e *event) deadLetter(ctx context.Context, s *subscription, reason error) error {
-	c := e.consumer
-	if e.lastTraceParent == "" { // no attempt has a span that shows the failure
-		e.lastTraceParent = c.block.traceFailure(ctx, c.topic, e.trace, reason)
-	}
-	e.log(slog.LevelWarn, "event moved to the dead-letter topic "+s.DeadLetterTopic, "reason", reason)
-	data := e.deadLetterData(s)
-	err := outbound.Do(ctx, &outbound.Target{Retry: resiliency.Persistent}, 0, func(ctx context.Context) error {
-		err := c.block.send(ctx, c.broker, &contrib.PublishRequest{
-			Data: data, Topic: s.DeadLetterTopic, Metadata: e.withOrigin(reason), ContentType: e.message.ContentType,
-		})
-		if err != nil {
-			c.block.log.Error("cannot publish to the dead-letter topic; trying again", "component", c.broker.name, "topic", s.DeadLetterTopic, "error", err)
-		}
-		return err
-	})
-	if err == nil {
-		c.block.metrics.deadLetter(c.broker.name, c.topic)
-	}
-	return err
-}
-
-// deadLetterData returns the message for the dead-letter topic. For a broker that ignores known IDs, the name of that
-// topic is appended to the ID of a CloudEvent.
-func (e *event) deadLetterData(s *subscription) []byte {
-	data := e.message.Data
-	if !e.consumer.broker.IgnoresKnownIDs || s.raw {
-		return data
-	}
-	id := e.id()
-	if id == "" || e.text(contrib.SpecVersionField) == "" {
-		return data
-	}
-	return withID(data, id+"-"+s.DeadLetterTopic)
 }

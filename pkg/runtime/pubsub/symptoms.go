@@ -47,11 +47,17 @@ func (e *event) recordedAttempt(ctx context.Context, s *subscription) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	c.progress.failure.Store(new(err))
+	e.recordFailure(err)
+	return err
+}
+
+// recordFailure notes why the event cannot be settled yet.
+func (e *event) recordFailure(err error) {
+	c := e.consumer
+	c.progress.failure.Store(&err)
 	if !errors.Is(err, eventtarget.ErrBacklog) { // back-pressure is a symptom only if the backlog stops
 		c.block.o.Symptoms.Record(c.subject(), e.id(), err)
 	}
-	return err
 }
 
 // recordSettled ends the failures of an event. Dropped events and dead letters are symptoms of their own.

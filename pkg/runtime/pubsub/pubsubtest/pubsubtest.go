@@ -30,7 +30,7 @@ import (
 // Topics are the topics that the tests use. The broker must have them, if it does not make
 // topics itself.
 var Topics = slices.Concat([]string{
-	"batch", "batch-unread", "bulk", "silent", "targets", "targets-dead",
+	"batch", "batch-unread", "bulk", "silent", "targets", "targets-dead", "large", "large-dead",
 	"poison", "poison-declared", "counted", "counted-dead", "hanging", "ahead", "away", "again", "replicas", "replicas-ordered", "bytes", "raw", "names", "wild.open", "wild.secret",
 }, usualTopics, manyTopics)
 
@@ -79,6 +79,8 @@ type Broker struct {
 	ConnectionPerTopic bool
 	// Refused is an event that the driver or the broker refuses, also in a batch. It may be nil.
 	Refused *pubsub.Event
+	// SmallTopic names a topic for which the broker refuses messages above 10 kB. It is empty if all topics have one limit.
+	SmallTopic string
 	// Unbatched says that the component's settings allow only one event at a time, also with bulkSubscribe.
 	Unbatched bool
 	// OrderedBatches says that a bulk subscription gets the events with the same partitionKey in their order.

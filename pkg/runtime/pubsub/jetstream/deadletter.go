@@ -1,0 +1,23 @@
+package jetstream
+
+import (
+	"context"
+	"errors"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
+)
+
+// PublishDeadLetter is Publish with a final error for a message above the server's max_payload or the stream's max_msg_size.
+func (d *driver) PublishDeadLetter(ctx context.Context, req *contrib.PublishRequest) error {
+	err := d.Publish(ctx, req)
+	refusal, _ := errors.AsType[*jetstream.APIError](err)
+	exceedsStream := refusal != nil && refusal.ErrorCode == jetstream.JSErrCodeStreamMessageExceedsMaximum
+	if exceedsStream || errors.Is(err, nats.ErrMaxPayload) {
+		return eventdrop.New(eventdrop.DeadLetterRefused, err.Error())
+	}
+	return err
+}
