@@ -1,15 +1,9 @@
-//go:build !race
-
-// The race detector makes this test fail: the component library sets the logger of its Kafka client, a
-// global variable, whenever a component opens. All values have the same type, so that this does no harm.
-
 package brokers
 
 import (
 	"context"
 	"errors"
 	"maps"
-	"reflect"
 	"strconv"
 	"testing"
 	"time"
@@ -19,6 +13,7 @@ import (
 	"github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/kafka"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
@@ -37,6 +32,10 @@ func TestKafka(t *testing.T) {
 	b.Blocks = true
 	b.OrderedBatches = true
 	b.Refused = &pubsub.Event{Metadata: map[string]string{"partitionNumber": "first"}}
+	b.SmallTopic = "small"
+	servers.CreateKafkaTopic(t, cable.Address, kmsg.CreateTopicsRequestTopic{
+		Topic: b.SmallTopic, NumPartitions: 1, ReplicationFactor: 1, Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "max.message.bytes", Value: new("10000")}},
+	})
 	route := map[string]string{"brokers": silent.Address, "readTimeout": "10m"}
 	binding := kafka.NewBinding(telemetry.ForDriver(telemetry.Discard()))
 	own := pubsub.WithDefaults(route, map[string]string{"topics": "silent-binding", "publishTopic": "silent-binding"})
@@ -63,7 +62,7 @@ func next[T any](t *testing.T, values <-chan T) (value T) {
 	return value
 }
 
-// Settings of bindings.kafka: brokers, topics, publishTopic, consumeRetryEnabled, consumeRetryInterval.
+// Settings of bindings.kafka: brokers, topics, publishTopic, consumeRetryEnabled.
 func TestKafkaBindingSettings(t *testing.T) {
 	t.Parallel()
 	for retries, want := range map[string][]string{"true": {"bad", "bad", "good"}, "false": {"bad", "good"}} {
@@ -71,9 +70,8 @@ func TestKafkaBindingSettings(t *testing.T) {
 		d := kafka.NewBinding(telemetry.ForDriver(telemetry.Discard()))
 		require.NoError(t, d.Init(t.Context(), bindings.Metadata{Base: kafkaSettings(address, map[string]string{
 			"brokers": " " + address + ", " + address, "topics": "first, second,", "publishTopic": "second",
-			"consumeRetryEnabled": retries, "consumeRetryInterval": "7",
+			"consumeRetryEnabled": retries,
 		})}))
-		require.Equal(t, 7*time.Millisecond, rejoinPause(d))
 		for _, data := range []string{"bad", "good"} {
 			_, err := d.Invoke(t.Context(), &bindings.InvokeRequest{Data: []byte(data), Metadata: map[string]string{"partitionKey": "same"}})
 			require.NoError(t, err)
@@ -93,26 +91,12 @@ func TestKafkaBindingSettings(t *testing.T) {
 	}
 }
 
-// rejoinPause returns how long a driver waits before it joins its group again.
-func rejoinPause(driver any) time.Duration {
-	return time.Duration(reflect.ValueOf(driver).Elem().FieldByName("pause").Int())
-}
-
-func TestKafkaRefusesAnInvalidExpression(t *testing.T) {
-	d := kafka.NewPubSub(telemetry.ForDriver(telemetry.Discard()))
-	address, _ := servers.Kafka(t)
-	err := d.Init(t.Context(), contrib.Metadata{Base: kafkaSettings(address, map[string]string{"excludeHeaderMetaRegex": "*"})})
-	require.ErrorContains(t, err, "excludeHeaderMetaRegex must be a regular expression")
-}
-
-// Settings of pubsub.kafka: consumeRetryInterval.
 func TestKafkaGoesOnAtTheFirstFailureOfABatch(t *testing.T) {
 	t.Parallel()
 	address, _ := servers.Kafka(t, "orders")
 	d := kafka.NewPubSub(telemetry.ForDriver(telemetry.Discard()))
-	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: kafkaSettings(address, map[string]string{"consumeRetryInterval": "3ms"})}))
+	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: kafkaSettings(address, nil)}))
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
-	require.Equal(t, 3*time.Millisecond, rejoinPause(d))
 
 	req := &contrib.BulkPublishRequest{Topic: "orders", Metadata: map[string]string{"partitionKey": "same"}}
 	for i := range 6 {

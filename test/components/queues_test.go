@@ -57,7 +57,6 @@ func testNoLoss(t *testing.T, b *bound, metadata settings) {
 	expect("2").answer(http.StatusOK, "")
 }
 
-// The race detector allows one Kafka driver in a process.
 func TestKafkaBinding(t *testing.T) {
 	t.Parallel()
 	address, _ := servers.Kafka(t, "orders")

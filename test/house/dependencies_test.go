@@ -83,7 +83,7 @@ var stillLinked = map[string][]string{
 	"github.com/modern-go/concurrent":    {"github.com/json-iterator/go"},
 	"github.com/modern-go/reflect2":      {"github.com/hamba/avro/v2", "github.com/json-iterator/go"},
 	"github.com/pkg/errors":              {"github.com/alibaba/sentinel-golang", "github.com/apache/pulsar-client-go"},
-	"github.com/rcrowley/go-metrics":     {"github.com/IBM/sarama", "github.com/open-policy-agent/opa"},
+	"github.com/rcrowley/go-metrics":     {"github.com/open-policy-agent/opa"},
 	"github.com/tetratelabs/wabin":       {"github.com/dylibso/observe-sdk/go"},
 	"go.opencensus.io":                   {"cloud.google.com/go/pubsub"},
 	"gopkg.in/yaml.v2":                   {"github.com/alibaba/sentinel-golang"},

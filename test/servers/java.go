@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"testing"
 )
 
@@ -83,52 +82,4 @@ func Cassandra(tb testing.TB) string {
 	}, func(address string) error {
 		return talk(address, "\x04\x00\x00\x00\x05\x00\x00\x00\x00", "\x84\x00\x00\x00\x06") // OPTIONS and SUPPORTED
 	})
-}
-
-// kafkaSettings needs the port for clients, that of the controller, the address that clients are told, a folder,
-// and a second port and address for clients.
-// The broker's session is long enough for a busy machine.
-const kafkaSettings = `
-process.roles=broker,controller
-node.id=1
-listeners=PLAINTEXT://127.0.0.1:%s,CONTROLLER://127.0.0.1:%s,SECOND://127.0.0.1:%[5]s
-advertised.listeners=PLAINTEXT://%[3]s,CONTROLLER://127.0.0.1:%[2]s,SECOND://%[6]s
-listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECOND:PLAINTEXT
-controller.listener.names=CONTROLLER
-controller.quorum.voters=1@127.0.0.1:%[2]s
-log.dirs=%[4]s
-num.partitions=2
-offsets.topic.num.partitions=1
-offsets.topic.replication.factor=1
-group.initial.rebalance.delay.ms=0
-log.cleaner.dedupe.buffer.size=2097152
-broker.session.timeout.ms=120000
-initial.broker.registration.timeout.ms=240000
-`
-
-// ApacheKafka starts a Kafka server, which creates each topic at its first use. All clients connect
-// through the cable. [Kafka] starts much faster.
-func ApacheKafka(tb testing.TB) *Cable {
-	tb.Helper()
-	cable, _ := ApacheKafkaWithTwoCables(tb)
-	return cable
-}
-
-// ApacheKafkaWithTwoCables is [ApacheKafka] with a second cable. A client stays on the one whose address it has.
-func ApacheKafkaWithTwoCables(tb testing.TB) (cable, second *Cable) {
-	tb.Helper()
-	java, libraries := find(tb, "java"), jars(tb, "kafka")
-	start(tb, "", func(dir, port string) *exec.Cmd {
-		cable = NewCable(tb, "127.0.0.1:"+port)
-		secondPort := FreePort(tb)
-		second = NewCable(tb, "127.0.0.1:"+secondPort)
-		settings := writeFile(tb, dir, "server.properties",
-			fmt.Sprintf(kafkaSettings, port, FreePort(tb), cable.Address, filepath.Join(dir, "data"), secondPort, second.Address))
-		options := append(javaOptions(libraries, dir), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn")
-		run(tb, "", dir, java, slices.Concat(options, []string{"kafka.tools.StorageTool", "format", "--config", settings, "--cluster-id", "tests"})...)
-		return exec.Command(java, append(options, "kafka.Kafka", settings)...)
-	}, func(address string) error {
-		return talk(address, "\x00\x00\x00\x0a\x00\x12\x00\x00\x00\x00\x00\x01\x00\x00", "\x00\x00") // ApiVersions, and the length of its answer
-	})
-	return cable, second
 }

@@ -19,10 +19,8 @@ import (
 // TestSubscriptionsComeAndGo starts and ends subscriptions to one topic while another topic has events.
 // All events must arrive in order, and only those again whose subscription has ended before they were
 // processed.
-//
-// This is the only test here, because the race detector allows one driver in a process: each one sets
-// the logger of the Kafka client, a global variable. test/brokers and test/daprd have more tests.
 func TestSubscriptionsComeAndGo(t *testing.T) {
+	t.Parallel()
 	address, _ := servers.Kafka(t, "busy", "other")
 	driver := kafka.NewPubSub(telemetry.ForDriver(telemetry.Discard()))
 	t.Cleanup(func() { require.NoError(t, driver.Close()) })

@@ -1,220 +1,284 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/IBM/sarama"
-	client "github.com/dapr/components-contrib/common/component/kafka"
 	"github.com/dapr/kit/logger"
-	"github.com/dapr/kit/retry"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
-// subscription passes the messages of one or more topics to the building block.
-type subscription struct {
-	schema client.SchemaType
-	handle client.EventHandler
-	ended  func() error // returns an error after the end of the subscription
-	// lost reports a message that is given up.
-	lost func(cause error)
-	// report tells the block why a topic cannot be read, or with nil that it can.
-	report func(topic string, err error)
-	// bulk is nil unless the subscription wants batches.
-	bulk *bulkSubscription
-}
+const (
+	// checkInterval is how often a receiver checks its topics and partitions while all of them work.
+	checkInterval = 10 * time.Second
+	// checkTimeout is how long a broker has to respond to such a check.
+	checkTimeout = 5 * time.Second
+)
 
-// receiver is one member of the consumer group, for all topics of a component. When these change, it
-// joins the group again: a member for each topic would cost more connections, and every member has to
-// join again whenever another one comes or goes.
+// receiver keeps one member in the consumer group for all subscribed topics that can be read, and reports why the
+// others cannot. A member for each topic would cost more connections and rebalances.
 type receiver struct {
-	log     logger.Logger
-	client  *client.Kafka
-	group   sarama.ConsumerGroup
-	groupID string
-	brokers sarama.Client // that of the group
-	pause   time.Duration // before it joins the group again
-	retries retry.Config  // of a failed message
-	// firstCounts has the number of partitions that each topic had when the receiver first read it.
-	firstCounts sync.Map
+	log      logger.Logger
+	settings *settings
+	codec    *codec
+	cluster  *cluster
+	// client asks for metadata. It is the producer's, because there is no member while no topic can be read.
+	client *kgo.Client
+	memory *memory
 
 	cancel  context.CancelFunc // ends run
 	running sync.WaitGroup
+	wake    chan struct{}
+	// workers has the goroutines of all members' partitions.
+	workers sync.WaitGroup
 
 	mu     sync.Mutex
-	topics map[string]*subscription
-	rejoin context.CancelFunc // ends the current session
+	wanted map[string]*subscription
+
+	// Only run uses these.
+	topics map[string]*topic
+	member *member // nil while it would have no topic
 }
 
-func newReceiver(l logger.Logger) receiver {
-	return receiver{log: l, topics: make(map[string]*subscription), cancel: func() {}, rejoin: func() {}}
+// topic is the state of a subscribed topic. Another subscription to it gets a new one.
+type topic struct {
+	subscription *subscription
+	problems     problems
+	// consumed says that the member reads it.
+	consumed bool
+	// partitions is 0 until the brokers have described it.
+	partitions int
+	// err is what the last request for its metadata has failed with.
+	err error
 }
 
-func (r *receiver) start(c *client.Kafka, settings map[string]string) error {
-	if err := noticeSilence(c); err != nil {
-		return err
-	}
-	r.client = c
-	r.group = *unexported.Field[sarama.ConsumerGroup](c, "clients", "consumerGroup")
-	r.groupID = *unexported.Field[string](c, "consumerGroup")
-	r.brokers = *unexported.Field[sarama.Client](r.group, "client")
-	if err := isolate(r.brokers.Config(), settings); err != nil {
-		return err
-	}
-	r.pause = *unexported.Field[time.Duration](c, "consumeRetryInterval")
-	r.retries = *unexported.Field[retry.Config](c, "backOffConfig")
-	if !*unexported.Field[bool](c, "consumeRetryEnabled") {
-		r.retries.MaxRetries = 0
-	}
+func startReceiver(c *cluster, client *kgo.Client, s *settings, codec *codec, log logger.Logger) *receiver {
 	ctx, cancel := context.WithCancel(context.Background())
-	r.cancel = cancel
+	r := &receiver{
+		log: log, settings: s, codec: codec, cluster: c, client: client, memory: newMemory(), cancel: cancel,
+		wake: make(chan struct{}, 1), wanted: make(map[string]*subscription), topics: make(map[string]*topic),
+	}
 	r.running.Go(func() { r.run(ctx) })
-	return nil
+	return r
 }
 
-// stop waits until no message is processed any more.
+// stop leaves the group, and waits until no handler runs.
 func (r *receiver) stop() {
 	r.cancel()
 	r.running.Wait()
+	r.workers.Wait()
 }
 
 // subscribe replaces other subscriptions to the topics. The subscription ends with the context.
-func (r *receiver) subscribe(ctx context.Context, s *subscription, topics ...string) {
-	s.ended = ctx.Err
-	s.lost = func(cause error) { eventdrop.Report(ctx, cause) }
-	s.report = func(topic string, err error) { receiving.Report(ctx, topic, err) }
+func (r *receiver) subscribe(ctx context.Context, s *subscription, topics ...string) error {
+	if r.settings.ConsumerGroup == "" {
+		return errors.New("the component cannot receive events without the setting consumerGroup")
+	}
+	s.ctx = ctx
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, topic := range topics {
-		r.topics[topic] = s
+	for _, name := range topics {
+		r.wanted[name] = s
 	}
-	r.rejoin()
+	r.checkSoon()
 	context.AfterFunc(ctx, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		maps.DeleteFunc(r.topics, func(_ string, other *subscription) bool { return other == s })
-		r.rejoin()
+		maps.DeleteFunc(r.wanted, func(_ string, other *subscription) bool { return other == s })
+		r.checkSoon()
 	})
-}
-
-func (r *receiver) run(running context.Context) {
-	for running.Err() == nil {
-		r.mu.Lock()
-		ctx, cancel := context.WithCancel(running)
-		r.rejoin = cancel
-		topics := maps.Clone(r.topics)
-		r.mu.Unlock()
-
-		if len(topics) == 0 {
-			<-ctx.Done()
-			continue
-		}
-		names := slices.Sorted(maps.Keys(topics))
-		err := whileTopicIsNew(ctx, joinPatience, func() error {
-			return r.group.Consume(ctx, names, &session{receiver: r, topics: topics, end: cancel})
-		})
-		if err != nil && ctx.Err() == nil {
-			r.log.Errorf("cannot receive from the topics %q; trying again: %v", names, err)
-			for topic, s := range topics {
-				s.report(topic, err)
-			}
-		}
-		backoff.Sleep(ctx, r.pause) // the group has changed, or the connection is lost
-		cancel()
-	}
-}
-
-// session is the time between two changes of the group. Its topics never change.
-type session struct {
-	*receiver
-	topics map[string]*subscription
-	end    context.CancelFunc
-}
-
-// Cleanup implements sarama.ConsumerGroupHandler.
-func (s *session) Cleanup(sarama.ConsumerGroupSession) error { return nil }
-
-// ConsumeClaim processes the messages of a partition, one message or batch after the other. When it returns, the session
-// ends, and the next one begins with the first message that is not marked.
-func (s *session) ConsumeClaim(group sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
-	sub := s.topics[claim.Topic()]
-	if sub == nil {
-		return fmt.Errorf("the group has assigned a partition of %q to a member without this topic", claim.Topic())
-	}
-	ctx := group.Context()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case m, ok := <-claim.Messages():
-			if !ok {
-				return ctx.Err()
-			}
-			var err error
-			if sub.bulk == nil {
-				err = s.consume(group, sub, m)
-			} else {
-				err = s.consumeBatch(group, sub, sub.bulk.collect(ctx, m, claim.Messages()))
-			}
-			if err != nil {
-				return err
-			}
-		}
-	}
-}
-
-// consume processes and marks one message. It fails only if the session or the subscription has ended, and then the
-// message arrives again.
-func (s *session) consume(group sarama.ConsumerGroupSession, sub *subscription, m *sarama.ConsumerMessage) error {
-	ctx := group.Context()
-	if err := cmp.Or(ctx.Err(), sub.ended()); err != nil {
-		return err
-	}
-	err := s.process(ctx, sub, m)
-	switch {
-	case err == nil:
-		group.MarkMessage(m, "")
-	case ctx.Err() != nil || sub.ended() != nil:
-		return err
-	default:
-		s.log.Errorf("message lost: %s: %v. To try again until the app has it, set consumeRetryEnabled to true and backOffMaxRetries to -1", position(m), err)
-		sub.lost(err)
-	}
 	return nil
 }
 
-// decode converts a message, for which it may have to ask the schema registry.
-func (s *session) decode(sub *subscription, m *sarama.ConsumerMessage) (*client.NewEvent, error) {
-	data, err := s.client.DeserializeValue(m, client.SubscriptionHandlerConfig{ValueSchemaType: sub.schema})
-	if err != nil {
-		return nil, err
+// checkSoon does not block.
+func (r *receiver) checkSoon() { signal(r.wake) }
+
+// signal wakes the goroutine that receives from a channel with room for one value, now or at its next wait.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
-	return &client.NewEvent{Topic: m.Topic, Data: data, Metadata: client.GetEventMetadata(m, s.client)}, nil
 }
 
-func (s *session) process(ctx context.Context, sub *subscription, m *sarama.ConsumerMessage) error {
-	return retry.NotifyRecover(func() error {
-		event, err := s.decode(sub, m)
+func (r *receiver) run(ctx context.Context) {
+	defer r.leave()
+	pauses := backoff.Doubling{First: 100 * time.Millisecond, Longest: checkInterval / 2}
+	var due <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-due:
+		case <-r.wake:
+			// Subscriptions often change together, and each change would be a rebalance.
+			if r.member != nil && !backoff.Sleep(ctx, r.settings.ConsumeRetryInterval) {
+				return
+			}
+		}
+		switch healthy := r.check(ctx); {
+		case len(r.topics) == 0:
+			pauses.Reset()
+			due = nil
+		case healthy:
+			pauses.Reset()
+			due = time.After(checkInterval)
+		default:
+			due = time.After(pauses.Next())
+		}
+	}
+}
+
+// check brings the member in line with the subscriptions and the brokers, and reports what fails.
+func (r *receiver) check(ctx context.Context) (healthy bool) {
+	r.followSubscriptions()
+	if len(r.topics) == 0 {
+		r.leave()
+		return true
+	}
+	r.describeTopics(ctx)
+	for name, t := range r.topics {
+		if t.err == nil && !t.consumed && ctx.Err() == nil {
+			t.err = r.consume(name, t)
+		}
+	}
+	if !slices.ContainsFunc(slices.Collect(maps.Values(r.topics)), func(t *topic) bool { return t.consumed }) {
+		r.leave()
+	}
+	var found map[string][]problem
+	if r.member != nil {
+		found = r.member.check(ctx)
+	}
+	if ctx.Err() != nil {
+		return false
+	}
+	healthy = true
+	for name, t := range r.topics {
+		own := found[name]
+		if t.err != nil { // it is the cause of all others
+			own = []problem{t.problem(name)}
+		}
+		t.problems.update(t.subscription.ctx, r.log, own)
+		healthy = healthy && len(own) == 0
+	}
+	return healthy
+}
+
+func (t *topic) problem(name string) problem {
+	p := problem{part: wholeTopic(name), err: t.err, patience: glitch}
+	if t.partitions == 0 && isUnready(t.err) { // the server may be creating it
+		p.patience = topicPatience
+	}
+	if isMissing(t.err) {
+		p.err = fmt.Errorf("it does not exist, so create it (%w)", t.err)
+	}
+	return p
+}
+
+func (r *receiver) followSubscriptions() {
+	r.mu.Lock()
+	wanted := maps.Clone(r.wanted)
+	r.mu.Unlock()
+	if len(wanted) == 0 {
+		r.leave() // removing the topics one by one would cost a rebalance
+	}
+	for name, t := range r.topics {
+		if wanted[name] != t.subscription {
+			r.stopConsuming(name, t)
+			delete(r.topics, name)
+		}
+	}
+	for name, s := range wanted {
+		if r.topics[name] == nil {
+			r.topics[name] = &topic{subscription: s}
+		}
+	}
+}
+
+// describeTopics asks the brokers for the metadata of all topics. They may create those that are missing.
+func (r *receiver) describeTopics(ctx context.Context) {
+	request := kmsg.NewPtrMetadataRequest()
+	request.AllowAutoTopicCreation = true
+	for name := range r.topics {
+		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	// The client needs dialTimeout to give up on a broker, and only then tries another one.
+	ctx, cancel := context.WithTimeout(ctx, min(r.settings.DialTimeout+checkTimeout, r.settings.MetadataTimeout))
+	defer cancel()
+	response, err := request.RequestWith(ctx, r.client)
+	if err != nil {
+		for _, t := range r.topics {
+			t.err = fmt.Errorf("the brokers do not describe it: %w", r.cluster.explain(err))
+		}
+		return
+	}
+	for _, description := range response.Topics {
+		if name := description.Topic; name != nil && r.topics[*name] != nil {
+			r.update(*name, r.topics[*name], description)
+		}
+	}
+}
+
+// update applies the metadata of a topic.
+func (r *receiver) update(name string, t *topic, description kmsg.MetadataResponseTopic) {
+	previous := t.err
+	t.err = kerr.ErrorForCode(description.ErrorCode)
+	if t.err != nil {
+		// One broker's response can be outdated, so a topic is given up only if the next one agrees.
+		if !t.consumed || errors.Is(previous, t.err) {
+			if isMissing(t.err) {
+				r.memory.restart(name)
+			}
+			r.stopConsuming(name, t)
+		}
+		return
+	}
+	if r.memory.see(name, description.TopicID, len(description.Partitions)) {
+		r.log.Warnf("the topic %q was deleted and created again, so its events that the app had not handled are lost; it continues with the oldest event of the new one", name)
+		r.stopConsuming(name, t)
+	}
+	if t.consumed && len(description.Partitions) != t.partitions {
+		r.member.client.ForceMetadataRefresh()
+	}
+	t.partitions = len(description.Partitions)
+}
+
+func (r *receiver) consume(name string, t *topic) error {
+	if r.member == nil {
+		m, err := newMember(r)
 		if err != nil {
 			return err
 		}
-		return sub.handle(ctx, event)
-	}, s.retries.NewBackOffWithContext(ctx), func(err error, _ time.Duration) {
-		s.log.Warnf("message failed; trying again: %s: %v", position(m), err)
-	}, func() {
-		s.log.Infof("message processed after a failure: %s", position(m))
-	})
+		r.member = m
+	}
+	r.member.add(name, t.subscription)
+	t.consumed = true
+	return nil
 }
 
-func position(m *sarama.ConsumerMessage) string {
-	return fmt.Sprintf("topic %q, partition %d, offset %d", m.Topic, m.Partition, m.Offset)
+func (r *receiver) stopConsuming(name string, t *topic) {
+	if t.consumed {
+		r.member.remove(name)
+		t.consumed = false
+	}
+}
+
+func (r *receiver) leave() {
+	if r.member == nil {
+		return
+	}
+	r.member.close()
+	r.member = nil
+	for _, t := range r.topics {
+		t.consumed = false
+	}
 }

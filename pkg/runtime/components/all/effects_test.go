@@ -60,9 +60,9 @@ var readByLibrary = strings.Fields(`
 	bindings.alicloud.tablestore bindings.twilio.sendgrid
 	bindings.aws.dynamodb bindings.aws.s3 bindings.aws.sns bindings.aws.sqs bindings.azure.eventhubs
 	bindings.azure.servicebusqueues bindings.azure.storagequeues bindings.cron bindings.gcp.bucket bindings.gcp.pubsub bindings.http
-	bindings.kafka bindings.localstorage bindings.zeebe.command bindings.zeebe.jobworker configuration.azure.appconfig
+	bindings.localstorage bindings.zeebe.command bindings.zeebe.jobworker configuration.azure.appconfig
 	conversation.aws.bedrock conversation.echo crypto.dapr.jwks pubsub.amqp pubsub.aws.snssqs pubsub.azure.eventhubs
-	pubsub.azure.servicebus.queues pubsub.azure.servicebus.topics pubsub.gcp.pubsub pubsub.kafka pubsub.pulsar
+	pubsub.azure.servicebus.queues pubsub.azure.servicebus.topics pubsub.gcp.pubsub pubsub.pulsar
 	pubsub.solace.amqp secretstores.aws.parameterstore secretstores.aws.secretmanager secretstores.azure.keyvault
 	secretstores.gcp.secretmanager secretstores.hashicorp.vault secretstores.local.env state.aws.dynamodb
 	state.azure.blobstorage state.azure.cosmosdb state.azure.tablestorage state.cloudflare.workerskv state.gcp.firestore
