@@ -1,0 +1,176 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/hyperdapr/dapr/test/servers"
+)
+
+var (
+	measuredProgram = flag.String("daprd-all", "../../bin/daprd-all", "the sidecar that BenchmarkKafka measures")
+	baselineProgram = flag.String("baseline", "", "another build of daprd-all, with which BenchmarkKafka compares it")
+)
+
+// kafkaSubscriptions needs the app's ID, with which its topics begin.
+const kafkaSubscriptions = `apiVersion: dapr.io/v2alpha1
+kind: Subscription
+metadata: {name: single}
+spec: {pubsubname: distant, topic: %[1]s-single, routes: {default: /single}}
+---
+apiVersion: dapr.io/v2alpha1
+kind: Subscription
+metadata: {name: bulk}
+spec: {pubsubname: distant, topic: %[1]s-bulk, routes: {default: /orders}, bulkSubscribe: {enabled: true, maxMessagesCount: 500, maxAwaitDurationMs: 10}}
+`
+
+// kafkaSidecar is one of the compared builds, with an app and topics of its own.
+type kafkaSidecar struct {
+	*process
+	name    string
+	client  runtimev1.DaprClient
+	arrived chan struct{}
+}
+
+// BenchmarkKafka gives two builds the same work in turns. It reports the medians of their events per second, and of their
+// CPU time per event, which suffers less from other load on the machine.
+func BenchmarkKafka(b *testing.B) {
+	if *baselineProgram == "" {
+		b.Skip("it needs -baseline")
+	}
+	cable := servers.ApacheKafka(b)
+	require.NoError(b, within(b.Context(), options{}, io.Discard, func(ctx context.Context, run *bench) error {
+		pair := []*kafkaSidecar{
+			startKafkaSidecar(ctx, b, run, "baseline", *baselineProgram, cable.Address),
+			startKafkaSidecar(ctx, b, run, "measured", *measuredProgram, cable.Address),
+		}
+		for _, load := range []struct {
+			name   string
+			events int
+			delay  time.Duration
+			run    func(s *kafkaSidecar, b *testing.B, events int)
+		}{
+			{"publish-1-caller", 500, 0, func(s *kafkaSidecar, b *testing.B, events int) { s.publish(b, events, 1) }},
+			{"publish-32-callers", 3200, 0, func(s *kafkaSidecar, b *testing.B, events int) { s.publish(b, events, 32) }},
+			{"publish-32-callers-distant", 1600, serverDelay, func(s *kafkaSidecar, b *testing.B, events int) { s.publish(b, events, 32) }},
+			{"bulk-publish", 10_000, 0, func(s *kafkaSidecar, b *testing.B, events int) { s.bulkPublish(b, "unread", events) }},
+			{"bulk-publish-and-receive", 6000, 0, func(s *kafkaSidecar, b *testing.B, events int) { s.deliver(b, "single", events) }},
+			{"bulk-publish-and-bulk-receive", 20_000, 0, func(s *kafkaSidecar, b *testing.B, events int) { s.deliver(b, "bulk", events) }},
+		} {
+			cable.SetDelay(load.delay)
+			b.Run(load.name, func(b *testing.B) {
+				compareKafkaSidecars(b, pair, load.events, func(s *kafkaSidecar) { load.run(s, b, load.events) })
+			})
+		}
+		return nil
+	}))
+}
+
+func compareKafkaSidecars(b *testing.B, pair []*kafkaSidecar, events int, work func(*kafkaSidecar)) {
+	b.Helper()
+	for _, s := range pair {
+		work(s) // this creates the topics, and warms the broker up
+	}
+	figures := make(map[string][]float64)
+	for b.Loop() {
+		slices.Reverse(pair)
+		for _, s := range pair {
+			before, err := cpuTime(s.pid())
+			require.NoError(b, err)
+			start := time.Now()
+			work(s)
+			took := time.Since(start)
+			after, err := cpuTime(s.pid())
+			require.NoError(b, err)
+			rate, cpu := s.name+"-events/s", s.name+"-µs-CPU/event"
+			figures[rate] = append(figures[rate], float64(events)/took.Seconds())
+			figures[cpu] = append(figures[cpu], float64((after-before).Microseconds())/float64(events))
+		}
+	}
+	b.ReportMetric(0, "ns/op")
+	for unit, all := range figures {
+		slices.Sort(all)
+		b.ReportMetric(all[len(all)/2], unit)
+	}
+}
+
+func startKafkaSidecar(ctx context.Context, b *testing.B, run *bench, name, program, broker string) *kafkaSidecar {
+	b.Helper()
+	s := &kafkaSidecar{name: name, arrived: make(chan struct{}, 100_000)}
+	routes := http.NewServeMux()
+	routes.Handle("/orders", acceptBatches(s.arrived))
+	routes.HandleFunc("/single", func(http.ResponseWriter, *http.Request) { s.arrived <- struct{}{} })
+	app := httptest.NewServer(routes)
+	b.Cleanup(app.Close)
+	folder, err := run.component(distantName, "pubsub.kafka", map[string]string{"brokers": broker, "authType": "none", "initialOffset": "oldest", "readTimeout": "1m"})
+	require.NoError(b, err)
+	require.NoError(b, os.WriteFile(filepath.Join(folder, "subscriptions.yaml"), fmt.Appendf(nil, kafkaSubscriptions, name), 0o600))
+	s.process, _, err = run.sidecarOf(ctx, program, "", name, "--resources-path", folder, "--app-port", fmt.Sprint(app.Listener.Addr().(*net.TCPAddr).Port))
+	require.NoError(b, err)
+	b.Cleanup(s.stop)
+	conn, err := grpc.NewClient(s.grpc, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	require.NoError(b, err)
+	b.Cleanup(func() { _ = conn.Close() })
+	s.client = runtimev1.NewDaprClient(conn)
+	return s
+}
+
+func (s *kafkaSidecar) publish(b *testing.B, events, callers int) {
+	b.Helper()
+	request := &runtimev1.PublishEventRequest{PubsubName: distantName, Topic: s.name + "-unread", Data: []byte(value), DataContentType: "application/json"}
+	var group sync.WaitGroup
+	for range callers {
+		group.Go(func() {
+			for range events / callers {
+				_, err := s.client.PublishEvent(b.Context(), request)
+				assert.NoError(b, err)
+			}
+		})
+	}
+	group.Wait()
+}
+
+// bulkPublish gives all events one key, so that one partition has a backlog while the others are idle.
+func (s *kafkaSidecar) bulkPublish(b *testing.B, topic string, events int) {
+	b.Helper()
+	request := &runtimev1.BulkPublishRequest{PubsubName: distantName, Topic: s.name + "-" + topic, Metadata: map[string]string{"partitionKey": "same"}}
+	for i := range batchSize {
+		request.Entries = append(request.Entries, &runtimev1.BulkPublishRequestEntry{EntryId: strconv.Itoa(i), Event: []byte(value), ContentType: "application/json"})
+	}
+	for range events / batchSize {
+		result, err := s.client.BulkPublishEvent(b.Context(), request)
+		require.NoError(b, err)
+		require.Empty(b, result.GetFailedEntries())
+	}
+}
+
+func (s *kafkaSidecar) deliver(b *testing.B, topic string, events int) {
+	b.Helper()
+	s.bulkPublish(b, topic, events)
+	limit := time.After(2 * time.Minute)
+	for range events {
+		select {
+		case <-s.arrived:
+		case <-limit:
+			require.FailNow(b, "an event has not arrived")
+		}
+	}
+}
