@@ -13,10 +13,10 @@ import (
 	"github.com/hyperdapr/dapr/test/eventually"
 )
 
-// The kinds of requests that the app traffic sends.
-const calls, events, jobs, writes = "calls", "events", "jobs", "writes"
+// The kinds of requests that the app traffic sends. A nested request calls actors that call other actors.
+const calls, events, jobs, writes, nested = "calls", "events", "jobs", "writes", "nested"
 
-var everything = []string{calls, events, jobs, writes}
+var everything = []string{calls, events, jobs, writes, nested}
 
 // stream is the record of one kind. The probe's type of this name describes the fields.
 type stream struct {
@@ -58,7 +58,7 @@ func (tr *traffic) settle(t *testing.T, kinds ...string) (now map[string]stream)
 	if len(kinds) == 0 {
 		kinds = everything
 	}
-	streaks := map[string]int{calls: 40, events: 10, jobs: 10, writes: 20}
+	streaks := map[string]int{calls: 40, events: 10, jobs: 10, writes: 20, nested: 2}
 	before := tr.streams(t, "")
 	eventually.NoError(t, 3*time.Minute, func() error {
 		now = tr.streams(t, "")

@@ -36,7 +36,7 @@ func send(ctx context.Context, method, url, body string) (string, error) {
 }
 
 // hostCounters hosts counters. The method add and every reminder add one, the method start
-// registers a reminder, and all methods return the count.
+// registers a reminder, forward reads other counters, and all methods return the count.
 func hostCounters(ctx context.Context, address string) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /dapr/config", func(w http.ResponseWriter, _ *http.Request) {
@@ -65,6 +65,8 @@ func turn(ctx context.Context, actor, method string) (int, error) {
 	switch method {
 	case "start":
 		_, err = send(ctx, http.MethodPost, actor+"/reminders/tick", `{"period":"1s"}`)
+	case "forward":
+		err = forward(ctx, actor)
 	case "add", "remind/tick":
 		n++
 		_, err = send(ctx, http.MethodPost, actor+"/state", fmt.Sprintf(`[{"operation":"upsert","request":{"key":"n","value":%d}}]`, n))

@@ -8,7 +8,7 @@
 //	probe work                         works for that workflow, with the sidecar in DAPR_GRPC_PORT
 //	probe count                        adds to these counters twenty times a second, and checks them
 //	probe counter ID METHOD            calls a counter, and prints its count
-//	probe traffic ADDRESS              sends calls, events, jobs and actor writes, and serves their record
+//	probe traffic ADDRESS              sends calls, events, jobs and actor calls, and serves their record
 //	probe shop ADDRESS URL             takes these calls, events and jobs, and reports to the traffic at URL
 //	probe publish DATA                 publishes an event, which the hosts of the counters get
 //	probe start                        starts workflows that cannot end without an event, and prints their ids

@@ -41,11 +41,11 @@ type ledger struct {
 	streams map[string]*stream
 }
 
-// traffic sends calls, events, jobs and actor writes until the context ends, and repeats none of them. It serves its
-// record as JSON.
+// traffic sends calls, events, jobs, actor writes and nested actor calls until the context ends, and repeats none of
+// them. It serves its record as JSON.
 func traffic(ctx context.Context, address, name string) error {
 	l := &ledger{name: name, streams: map[string]*stream{
-		"calls": {}, "writes": {}, "events": {arrived: map[int]bool{}}, "jobs": {arrived: map[int]bool{}},
+		"calls": {}, "writes": {}, "nested": {}, "events": {arrived: map[int]bool{}}, "jobs": {arrived: map[int]bool{}},
 	}}
 	var senders sync.WaitGroup
 	defer senders.Wait()
@@ -64,6 +64,7 @@ func traffic(ctx context.Context, address, name string) error {
 	}{
 		"calls":  {pause, toShop(func(int) string { return "order" })},
 		"writes": {2 * pause, l.writer(ctx)},
+		"nested": {pause, func(n int) error { return callForwarders(ctx, n) }},
 		"events": {4 * pause, toShop(func(n int) string { return "publish/" + id(n) })},
 		"jobs":   {4 * pause, toShop(func(n int) string { return "schedule/" + id(n) })},
 	} {

@@ -1,4 +1,4 @@
-# Sends calls, events, jobs and actor writes to the apps of hosts.yaml, from the node that stays.
+# Sends calls, events, jobs, actor writes and nested actor calls to the apps of hosts.yaml, from the node that stays.
 apiVersion: v1
 kind: Service
 metadata: {name: traffic}
