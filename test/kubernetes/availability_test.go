@@ -52,7 +52,7 @@ func threeNodes(t *testing.T, c cluster) {
 	c.loadRedis(t)
 	c.loadProbe(t)
 	c.kubectl(t, "apply", "-f", sample("redis"))
-	previous := filepath.Join(filepath.Dir(c.previous(t).cli), "image.tar")
+	previous := c.previousImage(t)
 	c.load(t, previous)
 	// New workers import the archives in this folder.
 	folder := filepath.Join(c.dir, "images")

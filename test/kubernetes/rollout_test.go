@@ -60,7 +60,8 @@ func (h hostPods) replace(t *testing.T, c cluster) {
 	c.waitForHosts(t)
 }
 
-// rollOut replaces apps that close their port on SIGTERM, and exit 15 seconds later.
+// rollOut replaces apps that close their port on SIGTERM, and exit 15 seconds later. It needs today's sidecars, because
+// the drain of cf984108 fails nested actor calls.
 func (tr *traffic) rollOut(t *testing.T, c cluster) {
 	tr.step(hostPods{stop: "drain"}.replace, everything...)(t, c)
 	tr.step(hostPods{}.replace, everything...)(t, c)
@@ -74,7 +75,7 @@ func TestRollouts(t *testing.T) {
 	tr := &traffic{c: c}
 	flawless := func(next hostPods) func(*testing.T, cluster) { return tr.step(next.replace, everything...) }
 	c.runSteps(t, []step{
-		{name: "the traffic starts", do: tr.startOnOneNode},
+		{name: "the traffic starts", do: tr.startOnOneNode(initialise)},
 		{name: "apps stop gracefully", do: flawless(hostPods{stop: "drain"})},
 		{name: "a scale-down", do: tr.step(scaleDown, everything...)},
 		{name: "an eviction", do: tr.step(evict, everything...)},
@@ -91,24 +92,27 @@ func TestRollouts(t *testing.T) {
 	})
 }
 
-func (tr *traffic) startOnOneNode(t *testing.T, c cluster) {
-	c.loadRuntime(t)
-	c.loadRedis(t)
-	c.loadProbe(t)
-	c.kubectl(t, "apply", "-f", sample("redis"))
-	initialise(t, c)
-	c.waitForInjector(t)
-	c.kubectl(t, "rollout", "status", "deployment/redis", "--timeout=90s")
-	c.kubectl(t, "label", "namespace", "default", "imitate/istio=true")
-	hosts, err := os.ReadFile("testdata/hosts.yaml")
-	require.NoError(t, err)
-	// With the default strategy, one pod is replaced after the other.
-	hosts = regexp.MustCompile(`(?m)^ +affinity:\n( {8}.*\n)+|^ +strategy:.*\n`).ReplaceAll(hosts, nil)
-	file := filepath.Join(t.TempDir(), "hosts.yaml")
-	require.NoError(t, os.WriteFile(file, hosts, 0o600))
-	c.kubectl(t, "apply", "-f", file, "-f", "testdata/traffic.yaml")
-	c.waitForHosts(t)
-	tr.await(t)
+// startOnOneNode returns a step that installs a control plane, and starts the apps.
+func (tr *traffic) startOnOneNode(install func(*testing.T, cluster)) func(*testing.T, cluster) {
+	return func(t *testing.T, c cluster) {
+		c.loadRuntime(t)
+		c.loadRedis(t)
+		c.loadProbe(t)
+		c.kubectl(t, "apply", "-f", sample("redis"))
+		install(t, c)
+		c.waitForInjector(t)
+		c.kubectl(t, "rollout", "status", "deployment/redis", "--timeout=90s")
+		c.kubectl(t, "label", "namespace", "default", "imitate/istio=true")
+		hosts, err := os.ReadFile("testdata/hosts.yaml")
+		require.NoError(t, err)
+		// With the default strategy, one pod is replaced after the other.
+		hosts = regexp.MustCompile(`(?m)^ +affinity:\n( {8}.*\n)+|^ +strategy:.*\n`).ReplaceAll(hosts, nil)
+		file := filepath.Join(t.TempDir(), "hosts.yaml")
+		require.NoError(t, os.WriteFile(file, hosts, 0o600))
+		c.kubectl(t, "apply", "-f", file, "-f", "testdata/traffic.yaml")
+		c.waitForHosts(t)
+		tr.await(t)
+	}
 }
 
 func (*traffic) endOnOneNode(t *testing.T, c cluster) {

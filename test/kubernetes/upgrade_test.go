@@ -28,11 +28,18 @@ func (c cluster) previous(t *testing.T) cluster {
 	return c
 }
 
+// previousImage returns the archive with the image of the previous release.
+func (c cluster) previousImage(t *testing.T) string {
+	t.Helper()
+	return filepath.Join(filepath.Dir(c.previous(t).cli), "image.tar")
+}
+
 // upgradeControlPlane goes from the previous release to today's, and changes a setting.
 func upgradeControlPlane(t *testing.T, c cluster) {
 	old, tables := c.leaders(t), c.tables(t)
 	require.Contains(t, c.services(t)["dapr-operator"].Version, previousVersion)
-	c.dapr(t, "upgrade", "-k", "--timeout", "300", "--set", "global.logAsJson=true")
+	out := c.dapr(t, "upgrade", "-k", "--timeout", "300", "--set", "global.logAsJson=true")
+	require.Equal(t, 2, strings.Count(out, "can pause for a few seconds"), "placement and the scheduler only fail over")
 	c.waitForSentryLog(t, true)
 	eventually.NoError(t, time.Minute, func() error { return c.threeReady(t) })
 	status(t, c)
@@ -49,17 +56,22 @@ func upgradeControlPlane(t *testing.T, c cluster) {
 	})
 }
 
-// upgradeSidecars replaces the pods of all apps. The traffic's own is last, and begins a new record.
+// upgradeSidecars is replaceSidecars, after which the reminder must still fire.
 func (tr *traffic) upgradeSidecars(t *testing.T, c cluster) {
-	tr.step(tr.upgradeHosts, calls)(t, c)
+	tr.replaceSidecars(t, c)
+	tr.reminders().waitForReminders(t)
+}
+
+// replaceSidecars gives the pods of all apps the control plane's version. The traffic's own is last, and begins a new record.
+func (tr *traffic) replaceSidecars(t *testing.T, c cluster) {
+	tr.step(tr.replaceHosts, calls)(t, c)
 	old := tr.pod
 	c.kubectl(t, "delete", "pod", old.Metadata.Name, "--wait=false")
 	tr.await(t)
 	require.NotEqual(t, old.sidecarImage(), tr.pod.sidecarImage())
-	tr.reminders().waitForReminders(t)
 }
 
-func (tr *traffic) upgradeHosts(t *testing.T, c cluster) {
+func (tr *traffic) replaceHosts(t *testing.T, c cluster) {
 	c.kubectl(t, "rollout", "restart", "deployment/shop")
 	require.Contains(t, c.dapr(t, "restart", "-k", "counters", "--timeout", "180"), "app restarted successfully: counters")
 	old := tr.pod.sidecarImage()

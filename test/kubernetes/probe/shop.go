@@ -34,6 +34,9 @@ func shop(ctx context.Context, protocol, address, traffic string) error {
 		// The delay keeps jobs waiting in the scheduler at every moment. By default, a job is dropped after three retries.
 		return api + "jobs/" + id, `{"dueTime":"3s","failurePolicy":{"constant":{"interval":"1s"}}}`, nil
 	})
+	handle("POST /repeat/{id}/{period}", func(r *http.Request, id string) (string, string, error) {
+		return api + "jobs/" + id, fmt.Sprintf(`{"schedule":"@every %s"}`, r.PathValue("period")), nil
+	})
 	handle("POST /job/{id}", func(_ *http.Request, id string) (string, string, error) {
 		return traffic + "/arrived/jobs/" + id, "", nil
 	})
