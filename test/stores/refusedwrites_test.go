@@ -147,7 +147,7 @@ func TestRefusedWritesStopNoReads(t *testing.T) {
 		t.Run("Redis with "+refusal, func(t *testing.T) {
 			address := servers.Redis(t)
 			s := spec("state.redis", "v1", map[string]string{"redisHost": address, "redisMaxRetries": "-1"}) // retries would hide failures
-			meetRefusal(t, []component.Spec{s, with(s, "maxConnAge", "1h")}, refusal, func() { // the second uses the pool
+			meetRefusal(t, []component.Spec{s, with(s, "maxConnAge", "1h")}, refusal, func() {               // the second uses the pool
 				if refusal == "MISCONF" { // the snapshot fails without its directory
 					settings, err := redisClient(t, address).ConfigGet(t.Context(), "dir").Result()
 					require.NoError(t, err)

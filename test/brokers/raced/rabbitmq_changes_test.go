@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"testing"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
@@ -91,7 +92,7 @@ func withoutTransientQueues(t *testing.T, address string) string {
 					io.Copy(io.Discard, client)
 					return
 				}
-				server.Write(append(header, bytes.ReplaceAll(rest, []byte("lazy"), []byte("gone"))...))
+				server.Write(slices.Concat(header, bytes.ReplaceAll(rest, []byte("lazy"), []byte("gone"))))
 			}
 		}()
 	})
