@@ -82,7 +82,7 @@ func (f *file) inPlace() bool {
 
 // unchanged reports whether the path current leads to the same file as before.
 func (f *file) unchanged() bool {
-	now, err := os.Stat(f.current)
+	now, err := identify(f.current)
 	switch {
 	case err != nil:
 		return !isMissing(err)
