@@ -60,7 +60,11 @@ func TestGCPPubSub(t *testing.T) {
 func TestServiceBus(t *testing.T) {
 	t.Parallel()
 	t.Run("queues", func(t *testing.T) { testBroker(t, "pubsub.azure.servicebus.queues", serviceBus(t)) })
-	t.Run("topics", func(t *testing.T) { pubsubtest.Run(t, emulated("pubsub.azure.servicebus.topics", serviceBus(t))) })
+	t.Run("topics", func(t *testing.T) {
+		b := emulated("pubsub.azure.servicebus.topics", serviceBus(t))
+		b.SmallTopic = "small"
+		pubsubtest.Run(t, b)
+	})
 }
 
 func TestSolace(t *testing.T) {

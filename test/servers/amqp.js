@@ -46,7 +46,8 @@ function mirror(link) {
   const { source, target, snd_settle_mode, rcv_settle_mode } = link.remote.attach;
   link.set_source({ address: source?.address });
   link.set_target({ address: target?.address });
-  Object.assign(link.local.attach, { snd_settle_mode, rcv_settle_mode, max_message_size: 1 << 20 });
+  const limit = /small$/.test(target?.address ?? "") ? 10_000 : 1 << 20; // tests of dead letters need a topic with a lower one
+  Object.assign(link.local.attach, { snd_settle_mode, rcv_settle_mode, max_message_size: limit });
 }
 
 const isService = (address) => /\$(cbs|management)$/.test(address);

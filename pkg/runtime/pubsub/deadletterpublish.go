@@ -69,22 +69,12 @@ func (b *Block) sendDeadLetter(ctx context.Context, br *broker, req *contrib.Pub
 	target.Final = isRefusedDeadLetter
 	p.target = &target
 	p.address(req)
-	err := p.call(ctx, func(ctx context.Context) error { return br.publishDeadLetter(ctx, req) })
-	p.report(req, err)
-	return err
-}
-
-func (br *broker) publishDeadLetter(ctx context.Context, req *contrib.PublishRequest) error {
+	publish := br.Publish
 	if d, ok := br.PubSub.(deadLetterPublisher); ok {
-		return d.PublishDeadLetter(ctx, req)
+		publish = d.PublishDeadLetter
 	}
-	err := br.Publish(ctx, req)
-	if err == nil || br.MaxSize == nil {
-		return err
-	}
-	if limit := br.MaxSize(); limit > 0 && len(req.Data) > limit {
-		return eventdrop.New(eventdrop.DeadLetterRefused, fmt.Sprintf("it has %d bytes, and the broker's limit is %d: %v", len(req.Data), limit, err))
-	}
+	err := p.call(ctx, func(ctx context.Context) error { return publish(ctx, req) })
+	p.report(req, err)
 	return err
 }
 

@@ -25,19 +25,26 @@ func (l *ledger) rejectingConsumer(t *testing.T) *consumer {
 	return l.newConsumer(l.broker, s, func(context.Context, *subscription, string, *cloudEvent) error { return statusToError("DROP") })
 }
 
-func TestADeadLetterAboveTheBrokersLimitIsDropped(t *testing.T) {
+// refusing is a broker that will never accept a dead letter.
+type refusing struct{ *fake }
+
+func (r refusing) PublishDeadLetter(_ context.Context, req *contrib.PublishRequest) error {
+	r.published = append(r.published, req)
+	return eventdrop.New(eventdrop.DeadLetterRefused, "too long")
+}
+
+func TestARefusedDeadLetterIsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLedger(t, Options{}, nil)
-		l.driver.err = errors.New("too long")
-		l.broker.MaxSize = func() int { return 100 }
+		l.broker.PubSub = refusing{l.driver}
 		l.broker.publishTarget.Declared = func() *resiliency.Policies { return &resiliency.Policies{Retry: &resiliency.Persistent} }
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		require.True(t, handle(ctx, t, l.rejectingConsumer(t), `{"specversion":"1.0","id":"e7","data":"`+strings.Repeat("x", 100)+`"}`))
+		require.True(t, handle(ctx, t, l.rejectingConsumer(t), `{"specversion":"1.0","id":"e7"}`))
 		require.Len(t, l.driver.published, 1, "the declared policy has repeated it")
 		require.Equal(t, 1, l.drops(eventdrop.DeadLetterRefused))
 		require.Zero(t, testutil.CollectAndCount(l.metrics.deadLetters))
-		require.Regexp(t, "warn.*event dropped.*dead does not accept.*limit is 100: too long.*e7.*dead_letter_refused", l.log.String())
+		require.Regexp(t, "warn.*event dropped.*dead does not accept the event: too long.*e7.*dead_letter_refused", l.log.String())
 		require.NotContains(t, l.log.String(), "moved")
 	})
 }
@@ -59,7 +66,6 @@ func TestADeadLetterWaitsForARepair(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, driver := newLedger(t, Options{}, nil), new(outage)
 		l.broker.PubSub = driver
-		l.broker.MaxSize = func() int { return 100 }
 		c := l.rejectingConsumer(t)
 		acknowledged := make(chan bool, 1)
 		go func() { acknowledged <- handle(t.Context(), t, c, `{"specversion":"1.0","id":"e7"}`) }()
