@@ -62,32 +62,47 @@ func BenchmarkKafka(b *testing.B) {
 			startKafkaSidecar(ctx, b, run, "baseline", *baselineProgram, cable.Address),
 			startKafkaSidecar(ctx, b, run, "measured", *measuredProgram, cable.Address),
 		}
-		for _, load := range []struct {
-			name   string
-			events int
-			delay  time.Duration
-			run    func(s *kafkaSidecar, b *testing.B, events int)
-		}{
-			{"publish-1-caller", 500, 0, func(s *kafkaSidecar, b *testing.B, events int) { s.publish(b, events, 1) }},
-			{"publish-32-callers", 3200, 0, func(s *kafkaSidecar, b *testing.B, events int) { s.publish(b, events, 32) }},
-			{"publish-32-callers-distant", 1600, serverDelay, func(s *kafkaSidecar, b *testing.B, events int) { s.publish(b, events, 32) }},
-			{"bulk-publish", 10_000, 0, func(s *kafkaSidecar, b *testing.B, events int) { s.bulkPublish(b, "unread", events) }},
-			{"bulk-publish-and-receive", 6000, 0, func(s *kafkaSidecar, b *testing.B, events int) { s.deliver(b, "single", events) }},
-			{"bulk-publish-and-bulk-receive", 20_000, 0, func(s *kafkaSidecar, b *testing.B, events int) { s.deliver(b, "bulk", events) }},
+		for _, load := range []kafkaLoad{
+			{name: "publish-1-caller", events: 500, callers: 1},
+			{name: "publish-32-callers", events: 3200, callers: 32},
+			{name: "publish-32-callers-distant", events: 1600, callers: 32, delay: serverDelay},
+			{name: "bulk-publish", events: 10_000},
+			{name: "bulk-publish-and-receive", events: 6000, subscription: "single"},
+			{name: "bulk-publish-and-bulk-receive", events: 20_000, subscription: "bulk"},
 		} {
 			cable.SetDelay(load.delay)
-			b.Run(load.name, func(b *testing.B) {
-				compareKafkaSidecars(b, pair, load.events, func(s *kafkaSidecar) { load.run(s, b, load.events) })
-			})
+			b.Run(load.name, func(b *testing.B) { load.compare(b, pair) })
 		}
 		return nil
 	}))
 }
 
-func compareKafkaSidecars(b *testing.B, pair []*kafkaSidecar, events int, work func(*kafkaSidecar)) {
+type kafkaLoad struct {
+	name   string
+	events int
+	// callers publish single events. Without any, one caller publishes in bulk.
+	callers int
+	// subscription is "" if nothing receives the events.
+	subscription string
+	delay        time.Duration // of the broker's responses
+}
+
+func (l kafkaLoad) run(b *testing.B, s *kafkaSidecar) {
+	b.Helper()
+	switch {
+	case l.callers > 0:
+		s.publish(b, l.events, l.callers)
+	case l.subscription == "":
+		s.bulkPublish(b, "unread", l.events)
+	default:
+		s.deliver(b, l.subscription, l.events)
+	}
+}
+
+func (l kafkaLoad) compare(b *testing.B, pair []*kafkaSidecar) {
 	b.Helper()
 	for _, s := range pair {
-		work(s) // this creates the topics, and warms the broker up
+		l.run(b, s) // this creates the topics, and warms the broker up
 	}
 	figures := make(map[string][]float64)
 	for b.Loop() {
@@ -96,13 +111,13 @@ func compareKafkaSidecars(b *testing.B, pair []*kafkaSidecar, events int, work f
 			before, err := cpuTime(s.pid())
 			require.NoError(b, err)
 			start := time.Now()
-			work(s)
+			l.run(b, s)
 			took := time.Since(start)
 			after, err := cpuTime(s.pid())
 			require.NoError(b, err)
 			rate, cpu := s.name+"-events/s", s.name+"-µs-CPU/event"
-			figures[rate] = append(figures[rate], float64(events)/took.Seconds())
-			figures[cpu] = append(figures[cpu], float64((after-before).Microseconds())/float64(events))
+			figures[rate] = append(figures[rate], float64(l.events)/took.Seconds())
+			figures[cpu] = append(figures[cpu], float64((after-before).Microseconds())/float64(l.events))
 		}
 	}
 	b.ReportMetric(0, "ns/op")

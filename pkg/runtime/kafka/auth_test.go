@@ -84,9 +84,9 @@ func (s *server) requireRefusal(settings values, want string) {
 // Settings of pubsub.kafka and bindings.kafka: authType, caCert, skipVerify.
 func TestTLS(t *testing.T) {
 	a := newAuthority(t)
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		s.requireEcho(values{"authType": "certificate", "caCert": a.pem})
-		other := values{"authType": "certificate", "caCert": newAuthority(t).pem}
+		other := values{"authType": "certificate", "caCert": newAuthority(s.t).pem}
 		s.requireRefusal(other, "unknown authority")
 		s.requireEcho(with(other, "skipVerify", "true"))
 	}, kfake.TLS(a.server()))
@@ -97,7 +97,7 @@ func TestMutualTLS(t *testing.T) {
 	a, client := newAuthority(t), newAuthority(t)
 	secure := a.server()
 	secure.ClientAuth, secure.ClientCAs = tls.RequireAndVerifyClientCert, client.pool
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		s.requireEcho(values{"authType": "mtls", "caCert": a.pem, "clientCert": client.pem, "clientKey": client.keyPEM})
 		s.requireRefusal(values{"authType": "mtls", "caCert": a.pem, "clientCert": a.pem, "clientKey": a.keyPEM}, "connect to the brokers")
 		s.requireRefusal(values{"authType": "mtls", "clientCert": client.pem, "clientKey": client.keyPEM}, "unknown authority")
@@ -106,7 +106,7 @@ func TestMutualTLS(t *testing.T) {
 
 // Settings of pubsub.kafka and bindings.kafka: saslUsername, saslPassword, saslMechanism, disableTls, authRequired.
 func TestPasswords(t *testing.T) {
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		for user, mechanism := range map[string]string{"plain": "PLAINTEXT", "short": "SHA-256", "long": "SHA-512"} {
 			settings := values{"authType": "password", "disableTls": "true", "saslUsername": user, "saslPassword": "secret", "saslMechanism": mechanism}
 			s.requireEcho(settings)
@@ -152,24 +152,24 @@ func issuer(t *testing.T, a authority, lifetime int) (string, chan *http.Request
 // Settings of pubsub.kafka and bindings.kafka: oidcTokenEndpoint, oidcClientID, oidcClientSecret, oidcScopes, oidcExtensions.
 func TestOIDCWithASecret(t *testing.T) {
 	a := newAuthority(t)
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		tokens := s.acceptTokens()
-		endpoint, asked := issuer(t, a, 3600)
+		endpoint, asked := issuer(s.t, a, 3600)
 		settings := values{
 			"authType": "oidc", "caCert": a.pem, "oidcTokenEndpoint": endpoint, "oidcClientID": "shop", "oidcClientSecret": "secret",
 			"oidcScopes": "kafka, orders", "oidcExtensions": `{"cluster": "c1"}`,
 		}
 		s.requireEcho(settings)
-		require.Len(t, asked, 1, "the connections share a token")
+		require.Len(s.t, asked, 1, "the connections share a token")
 		request := <-asked
 		id, secret, _ := request.BasicAuth()
-		require.Equal(t, "shop secret", id+" "+secret)
-		require.Equal(t, url.Values{"grant_type": {"client_credentials"}, "scope": {"kafka orders"}}, request.PostForm)
-		for _, token := range tokens.await(t, 2) {
-			require.Equal(t, "n,,\x01auth=Bearer issued\x01cluster=c1\x01\x01", string(token.SASLAuthBytes))
+		require.Equal(s.t, "shop secret", id+" "+secret)
+		require.Equal(s.t, url.Values{"grant_type": {"client_credentials"}, "scope": {"kafka orders"}}, request.PostForm)
+		for _, token := range tokens.await(s.t, 2) {
+			require.Equal(s.t, "n,,\x01auth=Bearer issued\x01cluster=c1\x01\x01", string(token.SASLAuthBytes))
 		}
 
-		untrusted, _ := issuer(t, newAuthority(t), 3600)
+		untrusted, _ := issuer(s.t, newAuthority(s.t), 3600)
 		s.requireRefusal(with(settings, "oidcTokenEndpoint", untrusted), "get a token from oidcTokenEndpoint")
 		s.requireRefusal(with(settings, "oidcExtensions", "cluster=c1"), "JSON object")
 	}, kfake.TLS(a.server()))
@@ -180,29 +180,29 @@ func TestOIDCWithAKey(t *testing.T) {
 	a := newAuthority(t)
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	require.NoError(t, err)
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		tokens := s.acceptTokens()
-		endpoint, asked := issuer(t, a, 1)
+		endpoint, asked := issuer(s.t, a, 1)
 		settings := values{
 			"authType": "oidc_private_key_jwt", "caCert": a.pem, "oidcTokenEndpoint": endpoint, "oidcClientID": "shop",
-			"oidcClientAssertionCert": a.pem, "oidcClientAssertionKey": keyText(t, key), "oidcKid": "k1", "oidcAudience": "brokers", "oidcResource": "api://kafka",
+			"oidcClientAssertionCert": a.pem, "oidcClientAssertionKey": keyText(s.t, key), "oidcKid": "k1", "oidcAudience": "brokers", "oidcResource": "api://kafka",
 		}
 		s.requireEcho(settings)
-		require.Greater(t, len(asked), 1, "a token is replaced before it expires")
-		require.Contains(t, string(tokens.list()[0].SASLAuthBytes), "Bearer issued")
+		require.Greater(s.t, len(asked), 1, "a token is replaced before it expires")
+		require.Contains(s.t, string(tokens.list()[0].SASLAuthBytes), "Bearer issued")
 		form := (<-asked).PostForm
 		assertion := []byte(form.Get("client_assertion"))
 		form.Del("client_assertion")
-		require.Equal(t, url.Values{
+		require.Equal(s.t, url.Values{
 			"grant_type": {"client_credentials"}, "client_id": {"shop"}, "scope": {"openid"}, "audience": {"brokers"}, "resource": {"api://kafka"},
 			"client_assertion_type": {"urn:ietf:params:oauth:client-assertion-type:jwt-bearer"},
 		}, form)
 		_, err := jwt.Parse(assertion, jwt.WithKey(jwa.RS256, key.Public()), jwt.WithIssuer("shop"), jwt.WithSubject("shop"), jwt.WithAcceptableSkew(time.Hour))
-		require.NoError(t, err)
+		require.NoError(s.t, err)
 		signed, err := jws.Parse(assertion)
-		require.NoError(t, err)
-		require.Equal(t, "k1", signed.Signatures()[0].ProtectedHeaders().KeyID())
-		require.Contains(t, string(signed.Payload()), `"aud":"brokers"`)
+		require.NoError(s.t, err)
+		require.Equal(s.t, "k1", signed.Signatures()[0].ProtectedHeaders().KeyID())
+		require.Contains(s.t, string(signed.Payload()), `"aud":"brokers"`)
 
 		s.requireRefusal(with(settings, "oidcClientAssertionKey", a.keyPEM), "private RSA key")
 		s.requireRefusal(with(settings, "oidcClientAssertionCert", ""), "needs the setting oidcClientAssertionCert")

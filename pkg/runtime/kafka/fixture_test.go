@@ -41,7 +41,7 @@ type server struct {
 }
 
 // forBoth runs a test for pubsub.kafka and for bindings.kafka, each with a server of its own.
-func forBoth(t *testing.T, test func(*testing.T, *server), options ...kfake.Opt) {
+func forBoth(t *testing.T, test func(*server), options ...kfake.Opt) {
 	t.Helper()
 	t.Parallel()
 	for name, binding := range map[string]bool{"pubsub": false, "binding": true} {
@@ -49,7 +49,7 @@ func forBoth(t *testing.T, test func(*testing.T, *server), options ...kfake.Opt)
 			t.Parallel()
 			s := newServer(t, options...)
 			s.binding = binding
-			test(t, s)
+			test(s)
 		})
 	}
 }

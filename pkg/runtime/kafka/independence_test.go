@@ -32,7 +32,7 @@ func TestAFailureStopsOnlyItsOwnPart(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			forBoth(t, func(t *testing.T, s *server) {
+			forBoth(t, func(s *server) {
 				s.write("audit", 0, "held up")
 				s.write("orders", 0, "other topic")
 				fault := tt.fault
@@ -45,9 +45,9 @@ func TestAFailureStopsOnlyItsOwnPart(t *testing.T) {
 				active := s.Fault(fault)
 				c := s.open(values{"topics": "orders,audit"})
 				in := c.subscribe(nil, nil)
-				require.ElementsMatch(t, []string{"other topic", "other partition"}, in.take(2))
+				require.ElementsMatch(s.t, []string{"other topic", "other partition"}, in.take(2))
 				in.awaitProblem(tt.part, fault.Err.Message)
-				require.NotContains(t, c.log.String(), "orders")
+				require.NotContains(s.t, c.log.String(), "orders")
 				s.write("orders", 0, "later")
 				in.expect("later")
 
@@ -61,14 +61,14 @@ func TestAFailureStopsOnlyItsOwnPart(t *testing.T) {
 
 func TestAMissingTopicIsReadFromItsFirstEvent(t *testing.T) {
 	tier.Second(t, "waits for the server to create a topic")
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		in := s.open(values{"topics": "orders,audit", "initialOffset": "newest"}).subscribe(nil, nil)
 		s.awaitCommits("orders", 0, 0)
 		s.write("orders", 0, "other topic")
 		in.expect("other topic")
 		in.awaitProblem(`topic "audit": it does not exist`)
 
-		require.NoError(t, s.CreateTopic("audit", 1, nil))
+		require.NoError(s.t, s.CreateTopic("audit", 1, nil))
 		s.write("audit", 0, "first")
 		in.expect("first")
 		in.awaitHealth()
@@ -77,7 +77,7 @@ func TestAMissingTopicIsReadFromItsFirstEvent(t *testing.T) {
 
 func TestAForbiddenGroupIsReported(t *testing.T) {
 	tier.Second(t, "waits for the driver's checks")
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		s.write("orders", 0, "a")
 		fault := s.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.JoinGroup}, Err: kerr.GroupAuthorizationFailed, Count: -1})
 		in := s.open(nil).subscribe(nil, nil)
@@ -90,13 +90,13 @@ func TestAForbiddenGroupIsReported(t *testing.T) {
 
 // Settings of pubsub.kafka and bindings.kafka: channelBufferSize, consumerFetchDefault.
 func TestABlockedPartitionIsPaused(t *testing.T) {
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		const events, buffer = 40, 5
 		for _, n := range numbers(1, events) {
 			s.write("orders", 0, n)
 		}
 		fetches := watch[*kmsg.FetchRequest](s, kmsg.Fetch)
-		handle, release := holding(t, "1")
+		handle, release := holding(s.t, "1")
 		in := s.open(values{"consumerFetchDefault": "1", "channelBufferSize": "5"}).subscribe(nil, handle)
 		in.expect("1")
 		for _, data := range numbers(101, 100+events) { // each needs a fetch, which would also advance partition 0
@@ -107,14 +107,14 @@ func TestABlockedPartitionIsPaused(t *testing.T) {
 		for _, fetch := range fetches.list() {
 			for _, topic := range fetch.Topics {
 				for _, p := range topic.Partitions {
-					require.EqualValues(t, 1, p.PartitionMaxBytes)
+					require.EqualValues(s.t, 1, p.PartitionMaxBytes)
 					if p.Partition == 0 {
 						furthest = max(furthest, p.FetchOffset)
 					}
 				}
 			}
 		}
-		require.InDelta(t, buffer+1, furthest, 1)
+		require.InDelta(s.t, buffer+1, furthest, 1)
 		release()
 		in.expect(numbers(2, events)...)
 	})
@@ -127,12 +127,12 @@ func TestAnEventThatIsGivenUpIsCountedOnce(t *testing.T) {
 		attempts int
 	}{"no retries": {values{"consumeRetryEnabled": "false"}, 1}, "two retries": {values{"backOffMaxRetries": "2"}, 3}} {
 		t.Run(name, func(t *testing.T) {
-			forBoth(t, func(t *testing.T, s *server) {
+			forBoth(t, func(s *server) {
 				s.write("orders", 0, "bad")
 				in := s.open(tt.settings).subscribe(nil, func(context.Context, string) error { return errors.New("no") })
 				s.awaitCommits("orders", 1)
-				require.Equal(t, strings.Repeat("bad", tt.attempts), strings.Join(in.take(len(in.events)), ""))
-				require.EqualValues(t, 1, in.dropped.Load())
+				require.Equal(s.t, strings.Repeat("bad", tt.attempts), strings.Join(in.take(len(in.events)), ""))
+				require.EqualValues(s.t, 1, in.dropped.Load())
 			})
 		})
 	}

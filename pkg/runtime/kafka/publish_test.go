@@ -29,70 +29,70 @@ func headers(r *kgo.Record) values {
 
 // Settings of pubsub.kafka and bindings.kafka: escapeHeaders, excludeHeaderMetaRegex.
 func TestHeadersAndMetadata(t *testing.T) {
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		options := values{"partitionKey": "a b", "partitionNumber": "1", "note": "x/y", "secretOut": "1", "secretIn": "2"}
-		require.NoError(t, s.open(values{"excludeHeaderMetaRegex": "Out$"}).publish("null", options))
+		require.NoError(s.t, s.open(values{"excludeHeaderMetaRegex": "Out$"}).publish("null", options))
 		r := s.read("orders", 1)[0]
 		delete(options, "secretOut")
-		require.Equal(t, options, headers(r))
-		require.Nil(t, r.Value, "null is a tombstone")
+		require.Equal(s.t, options, headers(r))
+		require.Nil(s.t, r.Value, "null is a tombstone")
 
 		m := s.open(values{"excludeHeaderMetaRegex": "^secret|^partition", "escapeHeaders": "true"}).subscribe(nil, nil).next()
-		require.Equal(t, "null", string(m.Data))
-		require.NotEmpty(t, m.Metadata["__timestamp"])
+		require.Equal(s.t, "null", string(m.Data))
+		require.NotEmpty(s.t, m.Metadata["__timestamp"])
 		delete(m.Metadata, "__timestamp")
-		require.Equal(t, values{"__key": "a+b", "__topic": "orders", "__partition": "1", "__offset": "0", "note": "x%2Fy"}, m.Metadata)
-		require.Equal(t, "x/y", s.open(values{"consumerGroup": "other"}).subscribe(nil, nil).next().Metadata["note"])
+		require.Equal(s.t, values{"__key": "a+b", "__topic": "orders", "__partition": "1", "__offset": "0", "note": "x%2Fy"}, m.Metadata)
+		require.Equal(s.t, "x/y", s.open(values{"consumerGroup": "other"}).subscribe(nil, nil).next().Metadata["note"])
 	})
 }
 
 // Settings of pubsub.kafka and bindings.kafka: compression.
 func TestCompression(t *testing.T) {
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		data := strings.Repeat("x", 1000)
 		codecs := []string{"none", "gzip", "snappy", "lz4", "zstd"} // in the order of their numbers
 		for _, name := range codecs {
-			require.NoError(t, s.open(values{"compression": name}).publish(data, values{"partitionNumber": "0"}))
+			require.NoError(s.t, s.open(values{"compression": name}).publish(data, values{"partitionNumber": "0"}))
 		}
 		for i, r := range s.read("orders", len(codecs)) {
-			require.EqualValues(t, i, r.Attrs.CompressionType(), codecs[i])
+			require.EqualValues(s.t, i, r.Attrs.CompressionType(), codecs[i])
 		}
-		require.Equal(t, strings.Repeat(data, len(codecs)), strings.Join(s.open(nil).subscribe(nil, nil).take(len(codecs)), ""))
+		require.Equal(s.t, strings.Repeat(data, len(codecs)), strings.Join(s.open(nil).subscribe(nil, nil).take(len(codecs)), ""))
 	})
 }
 
 // Settings of pubsub.kafka and bindings.kafka: producerRequiredAcks.
 func TestAcknowledgments(t *testing.T) {
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		produced := watch[*kmsg.ProduceRequest](s, kmsg.Produce)
 		for i, want := range []int16{-1, -1, 1, 0} {
-			require.NoError(t, s.open(values{"producerRequiredAcks": []string{"", "all", "local", "none"}[i]}).publish("x", nil))
-			require.Equal(t, want, produced.await(t, i+1)[i].Acks)
+			require.NoError(s.t, s.open(values{"producerRequiredAcks": []string{"", "all", "local", "none"}[i]}).publish("x", nil))
+			require.Equal(s.t, want, produced.await(s.t, i+1)[i].Acks)
 		}
 	})
 }
 
 // Settings of pubsub.kafka and bindings.kafka: producerRetryMax.
 func TestRetriesOfAPublish(t *testing.T) {
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		fault := s.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicas, Count: -1})
-		require.ErrorContains(t, s.open(values{"producerRetryMax": "0"}).publish("x", nil), "NOT_ENOUGH_REPLICAS")
-		require.Equal(t, 1, fault.Hits())
-		require.ErrorContains(t, s.open(values{"producerRetryMax": "2"}).publish("x", nil), "NOT_ENOUGH_REPLICAS")
-		require.Equal(t, 1+3, fault.Hits())
+		require.ErrorContains(s.t, s.open(values{"producerRetryMax": "0"}).publish("x", nil), "NOT_ENOUGH_REPLICAS")
+		require.Equal(s.t, 1, fault.Hits())
+		require.ErrorContains(s.t, s.open(values{"producerRetryMax": "2"}).publish("x", nil), "NOT_ENOUGH_REPLICAS")
+		require.Equal(s.t, 1+3, fault.Hits())
 	})
 }
 
 // Settings of pubsub.kafka and bindings.kafka: maxMessageBytes.
 func TestInvalidEvents(t *testing.T) {
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		c := s.open(values{"maxMessageBytes": "100"})
-		require.ErrorContains(t, c.publish(strings.Repeat("x", 100), nil), "maxMessageBytes is 100")
-		require.ErrorContains(t, c.publish("x", values{"partitionNumber": "-1"}), "must be a number from 0")
-		require.ErrorContains(t, c.publish("x", values{"partitionNumber": "2"}), "2 from 2 available")
-		require.ErrorContains(t, c.publish("x", values{"valueSchemaType": "proto"}), "use Avro or None")
-		require.NoError(t, c.publish("fits", nil))
-		require.Equal(t, "fits", string(s.read("orders", 1)[0].Value))
+		require.ErrorContains(s.t, c.publish(strings.Repeat("x", 100), nil), "maxMessageBytes is 100")
+		require.ErrorContains(s.t, c.publish("x", values{"partitionNumber": "-1"}), "must be a number from 0")
+		require.ErrorContains(s.t, c.publish("x", values{"partitionNumber": "2"}), "2 from 2 available")
+		require.ErrorContains(s.t, c.publish("x", values{"valueSchemaType": "proto"}), "use Avro or None")
+		require.NoError(s.t, c.publish("fits", nil))
+		require.Equal(s.t, "fits", string(s.read("orders", 1)[0].Value))
 	})
 }
 

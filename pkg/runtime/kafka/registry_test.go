@@ -52,13 +52,13 @@ func newRegistry(t *testing.T) *schemaRegistry {
 func TestAvro(t *testing.T) {
 	for tagged, text := range map[string]string{"false": `{"item":"hat"}`, "true": `{"item":{"string":"hat"}}`} {
 		t.Run("useAvroJSON "+tagged, func(t *testing.T) {
-			forBoth(t, func(t *testing.T, s *server) {
-				settings := with(newRegistry(t).settings, "useAvroJSON", tagged)
+			forBoth(t, func(s *server) {
+				settings := with(newRegistry(s.t).settings, "useAvroJSON", tagged)
 				c := s.open(settings)
-				require.ErrorContains(t, c.publish(`{"item": 1}`, avro), "does not match the schema 7")
-				require.ErrorContains(t, s.open(with(settings, "schemaRegistryAPISecret", "wrong")).publish(text, avro), "401")
-				require.NoError(t, c.publish(text, avro))
-				require.Equal(t, hat, string(s.read("orders", 1)[0].Value))
+				require.ErrorContains(s.t, c.publish(`{"item": 1}`, avro), "does not match the schema 7")
+				require.ErrorContains(s.t, s.open(with(settings, "schemaRegistryAPISecret", "wrong")).publish(text, avro), "401")
+				require.NoError(s.t, c.publish(text, avro))
+				require.Equal(s.t, hat, string(s.read("orders", 1)[0].Value))
 				if !s.binding { // a binding has no metadata for its subscription
 					c.subscribe(avro, nil).expect(text)
 				}
@@ -69,17 +69,17 @@ func TestAvro(t *testing.T) {
 
 // Settings of pubsub.kafka and bindings.kafka: schemaCachingEnabled, schemaLatestVersionCacheTTL.
 func TestSchemaCache(t *testing.T) {
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		for _, tt := range []struct {
 			name, value string
 			requests    int64
 		}{{"schemaCachingEnabled", "true", 1}, {"schemaCachingEnabled", "false", 3}, {"schemaLatestVersionCacheTTL", "1ns", 3}} {
-			registry := newRegistry(t)
+			registry := newRegistry(s.t)
 			c := s.open(with(registry.settings, tt.name, tt.value))
 			for range 3 {
-				require.NoError(t, c.publish(`{"item":"hat"}`, avro))
+				require.NoError(s.t, c.publish(`{"item":"hat"}`, avro))
 			}
-			require.Equal(t, tt.requests, registry.requests.Load(), tt)
+			require.Equal(s.t, tt.requests, registry.requests.Load(), tt)
 		}
 	})
 }

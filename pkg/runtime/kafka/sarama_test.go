@@ -19,22 +19,22 @@ import (
 
 func TestAKeyHasThePartitionThatSaramaGivesIt(t *testing.T) {
 	const partitions = 7
-	forBoth(t, func(t *testing.T, s *server) {
-		require.NoError(t, s.DeleteTopic("orders"))
-		require.NoError(t, s.CreateTopic("orders", partitions, nil))
+	forBoth(t, func(s *server) {
+		require.NoError(s.t, s.DeleteTopic("orders"))
+		require.NoError(s.t, s.CreateTopic("orders", partitions, nil))
 		c := s.open(nil)
 		keys := append(numbers(1, 60), "", "größe", "customer-4711")
 		for i, key := range keys {
-			require.NoError(t, c.publish("x", values{[]string{"partitionKey", "__key"}[i%2]: key}))
+			require.NoError(s.t, c.publish("x", values{[]string{"partitionKey", "__key"}[i%2]: key}))
 		}
 		var got []string
 		for _, r := range s.read("orders", len(keys)) {
 			want, err := sarama.NewHashPartitioner("orders").Partition(&sarama.ProducerMessage{Key: sarama.ByteEncoder(r.Key)}, partitions)
-			require.NoError(t, err)
-			require.Equal(t, want, r.Partition, "the key %q", r.Key)
+			require.NoError(s.t, err)
+			require.Equal(s.t, want, r.Partition, "the key %q", r.Key)
 			got = append(got, string(r.Key))
 		}
-		require.ElementsMatch(t, keys, got)
+		require.ElementsMatch(s.t, keys, got)
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 
 // Settings of pubsub.kafka and bindings.kafka: brokers, clientID, consumerGroup, consumerID, sessionTimeout, consumerFetchMin, version.
 func TestSettingsReachTheBroker(t *testing.T) {
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		joins, fetches := watch[*kmsg.JoinGroupRequest](s, kmsg.JoinGroup), watch[*kmsg.FetchRequest](s, kmsg.Fetch)
 		s.write("orders", 0, "a")
 		c := s.open(values{
@@ -21,15 +21,15 @@ func TestSettingsReachTheBroker(t *testing.T) {
 			"sessionTimeout": "17s", "consumerFetchMin": "3", "version": "2.0.0",
 		})
 		c.subscribe(nil, nil).expect("a")
-		require.NoError(t, c.publish("b", nil))
-		require.Equal(t, "till", s.GroupInfo("shop").Members[0].ClientID)
-		require.EqualValues(t, 17_000, joins.list()[0].SessionTimeoutMillis)
-		require.Equal(t, "range", joins.list()[0].Protocols[0].Name)
-		require.EqualValues(t, 3, fetches.list()[0].MinBytes)
-		require.EqualValues(t, 8, fetches.list()[0].Version)
+		require.NoError(s.t, c.publish("b", nil))
+		require.Equal(s.t, "till", s.GroupInfo("shop").Members[0].ClientID)
+		require.EqualValues(s.t, 17_000, joins.list()[0].SessionTimeoutMillis)
+		require.Equal(s.t, "range", joins.list()[0].Protocols[0].Name)
+		require.EqualValues(s.t, 3, fetches.list()[0].MinBytes)
+		require.EqualValues(s.t, 8, fetches.list()[0].Version)
 
 		s.open(values{"consumerID": "ignored"}).subscribe(nil, nil).next()
-		require.Equal(t, "sarama", s.GroupInfo("app").Members[0].ClientID)
+		require.Equal(s.t, "sarama", s.GroupInfo("app").Members[0].ClientID)
 	})
 }
 
@@ -37,23 +37,23 @@ func TestSettingsReachTheBroker(t *testing.T) {
 //
 // Settings of pubsub.kafka and bindings.kafka: heartbeatInterval, clientConnectionTopicMetadataRefreshInterval.
 func TestIntervals(t *testing.T) {
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		heartbeats, refreshes := watch[*kmsg.HeartbeatRequest](s, kmsg.Heartbeat), watch[*kmsg.MetadataRequest](s, kmsg.Metadata)
 		s.open(values{"heartbeatInterval": "10ms", "clientConnectionTopicMetadataRefreshInterval": "20ms"}).subscribe(nil, nil)
-		heartbeats.await(t, 30)
-		refreshes.await(t, 30)
+		heartbeats.await(s.t, 30)
+		refreshes.await(s.t, 30)
 	})
 }
 
 // Settings of pubsub.kafka and bindings.kafka: dialTimeout, readTimeout, metadataTimeout.
 func TestTimeoutsEndTheWaitForASilentBroker(t *testing.T) {
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		silent, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
+		require.NoError(s.t, err)
 		defer silent.Close()
 		for name, authType := range map[string]string{"dialTimeout": "certificate", "readTimeout": "none", "metadataTimeout": "none"} {
 			settings := values{
-				"brokers": silent.Addr().String(), "authType": authType, "caCert": newAuthority(t).pem,
+				"brokers": silent.Addr().String(), "authType": authType, "caCert": newAuthority(s.t).pem,
 				"dialTimeout": "10m", "readTimeout": "10m", "metadataTimeout": "10m",
 			}
 			settings[name] = "100ms"
@@ -64,16 +64,16 @@ func TestTimeoutsEndTheWaitForASilentBroker(t *testing.T) {
 			}()
 			select {
 			case err := <-failure:
-				require.Regexp(t, "timeout|deadline", err, name)
+				require.Regexp(s.t, "timeout|deadline", err, name)
 			case <-time.After(9 * time.Second): // the shortest default is 10 seconds
-				t.Fatal(name, " has no effect")
+				s.t.Fatal(name, " has no effect")
 			}
 		}
 	})
 }
 
 func TestInvalidSettings(t *testing.T) {
-	forBoth(t, func(t *testing.T, s *server) {
+	forBoth(t, func(s *server) {
 		for want, settings := range map[string]values{
 			"brokers is missing":                 {"brokers": " , "},
 			"use none, certificate, password":    {"authType": ""},
@@ -95,7 +95,7 @@ func TestInvalidSettings(t *testing.T) {
 			"sessionTimeout":                     {"sessionTimeout": "soon"},
 		} {
 			_, err := s.tryOpen(settings)
-			require.ErrorContains(t, err, want)
+			require.ErrorContains(s.t, err, want)
 		}
 		for _, settings := range []values{{"authType": "", "authRequired": "false"}, {"version": "99.0.0"}, {"consumerGroupRebalanceStrategy": "other"}} {
 			s.open(settings)
