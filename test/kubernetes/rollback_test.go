@@ -30,13 +30,16 @@ func TestRollback(t *testing.T) {
 	c.removeImages(t, "/dapr:"+previousVersion)
 }
 
+// newerValue is a value of today's chart that cf984108 rejects.
+const newerValue = "grafanaDashboards.enabled"
+
 func initialisePrevious(t *testing.T, c cluster) {
 	c.load(t, c.previousImage(t))
 	initialise(t, c.previous(t))
 }
 
 func upgradeWithPauses(t *testing.T, c cluster) {
-	plan, _, _ := strings.Cut(c.dapr(t, "upgrade", "-k", "--timeout", "300"), "Trying the new image")
+	plan, _, _ := strings.Cut(c.dapr(t, "upgrade", "-k", "--timeout", "300", "--set", newerValue+"=true"), "Trying the new image")
 	require.Regexp(t, `Actors, reminders and workflows pause for up to about \S+, because placement restarts without a second replica`, plan)
 	require.Regexp(t, `Jobs, .* pause for up to about \S+, because the scheduler restarts without a second replica`, plan)
 	require.Equal(t, 2, strings.Count(plan, "for up to about"), "the other services start a pod before they end one")
@@ -56,6 +59,7 @@ func (tr *traffic) rollBack(t *testing.T, c cluster) {
 
 	underWorkflows(func(t *testing.T, c cluster) {
 		c.dapr(t, "scheduler", "export", "-k", "-o", filepath.Join(t.TempDir(), "jobs.backup"))
+		require.Contains(t, c.dapr(t, "upgrade", "-k", "--unset", newerValue), "No work of the apps pauses")
 		tr.step(func(t *testing.T, _ cluster) { previous.dapr(t, "upgrade", "-k", "--timeout", "300") }, calls)(t, c)
 		for name, s := range previous.services(t) {
 			require.Contains(t, s.Version, previousVersion, name)
