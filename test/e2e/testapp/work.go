@@ -29,7 +29,7 @@ func work() {
 		fmt.Fprintln(notes, kind, what, "begun")
 		switch what {
 		case "slow":
-			for !beingStopped(id) {
+			for !beingStopped() {
 				time.Sleep(200 * time.Millisecond)
 			}
 			time.Sleep(100 * time.Millisecond) // a stop that does not wait would end the app now
@@ -74,12 +74,16 @@ func status(method, path, body string) int {
 	return res.StatusCode
 }
 
-// beingStopped reports whether the app gets no more events or no more calls.
-func beingStopped(id string) bool {
+// beingStopped reports whether the app gets no more events, or the file "restarting" exists. The app cannot see a
+// restart otherwise, because its own calls work until it has finished.
+func beingStopped() bool {
+	if _, err := os.Stat("restarting"); err == nil {
+		return true
+	}
 	res, err := http.Get(sidecar("/v1.0/healthz"))
 	check(err)
 	defer res.Body.Close()
 	reason, err := io.ReadAll(res.Body)
 	check(err)
-	return strings.Contains(string(reason), "being stopped") || status(http.MethodGet, "/v1.0/invoke/"+id+"/method/echo", "") >= 300
+	return strings.Contains(string(reason), "being stopped")
 }
