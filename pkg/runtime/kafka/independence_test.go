@@ -3,6 +3,7 @@ package kafka_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -72,6 +73,26 @@ func TestAMissingTopicIsReadFromItsFirstEvent(t *testing.T) {
 		s.write("audit", 0, "first")
 		in.expect("first")
 		in.awaitHealth()
+	})
+}
+
+// A later rebalance would interrupt the retries of the other topic's events.
+func TestAMemberJoinsOnceForATopicThatIsBeingCreated(t *testing.T) {
+	tier.Second(t, "waits for the driver's checks")
+	forBoth(t, func(s *server) {
+		joins := watch[*kmsg.JoinGroupRequest](s, kmsg.JoinGroup)
+		descriptions := watch[*kmsg.MetadataRequest](s, kmsg.Metadata)
+		s.open(values{"topics": "orders,audit"}).subscribe(nil, nil)
+		eventually.True(s.t, func() bool {
+			withoutBoth := func(r *kmsg.MetadataRequest) bool { return len(r.Topics) < 2 }
+			return len(slices.DeleteFunc(descriptions.list(), withoutBoth)) >= 2
+		}, "the driver has found that the topic is missing")
+		require.NoError(s.t, s.CreateTopic("audit", 1, nil))
+
+		s.awaitCommits("audit", 0)
+		for _, join := range joins.list() {
+			require.Contains(s.t, string(join.Protocols[0].Metadata), "audit")
+		}
 	})
 }
 

@@ -100,11 +100,12 @@ func (m *member) retryPause(failures int) time.Duration {
 	return max(first, backoff.Jitter(min(first<<min(max(failures-1, 0), 10), longestRetryPause)))
 }
 
-func (m *member) add(topic string, s *subscription) {
+// add starts one rebalance for the subscriptions, whose keys are their topics.
+func (m *member) add(subscriptions map[string]*subscription) {
 	m.mu.Lock()
-	m.subscriptions[topic] = s
+	maps.Copy(m.subscriptions, subscriptions)
 	m.mu.Unlock()
-	m.client.AddConsumeTopics(topic)
+	m.client.AddConsumeTopics(slices.Collect(maps.Keys(subscriptions))...)
 }
 
 // remove starts a rebalance, which commits and revokes the topic's partitions.

@@ -22,6 +22,9 @@ const (
 	checkInterval = 10 * time.Second
 	// checkTimeout is how long a broker has to respond to such a check.
 	checkTimeout = 5 * time.Second
+	// A member joins with all topics at once. For that, it waits subscriptionGap for another subscription, and
+	// creationPatience for a new topic.
+	subscriptionGap, creationPatience = 100 * time.Millisecond, 3 * time.Second
 )
 
 // receiver keeps one member in the consumer group for all subscribed topics that can be read, and reports why the
@@ -52,6 +55,7 @@ type receiver struct {
 // topic is the state of a subscribed topic. Another subscription to it gets a new one.
 type topic struct {
 	subscription *subscription
+	subscribed   time.Time
 	problems     problems
 	// consumed says that the member reads it.
 	consumed bool
@@ -146,10 +150,11 @@ func (r *receiver) check(ctx context.Context) (healthy bool) {
 		return true
 	}
 	r.describeTopics(ctx)
-	for name, t := range r.topics {
-		if t.err == nil && !t.consumed && ctx.Err() == nil {
-			t.err = r.consume(name, t)
-		}
+	if r.member == nil && r.expectsTopics() {
+		return false
+	}
+	if ctx.Err() == nil {
+		r.consumeReadable()
 	}
 	if !slices.ContainsFunc(slices.Collect(maps.Values(r.topics)), func(t *topic) bool { return t.consumed }) {
 		r.leave()
@@ -199,7 +204,7 @@ func (r *receiver) followSubscriptions() {
 	}
 	for name, s := range wanted {
 		if r.topics[name] == nil {
-			r.topics[name] = &topic{subscription: s}
+			r.topics[name] = &topic{subscription: s, subscribed: time.Now()}
 		}
 	}
 }
@@ -252,17 +257,41 @@ func (r *receiver) update(name string, t *topic, description kmsg.MetadataRespon
 	t.partitions = len(description.Partitions)
 }
 
-func (r *receiver) consume(name string, t *topic) error {
-	if r.member == nil {
-		m, err := newMember(r)
-		if err != nil {
-			return err
+// expectsTopics reports whether more topics will probably be readable in a moment. An app's subscriptions arrive one by
+// one, and the brokers may be creating a topic. Each late topic would be a rebalance, which interrupts the retries of all.
+func (r *receiver) expectsTopics() bool {
+	for _, t := range r.topics {
+		age := time.Since(t.subscribed)
+		beingCreated := t.partitions == 0 && isUnready(t.err) && age < creationPatience
+		if beingCreated || age < subscriptionGap {
+			return true
 		}
-		r.member = m
 	}
-	r.member.add(name, t.subscription)
-	t.consumed = true
-	return nil
+	return false
+}
+
+// consumeReadable adds the topics that can be read to the member, which it creates if necessary.
+func (r *receiver) consumeReadable() {
+	added := make(map[string]*subscription)
+	for name, t := range r.topics {
+		if t.err == nil && !t.consumed {
+			added[name] = t.subscription
+		}
+	}
+	if len(added) == 0 {
+		return
+	}
+	var err error
+	if r.member == nil {
+		r.member, err = newMember(r)
+	}
+	if err == nil {
+		r.member.add(added)
+	}
+	for name := range added {
+		r.topics[name].err = err
+		r.topics[name].consumed = err == nil
+	}
 }
 
 func (r *receiver) stopConsuming(name string, t *topic) {
