@@ -2,6 +2,7 @@ package app
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -10,6 +11,8 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"syscall"
+	"time"
 
 	"golang.org/x/net/http/httpguts"
 
@@ -26,6 +29,9 @@ type client struct {
 
 // maxHeader is the size limit of a response's header and of the 1xx responses before it, in bytes.
 const maxHeader = 1 << 20
+
+// unreadWithin is how soon after a request its reset must come to count for resetUnread.
+const unreadWithin = time.Second
 
 var errLargeHeader = errors.New("the header of the app's response is too large")
 
@@ -62,6 +68,9 @@ func (c *client) RoundTrip(req *http.Request) (*http.Response, error) {
 		req.Header[RepeatedHeader] = []string{"true"}
 		conn, resp, err = c.try(nil, req)
 	}
+	if err != nil && conn != nil && conn.resetUnread(err) {
+		err = cmp.Or(refusal(req), err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -72,6 +81,18 @@ func (c *client) RoundTrip(req *http.Request) (*http.Response, error) {
 		resp.Body = &clientBody{ReadCloser: resp.Body, conn: conn, reusable: reusable}
 	}
 	return resp, nil
+}
+
+// refusal returns the error of a new connection if the app has closed its port, and otherwise nil.
+func refusal(req *http.Request) error {
+	conn, err := dial(req.Context(), "tcp", req.URL.Host)
+	if err == nil {
+		conn.Close()
+	}
+	if errors.Is(err, connectionRefused) {
+		return err
+	}
+	return nil
 }
 
 // harmless reports whether the request may be sent again although the app may have got it.
@@ -92,7 +113,7 @@ func (c *client) try(conn *clientConn, req *http.Request) (*clientConn, *http.Re
 			return nil, nil, err
 		}
 		conn = &clientConn{Conn: opened, client: c, Checker: checker}
-		conn.in, conn.out = bufio.NewReader(conn), bufio.NewWriter(opened)
+		conn.in, conn.out = bufio.NewReader(conn), bufio.NewWriter(conn)
 	}
 	conn.ctx = req.Context()
 	conn.uncancel = context.AfterFunc(conn.ctx, func() { conn.Close() })
@@ -118,6 +139,9 @@ type clientConn struct {
 	out    *bufio.Writer
 	left   int  // how many bytes may be read
 	reused bool // it is not the first call
+	// began is when the call began, and writes counts the parts in which its request was sent.
+	began  time.Time
+	writes int
 
 	ctx context.Context //nolint:containedctx // that of the call
 	// uncancel stops ctx from closing the connection. It returns false if ctx has already ended.
@@ -127,6 +151,20 @@ type clientConn struct {
 // closedByApp reports whether a call has failed because the app closed the idle connection at the
 // same time.
 func (c *clientConn) closedByApp() bool { return c.reused && c.left == maxHeader }
+
+// resetUnread reports whether a call has failed as it does if a server that shuts down closes a connection without
+// reading it. The system then resets it, while the end of an app that has read all it got is a normal close. A request
+// in several parts may have been read in part, and a late reset may be a server that aborts a running request.
+func (c *clientConn) resetUnread(err error) bool {
+	isReset := errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return isReset && c.left == maxHeader && c.writes == 1 && time.Since(c.began) < unreadWithin
+}
+
+// Write implements io.Writer for out.
+func (c *clientConn) Write(p []byte) (int, error) {
+	c.writes++
+	return c.Conn.Write(p)
+}
 
 // Read implements io.Reader for in.
 func (c *clientConn) Read(p []byte) (int, error) {
@@ -139,7 +177,7 @@ func (c *clientConn) Read(p []byte) (int, error) {
 }
 
 func (c *clientConn) exchange(req *http.Request) (*http.Response, error) {
-	c.left = maxHeader
+	c.left, c.began, c.writes = maxHeader, time.Now(), 0
 	if err := req.Write(c.out); err != nil {
 		return nil, err
 	}
