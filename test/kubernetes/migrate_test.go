@@ -212,6 +212,7 @@ func (m *migration) undone(t *testing.T, c cluster) {
 	require.Contains(t, c.daprFails(t, "upgrade", "-k"), "is Dapr's own")
 	require.NotContains(t, c.kubectl(t, "get", "pvc", "-n", "dapr-system", "-o", "name"), "/jobs-")
 	require.NotContains(t, c.kubectl(t, "get", "statefulset", scheduler, "-n", "dapr-system", "-o", "yaml"), "--listen-address=127.0.0.1")
+	c.kubectl(t, "rollout", "status", "statefulset/"+scheduler, "-n", "dapr-system", "--timeout=180s") // the next migration reads its jobs
 }
 
 func (m *migration) continued(t *testing.T, c cluster) {
