@@ -44,7 +44,6 @@ var (
 	_ block.ComponentOwner = (*Block)(nil)
 	_ block.HTTP           = (*Block)(nil)
 	_ block.GRPC           = (*Block)(nil)
-	_ testhooks.Drainer    = (*Block)(nil)
 )
 
 type store struct {
@@ -127,14 +126,4 @@ func (s *store) listIndexes(ctx context.Context, _ *proto119.ListIndexesRequestA
 
 func (s *store) deleteIndex(ctx context.Context, in *proto119.DeleteIndexRequestAlpha1) (*emptypb.Empty, error) {
 	return new(emptypb.Empty), storeapi.Delete(ctx, s.target, opDeleteIndex, func(ctx context.Context) error { return s.DeleteIndex(ctx, in.GetIndex()) })
-}
-
-// Drain implements testhooks.Drainer. It deletes the indexes of the stores that "dapr test" has replaced.
-func (b *Block) Drain(ctx context.Context) (int, error) {
-	return testhooks.DrainStores(b.stores, func(s *store) error {
-		if !s.disposable {
-			return nil
-		}
-		return storeapi.DeleteAll(ctx, s.ListIndexes, s.DeleteIndex)
-	})
 }

@@ -63,7 +63,6 @@ var (
 	_ block.ComponentOwner = (*Block)(nil)
 	_ block.HTTP           = (*Block)(nil)
 	_ block.GRPC           = (*Block)(nil)
-	_ testhooks.Drainer    = (*Block)(nil)
 )
 
 type store struct {
@@ -156,15 +155,5 @@ func (b *Block) DeleteCollection(ctx context.Context, in *pb.DeleteCollectionReq
 		return new(emptypb.Empty), storeapi.Delete(ctx, s.target, opDeleteCollection, func(ctx context.Context) error {
 			return s.DeleteCollection(ctx, in.GetCollection())
 		})
-	})
-}
-
-// Drain implements testhooks.Drainer. It deletes the collections of the stores that "dapr test" has replaced.
-func (b *Block) Drain(ctx context.Context) (int, error) {
-	return testhooks.DrainStores(b.stores, func(s *store) error {
-		if !s.disposable {
-			return nil
-		}
-		return storeapi.DeleteAll(ctx, s.ListCollections, s.DeleteCollection)
 	})
 }
