@@ -78,6 +78,8 @@ type Written struct {
 	Queued bool
 	// Failed has the errors of the documents that were refused, by ID. They may have a gRPC status.
 	Failed map[string]error
+	// More says that DeleteMatching has deleted only a part of the matching documents, so the block calls it again.
+	More bool
 }
 
 // Query selects a page of documents. Without Text and Native, all that pass the filter match.

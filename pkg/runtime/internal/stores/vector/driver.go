@@ -70,6 +70,8 @@ type Written struct {
 	// Queued says that the store has accepted the write, and will apply it later.
 	Queued bool
 	Failed []Failure
+	// More says that DeleteMatching has deleted only a part of the matching records, so the Block calls it again.
+	More bool
 }
 
 // Failure is a record that was not written. Err has a gRPC status.
