@@ -7,12 +7,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/instances"
 )
@@ -20,8 +19,6 @@ import (
 const (
 	// maxPage is the largest page of keys that a sidecar gives.
 	maxPage = 1000
-	// idleConnections is the number of connections that are kept for further calls.
-	idleConnections = 16
 	// conventionalStore is the store that a sidecar chooses among several.
 	conventionalStore = "statestore"
 )
@@ -49,32 +46,23 @@ func IsJSON(data []byte) bool { return json.Valid(data) && utf8.Valid(data) }
 type App struct {
 	ID string
 
-	client sidecarapi.Client
-	close  func()
+	app sidecars.App
 }
 
 // Open connects to one of the sidecars. They must all belong to the same app. Call Close afterwards.
-func Open(ctx context.Context, sidecars actors.Sidecars) (*App, error) {
-	ids := sidecars.AppIDs()
-	if len(ids) != 1 {
-		return nil, fmt.Errorf("each app has its own keys: choose one of %s with --app-id", strings.Join(ids, ", "))
-	}
-	client, stop, err := sidecars.Connect(ctx)
+func Open(ctx context.Context, of actors.Sidecars) (*App, error) {
+	app, err := sidecars.OpenApp(ctx, of.Set, "keys")
 	if err != nil {
 		return nil, err
 	}
-	client, release := client.KeepAlive(idleConnections)
-	return &App{ID: ids[0], client: client, close: func() {
-		release()
-		stop()
-	}}, nil
+	return &App{ID: app.ID, app: app}, nil
 }
 
 // Close ends the connection, also for the app's stores.
-func (a *App) Close() { a.close() }
+func (a *App) Close() { a.app.Close() }
 
 // Stores returns the names of the app's state stores, sorted.
-func (a *App) Stores(ctx context.Context) ([]string, error) { return a.client.StateStores(ctx) }
+func (a *App) Stores(ctx context.Context) ([]string, error) { return a.app.Client.StateStores(ctx) }
 
 // Store is a state store as one app sees it.
 type Store struct {
@@ -84,24 +72,14 @@ type Store struct {
 
 // Store returns a store of the app. For the name "", it chooses the only one, or else the one named statestore.
 func (a *App) Store(ctx context.Context, name string) (Store, error) {
-	if why := a.client.WhyNo(instances.DefaultState, instances.DefaultComponent(name)); why != "" {
+	if why := a.app.Client.WhyNo(instances.DefaultState); why != "" {
 		return Store{}, errors.New(why)
 	}
-	if name != "" { // the sidecar says if it lacks the store, and API lists may deny the metadata
-		return Store{name, a.client}, nil
+	name, err := a.app.ChooseStore(ctx, "state store", name, conventionalStore, a.Stores)
+	if err != nil {
+		return Store{}, err
 	}
-	names, err := a.Stores(ctx)
-	switch {
-	case err != nil:
-		return Store{}, fmt.Errorf("find the state store of the app %s, which --store can name: %w", a.ID, err)
-	case len(names) == 0:
-		return Store{}, fmt.Errorf("the app %s has no open state store: see \"dapr components\", and the scopes of the component", a.ID)
-	case len(names) == 1:
-		return Store{names[0], a.client}, nil
-	case slices.Contains(names, conventionalStore):
-		return Store{conventionalStore, a.client}, nil
-	}
-	return Store{}, fmt.Errorf("the app %s has several state stores: choose one of %s with --store", a.ID, strings.Join(names, ", "))
+	return Store{name, a.app.Client}, nil
 }
 
 // Query asks for a page of keys.
