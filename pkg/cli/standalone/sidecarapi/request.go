@@ -31,6 +31,9 @@ type request struct {
 	header       http.Header
 	// body is JSON, unless header has a content type.
 	body []byte
+	// stream replaces body, unless it is nil. It has size bytes.
+	stream io.Reader
+	size   int64
 	// group is the route's group in the API lists. If it is "", the status 404 does not mean a missing route.
 	group string
 	// patient lifts AnswerTimeout, for a request that waits for the app.
@@ -69,6 +72,9 @@ func (c Client) send(ctx context.Context, r request) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, r.method, "http://"+cmp.Or(c.host, "localhost")+r.path, bytes.NewReader(r.body))
 	if err != nil {
 		return nil, err
+	}
+	if r.stream != nil && r.size > 0 {
+		req.Body, req.GetBody, req.ContentLength = io.NopCloser(r.stream), nil, r.size
 	}
 	if introspection.Marked(ctx) {
 		req.Header.Set(introspection.Header, "1")
@@ -116,6 +122,23 @@ func (c Client) call(ctx context.Context, r request, answer any) (response, erro
 		return response{}, fmt.Errorf("read the sidecar's response: %w", err)
 	}
 	return response{res.Header, body}, nil
+}
+
+// Stream sends a request whose body, which may be nil, has size bytes. It returns a successful response, whose body
+// the caller closes, and has no timeout. group is that of the route in the API lists. The error wraps ErrNoRoute if
+// the sidecar lacks the route.
+func (c Client) Stream(ctx context.Context, group, method, path string, body io.Reader, size int64) (*http.Response, error) {
+	r := request{method: method, path: path, stream: body, size: size, group: group}
+	res, err := c.send(ctx, r)
+	if err != nil || res.StatusCode < http.StatusMultipleChoices {
+		return res, err
+	}
+	defer res.Body.Close()
+	refusal := readRefusal(res)
+	if strings.HasSuffix(refusal.code, "NOT_FOUND") { // the route exists, and what its path names does not
+		return nil, refusal
+	}
+	return nil, r.explain(refusal)
 }
 
 var errNoAnswer = fmt.Errorf("the sidecar has not responded within %s", AnswerTimeout)
