@@ -18,6 +18,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/pgpool"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/pgschema"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/fulltext"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/sqlsearch"
@@ -202,4 +203,27 @@ func (s *store) Delete(ctx context.Context, index string, ids []string, _ storea
 			(SELECT id FROM {documents} WHERE index_n = $1 AND id = ANY ($2::text[]) ORDER BY id FOR UPDATE)`), n, ids)
 	}
 	return search.Written{}, err
+}
+
+// DeleteMatching implements search.Driver.
+func (s *store) DeleteMatching(ctx context.Context, index string, f *filter.Expr, w storeapi.Write) (search.Written, error) {
+	return sqlsearch.DeleteMatching(ctx, s, index, f, w)
+}
+
+// List implements search.Driver. The cursor is an ID.
+func (s *store) List(ctx context.Context, index, cursor string, limit int) ([]search.Document, string, error) {
+	n, err := s.number(ctx, index)
+	if err != nil {
+		return nil, "", err
+	}
+	rows, err := s.pool.Query(ctx, s.sql("SELECT id, content, metadata FROM {documents} WHERE index_n = $1 AND id > $2 ORDER BY id LIMIT $3"), n, cursor, limit)
+	if err != nil {
+		return nil, "", err
+	}
+	var reader sqlsearch.Reader
+	documents, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (search.Document, error) { return reader.Scan(row) })
+	if err != nil || len(documents) < limit {
+		return documents, "", err
+	}
+	return documents, documents[limit-1].ID, nil
 }

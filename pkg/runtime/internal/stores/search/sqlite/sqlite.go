@@ -12,6 +12,7 @@ import (
 
 	"github.com/dapr/components-contrib/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/fulltext"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/sqlsearch"
@@ -238,4 +239,27 @@ func (s *store) Delete(ctx context.Context, index string, ids []string, _ storea
 func (t tables) delete(ctx context.Context, ids []string) error {
 	_, err := t.ExecContext(ctx, t.sql("DELETE FROM {words} WHERE rowid IN (SELECT n"+withIDs+"); DELETE"+withIDs), sqlsearch.JSON(ids))
 	return err
+}
+
+// DeleteMatching implements search.Driver.
+func (s *store) DeleteMatching(ctx context.Context, index string, f *filter.Expr, w storeapi.Write) (search.Written, error) {
+	return sqlsearch.DeleteMatching(ctx, s, index, f, w)
+}
+
+// List implements search.Driver. The cursor is the number of a row.
+func (s *store) List(ctx context.Context, index, cursor string, limit int) (documents []search.Document, next string, err error) {
+	err = within(ctx, s.file.Read, index, func(t tables) error {
+		var reader sqlsearch.Reader
+		documents = nil
+		const query = "SELECT id, content, metadata, n FROM {documents} WHERE n > CAST(? AS INTEGER) ORDER BY n LIMIT ?"
+		return t.each(ctx, query, []any{cursor, limit}, func(rows *sql.Rows) error {
+			d, err := reader.Scan(rows, &next)
+			documents = append(documents, d)
+			return err
+		})
+	})
+	if len(documents) < limit {
+		next = ""
+	}
+	return documents, next, err
 }

@@ -2,6 +2,7 @@
 package sqlsearch
 
 import (
+	"context"
 	"encoding/json"
 	"strings"
 
@@ -9,8 +10,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/fulltext"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
 )
 
 const (
@@ -97,4 +100,19 @@ func Page(q search.Query, hits []search.Hit, count func(*int) error) (search.Pag
 	}
 	page.Total = uint64(total)
 	return page, nil
+}
+
+// DeleteMatching deletes one page of the documents that pass a filter.
+func DeleteMatching(ctx context.Context, d search.Driver, index string, f *filter.Expr, w storeapi.Write) (search.Written, error) {
+	page, err := d.Search(ctx, index, search.Query{Filter: f, Limit: MaxCounted})
+	if err != nil || len(page.Hits) == 0 {
+		return search.Written{}, err
+	}
+	ids := make([]string, len(page.Hits))
+	for i, hit := range page.Hits {
+		ids[i] = hit.ID
+	}
+	written, err := d.Delete(ctx, index, ids, w)
+	written.More = page.More
+	return written, err
 }
