@@ -21,6 +21,8 @@ type Write struct {
 	Wait time.Duration
 	// ContinueAsync makes such a driver report a queued write after Wait. Without it, the context ends after Wait.
 	ContinueAsync bool
+	// Resume is the position that the previous call of DeleteMatching has returned, and empty in the first call.
+	Resume string
 }
 
 // ReadOptions checks the options of a write, which may be nil, against the request's deadline and the target's policy.

@@ -72,6 +72,9 @@ type Written struct {
 	Failed []Failure
 	// More says that DeleteMatching has deleted only a part of the matching records, so the Block calls it again.
 	More bool
+	// Resume is where that call goes on. The Block must pass it as storeapi.Write.Resume, because a part of a large
+	// collection may have no matching record.
+	Resume string
 }
 
 // Failure is a record that was not written. Err has a gRPC status.
