@@ -12,23 +12,25 @@ import (
 
 	"github.com/dapr/components-contrib/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/internal/exact"
 )
+
+// collectionBytes is the memory of an empty collection, without its name.
+const collectionBytes = 300
 
 type store struct {
 	log   *slog.Logger
 	limit exact.Limit
 	queue *queue // nil without indexingDelay
 
-	mu          sync.RWMutex
+	mu          sync.RWMutex // a query does not hold it while it scans
 	collections map[string]*collection
+	bytes       int64 // of all collections
 }
 
 type collection struct {
-	*exact.Collection
-	bytes int64
+	*exact.Collection // nil once it is deleted
 }
 
 // New returns a driver without collections.
@@ -42,18 +44,20 @@ func (*store) GetComponentMetadata() metadata.MetadataMap {
 }
 
 func (s *store) Init(ctx context.Context, settings metadata.Base) (err error) {
+	maxMemory, _ := settings.GetProperty("maxMemory")
+	if s.limit, err = exact.ParseLimit(maxMemory); err != nil {
+		return err
+	}
 	if setting, _ := settings.GetProperty("indexingDelay"); setting != "" {
 		delay, err := time.ParseDuration(setting)
 		if err != nil || delay < 0 {
 			return fmt.Errorf("indexingDelay is %q: use a duration such as 2s", setting)
 		}
 		if delay > 0 {
-			s.queue = startQueue(ctx, delay, s.log)
+			s.queue = startQueue(ctx, delay, int64(s.limit), s.log)
 		}
 	}
-	maxMemory, _ := settings.GetProperty("maxMemory")
-	s.limit, err = exact.ParseLimit(maxMemory)
-	return err
+	return nil
 }
 
 func (s *store) Close() error {
@@ -80,13 +84,18 @@ func (s *store) CreateCollection(_ context.Context, name string, shape vector.Sh
 	if s.collections[name] != nil {
 		return vector.CollectionExists(name)
 	}
-	s.collections[name] = &collection{Collection: exact.New(shape, 0)}
+	bytes := s.bytes + collectionBytes + int64(len(name))
+	if err := s.limit.Check(bytes); err != nil {
+		return err
+	}
+	s.bytes = bytes
+	s.collections[name] = &collection{exact.New(shape, 0)}
 	return nil
 }
 
 func (s *store) GetCollection(_ context.Context, name string) (vector.Info, error) {
 	return with(s, s.mu.RLocker(), name, func(c *collection) (vector.Info, error) {
-		return vector.Info{Shape: c.Shape, Records: uint64(c.Len()), Properties: exact.Properties(c.bytes)}, nil
+		return vector.Info{Shape: c.Shape, Records: uint64(c.Len()), Properties: exact.Properties(c.Bytes())}, nil
 	})
 }
 
@@ -99,78 +108,12 @@ func (s *store) ListCollections(context.Context) ([]string, error) {
 func (s *store) DeleteCollection(_ context.Context, name string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.collections[name] == nil {
+	c := s.collections[name]
+	if c == nil {
 		return vector.NoCollection(name)
 	}
+	s.bytes -= c.Bytes() + collectionBytes + int64(len(name))
+	c.Collection = nil // a queued write must not keep the records
 	delete(s.collections, name)
 	return nil
-}
-
-// write calls change with a collection, at once or through the queue.
-func (s *store) write(ctx context.Context, name string, w storeapi.Write, change func(*collection) (vector.Written, error)) (vector.Written, error) {
-	if s.queue == nil {
-		return with(s, &s.mu, name, change)
-	}
-	target, err := with(s, s.mu.RLocker(), name, func(c *collection) (*collection, error) { return c, nil })
-	if err != nil {
-		return vector.Written{}, err
-	}
-	return s.queue.write(ctx, w, func() (vector.Written, error) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return change(target) // not a later collection with the same name
-	})
-}
-
-func (s *store) Upsert(ctx context.Context, name string, records []vector.Record, w storeapi.Write) (vector.Written, error) {
-	return s.write(ctx, name, w, func(c *collection) (vector.Written, error) {
-		valid, failed := c.Accept(records)
-		var growth, stored int64
-		for _, r := range valid {
-			growth += exact.Size(r) - c.sizeOf(r.ID)
-		}
-		for _, other := range s.collections {
-			stored += other.bytes
-		}
-		if err := s.limit.Check(stored + growth); err != nil {
-			return vector.Written{}, err
-		}
-		for _, r := range valid {
-			c.Put(r)
-		}
-		c.bytes += growth
-		return vector.Written{Failed: failed}, nil
-	})
-}
-
-func (c *collection) sizeOf(id string) int64 {
-	if r, ok := c.Get(id); ok {
-		return exact.Size(r)
-	}
-	return 0
-}
-
-func (s *store) Delete(ctx context.Context, name string, ids []string, w storeapi.Write) (vector.Written, error) {
-	return s.write(ctx, name, w, func(c *collection) (vector.Written, error) {
-		for _, id := range ids {
-			c.bytes -= c.sizeOf(id)
-			c.Delete(id)
-		}
-		return vector.Written{}, nil
-	})
-}
-
-func (s *store) Get(_ context.Context, name string, ids []string, _ bool) ([]vector.Record, error) {
-	return with(s, s.mu.RLocker(), name, func(c *collection) (found []vector.Record, _ error) {
-		for _, id := range ids {
-			if r, ok := c.Get(id); ok {
-				found = append(found, r)
-			}
-		}
-		return found, nil
-	})
-}
-
-func (s *store) Query(ctx context.Context, name string, queries []vector.Query) ([]vector.Result, error) {
-	return with(s, s.mu.RLocker(), name, func(c *collection) ([]vector.Result, error) { return c.Query(ctx, queries) })
 }

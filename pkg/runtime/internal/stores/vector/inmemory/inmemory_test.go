@@ -47,3 +47,5 @@ func TestIndexingDelay(t *testing.T) {
 		require.Equal(t, []string{"a", "c"}, vectortest.IDs(s.Query(t, "c", vectortest.Near(1))))
 	})
 }
+
+func TestPages(t *testing.T) { vectortest.RunPages(t, vectortest.Spec("vector.in-memory", nil)) }

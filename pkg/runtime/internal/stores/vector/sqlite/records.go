@@ -39,7 +39,7 @@ func (s *store) Upsert(ctx context.Context, name string, records []vector.Record
 			c.records++
 			c.bytes += exact.Size(r)
 		}
-		if _, err := remove(ctx, tx, c, ids); err != nil {
+		if _, err := remove(ctx, tx, c, ids, c.revision); err != nil {
 			return nil, err
 		}
 		if c.bytes > before {
@@ -53,7 +53,7 @@ func (s *store) Upsert(ctx context.Context, name string, records []vector.Record
 }
 
 func (s *store) Delete(ctx context.Context, name string, ids []string, _ storeapi.Write) (vector.Written, error) {
-	return vector.Written{}, s.write(ctx, name, func(tx *sql.Tx, c *collection) ([]string, error) { return remove(ctx, tx, c, ids) })
+	return vector.Written{}, s.write(ctx, name, func(tx *sql.Tx, c *collection) ([]string, error) { return remove(ctx, tx, c, ids, c.revision) })
 }
 
 // write calls change with the collection in its next revision, and then stores the collection.
@@ -81,8 +81,8 @@ func (s *store) checkMemory(ctx context.Context, tx *sql.Tx, growth int64) error
 	return s.limit.Check(stored + growth)
 }
 
-// remove deletes the records that exist, subtracts them from c, and returns their IDs.
-func remove(ctx context.Context, tx *sql.Tx, c *collection, ids []string) (deleted []string, err error) {
+// remove deletes the records that exist and were written up to a revision, subtracts them from c, and returns their IDs.
+func remove(ctx context.Context, tx *sql.Tx, c *collection, ids []string, revision int64) (deleted []string, err error) {
 	err = each(ctx, tx, func(rows *sql.Rows) error {
 		var id string
 		var size int64
@@ -91,7 +91,7 @@ func remove(ctx context.Context, tx *sql.Tx, c *collection, ids []string) (delet
 		c.records--
 		c.bytes -= size
 		return err
-	}, "DELETE FROM vector_records WHERE collection = ?1"+listedIDs+" RETURNING id, bytes", c.id, asJSON(ids))
+	}, "DELETE FROM vector_records WHERE collection = ?1"+listedIDs+" AND +revision <= ?3 RETURNING id, bytes", c.id, asJSON(ids), revision) // the plus rules out the index of revisions
 	return deleted, err
 }
 
@@ -147,9 +147,13 @@ func scanRecord(rows *sql.Rows, dimensions int) (r vector.Record, metadataBytes 
 		err = json.Unmarshal(metadata, &r.Metadata)
 	}
 	if err != nil {
-		return r, 0, fmt.Errorf("the stored record %q is damaged: write it again, or delete it: %w", r.ID, err)
+		return r, 0, damaged(r.ID, err)
 	}
 	return r, len(metadata), nil
+}
+
+func damaged(id string, err error) error {
+	return fmt.Errorf("the stored record %q is damaged: write it again, or delete it: %w", id, err)
 }
 
 // decode is binary.Decode, which makes an indirect call for each value.

@@ -43,7 +43,7 @@ func (s *store) Query(ctx context.Context, name string, queries []vector.Query) 
 		r.mu.RLock()
 	}
 	defer r.mu.RUnlock()
-	return r.records.Query(ctx, queries)
+	return r.records.Prepare(queries).Run(ctx)
 }
 
 func (s *store) replicaOf(name string) *replica {

@@ -93,6 +93,9 @@ func within(ctx context.Context, transact func(context.Context, func(*sql.Tx) er
 	return err
 }
 
+// errEnough ends the loop of each without a failure.
+var errEnough = errors.New("no more rows are needed")
+
 // each calls do for every row of a query.
 func each(ctx context.Context, tx *sql.Tx, do func(*sql.Rows) error, query string, args ...any) error {
 	rows, err := tx.QueryContext(ctx, query, args...)
@@ -101,7 +104,10 @@ func each(ctx context.Context, tx *sql.Tx, do func(*sql.Rows) error, query strin
 	}
 	defer rows.Close()
 	for rows.Next() {
-		if err := do(rows); err != nil {
+		switch err := do(rows); {
+		case errors.Is(err, errEnough):
+			return nil
+		case err != nil:
 			return err
 		}
 	}

@@ -134,3 +134,8 @@ func TestALowerLimitRefusesToLoadUntilRecordsAreDeleted(t *testing.T) {
 	reader.Delete(t, "cars", "large")
 	require.Equal(t, []string{"small"}, vectortest.IDs(reader.Query(t, "cars", vectortest.Near(1))))
 }
+
+func TestPages(t *testing.T) {
+	t.Parallel()
+	vectortest.RunPages(t, vectortest.Spec(typ, newFile(t)))
+}

@@ -14,9 +14,43 @@ import (
 // stride is how many records are ranked between two checks of the context.
 const stride = 1024
 
+// Search is a batch of queries with a snapshot of their collection.
+type Search struct {
+	snapshot table
+	queries  []vector.Query
+	results  []vector.Result
+}
+
+// Prepare returns the search for queries. It does not scan, so the caller can hold a lock.
+func (c *Collection) Prepare(queries []vector.Query) *Search {
+	s := &Search{snapshot: c.table}
+	for _, given := range queries {
+		q, err := c.Resolve(given, func(id string) []float32 {
+			r, _ := c.Get(id)
+			return r.Values
+		})
+		s.queries = append(s.queries, q)
+		s.results = append(s.results, vector.Result{Metric: q.Metric, Err: err})
+	}
+	return s
+}
+
+// Run does the work of vector.Driver's method Query. It needs no lock, and sees no write that followed Prepare.
+func (s *Search) Run(ctx context.Context) (_ []vector.Result, err error) {
+	for i, q := range s.queries {
+		if s.results[i].Err != nil {
+			continue
+		}
+		if s.results[i].Matches, err = s.snapshot.scan(ctx, q); err != nil {
+			return nil, err
+		}
+	}
+	return s.results, nil
+}
+
 type candidate struct {
 	rank   float32 // higher is closer
-	record *vector.Record
+	record *entry
 }
 
 func (c candidate) beats(other candidate) bool {
@@ -24,22 +58,22 @@ func (c candidate) beats(other candidate) bool {
 }
 
 // scan returns the closest records for a resolved query. It evaluates the filter only for those that are close enough.
-func (c *Collection) scan(ctx context.Context, q vector.Query) ([]vector.Match, error) {
+func (t *table) scan(ctx context.Context, q vector.Query) ([]vector.Match, error) {
 	best := make([]candidate, 0, q.TopK+1) // the closest is first
-	buffer := make([]float32, min(stride, c.Len()))
-	for start := 0; start < c.Len(); start += stride {
+	buffer := make([]float32, min(stride, len(t.entries)))
+	for start := 0; start < len(t.entries); start += stride {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		ranks := buffer[:min(stride, c.Len()-start)]
-		c.rank(ranks, start, q)
+		ranks := buffer[:min(stride, len(t.entries)-start)]
+		t.rank(ranks, start, q)
 		for i, rank := range ranks {
-			next := candidate{rank, &c.records[start+i]}
+			next := candidate{rank, t.entries[start+i]}
 			if len(best) == q.TopK && !next.beats(best[q.TopK-1]) {
 				continue
 			}
-			hasNoScore := q.Metric == vector.Cosine && c.norms[start+i] < vector.MinCosineNorm
-			if hasNoScore || !q.Filter.Match(next.record.Metadata) {
+			hasNoScore := q.Metric == vector.Cosine && t.norms[start+i] < vector.MinCosineNorm
+			if hasNoScore || !t.has(next.record) || !q.Filter.Match(next.record.Metadata) {
 				continue
 			}
 			at := sort.Search(len(best), func(j int) bool { return next.beats(best[j]) })
@@ -49,14 +83,14 @@ func (c *Collection) scan(ctx context.Context, q vector.Query) ([]vector.Match, 
 	}
 	matches := make([]vector.Match, len(best))
 	for i, found := range best {
-		matches[i] = vector.Match{Record: *found.record, Score: score(q.Metric, q.Values, found.record.Values)}
+		matches[i] = vector.Match{Record: found.record.Record, Score: score(q.Metric, q.Values, found.record.Values)}
 	}
 	return matches, nil
 }
 
 // rank fills ranks for the records from start on.
-func (c *Collection) rank(ranks []float32, start int, q vector.Query) {
-	rows := c.values[start : start+len(ranks)]
+func (t *table) rank(ranks []float32, start int, q vector.Query) {
+	rows := t.values[start : start+len(ranks)]
 	if q.Metric == vector.Euclidean {
 		for i, row := range rows {
 			ranks[i] = -f32.EuclideanDistance(row, q.Values)
@@ -66,7 +100,7 @@ func (c *Collection) rank(ranks []float32, start int, q vector.Query) {
 	f32.DotProductBatch(ranks, rows, q.Values)
 	if q.Metric == vector.Cosine {
 		for i := range ranks {
-			ranks[i] /= max(c.norms[start+i], vector.MinCosineNorm)
+			ranks[i] /= max(t.norms[start+i], vector.MinCosineNorm)
 		}
 	}
 }
