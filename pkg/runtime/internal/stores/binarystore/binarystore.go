@@ -3,6 +3,7 @@
 package binarystore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -92,18 +93,16 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (*store, err
 		}
 		s.prefix = prefix + "/"
 	}
-	var err error
-	s.Driver, err = component.Open(&Drivers, spec, b.log, "binary store", func(d Driver, base metadata.Base) (err error) {
-		if err := d.Init(ctx, base); err != nil {
-			return err
-		}
-		maxSize, _ := spec.Property("maxSize")
-		s.maxSize, err = ParseSize("maxSize", maxSize, d.MaxSize())
-		return err
-	})
+	setting, _ := spec.Property("maxSize")
+	maxSize, err := ParseSize("maxSize", setting, 0)
+	if err != nil {
+		return nil, fmt.Errorf("binary store %s: %w", spec.Name, err)
+	}
+	s.Driver, err = component.Open(&Drivers, spec, b.log, "binary store", func(d Driver, base metadata.Base) error { return d.Init(ctx, base) })
 	if err != nil {
 		return nil, err
 	}
+	s.maxSize = cmp.Or(maxSize, s.Driver.MaxSize())
 	s.disposable = testhooks.Disposable(b.hooks, spec)
 	s.target = outbound.ToComponent(b.rules, spec, true, b.metrics.Of(spec.Name))
 	s.target.Final = func(err error) bool { return errors.Is(err, ErrFull) } // a breaker must not stop the deletes that make room

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 )
 
 // maxResponseBytes limits one response of the server.
@@ -71,6 +72,9 @@ func (c *client) Init(ctx context.Context, base metadata.Base) error {
 		},
 		// Another server must not get the key or the documents.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	if err := dryrun.Stop(ctx); err != nil {
+		return err
 	}
 	return c.call(ctx, http.MethodGet, "health", nil, nil)
 }

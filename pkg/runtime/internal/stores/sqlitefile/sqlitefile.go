@@ -22,6 +22,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/system/sqliteguard"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/lostfiles"
 )
 
@@ -63,6 +64,9 @@ func New(ctx context.Context, connectionString string, format Format) (*File, er
 	}
 	if path == "" || path == ":memory:" || query != "" {
 		return nil, fmt.Errorf("set connectionString to the path of a file, without options, or use the type %s.in-memory", format.Name)
+	}
+	if err := dryrun.Stop(ctx); err != nil {
+		return nil, err
 	}
 	path, err := filepath.Abs(path)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/api/googleapi"
 	"google.golang.org/api/option"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/watchhttp"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore"
 )
@@ -80,6 +81,9 @@ func (s *store) Init(ctx context.Context, md metadata.Base) (err error) {
 			return err
 		}
 		options = append(options, option.WithAuthCredentialsJSON(option.ServiceAccount, key))
+	}
+	if err := dryrun.Stop(ctx); err != nil {
+		return err
 	}
 	// The client keeps its context to renew tokens.
 	if s.client, err = storage.NewClient(context.WithoutCancel(ctx), options...); err != nil {

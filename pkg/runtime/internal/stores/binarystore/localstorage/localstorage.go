@@ -20,6 +20,7 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
@@ -40,13 +41,16 @@ type store struct {
 func New(log *slog.Logger) binarystore.Driver { return &store{log: log} }
 
 // Init implements binarystore.Driver. It creates nothing.
-func (s *store) Init(_ context.Context, md metadata.Base) error {
+func (s *store) Init(ctx context.Context, md metadata.Base) error {
 	var c settings
 	if err := kitmetadata.DecodeMetadata(md.Properties, &c); err != nil {
 		return err
 	}
 	if c.RootPath == "" {
 		return errors.New("rootPath is missing: name the directory for the files")
+	}
+	if err := dryrun.Stop(ctx); err != nil {
+		return err
 	}
 	root, err := filepath.Abs(c.RootPath)
 	if err != nil {

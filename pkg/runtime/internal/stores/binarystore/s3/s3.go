@@ -24,6 +24,7 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -88,6 +89,9 @@ func (s *store) Init(ctx context.Context, md metadata.Base) (err error) {
 			scheme = "http://"
 		}
 		c.Endpoint = scheme + c.Endpoint
+	}
+	if err := dryrun.Stop(ctx); err != nil {
+		return err
 	}
 	config, err := contribaws.NewConfig(ctx, auth.Options{
 		Logger: telemetry.ForDriver(s.log), Properties: md.Properties, Region: c.Region, Endpoint: c.Endpoint,
