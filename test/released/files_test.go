@@ -3,6 +3,7 @@
 package released
 
 import (
+	"encoding/json"
 	"net/http"
 	"strings"
 
@@ -41,10 +42,35 @@ func (s *sidecar) checkAndChangeFiles() {
 		assert.True(s.t, got == want, "%s has %d bytes, and begins with %.20q", name, len(got), got) //nolint:testifylint // Equal would print the large file
 		assert.Equal(s.t, http.StatusConflict, s.try(http.MethodPost, files+name, "new").status, name)
 	}
+	if *record == "" {
+		s.checkListings()
+	}
 	assert.Equal(s.t, "of Ann", s.call(http.MethodGet, files+"binarystore/tenants/ann/notes/today.txt", "").body)
 	assert.Equal(s.t, http.StatusNotFound, s.try(http.MethodGet, files+"binarystore/deleted", "").status)
 	s.call(http.MethodPut, files+"binarystore/notes/today.txt", "buy coffee")
 	s.call(http.MethodDelete, files+"binarystore/empty", "")
+}
+
+// checkListings finds the files of a release that could not list them.
+func (s *sidecar) checkListings() {
+	want := map[string]int{"binarystore/tenants/ann/notes/today.txt": len("of Ann")}
+	for name, content := range storedFiles {
+		want[name] = len(content)
+	}
+	got := make(map[string]int)
+	for _, store := range []string{"binarystore", "prefixed"} {
+		var page struct {
+			Files []struct {
+				Name string
+				Size int
+			}
+		}
+		assert.NoError(s.t, json.Unmarshal([]byte(s.call(http.MethodGet, files+store, "").body), &page))
+		for _, file := range page.Files {
+			got[store+"/"+file.Name] = file.Size
+		}
+	}
+	assert.Equal(s.t, want, got)
 }
 
 func (s *sidecar) checkChangedFiles() {

@@ -388,6 +388,188 @@ func (*DeleteBinaryFileResponseAlpha1) Descriptor() ([]byte, []int) {
 	return file_dapr_proto119_binarystore_proto_rawDescGZIP(), []int{6}
 }
 
+type ListBinaryFilesRequestAlpha1 struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	ComponentName     string                 `protobuf:"bytes,1,opt,name=component_name,json=componentName,proto3" json:"component_name,omitempty"`
+	Prefix            string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	PageSize          uint32                 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	ContinuationToken string                 `protobuf:"bytes,4,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ListBinaryFilesRequestAlpha1) Reset() {
+	*x = ListBinaryFilesRequestAlpha1{}
+	mi := &file_dapr_proto119_binarystore_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListBinaryFilesRequestAlpha1) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListBinaryFilesRequestAlpha1) ProtoMessage() {}
+
+func (x *ListBinaryFilesRequestAlpha1) ProtoReflect() protoreflect.Message {
+	mi := &file_dapr_proto119_binarystore_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListBinaryFilesRequestAlpha1.ProtoReflect.Descriptor instead.
+func (*ListBinaryFilesRequestAlpha1) Descriptor() ([]byte, []int) {
+	return file_dapr_proto119_binarystore_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ListBinaryFilesRequestAlpha1) GetComponentName() string {
+	if x != nil {
+		return x.ComponentName
+	}
+	return ""
+}
+
+func (x *ListBinaryFilesRequestAlpha1) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *ListBinaryFilesRequestAlpha1) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListBinaryFilesRequestAlpha1) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+type ListBinaryFilesResponseAlpha1 struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Files []*BinaryFile          `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`
+	// It is empty on the last page.
+	ContinuationToken string `protobuf:"bytes,2,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	// These describe what the store has, but cannot list as a file.
+	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListBinaryFilesResponseAlpha1) Reset() {
+	*x = ListBinaryFilesResponseAlpha1{}
+	mi := &file_dapr_proto119_binarystore_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListBinaryFilesResponseAlpha1) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListBinaryFilesResponseAlpha1) ProtoMessage() {}
+
+func (x *ListBinaryFilesResponseAlpha1) ProtoReflect() protoreflect.Message {
+	mi := &file_dapr_proto119_binarystore_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListBinaryFilesResponseAlpha1.ProtoReflect.Descriptor instead.
+func (*ListBinaryFilesResponseAlpha1) Descriptor() ([]byte, []int) {
+	return file_dapr_proto119_binarystore_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ListBinaryFilesResponseAlpha1) GetFiles() []*BinaryFile {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *ListBinaryFilesResponseAlpha1) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+func (x *ListBinaryFilesResponseAlpha1) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+type BinaryFile struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Size          int64                  `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BinaryFile) Reset() {
+	*x = BinaryFile{}
+	mi := &file_dapr_proto119_binarystore_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BinaryFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BinaryFile) ProtoMessage() {}
+
+func (x *BinaryFile) ProtoReflect() protoreflect.Message {
+	mi := &file_dapr_proto119_binarystore_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BinaryFile.ProtoReflect.Descriptor instead.
+func (*BinaryFile) Descriptor() ([]byte, []int) {
+	return file_dapr_proto119_binarystore_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *BinaryFile) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BinaryFile) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
 var File_dapr_proto119_binarystore_proto protoreflect.FileDescriptor
 
 const file_dapr_proto119_binarystore_proto_rawDesc = "" +
@@ -412,11 +594,25 @@ const file_dapr_proto119_binarystore_proto_rawDesc = "" +
 	"\x1dDeleteBinaryFileRequestAlpha1\x12%\n" +
 	"\x0ecomponent_name\x18\x01 \x01(\tR\rcomponentName\x12\x1b\n" +
 	"\tfile_name\x18\x02 \x01(\tR\bfileName\" \n" +
-	"\x1eDeleteBinaryFileResponseAlpha12\xf6\x02\n" +
+	"\x1eDeleteBinaryFileResponseAlpha1\"\xa9\x01\n" +
+	"\x1cListBinaryFilesRequestAlpha1\x12%\n" +
+	"\x0ecomponent_name\x18\x01 \x01(\tR\rcomponentName\x12\x16\n" +
+	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1b\n" +
+	"\tpage_size\x18\x03 \x01(\rR\bpageSize\x12-\n" +
+	"\x12continuation_token\x18\x04 \x01(\tR\x11continuationToken\"\x9e\x01\n" +
+	"\x1dListBinaryFilesResponseAlpha1\x122\n" +
+	"\x05files\x18\x01 \x03(\v2\x1c.dapr.added.v1_19.BinaryFileR\x05files\x12-\n" +
+	"\x12continuation_token\x18\x02 \x01(\tR\x11continuationToken\x12\x1a\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"4\n" +
+	"\n" +
+	"BinaryFile\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size2\xf0\x03\n" +
 	"\vBinaryStore\x12t\n" +
 	"\x13SetBinaryFileAlpha1\x12,.dapr.added.v1_19.SetBinaryFileRequestAlpha1\x1a-.dapr.added.v1_19.SetBinaryFileResponseAlpha1(\x01\x12t\n" +
 	"\x13GetBinaryFileAlpha1\x12,.dapr.added.v1_19.GetBinaryFileRequestAlpha1\x1a-.dapr.added.v1_19.GetBinaryFileResponseAlpha10\x01\x12{\n" +
-	"\x16DeleteBinaryFileAlpha1\x12/.dapr.added.v1_19.DeleteBinaryFileRequestAlpha1\x1a0.dapr.added.v1_19.DeleteBinaryFileResponseAlpha1b\x06proto3"
+	"\x16DeleteBinaryFileAlpha1\x12/.dapr.added.v1_19.DeleteBinaryFileRequestAlpha1\x1a0.dapr.added.v1_19.DeleteBinaryFileResponseAlpha1\x12x\n" +
+	"\x15ListBinaryFilesAlpha1\x12..dapr.added.v1_19.ListBinaryFilesRequestAlpha1\x1a/.dapr.added.v1_19.ListBinaryFilesResponseAlpha1b\x06proto3"
 
 var (
 	file_dapr_proto119_binarystore_proto_rawDescOnce sync.Once
@@ -430,7 +626,7 @@ func file_dapr_proto119_binarystore_proto_rawDescGZIP() []byte {
 	return file_dapr_proto119_binarystore_proto_rawDescData
 }
 
-var file_dapr_proto119_binarystore_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_dapr_proto119_binarystore_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_dapr_proto119_binarystore_proto_goTypes = []any{
 	(*SetBinaryFileRequestAlpha1)(nil),        // 0: dapr.added.v1_19.SetBinaryFileRequestAlpha1
 	(*SetBinaryFileRequestInitialAlpha1)(nil), // 1: dapr.added.v1_19.SetBinaryFileRequestInitialAlpha1
@@ -439,23 +635,29 @@ var file_dapr_proto119_binarystore_proto_goTypes = []any{
 	(*GetBinaryFileResponseAlpha1)(nil),       // 4: dapr.added.v1_19.GetBinaryFileResponseAlpha1
 	(*DeleteBinaryFileRequestAlpha1)(nil),     // 5: dapr.added.v1_19.DeleteBinaryFileRequestAlpha1
 	(*DeleteBinaryFileResponseAlpha1)(nil),    // 6: dapr.added.v1_19.DeleteBinaryFileResponseAlpha1
-	(*v1.StreamPayload)(nil),                  // 7: dapr.proto.common.v1.StreamPayload
+	(*ListBinaryFilesRequestAlpha1)(nil),      // 7: dapr.added.v1_19.ListBinaryFilesRequestAlpha1
+	(*ListBinaryFilesResponseAlpha1)(nil),     // 8: dapr.added.v1_19.ListBinaryFilesResponseAlpha1
+	(*BinaryFile)(nil),                        // 9: dapr.added.v1_19.BinaryFile
+	(*v1.StreamPayload)(nil),                  // 10: dapr.proto.common.v1.StreamPayload
 }
 var file_dapr_proto119_binarystore_proto_depIdxs = []int32{
-	1, // 0: dapr.added.v1_19.SetBinaryFileRequestAlpha1.initial_request:type_name -> dapr.added.v1_19.SetBinaryFileRequestInitialAlpha1
-	7, // 1: dapr.added.v1_19.SetBinaryFileRequestAlpha1.payload:type_name -> dapr.proto.common.v1.StreamPayload
-	7, // 2: dapr.added.v1_19.GetBinaryFileResponseAlpha1.payload:type_name -> dapr.proto.common.v1.StreamPayload
-	0, // 3: dapr.added.v1_19.BinaryStore.SetBinaryFileAlpha1:input_type -> dapr.added.v1_19.SetBinaryFileRequestAlpha1
-	3, // 4: dapr.added.v1_19.BinaryStore.GetBinaryFileAlpha1:input_type -> dapr.added.v1_19.GetBinaryFileRequestAlpha1
-	5, // 5: dapr.added.v1_19.BinaryStore.DeleteBinaryFileAlpha1:input_type -> dapr.added.v1_19.DeleteBinaryFileRequestAlpha1
-	2, // 6: dapr.added.v1_19.BinaryStore.SetBinaryFileAlpha1:output_type -> dapr.added.v1_19.SetBinaryFileResponseAlpha1
-	4, // 7: dapr.added.v1_19.BinaryStore.GetBinaryFileAlpha1:output_type -> dapr.added.v1_19.GetBinaryFileResponseAlpha1
-	6, // 8: dapr.added.v1_19.BinaryStore.DeleteBinaryFileAlpha1:output_type -> dapr.added.v1_19.DeleteBinaryFileResponseAlpha1
-	6, // [6:9] is the sub-list for method output_type
-	3, // [3:6] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	1,  // 0: dapr.added.v1_19.SetBinaryFileRequestAlpha1.initial_request:type_name -> dapr.added.v1_19.SetBinaryFileRequestInitialAlpha1
+	10, // 1: dapr.added.v1_19.SetBinaryFileRequestAlpha1.payload:type_name -> dapr.proto.common.v1.StreamPayload
+	10, // 2: dapr.added.v1_19.GetBinaryFileResponseAlpha1.payload:type_name -> dapr.proto.common.v1.StreamPayload
+	9,  // 3: dapr.added.v1_19.ListBinaryFilesResponseAlpha1.files:type_name -> dapr.added.v1_19.BinaryFile
+	0,  // 4: dapr.added.v1_19.BinaryStore.SetBinaryFileAlpha1:input_type -> dapr.added.v1_19.SetBinaryFileRequestAlpha1
+	3,  // 5: dapr.added.v1_19.BinaryStore.GetBinaryFileAlpha1:input_type -> dapr.added.v1_19.GetBinaryFileRequestAlpha1
+	5,  // 6: dapr.added.v1_19.BinaryStore.DeleteBinaryFileAlpha1:input_type -> dapr.added.v1_19.DeleteBinaryFileRequestAlpha1
+	7,  // 7: dapr.added.v1_19.BinaryStore.ListBinaryFilesAlpha1:input_type -> dapr.added.v1_19.ListBinaryFilesRequestAlpha1
+	2,  // 8: dapr.added.v1_19.BinaryStore.SetBinaryFileAlpha1:output_type -> dapr.added.v1_19.SetBinaryFileResponseAlpha1
+	4,  // 9: dapr.added.v1_19.BinaryStore.GetBinaryFileAlpha1:output_type -> dapr.added.v1_19.GetBinaryFileResponseAlpha1
+	6,  // 10: dapr.added.v1_19.BinaryStore.DeleteBinaryFileAlpha1:output_type -> dapr.added.v1_19.DeleteBinaryFileResponseAlpha1
+	8,  // 11: dapr.added.v1_19.BinaryStore.ListBinaryFilesAlpha1:output_type -> dapr.added.v1_19.ListBinaryFilesResponseAlpha1
+	8,  // [8:12] is the sub-list for method output_type
+	4,  // [4:8] is the sub-list for method input_type
+	4,  // [4:4] is the sub-list for extension type_name
+	4,  // [4:4] is the sub-list for extension extendee
+	0,  // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_dapr_proto119_binarystore_proto_init() }
@@ -474,7 +676,7 @@ func file_dapr_proto119_binarystore_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dapr_proto119_binarystore_proto_rawDesc), len(file_dapr_proto119_binarystore_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -22,6 +23,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
@@ -50,6 +52,20 @@ func TestHTTP(t *testing.T) {
 		{"DELETE", "files/a", "", 204, ""},
 		{"PUT", "files/dir%2Fb+c%20100%25", "nested", 204, ""},
 		{"GET", "files/dir/b%2Bc%20100%25", "", 200, "nested"},
+		{"GET", "files", "", 200, `{"files":[{"name":"dir/b+c 100%","size":6}]}`},
+		{"GET", "files?prefix=dir%2Fb%2B&pageSize=99999999999&continuationToken=", "", 200, `"size":6`},
+		{"GET", "files?prefix=other", "", 200, `{"files":[]}`},
+		{"GET", "files?prefx=other", "", 400, `\"prefx\" is unknown`},
+		{"GET", "files?prefix=&prefix=other", "", 400, "repeated"},
+		{"GET", "files?prefix=100%", "", 400, "percent-encoded"},
+		{"GET", "files?prefix=a;b", "", 400, "percent-encoded"},
+		{"GET", "files?pageSize=-1", "", 400, "pageSize"},
+		{"GET", "files?continuationToken=x", "", 400, "continuation token"},
+		{"GET", "files/", "", 400, "it is empty"},
+		{"GET", "files/.", "", 400, "invalid file name"},
+		{"GET", "files/a/..", "", 400, "invalid file name"},
+		{"GET", "files/../files", "", 400, "invalid file name"},
+		{"GET", "other", "", 400, "ERR_BINARY_STORE_NOT_FOUND"},
 		{"GET", "other/a", "", 400, "ERR_BINARY_STORE_NOT_FOUND"},
 		{"PUT", "files/", "", 400, "it is empty"},
 		{"PUT", "files/a/", "", 400, "invalid file name"},
@@ -64,9 +80,32 @@ func TestHTTP(t *testing.T) {
 		server.ServeHTTP(w, httptest.NewRequest(step.method, base+step.path, strings.NewReader(step.body)))
 		require.Equal(t, step.status, w.Code, "%s %s: %s", step.method, step.path, w.Body)
 		require.Contains(t, w.Body.String(), step.response)
-		if w.Code == http.StatusOK {
+		if w.Code == http.StatusOK && strings.HasPrefix(step.path, "files/") {
 			require.Equal(t, "application/octet-stream", w.Header().Get("Content-Type"))
 		}
+	}
+}
+
+func TestPageSizes(t *testing.T) {
+	s, _ := openFaulty(t, nil)
+	for i := range 1001 {
+		require.NoError(t, s.Put(t.Context(), strconv.Itoa(i), strings.NewReader("")))
+	}
+	for asked, want := range map[uint32]int{0: 100, 7: 7, 5000: 1000} {
+		page, err := s.List(t.Context(), binarystore.Listing{Store: files, PageSize: asked})
+		require.NoError(t, err)
+		require.Len(t, page.Files, want)
+		require.NotEmpty(t, page.Next)
+	}
+}
+
+func TestAPIListsApplyToAllRoutes(t *testing.T) {
+	s, _ := openFaulty(t, nil)
+	rules := func(name string) []apifilter.Rule { return []apifilter.Rule{{Name: name, Version: "v1alpha1"}} }
+	for _, route := range s.Routes() {
+		require.True(t, apifilter.Filter{Allowed: rules("binarystore")}.Allows(route.Operation()), route.Name)
+		require.False(t, apifilter.Filter{Allowed: rules("state")}.Allows(route.Operation()), route.Name)
+		require.False(t, apifilter.Filter{Denied: rules("binarystore")}.Allows(route.Operation()), route.Name)
 	}
 }
 
@@ -224,6 +263,16 @@ func TestGRPC(t *testing.T) {
 		}
 		_, err = get("a", 6*time.Minute)
 		require.ErrorContains(t, err, "no data")
+
+		list := &proto119.ListBinaryFilesRequestAlpha1{ComponentName: files, PageSize: 1}
+		for _, want := range []binarystore.Entry{{Name: "a", Size: 3 << 20}, {Name: "empty"}} {
+			page := new(proto119.ListBinaryFilesResponseAlpha1)
+			require.NoError(t, conn.Invoke(t.Context(), service+"ListBinaryFilesAlpha1", list, page))
+			require.Len(t, page.GetFiles(), 1)
+			require.Equal(t, want, binarystore.Entry{Name: page.GetFiles()[0].GetName(), Size: page.GetFiles()[0].GetSize()})
+			list.ContinuationToken = page.GetContinuationToken()
+		}
+		require.Empty(t, list.GetContinuationToken())
 
 		require.Equal(t, codes.OK, remove(files, "a"))
 		require.Equal(t, codes.NotFound, remove(files, "a"))

@@ -32,6 +32,7 @@ const (
 	opSet = iota
 	opGet
 	opDelete
+	opList
 )
 
 // Options configures a Block. Only Namespace and Hooks are optional.
@@ -46,7 +47,7 @@ type Options struct {
 	Hooks testhooks.Hooks
 }
 
-// Block writes, reads and deletes files. All errors of its operations are *apierror.Error. It is safe for concurrent use.
+// Block writes, reads, lists and deletes files. All errors of its operations are *apierror.Error. It is safe for concurrent use.
 type Block struct {
 	hooks   testhooks.Hooks
 	rules   *resiliency.Rules
@@ -75,7 +76,7 @@ type store struct {
 func New(o Options) *Block {
 	b := &Block{
 		hooks: o.Hooks, rules: o.Rules, log: telemetry.Scope(o.Log, "dapr.runtime.binarystore"),
-		metrics: telemetry.NewComponentMetrics(o.Metrics, group, o.Namespace, "set", "get", "delete"),
+		metrics: telemetry.NewComponentMetrics(o.Metrics, group, o.Namespace, "set", "get", "delete", "list"),
 	}
 	b.stores = component.NewSet(component.Kind[*store]{Category: group, Check: Drivers.Check, Open: b.openStore, Log: b.log})
 	return b
@@ -123,11 +124,20 @@ func (b *Block) Delete(ctx context.Context, storeName, name string) error {
 	return explain(err, errDelete, storeName, name)
 }
 
-// open checks a request, and returns its store, which the caller must release.
-func (b *Block) open(storeName, name string) (*component.Instance[*store], error) {
+// acquire returns a store, which the caller must release.
+func (b *Block) acquire(storeName string) (*component.Instance[*store], error) {
 	open, err := b.stores.Get(storeName)
 	if err != nil {
 		return nil, component.Explain(err, errNotReady, nil, errStoreNotFound)
+	}
+	return open, nil
+}
+
+// open is acquire for a request about one file, whose name it checks.
+func (b *Block) open(storeName, name string) (*component.Instance[*store], error) {
+	open, err := b.acquire(storeName)
+	if err != nil {
+		return nil, err
 	}
 	if err := checkName(name, maxName-len(open.Component.prefix)); err != nil {
 		open.Release()

@@ -31,6 +31,10 @@ type Driver interface {
 	Get(ctx context.Context, name string) (File, error)
 	// Delete removes a file, or returns ErrNotFound.
 	Delete(ctx context.Context, name string) error
+	// List returns up to limit of the files whose names begin with prefix, in any order. The cursor is empty at first, and
+	// then Next of the previous page. A page's cost does not depend on its position. A file that does not change during a
+	// listing appears exactly once.
+	List(ctx context.Context, prefix, cursor string, limit int) (Page, error)
 	// Close is called after all other calls have ended, also if Init has failed.
 	io.Closer
 }
@@ -40,6 +44,23 @@ type File struct {
 	io.ReadCloser
 	// Size is in bytes. It is -1 if the product does not tell it in advance.
 	Size int64
+}
+
+// Page is a part of a listing.
+type Page struct {
+	// Files may be empty although more pages follow.
+	Files []Entry `json:"files"`
+	// Warnings describe what the store has, but cannot list as a file.
+	Warnings []string `json:"warnings,omitempty"`
+	// Next leads to the next page. It is empty on the last one.
+	Next string `json:"continuationToken,omitempty"`
+}
+
+// Entry is a file in a listing.
+type Entry struct {
+	Name string `json:"name"`
+	// Size is in bytes.
+	Size int64 `json:"size"`
 }
 
 // The errors of drivers that have a status of their own. They may be wrapped.

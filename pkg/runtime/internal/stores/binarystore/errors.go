@@ -22,6 +22,7 @@ const (
 	codeSet           = "ERR_BINARY_STORE_SET"
 	codeGet           = "ERR_BINARY_STORE_GET"
 	codeDelete        = "ERR_BINARY_STORE_DELETE"
+	codeList          = "ERR_BINARY_STORE_LIST"
 	codeMalformed     = "ERR_MALFORMED_REQUEST"
 	codeBodyRead      = "ERR_BODY_READ"
 )
@@ -96,4 +97,8 @@ func errGet(store, name string, err error) *apierror.Error {
 
 func errDelete(store, name string, err error) *apierror.Error {
 	return apierror.New(codeDelete, http.StatusInternalServerError, codes.Internal, "cannot delete file %q from binary store %s: %w", name, store, err)
+}
+
+func errList(store string, err error) *apierror.Error {
+	return apierror.New(codeList, http.StatusInternalServerError, codes.Internal, "cannot list the files of binary store %s: %w", store, err)
 }

@@ -22,7 +22,7 @@ var errOrder = errors.New("the first message of an upload must have initial_requ
 func (b *Block) Methods() grpcapi.Methods {
 	return grpcapi.Methods{
 		Group: group,
-		Added: []grpc.MethodDesc{proto119.Unary("DeleteBinaryFileAlpha1", b.deleteFile)},
+		Added: []grpc.MethodDesc{proto119.Unary("DeleteBinaryFileAlpha1", b.deleteFile), proto119.Unary("ListBinaryFilesAlpha1", b.listFiles)},
 		AddedStreams: []grpc.StreamDesc{
 			{StreamName: "SetBinaryFileAlpha1", ClientStreams: true, Handler: b.setFile},
 			{StreamName: "GetBinaryFileAlpha1", ServerStreams: true, Handler: b.getFile},
@@ -130,4 +130,16 @@ func (b *Block) deleteFile(ctx context.Context, in *proto119.DeleteBinaryFileReq
 		return nil, err
 	}
 	return new(proto119.DeleteBinaryFileResponseAlpha1), nil
+}
+
+func (b *Block) listFiles(ctx context.Context, in *proto119.ListBinaryFilesRequestAlpha1) (*proto119.ListBinaryFilesResponseAlpha1, error) {
+	page, err := b.List(ctx, Listing{Store: in.GetComponentName(), Prefix: in.GetPrefix(), PageSize: in.GetPageSize(), Token: in.GetContinuationToken()})
+	if err != nil {
+		return nil, err
+	}
+	out := &proto119.ListBinaryFilesResponseAlpha1{Warnings: page.Warnings, ContinuationToken: page.Next}
+	for _, file := range page.Files {
+		out.Files = append(out.Files, &proto119.BinaryFile{Name: file.Name, Size: file.Size})
+	}
+	return out, nil
 }

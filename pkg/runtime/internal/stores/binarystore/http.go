@@ -1,9 +1,14 @@
 package binarystore
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -25,7 +30,9 @@ func (b *Block) Routes() []httpapi.Route {
 	}
 	set := route("SetBinaryFile", b.set, http.MethodPost, http.MethodPut)
 	set.UnlimitedBody = true
-	return []httpapi.Route{set, route("GetBinaryFile", b.get, http.MethodGet), route("DeleteBinaryFile", b.remove, http.MethodDelete)}
+	list := route("ListBinaryFiles", b.list, http.MethodGet)
+	list.Path = "/v1.0-alpha1/binarystore/{store}"
+	return []httpapi.Route{set, list, route("GetBinaryFile", b.get, http.MethodGet), route("DeleteBinaryFile", b.remove, http.MethodDelete)}
 }
 
 // names returns the store and the file of a request. httpapi.Param would resolve "//" and "..", and so name another file.
@@ -117,4 +124,46 @@ func (b *Block) remove(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	return httpapi.Empty(w)
+}
+
+func (b *Block) list(w http.ResponseWriter, r *http.Request) error {
+	// An app that appends a user's text to the store's path must not get a listing for an empty text.
+	if strings.HasSuffix(r.URL.Path, "/") {
+		return errMalformed(fmt.Errorf("%w: it is empty or ends with a slash; to list files, end the path with the store's name", ErrName))
+	}
+	store, name := names(r)
+	if name != "" { // the router has resolved its ".." segments
+		return b.get(w, r)
+	}
+	l, err := parseListing(r.URL.RawQuery)
+	if err != nil {
+		return errMalformed(err)
+	}
+	l.Store = store
+	page, err := b.List(r.Context(), l)
+	if err != nil {
+		return err
+	}
+	return httpapi.WriteJSON(w, http.StatusOK, page)
+}
+
+// parseListing ignores no parameter, because a listing that has lost its prefix would have all files.
+func parseListing(rawQuery string) (Listing, error) {
+	query, err := url.ParseQuery(rawQuery)
+	if err != nil {
+		return Listing{}, fmt.Errorf("the query is not percent-encoded: %w", err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(query)) {
+		if !slices.Contains([]string{"prefix", "pageSize", "continuationToken"}, name) {
+			return Listing{}, fmt.Errorf("the parameter %q is unknown: use prefix, pageSize and continuationToken", name)
+		}
+		if len(query[name]) > 1 {
+			return Listing{}, fmt.Errorf("the parameter %s is repeated: pass it once", name)
+		}
+	}
+	size, err := strconv.ParseUint(cmp.Or(query.Get("pageSize"), "0"), 10, 32)
+	if errors.Is(err, strconv.ErrSyntax) { // a number that is too large is the largest one
+		return Listing{}, fmt.Errorf("pageSize is %q: write a number from 1 to %d", query.Get("pageSize"), maxPageSize)
+	}
+	return Listing{Prefix: query.Get("prefix"), PageSize: uint32(size), Token: query.Get("continuationToken")}, nil
 }

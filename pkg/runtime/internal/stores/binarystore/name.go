@@ -29,3 +29,11 @@ func checkName(name string, limit int) error {
 	}
 	return nil
 }
+
+// checkPrefix returns an error if no valid name of at most limit bytes can begin with the prefix.
+func checkPrefix(prefix string, limit int) error {
+	if checkName(prefix, limit) == nil || checkName(prefix+"x", limit) == nil {
+		return nil
+	}
+	return fmt.Errorf("no name can begin with the prefix: %w", checkName(prefix, limit))
+}

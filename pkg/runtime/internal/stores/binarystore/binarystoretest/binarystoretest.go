@@ -101,16 +101,18 @@ func Content(seed byte, size int) []byte {
 
 // Run tests a registered type. The settings lead to an empty store.
 func Run(t *testing.T, typ string, settings map[string]string) {
+	open := func(t *testing.T, prefix string) Store {
+		own := map[string]string{"prefix": prefix, "maxSize": "8Mi"}
+		maps.Copy(own, settings)
+		return Open(t, typ, own)
+	}
 	for name, test := range map[string]func(*testing.T, Store){
 		"model": againstModel, "names": namesStayApart, "large": largeFiles, "failed uploads": failedUploads,
-		"readers": readersSeeWholeFiles, "race": oneCreatorWins,
+		"readers": readersSeeWholeFiles, "race": oneCreatorWins, "listing": listing, "listing of changes": listingWhileFilesChange,
 	} {
-		t.Run(name, func(t *testing.T) {
-			own := map[string]string{"prefix": name, "maxSize": "8Mi"}
-			maps.Copy(own, settings)
-			test(t, Open(t, typ, own))
-		})
+		t.Run(name, func(t *testing.T) { test(t, open(t, name)) })
 	}
+	t.Run("prefixes", func(t *testing.T) { prefixesStayApart(t, func(prefix string) Store { return open(t, prefix) }) })
 }
 
 // againstModel compares the results of random operations with those of a map.
@@ -148,6 +150,7 @@ func againstModel(t *testing.T, s Store) {
 	for _, name := range names {
 		s.Has(t, name, model[name])
 	}
+	s.Lists(t, "", 2, model)
 }
 
 // namesStayApart has names that some file system or URL takes for the same.
@@ -167,7 +170,9 @@ func namesStayApart(t *testing.T, s Store) {
 	}
 	for name, content := range stored {
 		s.Has(t, name, content)
+		s.Lists(t, name, 100, stored)
 	}
+	s.Lists(t, "", 1, stored)
 	for _, name := range []string{"", ".", "..", "../x", "a/../b", "/a", "a/", "a//b", `a\b`, "a*", "a?", "a[", "a]", "a#", "a\x00", "a\n", "\xff", strings.Repeat("n", 1020)} {
 		require.Equal(t, http.StatusBadRequest, Status(s.Put(t.Context(), name, strings.NewReader("x"))), "%q", name)
 		_, err := s.Get(t.Context(), StoreName, name)

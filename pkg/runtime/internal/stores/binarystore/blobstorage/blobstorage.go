@@ -111,6 +111,33 @@ func (s *store) Delete(ctx context.Context, name string) error {
 	return notFound(err)
 }
 
+// List implements binarystore.Driver.
+func (s *store) List(ctx context.Context, prefix, cursor string, limit int) (binarystore.Page, error) {
+	o := &container.ListBlobsFlatOptions{Prefix: &prefix, MaxResults: new(int32(limit)), Include: container.ListBlobsInclude{Metadata: true}}
+	if cursor != "" {
+		o.Marker = &cursor
+	}
+	out, err := s.container.NewListBlobsFlatPager(o).NextPage(watchhttp.Context(ctx))
+	if err != nil {
+		return binarystore.Page{}, err
+	}
+	page := binarystore.Page{Next: value(out.NextMarker)}
+	for _, item := range value(out.Segment).BlobItems {
+		if value(item.Metadata["hdi_isfolder"]) != "true" { // a hierarchical namespace lists its directories too
+			page.Files = append(page.Files, binarystore.Entry{Name: value(item.Name), Size: value(value(item.Properties).ContentLength)})
+		}
+	}
+	return page, nil
+}
+
+// value returns the value of an optional field.
+func value[T any](field *T) (v T) {
+	if field != nil {
+		v = *field
+	}
+	return v
+}
+
 func notFound(err error) error {
 	if bloberror.HasCode(err, bloberror.BlobNotFound) {
 		return binarystore.ErrNotFound

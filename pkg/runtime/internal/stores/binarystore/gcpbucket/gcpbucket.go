@@ -15,6 +15,7 @@ import (
 	"github.com/dapr/components-contrib/metadata"
 	kitmetadata "github.com/dapr/kit/metadata"
 	"google.golang.org/api/googleapi"
+	"google.golang.org/api/iterator"
 	"google.golang.org/api/option"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
@@ -132,6 +133,20 @@ func (s *store) Get(ctx context.Context, name string) (binarystore.File, error) 
 // Delete implements binarystore.Driver.
 func (s *store) Delete(ctx context.Context, name string) error {
 	return notFound(s.bucket.Object(name).Delete(watchhttp.Context(ctx)))
+}
+
+// List implements binarystore.Driver.
+func (s *store) List(ctx context.Context, prefix, cursor string, limit int) (page binarystore.Page, err error) {
+	query := &storage.Query{Prefix: prefix}
+	if err := query.SetAttrSelection([]string{"Name", "Size"}); err != nil {
+		return page, err
+	}
+	var objects []*storage.ObjectAttrs
+	page.Next, err = iterator.NewPager(s.bucket.Objects(watchhttp.Context(ctx), query), limit, cursor).NextPage(&objects)
+	for _, object := range objects {
+		page.Files = append(page.Files, binarystore.Entry{Name: object.Name, Size: object.Size})
+	}
+	return page, err
 }
 
 func notFound(err error) error {

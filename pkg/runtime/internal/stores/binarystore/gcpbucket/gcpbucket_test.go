@@ -8,10 +8,12 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
+	"maps"
 	"mime"
 	"mime/multipart"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -68,6 +70,7 @@ func (b *bucket) handler(t *testing.T) http.Handler {
 	})
 	for pattern, h := range map[string]http.HandlerFunc{
 		"/storage/v1/b/files/o/{name}": b.object, "POST /upload/storage/v1/b/files/o": b.begin, "/sessions/{id}": b.resume,
+		"GET /storage/v1/b/files/o": b.list,
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			if !strings.HasPrefix(r.Header.Get("Authorization"), "Bearer ") {
@@ -101,6 +104,26 @@ func (b *bucket) object(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Length", strconv.Itoa(len(data)))
 		w.Write(data)
 	}
+}
+
+func (b *bucket) list(w http.ResponseWriter, r *http.Request) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var page struct {
+		Items         []map[string]string `json:"items"`
+		NextPageToken string              `json:"nextPageToken"`
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.objects)) {
+		if !strings.HasPrefix(name, r.FormValue("prefix")) || name < r.FormValue("pageToken") {
+			continue
+		}
+		if strconv.Itoa(len(page.Items)) == r.FormValue("maxResults") {
+			page.NextPageToken = name
+			break
+		}
+		page.Items = append(page.Items, map[string]string{"name": name, "size": strconv.Itoa(len(b.objects[name]))})
+	}
+	json.NewEncoder(w).Encode(page)
 }
 
 func (b *bucket) begin(w http.ResponseWriter, r *http.Request) {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 
 	"github.com/dapr/components-contrib/metadata"
@@ -32,6 +34,7 @@ type store struct {
 
 	mu    sync.Mutex
 	files map[string][]byte // a content never changes
+	names []string          // the keys of files, sorted
 	used  int64             // by files and running uploads
 }
 
@@ -77,6 +80,9 @@ func (s *store) Set(_ context.Context, name string, content io.Reader, overwrite
 	}
 	s.used -= int64(len(s.files[name]))
 	s.files[name] = data
+	if i, exists := slices.BinarySearch(s.names, name); !exists {
+		s.names = slices.Insert(s.names, i, name)
+	}
 	return nil
 }
 
@@ -137,7 +143,27 @@ func (s *store) Delete(_ context.Context, name string) error {
 	}
 	s.used -= int64(len(data))
 	delete(s.files, name)
+	i, _ := slices.BinarySearch(s.names, name)
+	s.names = slices.Delete(s.names, i, i+1)
 	return nil
+}
+
+// List implements binarystore.Driver. Its cursor is the first name of the page.
+func (s *store) List(_ context.Context, prefix, cursor string, limit int) (page binarystore.Page, _ error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	first, _ := slices.BinarySearch(s.names, max(prefix, cursor))
+	for _, name := range s.names[first:] {
+		if !strings.HasPrefix(name, prefix) {
+			break
+		}
+		if len(page.Files) == limit {
+			page.Next = name
+			break
+		}
+		page.Files = append(page.Files, binarystore.Entry{Name: name, Size: int64(len(s.files[name]))})
+	}
+	return page, nil
 }
 
 // Close implements binarystore.Driver.

@@ -1,7 +1,8 @@
 // Package localstorage is the binary store that keeps its files in a directory, which several sidecars may share.
 //
 // A file's path is the hash of its name. So no name leaves the directory, and none depends on how a file system treats
-// case, Unicode, long names or reserved ones. docs/storage-formats.md has the layout.
+// case, Unicode, long names or reserved ones. docs/storage-formats.md has the layout. The driver also serves the
+// plain files that Dapr's driver has left in the directory.
 package localstorage
 
 import (
@@ -27,14 +28,18 @@ import (
 
 const defaultMaxSize = 1 << 40
 
+// formatDirectory is the directory of this version of the format, below rootPath.
+const formatDirectory = "v1"
+
 type settings struct {
 	RootPath string `mapstructure:"rootPath"`
 }
 
 type store struct {
 	log *slog.Logger
-	// root is the directory of this version of the format. uploads is in it.
-	root, uploads string
+	// base is rootPath, root is formatDirectory in it, and uploads is in root.
+	base, root, uploads string
+	plain               plainFiles
 }
 
 // New returns a driver.
@@ -59,7 +64,13 @@ func (s *store) Init(ctx context.Context, md metadata.Base) error {
 	if info, err := os.Stat(root); err == nil && !info.IsDir() {
 		return fmt.Errorf("rootPath %s is a file: name a directory", root)
 	}
-	s.root = filepath.Join(root, "v1")
+	if system := systemDirectoryOf(root); system == "" {
+		s.plain = plainFiles{root}
+	} else {
+		s.log.Warn("rootPath overlaps a system directory, so the store serves only the files that it has written itself", "rootPath", root, "directory", system)
+	}
+	s.base = root
+	s.root = filepath.Join(root, formatDirectory)
 	s.uploads = filepath.Join(s.root, "uploads")
 	if err := s.removeAbandoned(); err != nil {
 		s.log.Warn("cannot remove the unfinished uploads of sidecars that were killed", "error", err)
@@ -86,22 +97,34 @@ func header(name string) string { return name + "\n" }
 func (s *store) Set(ctx context.Context, name string, content io.Reader, overwrite bool) error {
 	err := s.upload(ctx, name, content, overwrite)
 	if fulldisk.Is(err) {
-		return fmt.Errorf("%w: %w", binarystore.ErrFull, fulldisk.Error(filepath.Dir(s.root)))
+		return fmt.Errorf("%w: %w", binarystore.ErrFull, fulldisk.Error(s.base))
 	}
 	return err
 }
 
 // Get implements binarystore.Driver.
 func (s *store) Get(_ context.Context, name string) (binarystore.File, error) {
-	f, err := os.Open(s.path(name))
+	f, header, err := s.open(name)
 	if err != nil {
 		return binarystore.File{}, notFound(err)
 	}
-	size, err := skipHeader(f, header(name))
+	size, err := skipHeader(f, header)
 	if err != nil {
 		return binarystore.File{}, errors.Join(err, f.Close())
 	}
 	return binarystore.File{ReadCloser: f, Size: size}, nil
+}
+
+// open returns a file, and the header that it must have.
+func (s *store) open(name string) (*os.File, string, error) {
+	if f, err := os.Open(s.path(name)); !errors.Is(err, fs.ErrNotExist) {
+		return f, header(name), err
+	}
+	if f, err := s.plain.open(name); !errors.Is(err, fs.ErrNotExist) {
+		return f, "", err
+	}
+	f, err := os.Open(s.path(name)) // an upload may have replaced the plain file between the two attempts
+	return f, header(name), err
 }
 
 // skipHeader returns the size of what follows the header.
@@ -120,11 +143,19 @@ func skipHeader(f *os.File, want string) (int64, error) {
 	return info.Size() - int64(len(want)), nil
 }
 
-// Delete implements binarystore.Driver.
+// Delete implements binarystore.Driver. It removes a plain file first, so that a crash cannot uncover its older content.
 func (s *store) Delete(_ context.Context, name string) error {
+	plainErr := s.plain.remove(name)
+	if plainErr != nil && !errors.Is(plainErr, fs.ErrNotExist) {
+		return plainErr
+	}
 	path := s.path(name)
-	if err := atomicfile.Remove(path); err != nil {
-		return notFound(err)
+	err := atomicfile.Remove(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return notFound(plainErr)
+	}
+	if err != nil {
+		return err
 	}
 	return syncDirectory(filepath.Dir(path))
 }

@@ -27,7 +27,7 @@ const bufferSize = 256 << 10
 // upload writes the content to the disk under a temporary name, and then gives it its own.
 func (s *store) upload(ctx context.Context, name string, content io.Reader, overwrite bool) error {
 	path := s.path(name)
-	if err := mayWrite(path, overwrite); err != nil {
+	if err := s.mayWrite(name, overwrite); err != nil {
 		return err
 	}
 	if err := makeDirectory(s.uploads); err != nil {
@@ -49,17 +49,26 @@ func (s *store) upload(ctx context.Context, name string, content io.Reader, over
 	if err := makeDirectory(filepath.Dir(path)); err != nil {
 		return err
 	}
-	if err := s.commit(ctx, id+partSuffix, path, overwrite); err != nil {
+	if err := s.commit(ctx, id+partSuffix, name, overwrite); err != nil {
 		return err
 	}
-	return syncDirectory(filepath.Dir(path))
+	if err := syncDirectory(filepath.Dir(path)); err != nil {
+		return err
+	}
+	if err := s.plain.remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.log.Warn("cannot remove the plain file that an upload has replaced", "name", name, "error", err)
+	}
+	return nil
 }
 
-func mayWrite(path string, overwrite bool) error {
+func (s *store) mayWrite(name string, overwrite bool) error {
 	if overwrite {
 		return nil
 	}
-	_, err := os.Lstat(path)
+	if s.plain.has(name) {
+		return binarystore.ErrExists
+	}
+	_, err := os.Lstat(s.path(name))
 	switch {
 	case err == nil:
 		return binarystore.ErrExists
@@ -88,7 +97,8 @@ func write(path, header string, content io.Reader) error {
 
 // commit renames under a lock of the name, so that only one of several sidecars can create the file. A hard link would
 // need no lock, but not every file system has them.
-func (s *store) commit(ctx context.Context, from, path string, overwrite bool) error {
+func (s *store) commit(ctx context.Context, from, name string, overwrite bool) error {
+	path := s.path(name)
 	release, err := filelock.AcquireContext(ctx, filepath.Join(s.uploads, filepath.Base(path)+lockSuffix))
 	if err != nil {
 		return err
@@ -97,7 +107,7 @@ func (s *store) commit(ctx context.Context, from, path string, overwrite bool) e
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := mayWrite(path, overwrite); err != nil {
+	if err := s.mayWrite(name, overwrite); err != nil {
 		return err
 	}
 	return atomicfile.Rename(from, path)

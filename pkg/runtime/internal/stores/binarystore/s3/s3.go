@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go"
 	contribaws "github.com/dapr/components-contrib/common/aws"
 	"github.com/dapr/components-contrib/common/aws/auth"
@@ -190,6 +192,35 @@ func (s *store) Delete(ctx context.Context, name string) error {
 	}
 	_, err = s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.bucket, Key: &name})
 	return err
+}
+
+// List implements binarystore.Driver.
+func (s *store) List(ctx context.Context, prefix, cursor string, limit int) (binarystore.Page, error) {
+	// XML cannot carry every name.
+	in := &s3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: &prefix, MaxKeys: new(int32(limit)), EncodingType: types.EncodingTypeUrl}
+	if cursor != "" {
+		in.ContinuationToken = &cursor
+	}
+	out, err := s.client.ListObjectsV2(ctx, in)
+	if err != nil {
+		return binarystore.Page{}, err
+	}
+	var page binarystore.Page
+	if aws.ToBool(out.IsTruncated) {
+		if page.Next = aws.ToString(out.NextContinuationToken); page.Next == "" {
+			return binarystore.Page{}, errors.New("the server has more objects, but sends no continuation token: it must support ListObjectsV2")
+		}
+	}
+	for _, object := range out.Contents {
+		name := aws.ToString(object.Key)
+		if out.EncodingType == types.EncodingTypeUrl {
+			if name, err = url.QueryUnescape(name); err != nil {
+				return binarystore.Page{}, fmt.Errorf("the server has listed an invalid key: %w", err)
+			}
+		}
+		page.Files = append(page.Files, binarystore.Entry{Name: name, Size: aws.ToInt64(object.Size)})
+	}
+	return page, nil
 }
 
 // code returns the service's name for an error, or "".
