@@ -66,6 +66,11 @@ func TestHTTP(t *testing.T) {
 		{"GET", "files/a/..", "", 400, "invalid file name"},
 		{"GET", "files/../files", "", 400, "invalid file name"},
 		{"GET", "other", "", 400, "ERR_BINARY_STORE_NOT_FOUND"},
+		{"PUT", "files/Invoice%20%2312%3F%20[final]*.txt", "due", 204, ""},
+		{"GET", "files/Invoice%20%2312%3F%20%5Bfinal%5D%2A.txt", "", 200, "due"},
+		{"GET", "files?prefix=Invoice+%23", "", 200, `"Invoice #12? [final]*.txt"`},
+		{"PUT", "files/a%5Cb", "", 400, "backslash"},
+		{"PUT", "files/a%0Ab", "", 400, "control characters"},
 		{"GET", "other/a", "", 400, "ERR_BINARY_STORE_NOT_FOUND"},
 		{"PUT", "files/", "", 400, "it is empty"},
 		{"PUT", "files/a/", "", 400, "invalid file name"},
@@ -233,10 +238,11 @@ func TestGRPC(t *testing.T) {
 			return status.Code(conn.Invoke(t.Context(), service+"DeleteBinaryFileAlpha1", in, new(proto119.DeleteBinaryFileResponseAlpha1)))
 		}
 
+		const empty = "empty #1 [100%]?*.txt"
 		data := binarystoretest.Content(1, 3<<20)
 		half := data[:len(data)/2]
 		require.NoError(t, set(true, initial("a", false), payload(0, half), payload(1, nil), payload(2, data[len(half):])))
-		require.NoError(t, set(true, initial("empty", false)))
+		require.NoError(t, set(true, initial(empty, false)))
 		for name, tt := range map[string]struct {
 			err  error
 			code codes.Code
@@ -256,7 +262,7 @@ func TestGRPC(t *testing.T) {
 			require.Equal(t, tt.code, status.Code(tt.err), "%s: %v", name, tt.err)
 			require.ErrorContains(t, tt.err, tt.text, name)
 		}
-		for name, want := range map[string][]byte{"a": data, "empty": nil} {
+		for name, want := range map[string][]byte{"a": data, empty: nil} {
 			got, err := get(name, 0)
 			require.ErrorIs(t, err, io.EOF)
 			require.True(t, bytes.Equal(want, got), name)
@@ -265,7 +271,7 @@ func TestGRPC(t *testing.T) {
 		require.ErrorContains(t, err, "no data")
 
 		list := &proto119.ListBinaryFilesRequestAlpha1{ComponentName: files, PageSize: 1}
-		for _, want := range []binarystore.Entry{{Name: "a", Size: 3 << 20}, {Name: "empty"}} {
+		for _, want := range []binarystore.Entry{{Name: "a", Size: 3 << 20}, {Name: empty}} {
 			page := new(proto119.ListBinaryFilesResponseAlpha1)
 			require.NoError(t, conn.Invoke(t.Context(), service+"ListBinaryFilesAlpha1", list, page))
 			require.Len(t, page.GetFiles(), 1)

@@ -19,8 +19,8 @@ func checkName(name string, limit int) error {
 		return fmt.Errorf("%w: it has %d bytes, and the limit in this store is %d", ErrName, len(name), limit)
 	case !utf8.ValidString(name), strings.ContainsFunc(name, unicode.IsControl):
 		return fmt.Errorf("%w %q: it must be UTF-8 without control characters", ErrName, name)
-	case strings.ContainsAny(name, `\*?[]#`):
-		return fmt.Errorf(`%w %q: it must not contain any of \ * ? [ ] #`, ErrName, name)
+	case strings.Contains(name, `\`): // Azure Blob Storage and Windows take it for a slash
+		return fmt.Errorf("%w %q: it must not contain a backslash; separate directories with a slash", ErrName, name)
 	}
 	for segment := range strings.SplitSeq(name, "/") {
 		if segment == "" || segment == "." || segment == ".." {

@@ -158,6 +158,8 @@ func namesStayApart(t *testing.T, s Store) {
 	names := []string{
 		"report", "Report", "report ", "report/2026", "report%2F2026", "a b", "a+b", "a%20b", "\u00e9", "e\u0301", "CON", "nul.txt", "C:", "a:b",
 		"...x", ".hidden", "~", `<"a"|'b'>&=;`, "uploads", strings.Repeat("n", 1000), strings.Repeat("n", 1001), "report.",
+		"Invoice #12.txt", "Invoice ", "report [final].pdf", "report#1", "report?", "report?x=1&y", "report*", "*", "{a}", "100%", "%", "%zz", "%2e%2e",
+		"a#b/c?d/e%f", " a", "a,b@c$d^e`f!(g)", "東京/größe 🎉.txt", "שלום", "a\u00a0b", "a\u2028b", "\ufeffa",
 	}
 	stored := make(map[string][]byte)
 	for _, name := range names {
@@ -173,7 +175,7 @@ func namesStayApart(t *testing.T, s Store) {
 		s.Lists(t, name, 100, stored)
 	}
 	s.Lists(t, "", 1, stored)
-	for _, name := range []string{"", ".", "..", "../x", "a/../b", "/a", "a/", "a//b", `a\b`, "a*", "a?", "a[", "a]", "a#", "a\x00", "a\n", "\xff", strings.Repeat("n", 1020)} {
+	for _, name := range []string{"", ".", "..", "../x", "a/../b", "/a", "a/", "a//b", `a\b`, "a\x00", "a\n", "\xff", strings.Repeat("n", 1020)} {
 		require.Equal(t, http.StatusBadRequest, Status(s.Put(t.Context(), name, strings.NewReader("x"))), "%q", name)
 		_, err := s.Get(t.Context(), StoreName, name)
 		require.Equal(t, http.StatusBadRequest, Status(err), "%q", name)

@@ -60,7 +60,7 @@ func listing(t *testing.T, s Store) {
 		files[name] = Content(1, i)
 		require.NoError(t, s.Put(t.Context(), name, strings.NewReader(string(files[name]))))
 	}
-	for _, prefix := range []string{"", "a", "a/", "a/2", "a_", "a%", "ü", "none", "a/."} {
+	for _, prefix := range []string{"", "a", "a/", "a/2", "a_", "a%", "a*", "[a]", "ü", "none", "a/."} {
 		for _, pageSize := range []uint32{1, 3, 11, 100} {
 			s.Lists(t, prefix, pageSize, files)
 		}
