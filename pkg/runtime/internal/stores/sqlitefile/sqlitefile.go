@@ -36,17 +36,22 @@ type Format struct {
 	Version int
 	// Schema has the statements that create the tables.
 	Schema string
+	// Shrinks makes a file that this store creates ready for Shrink.
+	Shrinks bool
 }
 
 // File is a database that opens at its first use. It is safe for concurrent use. Its transactions are repeated while
-// another process has locked the file, until their context ends. So their functions may run more than once.
+// another process has locked the file, until their context ends. So their functions may run more than once, and
+// they must not start another transaction.
 type File struct {
-	path   string // empty in memory
-	format Format
-	db     *sql.DB
-	writer chan struct{} // this process has one writer at a time, so that its writers do not poll
-	ready  atomic.Bool   // the tables exist
-	pinned *sql.Conn     // keeps a database in memory alive; guarded by writer
+	path     string // empty in memory
+	format   Format
+	db       *sql.DB
+	turns    turns
+	ready    atomic.Bool // the tables exist
+	pinned   *sql.Conn   // keeps a database in memory alive; guarded by the writer's turn, like the next two
+	log      string      // the path of the write-ahead log, and empty in memory
+	stuckLog int64       // its size when readers last kept it from being emptied
 
 	guard  *sqliteguard.Guard // nil in memory; set before ready
 	report func(error)        // gets the guard's error
@@ -88,10 +93,10 @@ func open(path, uri string, format Format, report func(error)) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	connections := runtime.GOMAXPROCS(0) + 2
-	db.SetMaxOpenConns(connections + 1) // with that of the guard
-	db.SetMaxIdleConns(connections)
-	return &File{path: path, format: format, db: db, writer: make(chan struct{}, 1), report: report}, nil
+	readers := runtime.GOMAXPROCS(0) + 1
+	db.SetMaxOpenConns(readers + 2) // with those of the writer and the guard
+	db.SetMaxIdleConns(readers + 1)
+	return &File{path: path, format: format, db: db, turns: newTurns(readers, path == ""), report: report}, nil
 }
 
 // Read calls do with a snapshot. It returns ErrNoFile if there is no database.
@@ -101,7 +106,9 @@ func (f *File) Read(ctx context.Context, do func(*sql.Tx) error) error {
 			return err
 		}
 	}
-	return retry(ctx, func() error { return f.transact(ctx, true, do) })
+	return f.turns.read(ctx, func() error {
+		return retry(ctx, func() error { return f.transact(ctx, true, do) })
+	})
 }
 
 // Update is Write, but returns ErrNoFile if there is no database.
@@ -116,19 +123,16 @@ func (f *File) Update(ctx context.Context, do func(*sql.Tx) error) error {
 
 // Write calls do in a transaction, which it commits unless do fails. It creates the database if there is none.
 func (f *File) Write(ctx context.Context, do func(*sql.Tx) error) error {
-	select {
-	case f.writer <- struct{}{}:
-		defer func() { <-f.writer }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	if !f.ready.Load() {
-		if err := retry(ctx, func() error { return f.prepare(ctx) }); err != nil {
-			return fmt.Errorf("open the database %s: %w", f.path, err)
+	return f.turns.write(ctx, func() error {
+		if !f.ready.Load() {
+			if err := retry(ctx, func() error { return f.prepare(ctx) }); err != nil {
+				return fmt.Errorf("open the database %s: %w", f.path, err)
+			}
+			f.ready.Store(true)
 		}
-		f.ready.Store(true)
-	}
-	return retry(ctx, func() error { return f.transact(ctx, false, do) })
+		f.limitLog(ctx)
+		return retry(ctx, func() error { return f.transact(ctx, false, do) })
+	})
 }
 
 func (f *File) prepare(ctx context.Context) (err error) {
@@ -144,12 +148,20 @@ func (f *File) prepare(ctx context.Context) (err error) {
 	case f.pinned == nil:
 		f.pinned, err = f.db.Conn(ctx)
 	}
+	if err == nil && f.format.Shrinks {
+		err = f.guard.Explain(f.allowShrinking(ctx))
+	}
 	if err != nil {
 		return err
 	}
 	return f.transact(ctx, false, func(tx *sql.Tx) error {
 		if _, err := tx.ExecContext(ctx, "CREATE TABLE IF NOT EXISTS dapr_formats (name TEXT PRIMARY KEY, version INTEGER NOT NULL)"); err != nil {
 			return err
+		}
+		if f.path != "" { // SQLite follows symbolic links
+			if err := tx.QueryRowContext(ctx, "SELECT file || '-wal' FROM pragma_database_list WHERE name = 'main'").Scan(&f.log); err != nil {
+				return err
+			}
 		}
 		var version int
 		err := tx.QueryRowContext(ctx, "SELECT version FROM dapr_formats WHERE name = ?", f.format.Name).Scan(&version)
@@ -198,7 +210,7 @@ func (f *File) transact(ctx context.Context, readOnly bool, do func(*sql.Tx) err
 
 func retry(ctx context.Context, do func() error) error {
 	const primaryCode = 0xff // the low byte of an extended result code
-	pauses := backoff.Doubling{First: 2 * time.Millisecond, Longest: 50 * time.Millisecond, Jitter: true}
+	pauses := backoff.Doubling{First: 2 * time.Millisecond, Longest: longestPoll, Jitter: true}
 	for {
 		err := do()
 		if e, ok := errors.AsType[*sqlite.Error](err); !ok || e.Code()&primaryCode != codes.SQLITE_BUSY {
@@ -212,8 +224,8 @@ func retry(ctx context.Context, do func() error) error {
 
 // Close waits for a running write, and closes the database.
 func (f *File) Close() error {
-	f.writer <- struct{}{}
-	defer func() { <-f.writer }()
+	f.turns.writer <- struct{}{}
+	defer func() { <-f.turns.writer }()
 	if f.pinned != nil {
 		_ = f.pinned.Close() // it only returns to the pool
 	}
