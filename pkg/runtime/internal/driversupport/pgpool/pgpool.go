@@ -43,6 +43,7 @@ type Pool struct {
 
 	timeout     time.Duration
 	connections staleconn.Group
+	readers     chan struct{} // the slots of Read
 
 	// refused says that a server has refused a write since the connections were last replaced, which reconnects limits.
 	refused    atomic.Bool
@@ -67,6 +68,7 @@ func Open(ctx context.Context, log logger.Logger, s Settings, properties map[str
 		return nil, err
 	}
 	p := &Pool{timeout: cmp.Or(s.Timeout, defaultTimeout), reconnects: rate.NewLimiter(rate.Every(reconnectInterval), 1)}
+	p.readers = make(chan struct{}, readerSlots(config.MaxConns))
 	p.followFailovers(config, address.Query())
 	if p.Pool, err = pgxpool.NewWithConfig(context.WithoutCancel(ctx), config); err != nil {
 		return nil, err
