@@ -12,6 +12,7 @@ import (
 
 	"github.com/dapr/components-contrib/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/garbage"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/internal/exact"
 )
@@ -22,6 +23,7 @@ const collectionBytes = 300
 type store struct {
 	log   *slog.Logger
 	limit exact.Limit
+	pacer *garbage.Pacer
 	queue *queue // nil without indexingDelay
 
 	mu          sync.RWMutex // a query does not hold it while it scans
@@ -44,6 +46,7 @@ func (*store) GetComponentMetadata() metadata.MetadataMap {
 }
 
 func (s *store) Init(ctx context.Context, settings metadata.Base) (err error) {
+	s.pacer = garbage.PacerOf(ctx)
 	maxMemory, _ := settings.GetProperty("maxMemory")
 	if s.limit, err = exact.ParseLimit(maxMemory); err != nil {
 		return err
@@ -64,7 +67,16 @@ func (s *store) Close() error {
 	if s.queue != nil {
 		s.queue.close()
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.grow(-s.bytes)
 	return nil
+}
+
+// grow counts more memory, or less if bytes is negative. The caller holds mu.
+func (s *store) grow(bytes int64) {
+	s.bytes += bytes
+	s.pacer.Add(bytes)
 }
 
 // with calls do with a collection, while it holds lock.
@@ -84,11 +96,11 @@ func (s *store) CreateCollection(_ context.Context, name string, shape vector.Sh
 	if s.collections[name] != nil {
 		return vector.CollectionExists(name)
 	}
-	bytes := s.bytes + collectionBytes + int64(len(name))
-	if err := s.limit.Check(bytes); err != nil {
+	bytes := collectionBytes + int64(len(name))
+	if err := s.limit.Check(s.bytes + bytes); err != nil {
 		return err
 	}
-	s.bytes = bytes
+	s.grow(bytes)
 	s.collections[name] = &collection{exact.New(shape, 0)}
 	return nil
 }
@@ -112,7 +124,7 @@ func (s *store) DeleteCollection(_ context.Context, name string) error {
 	if c == nil {
 		return vector.NoCollection(name)
 	}
-	s.bytes -= c.Bytes() + collectionBytes + int64(len(name))
+	s.grow(-c.Bytes() - collectionBytes - int64(len(name)))
 	c.Collection = nil // a queued write must not keep the records
 	delete(s.collections, name)
 	return nil

@@ -1,6 +1,7 @@
 package inmemory_test
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +12,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/inmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/vectortest"
@@ -49,3 +52,56 @@ func TestIndexingDelay(t *testing.T) {
 }
 
 func TestPages(t *testing.T) { vectortest.RunPages(t, vectortest.Spec("vector.in-memory", nil)) }
+
+func TestWritesBesideQueries(t *testing.T) {
+	d := vectortest.OpenDriver(t, vectortest.Spec("vector.in-memory", nil))
+	vectortest.RunBesideQueries(t, d, "queried", func(string) vectortest.Stall { return vectortest.StallScans(t) })
+}
+
+func TestMemory(t *testing.T) {
+	vectortest.RunMemory(t, func(t *testing.T) (writer, reader vectortest.Driver) {
+		t.Helper()
+		d := vectortest.OpenDriver(t, vectortest.Spec("vector.in-memory", map[string]string{"maxMemory": fmt.Sprint(vectortest.MemoryLimit)}))
+		return d, d
+	})
+}
+
+func TestEmptyCollectionsTakeMemory(t *testing.T) {
+	d := vectortest.OpenDriver(t, vectortest.Spec("vector.in-memory", map[string]string{"maxMemory": "1Ki"}))
+	for _, name := range []string{"a", "b", "c"} {
+		d.Fill(t, name, nil)
+	}
+	require.Equal(t, codes.ResourceExhausted, status.Code(d.CreateCollection(t.Context(), "d", vector.Shape{Dimensions: 1}, nil)))
+	require.NoError(t, d.DeleteCollection(t.Context(), "a"))
+	d.Fill(t, "d", nil)
+}
+
+func TestQueuedWritesTakeMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := vectortest.OpenDriver(t, vectortest.Spec("vector.in-memory", map[string]string{"maxMemory": "1Mi", "indexingDelay": "10s"}))
+		d.Fill(t, "c", nil)
+		upsert := func() codes.Code {
+			_, err := d.Upsert(t.Context(), "c", vectortest.Numbered(1, 600<<10), storeapi.Write{})
+			return status.Code(err)
+		}
+		require.Equal(t, codes.OK, upsert())
+		require.Equal(t, codes.ResourceExhausted, upsert())
+		require.NoError(t, d.DeleteCollection(t.Context(), "c"))
+		time.Sleep(time.Minute)
+		d.Fill(t, "c", vectortest.Numbered(1, 600<<10)) // the write to the deleted collection does not count
+	})
+}
+
+func TestAQueuedDeletionByFilterIsWhole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := vectortest.OpenDriver(t, vectortest.Spec("vector.in-memory", map[string]string{"indexingDelay": "10s"}))
+		d.Fill(t, "c", vectortest.Numbered(4500, 0))
+		written, err := d.DeleteMatching(t.Context(), "c", &filter.Expr{Op: filter.Exists, Path: []string{"n"}}, storeapi.Write{})
+		require.NoError(t, err)
+		require.Equal(t, vector.Written{Queued: true}, written)
+		time.Sleep(time.Minute)
+		info, err := d.GetCollection(t.Context(), "c")
+		require.NoError(t, err)
+		require.Zero(t, info.Records)
+	})
+}

@@ -17,7 +17,7 @@ func (s *store) write(ctx context.Context, name string, w storeapi.Write, bytes 
 	counted := func(c *collection) (vector.Written, error) {
 		before := c.Bytes()
 		written, err := change(c)
-		s.bytes += c.Bytes() - before
+		s.grow(c.Bytes() - before)
 		return written, err
 	}
 	if s.queue == nil {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/pgpool"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/pgschema"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/sweeper"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -43,6 +44,7 @@ type store struct {
 	log      *slog.Logger
 	settings settings
 	pool     *pgpool.Pool
+	sweeper  *sweeper.Sweeper
 
 	mu     sync.Mutex
 	recent map[string]collection // as the last query has found them
@@ -78,7 +80,12 @@ func (s *store) Init(ctx context.Context, base metadata.Base) (err error) {
 	if s.pool, err = pgpool.Open(ctx, telemetry.ForDriver(s.log), s.settings.Settings, base.Properties); err != nil {
 		return err
 	}
-	return pgschema.Prepare(ctx, s.pool, s.settings.TablePrefix, s.format())
+	if err := pgschema.Prepare(ctx, s.pool, s.settings.TablePrefix, s.format()); err != nil {
+		return err
+	}
+	s.sweeper = sweeper.Start(ctx, s.log, s.sweep)
+	s.sweeper.Check()
+	return nil
 }
 
 func (s settings) validate() error {
@@ -92,6 +99,7 @@ func (s settings) validate() error {
 }
 
 func (s *store) Close() error {
+	s.sweeper.Close()
 	if s.pool != nil {
 		s.pool.Close()
 	}
@@ -122,6 +130,7 @@ func (s *store) scanCollection(row pgx.Row, name string) (c collection, err erro
 
 // with calls do with a collection. Another sidecar may delete that at any time.
 func with[T any](ctx context.Context, s *store, name string, do func(collection) (T, error)) (result T, err error) {
+	s.sweeper.Check()
 	c, err := s.scanCollection(s.pool.QueryRow(ctx, s.selectCollection(), name), name)
 	if err != nil {
 		return result, err
@@ -130,6 +139,11 @@ func with[T any](ctx context.Context, s *store, name string, do func(collection)
 		return result, vector.NoCollection(name)
 	}
 	return result, err
+}
+
+// read is with for a call that only reads. Such calls leave a part of the pool to writes.
+func read[T any](ctx context.Context, s *store, name string, do func(collection) (T, error)) (T, error) {
+	return pgpool.Read(ctx, s.pool, func() (T, error) { return with(ctx, s, name, do) })
 }
 
 func (s *store) CreateCollection(ctx context.Context, name string, shape vector.Shape, _ map[string]string) error {
@@ -153,7 +167,7 @@ func (s *store) CreateCollection(ctx context.Context, name string, shape vector.
 }
 
 func (s *store) GetCollection(ctx context.Context, name string) (vector.Info, error) {
-	return with(ctx, s, name, func(c collection) (vector.Info, error) {
+	return read(ctx, s, name, func(c collection) (vector.Info, error) {
 		info := vector.Info{Shape: c.Shape, Properties: map[string]string{"table": c.table, "index": "exact"}}
 		if c.indexed {
 			info.Properties["index"] = "hnsw"
@@ -167,18 +181,4 @@ func (s *store) GetCollection(ctx context.Context, name string) (vector.Info, er
 func (s *store) ListCollections(ctx context.Context) (names []string, err error) {
 	err = s.pool.QueryRow(ctx, "SELECT array_agg(name) FROM "+s.table("collections")).Scan(&names)
 	return names, err
-}
-
-func (s *store) DeleteCollection(ctx context.Context, name string) error {
-	return pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error {
-		var n int64
-		switch err := tx.QueryRow(ctx, "DELETE FROM "+s.table("collections")+" WHERE name = $1 RETURNING n", name).Scan(&n); {
-		case errors.Is(err, pgx.ErrNoRows):
-			return vector.NoCollection(name)
-		case err != nil:
-			return err
-		}
-		_, err := tx.Exec(ctx, "DROP TABLE IF EXISTS "+s.recordsTable(n))
-		return err
-	})
 }

@@ -92,6 +92,8 @@ func TestPGVector(t *testing.T) {
 	t.Run("suite", func(t *testing.T) { vectortest.Run(t, specOf(url, "index", "none")) })
 	t.Run("shared", func(t *testing.T) { vectortest.RunShared(t, specOf(asApp, "index", "none", "tablePrefix", "app.v_")) })
 	t.Run("pages", func(t *testing.T) { vectortest.RunPages(t, specOf(url, "index", "none", "tablePrefix", "pages_")) })
+	t.Run("writes beside queries", func(t *testing.T) { testWritesBesideQueries(t, url) })
+	t.Run("a deletion beside a backup", func(t *testing.T) { testDeletionBesideABackup(t, url) })
 	// These settings make the planner take the index, and let its scans give up early.
 	t.Run("index", func(t *testing.T) { testIndex(t, asApp+"&enable_seqscan=off&hnsw.max_scan_tuples=500") })
 	require.Eventually(t, func() bool { // a backend reports its statistics when it ends

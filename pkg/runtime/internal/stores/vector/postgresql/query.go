@@ -43,12 +43,12 @@ func (s *store) Query(ctx context.Context, name string, queries []vector.Query) 
 	c, known := s.recent[name]
 	s.mu.Unlock()
 	if known {
-		results, err := s.query(ctx, c, queries)
+		results, err := pgpool.Read(ctx, s.pool, func() ([]vector.Result, error) { return s.query(ctx, c, queries) })
 		if !errors.Is(err, errReplaced) && pgpool.Code(err) != undefinedTable {
 			return results, err
 		}
 	}
-	results, err := with(ctx, s, name, func(c collection) ([]vector.Result, error) {
+	results, err := read(ctx, s, name, func(c collection) ([]vector.Result, error) {
 		s.remember(c)
 		return s.query(ctx, c, queries)
 	})

@@ -93,7 +93,7 @@ func (s *store) List(ctx context.Context, name, cursor string, limit int) (recor
 	if !filter.IsText(cursor) {
 		return nil, "", page.ErrCursor
 	}
-	next, err = with(ctx, s, name, func(c collection) (string, error) {
+	next, err = read(ctx, s, name, func(c collection) (string, error) {
 		stored := page.ForList(limit) // it keeps the server from sending much more than fits
 		end, err := s.endOfPage(ctx, c, cursor, stored)
 		if err != nil {
@@ -121,7 +121,7 @@ func (s *store) List(ctx context.Context, name, cursor string, limit int) (recor
 }
 
 func (s *store) Get(ctx context.Context, name string, ids []string, withValues bool) ([]vector.Record, error) {
-	return with(ctx, s, name, func(c collection) ([]vector.Record, error) { return s.get(ctx, c, ids, columns(withValues, true)) })
+	return read(ctx, s, name, func(c collection) ([]vector.Record, error) { return s.get(ctx, c, ids, columns(withValues, true)) })
 }
 
 func (s *store) get(ctx context.Context, c collection, ids []string, columns string) ([]vector.Record, error) {

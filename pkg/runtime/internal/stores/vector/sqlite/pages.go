@@ -15,7 +15,7 @@ import (
 
 // List returns the records in the order of their IDs. The cursor is the last ID.
 func (s *store) List(ctx context.Context, name, cursor string, limit int) (records []vector.Record, next string, err error) {
-	err = within(ctx, s.file.Read, name, func(tx *sql.Tx, c *collection) error {
+	err = s.within(ctx, s.file.Read, name, func(tx *sql.Tx, c *collection) error {
 		records, next = nil, ""
 		p := page.ForList(limit)
 		return each(ctx, tx, func(rows *sql.Rows) error {
@@ -45,7 +45,7 @@ func (s *store) DeleteMatching(ctx context.Context, name string, f *filter.Expr,
 	}
 	var ids []string
 	var examined collection
-	err = within(ctx, s.file.Read, name, func(tx *sql.Tx, c *collection) (err error) {
+	err = s.within(ctx, s.file.Read, name, func(tx *sql.Tx, c *collection) (err error) {
 		examined = *c
 		ids, written.Resume, err = matching(ctx, tx, c, f, after)
 		return err

@@ -58,7 +58,8 @@ func (s *store) Delete(ctx context.Context, name string, ids []string, _ storeap
 
 // write calls change with the collection in its next revision, and then stores the collection.
 func (s *store) write(ctx context.Context, name string, change func(*sql.Tx, *collection) (deleted []string, err error)) error {
-	return within(ctx, s.file.Update, name, func(tx *sql.Tx, c *collection) error {
+	var stored int64
+	err := s.within(ctx, s.file.Update, name, func(tx *sql.Tx, c *collection) error {
 		c.revision++
 		deleted, err := change(tx, c)
 		if err != nil {
@@ -68,8 +69,13 @@ func (s *store) write(ctx context.Context, name string, change func(*sql.Tx, *co
 			DELETE FROM vector_writes WHERE collection = ?1 AND revision <= ?2 - ?5;
 			UPDATE vector_collections SET stamp = random(), revision = ?2, records = ?6, bytes = ?7 WHERE id = ?1`,
 			c.id, c.revision, c.stamp, asJSON(deleted), keptRevisions, c.records, c.bytes)
+		stored = c.bytes
 		return err
 	})
+	if err == nil {
+		s.replicas.trim(name, stored)
+	}
+	return err
 }
 
 // checkMemory returns an error if the store, with that many more bytes, is over its limit.
@@ -115,7 +121,7 @@ func insert(ctx context.Context, tx *sql.Tx, c *collection, records []vector.Rec
 }
 
 func (s *store) Get(ctx context.Context, name string, ids []string, withValues bool) (found []vector.Record, err error) {
-	err = within(ctx, s.file.Read, name, func(tx *sql.Tx, c *collection) error {
+	err = s.within(ctx, s.file.Read, name, func(tx *sql.Tx, c *collection) error {
 		found = nil
 		var size vector.ResponseSize
 		return each(ctx, tx, func(rows *sql.Rows) error {

@@ -7,18 +7,19 @@ import (
 	"database/sql"
 	"errors"
 	"log/slog"
-	"sync"
 
 	"github.com/dapr/components-contrib/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/garbage"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/sqlitefile"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/sweeper"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/internal/exact"
 )
 
 // Each write raises the revision of its collection, marks its records with that, and adds a row to vector_writes. A
 // revision also has a random stamp, because its number comes again when a collection is replaced or a backup is restored.
-var format = sqlitefile.Format{Name: "vector", Version: 1, Schema: `
+var format = sqlitefile.Format{Name: "vector", Version: 1, Shrinks: true, Schema: `
 CREATE TABLE vector_collections (
 	id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL UNIQUE, dimensions INTEGER NOT NULL, metric INTEGER NOT NULL,
 	stamp INTEGER NOT NULL DEFAULT (random()), revision INTEGER NOT NULL DEFAULT 0,
@@ -35,11 +36,11 @@ CREATE TABLE vector_writes (
 );`}
 
 type store struct {
-	file  *sqlitefile.File
-	limit exact.Limit
-
-	mu       sync.Mutex
-	replicas map[string]*replica
+	log      *slog.Logger
+	file     *sqlitefile.File
+	limit    exact.Limit
+	replicas cache
+	sweeper  *sweeper.Sweeper
 }
 
 // collection is a row of vector_collections.
@@ -49,7 +50,9 @@ type collection struct {
 }
 
 // New returns a driver that opens its file at the first call.
-func New(*slog.Logger) vector.Driver { return &store{replicas: make(map[string]*replica)} }
+func New(log *slog.Logger) vector.Driver {
+	return &store{log: log, replicas: cache{byName: make(map[string]*replica)}}
+}
 
 // GetComponentMetadata returns the names of the settings. The block enforces timeout.
 func (*store) GetComponentMetadata() metadata.MetadataMap {
@@ -62,20 +65,27 @@ func (s *store) Init(ctx context.Context, settings metadata.Base) (err error) {
 		return err
 	}
 	connectionString, _ := settings.GetProperty("connectionString")
-	s.file, err = sqlitefile.New(ctx, connectionString, format)
-	return err
+	if s.file, err = sqlitefile.New(ctx, connectionString, format); err != nil {
+		return err
+	}
+	s.replicas.pacer = garbage.PacerOf(ctx)
+	s.sweeper = sweeper.Start(ctx, s.log, s.sweep)
+	return nil
 }
 
 func (s *store) Close() error {
 	if s.file == nil {
 		return nil
 	}
+	s.sweeper.Close()
+	s.replicas.clear()
 	return s.file.Close()
 }
 
 // within calls do with a collection, in a transaction of the file's method Read or Update.
-func within(ctx context.Context, transact func(context.Context, func(*sql.Tx) error) error, name string, do func(*sql.Tx, *collection) error) error {
+func (s *store) within(ctx context.Context, transact func(context.Context, func(*sql.Tx) error) error, name string, do func(*sql.Tx, *collection) error) error {
 	err := transact(ctx, func(tx *sql.Tx) error {
+		s.sweeper.Check()
 		var c collection
 		row := tx.QueryRowContext(ctx, "SELECT id, dimensions, metric, stamp, revision, records, bytes FROM vector_collections WHERE name = ?", name)
 		err := row.Scan(&c.id, &c.Dimensions, &c.Metric, &c.stamp, &c.revision, &c.records, &c.bytes)
@@ -135,7 +145,7 @@ func (s *store) CreateCollection(ctx context.Context, name string, shape vector.
 }
 
 func (s *store) GetCollection(ctx context.Context, name string) (info vector.Info, err error) {
-	err = within(ctx, s.file.Read, name, func(_ *sql.Tx, c *collection) error {
+	err = s.within(ctx, s.file.Read, name, func(_ *sql.Tx, c *collection) error {
 		info = vector.Info{Shape: c.Shape, Records: uint64(c.records), Properties: exact.Properties(c.bytes)}
 		return nil
 	})
@@ -144,6 +154,7 @@ func (s *store) GetCollection(ctx context.Context, name string) (info vector.Inf
 
 func (s *store) ListCollections(ctx context.Context) (names []string, err error) {
 	err = s.file.Read(ctx, func(tx *sql.Tx) (err error) {
+		s.sweeper.Check()
 		names, err = column[string](ctx, tx, "SELECT name FROM vector_collections")
 		return err
 	})
@@ -151,16 +162,4 @@ func (s *store) ListCollections(ctx context.Context) (names []string, err error)
 		return nil, nil
 	}
 	return names, err
-}
-
-func (s *store) DeleteCollection(ctx context.Context, name string) error {
-	return within(ctx, s.file.Update, name, func(tx *sql.Tx, c *collection) error {
-		_, err := tx.ExecContext(ctx, `DELETE FROM vector_records WHERE collection = ?1;
-			DELETE FROM vector_writes WHERE collection = ?1;
-			DELETE FROM vector_collections WHERE id = ?1`, c.id)
-		if err != nil {
-			return err
-		}
-		return s.dropReplicas(ctx, tx)
-	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/sqlite"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/vectortest"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/eventually"
 )
 
@@ -104,7 +105,7 @@ func TestAReaderFollowsARestoredBackup(t *testing.T) {
 }
 
 func TestALoadOutlastsItsQuery(t *testing.T) {
-	d := sqlite.New(nil)
+	d := sqlite.New(telemetry.Discard())
 	require.NoError(t, d.Init(t.Context(), metadata.Base{Properties: newFile(t)}))
 	defer d.Close()
 	require.NoError(t, d.CreateCollection(t.Context(), "cars", vector.Shape{Dimensions: 1, Metric: vector.Cosine}, nil))
