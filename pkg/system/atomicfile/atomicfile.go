@@ -4,6 +4,7 @@ package atomicfile
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -18,16 +19,28 @@ import (
 // WriteFile replaces the file at path. The data is safely on disk before the file is
 // replaced.
 func WriteFile(path string, data []byte, perm fs.FileMode) error {
-	return write(path, data, perm, (*os.File).Sync)
+	return write(path, bytesOf(data), perm, (*os.File).Sync)
+}
+
+// WriteStream is WriteFile for the content that fill writes. If fill fails, the file stays as it is.
+func WriteStream(path string, fill func(io.Writer) error, perm fs.FileMode) error {
+	return write(path, fill, perm, (*os.File).Sync)
 }
 
 // WriteTemporary is WriteFile for a file that nobody needs after the computer has crashed. It does not
 // wait for the disk.
 func WriteTemporary(path string, data []byte, perm fs.FileMode) error {
-	return write(path, data, perm, func(*os.File) error { return nil })
+	return write(path, bytesOf(data), perm, func(*os.File) error { return nil })
 }
 
-func write(path string, data []byte, perm fs.FileMode, sync func(*os.File) error) (err error) {
+func bytesOf(data []byte) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	}
+}
+
+func write(path string, fill func(io.Writer) error, perm fs.FileMode, sync func(*os.File) error) (err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), temporaryPrefix(path)+"*")
 	if err != nil {
 		return err
@@ -37,7 +50,7 @@ func write(path string, data []byte, perm fs.FileMode, sync func(*os.File) error
 			err = errors.Join(err, os.Remove(f.Name()))
 		}
 	}()
-	if _, err = f.Write(data); err != nil {
+	if err = fill(f); err != nil {
 		return errors.Join(err, f.Close())
 	}
 	if err = f.Chmod(perm); err != nil {
