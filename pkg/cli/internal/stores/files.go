@@ -46,8 +46,8 @@ func (s Store) Download(ctx context.Context, name string) (*Download, error) {
 	return s.open(ctx, http.MethodGet, s.filePath(name), nil, 0)
 }
 
-// Upload writes a file from content, which has f.Size bytes. If reading fails, the store stays unchanged. Without
-// overwrite, a file that exists is an error. After an error, a Read of content may still be running.
+// Upload writes a file from content, which has f.Size bytes unless that is -1. If reading fails, the store stays
+// unchanged. Without overwrite, a file that exists is an error. After an error, a Read of content may still be running.
 func (s Store) Upload(ctx context.Context, f File, content io.Reader, overwrite bool) error {
 	method := http.MethodPost
 	if overwrite {

@@ -17,7 +17,10 @@ import (
 // maxResponse limits a JSON response, in bytes.
 const maxResponse = 256 << 20
 
-var errSilent = fmt.Errorf("the sidecar has not responded within %s", sidecarapi.AnswerTimeout)
+var (
+	errSilent        = fmt.Errorf("the sidecar has not responded within %s", sidecarapi.AnswerTimeout)
+	errLargeResponse = fmt.Errorf("the response is larger than %d MiB; ask for less", maxResponse>>20)
+)
 
 // path returns the path of the store, followed by the segments. It also escapes dots, because ".." can be a name.
 func (s Store) path(segments ...string) string {
@@ -45,7 +48,7 @@ func (s Store) call(ctx context.Context, method, path string, in, out any) error
 	defer res.Close()
 	data, err := io.ReadAll(io.LimitReader(res, maxResponse+1))
 	if len(data) > maxResponse {
-		return fmt.Errorf("the response is larger than %d MiB; ask for less", maxResponse>>20)
+		return errLargeResponse
 	}
 	if err == nil && out != nil {
 		err = json.Unmarshal(data, out)

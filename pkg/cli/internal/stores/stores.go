@@ -6,6 +6,7 @@ package stores
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -118,10 +119,41 @@ func IsInvalid(err error) bool {
 		"ERR_BODY_READ", "ERR_BINARY_STORE_FILE_TOO_LARGE")
 }
 
-// IsTooMuch reports whether a request may succeed with fewer items: it has timed out in the store, or its response
-// would be too large.
-func IsTooMuch(err error) bool { return hasCode(err, "DEADLINE_EXCEEDED", "OUT_OF_RANGE") }
+// IsTooMuch reports whether a request may succeed with fewer items: it has timed out in the store, or it or its
+// response is too large.
+func IsTooMuch(err error) bool {
+	return hasCode(err, "DEADLINE_EXCEEDED", "OUT_OF_RANGE", "ERR_BODY_READ") || errors.Is(err, errLargeResponse)
+}
 
 func hasCode(err error, codes ...string) bool {
 	return slices.Contains(codes, sidecarapi.ErrorCode(err))
+}
+
+// Walk passes the pages of a listing to use, beginning with that of the token. It stops after limit items, unless limit
+// is 0, and returns the token of the next page.
+func Walk[T any](token string, limit int, list func(Page) ([]T, string, error), use func([]T) error) (string, error) {
+	size := MaxPage
+	for listed := 0; limit == 0 || listed < limit; {
+		page := Page{Size: size, Token: token}
+		if limit > 0 {
+			page.Size = min(size, limit-listed)
+		}
+		found, next, err := list(page)
+		if IsTooMuch(err) && page.Size > 1 {
+			size = page.Size / 2
+			continue
+		}
+		if err == nil {
+			err = use(found)
+		}
+		if err != nil || next == "" {
+			return "", err
+		}
+		if next == token {
+			return "", errors.New("the sidecar has returned the same page again")
+		}
+		listed += len(found)
+		token = next
+	}
+	return token, nil
 }

@@ -31,7 +31,7 @@ type request struct {
 	header       http.Header
 	// body is JSON, unless header has a content type.
 	body []byte
-	// stream replaces body, unless it is nil. It has size bytes.
+	// stream replaces body, unless it is nil. It has size bytes; -1 means an unknown number.
 	stream io.Reader
 	size   int64
 	// group is the route's group in the API lists. If it is "", the status 404 does not mean a missing route.
@@ -73,7 +73,7 @@ func (c Client) send(ctx context.Context, r request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.stream != nil && r.size > 0 {
+	if r.stream != nil && r.size != 0 {
 		req.Body, req.GetBody, req.ContentLength = io.NopCloser(r.stream), nil, r.size
 	}
 	if introspection.Marked(ctx) {
@@ -124,9 +124,9 @@ func (c Client) call(ctx context.Context, r request, answer any) (response, erro
 	return response{res.Header, body}, nil
 }
 
-// Stream sends a request whose body, which may be nil, has size bytes. It returns a successful response, whose body
-// the caller closes, and has no timeout. group is that of the route in the API lists. The error wraps ErrNoRoute if
-// the sidecar lacks the route.
+// Stream sends a request whose body, which may be nil, has size bytes, or -1 if that is unknown. It has no timeout, and
+// returns a successful response, whose body the caller closes. group is that of the route in the API lists. The error
+// wraps ErrNoRoute if the sidecar lacks the route.
 func (c Client) Stream(ctx context.Context, group, method, path string, body io.Reader, size int64) (*http.Response, error) {
 	r := request{method: method, path: path, stream: body, size: size, group: group}
 	res, err := c.send(ctx, r)
