@@ -32,6 +32,7 @@ var exceptions = map[string]string{
 	"app: dapr test calls --to":     "a call has two apps",
 	"list: dapr list":               "it is the word itself",
 	"list: dapr actor reminders":    `"dapr actor list" lists the actors; "dapr jobs list --filter actor" lists reminders`,
+	"empty: dapr binarystore list":  `the list is the field "files", beside the token of the next page`,
 	"empty: dapr state list":        `the list is the field "keys", beside the token of the next page`,
 }
 
@@ -192,7 +193,8 @@ func withNothingToList(t *testing.T) *person {
 		servicePod("dapr-operator", "operator"), servicePod("dapr-scheduler-server", "scheduler"))
 	withSidecar(t, p, func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/metadata") {
-			io.WriteString(w, `{"components": [{"name": "store", "type": "state.sqlite"}]}`)
+			io.WriteString(w, `{"components": [{"name": "store", "type": "state.sqlite"}, {"name": "texts", "type": "search.sqlite"},
+				{"name": "vectors", "type": "vector.sqlite"}, {"name": "files", "type": "binarystore.localstorage"}]}`)
 		} else {
 			io.WriteString(w, "{}")
 		}

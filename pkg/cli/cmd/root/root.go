@@ -23,6 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/inject"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/mcp"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/migrate"
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/storecmd"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/invoke"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/lint"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/list"
@@ -121,6 +122,9 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 		subscribe.NewCmdSubscribe(f),
 		withList(topics.NewCmdTopics(f)),
 		state.NewCmdState(f),
+		storecmd.NewCmdSearch(f),
+		storecmd.NewCmdVector(f),
+		storecmd.NewCmdBinaryStore(f),
 		actor.NewCmdActor(f),
 		workflow.NewCmdWorkflow(f),
 		withList(scheduler.NewCmdJobs(f)),

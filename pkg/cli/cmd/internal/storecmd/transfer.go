@@ -1,0 +1,196 @@
+package storecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/stores"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/transfer"
+	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
+)
+
+// progressInterval is the time between two lines of progress.
+const progressInterval = 2 * time.Second
+
+func newCmdExport(opts *options) *cobra.Command {
+	use, most, what := "export [PREFIX]", 1, "all files, or those whose names begin with a prefix,"
+	if opts.kind != stores.Binary {
+		use, most = fmt.Sprintf("export [%s...]", strings.ToUpper(opts.words.Collection)), -1
+		what = fmt.Sprintf("all %s, or the named ones, with their %ss", opts.words.Collections, opts.words.Item)
+	}
+	var path string
+	cmd := &cobra.Command{
+		Use:   use,
+		Short: fmt.Sprintf("Write the data of a %s to a file", opts.words.Store),
+		Long: fmt.Sprintf(`Write %s to a file.
+Only you can read it. If the export fails, an earlier file stays as it is.
+
+An export is not a snapshot: it may miss what the app writes meanwhile.`, what),
+		Example: fmt.Sprintf(`  dapr %[1]s export --output-file %[1]s.jsonl
+  dapr %[1]s export --kubernetes --app-id shop --output-file - | gzip > %[1]s.jsonl.gz`, opts.kind),
+		Args: cmdutil.ArgsAsInUse(0, most),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if path == "" || path == "-" && opts.IOStreams.IsStdoutTTY() {
+				return cmdutil.FlagErrorf("--output-file must name a file, or be - with standard output redirected")
+			}
+			return opts.withStore(cmd.Context(), func(store stores.Store) error { return opts.export(cmd.Context(), store, args, path) })
+		},
+	}
+	cmd.Flags().StringVarP(&path, "output-file", "o", "", "File to write, or - for standard output (required)")
+	_ = cmd.MarkFlagRequired("output-file") // fails only for an undefined flag
+	return cmd
+}
+
+func (opts *options) export(ctx context.Context, store stores.Store, only []string, path string) error {
+	opts.note(cmdutil.Pending, "Exporting the %s %s of the app %s", opts.words.Store, store.Name, opts.scope.AppID)
+	counts, err := opts.withProgress("Exporting", func(progress *transfer.Progress) error {
+		return opts.writeOutput(path, func(w io.Writer) error { return transfer.Export(ctx, store, only, w, progress) })
+	})
+	switch {
+	case err != nil:
+		return fmt.Errorf("the export has failed: %w", err)
+	case path == "-":
+		opts.note(cmdutil.Success, "Exported %s", opts.items(counts.Done))
+	default:
+		opts.Status.Success("Exported %s to %s", opts.items(counts.Done), path)
+	}
+	return nil
+}
+
+// writeOutput replaces a regular file only after fill has succeeded.
+func (opts *options) writeOutput(path string, fill func(io.Writer) error) error {
+	if path == "-" {
+		return fill(opts.IOStreams.Out)
+	}
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // a pipe or a device must stay one
+		file, err := os.OpenFile(path, os.O_WRONLY, 0)
+		if err != nil {
+			return err
+		}
+		return errors.Join(fill(file), file.Close())
+	}
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	if err := atomicfile.RemoveUnfinished(path); err != nil { // a killed export has left it
+		return err
+	}
+	return atomicfile.WriteStream(path, fill, 0o600)
+}
+
+func newCmdImport(opts *options) *cobra.Command {
+	var path string
+	var overwrite bool
+	cmd := &cobra.Command{
+		Use:   "import",
+		Short: fmt.Sprintf("Read the data of a %s from a file", opts.words.Store),
+		Long: fmt.Sprintf(`Add the %[1]ss that "dapr %[2]s export" has written to a store of any type.
+The import deletes nothing, and you can repeat it after an interruption.
+
+If the store rejects a %[1]s, or has it with other content and --overwrite is not given,
+the command names it, imports the others, and fails.`, opts.words.Item, opts.kind),
+		Example: fmt.Sprintf(`  dapr %[1]s import --input-file %[1]s.jsonl
+  gunzip < %[1]s.jsonl.gz | dapr %[1]s import --kubernetes --app-id shop --input-file -`, opts.kind),
+		Args: cmdutil.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if path == "-" && opts.IOStreams.IsStdinTTY() {
+				return cmdutil.FlagErrorf("--input-file is -, but standard input is a terminal")
+			}
+			in := opts.IOStreams.In
+			if path != "-" {
+				file, err := os.Open(path)
+				if err != nil {
+					return fmt.Errorf("--input-file: %w", err)
+				}
+				defer file.Close()
+				in = file
+			}
+			from, err := transfer.NewReader(in, opts.kind)
+			if err != nil {
+				return fmt.Errorf("--input-file %s: %w", path, err)
+			}
+			return opts.withStore(cmd.Context(), func(store stores.Store) error { return opts.importInto(cmd.Context(), store, from, overwrite) })
+		},
+	}
+	cmd.Flags().StringVarP(&path, "input-file", "f", "", "File to read, or - for standard input (required)")
+	cmd.Flags().BoolVar(&overwrite, "overwrite", false, fmt.Sprintf("Replace the %ss that exist", opts.words.Item))
+	cmdutil.CommandLineOnly(cmd.Flags(), "overwrite")
+	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")
+	_ = cmd.MarkFlagRequired("input-file") // fails only for an undefined flag
+	return cmd
+}
+
+func (opts *options) importInto(ctx context.Context, store stores.Store, from *transfer.Reader, overwrite bool) error {
+	opts.note(cmdutil.Pending, "Importing into the %s %s of the app %s", opts.words.Store, store.Name, opts.scope.AppID)
+	counts, err := opts.withProgress("Importing", func(progress *transfer.Progress) error {
+		return transfer.Import(ctx, store, from, overwrite, progress)
+	})
+	summary := opts.items(counts.Done)
+	if counts.Existing > 0 {
+		summary += fmt.Sprintf(", and left out %d that existed", counts.Existing)
+	}
+	switch {
+	case errors.Is(err, transfer.ErrDamaged), errors.Is(err, transfer.ErrIncomplete):
+		return fmt.Errorf("the import stopped after %s: %w; export again, and repeat the import", opts.items(counts.Done), err)
+	case err != nil:
+		return fmt.Errorf("the import stopped after %s: %w; repeat the command to continue", opts.items(counts.Done), err)
+	case counts.Rejected == 0 && counts.RejectedCollections == 0:
+		return opts.Done(opts.output, counts, "Imported %s", summary)
+	case cmdutil.IsData(opts.output):
+		if err := cmdutil.WriteData(opts.IOStreams.Out, opts.output, counts); err != nil {
+			return err
+		}
+	}
+	rejected := opts.items(counts.Rejected)
+	if counts.RejectedCollections > 0 {
+		rejected = fmt.Sprintf("%d of the %s and %s", counts.RejectedCollections, opts.words.Collections, rejected)
+	}
+	return fmt.Errorf("imported %s; %s could not be imported", summary, rejected)
+}
+
+func (opts *options) items(n int64) string { return quantity.Count(int(n), opts.words.Item) }
+
+// withProgress prints the counts of a transfer while it runs, also when it stands still, and returns the final ones.
+func (opts *options) withProgress(verb string, run func(*transfer.Progress) error) (transfer.Counts, error) {
+	progress := &transfer.Progress{Warn: func(format string, args ...any) { opts.note(cmdutil.Warning, format, args...) }}
+	ticker, done := time.NewTicker(progressInterval), make(chan struct{})
+	defer ticker.Stop()
+	var printer sync.WaitGroup
+	printer.Go(func() {
+		for {
+			select {
+			case <-ticker.C:
+				opts.note(cmdutil.Pending, "%s: %s", verb, opts.describe(progress.Counts()))
+			case <-done:
+				return
+			}
+		}
+	})
+	err := run(progress)
+	close(done)
+	printer.Wait()
+	return progress.Counts(), err
+}
+
+func (opts *options) describe(c transfer.Counts) string {
+	handled := c.Done + c.Existing + c.Rejected
+	text := opts.items(handled)
+	if c.Expected > 0 && c.Expected >= handled {
+		text = fmt.Sprintf("%d of %s", handled, opts.items(c.Expected))
+	}
+	if opts.kind == stores.Binary {
+		text += ", " + quantity.Format(c.FileBytes)
+	}
+	return text
+}
