@@ -33,6 +33,7 @@ const (
 	opGet
 	opDelete
 	opList
+	opStat
 )
 
 // Options configures a Block. Only Namespace and Hooks are optional.
@@ -76,7 +77,7 @@ type store struct {
 func New(o Options) *Block {
 	b := &Block{
 		hooks: o.Hooks, rules: o.Rules, log: telemetry.Scope(o.Log, "dapr.runtime.binarystore"),
-		metrics: telemetry.NewComponentMetrics(o.Metrics, group, o.Namespace, "set", "get", "delete", "list"),
+		metrics: telemetry.NewComponentMetrics(o.Metrics, group, o.Namespace, "set", "get", "delete", "list", "stat"),
 	}
 	b.stores = component.NewSet(component.Kind[*store]{Category: group, Check: Drivers.Check, Open: b.openStore, Log: b.log})
 	return b

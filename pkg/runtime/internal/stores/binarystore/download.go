@@ -13,8 +13,7 @@ import (
 
 // Download is an open file. One goroutine reads and closes it.
 type Download struct {
-	// Size is in bytes. It is -1 if the store does not tell it in advance.
-	Size int64
+	Info
 
 	content  io.ReadCloser
 	read     int64
@@ -25,8 +24,37 @@ type Download struct {
 	stalled  chan struct{} // closed when no Read has returned for too long
 }
 
+// Stat describes a file without reading it.
+func (b *Block) Stat(ctx context.Context, storeName, name string) (info Info, err error) {
+	open, err := b.open(storeName, name)
+	if err != nil {
+		return Info{}, err
+	}
+	defer open.Release()
+	s := open.Component
+	err = call(ctx, s.target, opStat, func(ctx context.Context) (err error) {
+		info, err = s.Stat(ctx, s.prefix+name)
+		return err
+	})
+	return info, explain(err, errGet, storeName, name)
+}
+
 // Get opens a file, which the caller must close. Timeouts and retries apply until it is open.
 func (b *Block) Get(ctx context.Context, storeName, name string) (*Download, error) {
+	return b.download(ctx, storeName, name, Part{})
+}
+
+// GetPart is Get for a part of the version that Stat has described. Its error wraps ErrChanged if the store sends another
+// version or other bytes.
+func (b *Block) GetPart(ctx context.Context, storeName, name, version string, part Part) (*Download, error) {
+	d, err := b.download(ctx, storeName, name, part)
+	if err == nil && (d.Version != version || d.Size != part.Length) {
+		return nil, d.fail(errors.Join(ErrChanged, d.Close()))
+	}
+	return d, err
+}
+
+func (b *Block) download(ctx context.Context, storeName, name string, part Part) (*Download, error) {
 	open, err := b.open(storeName, name)
 	if err != nil {
 		return nil, err
@@ -34,7 +62,7 @@ func (b *Block) Get(ctx context.Context, storeName, name string) (*Download, err
 	s := open.Component
 	d := &Download{open: open, stalled: make(chan struct{})}
 	d.fail = func(err error) error { return errGet(storeName, name, s.target.Secrets.Err(err)) }
-	if err := call(ctx, s.target, opGet, func(ctx context.Context) error { return d.begin(ctx, s.prefix+name) }); err != nil {
+	if err := call(ctx, s.target, opGet, func(ctx context.Context) error { return d.begin(ctx, s.prefix+name, part) }); err != nil {
 		open.Release()
 		return nil, explain(err, errGet, storeName, name)
 	}
@@ -48,10 +76,10 @@ func (b *Block) Get(ctx context.Context, storeName, name string) (*Download, err
 }
 
 // begin opens the file with a context that outlives that of the attempt, if it succeeds in time.
-func (d *Download) begin(attempt context.Context, name string) error {
+func (d *Download) begin(attempt context.Context, name string, part Part) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(attempt))
 	detach := context.AfterFunc(attempt, cancel)
-	file, err := d.open.Component.Get(ctx, name)
+	file, err := d.open.Component.Get(ctx, name, part)
 	inTime := detach()
 	if err == nil && !inTime {
 		err = errors.Join(attempt.Err(), file.Close())
@@ -60,7 +88,7 @@ func (d *Download) begin(attempt context.Context, name string) error {
 		cancel()
 		return err
 	}
-	d.content, d.Size, d.cancel = file.ReadCloser, file.Size, cancel
+	d.content, d.Info, d.cancel = file.ReadCloser, file.Info, cancel
 	return nil
 }
 

@@ -26,9 +26,12 @@ type Driver interface {
 	// Set stores the content up to io.EOF. Readers see the earlier file until they see the whole new one, and any other
 	// error of content leaves the earlier one. Without overwrite, an earlier file is ErrExists.
 	Set(ctx context.Context, name string, content io.Reader, overwrite bool) error
-	// Get opens a file, or returns ErrNotFound. ctx lasts until the caller closes the file, whose content does not
-	// change if it is replaced or deleted in the meantime.
-	Get(ctx context.Context, name string) (File, error)
+	// Stat describes a file without reading it, or returns ErrNotFound.
+	Stat(ctx context.Context, name string) (Info, error)
+	// Get opens a part of a file, and reads no other bytes of it. It returns ErrNotFound, or may return ErrChanged if the
+	// file ends before the part. ctx lasts until the caller closes the file, whose content does not change if it is replaced
+	// or deleted in the meantime.
+	Get(ctx context.Context, name string, part Part) (File, error)
 	// Delete removes a file, or returns ErrNotFound.
 	Delete(ctx context.Context, name string) error
 	// List returns up to limit of the files whose names begin with prefix, in any order. The cursor is empty at first, and
@@ -39,11 +42,32 @@ type Driver interface {
 	io.Closer
 }
 
-// File is the content of a stored file.
-type File struct {
-	io.ReadCloser
+// Info describes a file, or the part of it that is open.
+type Info struct {
 	// Size is in bytes. It is -1 if the product does not tell it in advance.
 	Size int64
+	// Version is a text that changes whenever the file's content does. It is empty if the product has none.
+	Version string
+}
+
+// File is the content of a stored file, or a part of it.
+type File struct {
+	io.ReadCloser
+	Info
+}
+
+// Part selects bytes of a file. The zero value is the whole file.
+type Part struct{ Offset, Length int64 }
+
+// IsWhole reports whether the part is the zero value.
+func (p Part) IsWhole() bool { return p == Part{} }
+
+// Of returns the bytes of the part that a file has.
+func (p Part) Of(file *io.SectionReader) *io.SectionReader {
+	if p.IsWhole() {
+		return file
+	}
+	return io.NewSectionReader(file, p.Offset, max(0, min(p.Length, file.Size()-p.Offset)))
 }
 
 // Page is a part of a listing.
@@ -67,6 +91,7 @@ type Entry struct {
 var (
 	ErrNotFound = errors.New("the file does not exist")
 	ErrExists   = errors.New("the file already exists")
+	ErrChanged  = errors.New("the file was replaced")
 	ErrFull     = errors.New("the store is full")
 	ErrName     = errors.New("invalid file name")
 )

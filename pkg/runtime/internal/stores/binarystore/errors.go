@@ -19,6 +19,8 @@ const (
 	codeExists        = "ERR_BINARY_STORE_FILE_EXISTS"
 	codeTooLarge      = "ERR_BINARY_STORE_FILE_TOO_LARGE"
 	codeFull          = "ERR_BINARY_STORE_FULL"
+	codeRange         = "ERR_BINARY_STORE_RANGE"
+	codeOtherVersion  = "ERR_BINARY_STORE_ETAG_MISMATCH"
 	codeSet           = "ERR_BINARY_STORE_SET"
 	codeGet           = "ERR_BINARY_STORE_GET"
 	codeDelete        = "ERR_BINARY_STORE_DELETE"
@@ -33,7 +35,7 @@ var errStalled = fmt.Errorf("no data was transferred for %s", patience)
 // isMistake reports whether an operation has failed because of its caller.
 func isMistake(err error) bool {
 	_, ofContent := errors.AsType[contentError](err)
-	return ofContent || errors.Is(err, ErrNotFound) || errors.Is(err, ErrExists) || errors.Is(err, ErrName)
+	return ofContent || errors.Is(err, ErrNotFound) || errors.Is(err, ErrExists) || errors.Is(err, ErrName) || errors.Is(err, ErrChanged)
 }
 
 // explain turns the result of an operation into that of the API. other is for the errors without a status of their own.
@@ -72,6 +74,16 @@ func errMalformed(err error) *apierror.Error {
 func errTooLarge(limit int64) *apierror.Error {
 	return apierror.New(codeTooLarge, http.StatusRequestEntityTooLarge, codes.ResourceExhausted,
 		"the file is larger than %s: raise maxSize in the binary store's component", quantity.Exact(limit))
+}
+
+func errRange(header, name string, size int64) *apierror.Error {
+	return apierror.New(codeRange, http.StatusRequestedRangeNotSatisfiable, codes.OutOfRange,
+		"the range %.100q selects nothing of file %q, which has %d bytes", header, name, size)
+}
+
+func errOtherVersion(name string) *apierror.Error {
+	return apierror.New(codeOtherVersion, http.StatusPreconditionFailed, codes.FailedPrecondition,
+		"the ETag of file %q is not in the header If-Match: the file was replaced, so download it from its beginning", name)
 }
 
 // errContent returns the error for an upload that its client has not completed.

@@ -32,7 +32,18 @@ func (b *Block) Routes() []httpapi.Route {
 	set.UnlimitedBody = true
 	list := route("ListBinaryFiles", b.list, http.MethodGet)
 	list.Path = "/v1.0-alpha1/binarystore/{store}"
-	return []httpapi.Route{set, list, route("GetBinaryFile", b.get, http.MethodGet), route("DeleteBinaryFile", b.remove, http.MethodDelete)}
+	return []httpapi.Route{
+		set, list, route("GetBinaryFile", b.get, http.MethodGet), route("HeadBinaryFile", b.head, http.MethodHead),
+		route("DeleteBinaryFile", b.remove, http.MethodDelete),
+	}
+}
+
+// refuseCondition returns an error for a write with If-Match. Ignoring that would destroy the version that it protects.
+func refuseCondition(r *http.Request) error {
+	if r.Header.Get("If-Match") == "" {
+		return nil
+	}
+	return errMalformed(errors.New("the header If-Match applies only to downloads: remove it to write or delete the file whatever its version"))
 }
 
 // names returns the store and the file of a request. httpapi.Param would resolve "//" and "..", and so name another file.
@@ -46,7 +57,10 @@ func (b *Block) set(w http.ResponseWriter, r *http.Request) error {
 	body := &sharedBody{body: httpapi.StreamBody(r)}
 	u := Upload{Overwrite: r.Method == http.MethodPut, Content: body, Size: r.ContentLength}
 	u.Store, u.Name = names(r)
-	err := b.Set(r.Context(), u)
+	err := refuseCondition(r)
+	if err == nil {
+		err = b.Set(r.Context(), u)
+	}
 	if err == nil {
 		return httpapi.Empty(w)
 	}
@@ -84,41 +98,10 @@ func (b *sharedBody) discard() bool {
 	}
 }
 
-func (b *Block) get(w http.ResponseWriter, r *http.Request) error {
-	store, name := names(r)
-	file, err := b.Get(r.Context(), store, name)
-	if err != nil {
+func (b *Block) remove(w http.ResponseWriter, r *http.Request) error {
+	if err := refuseCondition(r); err != nil {
 		return err
 	}
-	defer file.Close()
-	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("X-Content-Type-Options", "nosniff")
-	if file.Size >= 0 {
-		w.Header().Set("Content-Length", strconv.FormatInt(file.Size, 10))
-	}
-	buffer := buffers.Get().(*[bufferSize]byte)
-	defer buffers.Put(buffer)
-	out := &response{w: w}
-	_, err = io.CopyBuffer(out, file, buffer[:])
-	if err != nil && out.begun {
-		return fmt.Errorf("%w: %w", http.ErrAbortHandler, err)
-	}
-	return err
-}
-
-// response drops a client that reads nothing for too long.
-type response struct {
-	w     http.ResponseWriter
-	begun bool
-}
-
-func (r *response) Write(p []byte) (int, error) {
-	r.begun = true
-	_ = http.NewResponseController(r.w).SetWriteDeadline(time.Now().Add(patience)) // fails only in tests without a connection
-	return r.w.Write(p)
-}
-
-func (b *Block) remove(w http.ResponseWriter, r *http.Request) error {
 	store, name := names(r)
 	if err := b.Delete(r.Context(), store, name); err != nil {
 		return err

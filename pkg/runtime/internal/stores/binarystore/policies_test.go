@@ -35,6 +35,7 @@ type faulty struct {
 	binarystore.Driver
 	beforeSet func(ctx context.Context, content io.Reader) error
 	afterGet  func(ctx context.Context, file *binarystore.File) error
+	afterStat func()
 }
 
 func (f *faulty) Set(ctx context.Context, name string, content io.Reader, overwrite bool) error {
@@ -46,8 +47,15 @@ func (f *faulty) Set(ctx context.Context, name string, content io.Reader, overwr
 	return f.Driver.Set(ctx, name, content, overwrite)
 }
 
-func (f *faulty) Get(ctx context.Context, name string) (binarystore.File, error) {
-	file, err := f.Driver.Get(ctx, name)
+func (f *faulty) Stat(ctx context.Context, name string) (binarystore.Info, error) {
+	if f.afterStat != nil {
+		defer f.afterStat()
+	}
+	return f.Driver.Stat(ctx, name)
+}
+
+func (f *faulty) Get(ctx context.Context, name string, part binarystore.Part) (binarystore.File, error) {
+	file, err := f.Driver.Get(ctx, name, part)
 	if err == nil && f.afterGet != nil {
 		err = f.afterGet(ctx, &file)
 	}

@@ -82,6 +82,9 @@ func (s Store) Has(t *testing.T, name string, want []byte) {
 	require.NoError(t, err, name)
 	require.True(t, bytes.Equal(want, got), "%q has other content: %d bytes in place of %d", name, len(got), len(want))
 	require.EqualValues(t, len(want), file.Size, name)
+	info, err := s.Stat(t.Context(), StoreName, name)
+	require.NoError(t, err, name)
+	require.Equal(t, file.Info, info, name)
 }
 
 // Status returns the HTTP status of an operation's result.
@@ -109,6 +112,7 @@ func Run(t *testing.T, typ string, settings map[string]string) {
 	for name, test := range map[string]func(*testing.T, Store){
 		"model": againstModel, "names": namesStayApart, "large": largeFiles, "failed uploads": failedUploads,
 		"readers": readersSeeWholeFiles, "race": oneCreatorWins, "listing": listing, "listing of changes": listingWhileFilesChange,
+		"ranges": ranges, "versions": versions,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, open(t, name)) })
 	}

@@ -2,10 +2,13 @@
 package blobstorage
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"strings"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
@@ -84,21 +87,31 @@ func (s *store) Set(ctx context.Context, name string, content io.Reader, overwri
 	return err
 }
 
+// Stat implements binarystore.Driver.
+func (s *store) Stat(ctx context.Context, name string) (binarystore.Info, error) {
+	client, err := s.blob(name)
+	if err != nil {
+		return binarystore.Info{}, err
+	}
+	out, err := client.GetProperties(watchhttp.Context(ctx), nil)
+	return info(out.ContentLength, out.ETag), translate(err)
+}
+
 // Get implements binarystore.Driver.
-func (s *store) Get(ctx context.Context, name string) (binarystore.File, error) {
+func (s *store) Get(ctx context.Context, name string, part binarystore.Part) (binarystore.File, error) {
 	client, err := s.blob(name)
 	if err != nil {
 		return binarystore.File{}, err
 	}
-	out, err := client.DownloadStream(watchhttp.Context(ctx), nil)
+	out, err := client.DownloadStream(watchhttp.Context(ctx), &blob.DownloadStreamOptions{Range: blob.HTTPRange{Offset: part.Offset, Count: part.Length}})
 	if err != nil {
-		return binarystore.File{}, notFound(err)
+		return binarystore.File{}, translate(err)
 	}
-	file := binarystore.File{ReadCloser: out.Body, Size: -1}
-	if out.ContentLength != nil {
-		file.Size = *out.ContentLength
-	}
-	return file, nil
+	return binarystore.File{ReadCloser: out.Body, Info: info(out.ContentLength, out.ETag)}, nil
+}
+
+func info(size *int64, etag *azcore.ETag) binarystore.Info {
+	return binarystore.Info{Size: *cmp.Or(size, new(int64(-1))), Version: string(value(etag))}
 }
 
 // Delete implements binarystore.Driver.
@@ -108,7 +121,7 @@ func (s *store) Delete(ctx context.Context, name string) error {
 		return err
 	}
 	_, err = client.Delete(watchhttp.Context(ctx), nil)
-	return notFound(err)
+	return translate(err)
 }
 
 // List implements binarystore.Driver.
@@ -138,9 +151,12 @@ func value[T any](field *T) (v T) {
 	return v
 }
 
-func notFound(err error) error {
+func translate(err error) error {
 	if bloberror.HasCode(err, bloberror.BlobNotFound) {
 		return binarystore.ErrNotFound
+	}
+	if refusal, ok := errors.AsType[*azcore.ResponseError](err); ok && refusal.StatusCode == http.StatusRequestedRangeNotSatisfiable {
+		return binarystore.ErrChanged
 	}
 	return err
 }

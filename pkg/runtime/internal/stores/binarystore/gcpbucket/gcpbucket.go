@@ -10,6 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"strconv"
 
 	"cloud.google.com/go/storage"
 	"github.com/dapr/components-contrib/metadata"
@@ -115,24 +116,41 @@ func (s *store) Set(ctx context.Context, name string, content io.Reader, overwri
 	if err == nil {
 		err = w.Close()
 	}
-	if refusal, ok := errors.AsType[*googleapi.Error](err); ok && refusal.Code == http.StatusPreconditionFailed && !overwrite {
+	if hasStatus(err, http.StatusPreconditionFailed) && !overwrite {
 		return binarystore.ErrExists
 	}
 	return err
 }
 
-// Get implements binarystore.Driver.
-func (s *store) Get(ctx context.Context, name string) (binarystore.File, error) {
-	r, err := s.bucket.Object(name).NewReader(watchhttp.Context(ctx))
+// Stat implements binarystore.Driver.
+func (s *store) Stat(ctx context.Context, name string) (binarystore.Info, error) {
+	object, err := s.bucket.Object(name).Attrs(watchhttp.Context(ctx))
 	if err != nil {
-		return binarystore.File{}, notFound(err)
+		return binarystore.Info{}, translate(err)
 	}
-	return binarystore.File{ReadCloser: r, Size: r.Remain()}, nil
+	if object.ContentEncoding == "gzip" { // a download decompresses it
+		return info(-1, object.Generation), nil
+	}
+	return info(object.Size, object.Generation), nil
+}
+
+// Get implements binarystore.Driver.
+func (s *store) Get(ctx context.Context, name string, part binarystore.Part) (binarystore.File, error) {
+	const toTheEnd = -1
+	r, err := s.bucket.Object(name).NewRangeReader(watchhttp.Context(ctx), part.Offset, cmp.Or(part.Length, toTheEnd))
+	if err != nil {
+		return binarystore.File{}, translate(err)
+	}
+	return binarystore.File{ReadCloser: r, Info: info(r.Remain(), r.Attrs.Generation)}, nil
+}
+
+func info(size, generation int64) binarystore.Info {
+	return binarystore.Info{Size: size, Version: strconv.FormatInt(generation, 10)}
 }
 
 // Delete implements binarystore.Driver.
 func (s *store) Delete(ctx context.Context, name string) error {
-	return notFound(s.bucket.Object(name).Delete(watchhttp.Context(ctx)))
+	return translate(s.bucket.Object(name).Delete(watchhttp.Context(ctx)))
 }
 
 // List implements binarystore.Driver.
@@ -149,11 +167,19 @@ func (s *store) List(ctx context.Context, prefix, cursor string, limit int) (pag
 	return page, err
 }
 
-func notFound(err error) error {
-	if errors.Is(err, storage.ErrObjectNotExist) {
+func translate(err error) error {
+	switch {
+	case errors.Is(err, storage.ErrObjectNotExist):
 		return binarystore.ErrNotFound
+	case hasStatus(err, http.StatusRequestedRangeNotSatisfiable):
+		return binarystore.ErrChanged
 	}
 	return err
+}
+
+func hasStatus(err error, status int) bool {
+	refusal, ok := errors.AsType[*googleapi.Error](err)
+	return ok && refusal.Code == status
 }
 
 // Close implements binarystore.Driver.

@@ -1,6 +1,7 @@
 package gcpbucket_test
 
 import (
+	"bytes"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
@@ -18,6 +19,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -31,7 +33,7 @@ const typ = "binarystore.gcp.bucket"
 func init() { binarystore.Drivers.Register(typ, gcpbucket.New) }
 
 func TestWithMock(t *testing.T) {
-	server := httptest.NewServer((&bucket{objects: make(map[string][]byte), sessions: make(map[string]*session)}).handler(t))
+	server := httptest.NewServer((&bucket{objects: make(map[string]object), sessions: make(map[string]*session)}).handler(t))
 	defer server.Close()
 	t.Setenv("GCE_METADATA_HOST", server.Listener.Addr().String()) // a request for it fails the test
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
@@ -50,8 +52,14 @@ func TestWithMock(t *testing.T) {
 // bucket is the JSON API of Cloud Storage for the bucket "files".
 type bucket struct {
 	mu       sync.Mutex
-	objects  map[string][]byte
+	objects  map[string]object
+	writes   int
 	sessions map[string]*session
+}
+
+type object struct {
+	data       []byte
+	generation string
 }
 
 // session is an upload.
@@ -90,7 +98,7 @@ func refuse(w http.ResponseWriter, status int) {
 
 func (b *bucket) object(w http.ResponseWriter, r *http.Request) {
 	b.mu.Lock()
-	data, exists := b.objects[r.PathValue("name")]
+	o, exists := b.objects[r.PathValue("name")]
 	if r.Method == http.MethodDelete {
 		delete(b.objects, r.PathValue("name"))
 	}
@@ -100,9 +108,13 @@ func (b *bucket) object(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusNotFound)
 	case r.Method == http.MethodDelete:
 		w.WriteHeader(http.StatusNoContent)
+	case r.FormValue("alt") != "media":
+		json.NewEncoder(w).Encode(map[string]string{"size": strconv.Itoa(len(o.data)), "generation": o.generation})
+	case len(o.data) == 0 && r.Header.Get("Range") != "": // ServeContent would ignore the range
+		refuse(w, http.StatusRequestedRangeNotSatisfiable)
 	default:
-		w.Header().Set("Content-Length", strconv.Itoa(len(data)))
-		w.Write(data)
+		w.Header().Set("X-Goog-Generation", o.generation)
+		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(o.data))
 	}
 }
 
@@ -121,7 +133,7 @@ func (b *bucket) list(w http.ResponseWriter, r *http.Request) {
 			page.NextPageToken = name
 			break
 		}
-		page.Items = append(page.Items, map[string]string{"name": name, "size": strconv.Itoa(len(b.objects[name]))})
+		page.Items = append(page.Items, map[string]string{"name": name, "size": strconv.Itoa(len(b.objects[name].data))})
 	}
 	json.NewEncoder(w).Encode(page)
 }
@@ -175,6 +187,7 @@ func (b *bucket) commit(w http.ResponseWriter, s *session) {
 		refuse(w, http.StatusPreconditionFailed)
 		return
 	}
-	b.objects[s.Name] = s.data
+	b.writes++
+	b.objects[s.Name] = object{s.data, strconv.Itoa(b.writes)}
 	json.NewEncoder(w).Encode(map[string]string{"bucket": "files", "name": s.Name})
 }

@@ -4,6 +4,7 @@ package inmemory
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"log/slog"
@@ -33,13 +34,19 @@ type store struct {
 	capacity int64
 
 	mu    sync.Mutex
-	files map[string][]byte // a content never changes
-	names []string          // the keys of files, sorted
-	used  int64             // by files and running uploads
+	files map[string]file
+	names []string // the keys of files, sorted
+	used  int64    // by files and running uploads
+}
+
+// file is never changed, only replaced.
+type file struct {
+	data    []byte
+	version string
 }
 
 // New returns a driver.
-func New(*slog.Logger) binarystore.Driver { return &store{files: make(map[string][]byte)} }
+func New(*slog.Logger) binarystore.Driver { return &store{files: make(map[string]file)} }
 
 // Init implements binarystore.Driver.
 func (s *store) Init(_ context.Context, md metadata.Base) (err error) {
@@ -78,8 +85,8 @@ func (s *store) Set(_ context.Context, name string, content io.Reader, overwrite
 		s.used -= int64(len(data))
 		return err
 	}
-	s.used -= int64(len(s.files[name]))
-	s.files[name] = data
+	s.used -= int64(len(s.files[name].data))
+	s.files[name] = file{data, rand.Text()}
 	if i, exists := slices.BinarySearch(s.names, name); !exists {
 		s.names = slices.Insert(s.names, i, name)
 	}
@@ -122,26 +129,33 @@ func (s *store) reserve(size int64) error {
 	return nil
 }
 
+// Stat implements binarystore.Driver.
+func (s *store) Stat(ctx context.Context, name string) (binarystore.Info, error) {
+	f, err := s.Get(ctx, name, binarystore.Part{})
+	return f.Info, err
+}
+
 // Get implements binarystore.Driver.
-func (s *store) Get(_ context.Context, name string) (binarystore.File, error) {
+func (s *store) Get(_ context.Context, name string, part binarystore.Part) (binarystore.File, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	data, exists := s.files[name]
+	f, exists := s.files[name]
 	if !exists {
 		return binarystore.File{}, binarystore.ErrNotFound
 	}
-	return binarystore.File{ReadCloser: io.NopCloser(bytes.NewReader(data)), Size: int64(len(data))}, nil
+	content := part.Of(io.NewSectionReader(bytes.NewReader(f.data), 0, int64(len(f.data))))
+	return binarystore.File{ReadCloser: io.NopCloser(content), Info: binarystore.Info{Size: content.Size(), Version: f.version}}, nil
 }
 
 // Delete implements binarystore.Driver.
 func (s *store) Delete(_ context.Context, name string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	data, exists := s.files[name]
+	f, exists := s.files[name]
 	if !exists {
 		return binarystore.ErrNotFound
 	}
-	s.used -= int64(len(data))
+	s.used -= int64(len(f.data))
 	delete(s.files, name)
 	i, _ := slices.BinarySearch(s.names, name)
 	s.names = slices.Delete(s.names, i, i+1)
@@ -161,7 +175,7 @@ func (s *store) List(_ context.Context, prefix, cursor string, limit int) (page 
 			page.Next = name
 			break
 		}
-		page.Files = append(page.Files, binarystore.Entry{Name: name, Size: int64(len(s.files[name]))})
+		page.Files = append(page.Files, binarystore.Entry{Name: name, Size: int64(len(s.files[name].data))})
 	}
 	return page, nil
 }

@@ -102,17 +102,34 @@ func (s *store) Set(ctx context.Context, name string, content io.Reader, overwri
 	return err
 }
 
+// Stat implements binarystore.Driver.
+func (s *store) Stat(ctx context.Context, name string) (binarystore.Info, error) {
+	f, err := s.Get(ctx, name, binarystore.Part{})
+	if err != nil {
+		return binarystore.Info{}, err
+	}
+	return f.Info, f.Close()
+}
+
 // Get implements binarystore.Driver.
-func (s *store) Get(_ context.Context, name string) (binarystore.File, error) {
+func (s *store) Get(_ context.Context, name string, part binarystore.Part) (binarystore.File, error) {
 	f, header, err := s.open(name)
 	if err != nil {
 		return binarystore.File{}, notFound(err)
 	}
-	size, err := skipHeader(f, header)
+	info, err := checkHeader(f, header)
 	if err != nil {
 		return binarystore.File{}, errors.Join(err, f.Close())
 	}
-	return binarystore.File{ReadCloser: f, Size: size}, nil
+	content := part.Of(io.NewSectionReader(f, int64(len(header)), info.Size()-int64(len(header))))
+	version := fmt.Sprintf("%d %d", info.ModTime().UnixNano(), info.Size())
+	return binarystore.File{ReadCloser: section{content, f}, Info: binarystore.Info{Size: content.Size(), Version: version}}, nil
+}
+
+// section reads a part of a file, and closes the file.
+type section struct {
+	io.Reader
+	io.Closer
 }
 
 // open returns a file, and the header that it must have.
@@ -127,20 +144,16 @@ func (s *store) open(name string) (*os.File, string, error) {
 	return f, header(name), err
 }
 
-// skipHeader returns the size of what follows the header.
-func skipHeader(f *os.File, want string) (int64, error) {
-	info, err := f.Stat()
-	if err != nil {
-		return 0, err
-	}
+// checkHeader describes a file that begins with the header.
+func checkHeader(f *os.File, want string) (fs.FileInfo, error) {
 	got, err := io.ReadAll(io.LimitReader(f, int64(len(want))))
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	if string(got) != want {
-		return 0, fmt.Errorf("%s is damaged, because its first line is not the file's name: write the file again", f.Name())
+		return nil, fmt.Errorf("%s is damaged, because its first line is not the file's name: write the file again", f.Name())
 	}
-	return info.Size() - int64(len(want)), nil
+	return f.Stat()
 }
 
 // Delete implements binarystore.Driver. It removes a plain file first, so that a crash cannot uncover its older content.

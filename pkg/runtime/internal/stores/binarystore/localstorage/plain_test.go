@@ -41,6 +41,7 @@ func TestADirectoryOfDaprsDriver(t *testing.T) {
 	}
 	prefixed := binarystoretest.Open(t, typ, map[string]string{"rootPath": root, "prefix": "uploads"})
 	prefixed.Has(t, "images/a.png", want["uploads/images/a.png"])
+	require.Equal(t, "a.png", prefixed.Request(http.MethodGet, "images/a.png", "Range", "bytes=-5").Body.String())
 	prefixed.Lists(t, "", 1, map[string][]byte{"images/a.png": want["uploads/images/a.png"], "b": want["uploads/b"]})
 
 	require.NoError(t, prefixed.Put(t.Context(), "b", strings.NewReader("replaced")))

@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
@@ -90,6 +91,9 @@ func write(path, header string, content io.Reader) error {
 		err = out.Flush()
 	}
 	if err == nil {
+		// The time is the file's version, and the kernel's own advances only every few milliseconds. That one remains if
+		// the file system refuses the change.
+		_ = os.Chtimes(path, time.Time{}, time.Now())
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())

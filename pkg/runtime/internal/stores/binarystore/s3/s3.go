@@ -2,6 +2,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -164,33 +165,39 @@ func (s *store) Set(ctx context.Context, name string, content io.Reader, overwri
 	return err
 }
 
-// Get implements binarystore.Driver.
-func (s *store) Get(ctx context.Context, name string) (binarystore.File, error) {
-	out, err := s.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &s.bucket, Key: &name})
-	if code(err) == "NoSuchKey" {
-		return binarystore.File{}, binarystore.ErrNotFound
-	}
+// Stat implements binarystore.Driver.
+func (s *store) Stat(ctx context.Context, name string) (binarystore.Info, error) {
+	out, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.bucket, Key: &name})
 	if err != nil {
-		return binarystore.File{}, err
+		return binarystore.Info{}, translate(err)
 	}
-	file := binarystore.File{ReadCloser: out.Body, Size: -1}
-	if out.ContentLength != nil {
-		file.Size = *out.ContentLength
+	return info(out.ContentLength, out.ETag), nil
+}
+
+// Get implements binarystore.Driver.
+func (s *store) Get(ctx context.Context, name string, part binarystore.Part) (binarystore.File, error) {
+	in := &s3.GetObjectInput{Bucket: &s.bucket, Key: &name}
+	if !part.IsWhole() {
+		in.Range = new(fmt.Sprintf("bytes=%d-%d", part.Offset, part.Offset+part.Length-1))
 	}
-	return file, nil
+	out, err := s.client.GetObject(ctx, in)
+	if err != nil {
+		return binarystore.File{}, translate(err)
+	}
+	return binarystore.File{ReadCloser: out.Body, Info: info(out.ContentLength, out.ETag)}, nil
+}
+
+func info(size *int64, etag *string) binarystore.Info {
+	return binarystore.Info{Size: *cmp.Or(size, new(int64(-1))), Version: aws.ToString(etag)}
 }
 
 // Delete implements binarystore.Driver. The service deletes a missing object without an error, so Delete looks first.
 // It deletes anyway if it may not look.
 func (s *store) Delete(ctx context.Context, name string) error {
-	_, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.bucket, Key: &name})
-	if code(err) == "NotFound" {
-		return binarystore.ErrNotFound
-	}
-	if err != nil && code(err) != "Forbidden" {
+	if _, err := s.Stat(ctx, name); err != nil && code(err) != "Forbidden" {
 		return err
 	}
-	_, err = s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.bucket, Key: &name})
+	_, err := s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.bucket, Key: &name})
 	return err
 }
 
@@ -221,6 +228,17 @@ func (s *store) List(ctx context.Context, prefix, cursor string, limit int) (bin
 		page.Files = append(page.Files, binarystore.Entry{Name: name, Size: aws.ToInt64(object.Size)})
 	}
 	return page, nil
+}
+
+// translate returns the block's error for a failed read.
+func translate(err error) error {
+	switch code(err) {
+	case "NoSuchKey", "NotFound":
+		return binarystore.ErrNotFound
+	case "InvalidRange":
+		return binarystore.ErrChanged
+	}
+	return err
 }
 
 // code returns the service's name for an error, or "".
