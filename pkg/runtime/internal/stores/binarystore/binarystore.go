@@ -96,7 +96,7 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (*store, err
 		s.prefix = prefix + "/"
 	}
 	setting, _ := spec.Property("maxSize")
-	maxSize, err := ParseSize("maxSize", setting, 0)
+	maxSize, err := parseMaxSize(setting)
 	if err != nil {
 		return nil, fmt.Errorf("binary store %s: %w", spec.Name, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"reflect"
 
 	"github.com/dapr/components-contrib/metadata"
@@ -109,6 +110,14 @@ func ParseSize(setting, value string, standard int64) (int64, error) {
 		return 0, fmt.Errorf("%s is %s: write a size above 0, such as 16Mi", setting, value)
 	}
 	return size, nil
+}
+
+// parseMaxSize returns 0 if the setting is empty. A size of 0 means no limit.
+func parseMaxSize(value string) (int64, error) {
+	if size, err := quantity.Parse(value); value != "" && err == nil && size == 0 {
+		return math.MaxInt64, nil
+	}
+	return ParseSize("maxSize", value, 0)
 }
 
 // SettingsOf returns the fields of a driver's struct of settings, for its method GetComponentMetadata.

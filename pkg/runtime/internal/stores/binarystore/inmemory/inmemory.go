@@ -27,6 +27,7 @@ const (
 )
 
 type settings struct {
+	MaxSize      string `mapstructure:"maxSize"`
 	MaxTotalSize string `mapstructure:"maxTotalSize"`
 }
 
@@ -52,6 +53,10 @@ func New(*slog.Logger) binarystore.Driver { return &store{files: make(map[string
 func (s *store) Init(_ context.Context, md metadata.Base) (err error) {
 	var c settings
 	if err := kitmetadata.DecodeMetadata(md.Properties, &c); err != nil {
+		return err
+	}
+	// As in Dapr, this store cannot do without a limit.
+	if _, err := binarystore.ParseSize("maxSize", c.MaxSize, defaultMaxSize); err != nil {
 		return err
 	}
 	s.capacity, err = binarystore.ParseSize("maxTotalSize", c.MaxTotalSize, defaultMaxTotalSize)

@@ -77,6 +77,16 @@ func TestOpeningRemovesOnlyAbandonedUploads(t *testing.T) {
 	second.Has(t, "running", data)
 }
 
+func TestAMaxSizeOfZeroIsNoLimit(t *testing.T) {
+	for maxSize, want := range map[string]int{"0": http.StatusOK, "0Mi": http.StatusOK, "": http.StatusRequestEntityTooLarge} {
+		s := binarystoretest.Open(t, typ, map[string]string{"rootPath": t.TempDir(), "maxSize": maxSize})
+		err := s.Set(t.Context(), binarystore.Upload{Store: files, Name: "a", Content: strings.NewReader("text"), Size: 1 << 50})
+		require.Equal(t, want, binarystoretest.Status(err), maxSize)
+	}
+	_, err := binarystoretest.TryOpen(t, nil, typ, map[string]string{"rootPath": t.TempDir(), "maxSize": "-1"})
+	require.ErrorContains(t, err, "maxSize")
+}
+
 func TestWrongRoot(t *testing.T) {
 	for _, root := range []string{"", "localstorage.go"} {
 		_, err := binarystoretest.TryOpen(t, nil, typ, map[string]string{"rootPath": root})
