@@ -5,22 +5,42 @@ import (
 	"encoding/json"
 	"errors"
 
+	"github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/dapr/components-contrib/bindings"
 	"github.com/dapr/components-contrib/bindings/aws/s3"
 	"github.com/dapr/components-contrib/bindings/aws/sns"
 	"github.com/dapr/components-contrib/bindings/aws/sqs"
 	"github.com/dapr/kit/logger"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/s3upload"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
 // NewS3 returns the driver of bindings.aws.s3. The library's driver rounds data that looks like a
-// number, and removes the white space around it.
+// number, and removes the white space around it. Its uploads need the corrections of s3upload.
 func NewS3(l logger.Logger) bindings.OutputBinding {
-	return output{s3.NewAWSS3(l), func(ctx context.Context, driver bindings.OutputBinding, req *bindings.InvokeRequest) (*bindings.InvokeResponse, error) {
+	return s3Binding{log: l, output: output{s3.NewAWSS3(l), func(ctx context.Context, driver bindings.OutputBinding, req *bindings.InvokeRequest) (*bindings.InvokeResponse, error) {
 		if req.Operation == bindings.CreateOperation && isNumberOrBool(req.Data) {
 			req.Data = quote(req.Data)
 		}
 		return driver.Invoke(ctx, req)
-	}}
+	}}}
+}
+
+type s3Binding struct {
+	output
+	log logger.Logger
+}
+
+// Init implements bindings.OutputBinding.
+func (b s3Binding) Init(ctx context.Context, md bindings.Metadata) error {
+	if err := b.output.Init(ctx, md); err != nil {
+		return err
+	}
+	client := *unexported.Field[*awss3.Client](b.OutputBinding, "s3Client")
+	*unexported.Field[*transfermanager.Client](b.OutputBinding, "tmClient") = s3upload.New(client, b.log)
+	return nil
 }
 
 func isNumberOrBool(data []byte) bool {

@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
@@ -28,6 +27,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/s3upload"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -38,7 +38,6 @@ const (
 	minPartSize, maxPartSize, maxParts = 5 << 20, 5 << 30, 10_000
 	// parallelParts is how many parts of one file are sent at a time. Each is in memory.
 	parallelParts = 2
-	abortTimeout  = 10 * time.Second
 )
 
 type settings struct {
@@ -105,7 +104,7 @@ func (s *store) Init(ctx context.Context, md metadata.Base) (err error) {
 		return err
 	}
 	s.client = s3.NewFromConfig(config, c.apply)
-	s.uploader = transfermanager.New(aborting{s.client, s.log}, func(o *transfermanager.Options) {
+	s.uploader = s3upload.New(s.client, telemetry.ForDriver(s.log), func(o *transfermanager.Options) {
 		o.PartSizeBytes, o.Concurrency = s.partSize, parallelParts
 	})
 	return nil
@@ -129,23 +128,6 @@ func (c *settings) apply(o *s3.Options) {
 	o.HTTPClient = client
 }
 
-// aborting removes the parts of a failed upload also if its context has ended. They would cost money for ever.
-type aborting struct {
-	*s3.Client
-	log *slog.Logger
-}
-
-// AbortMultipartUpload implements transfermanager.S3APIClient.
-func (c aborting) AbortMultipartUpload(ctx context.Context, in *s3.AbortMultipartUploadInput, options ...func(*s3.Options)) (*s3.AbortMultipartUploadOutput, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
-	defer cancel()
-	out, err := c.Client.AbortMultipartUpload(ctx, in, options...)
-	if err != nil {
-		c.log.Warn("cannot remove the parts of a failed upload", "key", aws.ToString(in.Key), "error", err)
-	}
-	return out, err
-}
-
 // GetComponentMetadata lists the settings for the catalog.
 func (*store) GetComponentMetadata() metadata.MetadataMap { return binarystore.SettingsOf[settings]() }
 
@@ -159,8 +141,14 @@ func (s *store) Set(ctx context.Context, name string, content io.Reader, overwri
 		in.IfNoneMatch = new("*")
 	}
 	_, err := s.uploader.UploadObject(ctx, in)
-	if code(err) == "PreconditionFailed" {
+	switch code(err) {
+	case "PreconditionFailed":
 		return binarystore.ErrExists
+	case s3upload.CodeConflict:
+		// The other request may have been a deletion, or may have failed. Callers take ErrExists to mean that the file is stored.
+		if _, missing := s.Stat(ctx, name); missing == nil && !overwrite {
+			return binarystore.ErrExists
+		}
 	}
 	return err
 }

@@ -74,6 +74,13 @@ func TestWithMoto(t *testing.T) {
 	require.NoError(t, s.Put(t.Context(), "2026/a.txt", strings.NewReader("text")))
 	require.Equal(t, "text", request(t, http.MethodGet, moto+"/files/uploads/2026/a.txt"))
 
+	for _, foreign := range []string{"directory/", "back%5Cslash", "control%01"} {
+		request(t, http.MethodPut, moto+"/files/uploads/"+foreign)
+	}
+	sizes, warnings := s.Sizes(t, "", 2)
+	require.Equal(t, map[string]int64{"2026/a.txt": 4}, sizes)
+	require.Regexp(t, `^.*backslash.*\n.*control characters$`, strings.Join(warnings, "\n"))
+
 	data := binarystoretest.Content(1, 6<<20)
 	s = binarystoretest.Open(t, typ, settings(secure.URL, "insecureSSL", "true"))
 	require.NoError(t, s.Put(t.Context(), "secure", bytes.NewReader(data)))
