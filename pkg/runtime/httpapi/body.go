@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 )
 
 // ReadBody returns the whole body. The error ERR_BODY_READ means that the body
@@ -65,6 +66,7 @@ func (b streamedBody) Read(p []byte) (int, error) {
 // DecodeJSON decodes the body into v. The error ERR_MALFORMED_REQUEST means
 // that the body could not be read, exceeds the server's limit, does not fit v,
 // or was refused by a check, which gets the body before it is decoded.
+// The server logs a warning for a field that v does not have.
 func DecodeJSON(r *http.Request, v any, checks ...func(body []byte) error) error {
 	buf := buffers.Get().(*bytes.Buffer)
 	defer putBuffer(buf)
@@ -75,10 +77,10 @@ func DecodeJSON(r *http.Request, v any, checks ...func(body []byte) error) error
 		}
 	}
 	if err == nil {
-		err = json.Unmarshal(buf.Bytes(), v) // copies what it needs from the buffer
+		err = jsonbody.Unmarshal(r, buf.Bytes(), v) // copies what it needs from the buffer
 	}
 	if err != nil {
-		return apierror.New("ERR_MALFORMED_REQUEST", http.StatusBadRequest, codes.InvalidArgument, "failed deserializing HTTP body: %w", describeMismatch(err))
+		return jsonbody.Malformed(describeMismatch(err))
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/system/socket"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -51,7 +52,7 @@ type Options struct {
 	// ended.
 	Grace time.Duration
 
-	// Log receives failed calls. It may be nil.
+	// Log receives failed calls, and the ignored fields of requests. It may be nil.
 	Log *slog.Logger
 	// Settings are in use until Apply replaces them.
 	Settings
@@ -99,6 +100,7 @@ func New(o Options) *Server {
 		o.Log = telemetry.Discard()
 	}
 	s := &Server{o: o}
+	base := jsonbody.NewWarner(o.Log).Attach(context.Background())
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(!o.DisableH2C)
@@ -109,6 +111,7 @@ func New(o Options) *Server {
 		MaxHeaderBytes:    o.MaxHeader,
 		Protocols:         protocols,
 		ErrorLog:          slog.NewLogLogger(o.Log.Handler(), slog.LevelWarn),
+		BaseContext:       func(net.Listener) context.Context { return base },
 		ConnState:         s.track,
 	}
 	s.http.RegisterOnShutdown(s.closeUnused)

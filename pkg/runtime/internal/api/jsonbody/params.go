@@ -1,0 +1,62 @@
+package jsonbody
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/hyperdapr/dapr/pkg/apierror"
+)
+
+// Params returns the form of a request that has its fields in the URL's query. The conditions restrict the operation.
+func Params(conditions []string, others ...string) *Form {
+	return &Form{sync.OnceValue(func() *layout {
+		l := newLayout(Rules{Accepted: slices.Concat(conditions, others), Conditions: conditions}, nil)
+		for _, f := range l.all {
+			f.inURL = true
+		}
+		return l
+	})}
+}
+
+// CheckParams applies the form to the parameters of a request's URL, except its metadata. It rejects one that is meant
+// as a field that must not be ignored, and warns of other unknown ones. The error is an *apierror.Error.
+func (f *Form) CheckParams(r *http.Request) error {
+	if r.URL.RawQuery == "" {
+		return nil
+	}
+	l, params := f.layout(), r.URL.Query()
+	var ignored []Ignored
+	for _, key := range slices.Sorted(maps.Keys(params)) {
+		isKnown := slices.ContainsFunc(l.all, func(known *field) bool { return known.inURL && known.name == key })
+		if isKnown || strings.HasPrefix(key, "metadata.") {
+			continue
+		}
+		name := truncate([]byte(key))
+		if problem := l.paramProblem(name); problem != "" && params.Get(key) != "" {
+			return apierror.New("ERR_MALFORMED_REQUEST", http.StatusBadRequest, codes.InvalidArgument,
+				"the parameter %q of the URL %s", name, problem).WithField(name, problem)
+		}
+		ignored = append(ignored, Ignored{kind: unknownParam, layout: l, in: l.root, name: name})
+	}
+	warnOf(r, ignored)
+	return nil
+}
+
+// paramProblem returns why an unknown parameter must not be ignored, or "".
+func (l *layout) paramProblem(name string) string {
+	meant := l.endangered(l.root, name)
+	switch {
+	case meant != nil && meant.inURL:
+		return "is unknown: did you mean " + meant.name + "?"
+	case meant != nil:
+		return "is unknown: set " + meant.path + " in the body"
+	case l.isForeign(name):
+		return "belongs to another operation: check the method and the path"
+	}
+	return ""
+}
