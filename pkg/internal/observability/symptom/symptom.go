@@ -32,6 +32,9 @@ const (
 	Actor     Kind = "actor"
 	Reminders Kind = "reminders"
 	Activity  Kind = "activity"
+	// Rejected stands for the writes to a search or vector store that fail as invalid, in whole or in part. Its Topic is
+	// the index or the collection, and its Reason is "write" or "delete".
+	Rejected Kind = "rejected"
 	// Logged is an error that the sidecar logs again and again. Its Name is the start of the message.
 	Logged Kind = "logged"
 )

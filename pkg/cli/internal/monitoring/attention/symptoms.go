@@ -2,6 +2,7 @@ package attention
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -91,6 +92,8 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 	switch s.Kind {
 	case symptom.Component:
 		item.Icon, item.Title = "component", "Calls from "+app+" to "+s.Name+" are failing"
+	case symptom.Rejected:
+		item.Icon, item.Title = "component", fmt.Sprintf("The store %s keeps rejecting %ss of %s in %q", s.Name, s.Reason, app, s.Topic)
 	case symptom.Events:
 		item.Icon, item.Title = "events", "Events from "+origin+" to "+app+" are failing"
 	case symptom.NotReceiving:

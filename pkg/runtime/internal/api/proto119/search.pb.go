@@ -1144,12 +1144,14 @@ func (x *GetDocumentsResponseAlpha1) GetDocuments() []*SearchDocument {
 }
 
 type DeleteDocumentsRequestAlpha1 struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	StoreName     string                 `protobuf:"bytes,1,opt,name=store_name,json=storeName,proto3" json:"store_name,omitempty"`
-	Index         string                 `protobuf:"bytes,2,opt,name=index,proto3" json:"index,omitempty"`
-	Ids           []string               `protobuf:"bytes,3,rep,name=ids,proto3" json:"ids,omitempty"`
-	Metadata      map[string]string      `protobuf:"bytes,4,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Options       *IndexingOptionsAlpha1 `protobuf:"bytes,5,opt,name=options,proto3,oneof" json:"options,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	StoreName string                 `protobuf:"bytes,1,opt,name=store_name,json=storeName,proto3" json:"store_name,omitempty"`
+	Index     string                 `protobuf:"bytes,2,opt,name=index,proto3" json:"index,omitempty"`
+	Ids       []string               `protobuf:"bytes,3,rep,name=ids,proto3" json:"ids,omitempty"`
+	Metadata  map[string]string      `protobuf:"bytes,4,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Options   *IndexingOptionsAlpha1 `protobuf:"bytes,5,opt,name=options,proto3,oneof" json:"options,omitempty"`
+	// In place of ids. Dapr does not have this field, so its number is far from those that Dapr may add.
+	Filter        *structpb.Struct `protobuf:"bytes,10001,opt,name=filter,proto3,oneof" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1219,6 +1221,13 @@ func (x *DeleteDocumentsRequestAlpha1) GetOptions() *IndexingOptionsAlpha1 {
 	return nil
 }
 
+func (x *DeleteDocumentsRequestAlpha1) GetFilter() *structpb.Struct {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
+}
+
 type DeleteDocumentsResponseAlpha1 struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ack           IndexAck               `protobuf:"varint,1,opt,name=ack,proto3,enum=dapr.added.v1_19.IndexAck" json:"ack,omitempty"`
@@ -1263,6 +1272,135 @@ func (x *DeleteDocumentsResponseAlpha1) GetAck() IndexAck {
 	return IndexAck_INDEX_ACK_UNSPECIFIED
 }
 
+type ListDocumentsRequestAlpha1 struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	StoreName         string                 `protobuf:"bytes,1,opt,name=store_name,json=storeName,proto3" json:"store_name,omitempty"`
+	Index             string                 `protobuf:"bytes,2,opt,name=index,proto3" json:"index,omitempty"`
+	PageSize          uint32                 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	ContinuationToken string                 `protobuf:"bytes,4,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	Metadata          map[string]string      `protobuf:"bytes,5,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ListDocumentsRequestAlpha1) Reset() {
+	*x = ListDocumentsRequestAlpha1{}
+	mi := &file_dapr_proto119_search_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDocumentsRequestAlpha1) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDocumentsRequestAlpha1) ProtoMessage() {}
+
+func (x *ListDocumentsRequestAlpha1) ProtoReflect() protoreflect.Message {
+	mi := &file_dapr_proto119_search_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDocumentsRequestAlpha1.ProtoReflect.Descriptor instead.
+func (*ListDocumentsRequestAlpha1) Descriptor() ([]byte, []int) {
+	return file_dapr_proto119_search_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *ListDocumentsRequestAlpha1) GetStoreName() string {
+	if x != nil {
+		return x.StoreName
+	}
+	return ""
+}
+
+func (x *ListDocumentsRequestAlpha1) GetIndex() string {
+	if x != nil {
+		return x.Index
+	}
+	return ""
+}
+
+func (x *ListDocumentsRequestAlpha1) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListDocumentsRequestAlpha1) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+func (x *ListDocumentsRequestAlpha1) GetMetadata() map[string]string {
+	if x != nil {
+		return x.Metadata
+	}
+	return nil
+}
+
+type ListDocumentsResponseAlpha1 struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Documents []*SearchDocument      `protobuf:"bytes,1,rep,name=documents,proto3" json:"documents,omitempty"`
+	// The last page has none.
+	ContinuationToken *string `protobuf:"bytes,2,opt,name=continuation_token,json=continuationToken,proto3,oneof" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ListDocumentsResponseAlpha1) Reset() {
+	*x = ListDocumentsResponseAlpha1{}
+	mi := &file_dapr_proto119_search_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDocumentsResponseAlpha1) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDocumentsResponseAlpha1) ProtoMessage() {}
+
+func (x *ListDocumentsResponseAlpha1) ProtoReflect() protoreflect.Message {
+	mi := &file_dapr_proto119_search_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDocumentsResponseAlpha1.ProtoReflect.Descriptor instead.
+func (*ListDocumentsResponseAlpha1) Descriptor() ([]byte, []int) {
+	return file_dapr_proto119_search_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ListDocumentsResponseAlpha1) GetDocuments() []*SearchDocument {
+	if x != nil {
+		return x.Documents
+	}
+	return nil
+}
+
+func (x *ListDocumentsResponseAlpha1) GetContinuationToken() string {
+	if x != nil && x.ContinuationToken != nil {
+		return *x.ContinuationToken
+	}
+	return ""
+}
+
 type SearchQuery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Kind:
@@ -1284,7 +1422,7 @@ type SearchQuery struct {
 
 func (x *SearchQuery) Reset() {
 	*x = SearchQuery{}
-	mi := &file_dapr_proto119_search_proto_msgTypes[17]
+	mi := &file_dapr_proto119_search_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1296,7 +1434,7 @@ func (x *SearchQuery) String() string {
 func (*SearchQuery) ProtoMessage() {}
 
 func (x *SearchQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_search_proto_msgTypes[17]
+	mi := &file_dapr_proto119_search_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1309,7 +1447,7 @@ func (x *SearchQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchQuery.ProtoReflect.Descriptor instead.
 func (*SearchQuery) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_search_proto_rawDescGZIP(), []int{17}
+	return file_dapr_proto119_search_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SearchQuery) GetKind() isSearchQuery_Kind {
@@ -1421,7 +1559,7 @@ type SearchRequestAlpha1 struct {
 
 func (x *SearchRequestAlpha1) Reset() {
 	*x = SearchRequestAlpha1{}
-	mi := &file_dapr_proto119_search_proto_msgTypes[18]
+	mi := &file_dapr_proto119_search_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1433,7 +1571,7 @@ func (x *SearchRequestAlpha1) String() string {
 func (*SearchRequestAlpha1) ProtoMessage() {}
 
 func (x *SearchRequestAlpha1) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_search_proto_msgTypes[18]
+	mi := &file_dapr_proto119_search_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1446,7 +1584,7 @@ func (x *SearchRequestAlpha1) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchRequestAlpha1.ProtoReflect.Descriptor instead.
 func (*SearchRequestAlpha1) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_search_proto_rawDescGZIP(), []int{18}
+	return file_dapr_proto119_search_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SearchRequestAlpha1) GetStoreName() string {
@@ -1489,7 +1627,7 @@ type SearchResponseAlpha1 struct {
 
 func (x *SearchResponseAlpha1) Reset() {
 	*x = SearchResponseAlpha1{}
-	mi := &file_dapr_proto119_search_proto_msgTypes[19]
+	mi := &file_dapr_proto119_search_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1501,7 +1639,7 @@ func (x *SearchResponseAlpha1) String() string {
 func (*SearchResponseAlpha1) ProtoMessage() {}
 
 func (x *SearchResponseAlpha1) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_search_proto_msgTypes[19]
+	mi := &file_dapr_proto119_search_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1514,7 +1652,7 @@ func (x *SearchResponseAlpha1) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponseAlpha1.ProtoReflect.Descriptor instead.
 func (*SearchResponseAlpha1) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_search_proto_rawDescGZIP(), []int{19}
+	return file_dapr_proto119_search_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SearchResponseAlpha1) GetHits() []*SearchHit {
@@ -1648,21 +1786,37 @@ const file_dapr_proto119_search_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x12\n" +
 	"\x10_include_content\"\\\n" +
 	"\x1aGetDocumentsResponseAlpha1\x12>\n" +
-	"\tdocuments\x18\x01 \x03(\v2 .dapr.added.v1_19.SearchDocumentR\tdocuments\"\xd0\x02\n" +
+	"\tdocuments\x18\x01 \x03(\v2 .dapr.added.v1_19.SearchDocumentR\tdocuments\"\x92\x03\n" +
 	"\x1cDeleteDocumentsRequestAlpha1\x12\x1d\n" +
 	"\n" +
 	"store_name\x18\x01 \x01(\tR\tstoreName\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\tR\x05index\x12\x10\n" +
 	"\x03ids\x18\x03 \x03(\tR\x03ids\x12X\n" +
 	"\bmetadata\x18\x04 \x03(\v2<.dapr.added.v1_19.DeleteDocumentsRequestAlpha1.MetadataEntryR\bmetadata\x12F\n" +
-	"\aoptions\x18\x05 \x01(\v2'.dapr.added.v1_19.IndexingOptionsAlpha1H\x00R\aoptions\x88\x01\x01\x1a;\n" +
+	"\aoptions\x18\x05 \x01(\v2'.dapr.added.v1_19.IndexingOptionsAlpha1H\x00R\aoptions\x88\x01\x01\x125\n" +
+	"\x06filter\x18\x91N \x01(\v2\x17.google.protobuf.StructH\x01R\x06filter\x88\x01\x01\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\n" +
 	"\n" +
-	"\b_options\"M\n" +
+	"\b_optionsB\t\n" +
+	"\a_filter\"M\n" +
 	"\x1dDeleteDocumentsResponseAlpha1\x12,\n" +
-	"\x03ack\x18\x01 \x01(\x0e2\x1a.dapr.added.v1_19.IndexAckR\x03ack\"\xf7\x03\n" +
+	"\x03ack\x18\x01 \x01(\x0e2\x1a.dapr.added.v1_19.IndexAckR\x03ack\"\xb2\x02\n" +
+	"\x1aListDocumentsRequestAlpha1\x12\x1d\n" +
+	"\n" +
+	"store_name\x18\x01 \x01(\tR\tstoreName\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\tR\x05index\x12\x1b\n" +
+	"\tpage_size\x18\x03 \x01(\rR\bpageSize\x12-\n" +
+	"\x12continuation_token\x18\x04 \x01(\tR\x11continuationToken\x12V\n" +
+	"\bmetadata\x18\x05 \x03(\v2:.dapr.added.v1_19.ListDocumentsRequestAlpha1.MetadataEntryR\bmetadata\x1a;\n" +
+	"\rMetadataEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa8\x01\n" +
+	"\x1bListDocumentsResponseAlpha1\x12>\n" +
+	"\tdocuments\x18\x01 \x03(\v2 .dapr.added.v1_19.SearchDocumentR\tdocuments\x122\n" +
+	"\x12continuation_token\x18\x02 \x01(\tH\x00R\x11continuationToken\x88\x01\x01B\x15\n" +
+	"\x13_continuation_token\"\xf7\x03\n" +
 	"\vSearchQuery\x12\x14\n" +
 	"\x04text\x18\x01 \x01(\tH\x00R\x04text\x121\n" +
 	"\x06native\x18\x02 \x01(\v2\x17.google.protobuf.StructH\x00R\x06native\x124\n" +
@@ -1718,7 +1872,7 @@ const file_dapr_proto119_search_proto_rawDesc = "" +
 	"\x1fTOTAL_HITS_RELATION_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19TOTAL_HITS_RELATION_EXACT\x10\x01\x12#\n" +
 	"\x1fTOTAL_HITS_RELATION_LOWER_BOUND\x10\x02\x12 \n" +
-	"\x1cTOTAL_HITS_RELATION_ESTIMATE\x10\x032\xce\x06\n" +
+	"\x1cTOTAL_HITS_RELATION_ESTIMATE\x10\x032\xc2\a\n" +
 	"\x06Search\x12W\n" +
 	"\x11CreateIndexAlpha1\x12*.dapr.added.v1_19.CreateIndexRequestAlpha1\x1a\x16.google.protobuf.Empty\x12c\n" +
 	"\x0eGetIndexAlpha1\x12'.dapr.added.v1_19.GetIndexRequestAlpha1\x1a(.dapr.added.v1_19.GetIndexResponseAlpha1\x12l\n" +
@@ -1727,7 +1881,8 @@ const file_dapr_proto119_search_proto_rawDesc = "" +
 	"\x14IndexDocumentsAlpha1\x12-.dapr.added.v1_19.IndexDocumentsRequestAlpha1\x1a..dapr.added.v1_19.IndexDocumentsResponseAlpha1\x12o\n" +
 	"\x12GetDocumentsAlpha1\x12+.dapr.added.v1_19.GetDocumentsRequestAlpha1\x1a,.dapr.added.v1_19.GetDocumentsResponseAlpha1\x12x\n" +
 	"\x15DeleteDocumentsAlpha1\x12..dapr.added.v1_19.DeleteDocumentsRequestAlpha1\x1a/.dapr.added.v1_19.DeleteDocumentsResponseAlpha1\x12]\n" +
-	"\fSearchAlpha1\x12%.dapr.added.v1_19.SearchRequestAlpha1\x1a&.dapr.added.v1_19.SearchResponseAlpha1b\x06proto3"
+	"\fSearchAlpha1\x12%.dapr.added.v1_19.SearchRequestAlpha1\x1a&.dapr.added.v1_19.SearchResponseAlpha1\x12r\n" +
+	"\x13ListDocumentsAlpha1\x12,.dapr.added.v1_19.ListDocumentsRequestAlpha1\x1a-.dapr.added.v1_19.ListDocumentsResponseAlpha1b\x06proto3"
 
 var (
 	file_dapr_proto119_search_proto_rawDescOnce sync.Once
@@ -1742,7 +1897,7 @@ func file_dapr_proto119_search_proto_rawDescGZIP() []byte {
 }
 
 var file_dapr_proto119_search_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_dapr_proto119_search_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_dapr_proto119_search_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_dapr_proto119_search_proto_goTypes = []any{
 	(SortOrder)(0),                        // 0: dapr.added.v1_19.SortOrder
 	(IndexAck)(0),                         // 1: dapr.added.v1_19.IndexAck
@@ -1766,77 +1921,85 @@ var file_dapr_proto119_search_proto_goTypes = []any{
 	(*GetDocumentsResponseAlpha1)(nil),    // 19: dapr.added.v1_19.GetDocumentsResponseAlpha1
 	(*DeleteDocumentsRequestAlpha1)(nil),  // 20: dapr.added.v1_19.DeleteDocumentsRequestAlpha1
 	(*DeleteDocumentsResponseAlpha1)(nil), // 21: dapr.added.v1_19.DeleteDocumentsResponseAlpha1
-	(*SearchQuery)(nil),                   // 22: dapr.added.v1_19.SearchQuery
-	(*SearchRequestAlpha1)(nil),           // 23: dapr.added.v1_19.SearchRequestAlpha1
-	(*SearchResponseAlpha1)(nil),          // 24: dapr.added.v1_19.SearchResponseAlpha1
-	nil,                                   // 25: dapr.added.v1_19.SearchDocument.MetadataEntry
-	nil,                                   // 26: dapr.added.v1_19.SearchHit.HighlightsEntry
-	nil,                                   // 27: dapr.added.v1_19.CreateIndexRequestAlpha1.MetadataEntry
-	nil,                                   // 28: dapr.added.v1_19.GetIndexRequestAlpha1.MetadataEntry
-	nil,                                   // 29: dapr.added.v1_19.GetIndexResponseAlpha1.PropertiesEntry
-	nil,                                   // 30: dapr.added.v1_19.ListIndexesRequestAlpha1.MetadataEntry
-	nil,                                   // 31: dapr.added.v1_19.DeleteIndexRequestAlpha1.MetadataEntry
-	nil,                                   // 32: dapr.added.v1_19.IndexDocumentsRequestAlpha1.MetadataEntry
-	nil,                                   // 33: dapr.added.v1_19.GetDocumentsRequestAlpha1.MetadataEntry
-	nil,                                   // 34: dapr.added.v1_19.DeleteDocumentsRequestAlpha1.MetadataEntry
-	nil,                                   // 35: dapr.added.v1_19.SearchRequestAlpha1.MetadataEntry
-	(*durationpb.Duration)(nil),           // 36: google.protobuf.Duration
-	(*status.Status)(nil),                 // 37: google.rpc.Status
-	(*structpb.Struct)(nil),               // 38: google.protobuf.Struct
-	(*emptypb.Empty)(nil),                 // 39: google.protobuf.Empty
+	(*ListDocumentsRequestAlpha1)(nil),    // 22: dapr.added.v1_19.ListDocumentsRequestAlpha1
+	(*ListDocumentsResponseAlpha1)(nil),   // 23: dapr.added.v1_19.ListDocumentsResponseAlpha1
+	(*SearchQuery)(nil),                   // 24: dapr.added.v1_19.SearchQuery
+	(*SearchRequestAlpha1)(nil),           // 25: dapr.added.v1_19.SearchRequestAlpha1
+	(*SearchResponseAlpha1)(nil),          // 26: dapr.added.v1_19.SearchResponseAlpha1
+	nil,                                   // 27: dapr.added.v1_19.SearchDocument.MetadataEntry
+	nil,                                   // 28: dapr.added.v1_19.SearchHit.HighlightsEntry
+	nil,                                   // 29: dapr.added.v1_19.CreateIndexRequestAlpha1.MetadataEntry
+	nil,                                   // 30: dapr.added.v1_19.GetIndexRequestAlpha1.MetadataEntry
+	nil,                                   // 31: dapr.added.v1_19.GetIndexResponseAlpha1.PropertiesEntry
+	nil,                                   // 32: dapr.added.v1_19.ListIndexesRequestAlpha1.MetadataEntry
+	nil,                                   // 33: dapr.added.v1_19.DeleteIndexRequestAlpha1.MetadataEntry
+	nil,                                   // 34: dapr.added.v1_19.IndexDocumentsRequestAlpha1.MetadataEntry
+	nil,                                   // 35: dapr.added.v1_19.GetDocumentsRequestAlpha1.MetadataEntry
+	nil,                                   // 36: dapr.added.v1_19.DeleteDocumentsRequestAlpha1.MetadataEntry
+	nil,                                   // 37: dapr.added.v1_19.ListDocumentsRequestAlpha1.MetadataEntry
+	nil,                                   // 38: dapr.added.v1_19.SearchRequestAlpha1.MetadataEntry
+	(*durationpb.Duration)(nil),           // 39: google.protobuf.Duration
+	(*status.Status)(nil),                 // 40: google.rpc.Status
+	(*structpb.Struct)(nil),               // 41: google.protobuf.Struct
+	(*emptypb.Empty)(nil),                 // 42: google.protobuf.Empty
 }
 var file_dapr_proto119_search_proto_depIdxs = []int32{
-	25, // 0: dapr.added.v1_19.SearchDocument.metadata:type_name -> dapr.added.v1_19.SearchDocument.MetadataEntry
+	27, // 0: dapr.added.v1_19.SearchDocument.metadata:type_name -> dapr.added.v1_19.SearchDocument.MetadataEntry
 	5,  // 1: dapr.added.v1_19.SearchHit.document:type_name -> dapr.added.v1_19.SearchDocument
-	26, // 2: dapr.added.v1_19.SearchHit.highlights:type_name -> dapr.added.v1_19.SearchHit.HighlightsEntry
+	28, // 2: dapr.added.v1_19.SearchHit.highlights:type_name -> dapr.added.v1_19.SearchHit.HighlightsEntry
 	0,  // 3: dapr.added.v1_19.SortClause.order:type_name -> dapr.added.v1_19.SortOrder
 	2,  // 4: dapr.added.v1_19.IndexingOptionsAlpha1.mode:type_name -> dapr.added.v1_19.IndexingMode
-	36, // 5: dapr.added.v1_19.IndexingOptionsAlpha1.wait_timeout:type_name -> google.protobuf.Duration
+	39, // 5: dapr.added.v1_19.IndexingOptionsAlpha1.wait_timeout:type_name -> google.protobuf.Duration
 	3,  // 6: dapr.added.v1_19.IndexingOptionsAlpha1.on_wait_timeout:type_name -> dapr.added.v1_19.IndexingWaitTimeoutAction
-	37, // 7: dapr.added.v1_19.FailedItem.error:type_name -> google.rpc.Status
-	27, // 8: dapr.added.v1_19.CreateIndexRequestAlpha1.metadata:type_name -> dapr.added.v1_19.CreateIndexRequestAlpha1.MetadataEntry
-	28, // 9: dapr.added.v1_19.GetIndexRequestAlpha1.metadata:type_name -> dapr.added.v1_19.GetIndexRequestAlpha1.MetadataEntry
-	29, // 10: dapr.added.v1_19.GetIndexResponseAlpha1.properties:type_name -> dapr.added.v1_19.GetIndexResponseAlpha1.PropertiesEntry
-	30, // 11: dapr.added.v1_19.ListIndexesRequestAlpha1.metadata:type_name -> dapr.added.v1_19.ListIndexesRequestAlpha1.MetadataEntry
-	31, // 12: dapr.added.v1_19.DeleteIndexRequestAlpha1.metadata:type_name -> dapr.added.v1_19.DeleteIndexRequestAlpha1.MetadataEntry
+	40, // 7: dapr.added.v1_19.FailedItem.error:type_name -> google.rpc.Status
+	29, // 8: dapr.added.v1_19.CreateIndexRequestAlpha1.metadata:type_name -> dapr.added.v1_19.CreateIndexRequestAlpha1.MetadataEntry
+	30, // 9: dapr.added.v1_19.GetIndexRequestAlpha1.metadata:type_name -> dapr.added.v1_19.GetIndexRequestAlpha1.MetadataEntry
+	31, // 10: dapr.added.v1_19.GetIndexResponseAlpha1.properties:type_name -> dapr.added.v1_19.GetIndexResponseAlpha1.PropertiesEntry
+	32, // 11: dapr.added.v1_19.ListIndexesRequestAlpha1.metadata:type_name -> dapr.added.v1_19.ListIndexesRequestAlpha1.MetadataEntry
+	33, // 12: dapr.added.v1_19.DeleteIndexRequestAlpha1.metadata:type_name -> dapr.added.v1_19.DeleteIndexRequestAlpha1.MetadataEntry
 	5,  // 13: dapr.added.v1_19.IndexDocumentsRequestAlpha1.documents:type_name -> dapr.added.v1_19.SearchDocument
-	32, // 14: dapr.added.v1_19.IndexDocumentsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.IndexDocumentsRequestAlpha1.MetadataEntry
+	34, // 14: dapr.added.v1_19.IndexDocumentsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.IndexDocumentsRequestAlpha1.MetadataEntry
 	8,  // 15: dapr.added.v1_19.IndexDocumentsRequestAlpha1.options:type_name -> dapr.added.v1_19.IndexingOptionsAlpha1
 	9,  // 16: dapr.added.v1_19.IndexDocumentsResponseAlpha1.failed_items:type_name -> dapr.added.v1_19.FailedItem
 	1,  // 17: dapr.added.v1_19.IndexDocumentsResponseAlpha1.ack:type_name -> dapr.added.v1_19.IndexAck
-	33, // 18: dapr.added.v1_19.GetDocumentsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.GetDocumentsRequestAlpha1.MetadataEntry
+	35, // 18: dapr.added.v1_19.GetDocumentsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.GetDocumentsRequestAlpha1.MetadataEntry
 	5,  // 19: dapr.added.v1_19.GetDocumentsResponseAlpha1.documents:type_name -> dapr.added.v1_19.SearchDocument
-	34, // 20: dapr.added.v1_19.DeleteDocumentsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.DeleteDocumentsRequestAlpha1.MetadataEntry
+	36, // 20: dapr.added.v1_19.DeleteDocumentsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.DeleteDocumentsRequestAlpha1.MetadataEntry
 	8,  // 21: dapr.added.v1_19.DeleteDocumentsRequestAlpha1.options:type_name -> dapr.added.v1_19.IndexingOptionsAlpha1
-	1,  // 22: dapr.added.v1_19.DeleteDocumentsResponseAlpha1.ack:type_name -> dapr.added.v1_19.IndexAck
-	38, // 23: dapr.added.v1_19.SearchQuery.native:type_name -> google.protobuf.Struct
-	38, // 24: dapr.added.v1_19.SearchQuery.filter:type_name -> google.protobuf.Struct
-	7,  // 25: dapr.added.v1_19.SearchQuery.sort:type_name -> dapr.added.v1_19.SortClause
-	22, // 26: dapr.added.v1_19.SearchRequestAlpha1.query:type_name -> dapr.added.v1_19.SearchQuery
-	35, // 27: dapr.added.v1_19.SearchRequestAlpha1.metadata:type_name -> dapr.added.v1_19.SearchRequestAlpha1.MetadataEntry
-	6,  // 28: dapr.added.v1_19.SearchResponseAlpha1.hits:type_name -> dapr.added.v1_19.SearchHit
-	4,  // 29: dapr.added.v1_19.SearchResponseAlpha1.total_hits_relation:type_name -> dapr.added.v1_19.TotalHitsRelation
-	10, // 30: dapr.added.v1_19.Search.CreateIndexAlpha1:input_type -> dapr.added.v1_19.CreateIndexRequestAlpha1
-	11, // 31: dapr.added.v1_19.Search.GetIndexAlpha1:input_type -> dapr.added.v1_19.GetIndexRequestAlpha1
-	13, // 32: dapr.added.v1_19.Search.ListIndexesAlpha1:input_type -> dapr.added.v1_19.ListIndexesRequestAlpha1
-	15, // 33: dapr.added.v1_19.Search.DeleteIndexAlpha1:input_type -> dapr.added.v1_19.DeleteIndexRequestAlpha1
-	16, // 34: dapr.added.v1_19.Search.IndexDocumentsAlpha1:input_type -> dapr.added.v1_19.IndexDocumentsRequestAlpha1
-	18, // 35: dapr.added.v1_19.Search.GetDocumentsAlpha1:input_type -> dapr.added.v1_19.GetDocumentsRequestAlpha1
-	20, // 36: dapr.added.v1_19.Search.DeleteDocumentsAlpha1:input_type -> dapr.added.v1_19.DeleteDocumentsRequestAlpha1
-	23, // 37: dapr.added.v1_19.Search.SearchAlpha1:input_type -> dapr.added.v1_19.SearchRequestAlpha1
-	39, // 38: dapr.added.v1_19.Search.CreateIndexAlpha1:output_type -> google.protobuf.Empty
-	12, // 39: dapr.added.v1_19.Search.GetIndexAlpha1:output_type -> dapr.added.v1_19.GetIndexResponseAlpha1
-	14, // 40: dapr.added.v1_19.Search.ListIndexesAlpha1:output_type -> dapr.added.v1_19.ListIndexesResponseAlpha1
-	39, // 41: dapr.added.v1_19.Search.DeleteIndexAlpha1:output_type -> google.protobuf.Empty
-	17, // 42: dapr.added.v1_19.Search.IndexDocumentsAlpha1:output_type -> dapr.added.v1_19.IndexDocumentsResponseAlpha1
-	19, // 43: dapr.added.v1_19.Search.GetDocumentsAlpha1:output_type -> dapr.added.v1_19.GetDocumentsResponseAlpha1
-	21, // 44: dapr.added.v1_19.Search.DeleteDocumentsAlpha1:output_type -> dapr.added.v1_19.DeleteDocumentsResponseAlpha1
-	24, // 45: dapr.added.v1_19.Search.SearchAlpha1:output_type -> dapr.added.v1_19.SearchResponseAlpha1
-	38, // [38:46] is the sub-list for method output_type
-	30, // [30:38] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	41, // 22: dapr.added.v1_19.DeleteDocumentsRequestAlpha1.filter:type_name -> google.protobuf.Struct
+	1,  // 23: dapr.added.v1_19.DeleteDocumentsResponseAlpha1.ack:type_name -> dapr.added.v1_19.IndexAck
+	37, // 24: dapr.added.v1_19.ListDocumentsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.ListDocumentsRequestAlpha1.MetadataEntry
+	5,  // 25: dapr.added.v1_19.ListDocumentsResponseAlpha1.documents:type_name -> dapr.added.v1_19.SearchDocument
+	41, // 26: dapr.added.v1_19.SearchQuery.native:type_name -> google.protobuf.Struct
+	41, // 27: dapr.added.v1_19.SearchQuery.filter:type_name -> google.protobuf.Struct
+	7,  // 28: dapr.added.v1_19.SearchQuery.sort:type_name -> dapr.added.v1_19.SortClause
+	24, // 29: dapr.added.v1_19.SearchRequestAlpha1.query:type_name -> dapr.added.v1_19.SearchQuery
+	38, // 30: dapr.added.v1_19.SearchRequestAlpha1.metadata:type_name -> dapr.added.v1_19.SearchRequestAlpha1.MetadataEntry
+	6,  // 31: dapr.added.v1_19.SearchResponseAlpha1.hits:type_name -> dapr.added.v1_19.SearchHit
+	4,  // 32: dapr.added.v1_19.SearchResponseAlpha1.total_hits_relation:type_name -> dapr.added.v1_19.TotalHitsRelation
+	10, // 33: dapr.added.v1_19.Search.CreateIndexAlpha1:input_type -> dapr.added.v1_19.CreateIndexRequestAlpha1
+	11, // 34: dapr.added.v1_19.Search.GetIndexAlpha1:input_type -> dapr.added.v1_19.GetIndexRequestAlpha1
+	13, // 35: dapr.added.v1_19.Search.ListIndexesAlpha1:input_type -> dapr.added.v1_19.ListIndexesRequestAlpha1
+	15, // 36: dapr.added.v1_19.Search.DeleteIndexAlpha1:input_type -> dapr.added.v1_19.DeleteIndexRequestAlpha1
+	16, // 37: dapr.added.v1_19.Search.IndexDocumentsAlpha1:input_type -> dapr.added.v1_19.IndexDocumentsRequestAlpha1
+	18, // 38: dapr.added.v1_19.Search.GetDocumentsAlpha1:input_type -> dapr.added.v1_19.GetDocumentsRequestAlpha1
+	20, // 39: dapr.added.v1_19.Search.DeleteDocumentsAlpha1:input_type -> dapr.added.v1_19.DeleteDocumentsRequestAlpha1
+	25, // 40: dapr.added.v1_19.Search.SearchAlpha1:input_type -> dapr.added.v1_19.SearchRequestAlpha1
+	22, // 41: dapr.added.v1_19.Search.ListDocumentsAlpha1:input_type -> dapr.added.v1_19.ListDocumentsRequestAlpha1
+	42, // 42: dapr.added.v1_19.Search.CreateIndexAlpha1:output_type -> google.protobuf.Empty
+	12, // 43: dapr.added.v1_19.Search.GetIndexAlpha1:output_type -> dapr.added.v1_19.GetIndexResponseAlpha1
+	14, // 44: dapr.added.v1_19.Search.ListIndexesAlpha1:output_type -> dapr.added.v1_19.ListIndexesResponseAlpha1
+	42, // 45: dapr.added.v1_19.Search.DeleteIndexAlpha1:output_type -> google.protobuf.Empty
+	17, // 46: dapr.added.v1_19.Search.IndexDocumentsAlpha1:output_type -> dapr.added.v1_19.IndexDocumentsResponseAlpha1
+	19, // 47: dapr.added.v1_19.Search.GetDocumentsAlpha1:output_type -> dapr.added.v1_19.GetDocumentsResponseAlpha1
+	21, // 48: dapr.added.v1_19.Search.DeleteDocumentsAlpha1:output_type -> dapr.added.v1_19.DeleteDocumentsResponseAlpha1
+	26, // 49: dapr.added.v1_19.Search.SearchAlpha1:output_type -> dapr.added.v1_19.SearchResponseAlpha1
+	23, // 50: dapr.added.v1_19.Search.ListDocumentsAlpha1:output_type -> dapr.added.v1_19.ListDocumentsResponseAlpha1
+	42, // [42:51] is the sub-list for method output_type
+	33, // [33:42] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_dapr_proto119_search_proto_init() }
@@ -1848,19 +2011,20 @@ func file_dapr_proto119_search_proto_init() {
 	file_dapr_proto119_search_proto_msgTypes[11].OneofWrappers = []any{}
 	file_dapr_proto119_search_proto_msgTypes[13].OneofWrappers = []any{}
 	file_dapr_proto119_search_proto_msgTypes[15].OneofWrappers = []any{}
-	file_dapr_proto119_search_proto_msgTypes[17].OneofWrappers = []any{
+	file_dapr_proto119_search_proto_msgTypes[18].OneofWrappers = []any{}
+	file_dapr_proto119_search_proto_msgTypes[19].OneofWrappers = []any{
 		(*SearchQuery_Text)(nil),
 		(*SearchQuery_Native)(nil),
 	}
-	file_dapr_proto119_search_proto_msgTypes[18].OneofWrappers = []any{}
-	file_dapr_proto119_search_proto_msgTypes[19].OneofWrappers = []any{}
+	file_dapr_proto119_search_proto_msgTypes[20].OneofWrappers = []any{}
+	file_dapr_proto119_search_proto_msgTypes[21].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dapr_proto119_search_proto_rawDesc), len(file_dapr_proto119_search_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   31,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -696,12 +696,14 @@ func (x *UpsertVectorsResponseAlpha1) GetAck() IndexAck {
 }
 
 type DeleteVectorsRequestAlpha1 struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	StoreName     string                 `protobuf:"bytes,1,opt,name=store_name,json=storeName,proto3" json:"store_name,omitempty"`
-	Collection    string                 `protobuf:"bytes,2,opt,name=collection,proto3" json:"collection,omitempty"`
-	Ids           []string               `protobuf:"bytes,3,rep,name=ids,proto3" json:"ids,omitempty"`
-	Metadata      map[string]string      `protobuf:"bytes,4,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Options       *IndexingOptionsAlpha1 `protobuf:"bytes,5,opt,name=options,proto3,oneof" json:"options,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	StoreName  string                 `protobuf:"bytes,1,opt,name=store_name,json=storeName,proto3" json:"store_name,omitempty"`
+	Collection string                 `protobuf:"bytes,2,opt,name=collection,proto3" json:"collection,omitempty"`
+	Ids        []string               `protobuf:"bytes,3,rep,name=ids,proto3" json:"ids,omitempty"`
+	Metadata   map[string]string      `protobuf:"bytes,4,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Options    *IndexingOptionsAlpha1 `protobuf:"bytes,5,opt,name=options,proto3,oneof" json:"options,omitempty"`
+	// In place of ids. Dapr does not have this field, so its number is far from those that Dapr may add.
+	Filter        *structpb.Struct `protobuf:"bytes,10001,opt,name=filter,proto3,oneof" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -771,6 +773,13 @@ func (x *DeleteVectorsRequestAlpha1) GetOptions() *IndexingOptionsAlpha1 {
 	return nil
 }
 
+func (x *DeleteVectorsRequestAlpha1) GetFilter() *structpb.Struct {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
+}
+
 type DeleteVectorsResponseAlpha1 struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ack           IndexAck               `protobuf:"varint,1,opt,name=ack,proto3,enum=dapr.added.v1_19.IndexAck" json:"ack,omitempty"`
@@ -815,6 +824,135 @@ func (x *DeleteVectorsResponseAlpha1) GetAck() IndexAck {
 	return IndexAck_INDEX_ACK_UNSPECIFIED
 }
 
+type ListVectorsRequestAlpha1 struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	StoreName         string                 `protobuf:"bytes,1,opt,name=store_name,json=storeName,proto3" json:"store_name,omitempty"`
+	Collection        string                 `protobuf:"bytes,2,opt,name=collection,proto3" json:"collection,omitempty"`
+	PageSize          uint32                 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	ContinuationToken string                 `protobuf:"bytes,4,opt,name=continuation_token,json=continuationToken,proto3" json:"continuation_token,omitempty"`
+	Metadata          map[string]string      `protobuf:"bytes,5,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ListVectorsRequestAlpha1) Reset() {
+	*x = ListVectorsRequestAlpha1{}
+	mi := &file_dapr_proto119_vector_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListVectorsRequestAlpha1) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListVectorsRequestAlpha1) ProtoMessage() {}
+
+func (x *ListVectorsRequestAlpha1) ProtoReflect() protoreflect.Message {
+	mi := &file_dapr_proto119_vector_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListVectorsRequestAlpha1.ProtoReflect.Descriptor instead.
+func (*ListVectorsRequestAlpha1) Descriptor() ([]byte, []int) {
+	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ListVectorsRequestAlpha1) GetStoreName() string {
+	if x != nil {
+		return x.StoreName
+	}
+	return ""
+}
+
+func (x *ListVectorsRequestAlpha1) GetCollection() string {
+	if x != nil {
+		return x.Collection
+	}
+	return ""
+}
+
+func (x *ListVectorsRequestAlpha1) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListVectorsRequestAlpha1) GetContinuationToken() string {
+	if x != nil {
+		return x.ContinuationToken
+	}
+	return ""
+}
+
+func (x *ListVectorsRequestAlpha1) GetMetadata() map[string]string {
+	if x != nil {
+		return x.Metadata
+	}
+	return nil
+}
+
+type ListVectorsResponseAlpha1 struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Records []*VectorRecord        `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	// The last page has none.
+	ContinuationToken *string `protobuf:"bytes,2,opt,name=continuation_token,json=continuationToken,proto3,oneof" json:"continuation_token,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ListVectorsResponseAlpha1) Reset() {
+	*x = ListVectorsResponseAlpha1{}
+	mi := &file_dapr_proto119_vector_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListVectorsResponseAlpha1) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListVectorsResponseAlpha1) ProtoMessage() {}
+
+func (x *ListVectorsResponseAlpha1) ProtoReflect() protoreflect.Message {
+	mi := &file_dapr_proto119_vector_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListVectorsResponseAlpha1.ProtoReflect.Descriptor instead.
+func (*ListVectorsResponseAlpha1) Descriptor() ([]byte, []int) {
+	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ListVectorsResponseAlpha1) GetRecords() []*VectorRecord {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
+func (x *ListVectorsResponseAlpha1) GetContinuationToken() string {
+	if x != nil && x.ContinuationToken != nil {
+		return *x.ContinuationToken
+	}
+	return ""
+}
+
 type GetVectorsRequestAlpha1 struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	StoreName     string                 `protobuf:"bytes,1,opt,name=store_name,json=storeName,proto3" json:"store_name,omitempty"`
@@ -828,7 +966,7 @@ type GetVectorsRequestAlpha1 struct {
 
 func (x *GetVectorsRequestAlpha1) Reset() {
 	*x = GetVectorsRequestAlpha1{}
-	mi := &file_dapr_proto119_vector_proto_msgTypes[12]
+	mi := &file_dapr_proto119_vector_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -840,7 +978,7 @@ func (x *GetVectorsRequestAlpha1) String() string {
 func (*GetVectorsRequestAlpha1) ProtoMessage() {}
 
 func (x *GetVectorsRequestAlpha1) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_vector_proto_msgTypes[12]
+	mi := &file_dapr_proto119_vector_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -853,7 +991,7 @@ func (x *GetVectorsRequestAlpha1) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetVectorsRequestAlpha1.ProtoReflect.Descriptor instead.
 func (*GetVectorsRequestAlpha1) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{12}
+	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetVectorsRequestAlpha1) GetStoreName() string {
@@ -900,7 +1038,7 @@ type GetVectorsResponseAlpha1 struct {
 
 func (x *GetVectorsResponseAlpha1) Reset() {
 	*x = GetVectorsResponseAlpha1{}
-	mi := &file_dapr_proto119_vector_proto_msgTypes[13]
+	mi := &file_dapr_proto119_vector_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -912,7 +1050,7 @@ func (x *GetVectorsResponseAlpha1) String() string {
 func (*GetVectorsResponseAlpha1) ProtoMessage() {}
 
 func (x *GetVectorsResponseAlpha1) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_vector_proto_msgTypes[13]
+	mi := &file_dapr_proto119_vector_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -925,7 +1063,7 @@ func (x *GetVectorsResponseAlpha1) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetVectorsResponseAlpha1.ProtoReflect.Descriptor instead.
 func (*GetVectorsResponseAlpha1) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{13}
+	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GetVectorsResponseAlpha1) GetRecords() []*VectorRecord {
@@ -954,7 +1092,7 @@ type VectorQuery struct {
 
 func (x *VectorQuery) Reset() {
 	*x = VectorQuery{}
-	mi := &file_dapr_proto119_vector_proto_msgTypes[14]
+	mi := &file_dapr_proto119_vector_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -966,7 +1104,7 @@ func (x *VectorQuery) String() string {
 func (*VectorQuery) ProtoMessage() {}
 
 func (x *VectorQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_vector_proto_msgTypes[14]
+	mi := &file_dapr_proto119_vector_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -979,7 +1117,7 @@ func (x *VectorQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VectorQuery.ProtoReflect.Descriptor instead.
 func (*VectorQuery) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{14}
+	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *VectorQuery) GetKind() isVectorQuery_Kind {
@@ -1078,7 +1216,7 @@ type QueryVectorsRequestAlpha1 struct {
 
 func (x *QueryVectorsRequestAlpha1) Reset() {
 	*x = QueryVectorsRequestAlpha1{}
-	mi := &file_dapr_proto119_vector_proto_msgTypes[15]
+	mi := &file_dapr_proto119_vector_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1090,7 +1228,7 @@ func (x *QueryVectorsRequestAlpha1) String() string {
 func (*QueryVectorsRequestAlpha1) ProtoMessage() {}
 
 func (x *QueryVectorsRequestAlpha1) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_vector_proto_msgTypes[15]
+	mi := &file_dapr_proto119_vector_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1103,7 +1241,7 @@ func (x *QueryVectorsRequestAlpha1) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryVectorsRequestAlpha1.ProtoReflect.Descriptor instead.
 func (*QueryVectorsRequestAlpha1) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{15}
+	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *QueryVectorsRequestAlpha1) GetStoreName() string {
@@ -1144,7 +1282,7 @@ type QueryVectorsResponseAlpha1 struct {
 
 func (x *QueryVectorsResponseAlpha1) Reset() {
 	*x = QueryVectorsResponseAlpha1{}
-	mi := &file_dapr_proto119_vector_proto_msgTypes[16]
+	mi := &file_dapr_proto119_vector_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1156,7 +1294,7 @@ func (x *QueryVectorsResponseAlpha1) String() string {
 func (*QueryVectorsResponseAlpha1) ProtoMessage() {}
 
 func (x *QueryVectorsResponseAlpha1) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_vector_proto_msgTypes[16]
+	mi := &file_dapr_proto119_vector_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1169,7 +1307,7 @@ func (x *QueryVectorsResponseAlpha1) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryVectorsResponseAlpha1.ProtoReflect.Descriptor instead.
 func (*QueryVectorsResponseAlpha1) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{16}
+	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *QueryVectorsResponseAlpha1) GetMatches() []*VectorMatch {
@@ -1198,7 +1336,7 @@ type BatchQueryVectorsRequestAlpha1 struct {
 
 func (x *BatchQueryVectorsRequestAlpha1) Reset() {
 	*x = BatchQueryVectorsRequestAlpha1{}
-	mi := &file_dapr_proto119_vector_proto_msgTypes[17]
+	mi := &file_dapr_proto119_vector_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1210,7 +1348,7 @@ func (x *BatchQueryVectorsRequestAlpha1) String() string {
 func (*BatchQueryVectorsRequestAlpha1) ProtoMessage() {}
 
 func (x *BatchQueryVectorsRequestAlpha1) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_vector_proto_msgTypes[17]
+	mi := &file_dapr_proto119_vector_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1223,7 +1361,7 @@ func (x *BatchQueryVectorsRequestAlpha1) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchQueryVectorsRequestAlpha1.ProtoReflect.Descriptor instead.
 func (*BatchQueryVectorsRequestAlpha1) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{17}
+	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *BatchQueryVectorsRequestAlpha1) GetStoreName() string {
@@ -1267,7 +1405,7 @@ type BatchQueryResultAlpha1 struct {
 
 func (x *BatchQueryResultAlpha1) Reset() {
 	*x = BatchQueryResultAlpha1{}
-	mi := &file_dapr_proto119_vector_proto_msgTypes[18]
+	mi := &file_dapr_proto119_vector_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1417,7 @@ func (x *BatchQueryResultAlpha1) String() string {
 func (*BatchQueryResultAlpha1) ProtoMessage() {}
 
 func (x *BatchQueryResultAlpha1) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_vector_proto_msgTypes[18]
+	mi := &file_dapr_proto119_vector_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1430,7 @@ func (x *BatchQueryResultAlpha1) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchQueryResultAlpha1.ProtoReflect.Descriptor instead.
 func (*BatchQueryResultAlpha1) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{18}
+	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *BatchQueryResultAlpha1) GetResult() isBatchQueryResultAlpha1_Result {
@@ -1345,7 +1483,7 @@ type BatchQueryVectorsResponseAlpha1 struct {
 
 func (x *BatchQueryVectorsResponseAlpha1) Reset() {
 	*x = BatchQueryVectorsResponseAlpha1{}
-	mi := &file_dapr_proto119_vector_proto_msgTypes[19]
+	mi := &file_dapr_proto119_vector_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1357,7 +1495,7 @@ func (x *BatchQueryVectorsResponseAlpha1) String() string {
 func (*BatchQueryVectorsResponseAlpha1) ProtoMessage() {}
 
 func (x *BatchQueryVectorsResponseAlpha1) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_vector_proto_msgTypes[19]
+	mi := &file_dapr_proto119_vector_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1370,7 +1508,7 @@ func (x *BatchQueryVectorsResponseAlpha1) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchQueryVectorsResponseAlpha1.ProtoReflect.Descriptor instead.
 func (*BatchQueryVectorsResponseAlpha1) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{19}
+	return file_dapr_proto119_vector_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *BatchQueryVectorsResponseAlpha1) GetResults() []*BatchQueryResultAlpha1 {
@@ -1470,7 +1608,7 @@ const file_dapr_proto119_vector_proto_rawDesc = "" +
 	"\b_options\"\x8c\x01\n" +
 	"\x1bUpsertVectorsResponseAlpha1\x12?\n" +
 	"\ffailed_items\x18\x01 \x03(\v2\x1c.dapr.added.v1_19.FailedItemR\vfailedItems\x12,\n" +
-	"\x03ack\x18\x02 \x01(\x0e2\x1a.dapr.added.v1_19.IndexAckR\x03ack\"\xd6\x02\n" +
+	"\x03ack\x18\x02 \x01(\x0e2\x1a.dapr.added.v1_19.IndexAckR\x03ack\"\x98\x03\n" +
 	"\x1aDeleteVectorsRequestAlpha1\x12\x1d\n" +
 	"\n" +
 	"store_name\x18\x01 \x01(\tR\tstoreName\x12\x1e\n" +
@@ -1479,14 +1617,32 @@ const file_dapr_proto119_vector_proto_rawDesc = "" +
 	"collection\x12\x10\n" +
 	"\x03ids\x18\x03 \x03(\tR\x03ids\x12V\n" +
 	"\bmetadata\x18\x04 \x03(\v2:.dapr.added.v1_19.DeleteVectorsRequestAlpha1.MetadataEntryR\bmetadata\x12F\n" +
-	"\aoptions\x18\x05 \x01(\v2'.dapr.added.v1_19.IndexingOptionsAlpha1H\x00R\aoptions\x88\x01\x01\x1a;\n" +
+	"\aoptions\x18\x05 \x01(\v2'.dapr.added.v1_19.IndexingOptionsAlpha1H\x00R\aoptions\x88\x01\x01\x125\n" +
+	"\x06filter\x18\x91N \x01(\v2\x17.google.protobuf.StructH\x01R\x06filter\x88\x01\x01\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\n" +
 	"\n" +
-	"\b_options\"K\n" +
+	"\b_optionsB\t\n" +
+	"\a_filter\"K\n" +
 	"\x1bDeleteVectorsResponseAlpha1\x12,\n" +
-	"\x03ack\x18\x01 \x01(\x0e2\x1a.dapr.added.v1_19.IndexAckR\x03ack\"\xbb\x02\n" +
+	"\x03ack\x18\x01 \x01(\x0e2\x1a.dapr.added.v1_19.IndexAckR\x03ack\"\xb8\x02\n" +
+	"\x18ListVectorsRequestAlpha1\x12\x1d\n" +
+	"\n" +
+	"store_name\x18\x01 \x01(\tR\tstoreName\x12\x1e\n" +
+	"\n" +
+	"collection\x18\x02 \x01(\tR\n" +
+	"collection\x12\x1b\n" +
+	"\tpage_size\x18\x03 \x01(\rR\bpageSize\x12-\n" +
+	"\x12continuation_token\x18\x04 \x01(\tR\x11continuationToken\x12T\n" +
+	"\bmetadata\x18\x05 \x03(\v28.dapr.added.v1_19.ListVectorsRequestAlpha1.MetadataEntryR\bmetadata\x1a;\n" +
+	"\rMetadataEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa0\x01\n" +
+	"\x19ListVectorsResponseAlpha1\x128\n" +
+	"\arecords\x18\x01 \x03(\v2\x1e.dapr.added.v1_19.VectorRecordR\arecords\x122\n" +
+	"\x12continuation_token\x18\x02 \x01(\tH\x00R\x11continuationToken\x88\x01\x01B\x15\n" +
+	"\x13_continuation_token\"\xbb\x02\n" +
 	"\x17GetVectorsRequestAlpha1\x12\x1d\n" +
 	"\n" +
 	"store_name\x18\x01 \x01(\tR\tstoreName\x12\x1e\n" +
@@ -1552,7 +1708,7 @@ const file_dapr_proto119_vector_proto_rawDesc = "" +
 	"\x1bDISTANCE_METRIC_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16DISTANCE_METRIC_COSINE\x10\x01\x12\x1f\n" +
 	"\x1bDISTANCE_METRIC_DOT_PRODUCT\x10\x02\x12\x1d\n" +
-	"\x19DISTANCE_METRIC_EUCLIDEAN\x10\x032\x80\b\n" +
+	"\x19DISTANCE_METRIC_EUCLIDEAN\x10\x032\xee\b\n" +
 	"\x06Vector\x12a\n" +
 	"\x16CreateCollectionAlpha1\x12/.dapr.added.v1_19.CreateCollectionRequestAlpha1\x1a\x16.google.protobuf.Empty\x12r\n" +
 	"\x13GetCollectionAlpha1\x12,.dapr.added.v1_19.GetCollectionRequestAlpha1\x1a-.dapr.added.v1_19.GetCollectionResponseAlpha1\x12x\n" +
@@ -1562,7 +1718,8 @@ const file_dapr_proto119_vector_proto_rawDesc = "" +
 	"\x13DeleteVectorsAlpha1\x12,.dapr.added.v1_19.DeleteVectorsRequestAlpha1\x1a-.dapr.added.v1_19.DeleteVectorsResponseAlpha1\x12i\n" +
 	"\x10GetVectorsAlpha1\x12).dapr.added.v1_19.GetVectorsRequestAlpha1\x1a*.dapr.added.v1_19.GetVectorsResponseAlpha1\x12o\n" +
 	"\x12QueryVectorsAlpha1\x12+.dapr.added.v1_19.QueryVectorsRequestAlpha1\x1a,.dapr.added.v1_19.QueryVectorsResponseAlpha1\x12~\n" +
-	"\x17BatchQueryVectorsAlpha1\x120.dapr.added.v1_19.BatchQueryVectorsRequestAlpha1\x1a1.dapr.added.v1_19.BatchQueryVectorsResponseAlpha1b\x06proto3"
+	"\x17BatchQueryVectorsAlpha1\x120.dapr.added.v1_19.BatchQueryVectorsRequestAlpha1\x1a1.dapr.added.v1_19.BatchQueryVectorsResponseAlpha1\x12l\n" +
+	"\x11ListVectorsAlpha1\x12*.dapr.added.v1_19.ListVectorsRequestAlpha1\x1a+.dapr.added.v1_19.ListVectorsResponseAlpha1b\x06proto3"
 
 var (
 	file_dapr_proto119_vector_proto_rawDescOnce sync.Once
@@ -1577,7 +1734,7 @@ func file_dapr_proto119_vector_proto_rawDescGZIP() []byte {
 }
 
 var file_dapr_proto119_vector_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_dapr_proto119_vector_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_dapr_proto119_vector_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_dapr_proto119_vector_proto_goTypes = []any{
 	(DistanceMetric)(0),                     // 0: dapr.added.v1_19.DistanceMetric
 	(*CreateCollectionRequestAlpha1)(nil),   // 1: dapr.added.v1_19.CreateCollectionRequestAlpha1
@@ -1592,86 +1749,94 @@ var file_dapr_proto119_vector_proto_goTypes = []any{
 	(*UpsertVectorsResponseAlpha1)(nil),     // 10: dapr.added.v1_19.UpsertVectorsResponseAlpha1
 	(*DeleteVectorsRequestAlpha1)(nil),      // 11: dapr.added.v1_19.DeleteVectorsRequestAlpha1
 	(*DeleteVectorsResponseAlpha1)(nil),     // 12: dapr.added.v1_19.DeleteVectorsResponseAlpha1
-	(*GetVectorsRequestAlpha1)(nil),         // 13: dapr.added.v1_19.GetVectorsRequestAlpha1
-	(*GetVectorsResponseAlpha1)(nil),        // 14: dapr.added.v1_19.GetVectorsResponseAlpha1
-	(*VectorQuery)(nil),                     // 15: dapr.added.v1_19.VectorQuery
-	(*QueryVectorsRequestAlpha1)(nil),       // 16: dapr.added.v1_19.QueryVectorsRequestAlpha1
-	(*QueryVectorsResponseAlpha1)(nil),      // 17: dapr.added.v1_19.QueryVectorsResponseAlpha1
-	(*BatchQueryVectorsRequestAlpha1)(nil),  // 18: dapr.added.v1_19.BatchQueryVectorsRequestAlpha1
-	(*BatchQueryResultAlpha1)(nil),          // 19: dapr.added.v1_19.BatchQueryResultAlpha1
-	(*BatchQueryVectorsResponseAlpha1)(nil), // 20: dapr.added.v1_19.BatchQueryVectorsResponseAlpha1
-	nil,                                     // 21: dapr.added.v1_19.CreateCollectionRequestAlpha1.MetadataEntry
-	nil,                                     // 22: dapr.added.v1_19.GetCollectionRequestAlpha1.MetadataEntry
-	nil,                                     // 23: dapr.added.v1_19.GetCollectionResponseAlpha1.PropertiesEntry
-	nil,                                     // 24: dapr.added.v1_19.ListCollectionsRequestAlpha1.MetadataEntry
-	nil,                                     // 25: dapr.added.v1_19.DeleteCollectionRequestAlpha1.MetadataEntry
-	nil,                                     // 26: dapr.added.v1_19.UpsertVectorsRequestAlpha1.MetadataEntry
-	nil,                                     // 27: dapr.added.v1_19.DeleteVectorsRequestAlpha1.MetadataEntry
-	nil,                                     // 28: dapr.added.v1_19.GetVectorsRequestAlpha1.MetadataEntry
-	nil,                                     // 29: dapr.added.v1_19.QueryVectorsRequestAlpha1.MetadataEntry
-	nil,                                     // 30: dapr.added.v1_19.BatchQueryVectorsRequestAlpha1.MetadataEntry
-	(*structpb.Struct)(nil),                 // 31: google.protobuf.Struct
-	(*IndexingOptionsAlpha1)(nil),           // 32: dapr.added.v1_19.IndexingOptionsAlpha1
-	(*FailedItem)(nil),                      // 33: dapr.added.v1_19.FailedItem
-	(IndexAck)(0),                           // 34: dapr.added.v1_19.IndexAck
-	(*status.Status)(nil),                   // 35: google.rpc.Status
-	(*emptypb.Empty)(nil),                   // 36: google.protobuf.Empty
+	(*ListVectorsRequestAlpha1)(nil),        // 13: dapr.added.v1_19.ListVectorsRequestAlpha1
+	(*ListVectorsResponseAlpha1)(nil),       // 14: dapr.added.v1_19.ListVectorsResponseAlpha1
+	(*GetVectorsRequestAlpha1)(nil),         // 15: dapr.added.v1_19.GetVectorsRequestAlpha1
+	(*GetVectorsResponseAlpha1)(nil),        // 16: dapr.added.v1_19.GetVectorsResponseAlpha1
+	(*VectorQuery)(nil),                     // 17: dapr.added.v1_19.VectorQuery
+	(*QueryVectorsRequestAlpha1)(nil),       // 18: dapr.added.v1_19.QueryVectorsRequestAlpha1
+	(*QueryVectorsResponseAlpha1)(nil),      // 19: dapr.added.v1_19.QueryVectorsResponseAlpha1
+	(*BatchQueryVectorsRequestAlpha1)(nil),  // 20: dapr.added.v1_19.BatchQueryVectorsRequestAlpha1
+	(*BatchQueryResultAlpha1)(nil),          // 21: dapr.added.v1_19.BatchQueryResultAlpha1
+	(*BatchQueryVectorsResponseAlpha1)(nil), // 22: dapr.added.v1_19.BatchQueryVectorsResponseAlpha1
+	nil,                                     // 23: dapr.added.v1_19.CreateCollectionRequestAlpha1.MetadataEntry
+	nil,                                     // 24: dapr.added.v1_19.GetCollectionRequestAlpha1.MetadataEntry
+	nil,                                     // 25: dapr.added.v1_19.GetCollectionResponseAlpha1.PropertiesEntry
+	nil,                                     // 26: dapr.added.v1_19.ListCollectionsRequestAlpha1.MetadataEntry
+	nil,                                     // 27: dapr.added.v1_19.DeleteCollectionRequestAlpha1.MetadataEntry
+	nil,                                     // 28: dapr.added.v1_19.UpsertVectorsRequestAlpha1.MetadataEntry
+	nil,                                     // 29: dapr.added.v1_19.DeleteVectorsRequestAlpha1.MetadataEntry
+	nil,                                     // 30: dapr.added.v1_19.ListVectorsRequestAlpha1.MetadataEntry
+	nil,                                     // 31: dapr.added.v1_19.GetVectorsRequestAlpha1.MetadataEntry
+	nil,                                     // 32: dapr.added.v1_19.QueryVectorsRequestAlpha1.MetadataEntry
+	nil,                                     // 33: dapr.added.v1_19.BatchQueryVectorsRequestAlpha1.MetadataEntry
+	(*structpb.Struct)(nil),                 // 34: google.protobuf.Struct
+	(*IndexingOptionsAlpha1)(nil),           // 35: dapr.added.v1_19.IndexingOptionsAlpha1
+	(*FailedItem)(nil),                      // 36: dapr.added.v1_19.FailedItem
+	(IndexAck)(0),                           // 37: dapr.added.v1_19.IndexAck
+	(*status.Status)(nil),                   // 38: google.rpc.Status
+	(*emptypb.Empty)(nil),                   // 39: google.protobuf.Empty
 }
 var file_dapr_proto119_vector_proto_depIdxs = []int32{
-	21, // 0: dapr.added.v1_19.CreateCollectionRequestAlpha1.metadata:type_name -> dapr.added.v1_19.CreateCollectionRequestAlpha1.MetadataEntry
+	23, // 0: dapr.added.v1_19.CreateCollectionRequestAlpha1.metadata:type_name -> dapr.added.v1_19.CreateCollectionRequestAlpha1.MetadataEntry
 	0,  // 1: dapr.added.v1_19.CreateCollectionRequestAlpha1.metric:type_name -> dapr.added.v1_19.DistanceMetric
-	22, // 2: dapr.added.v1_19.GetCollectionRequestAlpha1.metadata:type_name -> dapr.added.v1_19.GetCollectionRequestAlpha1.MetadataEntry
-	23, // 3: dapr.added.v1_19.GetCollectionResponseAlpha1.properties:type_name -> dapr.added.v1_19.GetCollectionResponseAlpha1.PropertiesEntry
+	24, // 2: dapr.added.v1_19.GetCollectionRequestAlpha1.metadata:type_name -> dapr.added.v1_19.GetCollectionRequestAlpha1.MetadataEntry
+	25, // 3: dapr.added.v1_19.GetCollectionResponseAlpha1.properties:type_name -> dapr.added.v1_19.GetCollectionResponseAlpha1.PropertiesEntry
 	0,  // 4: dapr.added.v1_19.GetCollectionResponseAlpha1.metric:type_name -> dapr.added.v1_19.DistanceMetric
-	24, // 5: dapr.added.v1_19.ListCollectionsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.ListCollectionsRequestAlpha1.MetadataEntry
-	25, // 6: dapr.added.v1_19.DeleteCollectionRequestAlpha1.metadata:type_name -> dapr.added.v1_19.DeleteCollectionRequestAlpha1.MetadataEntry
-	31, // 7: dapr.added.v1_19.VectorRecord.metadata:type_name -> google.protobuf.Struct
+	26, // 5: dapr.added.v1_19.ListCollectionsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.ListCollectionsRequestAlpha1.MetadataEntry
+	27, // 6: dapr.added.v1_19.DeleteCollectionRequestAlpha1.metadata:type_name -> dapr.added.v1_19.DeleteCollectionRequestAlpha1.MetadataEntry
+	34, // 7: dapr.added.v1_19.VectorRecord.metadata:type_name -> google.protobuf.Struct
 	7,  // 8: dapr.added.v1_19.VectorMatch.record:type_name -> dapr.added.v1_19.VectorRecord
 	7,  // 9: dapr.added.v1_19.UpsertVectorsRequestAlpha1.records:type_name -> dapr.added.v1_19.VectorRecord
-	26, // 10: dapr.added.v1_19.UpsertVectorsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.UpsertVectorsRequestAlpha1.MetadataEntry
-	32, // 11: dapr.added.v1_19.UpsertVectorsRequestAlpha1.options:type_name -> dapr.added.v1_19.IndexingOptionsAlpha1
-	33, // 12: dapr.added.v1_19.UpsertVectorsResponseAlpha1.failed_items:type_name -> dapr.added.v1_19.FailedItem
-	34, // 13: dapr.added.v1_19.UpsertVectorsResponseAlpha1.ack:type_name -> dapr.added.v1_19.IndexAck
-	27, // 14: dapr.added.v1_19.DeleteVectorsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.DeleteVectorsRequestAlpha1.MetadataEntry
-	32, // 15: dapr.added.v1_19.DeleteVectorsRequestAlpha1.options:type_name -> dapr.added.v1_19.IndexingOptionsAlpha1
-	34, // 16: dapr.added.v1_19.DeleteVectorsResponseAlpha1.ack:type_name -> dapr.added.v1_19.IndexAck
-	28, // 17: dapr.added.v1_19.GetVectorsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.GetVectorsRequestAlpha1.MetadataEntry
-	7,  // 18: dapr.added.v1_19.GetVectorsResponseAlpha1.records:type_name -> dapr.added.v1_19.VectorRecord
-	7,  // 19: dapr.added.v1_19.VectorQuery.vector:type_name -> dapr.added.v1_19.VectorRecord
-	31, // 20: dapr.added.v1_19.VectorQuery.filter:type_name -> google.protobuf.Struct
-	0,  // 21: dapr.added.v1_19.VectorQuery.metric:type_name -> dapr.added.v1_19.DistanceMetric
-	15, // 22: dapr.added.v1_19.QueryVectorsRequestAlpha1.query:type_name -> dapr.added.v1_19.VectorQuery
-	29, // 23: dapr.added.v1_19.QueryVectorsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.QueryVectorsRequestAlpha1.MetadataEntry
-	8,  // 24: dapr.added.v1_19.QueryVectorsResponseAlpha1.matches:type_name -> dapr.added.v1_19.VectorMatch
-	0,  // 25: dapr.added.v1_19.QueryVectorsResponseAlpha1.metric:type_name -> dapr.added.v1_19.DistanceMetric
-	15, // 26: dapr.added.v1_19.BatchQueryVectorsRequestAlpha1.queries:type_name -> dapr.added.v1_19.VectorQuery
-	30, // 27: dapr.added.v1_19.BatchQueryVectorsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.BatchQueryVectorsRequestAlpha1.MetadataEntry
-	17, // 28: dapr.added.v1_19.BatchQueryResultAlpha1.response:type_name -> dapr.added.v1_19.QueryVectorsResponseAlpha1
-	35, // 29: dapr.added.v1_19.BatchQueryResultAlpha1.error:type_name -> google.rpc.Status
-	19, // 30: dapr.added.v1_19.BatchQueryVectorsResponseAlpha1.results:type_name -> dapr.added.v1_19.BatchQueryResultAlpha1
-	1,  // 31: dapr.added.v1_19.Vector.CreateCollectionAlpha1:input_type -> dapr.added.v1_19.CreateCollectionRequestAlpha1
-	2,  // 32: dapr.added.v1_19.Vector.GetCollectionAlpha1:input_type -> dapr.added.v1_19.GetCollectionRequestAlpha1
-	4,  // 33: dapr.added.v1_19.Vector.ListCollectionsAlpha1:input_type -> dapr.added.v1_19.ListCollectionsRequestAlpha1
-	6,  // 34: dapr.added.v1_19.Vector.DeleteCollectionAlpha1:input_type -> dapr.added.v1_19.DeleteCollectionRequestAlpha1
-	9,  // 35: dapr.added.v1_19.Vector.UpsertVectorsAlpha1:input_type -> dapr.added.v1_19.UpsertVectorsRequestAlpha1
-	11, // 36: dapr.added.v1_19.Vector.DeleteVectorsAlpha1:input_type -> dapr.added.v1_19.DeleteVectorsRequestAlpha1
-	13, // 37: dapr.added.v1_19.Vector.GetVectorsAlpha1:input_type -> dapr.added.v1_19.GetVectorsRequestAlpha1
-	16, // 38: dapr.added.v1_19.Vector.QueryVectorsAlpha1:input_type -> dapr.added.v1_19.QueryVectorsRequestAlpha1
-	18, // 39: dapr.added.v1_19.Vector.BatchQueryVectorsAlpha1:input_type -> dapr.added.v1_19.BatchQueryVectorsRequestAlpha1
-	36, // 40: dapr.added.v1_19.Vector.CreateCollectionAlpha1:output_type -> google.protobuf.Empty
-	3,  // 41: dapr.added.v1_19.Vector.GetCollectionAlpha1:output_type -> dapr.added.v1_19.GetCollectionResponseAlpha1
-	5,  // 42: dapr.added.v1_19.Vector.ListCollectionsAlpha1:output_type -> dapr.added.v1_19.ListCollectionsResponseAlpha1
-	36, // 43: dapr.added.v1_19.Vector.DeleteCollectionAlpha1:output_type -> google.protobuf.Empty
-	10, // 44: dapr.added.v1_19.Vector.UpsertVectorsAlpha1:output_type -> dapr.added.v1_19.UpsertVectorsResponseAlpha1
-	12, // 45: dapr.added.v1_19.Vector.DeleteVectorsAlpha1:output_type -> dapr.added.v1_19.DeleteVectorsResponseAlpha1
-	14, // 46: dapr.added.v1_19.Vector.GetVectorsAlpha1:output_type -> dapr.added.v1_19.GetVectorsResponseAlpha1
-	17, // 47: dapr.added.v1_19.Vector.QueryVectorsAlpha1:output_type -> dapr.added.v1_19.QueryVectorsResponseAlpha1
-	20, // 48: dapr.added.v1_19.Vector.BatchQueryVectorsAlpha1:output_type -> dapr.added.v1_19.BatchQueryVectorsResponseAlpha1
-	40, // [40:49] is the sub-list for method output_type
-	31, // [31:40] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	28, // 10: dapr.added.v1_19.UpsertVectorsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.UpsertVectorsRequestAlpha1.MetadataEntry
+	35, // 11: dapr.added.v1_19.UpsertVectorsRequestAlpha1.options:type_name -> dapr.added.v1_19.IndexingOptionsAlpha1
+	36, // 12: dapr.added.v1_19.UpsertVectorsResponseAlpha1.failed_items:type_name -> dapr.added.v1_19.FailedItem
+	37, // 13: dapr.added.v1_19.UpsertVectorsResponseAlpha1.ack:type_name -> dapr.added.v1_19.IndexAck
+	29, // 14: dapr.added.v1_19.DeleteVectorsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.DeleteVectorsRequestAlpha1.MetadataEntry
+	35, // 15: dapr.added.v1_19.DeleteVectorsRequestAlpha1.options:type_name -> dapr.added.v1_19.IndexingOptionsAlpha1
+	34, // 16: dapr.added.v1_19.DeleteVectorsRequestAlpha1.filter:type_name -> google.protobuf.Struct
+	37, // 17: dapr.added.v1_19.DeleteVectorsResponseAlpha1.ack:type_name -> dapr.added.v1_19.IndexAck
+	30, // 18: dapr.added.v1_19.ListVectorsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.ListVectorsRequestAlpha1.MetadataEntry
+	7,  // 19: dapr.added.v1_19.ListVectorsResponseAlpha1.records:type_name -> dapr.added.v1_19.VectorRecord
+	31, // 20: dapr.added.v1_19.GetVectorsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.GetVectorsRequestAlpha1.MetadataEntry
+	7,  // 21: dapr.added.v1_19.GetVectorsResponseAlpha1.records:type_name -> dapr.added.v1_19.VectorRecord
+	7,  // 22: dapr.added.v1_19.VectorQuery.vector:type_name -> dapr.added.v1_19.VectorRecord
+	34, // 23: dapr.added.v1_19.VectorQuery.filter:type_name -> google.protobuf.Struct
+	0,  // 24: dapr.added.v1_19.VectorQuery.metric:type_name -> dapr.added.v1_19.DistanceMetric
+	17, // 25: dapr.added.v1_19.QueryVectorsRequestAlpha1.query:type_name -> dapr.added.v1_19.VectorQuery
+	32, // 26: dapr.added.v1_19.QueryVectorsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.QueryVectorsRequestAlpha1.MetadataEntry
+	8,  // 27: dapr.added.v1_19.QueryVectorsResponseAlpha1.matches:type_name -> dapr.added.v1_19.VectorMatch
+	0,  // 28: dapr.added.v1_19.QueryVectorsResponseAlpha1.metric:type_name -> dapr.added.v1_19.DistanceMetric
+	17, // 29: dapr.added.v1_19.BatchQueryVectorsRequestAlpha1.queries:type_name -> dapr.added.v1_19.VectorQuery
+	33, // 30: dapr.added.v1_19.BatchQueryVectorsRequestAlpha1.metadata:type_name -> dapr.added.v1_19.BatchQueryVectorsRequestAlpha1.MetadataEntry
+	19, // 31: dapr.added.v1_19.BatchQueryResultAlpha1.response:type_name -> dapr.added.v1_19.QueryVectorsResponseAlpha1
+	38, // 32: dapr.added.v1_19.BatchQueryResultAlpha1.error:type_name -> google.rpc.Status
+	21, // 33: dapr.added.v1_19.BatchQueryVectorsResponseAlpha1.results:type_name -> dapr.added.v1_19.BatchQueryResultAlpha1
+	1,  // 34: dapr.added.v1_19.Vector.CreateCollectionAlpha1:input_type -> dapr.added.v1_19.CreateCollectionRequestAlpha1
+	2,  // 35: dapr.added.v1_19.Vector.GetCollectionAlpha1:input_type -> dapr.added.v1_19.GetCollectionRequestAlpha1
+	4,  // 36: dapr.added.v1_19.Vector.ListCollectionsAlpha1:input_type -> dapr.added.v1_19.ListCollectionsRequestAlpha1
+	6,  // 37: dapr.added.v1_19.Vector.DeleteCollectionAlpha1:input_type -> dapr.added.v1_19.DeleteCollectionRequestAlpha1
+	9,  // 38: dapr.added.v1_19.Vector.UpsertVectorsAlpha1:input_type -> dapr.added.v1_19.UpsertVectorsRequestAlpha1
+	11, // 39: dapr.added.v1_19.Vector.DeleteVectorsAlpha1:input_type -> dapr.added.v1_19.DeleteVectorsRequestAlpha1
+	15, // 40: dapr.added.v1_19.Vector.GetVectorsAlpha1:input_type -> dapr.added.v1_19.GetVectorsRequestAlpha1
+	18, // 41: dapr.added.v1_19.Vector.QueryVectorsAlpha1:input_type -> dapr.added.v1_19.QueryVectorsRequestAlpha1
+	20, // 42: dapr.added.v1_19.Vector.BatchQueryVectorsAlpha1:input_type -> dapr.added.v1_19.BatchQueryVectorsRequestAlpha1
+	13, // 43: dapr.added.v1_19.Vector.ListVectorsAlpha1:input_type -> dapr.added.v1_19.ListVectorsRequestAlpha1
+	39, // 44: dapr.added.v1_19.Vector.CreateCollectionAlpha1:output_type -> google.protobuf.Empty
+	3,  // 45: dapr.added.v1_19.Vector.GetCollectionAlpha1:output_type -> dapr.added.v1_19.GetCollectionResponseAlpha1
+	5,  // 46: dapr.added.v1_19.Vector.ListCollectionsAlpha1:output_type -> dapr.added.v1_19.ListCollectionsResponseAlpha1
+	39, // 47: dapr.added.v1_19.Vector.DeleteCollectionAlpha1:output_type -> google.protobuf.Empty
+	10, // 48: dapr.added.v1_19.Vector.UpsertVectorsAlpha1:output_type -> dapr.added.v1_19.UpsertVectorsResponseAlpha1
+	12, // 49: dapr.added.v1_19.Vector.DeleteVectorsAlpha1:output_type -> dapr.added.v1_19.DeleteVectorsResponseAlpha1
+	16, // 50: dapr.added.v1_19.Vector.GetVectorsAlpha1:output_type -> dapr.added.v1_19.GetVectorsResponseAlpha1
+	19, // 51: dapr.added.v1_19.Vector.QueryVectorsAlpha1:output_type -> dapr.added.v1_19.QueryVectorsResponseAlpha1
+	22, // 52: dapr.added.v1_19.Vector.BatchQueryVectorsAlpha1:output_type -> dapr.added.v1_19.BatchQueryVectorsResponseAlpha1
+	14, // 53: dapr.added.v1_19.Vector.ListVectorsAlpha1:output_type -> dapr.added.v1_19.ListVectorsResponseAlpha1
+	44, // [44:54] is the sub-list for method output_type
+	34, // [34:44] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_dapr_proto119_vector_proto_init() }
@@ -1683,12 +1848,13 @@ func file_dapr_proto119_vector_proto_init() {
 	file_dapr_proto119_vector_proto_msgTypes[6].OneofWrappers = []any{}
 	file_dapr_proto119_vector_proto_msgTypes[8].OneofWrappers = []any{}
 	file_dapr_proto119_vector_proto_msgTypes[10].OneofWrappers = []any{}
-	file_dapr_proto119_vector_proto_msgTypes[12].OneofWrappers = []any{}
-	file_dapr_proto119_vector_proto_msgTypes[14].OneofWrappers = []any{
+	file_dapr_proto119_vector_proto_msgTypes[13].OneofWrappers = []any{}
+	file_dapr_proto119_vector_proto_msgTypes[14].OneofWrappers = []any{}
+	file_dapr_proto119_vector_proto_msgTypes[16].OneofWrappers = []any{
 		(*VectorQuery_Vector)(nil),
 		(*VectorQuery_ById)(nil),
 	}
-	file_dapr_proto119_vector_proto_msgTypes[18].OneofWrappers = []any{
+	file_dapr_proto119_vector_proto_msgTypes[20].OneofWrappers = []any{
 		(*BatchQueryResultAlpha1_Response)(nil),
 		(*BatchQueryResultAlpha1_Error)(nil),
 	}
@@ -1698,7 +1864,7 @@ func file_dapr_proto119_vector_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dapr_proto119_vector_proto_rawDesc), len(file_dapr_proto119_vector_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   30,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

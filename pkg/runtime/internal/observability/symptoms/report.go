@@ -62,6 +62,12 @@ func (r *Recorder) Report(ctx context.Context) symptom.Report {
 		if s.Kind == symptom.Logged && slices.ContainsFunc(all, hasSameError) {
 			continue
 		}
+		explains := func(other symptom.Symptom) bool {
+			return other.Kind == symptom.Rejected && other.Name == s.Name && strings.HasSuffix(s.Error, other.Error)
+		}
+		if s.Kind == symptom.Component && slices.ContainsFunc(all, explains) {
+			continue
+		}
 		s.Name, s.Error = shown(s.Name), shown(s.Error)
 		report.Symptoms = append(report.Symptoms, s)
 	}

@@ -1,6 +1,7 @@
 package meilisearch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
 )
 
@@ -29,6 +31,9 @@ const (
 	sortable   = "sortableAttributes"
 	searchable = "searchableAttributes"
 )
+
+// primaryKey is a property of every index.
+const primaryKey = "primaryKey"
 
 // Meilisearch allows only these names. So the name of an index needs no escaping in a path.
 var (
@@ -65,8 +70,25 @@ func (c *client) require(ctx context.Context, index string) error {
 	return c.onIndex(ctx, http.MethodGet, index, "", nil, nil)
 }
 
+const (
+	// queueTimeout limits the wait for the task that creates or deletes an index.
+	queueTimeout = 10 * time.Minute
+	// requestTimeout limits each request during that wait, unless the component has a timeout.
+	requestTimeout = 5 * time.Second
+)
+
+// QueueTimeout implements storeapi.Queuer.
+func (*client) QueueTimeout() time.Duration { return queueTimeout }
+
 // untilDone waits for a task for as long as the context allows.
 var untilDone = storeapi.Write{Wait: storeapi.MaxWait}
+
+// watchful returns a client that notices a silent server long before queueTimeout.
+func (c *client) watchful() *client {
+	limited := *c
+	limited.http.Timeout = cmp.Or(c.http.Timeout, requestTimeout)
+	return &limited
+}
 
 // write queues a task and waits as w says. It reports whether the task is still in the queue.
 func (c *client) write(ctx context.Context, method, index, route string, in any, w storeapi.Write) (queued bool, err error) {
@@ -91,6 +113,8 @@ func (c *client) write(ctx context.Context, method, index, route string, in any,
 		return false, c.missing(index)
 	case ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded):
 		return true, nil
+	case errors.Is(err, context.DeadlineExceeded):
+		return false, fmt.Errorf("the task %d is still in the queue of Meilisearch, and will run later: %w", accepted.TaskUID, err)
 	}
 	return false, err
 }
@@ -120,6 +144,7 @@ func (c *client) await(ctx context.Context, uid uint64) error {
 
 // create makes an index by setting its settings. That is a single task, so no failure leaves an index without them.
 func (c *client) create(ctx context.Context, index string, settings object) error {
+	c = c.watchful()
 	err := c.require(ctx, index)
 	if err == nil {
 		return c.exists(index)
@@ -135,6 +160,9 @@ func (c *client) create(ctx context.Context, index string, settings object) erro
 func attributeLists(given map[string]string, allowed ...string) (map[string][]string, error) {
 	lists := make(map[string][]string)
 	for key, value := range given {
+		if key == primaryKey && value == idField { // an export has it among the properties
+			continue
+		}
 		if !slices.Contains(allowed, key) {
 			return nil, status.Errorf(codes.InvalidArgument, "%.60q is not a setting of this store: use %s", key, strings.Join(allowed, ", "))
 		}
@@ -150,9 +178,10 @@ func attributeLists(given map[string]string, allowed ...string) (map[string][]st
 // indexSettings is what the drivers read of an index's settings.
 type indexSettings struct {
 	// Filterable has names, and objects with patterns if another client has set them.
-	Filterable []any `json:"filterableAttributes"`
-	Sortable   []any `json:"sortableAttributes"`
-	Searchable []any `json:"searchableAttributes"`
+	Filterable []any                 `json:"filterableAttributes"`
+	Sortable   []any                 `json:"sortableAttributes"`
+	Searchable []any                 `json:"searchableAttributes"`
+	Localized  []localizedAttributes `json:"localizedAttributes"`
 	Embedders  map[string]struct {
 		Dimensions int `json:"dimensions"`
 	} `json:"embedders"`
@@ -167,7 +196,7 @@ func (c *client) settings(ctx context.Context, index string) (s indexSettings, e
 }
 
 func (s indexSettings) properties() map[string]string {
-	described := map[string]string{"primaryKey": idField}
+	described := map[string]string{primaryKey: idField}
 	for key, list := range map[string][]any{filterable: s.Filterable, sortable: s.Sortable, searchable: s.Searchable} {
 		var names []string
 		for _, entry := range list {
@@ -178,6 +207,9 @@ func (s indexSettings) properties() map[string]string {
 		if names != nil {
 			described[key] = strings.Join(names, ",")
 		}
+	}
+	if code := languageOf(s.Localized); code != "" {
+		described[language] = code
 	}
 	return described
 }
@@ -214,7 +246,7 @@ func (c *client) list(ctx context.Context) ([]string, error) {
 }
 
 func (c *client) drop(ctx context.Context, index string) error {
-	_, err := c.write(ctx, http.MethodDelete, index, "", nil, untilDone)
+	_, err := c.watchful().write(ctx, http.MethodDelete, index, "", nil, untilDone)
 	return err
 }
 
@@ -232,6 +264,27 @@ func (c *client) remove(ctx context.Context, index string, ids []string, w store
 		return false, err
 	}
 	return c.write(ctx, http.MethodPost, index, "/documents/delete-batch", ids, w)
+}
+
+// removeMatching deletes the documents that pass a filter. attribute names a path.
+func (c *client) removeMatching(ctx context.Context, index string, f *filter.Expr, attribute func([]string) (string, error), w storeapi.Write) (queued bool, err error) {
+	condition, err := compile(f, attribute)
+	if err != nil {
+		return false, err
+	}
+	// Only the task would find that an attribute is not filterable, and nobody may wait for that.
+	if err := c.onIndex(ctx, http.MethodPost, index, "/documents/fetch", object{"filter": condition, "limit": 0}, nil); err != nil {
+		return false, err
+	}
+	return c.write(ctx, http.MethodPost, index, "/documents/delete", object{"filter": condition}, w)
+}
+
+// withAttribute returns a list of attributes that has name once.
+func withAttribute(list []string, name string) []string {
+	if slices.Contains(list, name) {
+		return list
+	}
+	return append(list, name)
 }
 
 // fetch returns the documents that exist.

@@ -31,6 +31,7 @@ type mock struct {
 	tasks   []object
 	queue   []func() // the work of the last tasks
 	paused  bool
+	busyFor int    // the number of requests for a task that do not run the queue
 	failure string // the code with which tasks fail
 	// requests has the last body for each path.
 	requests map[string]string
@@ -118,7 +119,8 @@ func (m *mock) task(work func(uid string, body any)) func(string, any) any {
 }
 
 func (m *mock) status(uid string, _ any) any {
-	for ; !m.paused && len(m.queue) > 0; m.queue = m.queue[1:] {
+	m.busyFor--
+	for ; !m.paused && m.busyFor < 0 && len(m.queue) > 0; m.queue = m.queue[1:] {
 		task := object{"status": "succeeded", "error": nil}
 		if e := attempt(func() { refuseIf(m.failure != "", refusal(m.failure)); m.queue[0]() }); e != nil {
 			task = object{"status": "failed", "error": e}
@@ -169,9 +171,19 @@ func (m *mock) routes() map[string]func(uid string, body any) any {
 				delete(m.index(uid).documents, documentID(id))
 			}
 		}),
+		"POST /indexes/{uid}/documents/delete": m.task(func(uid string, body any) {
+			refuseIf(body.(object)["filter"] == "", "invalid_document_filter")
+			for _, id := range m.index(uid).matching(body.(object)) {
+				delete(m.index(uid).documents, id.(string))
+			}
+		}),
 		"POST /indexes/{uid}/documents/fetch": func(uid string, body any) any {
 			results := []object{}
-			for _, id := range list(body.(object)["ids"]) {
+			ids := list(body.(object)["ids"])
+			if ids == nil {
+				ids = m.index(uid).matching(body.(object))
+			}
+			for _, id := range ids {
 				if document := m.index(uid).documents[documentID(id)]; document != nil {
 					results = append(results, display(document, body.(object)))
 				}
@@ -199,6 +211,20 @@ func (m *mock) routes() map[string]func(uid string, body any) any {
 			return object{"results": results}
 		},
 	}
+}
+
+// matching returns the sorted IDs of the documents that pass the filter of a request, if it has one.
+func (x *index) matching(q object) (ids []any) {
+	var f *filter.Expr
+	if text, _ := q["filter"].(string); text != "" {
+		f = x.parse(text)
+	}
+	for _, id := range slices.Sorted(maps.Keys(x.documents)) {
+		if f.Match(x.documents[id]) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 func page(all []object, q object) []object {

@@ -11,15 +11,19 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
 )
 
-type searchDriver struct{ client }
+type searchDriver struct {
+	client
+	log *slog.Logger
+}
 
 // NewSearch returns the driver of search.meilisearch.
-func NewSearch(*slog.Logger) search.Driver {
-	return &searchDriver{client{missing: search.ErrNoIndex, exists: search.ErrIndexExists}}
+func NewSearch(log *slog.Logger) search.Driver {
+	return &searchDriver{client{missing: search.ErrNoIndex, exists: search.ErrIndexExists}, log}
 }
 
 // isReserved reports whether a top-level key belongs to the drivers or to Meilisearch.
@@ -37,15 +41,27 @@ func contentAttribute(path []string) (string, error) {
 
 // CreateIndex implements search.Driver.
 func (d *searchDriver) CreateIndex(ctx context.Context, index string, settings map[string]string) error {
-	lists, err := attributeLists(settings, filterable, sortable, searchable)
+	lists, err := attributeLists(settings, filterable, sortable, searchable, language)
 	if err != nil {
 		return err
 	}
-	return d.create(ctx, index, object{
+	chosen := object{
 		filterable: lists[filterable], searchable: lists[searchable],
-		sortable:       append(lists[sortable], idField), // Dapr sorts by the ID last
+		sortable:       withAttribute(lists[sortable], idField), // Dapr sorts by the ID last
 		"rankingRules": []string{"sort", "words", "typo", "proximity", "attribute", "exactness"},
-	})
+	}
+	if code := settings[language]; code != "" {
+		locale, err := localeOf(code)
+		switch {
+		case err != nil:
+			return err
+		case locale == "":
+			d.log.Warn("Meilisearch has no rules for the language of an index, so it detects the language of each text", "index", index, language, code)
+		default:
+			chosen["localizedAttributes"] = []localizedAttributes{{Patterns: []string{"*"}, Locales: []string{locale}}}
+		}
+	}
+	return d.create(ctx, index, chosen)
 }
 
 // GetIndex implements search.Driver.
@@ -104,9 +120,11 @@ func encodeDocument(document search.Document) (object, error) {
 
 type storedDocument map[string]json.RawMessage
 
+// id returns the ID, which is a string that needs no escapes, or an integer of another client.
+func (s storedDocument) id() string { return strings.Trim(string(s[idField]), `"`) }
+
 func (s storedDocument) decode() (document search.Document, err error) {
-	// The ID is a string that needs no escapes, or an integer of another client.
-	document.ID = strings.Trim(string(s[idField]), `"`)
+	document.ID = s.id()
 	if err := s.read(metadataField, &document.Metadata); err != nil {
 		return document, err
 	}
@@ -133,7 +151,21 @@ func (d *searchDriver) Get(ctx context.Context, index string, ids []string) ([]s
 	if err != nil {
 		return nil, err
 	}
-	documents := make([]search.Document, len(stored))
+	return decodeAll(stored)
+}
+
+// List implements search.Driver.
+func (d *searchDriver) List(ctx context.Context, index, cursor string, limit int) ([]search.Document, string, error) {
+	stored, next, err := listPage[storedDocument](ctx, &d.client, index, cursor, limit, false)
+	if err != nil {
+		return nil, "", err
+	}
+	documents, err := decodeAll(stored)
+	return documents, next, err
+}
+
+func decodeAll(stored []storedDocument) (documents []search.Document, err error) {
+	documents = make([]search.Document, len(stored))
 	for i, s := range stored {
 		if documents[i], err = s.decode(); err != nil {
 			return nil, err
@@ -145,5 +177,11 @@ func (d *searchDriver) Get(ctx context.Context, index string, ids []string) ([]s
 // Delete implements search.Driver.
 func (d *searchDriver) Delete(ctx context.Context, index string, ids []string, w storeapi.Write) (search.Written, error) {
 	queued, err := d.remove(ctx, index, ids, w)
+	return search.Written{Queued: queued}, err
+}
+
+// DeleteMatching implements search.Driver.
+func (d *searchDriver) DeleteMatching(ctx context.Context, index string, f *filter.Expr, w storeapi.Write) (search.Written, error) {
+	queued, err := d.removeMatching(ctx, index, f, contentAttribute, w)
 	return search.Written{Queued: queued}, err
 }

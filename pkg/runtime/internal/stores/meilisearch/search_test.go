@@ -21,13 +21,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/searchtest"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
 var wait = storeapi.Write{Wait: time.Minute}
 
 func tryOpen(t *testing.T, settings map[string]string) (search.Driver, error) {
 	t.Helper()
-	d := meilisearch.NewSearch(nil)
+	d := meilisearch.NewSearch(telemetry.Discard())
 	t.Cleanup(func() { d.Close() })
 	return d, d.Init(t.Context(), metadata.Base{Properties: settings})
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 )
@@ -40,7 +41,7 @@ func (d *vectorDriver) CreateCollection(ctx context.Context, name string, shape 
 		return err
 	}
 	return d.create(ctx, name, object{
-		filterable: append(lists[filterable], metadataField), sortable: lists[sortable],
+		filterable: withAttribute(lists[filterable], metadataField), sortable: lists[sortable],
 		searchable:   []string{idField}, // or else the server indexes the payloads as text
 		"embedders":  object{embedder: object{"source": "userProvided", "dimensions": shape.Dimensions}},
 		"pagination": object{"maxTotalHits": vector.MaxTopK + 1}, // a query by ID finds its own record too
@@ -63,7 +64,7 @@ func (d *vectorDriver) GetCollection(ctx context.Context, name string) (vector.I
 	if err != nil {
 		return vector.Info{}, err
 	}
-	settings.Searchable = nil
+	settings.Searchable, settings.Localized = nil, nil
 	count, err := d.count(ctx, name)
 	return vector.Info{Shape: shape, Records: count, Properties: settings.properties()}, err
 }
@@ -108,6 +109,17 @@ func (d *vectorDriver) Delete(ctx context.Context, collection string, ids []stri
 	return vector.Written{Queued: queued}, err
 }
 
+// DeleteMatching implements vector.Driver.
+func (d *vectorDriver) DeleteMatching(ctx context.Context, collection string, f *filter.Expr, w storeapi.Write) (vector.Written, error) {
+	queued, err := d.removeMatching(ctx, collection, f, metadataAttribute, w)
+	return vector.Written{Queued: queued}, err
+}
+
+// metadataAttribute names a path in a filter.
+func metadataAttribute(path []string) (string, error) {
+	return metadataField + "." + strings.Join(path, "."), nil
+}
+
 type storedRecord struct {
 	ID       string `json:"id"`
 	Metadata object `json:"daprMetadata"`
@@ -139,11 +151,20 @@ func (s storedRecord) record() vector.Record {
 // Get implements vector.Driver.
 func (d *vectorDriver) Get(ctx context.Context, collection string, ids []string, withValues bool) ([]vector.Record, error) {
 	stored, err := fetch[storedRecord](ctx, &d.client, collection, ids, withValues)
-	var records []vector.Record
+	return recordsOf(stored), err
+}
+
+// List implements vector.Driver.
+func (d *vectorDriver) List(ctx context.Context, collection, cursor string, limit int) ([]vector.Record, string, error) {
+	stored, next, err := listPage[storedRecord](ctx, &d.client, collection, cursor, limit, true)
+	return recordsOf(stored), next, err
+}
+
+func recordsOf(stored []storedRecord) (records []vector.Record) {
 	for _, s := range stored {
 		records = append(records, s.record())
 	}
-	return records, err
+	return records
 }
 
 // Query implements vector.Driver. It sends all queries in one request.
@@ -217,7 +238,7 @@ func (d *vectorDriver) sources(ctx context.Context, collection string, queries [
 }
 
 func vectorRequest(collection string, q vector.Query, maxTotalHits int) (object, error) {
-	condition, err := compile(q.Filter, func(path []string) (string, error) { return metadataField + "." + strings.Join(path, "."), nil })
+	condition, err := compile(q.Filter, metadataAttribute)
 	if err := cmp.Or(err, checkMetric(q.Metric)); err != nil {
 		return nil, err
 	}

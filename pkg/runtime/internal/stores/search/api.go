@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
 )
@@ -24,32 +25,38 @@ type endpoint struct {
 
 func newEndpoint[T any, In interface {
 	*T
-	proto.Message
 	request
 }, Out any, Response interface {
 	*Out
 	proto.Message
-}](b *Block, name, method, path string, serve func(*store, context.Context, In) (Response, error)) endpoint {
-	call := operation(b, serve)
+}](name, method, path string, body storeapi.Body, call func(context.Context, In) (Response, error)) endpoint {
 	return endpoint{
 		route: httpapi.Route{
 			Methods: []string{method}, Path: "/v1.0-alpha1/search/{store_name}/indexes" + path, Group: group, Version: "v1alpha1",
-			MetricSegments: 3, Name: name, Handler: storeapi.Handler(call),
+			MetricSegments: 3, Name: name, Handler: storeapi.Handler(body, call),
 		},
 		method: proto119.Unary(name+"Alpha1", func(ctx context.Context, in *T) (*Out, error) { return call(ctx, in) }),
 	}
 }
 
+// queryBody rejects every unknown field of the query, because it may be meant as a condition.
+var queryBody = storeapi.Body{Rules: jsonbody.Rules{Needed: []string{"query"}, Guarded: true, Defaults: []string{"asc", "ascending"}}.With("query", jsonbody.Rules{
+	Conditions: []string{"filter", "text", "native", "searchFields", "topK", "continuationToken", "sort"}, Closed: []string{"", "sort"},
+})}
+
 func (b *Block) endpoints() []endpoint {
+	const get, post = http.MethodGet, http.MethodPost
+	writeBody := storeapi.WriteBody(b.rejections, "documents", jsonbody.Rules{Needed: []string{"content"}})
 	return []endpoint{
-		newEndpoint(b, "CreateIndex", http.MethodPost, "/{index}", (*store).createIndex),
-		newEndpoint(b, "GetIndex", http.MethodGet, "/{index}", (*store).getIndex),
-		newEndpoint(b, "ListIndexes", http.MethodGet, "", (*store).listIndexes),
-		newEndpoint(b, "DeleteIndex", http.MethodDelete, "/{index}", (*store).deleteIndex),
-		newEndpoint(b, "IndexDocuments", http.MethodPost, "/{index}/documents", (*store).indexDocuments),
-		newEndpoint(b, "GetDocuments", http.MethodPost, "/{index}/documents/get", (*store).getDocuments),
-		newEndpoint(b, "DeleteDocuments", http.MethodPost, "/{index}/documents/delete", (*store).deleteDocuments),
-		newEndpoint(b, "Search", http.MethodPost, "/{index}/query", (*store).search),
+		newEndpoint("CreateIndex", post, "/{index}", storeapi.NoBody, operation(b, (*store).createIndex)),
+		newEndpoint("GetIndex", get, "/{index}", storeapi.NoBody, operation(b, (*store).getIndex)),
+		newEndpoint("ListIndexes", get, "", storeapi.NoBody, operation(b, (*store).listIndexes)),
+		newEndpoint("DeleteIndex", http.MethodDelete, "/{index}", storeapi.NoBody, operation(b, (*store).deleteIndex)),
+		newEndpoint("IndexDocuments", post, "/{index}/documents", writeBody, b.indexDocuments),
+		newEndpoint("GetDocuments", post, "/{index}/documents/get", storeapi.GetBody, operation(b, (*store).getDocuments)),
+		newEndpoint("ListDocuments", post, "/{index}/documents/list", storeapi.ListBody, operation(b, (*store).listDocuments)),
+		newEndpoint("DeleteDocuments", post, "/{index}/documents/delete", storeapi.DeleteBody(b.rejections), b.deleteDocuments),
+		newEndpoint("Search", post, "/{index}/query", queryBody, operation(b, (*store).search)),
 	}
 }
 

@@ -7,13 +7,19 @@ import (
 	"fmt"
 	"unicode/utf8"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
+
+func (b *Block) indexDocuments(ctx context.Context, in *proto119.IndexDocumentsRequestAlpha1) (*proto119.IndexDocumentsResponseAlpha1, error) {
+	out, err := operation(b, (*store).indexDocuments)(ctx, in)
+	change := storeapi.Change{Store: in.GetStoreName(), Collection: in.GetIndex(), Operation: storeapi.OpWrite, IDs: storeapi.IDs(in.GetDocuments())}
+	b.rejections.Record(change, out.GetFailedItems(), err)
+	return out, err
+}
 
 func (s *store) indexDocuments(ctx context.Context, in *proto119.IndexDocumentsRequestAlpha1) (*proto119.IndexDocumentsResponseAlpha1, error) {
 	if m := storeapi.CheckCount("documents", len(in.GetDocuments()), maxBatch); m != nil {
@@ -23,24 +29,11 @@ func (s *store) indexDocuments(ctx context.Context, in *proto119.IndexDocumentsR
 	if mistake != nil {
 		return nil, s.invalid(mistake)
 	}
-	out := &proto119.IndexDocumentsResponseAlpha1{Ack: storeapi.Ack(false)}
-	var documents []Document
-	seen := make(map[string]bool)
-	for _, given := range in.GetDocuments() {
-		id := given.GetId()
-		if m := storeapi.CheckName("documents.id", id, maxIDBytes); m != nil {
-			return nil, s.invalid(m)
-		}
-		if seen[id] {
-			return nil, s.invalid(storeapi.Mistakef("documents.id", "documents.id %q is in the request twice", id))
-		}
-		seen[id] = true
-		if d, err := decode(given); err != nil {
-			out.FailedItems = append(out.FailedItems, &proto119.FailedItem{Id: id, Error: status.New(codes.InvalidArgument, err.Error()).Proto()})
-		} else {
-			documents = append(documents, d)
-		}
+	documents, failed, mistake := storeapi.Sift(ctx, "documents", in.GetDocuments(), maxIDBytes, decode)
+	if mistake != nil {
+		return nil, s.invalid(mistake)
 	}
+	out := &proto119.IndexDocumentsResponseAlpha1{Ack: storeapi.Ack(false), FailedItems: failed}
 	if len(documents) == 0 {
 		return out, nil
 	}
@@ -122,17 +115,34 @@ func (d *Document) message(withContent bool) *proto119.SearchDocument {
 	return m
 }
 
+func (b *Block) deleteDocuments(ctx context.Context, in *proto119.DeleteDocumentsRequestAlpha1) (*proto119.DeleteDocumentsResponseAlpha1, error) {
+	out, err := operation(b, (*store).deleteDocuments)(ctx, in)
+	b.rejections.Record(storeapi.Change{Store: in.GetStoreName(), Collection: in.GetIndex(), Operation: storeapi.OpDelete, IDs: in.GetIds()}, nil, err)
+	return out, err
+}
+
 func (s *store) deleteDocuments(ctx context.Context, in *proto119.DeleteDocumentsRequestAlpha1) (*proto119.DeleteDocumentsResponseAlpha1, error) {
 	w, mistake := storeapi.ReadOptions(ctx, in.GetOptions(), s.target)
 	if mistake != nil {
 		return nil, s.invalid(mistake)
 	}
-	var written Written
-	err := s.checkIDs(in.GetIds())
-	if err == nil && len(in.GetIds()) > 0 {
-		written, err = storeapi.CallWrite(ctx, s.target, opDeleteDocuments, w, func(ctx context.Context) (Written, error) {
-			return s.Delete(ctx, in.GetIndex(), in.GetIds(), w)
-		})
+	f, mistake := storeapi.ReadDeleteFilter(in.GetFilter(), len(in.GetIds()))
+	if mistake != nil {
+		return nil, s.invalid(mistake)
 	}
-	return &proto119.DeleteDocumentsResponseAlpha1{Ack: storeapi.Ack(written.Queued)}, err
+	err := s.checkIDs(in.GetIds())
+	queued := false
+	for more := f != nil || len(in.GetIds()) > 0; more && err == nil; {
+		step := w // an attempt that has timed out may still read it
+		var written Written
+		written, err = storeapi.CallWrite(ctx, s.target, opDeleteDocuments, step, func(ctx context.Context) (Written, error) {
+			if f != nil {
+				return s.DeleteMatching(ctx, in.GetIndex(), f, step)
+			}
+			return s.Delete(ctx, in.GetIndex(), in.GetIds(), step)
+		})
+		more, w.Resume = written.More, written.Resume
+		queued = queued || written.Queued
+	}
+	return &proto119.DeleteDocumentsResponseAlpha1{Ack: storeapi.Ack(queued)}, err
 }

@@ -41,6 +41,12 @@ type Driver interface {
 	Get(ctx context.Context, index string, ids []string) ([]Document, error)
 	// Delete deletes those of the documents that exist. There is at least one ID.
 	Delete(ctx context.Context, index string, ids []string, w storeapi.Write) (Written, error)
+	// DeleteMatching deletes the documents that pass a filter, which is not nil. It may delete a part and set
+	// Written.More. Then the block calls it again, with a new timeout.
+	DeleteMatching(ctx context.Context, index string, f *filter.Expr, w storeapi.Write) (Written, error)
+	// List returns at most limit whole documents, and the cursor of the next page. The cursor is empty at the start and
+	// at the end. A document that does not change during a listing appears exactly once.
+	List(ctx context.Context, index, cursor string, limit int) (documents []Document, next string, err error)
 	// Search returns one page. While the index does not change, the same query has the same order.
 	Search(ctx context.Context, index string, q Query) (Page, error)
 }
@@ -80,6 +86,8 @@ type Written struct {
 	Failed map[string]error
 	// More says that DeleteMatching has deleted only a part of the matching documents, so the block calls it again.
 	More bool
+	// Resume is passed to that call as storeapi.Write.Resume. It may be empty.
+	Resume string
 }
 
 // Query selects a page of documents. Without Text and Native, all that pass the filter match.

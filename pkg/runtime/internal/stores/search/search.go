@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/dapr/components-contrib/metadata"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
@@ -34,10 +35,11 @@ type Options struct {
 
 // Block serves the search API. All errors of its operations are *apierror.Error. It is safe for concurrent use.
 type Block struct {
-	o       Options
-	log     *slog.Logger
-	metrics *telemetry.ComponentMetrics
-	stores  *component.Set[*store]
+	o          Options
+	log        *slog.Logger
+	metrics    *telemetry.ComponentMetrics
+	stores     *component.Set[*store]
+	rejections *storeapi.Rejections
 }
 
 var (
@@ -63,14 +65,16 @@ const (
 	opGetDocuments
 	opDeleteDocuments
 	opSearch
+	opListDocuments
 )
 
 // New returns a Block without stores. Components opens them.
 func New(o Options) *Block {
 	b := &Block{o: o, log: telemetry.Scope(o.Log, "dapr.runtime.search")}
 	b.metrics = telemetry.NewComponentMetrics(o.Metrics, group, o.Namespace,
-		"create_index", "get_index", "list_indexes", "delete_index", "index_documents", "get_documents", "delete_documents", "search")
+		"create_index", "get_index", "list_indexes", "delete_index", "index_documents", "get_documents", "delete_documents", "search", "list_documents")
 	b.stores = component.NewSet(component.Kind[*store]{Category: group, Check: Drivers.Check, Open: b.openStore, Log: b.log})
+	b.rejections = storeapi.NewRejections(group, o.Namespace, b.stores.Declared, o.Rules, o.Metrics, b.log)
 	return b
 }
 
@@ -89,7 +93,10 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (*store, err
 }
 
 // request is a message that names a store and, except for the list, an index.
-type request interface{ GetStoreName() string }
+type request interface {
+	proto.Message
+	GetStoreName() string
+}
 
 // operation returns a function that serves a request with its store.
 func operation[In request, Out any](b *Block, serve func(*store, context.Context, In) (Out, error)) func(context.Context, In) (Out, error) {
@@ -104,18 +111,22 @@ func operation[In request, Out any](b *Block, serve func(*store, context.Context
 				return none, open.Component.invalid(m)
 			}
 		}
+		if m := storeapi.CheckUnderstood(in); m != nil {
+			return none, open.Component.invalid(m)
+		}
 		return serve(open.Component, ctx, in)
 	}
 }
 
 func (s *store) createIndex(ctx context.Context, in *proto119.CreateIndexRequestAlpha1) (*emptypb.Empty, error) {
-	err := outbound.Do(ctx, s.target, opCreateIndex, func(ctx context.Context) error { return s.CreateIndex(ctx, in.GetIndex(), in.GetMetadata()) })
-	return new(emptypb.Empty), storeapi.FromDriver(err)
+	return new(emptypb.Empty), storeapi.Create(ctx, storeapi.Patient(s.target, s.Driver), opCreateIndex, func(ctx context.Context) error {
+		return s.CreateIndex(ctx, in.GetIndex(), in.GetMetadata())
+	})
 }
 
 func (s *store) getIndex(ctx context.Context, in *proto119.GetIndexRequestAlpha1) (*proto119.GetIndexResponseAlpha1, error) {
-	index, err := outbound.Call(ctx, s.target, opGetIndex, func(ctx context.Context) (Index, error) { return s.GetIndex(ctx, in.GetIndex()) })
-	return &proto119.GetIndexResponseAlpha1{Index: in.GetIndex(), DocumentCount: index.Documents, Properties: index.Properties}, storeapi.FromDriver(err)
+	index, err := storeapi.Describe(ctx, s.target, opGetIndex, func(ctx context.Context) (Index, error) { return s.GetIndex(ctx, in.GetIndex()) })
+	return &proto119.GetIndexResponseAlpha1{Index: in.GetIndex(), DocumentCount: index.Documents, Properties: index.Properties}, err
 }
 
 func (s *store) listIndexes(ctx context.Context, _ *proto119.ListIndexesRequestAlpha1) (*proto119.ListIndexesResponseAlpha1, error) {
@@ -125,5 +136,7 @@ func (s *store) listIndexes(ctx context.Context, _ *proto119.ListIndexesRequestA
 }
 
 func (s *store) deleteIndex(ctx context.Context, in *proto119.DeleteIndexRequestAlpha1) (*emptypb.Empty, error) {
-	return new(emptypb.Empty), storeapi.Delete(ctx, s.target, opDeleteIndex, func(ctx context.Context) error { return s.DeleteIndex(ctx, in.GetIndex()) })
+	return new(emptypb.Empty), storeapi.Delete(ctx, storeapi.Patient(s.target, s.Driver), opDeleteIndex, func(ctx context.Context) error {
+		return s.DeleteIndex(ctx, in.GetIndex())
+	})
 }

@@ -126,7 +126,6 @@ func TestMistakes(t *testing.T) {
 		{strings.Repeat("i", 256), "", "index"},
 		{"%00", "", "index"},
 		{"/documents", `{"documents": [{}]}`, "documents.id"},
-		{"/documents", `{"documents": [{"id": "a"}, {"id": "a"}]}`, "documents.id"},
 		{"/documents", `{"options": {"waitTimeout": "1s"}}`, "options"},
 		{"/documents/delete", wait + `}}`, "options"},
 		{"/documents/delete", wait + `, "waitTimeout": "1s"}}`, "options"},

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net/http"
 	"strings"
-	"sync/atomic"
 
 	"google.golang.org/genproto/googleapis/rpc/code"
 	"google.golang.org/grpc/codes"
@@ -56,20 +55,6 @@ func Final(err error) bool {
 		return true
 	}
 	return errors.Is(err, errWaitExpired)
-}
-
-// Delete calls a driver that deletes an index or a collection. NotFound counts as success in a retry, because the
-// attempt before may have deleted it. The error is that of FromDriver.
-func Delete(ctx context.Context, target *outbound.Target, operation int, f func(context.Context) error) error {
-	var attempts atomic.Int32 // an attempt that has timed out may still run
-	return FromDriver(outbound.Do(ctx, target, operation, func(ctx context.Context) error {
-		retried := attempts.Add(1) > 1
-		err := f(ctx)
-		if retried && status.Code(err) == codes.NotFound {
-			return nil
-		}
-		return err
-	}))
 }
 
 // DeleteAll deletes all indexes or collections of a store, for a reset of "dapr test". Pass the driver's own methods,

@@ -40,6 +40,12 @@ type Driver interface {
 	Upsert(ctx context.Context, collection string, records []Record, w storeapi.Write) (Written, error)
 	// Delete ignores the IDs that do not exist.
 	Delete(ctx context.Context, collection string, ids []string, w storeapi.Write) (Written, error)
+	// DeleteMatching deletes the records that pass a filter, which is not nil. It may delete a part and set
+	// Written.More. Then the Block calls it again, with a new timeout.
+	DeleteMatching(ctx context.Context, collection string, f *filter.Expr, w storeapi.Write) (Written, error)
+	// List returns at most limit whole records, and the cursor of the next page. The cursor is empty at the start and
+	// at the end. A record that does not change during a listing appears exactly once.
+	List(ctx context.Context, collection, cursor string, limit int) (records []Record, next string, err error)
 	// Get returns the records that exist, in any order. The IDs are distinct. Without withValues, it may leave out Values.
 	Get(ctx context.Context, collection string, ids []string, withValues bool) ([]Record, error)
 	// Query returns one result for each query, in their order. There is at least one.

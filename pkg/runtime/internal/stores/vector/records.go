@@ -12,55 +12,79 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
-// Upsert adds or replaces records. One whose vector does not fit the collection is a failed item, and the others are
-// written.
+// Upsert adds or replaces records. An invalid one is a failed item, and the others are written.
 func (b *Block) Upsert(ctx context.Context, in *pb.UpsertVectorsRequestAlpha1) (*pb.UpsertVectorsResponseAlpha1, error) {
-	return with(b, in, func(s *store) (*pb.UpsertVectorsResponseAlpha1, error) {
-		records, m := readRecords(in.GetRecords())
-		if m != nil {
-			return nil, s.invalid(m)
-		}
-		written, err := s.write(ctx, opUpsert, in.GetOptions(), len(records), func(ctx context.Context, w storeapi.Write) (Written, error) {
-			return s.Upsert(ctx, in.GetCollection(), records, w)
-		})
-		if err != nil {
-			return nil, err
-		}
-		res := &pb.UpsertVectorsResponseAlpha1{Ack: storeapi.Ack(written.Queued)}
-		for _, f := range written.Failed {
-			res.FailedItems = append(res.FailedItems, &pb.FailedItem{Id: f.ID, Error: statusOf(f.Err)})
-		}
-		return res, nil
-	})
+	res, err := with(b, in, func(s *store) (*pb.UpsertVectorsResponseAlpha1, error) { return s.upsert(ctx, in) })
+	change := storeapi.Change{Store: in.GetStoreName(), Collection: in.GetCollection(), Operation: storeapi.OpWrite, IDs: storeapi.IDs(in.GetRecords())}
+	b.rejections.Record(change, res.GetFailedItems(), err)
+	return res, err
 }
 
-// Delete deletes those of the records that exist.
+func (s *store) upsert(ctx context.Context, in *pb.UpsertVectorsRequestAlpha1) (*pb.UpsertVectorsResponseAlpha1, error) {
+	if m := storeapi.CheckCount("records", len(in.GetRecords()), MaxRecords); m != nil {
+		return nil, s.invalid(m)
+	}
+	records, failed, m := storeapi.Sift(ctx, "records", in.GetRecords(), MaxIDBytes, readRecord)
+	if m != nil {
+		return nil, s.invalid(m)
+	}
+	written, err := s.write(ctx, opUpsert, in.GetOptions(), len(records) > 0, func(ctx context.Context, w storeapi.Write) (Written, error) {
+		return s.Upsert(ctx, in.GetCollection(), records, w)
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range written.Failed {
+		failed = append(failed, &pb.FailedItem{Id: f.ID, Error: statusOf(f.Err)})
+	}
+	return &pb.UpsertVectorsResponseAlpha1{Ack: storeapi.Ack(written.Queued), FailedItems: failed}, nil
+}
+
+// Delete deletes those of the records that exist, or all that pass a filter.
 func (b *Block) Delete(ctx context.Context, in *pb.DeleteVectorsRequestAlpha1) (*pb.DeleteVectorsResponseAlpha1, error) {
-	return with(b, in, func(s *store) (*pb.DeleteVectorsResponseAlpha1, error) {
-		ids, m := readIDs(in.GetIds())
-		if m != nil {
-			return nil, s.invalid(m)
-		}
-		written, err := s.write(ctx, opDelete, in.GetOptions(), len(ids), func(ctx context.Context, w storeapi.Write) (Written, error) {
-			return s.Delete(ctx, in.GetCollection(), ids, w)
-		})
-		if err != nil {
-			return nil, err
-		}
-		return &pb.DeleteVectorsResponseAlpha1{Ack: storeapi.Ack(written.Queued)}, nil
-	})
+	res, err := with(b, in, func(s *store) (*pb.DeleteVectorsResponseAlpha1, error) { return s.deleteRecords(ctx, in) })
+	b.rejections.Record(storeapi.Change{Store: in.GetStoreName(), Collection: in.GetCollection(), Operation: storeapi.OpDelete, IDs: in.GetIds()}, nil, err)
+	return res, err
 }
 
-// write checks the options, and calls the driver unless there are no items.
-func (s *store) write(ctx context.Context, op int, options *pb.IndexingOptionsAlpha1, items int, do func(context.Context, storeapi.Write) (Written, error)) (Written, error) {
+func (s *store) deleteRecords(ctx context.Context, in *pb.DeleteVectorsRequestAlpha1) (*pb.DeleteVectorsResponseAlpha1, error) {
+	ids, m := readIDs(in.GetIds())
+	if m != nil {
+		return nil, s.invalid(m)
+	}
+	f, m := storeapi.ReadDeleteFilter(in.GetFilter(), len(ids))
+	if m != nil {
+		return nil, s.invalid(m)
+	}
+	written, err := s.write(ctx, opDelete, in.GetOptions(), f != nil || len(ids) > 0, func(ctx context.Context, w storeapi.Write) (Written, error) {
+		if f != nil {
+			return s.DeleteMatching(ctx, in.GetCollection(), f, w)
+		}
+		return s.Delete(ctx, in.GetCollection(), ids, w)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &pb.DeleteVectorsResponseAlpha1{Ack: storeapi.Ack(written.Queued)}, nil
+}
+
+// write checks the options, and calls the driver for as long as there is work.
+func (s *store) write(ctx context.Context, op int, options *pb.IndexingOptionsAlpha1, hasWork bool, do func(context.Context, storeapi.Write) (Written, error)) (Written, error) {
 	w, m := storeapi.ReadOptions(ctx, options, s.target)
 	if m != nil {
 		return Written{}, s.invalid(m)
 	}
-	if items == 0 {
-		return Written{}, nil
+	var all Written
+	for hasWork {
+		step := w // an attempt that has timed out may still read it
+		written, err := storeapi.CallWrite(ctx, s.target, op, step, func(ctx context.Context) (Written, error) { return do(ctx, step) })
+		if err != nil {
+			return Written{}, err
+		}
+		all = Written{Queued: all.Queued || written.Queued, Failed: written.Failed}
+		hasWork, w.Resume = written.More, written.Resume
 	}
-	return storeapi.CallWrite(ctx, s.target, op, w, func(ctx context.Context) (Written, error) { return do(ctx, w) })
+	return all, nil
 }
 
 // Get returns those of the records that exist, each once, in the order of the request.
@@ -111,30 +135,16 @@ func readIDs(given []string) (ids []string, m *storeapi.Mistake) {
 	return ids, nil
 }
 
-func readRecords(given []*pb.VectorRecord) ([]Record, *storeapi.Mistake) {
-	if m := storeapi.CheckCount("records", len(given), MaxRecords); m != nil {
-		return nil, m
+func readRecord(given *pb.VectorRecord) (Record, error) {
+	r := Record{ID: given.GetId(), Values: given.GetValues(), Payload: given.GetPayload()}
+	if given.GetMetadata() == nil {
+		return r, nil
 	}
-	records := make([]Record, len(given))
-	seen := make(map[string]bool, len(given))
-	for i, r := range given {
-		if m := storeapi.CheckName("records.id", r.GetId(), MaxIDBytes); m != nil {
-			return nil, m
-		}
-		if seen[r.GetId()] {
-			return nil, storeapi.Mistakef("records.id", "two records have the id %q: send each only once", r.GetId())
-		}
-		seen[r.GetId()] = true
-		records[i] = Record{ID: r.GetId(), Values: r.GetValues(), Payload: r.GetPayload()}
-		if r.GetMetadata() == nil {
-			continue
-		}
-		records[i].Metadata = storeapi.Object(r.GetMetadata())
-		if err := storeapi.CheckObject(records[i].Metadata); err != nil {
-			return nil, storeapi.Mistakef("records.metadata", "the metadata of the record %q: %v", r.GetId(), err)
-		}
+	r.Metadata = storeapi.Object(given.GetMetadata())
+	if err := storeapi.CheckObject(r.Metadata); err != nil {
+		return r, storeapi.Mistakef("records.metadata", "the metadata of the record %q: %v", r.ID, err)
 	}
-	return records, nil
+	return r, nil
 }
 
 // message returns the record for a response, and adds it to the size of that.

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/dapr/components-contrib/metadata"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
@@ -36,6 +37,7 @@ const (
 	opDelete
 	opQuery
 	opBatchQuery
+	opList
 )
 
 // Options configures a Block. Only Namespace and Hooks are optional.
@@ -52,11 +54,12 @@ type Options struct {
 
 // Block serves the vector API. All errors of its operations are *apierror.Error. It is safe for concurrent use.
 type Block struct {
-	hooks   testhooks.Hooks
-	rules   *resiliency.Rules
-	log     *slog.Logger
-	metrics *telemetry.ComponentMetrics
-	stores  *component.Set[*store]
+	hooks      testhooks.Hooks
+	rules      *resiliency.Rules
+	log        *slog.Logger
+	metrics    *telemetry.ComponentMetrics
+	stores     *component.Set[*store]
+	rejections *storeapi.Rejections
 }
 
 var (
@@ -76,8 +79,9 @@ type store struct {
 func New(o Options) *Block {
 	b := &Block{hooks: o.Hooks, rules: o.Rules, log: telemetry.Scope(o.Log, "dapr.runtime.vector")}
 	b.metrics = telemetry.NewComponentMetrics(o.Metrics, category, o.Namespace,
-		"create_collection", "get_collection", "list_collections", "delete_collection", "upsert", "get", "delete", "query", "batch_query")
+		"create_collection", "get_collection", "list_collections", "delete_collection", "upsert", "get", "delete", "query", "batch_query", "list")
 	b.stores = component.NewSet(component.Kind[*store]{Category: category, Check: Drivers.Check, Open: b.openStore, Log: b.log})
+	b.rejections = storeapi.NewRejections(category, o.Namespace, b.stores.Declared, o.Rules, o.Metrics, b.log)
 	return b
 }
 
@@ -94,8 +98,14 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (*store, err
 	return &store{Driver: driver, name: spec.Name, target: target, disposable: testhooks.Disposable(b.hooks, spec)}, nil
 }
 
+// request is a message that names a store.
+type request interface {
+	proto.Message
+	GetStoreName() string
+}
+
 // with calls serve with the store of a request, after it has checked the name of the collection, if there is one.
-func with[Response any](b *Block, in interface{ GetStoreName() string }, serve func(*store) (*Response, error)) (*Response, error) {
+func with[Response any](b *Block, in request, serve func(*store) (*Response, error)) (*Response, error) {
 	open, err := b.stores.Get(in.GetStoreName())
 	if err != nil {
 		return nil, component.Explain(err, errNotReady, errNotConfigured, errNotFound)
@@ -105,6 +115,9 @@ func with[Response any](b *Block, in interface{ GetStoreName() string }, serve f
 		if m := storeapi.CheckName("collection", named.GetCollection(), MaxNameBytes); m != nil {
 			return nil, open.Component.invalid(m)
 		}
+	}
+	if m := storeapi.CheckUnderstood(in); m != nil {
+		return nil, open.Component.invalid(m)
 	}
 	return serve(open.Component)
 }
@@ -119,18 +132,18 @@ func (b *Block) CreateCollection(ctx context.Context, in *pb.CreateCollectionReq
 			return nil, s.invalid(m)
 		}
 		shape := Shape{Dimensions: int(in.GetDimensions()), Metric: cmp.Or(in.GetMetric(), Cosine)}
-		return new(emptypb.Empty), storeapi.FromDriver(outbound.Do(ctx, s.target, opCreateCollection, func(ctx context.Context) error {
+		return new(emptypb.Empty), storeapi.Create(ctx, storeapi.Patient(s.target, s.Driver), opCreateCollection, func(ctx context.Context) error {
 			return s.CreateCollection(ctx, in.GetCollection(), shape, in.GetMetadata())
-		}))
+		})
 	})
 }
 
 // GetCollection describes a collection.
 func (b *Block) GetCollection(ctx context.Context, in *pb.GetCollectionRequestAlpha1) (*pb.GetCollectionResponseAlpha1, error) {
 	return with(b, in, func(s *store) (*pb.GetCollectionResponseAlpha1, error) {
-		info, err := outbound.Call(ctx, s.target, opGetCollection, func(ctx context.Context) (Info, error) { return s.GetCollection(ctx, in.GetCollection()) })
+		info, err := storeapi.Describe(ctx, s.target, opGetCollection, func(ctx context.Context) (Info, error) { return s.GetCollection(ctx, in.GetCollection()) })
 		if err != nil {
-			return nil, storeapi.FromDriver(err)
+			return nil, err
 		}
 		return &pb.GetCollectionResponseAlpha1{
 			Collection: in.GetCollection(), RecordCount: info.Records, Properties: info.Properties, Dimensions: uint32(info.Dimensions), Metric: info.Metric,
@@ -152,7 +165,7 @@ func (b *Block) ListCollections(ctx context.Context, in *pb.ListCollectionsReque
 // DeleteCollection deletes a collection with its records.
 func (b *Block) DeleteCollection(ctx context.Context, in *pb.DeleteCollectionRequestAlpha1) (*emptypb.Empty, error) {
 	return with(b, in, func(s *store) (*emptypb.Empty, error) {
-		return new(emptypb.Empty), storeapi.Delete(ctx, s.target, opDeleteCollection, func(ctx context.Context) error {
+		return new(emptypb.Empty), storeapi.Delete(ctx, storeapi.Patient(s.target, s.Driver), opDeleteCollection, func(ctx context.Context) error {
 			return s.DeleteCollection(ctx, in.GetCollection())
 		})
 	})

@@ -57,7 +57,6 @@ func TestInvalidRequests(t *testing.T) {
 		{upsert(vectortest.Record("", 1)), "records.id", "must not be empty"},
 		{upsert(vectortest.Record("a\x00", 1)), "records.id", "NUL"},
 		{upsert(vectortest.Record(strings.Repeat("a", 513), 1)), "records.id", "the limit is 512"},
-		{upsert(a, a), "records.id", `two records have the id "a"`},
 		{upsert(slices.Repeat([]*pb.VectorRecord{a}, 10001)...), "records", "the limit is 10000"},
 		{upsert(&pb.VectorRecord{Id: "a", Metadata: nan}), "records.metadata", "NaN is not a finite number"},
 		{upsert(&pb.VectorRecord{Id: "a", Metadata: deep}), "records.metadata", "nested more than 32 levels"},
