@@ -130,8 +130,31 @@ func describeNode(n mapNode, apps []appRow, users []string) mapNode {
 		}
 	default:
 		n.Icon, n.Note = "component", "Component"
+		if len(users) == 0 { // an input binding
+			break
+		}
+		kind := kindOf(typeOf(apps, users[0], n.Name))
+		if views, ok := viewsOf(kind); ok {
+			words := kind.Words().Store
+			n.Icon, n.Link, n.Note = views.Icon, link("stores", "app", users[0], "store", n.Name), strings.ToUpper(words[:1])+words[1:]
+		}
 	}
 	return n
+}
+
+// typeOf returns the type of a component that an app has loaded, or "".
+func typeOf(apps []appRow, app, component string) string {
+	for _, a := range apps {
+		if a.ID != app || len(a.Sidecars) == 0 {
+			continue
+		}
+		for _, c := range a.Sidecars[0].Metadata.Components {
+			if c.Name == component {
+				return c.Type
+			}
+		}
+	}
+	return ""
 }
 
 // edgeLink returns the view that shows what has passed an edge, or only what has failed.

@@ -34,7 +34,10 @@ func (s *Server) parseTemplates() {
 	s.templates = template.Must(template.New("").Funcs(template.FuncMap{
 		"link": link, "logAt": logAt, "text": printable.Line, "count": quantity.Count, "number": number, "duration": duration, "version": version.Version,
 		"icon": icon, "mask": credential.Mask, "json": formatted, "rate": perSecond, "health": attention.HealthOf,
-		"int": func(n int64) int { return int(n) },
+		"metric": metricName, "kind": kindOf,
+		"size": func(bytes int) string { return quantity.Format(int64(bytes)) },
+		"cut":  func(text string) string { return cut(text, previewLength) },
+		"int":  func(n int64) int { return int(n) },
 		"target": func(path string) eventrule.Target {
 			t, _ := eventrule.ParseTarget(path) // a path of the app has no Kind
 			return t

@@ -77,6 +77,7 @@ func New(src source.Source, o Options) *Server {
 	s.addTraces()
 	s.addEvents()
 	s.addState()
+	s.addStores()
 	s.addActors()
 	s.addJobs()
 	s.addWorkflows()

@@ -115,7 +115,7 @@ func (l *keyList) load(ctx context.Context, r *request, app *states.App) (err er
 	for i, key := range page.Keys {
 		group.Go(func() error {
 			v, err := store.Get(ctx, key)
-			l.Keys[i] = keyRow{Key: key, Preview: fmt.Sprintf("%.*s", previewLength, unescaped(v.Data)), ETag: v.ETag, Size: len(v.Data)}
+			l.Keys[i] = keyRow{Key: key, Preview: preview(v.Data), ETag: v.ETag, Size: len(v.Data)}
 			if err != nil {
 				l.Keys[i].Problem = credential.Mask(err.Error())
 			}

@@ -179,6 +179,9 @@ func (s *span) Related() []related {
 	if topic, ok := strings.CutPrefix(s.Name, "pubsub/"); ok {
 		links = append(links, related{"events", "Topic", link("events", "topic", topic)})
 	}
+	if kindOf(s.Tags["db.system"]) != "" {
+		return append(links, related{"stores", "Store", link("stores", "app", app, "store", s.Tags["db.name"])})
+	}
 	// The span of a call of the HTTP API has the path as its name: /v1.0/API/COMPONENT/REST.
 	path := strings.SplitN(s.Name, "/", 5)
 	if len(path) < 4 || !strings.HasPrefix(s.Name, "/v1.0") {
