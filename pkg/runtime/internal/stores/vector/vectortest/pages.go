@@ -1,7 +1,6 @@
 package vectortest
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -19,13 +18,7 @@ import (
 )
 
 // Driver is an open driver without a block. Its methods fail the test if the call fails.
-type Driver struct{ pager }
-
-type pager interface {
-	vector.Driver
-	DeleteMatching(ctx context.Context, name string, f *filter.Expr, w storeapi.Write) (vector.Written, error)
-	List(ctx context.Context, name, cursor string, limit int) ([]vector.Record, string, error)
-}
+type Driver struct{ vector.Driver }
 
 // OpenDriver opens a driver until the end of the test.
 func OpenDriver(t *testing.T, spec component.Spec) Driver {
@@ -34,7 +27,7 @@ func OpenDriver(t *testing.T, spec component.Spec) Driver {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
 	require.NoError(t, d.Init(t.Context(), metadata.Base{Properties: spec.Metadata}))
-	return Driver{d.(pager)}
+	return Driver{d}
 }
 
 var wait = storeapi.Write{Wait: time.Minute}
