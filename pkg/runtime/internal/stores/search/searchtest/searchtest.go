@@ -35,6 +35,7 @@ func Run(t *testing.T, d search.Driver) {
 	t.Run("indexes", func(t *testing.T) { indexes(t, d) })
 	t.Run("model", func(t *testing.T) { model(t, d) })
 	t.Run("text is data", func(t *testing.T) { textIsData(t, d) })
+	t.Run("writes beside queries", func(t *testing.T) { writesBesideQueries(t, d) })
 }
 
 func document(t *testing.T, id string, fields object) search.Document {
