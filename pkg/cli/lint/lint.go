@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/defaultfile"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/resolvernames"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -23,13 +24,15 @@ type Result struct {
 	Files int
 	// Resources is the number of resources that could be read.
 	Resources int
+	// Read has these resources.
+	Read []resource.Resource
 	// Mistakes are sorted by file and line. The harmless ones do not keep a sidecar from using the resource.
 	Mistakes []*resource.Error
 }
 
 // Check reads files, and folders with their subfolders. In folders, it ignores files that are
 // neither resource files nor run files. It also reads the resources and the Configurations that run
-// files refer to. home is the folder that "~/" means in run files. The error says that a path cannot
+// files refer to. home is the folder that "~/" means. The error says that a path cannot
 // be read.
 func Check(paths []string, home string) (*Result, error) { return CheckWith(nil, paths, home) }
 
@@ -74,6 +77,7 @@ func checkAll(env, paths []string, home string, allForCluster bool) (*Result, er
 		return repeated
 	})
 	c.result.Resources = len(c.resources)
+	c.result.Read = c.resources
 	return &c.result, nil
 }
 
@@ -162,6 +166,7 @@ func (c *checker) checkResource(r resource.Resource) {
 		c.checkPipeline(h, "spec.httpPipeline", r.Spec.HTTPPipeline)
 		c.checkPipeline(h, "spec.appHttpPipeline", r.Spec.AppHTTPPipeline)
 		c.checkResolver(h, r.Spec.NameResolution.Component)
+		c.checkResolverPaths(r)
 		c.checkLifecycleEvents(r)
 	}
 }
@@ -209,10 +214,10 @@ func (c *checker) checkComponent(component *resource.Component) {
 	}
 	c.result.Mistakes = append(c.result.Mistakes, catalog.CheckSettings(component)...)
 	c.result.Mistakes = append(c.result.Mistakes, catalog.CheckRequired(component)...)
+	c.checkPaths(component)
 	if c.forCluster(component.Head()) {
 		c.checkPodStorage(component)
 	} else {
-		c.checkPaths(component)
 		c.checkStoreIsNamed(component)
 	}
 	if name := component.SecretStore(""); name != "" && name != "kubernetes" {
@@ -276,8 +281,8 @@ func (c *checker) secretsOf(store *resource.Component, dir string) func(name str
 	moved := *store
 	moved.Spec.Metadata = slices.Clone(store.Spec.Metadata)
 	for i, p := range moved.Spec.Metadata {
-		if strings.EqualFold(p.Name, "secretsFile") && p.Value != nil && !filepath.IsAbs(string(*p.Value)) {
-			moved.Spec.Metadata[i].Value = new(resource.Value(filepath.Join(dir, string(*p.Value))))
+		if strings.EqualFold(p.Name, "secretsFile") && p.Value != nil {
+			moved.Spec.Metadata[i].Value = new(resource.Value(pathsetting.Base{Home: c.home, Dir: dir}.SecretsFile(string(*p.Value))))
 		}
 	}
 	secrets, err := readSecrets(&moved)

@@ -4,126 +4,66 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/url"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/catalog"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
-// pathSetting describes settings that name something which must exist when their component opens.
-type pathSetting struct {
-	// types is a part of the names of the types, or "" for all that read the settings.
-	types string
-	// names has spaces between the names.
-	names  string
-	folder bool
-	// paths finds the paths in a value. It is nil if the value is the path.
-	paths func(value string) []string
-}
-
-// pathSettings leaves out what a driver creates, such as the rootPath of bindings.localstorage.
-var pathSettings = []pathSetting{
-	{names: `azureCertificateFile caCertificatePath knownHostsFile kubeconfigPath oauth2ClientSecretPath oauth2CredentialsFile
-		pemPath secretsFile spnCertificateFile vaultServiceAccountTokenPath vaultTokenMountPath`},
-	{names: "tls_client_cert tls_client_key", paths: unless(pemBlock)},
-	{names: "sslRootCert", paths: unless(`^system$`)},
-	{types: "bindings.http", names: "MTLSClientCert MTLSClientKey MTLSRootCA", paths: unless(pemBlock)},
-	{types: "pubsub.pulsar", names: "publicKey privateKey", paths: unless(pemBlock)},
-	{types: "secretstores.hashicorp.vault", names: "caCert"},
-	{types: "secretstores.hashicorp.vault", names: "caPath", folder: true},
-	{types: "crypto.dapr.localstorage", names: "path", folder: true},
-	{types: "crypto.dapr.jwks", names: "jwks", paths: unless(`^https?://|^\s*\{\s*"|^e[wy][A-Za-z0-9+/]{20,}=*\s*$`)}, // a URL, JSON, or JSON in base64
-	{types: ".wasm", names: "url", paths: matches(`^file://(.+)`)},
-	{types: ".postgres", names: "connectionString url", paths: postgresFiles},
-	{types: ".cockroachdb", names: "connectionString url", paths: postgresFiles},
-	{types: "state.sqlite", names: "connectionString url", folder: true, paths: sqliteFolder},
-}
-
-const pemBlock = `-----BEGIN `
-
-// unless is for a setting that is a path if it does not match the pattern.
-func unless(pattern string) func(string) []string {
-	other := regexp.MustCompile(pattern)
-	return func(value string) []string {
-		if other.MatchString(value) {
-			return nil
-		}
-		return []string{value}
-	}
-}
-
-// matches finds the paths that the groups of the pattern match.
-func matches(pattern string) func(string) []string {
-	path := regexp.MustCompile(pattern)
-	return func(value string) (paths []string) {
-		for _, groups := range path.FindAllStringSubmatch(value, -1) {
-			paths = append(paths, strings.Join(groups[1:], ""))
-		}
-		return paths
-	}
-}
-
-var postgresKeywords = matches(`(?:^|\s)ssl(?:rootcert|cert|key)\s*=\s*(?:'([^']*)'|(\S+))`)
-
-func postgresFiles(connection string) []string {
-	paths := postgresKeywords(connection)
-	if u, err := url.Parse(connection); err == nil && strings.HasPrefix(u.Scheme, "postgres") {
-		q := u.Query()
-		paths = slices.Concat(q["sslrootcert"], q["sslcert"], q["sslkey"])
-	}
-	return slices.DeleteFunc(paths, func(path string) bool { return path == "system" })
-}
-
-// sqliteFolder returns the folder of a database, because SQLite creates only the file.
-func sqliteFolder(connection string) []string {
-	name, options, _ := strings.Cut(strings.TrimPrefix(connection, "file:"), "?")
-	name, err := url.PathUnescape(name)
-	if err != nil || strings.HasPrefix(name, "//") || strings.Contains(options, "mode=memory") {
-		return nil
-	}
-	return []string{filepath.Dir(name)}
-}
-
-// pathSettingOf returns nil if the setting has no path.
-func pathSettingOf(typ *catalog.Component, name string) *pathSetting {
-	for i, s := range pathSettings {
-		same := func(other string) bool { return strings.EqualFold(name, other) }
-		if strings.Contains(typ.Type, s.types) && slices.ContainsFunc(strings.Fields(s.names), same) && (s.types != "" || typ.Reads(name)) {
-			return &pathSettings[i]
-		}
-	}
-	return nil
-}
-
-// checkPaths warns of the files and folders that a sidecar would not find. They are no errors, because a build or a
-// volume can add them later.
+// checkPaths checks the settings that have paths. The files and folders that a sidecar would not find are no errors,
+// because a build or a volume can add them later.
 func (c *checker) checkPaths(component *resource.Component) {
-	typ := catalog.Find(component.Spec.Type, component.Spec.Version)
-	if typ == nil {
+	for i, item := range component.Spec.Metadata {
+		if item.Value != nil {
+			c.checkPath(component, fmt.Sprintf("spec.metadata[%d].value", i), component.Spec.Type, item.Name, string(*item.Value))
+		}
+	}
+}
+
+// checkResolverPaths is checkPaths for the name resolution.
+func (c *checker) checkResolverPaths(config *resource.Configuration) {
+	choice := config.Spec.NameResolution
+	given, _ := choice.Configuration.(map[string]any)
+	texts := pathsetting.Texts(given)
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		c.checkPath(config, "spec.nameResolution.configuration."+name, "nameresolution."+choice.Component, name, texts[name])
+	}
+}
+
+func (c *checker) checkPath(r resource.Resource, field, typ, name, value string) {
+	h := r.Head()
+	component, _ := r.(*resource.Component)
+	if len(pathsetting.In(typ, name, value)) == 0 {
 		return
 	}
-	for i, item := range component.Spec.Metadata {
-		s := pathSettingOf(typ, item.Name)
-		if s == nil || item.Value == nil {
+	for _, u := range c.users(h) {
+		own := value
+		if u.app != "" {
+			own = strings.ReplaceAll(value, "{appID}", u.app)
+		}
+		resolved, warning, err := pathsetting.Base{Home: c.home, Dir: u.dir}.Resolve(typ, name, own)
+		switch {
+		case errors.Is(err, pathsetting.ErrNoHome): // the sidecar's environment may have one
 			continue
+		case err != nil:
+			c.found(h, field, component != nil && component.Spec.IgnoreErrors, "%v", []any{err})
+			continue
+		case c.forCluster(h): // the pod has other files
+			continue
+		case warning != "":
+			c.warning(h, field, "%s", warning)
 		}
-		paths := []string{string(*item.Value)}
-		if s.paths != nil {
-			paths = s.paths(paths[0])
-		}
-		for _, path := range paths {
-			for _, u := range c.users(component.Head()) {
-				if problem := s.problem(path, u, component.Source.File); problem != "" {
-					c.warning(component.Head(), fmt.Sprintf("spec.metadata[%d].value", i), "%s: %s", item.Name, problem)
-				} else if typ.Type == "secretstores.local.file" {
-					c.secretsOf(component, short(u.dir))
-				}
+		for _, path := range pathsetting.In(typ, name, resolved) {
+			if problem := pathProblem(path, u, h.Source.File); problem != "" {
+				c.warning(h, field, "%s: %s", name, problem)
+			} else if strings.EqualFold(typ, "secretstores.local.file") {
+				c.secretsOf(component, short(u.dir))
 			}
 		}
 	}
@@ -141,12 +81,13 @@ func (c *checker) users(h *resource.Header) []use {
 // hasTemplate matches what a sidecar replaces, such as {podName}, and what a program before it does, such as ${HOME}.
 var hasTemplate = regexp.MustCompile(`\{.*\}`)
 
-// problem says why an app cannot open a path in a resource file, or returns "".
-func (s *pathSetting) problem(path string, u use, file string) string {
-	if u.app != "" {
-		path = strings.ReplaceAll(path, "{appID}", u.app)
+// pathProblem says why an app cannot open a path in a resource file, or returns "".
+func pathProblem(p pathsetting.Path, u use, file string) string {
+	path, folder := p.Name, p.Need != pathsetting.File
+	if p.Need == pathsetting.Parent {
+		path = filepath.Dir(path)
 	}
-	if path == "" || hasTemplate.MatchString(path) {
+	if p.Need == pathsetting.Nothing || path == "" || hasTemplate.MatchString(path) {
 		return ""
 	}
 	full := path
@@ -155,13 +96,13 @@ func (s *pathSetting) problem(path string, u use, file string) string {
 	}
 	info, err := os.Stat(full)
 	switch {
-	case err == nil && info.IsDir() == s.folder:
+	case err == nil && info.IsDir() == folder:
 		return ""
-	case err == nil && s.folder:
+	case err == nil && folder:
 		return full + " is a file, but must be a directory"
 	case err == nil:
 		return full + " is a directory, but must be a file"
-	case s.paths != nil && !s.folder && !strings.Contains(path, "."): // it may be a key, which no message shows
+	case p.MayBeSecret && !strings.Contains(path, "."): // it may be a key, which no message shows
 		return "the value names no file that exists"
 	case !errors.Is(err, fs.ErrNotExist):
 		return fmt.Sprintf("%s cannot be opened: %v", full, textfile.Cause(err))
@@ -175,7 +116,7 @@ func pathHint(path string, u use, file string) string {
 	case filepath.IsAbs(path):
 		return ""
 	case strings.HasPrefix(path, "~"), strings.HasPrefix(path, "$"):
-		return "; a sidecar expands neither ~ nor variables, so write the whole path"
+		return "; a sidecar expands only ~/, and no variables, so write the whole path"
 	}
 	hint := `; the path is relative to the directory in which "dapr run" starts`
 	if u.app != "" {

@@ -1,6 +1,7 @@
 package lint_test
 
 import (
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -8,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/cli/lint"
 )
 
 func TestEachAppOpensAPathFromItsOwnFolder(t *testing.T) {
@@ -27,7 +30,10 @@ func TestPathsOfDrivers(t *testing.T) {
 	const gone = " does not exist"
 	for _, tt := range []struct{ typ, name, value, want string }{
 		{"secretstores.local.file", "SECRETSFILE", "keys", "keys is a directory, but must be a file"},
-		{"secretstores.local.file", "secretsFile", "~/s.json", "expands neither ~ nor variables"},
+		{"secretstores.local.file", "secretsFile", "$HOME/s.json", "expands only ~/, and no variables"},
+		{"search.sqlite", "connectionString", "new/a.db", ""},
+		{"vector.sqlite", "connectionString", "postgres://a/b", "vector.sqlite needs the path of a file"},
+		{"state.sqlite", "connectionString", "host=a", "state.sqlite needs the path of a file"},
 		{"secretstores.local.file", "secretsFile", "{podName}.json", ""},
 		{"secretstores.hashicorp.vault", "caCert", "ca.pem", "ca.pem" + gone},
 		{"secretstores.hashicorp.vault", "caPath", "keys", ""},
@@ -72,6 +78,28 @@ func TestPathsOfDrivers(t *testing.T) {
 			assert.Contains(t, found[0], tt.want)
 		}
 	}
+}
+
+func TestPathsInTheHomeDirectory(t *testing.T) {
+	home := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(home, "s.json"), []byte(`{"other": "x"}`), 0o600))
+	check(t, map[string]string{
+		"a.yaml": component("a", "secretstores.local.file", "[{name: secretsFile, value: ~/s.json}]", ""),
+		"b.yaml": component("b", "state.redis", "[{name: redisHost, secretKeyRef: {name: host}}]", "auth: {secretStore: a}\n"),
+		"c.yaml": component("c", "crypto.dapr.localstorage", "[{name: path, value: ~/keys}]", ""),
+	})
+	result, err := lint.Check([]string{"."}, home)
+	require.NoError(t, err)
+	require.Len(t, result.Mistakes, 2)
+	require.Equal(t, `the secret store a has no secret "host"`, result.Mistakes[0].Message)
+	require.Equal(t, "path: "+filepath.Join(home, "keys")+" does not exist", result.Mistakes[1].Message)
+}
+
+func TestTheNameResolutionNeedsAPathToo(t *testing.T) {
+	require.Contains(t, check(t, map[string]string{
+		"c.yaml": "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: c}\nspec:\n" +
+			"  nameResolution: {component: sqlite, configuration: {connectionString: 'postgres://a/b'}}\n",
+	}), "c.yaml:5: spec.nameResolution.configuration.connectionString: connectionString is a URL")
 }
 
 func TestASecretsFileThatNothingRefersTo(t *testing.T) {

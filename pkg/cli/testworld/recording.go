@@ -2,7 +2,7 @@ package testworld
 
 import (
 	"fmt"
-	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -11,8 +11,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/redact"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/internal/daprtest/mockapi"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/secretsfile"
+	"github.com/hyperdapr/dapr/pkg/system/home"
 )
 
 // minStoredSecret is the length from which a value of a secret store is a credential whatever its name is. Stores also
@@ -109,9 +111,7 @@ func (r *resources) hideSecretsOf(app *runner.RunOptions, folder *recording.Fold
 			if p.Value != nil {
 				path = string(*p.Value)
 			}
-			if !filepath.IsAbs(path) {
-				path = filepath.Join(app.Dir, path)
-			}
+			path = pathsetting.Base{Home: sidecarVariable(app, home.Variable(runtime.GOOS)), Dir: app.Dir}.SecretsFile(path)
 			secrets, _ := secretsfile.Read(secretsfile.Settings{SecretsFile: path}) // the sidecar reports the error
 			for name, values := range secrets {
 				folder.Hide(name, values[name], len(values[name]) >= minStoredSecret)

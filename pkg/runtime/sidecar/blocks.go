@@ -194,8 +194,12 @@ func (s *Sidecar) openResolver(ctx context.Context, choice resource.NameResoluti
 	if resolverNeedsAll(driver) {
 		return nil, adviseAll(fmt.Errorf("name resolution: %w for %s", component.ErrOnlyInAll, driver))
 	}
+	settings, err := s.withResolvedPaths(driver, choice.Configuration)
+	if err != nil {
+		return nil, fmt.Errorf("name resolution: %w", err)
+	}
 	return nameresolution.Open(s.lostFiles.Attach(ctx, "name resolution", s.log), nameresolution.Options{
-		Driver: driver, Version: choice.Version, Configuration: choice.Configuration,
+		Driver: driver, Version: choice.Version, Configuration: settings,
 		Folder: s.registry(), Private: s.o.SameUserOnly,
 		Instance: contrib.Instance{
 			AppID: s.o.AppID, Namespace: s.o.Namespace, Address: s.announcedAddress(), DaprHTTPPort: portOf(s.listeners.http...),

@@ -56,6 +56,9 @@ func (s *Sidecar) declaredComponent(c *resource.Component) opener.Resource {
 		if err != nil {
 			return err
 		}
+		if err := s.resolvePaths("Component "+spec.LogName(), resolved.Type, resolved.Metadata); err != nil {
+			return err
+		}
 		warnOfPodStorage(resolved)
 		resolved.Sockets = s.o.sockets()
 		if catalog.Find(resolved.Type, resolved.Version) != nil { // a pluggable component has its own spellings

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -13,8 +14,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
 	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/internal/security/secretname"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/secretsfile"
+	"github.com/hyperdapr/dapr/pkg/system/home"
 	"github.com/hyperdapr/dapr/pkg/textfile"
 	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
@@ -160,7 +163,7 @@ func (k *known) readStores(folders []string) {
 			continue
 		}
 		for _, folder := range folders {
-			paths = append(paths, filepath.Join(folder, store))
+			paths = append(paths, pathsetting.Base{Home: k.env[home.Variable(runtime.GOOS)], Dir: folder}.SecretsFile(store))
 		}
 	}
 	slices.Sort(paths)
