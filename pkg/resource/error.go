@@ -11,7 +11,7 @@ import (
 )
 
 // Error is one mistake in a resource file. Its text never contains a metadata
-// value, because the value could be a secret.
+// value that could be a secret.
 type Error struct {
 	File string
 	// Line counts from 1. It is 0 if the mistake concerns the whole file.

@@ -35,6 +35,8 @@ type ResolvedComponent struct {
 	InitTimeout time.Duration
 	// Sockets says where pluggable components are. It is nil if the sidecar uses none.
 	Sockets *Sockets
+	// DryRun only checks the settings: opening the component neither connects nor changes a file.
+	DryRun bool
 }
 
 // Category returns the type without the driver: "state" for "state.redis",

@@ -25,6 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -159,6 +160,10 @@ type binding struct {
 }
 
 func (b *Block) openBinding(ctx context.Context, spec component.Spec) (*binding, error) {
+	wanted, err := parseDirections(spec)
+	if err != nil {
+		return nil, fmt.Errorf("binding %s: %w", spec.LogName(), err)
+	}
 	driver, err := b.newDriver(spec)
 	if err != nil {
 		return nil, err
@@ -167,13 +172,17 @@ func (b *Block) openBinding(ctx context.Context, spec component.Spec) (*binding,
 	route, _ := spec.Property("route")
 	opened.route = "/" + strings.TrimPrefix(cmp.Or(route, spec.Name), "/")
 	err = driver.Init(ctx, contrib.Metadata{Base: contribmetadata.Base{Name: spec.Name, Properties: maps.Clone(spec.Metadata)}})
-	if err != nil {
+	if err != nil && !errors.Is(err, dryrun.ErrStopped) { // a dry run goes on to check the directions
 		component.CloseFailed(driver)
 		return nil, fmt.Errorf("open binding %s: %w", spec.LogName(), err)
 	}
-	if err := opened.choose(); err != nil { // a pluggable component knows its directions only now
+	if err := opened.choose(wanted); err != nil { // a pluggable component knows its directions only now
 		component.CloseFailed(driver)
 		return nil, fmt.Errorf("binding %s: %w", spec.LogName(), err)
+	}
+	if err := dryrun.Stop(ctx); err != nil {
+		component.CloseFailed(driver)
+		return nil, err
 	}
 	if err := b.replaceCron(opened); err != nil {
 		component.CloseFailed(driver)
@@ -211,31 +220,50 @@ func (b *binding) capabilities() []string {
 
 // choose sets the directions that the driver has and that the metadata "direction"
 // allows. Without this metadata, all are allowed.
-func (b *binding) choose() error {
+func (b *binding) choose(wanted directions) error {
 	output, _ := b.Driver.(contrib.OutputBinding)
 	input, _ := b.Driver.(contrib.InputBinding)
 	if u, ok := b.Driver.(Undecided); ok {
 		input, output = u.Directions()
 	}
-	direction, _ := b.spec.Property("direction")
-	if strings.TrimSpace(direction) == "" {
+	if !wanted.input && !wanted.output {
 		b.output, b.input = output, input
 		return nil
 	}
-	for name := range strings.SplitSeq(direction, ",") {
-		switch strings.ToLower(strings.TrimSpace(name)) {
-		case "input":
-			b.input, b.declared = input, true
-		case "output":
-			b.output = output
-		default:
-			return fmt.Errorf(`metadata direction %q is not known: use "input", "output" or "input, output"`, direction)
-		}
+	if wanted.input {
+		b.input, b.declared = input, true
+	}
+	if wanted.output {
+		b.output = output
 	}
 	if b.output == nil && b.input == nil {
-		return fmt.Errorf("metadata direction %q is not possible: %s has only the other direction", direction, b.spec.Type)
+		return fmt.Errorf("metadata direction %q is not possible: %s has only the other direction", wanted.text, b.spec.Type)
 	}
 	return nil
+}
+
+// directions is the metadata direction. If neither is set, a binding has all that its driver has.
+type directions struct {
+	text          string
+	input, output bool
+}
+
+func parseDirections(spec component.Spec) (d directions, err error) {
+	d.text, _ = spec.Property("direction")
+	if strings.TrimSpace(d.text) == "" {
+		return d, nil
+	}
+	for name := range strings.SplitSeq(d.text, ",") {
+		switch strings.ToLower(strings.TrimSpace(name)) {
+		case "input":
+			d.input = true
+		case "output":
+			d.output = true
+		default:
+			return d, fmt.Errorf(`metadata direction %q is not known: use "input", "output" or "input, output"`, d.text)
+		}
+	}
+	return d, nil
 }
 
 // Invoke calls an output binding for the app. The error is an *apierror.Error. Some

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -79,13 +80,18 @@ func (r *Registry[T]) ObeysContext(s Spec) bool {
 // are not known here, so the driver gets every type that no other driver has. It must obey its context.
 func (r *Registry[T]) RegisterPluggable(f func(Spec, *slog.Logger) T) { r.pluggable = f }
 
-// New returns a new driver for the component. Its errors are those of Check.
+// New returns a new driver for the component. Its errors are those of Check, or the end of a dry run that the
+// driver does not support.
 func (r *Registry[T]) New(s Spec, l *slog.Logger) (T, error) {
 	if err := r.Check(s); err != nil {
 		var zero T
 		return zero, err
 	}
-	if f := r.factories[key(s.Type, s.Version)]; f != nil {
+	switch f := r.factories[key(s.Type, s.Version)]; {
+	case s.DryRun && (f == nil || !dryrun.Supports(s.Type)):
+		var zero T
+		return zero, dryrun.ErrStopped
+	case f != nil:
 		return f(l), nil
 	}
 	return r.pluggable(s, l), nil

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/credential"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/svid"
 )
 
@@ -198,6 +199,9 @@ func (s *Set[T]) Open(ctx context.Context, spec Spec) error {
 		return err
 	}
 	return s.put(ctx, spec.Name, spec.Hider(), func(ctx context.Context) (T, error) {
+		if spec.DryRun {
+			return s.kind.Open(dryrun.Context(ctx), spec)
+		}
 		return withPlainFiles(spec, func(spec Spec) (T, error) { return s.kind.Open(ctx, spec) })
 	})
 }

@@ -12,6 +12,7 @@ import (
 	kitlogger "github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/sqliteguard"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/lostfiles"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/sqliteopen"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
@@ -32,6 +33,14 @@ func (r *sqliteResolver) Init(ctx context.Context, md contrib.Metadata) error {
 	if configuration, ok := md.Configuration.(map[string]any); ok {
 		md.Configuration = withOptions(configuration)
 	}
+	if dryrun.Active(ctx) {
+		given, _ := md.Configuration.(map[string]any)
+		settings, err := sqliteopen.ForDryRun(ctx, r.log, asTexts(given))
+		if err != nil {
+			return err
+		}
+		md.Configuration = settings
+	}
 	opened, err := sqliteopen.Init(ctx, func() contrib.Resolver { return sqlite.NewResolver(r.log) }, md)
 	if err != nil {
 		return err
@@ -46,16 +55,20 @@ func (r *sqliteResolver) Init(ctx context.Context, md contrib.Metadata) error {
 
 // withOptions is sqliteopen.Settings for values of any type, which it leaves as they are.
 func withOptions(configuration map[string]any) map[string]any {
-	texts := make(map[string]string)
-	for name, value := range configuration {
-		texts[name] = fmt.Sprint(value)
-	}
 	all := make(map[string]any)
-	for name, text := range sqliteopen.Settings(texts) {
+	for name, text := range sqliteopen.Settings(asTexts(configuration)) {
 		all[name] = text
 	}
 	maps.Copy(all, configuration)
 	return all
+}
+
+func asTexts(configuration map[string]any) map[string]string {
+	texts := make(map[string]string)
+	for name, value := range configuration {
+		texts[name] = fmt.Sprint(value)
+	}
+	return texts
 }
 
 // ResolveID fails after the file is lost, because the sidecars that start later are in another one.

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	block "github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
@@ -143,6 +144,9 @@ func (s *settings) awsIAM(ctx context.Context, log logger.Logger) (sasl.Mechanis
 	}
 	if options.Region == "" {
 		return nil, errors.New("authType awsiam needs the setting region")
+	}
+	if err := dryrun.Stop(ctx); err != nil {
+		return nil, err
 	}
 	account, err := aws.NewConfig(ctx, options)
 	if err != nil {

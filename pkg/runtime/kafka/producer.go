@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 )
 
 const (
@@ -41,6 +42,10 @@ type producer struct {
 func newProducer(ctx context.Context, c *cluster, s *settings) (p *producer, err error) {
 	p = &producer{cluster: c, settings: s}
 	if p.client, err = p.newClient(s.MaxMessageBytes); err != nil {
+		return nil, err
+	}
+	if err := dryrun.Stop(ctx); err != nil {
+		p.client.Close()
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.MetadataTimeout)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 )
 
 // Names of properties.
@@ -87,6 +88,9 @@ func (r *local) Init(ctx context.Context, md contrib.Metadata) error {
 	}
 	if c, ok := md.Configuration.(map[string]any); ok {
 		r.onlyRegistry = fmt.Sprint(c[multicastProperty]) == "false"
+	}
+	if err := dryrun.Stop(ctx); err != nil {
+		return err
 	}
 	if md.Properties[privateProperty] == "" && !r.onlyRegistry {
 		if err := r.announce(ctx, md); err != nil {

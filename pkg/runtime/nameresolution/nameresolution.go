@@ -10,6 +10,7 @@ import (
 	contrib "github.com/dapr/components-contrib/nameresolution"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 )
 
 // Resolver is the driver interface of the component library. ResolveID returns
@@ -69,7 +70,7 @@ type Options struct {
 
 // Open creates and initialises a resolver. Close it.
 func Open(ctx context.Context, o Options, l *slog.Logger) (Resolver, error) {
-	spec := component.Spec{Name: o.Driver, Type: "nameresolution." + o.Driver, Version: o.Version}
+	spec := component.Spec{Name: o.Driver, Type: "nameresolution." + o.Driver, Version: o.Version, DryRun: dryrun.Active(ctx)}
 	r, err := Drivers.New(spec, l)
 	if err != nil {
 		return nil, fmt.Errorf("name resolution: %w", err)

@@ -22,6 +22,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/azurelogin"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/staleconn"
 )
 
@@ -86,6 +87,12 @@ func connect(ctx context.Context, properties map[string]string, defaults library
 	if s.Host == "" {
 		return nil, errors.New("metadata redisHost is missing: write the server's address, such as localhost:6379")
 	}
+	if s.PoolSize < 0 {
+		return nil, fmt.Errorf("metadata poolSize is %d: write a positive number, or remove it", s.PoolSize)
+	}
+	if s.DialTimeout < 0 {
+		return nil, errors.New("metadata dialTimeout is negative: write a duration such as 5s, or remove it")
+	}
 	if s.RedisType == library.ClusterType && !(s.Failover && selectDB) {
 		s.DB = 0
 	}
@@ -95,6 +102,9 @@ func connect(ctx context.Context, properties map[string]string, defaults library
 		if err := s.SetCertificate(func(c *tls.Certificate) { o.TLSConfig.Certificates = []tls.Certificate{*c} }); err != nil {
 			return nil, fmt.Errorf("metadata clientCert and clientKey: %w", err)
 		}
+	}
+	if err := dryrun.Stop(ctx); err != nil {
+		return nil, err
 	}
 	if s.UseEntraID {
 		if err := authenticate(ctx, s, properties, o); err != nil {

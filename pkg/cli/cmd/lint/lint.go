@@ -2,6 +2,7 @@
 package lint
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/lintvalues"
 	"github.com/hyperdapr/dapr/pkg/cli/lint"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -41,6 +43,10 @@ no app of a run file, and secrets, policies and middleware that do not exist. On
 sidecar checks the conditions of subscriptions and circuit breakers, and the names of APIs
 in a Configuration.
 
+It checks the values of settings with the sidecar's own code, which stops before it
+connects or creates a file. This leaves out values from secrets and variables, and the
+drivers that check their settings only while they connect.
+
 It warns of files and directories that a component needs and would not find. A relative
 path is resolved against the directory of each app of a run file, or else against the
 current directory.
@@ -62,12 +68,12 @@ them errors.`,
   # Print the mistakes as JSON, for a script
   dapr lint --output json`,
 		Args: cobra.ArbitraryArgs,
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			opts.paths = args
 			if len(args) == 0 {
 				opts.paths = []string{"."}
 			}
-			return lintRun(opts)
+			return lintRun(cmd.Context(), opts)
 		},
 	}
 	cmd.Flags().BoolVar(&opts.strict, "strict", false, "Treat every warning as an error")
@@ -91,7 +97,7 @@ type mistake struct {
 	Message  string `json:"message"`
 }
 
-func lintRun(opts *lintOptions) error {
+func lintRun(ctx context.Context, opts *lintOptions) error {
 	home, _ := opts.Env.Home() // without a home, "~/" in a run file is a mistake
 	check := lint.CheckWith
 	if opts.kubernetes {
@@ -100,6 +106,11 @@ func lintRun(opts *lintOptions) error {
 	result, err := check(opts.Env, opts.paths, home)
 	if err != nil {
 		return err
+	}
+	if err := opts.checkValues(ctx, result); ctx.Err() != nil {
+		return ctx.Err()
+	} else if err != nil {
+		opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, "%v", err)
 	}
 	mistakes, errors, warnings := make([]mistake, len(result.Mistakes)), 0, 0
 	for i, m := range result.Mistakes {
@@ -126,6 +137,15 @@ func lintRun(opts *lintOptions) error {
 		return cmdutil.ErrSilent
 	}
 	return err
+}
+
+func (opts *lintOptions) checkValues(ctx context.Context, result *lint.Result) error {
+	source, err := opts.Source()
+	if err != nil {
+		return err
+	}
+	l, _ := opts.Layout() // only a dapr without programs looks there
+	return lintvalues.Add(ctx, result, l, source)
 }
 
 // String returns "file:line: severity: field: message".

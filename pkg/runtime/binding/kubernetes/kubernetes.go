@@ -21,6 +21,7 @@ import (
 	"github.com/dapr/kit/logger"
 	kitmetadata "github.com/dapr/kit/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/serviceaccount"
 )
@@ -61,7 +62,7 @@ func New(log logger.Logger) bindings.InputBinding {
 }
 
 // Init reads the component's metadata. It does not connect to the API server.
-func (b *Binding) Init(_ context.Context, meta bindings.Metadata) (err error) {
+func (b *Binding) Init(ctx context.Context, meta bindings.Metadata) (err error) {
 	var s settings
 	if err := kitmetadata.DecodeMetadata(meta.Properties, &s); err != nil {
 		return err
@@ -69,12 +70,20 @@ func (b *Binding) Init(_ context.Context, meta bindings.Metadata) (err error) {
 	if s.KubeconfigPath != "" {
 		return errors.New("metadata kubeconfigPath is not supported: the binding uses the service account of its pod")
 	}
+	if s.Namespace != "" {
+		if err := serviceaccount.CheckName("namespace", s.Namespace); err != nil {
+			return err
+		}
+	}
+	if err := dryrun.Stop(ctx); err != nil {
+		return err
+	}
 	if b.client, err = b.account.Open(); err != nil {
 		return err
 	}
 	b.namespace = cmp.Or(s.Namespace, b.client.Namespace)
 	b.ending, b.end = context.WithCancel(context.Background())
-	return serviceaccount.CheckName("namespace", b.namespace)
+	return nil
 }
 
 // change is what the app receives.

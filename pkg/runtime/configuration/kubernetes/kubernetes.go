@@ -23,6 +23,7 @@ import (
 	kit "github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/serviceaccount"
 )
 
@@ -46,7 +47,7 @@ type driver struct {
 func New(logger.Logger) configuration.Driver { return &driver{account: serviceaccount.OfPod()} }
 
 // Init reads the component's metadata. It does not connect to the API server.
-func (d *driver) Init(_ context.Context, m contrib.Metadata) (err error) {
+func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
 	var s settings
 	if err := kit.DecodeMetadata(m.Properties, &s); err != nil {
 		return err
@@ -58,6 +59,9 @@ func (d *driver) Init(_ context.Context, m contrib.Metadata) (err error) {
 		return errors.New("metadata kubeconfigPath is not supported: the component uses the service account of its pod")
 	}
 	if err := serviceaccount.CheckName("ConfigMap", s.ConfigMapName); err != nil {
+		return err
+	}
+	if err := dryrun.Stop(ctx); err != nil {
 		return err
 	}
 	d.name = s.ConfigMapName

@@ -34,11 +34,11 @@ func New(logger.Logger) lock.Store { return new(store) }
 
 // InitLockStore connects to the server.
 func (s *store) InitLockStore(ctx context.Context, md lock.Metadata) (err error) {
+	if redisType, _ := md.GetProperty("redisType"); redisType == library.ClusterType {
+		return errors.New("redisType is cluster, but locks do not work on a Redis Cluster: use one server, or Sentinel")
+	}
 	if s.client, err = redisclient.ForStore(ctx, md.Properties); err != nil {
 		return err
-	}
-	if s.client.Settings.RedisType == library.ClusterType {
-		return errors.New("locks do not work on a Redis Cluster: use one server, or Sentinel")
 	}
 	if err := s.client.Ping(ctx).Err(); err != nil {
 		return fmt.Errorf("connect to Redis: %w", err)

@@ -51,7 +51,7 @@ type driver struct {
 func New(l logger.Logger) contrib.PubSub { return &driver{log: l} }
 
 // Init connects to the server.
-func (d *driver) Init(_ context.Context, m contrib.Metadata) (err error) {
+func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
 	d.app = pubsub.Setting(m.Properties, contrib.RuntimeConsumerIDKey)
 	d.settings, err = decode(m.Properties)
 	if err != nil {
@@ -61,7 +61,7 @@ func (d *driver) Init(_ context.Context, m contrib.Metadata) (err error) {
 		d.log.Warn("maxDeliver also counts the events that the server has pushed and the app has not seen yet: set maxAckPending to 1, or remove durableName and queueGroupName")
 	}
 	d.connection, d.cancelConnection = context.WithCancel(context.Background())
-	d.conn, err = natsconn.Connect(d.settings.NatsURL, d.disconnected, d.settings.identity()...)
+	d.conn, err = natsconn.Connect(ctx, d.settings.NatsURL, d.disconnected, d.settings.identity()...)
 	if err != nil {
 		return err
 	}

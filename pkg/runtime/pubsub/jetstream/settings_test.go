@@ -77,7 +77,7 @@ func TestIdentity(t *testing.T) {
 func TestAnErrorHasNoPartOfThePassword(t *testing.T) {
 	t.Parallel()
 	for _, password := range []string{"open sesame", "open/sesame", "open,sesame", "open#sesame", "open%sesame"} {
-		_, err := natsconn.Connect("nats://app:"+password+"@127.0.0.1:1", func() {})
+		_, err := natsconn.Connect(t.Context(), "nats://app:"+password+"@127.0.0.1:1", func() {})
 		require.ErrorContains(t, err, "natsURL is not valid", password)
 		require.NotRegexp(t, "open|sesame", err.Error())
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/eclipse/paho.mqtt.golang/packets"
 	"github.com/google/uuid"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/brokerurl"
 )
@@ -69,6 +70,9 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 	}
 	err := d.configure()
 	if err != nil {
+		return err
+	}
+	if err := dryrun.Stop(ctx); err != nil {
 		return err
 	}
 	if d.ClientID == "" {

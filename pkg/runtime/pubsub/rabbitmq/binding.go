@@ -22,6 +22,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/brokerurl"
 )
@@ -90,6 +91,9 @@ func NewBinding(l logger.Logger) bindings.InputOutputBinding {
 // Init connects to the server, and declares the queue.
 func (b *binding) Init(ctx context.Context, m bindings.Metadata) error {
 	if err := b.configure(m.Properties); err != nil {
+		return err
+	}
+	if err := dryrun.Stop(ctx); err != nil {
 		return err
 	}
 	c, err := b.declare(ctx)

@@ -18,6 +18,7 @@ import (
 	library "github.com/dapr/components-contrib/pubsub/rabbitmq"
 	"github.com/dapr/kit/logger"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/callback"
 )
@@ -58,6 +59,9 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
 	d.receiving = newPool(server)
 	d.mover.pool = d.publishing
 	d.renewer = newRenewer(&d.mover, d.log)
+	if err := dryrun.Stop(ctx); err != nil {
+		return err
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.openOutlet(ctx)

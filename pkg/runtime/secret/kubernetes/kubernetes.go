@@ -16,6 +16,7 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/components-contrib/secretstores"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/serviceaccount"
 )
 
@@ -40,7 +41,10 @@ var _ secretstores.SecretStore = (*Store)(nil)
 func New(*slog.Logger) secretstores.SecretStore { return &Store{account: serviceaccount.OfPod()} }
 
 // Init implements secretstores.SecretStore.
-func (s *Store) Init(_ context.Context, md secretstores.Metadata) (err error) {
+func (s *Store) Init(ctx context.Context, md secretstores.Metadata) (err error) {
+	if err := dryrun.Stop(ctx); err != nil {
+		return err
+	}
 	if s.client, err = s.account.Open(); err != nil {
 		return err
 	}

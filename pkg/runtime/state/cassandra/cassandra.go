@@ -19,6 +19,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/gocql/gocql"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/reopen"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
@@ -51,6 +52,9 @@ func New(logger.Logger) state.Store {
 func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	c, cluster, err := parse(md.Properties)
 	if err != nil {
+		return err
+	}
+	if err := dryrun.Stop(ctx); err != nil {
 		return err
 	}
 	if s.sessions, err = reopen.New(cluster.CreateSession, (*gocql.Session).Close); err != nil {

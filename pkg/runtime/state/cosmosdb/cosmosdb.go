@@ -24,6 +24,7 @@ import (
 	"github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/azurelogin"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
@@ -75,10 +76,16 @@ func connect(ctx context.Context, url, masterKey string, properties map[string]s
 		if err != nil {
 			return nil, err
 		}
+		if err := dryrun.Stop(ctx); err != nil {
+			return nil, err
+		}
 		return azcosmos.NewClientWithKey(url, key, options)
 	}
 	environment, err := azure.NewEnvironmentSettings(properties)
 	if err != nil {
+		return nil, err
+	}
+	if err := dryrun.Stop(ctx); err != nil {
 		return nil, err
 	}
 	token, err := environment.GetTokenCredential()

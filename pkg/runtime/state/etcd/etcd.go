@@ -38,6 +38,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/stateexpiry"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
@@ -89,6 +90,9 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	var err error
 	if config.TLS, err = s.settings.tls(); err != nil {
 		return fmt.Errorf("etcd: %w", err)
+	}
+	if err := dryrun.Stop(ctx); err != nil {
+		return err
 	}
 	if s.client, err = clientv3.New(config); err != nil {
 		return fmt.Errorf("etcd: %w", err)

@@ -27,6 +27,7 @@ import (
 	"go.mongodb.org/mongo-driver/x/mongo/driver/connstring"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
@@ -92,10 +93,13 @@ func (c *settings) uri() (string, error) {
 }
 
 // client returns the options of the client, and the connection string's own. The former do not show which it has left out.
-func (c *settings) client() (*options.ClientOptions, *connstring.ConnString, error) {
+func (c *settings) client(ctx context.Context) (*options.ClientOptions, *connstring.ConnString, error) {
 	uri, err := c.uri()
 	if err != nil {
 		return nil, nil, err
+	}
+	if dryrun.Active(ctx) && strings.HasPrefix(uri, connstring.SchemeMongoDBSRV) { // the parser would query DNS
+		return nil, nil, dryrun.ErrStopped
 	}
 	given, err := connstring.ParseAndValidate(uri)
 	if _, quotesLogin := errors.AsType[url.EscapeError](err); quotesLogin {
@@ -119,7 +123,10 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	if err := kitmetadata.DecodeMetadata(md.Properties, &c); err != nil {
 		return err
 	}
-	client, given, err := c.client()
+	if c.DatabaseName == "" || c.CollectionName == "" {
+		return errors.New("metadata databaseName or collectionName is empty: write a name, or remove the setting")
+	}
+	client, given, err := c.client(ctx)
 	if err != nil {
 		return err
 	}
@@ -129,6 +136,9 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	}
 	if given.WNumberSet && given.WNumber == 0 && c.WriteConcern == "" {
 		s.log.Warn("w=0 in the connection string has no effect, because the store needs the result of each write to check ETags: remove it")
+	}
+	if err := dryrun.Stop(ctx); err != nil {
+		return err
 	}
 	s.transaction = transactionOptions(given)
 	if s.client, err = mongo.Connect(ctx, client); err != nil {

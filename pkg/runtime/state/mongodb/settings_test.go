@@ -21,7 +21,7 @@ func TestSettingsReachTheClient(t *testing.T) {
 	for written, want := range map[string]string{"p@ss w/o:rd?+": "p@ss w/o:rd?+", "100%": "100%", "p%40ss": "p@ss"} {
 		client, _, err := settingsOf(t, map[string]string{
 			"host": "a:1, b:2", "username": "ann@shop", "password": written, "params": "?replicaSet=set&maxPoolSize=7", "databaseName": "shop",
-		}).client()
+		}).client(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, []string{"a:1", "b:2"}, client.Hosts)
 		require.Equal(t, []string{"ann@shop", want, "shop"}, []string{client.Auth.Username, client.Auth.Password, client.Auth.AuthSource})
@@ -35,11 +35,11 @@ func TestOtherFormsOfTheAddress(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "mongodb+srv://cluster.example.com/?tls=true", uri)
 
-	client, _, err := settingsOf(t, map[string]string{"connectionString": "mongodb://a:1/?appName=shop", "host": "b:2"}).client()
+	client, _, err := settingsOf(t, map[string]string{"connectionString": "mongodb://a:1/?appName=shop", "host": "b:2"}).client(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, []string{"a:1"}, client.Hosts)
 
-	_, _, err = settingsOf(t, map[string]string{"connectionString": "mongodb://ann:se%cret@a:1"}).client()
+	_, _, err = settingsOf(t, map[string]string{"connectionString": "mongodb://ann:se%cret@a:1"}).client(t.Context())
 	require.EqualError(t, err, "the connection string has a % that begins no escape: write it as %25")
 }
 
@@ -56,7 +56,7 @@ func TestConcerns(t *testing.T) {
 func TestTheConnectionStringOverridesDefaultsOfTheClient(t *testing.T) {
 	client, _, err := settingsOf(t, map[string]string{
 		"connectionString": "mongodb://a:1/?appName=shop&maxIdleTimeMS=0&heartbeatFrequencyMS=30000&readPreference=nearest",
-	}).client()
+	}).client(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, "shop", *client.AppName)
 	require.Zero(t, *client.MaxConnIdleTime)

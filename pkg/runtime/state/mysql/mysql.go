@@ -26,6 +26,7 @@ import (
 	"github.com/dapr/kit/metadata"
 	client "github.com/go-sql-driver/mysql"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/mysqlpool"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlstate"
 )
@@ -91,6 +92,9 @@ func (s *Store) connect(ctx context.Context, given settings) error {
 	}
 	config.DBName = cmp.Or(given.SchemaName, config.DBName, "dapr_state_store")
 	config.Params = s.sessionVariables(config.Params)
+	if err := dryrun.Stop(ctx); err != nil {
+		return err
+	}
 	if s.db, err = mysqlpool.Open(config); err != nil {
 		return err
 	}

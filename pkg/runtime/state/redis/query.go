@@ -21,28 +21,40 @@ const maxResults = 10_000
 // queryIndex has the name in RediSearch of each field of an index.
 type queryIndex map[string]string
 
+// declaredIndex is an element of the metadata queryIndexes.
+type declaredIndex struct {
+	Name    string
+	Indexes []struct{ Key, Type string }
+}
+
+func parseQueryIndexes(text string) (declared []declaredIndex, err error) {
+	if err := json.Unmarshal([]byte(cmp.Or(text, "[]")), &declared); err != nil {
+		return nil, err
+	}
+	named := make(map[string]bool)
+	for _, d := range declared {
+		if d.Name == "" || named[d.Name] {
+			return nil, fmt.Errorf("the name %q is empty or used twice: give each index its own", d.Name)
+		}
+		named[d.Name] = true
+		for i, field := range d.Indexes {
+			if field.Key == "" || field.Type == "" {
+				return nil, fmt.Errorf("field %d of the index %s needs a key and a type", i+1, d.Name)
+			}
+		}
+	}
+	return declared, nil
+}
+
 // createQueryIndexes creates the indexes of the metadata queryIndexes, with the names of fields that Dapr uses. It
 // replaces those that exist, because their fields may have changed.
-func (s *Store) createQueryIndexes(ctx context.Context) error {
-	var declared []struct {
-		Name    string
-		Indexes []struct{ Key, Type string }
-	}
-	if err := json.Unmarshal([]byte(cmp.Or(s.client.Settings.QueryIndexes, "[]")), &declared); err != nil {
-		return err
-	}
+func (s *Store) createQueryIndexes(ctx context.Context, declared []declaredIndex) error {
 	indexes := make(map[string]queryIndex, len(declared))
 	s.indexes = &indexes
 	for _, d := range declared {
-		if d.Name == "" || indexes[d.Name] != nil {
-			return fmt.Errorf("the name %q is empty or used twice: give each index its own", d.Name)
-		}
 		index := make(queryIndex, len(d.Indexes))
 		create := []any{"FT.CREATE", d.Name, "ON", "JSON", "SCHEMA"}
 		for i, field := range d.Indexes {
-			if field.Key == "" || field.Type == "" {
-				return fmt.Errorf("field %d of the index %s needs a key and a type", i+1, d.Name)
-			}
 			index[field.Key] = "var" + strconv.Itoa(i)
 			create = append(create, "$.data."+field.Key, "AS", index[field.Key], field.Type, "SORTABLE")
 		}

@@ -55,6 +55,11 @@ func New(log logger.Logger) state.Store {
 
 // Init connects to the server. Close the store even if Init fails.
 func (s *Store) Init(ctx context.Context, md state.Metadata) error {
+	text, _ := md.GetProperty("queryIndexes")
+	indexes, err := parseQueryIndexes(text)
+	if err != nil {
+		return fmt.Errorf("redis: metadata queryIndexes: %w", err)
+	}
 	client, err := redisclient.ForStore(ctx, md.Properties)
 	if err != nil {
 		return fmt.Errorf("redis: %w", err)
@@ -69,7 +74,7 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	if s.hasJSON, err = s.supportsJSON(ctx); err != nil {
 		return fmt.Errorf("redis: %w", err)
 	}
-	if err := s.createQueryIndexes(ctx); err != nil {
+	if err := s.createQueryIndexes(ctx, indexes); err != nil {
 		return fmt.Errorf("redis: metadata queryIndexes: %w", err)
 	}
 	settings := &client.Settings

@@ -72,7 +72,11 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	table, _ := md.GetProperty("tableName")
 	s.table = cmp.Or(table, "state")
 	s.folder = folder(md)
-	md.Properties = withoutTempFiles(sqliteopen.Settings(md.Properties))
+	settings, err := sqliteopen.ForDryRun(ctx, s.log, sqliteopen.Settings(md.Properties))
+	if err != nil {
+		return err
+	}
+	md.Properties = withoutTempFiles(settings)
 	opened, err := sqliteopen.Init(ctx, func() state.Store { return driver.NewSQLiteStateStore(s.log) }, md)
 	if err == nil {
 		s.SQLiteStore = opened.(*driver.SQLiteStore)

@@ -82,6 +82,9 @@ func mcpRun(ctx context.Context, opts *options) error {
 		return cmdutil.FlagErrorf("--project: %w", err)
 	}
 	o.Layout, _ = opts.Layout() // the tools that need it report the error
+	if o.Programs, err = opts.Source(); err != nil {
+		return err
+	}
 	if opts.IOStreams.IsStdinTTY() {
 		opts.Status.Line(opts.IOStreams.ErrOut, cmdutil.Info, "This server waits for an MCP client on standard input. Add the command to your editor's MCP settings. Ctrl-C stops it.")
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/lintvalues"
 	"github.com/hyperdapr/dapr/pkg/cli/lint"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -48,7 +49,7 @@ func (c *call) inProject(path string) (string, bool) {
 	return relative, err == nil && filepath.IsLocal(relative)
 }
 
-func lintProject(_ context.Context, c *call, in lintInput) (answer, error) {
+func lintProject(ctx context.Context, c *call, in lintInput) (answer, error) {
 	if c.Folder == "" {
 		return answer{}, usage("the server runs in a home or root directory, not in a project: the user must start it with --project DIR")
 	}
@@ -60,6 +61,10 @@ func lintProject(_ context.Context, c *call, in lintInput) (answer, error) {
 	result, err := lint.Check([]string{filepath.Join(c.Folder, path)}, c.Home)
 	if err != nil {
 		return answer{}, err
+	}
+	var unchecked error
+	if c.Programs.Payload != nil {
+		unchecked = lintvalues.Add(ctx, result, c.Layout, c.Programs)
 	}
 	// Links and run files can lead to any file, and a message may quote it.
 	var mistakes []resource.Error
@@ -75,6 +80,9 @@ func lintProject(_ context.Context, c *call, in lintInput) (answer, error) {
 	}
 	if len(mistakes) == 0 {
 		a.next = `"doctor" checks whether the components can connect.`
+	}
+	if unchecked != nil {
+		a.title += fmt.Sprintf(" But %v.", unchecked)
 	}
 	if hidden := len(result.Mistakes) - len(mistakes); hidden > 0 {
 		a.omitted = quantity.Count(hidden, "mistake") + ` in files that are outside the project, missing or not YAML. "dapr lint" prints them.`

@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/mcp/manualsearch"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/redact"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/instances"
@@ -48,6 +49,8 @@ type Options struct {
 	// Env has entries NAME=VALUE. Answers hide the secrets in it, in the project and in the components of Layout's apps.
 	Env    []string
 	Layout layout.Layout
+	// Programs has the daprd with which "lint" checks the values of settings. With the zero value, it checks none.
+	Programs install.Source
 }
 
 type server struct {

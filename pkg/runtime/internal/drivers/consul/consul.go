@@ -20,6 +20,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 )
 
 const (
@@ -63,6 +64,9 @@ func (r *resolver) Init(ctx context.Context, md contrib.Metadata) (err error) {
 	}
 	for _, warning := range r.settings.warnings {
 		r.log.Warn("name resolution with Consul: " + warning)
+	}
+	if err := dryrun.Stop(ctx); err != nil {
+		return err
 	}
 	if err := r.connect(); err != nil {
 		return err

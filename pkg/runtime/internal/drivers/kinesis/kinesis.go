@@ -27,6 +27,7 @@ import (
 	"github.com/google/uuid"
 	"golang.org/x/time/rate"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/watchhttp"
 )
 
@@ -92,6 +93,9 @@ func (d *driver) Init(ctx context.Context, md bindings.Metadata) error {
 		return fmt.Errorf("mode %q is not known: use shared or extended", s.Mode)
 	case s.RetryDelay <= 0:
 		return errors.New("backOffDuration must be positive, such as 5s")
+	}
+	if err := dryrun.Stop(ctx); err != nil {
+		return err
 	}
 	config, err := awscommon.NewConfig(ctx, auth.Options{
 		Logger: d.log, Properties: md.Properties, Region: s.Region, Endpoint: s.Endpoint,

@@ -64,7 +64,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	case (s.settings.JWT == "") != (s.settings.SeedKey == ""):
 		return errors.New("set both jwt and seedKey, or neither")
 	}
-	if err := s.connect(); err != nil {
+	if err := s.connect(ctx); err != nil {
 		return err
 	}
 	js, err := jetstream.New(s.conn)
@@ -81,7 +81,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	return err
 }
 
-func (s *store) connect() (err error) {
+func (s *store) connect(ctx context.Context) (err error) {
 	options := []nats.Option{
 		nats.Name(cmp.Or(s.settings.Name, "dapr.io - statestore.jetstream")),
 		nats.ReconnectBufSize(-1), // a write that has failed must not overwrite a later one
@@ -89,7 +89,7 @@ func (s *store) connect() (err error) {
 	if s.settings.JWT != "" {
 		options = append(options, nats.UserJWTAndSeed(s.settings.JWT, s.settings.SeedKey))
 	}
-	s.conn, err = natsconn.Connect(s.settings.NatsURL, s.cancelRequests, options...)
+	s.conn, err = natsconn.Connect(ctx, s.settings.NatsURL, s.cancelRequests, options...)
 	return err
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/dapr/kit/logger"
 	kit "github.com/dapr/kit/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/mysqlpool"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/staleconn"
 )
@@ -52,6 +53,9 @@ func (m *mySQL) Init(ctx context.Context, md bindings.Metadata) error {
 	}
 	if !mysqlpool.Names(s.URL, "parseTime") {
 		config.ParseTime = true
+	}
+	if err := dryrun.Stop(ctx); err != nil {
+		return err
 	}
 	if m.pool, err = mysqlpool.Open(config); err != nil {
 		return err

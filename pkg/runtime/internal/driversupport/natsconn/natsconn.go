@@ -2,21 +2,27 @@
 package natsconn
 
 import (
+	"context"
 	"errors"
+	"net"
 	"net/url"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 )
 
 // unansweredPings is how many pings a server may miss. The connection fails when the next one is due.
 const unansweredPings = int(deadpeer.Limit / deadpeer.PingAfter)
 
 // Connect connects to one of the servers in natsURL. The connection never gives up, and moves to another server of the
-// cluster if its own is gone or hangs. It calls disconnected after each loss.
-func Connect(natsURL string, disconnected func(), options ...nats.Option) (*nats.Conn, error) {
+// cluster if its own is gone or hangs. It calls disconnected after each loss. ctx only tells a dry run.
+func Connect(ctx context.Context, natsURL string, disconnected func(), options ...nats.Option) (*nats.Conn, error) {
+	if dryrun.Active(ctx) { // only nats.Connect checks the URL and the options
+		options = append(options, nats.SkipHostLookup(), nats.SetCustomDialer(dryDialer{}))
+	}
 	conn, err := nats.Connect(natsURL, append([]nats.Option{
 		nats.MaxReconnects(-1), nats.IgnoreAuthErrorAbort(), nats.ReconnectWait(500 * time.Millisecond),
 		nats.SetCustomDialer(deadpeer.Dialer(nats.DefaultTimeout)),
@@ -29,3 +35,8 @@ func Connect(natsURL string, disconnected func(), options ...nats.Option) (*nats
 	}
 	return conn, err
 }
+
+type dryDialer struct{}
+
+// Dial implements nats.CustomDialer.
+func (dryDialer) Dial(string, string) (net.Conn, error) { return nil, dryrun.ErrStopped }

@@ -24,6 +24,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"golang.org/x/time/rate"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/staleconn"
 )
 
@@ -63,8 +64,15 @@ func Open(ctx context.Context, log logger.Logger, s Settings, properties map[str
 	if err != nil {
 		return nil, err
 	}
+	if dryrun.Active(ctx) { // the clients of the clouds look for credentials at once
+		s.UseAzureAD = false
+		s.UseAWSIAM = false
+	}
 	config, err := configure(ctx, log, s, address, hostAddr, maps.Clone(properties))
 	if err != nil {
+		return nil, err
+	}
+	if err := dryrun.Stop(ctx); err != nil {
 		return nil, err
 	}
 	p := &Pool{timeout: cmp.Or(s.Timeout, defaultTimeout), reconnects: rate.NewLimiter(rate.Every(reconnectInterval), 1)}

@@ -2,11 +2,17 @@ package sqliteopen
 
 import (
 	"cmp"
+	"context"
+	"fmt"
 	"maps"
 	"net/url"
 	"strings"
 
+	"github.com/dapr/components-contrib/common/authentication/sqlite"
 	"github.com/dapr/components-contrib/metadata"
+	"github.com/dapr/kit/logger"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 )
 
 // IsConnectionString reports whether a setting is the connection string.
@@ -33,4 +39,21 @@ func Settings(given map[string]string) map[string]string {
 		setDefault("disableWAL", "true")
 	}
 	return settings
+}
+
+// ForDryRun returns the settings unchanged, except in a dry run. The drivers check their settings while they open the
+// database, so it then checks the connection string, and returns settings for a database in memory.
+func ForDryRun(ctx context.Context, log logger.Logger, given map[string]string) (map[string]string, error) {
+	connectionString, _ := metadata.GetMetadataProperty(given, "connectionString", "url")
+	if !dryrun.Active(ctx) || connectionString == "" {
+		return given, nil
+	}
+	database := sqlite.SqliteAuthMetadata{ConnectionString: connectionString}
+	if _, err := database.GetConnectionString(log, sqlite.GetConnectionStringOpts{}); err != nil {
+		return nil, fmt.Errorf("connectionString: %w", err)
+	}
+	settings := maps.Clone(given)
+	maps.DeleteFunc(settings, func(name, _ string) bool { return IsConnectionString(name) })
+	settings["connectionString"] = ":memory:"
+	return settings, nil
 }

@@ -1,0 +1,137 @@
+// Package dryopen is the sidecar's side of package valuecheck. It opens components through their building blocks, as
+// the sidecar does, but in a dry run.
+package dryopen
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"regexp"
+	"strings"
+
+	contrib "github.com/dapr/components-contrib/nameresolution"
+
+	"github.com/hyperdapr/dapr/pkg/internal/settings/goduration"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/valuecheck"
+	"github.com/hyperdapr/dapr/pkg/runtime/binding"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
+	"github.com/hyperdapr/dapr/pkg/runtime/conversation"
+	"github.com/hyperdapr/dapr/pkg/runtime/crypto"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
+	"github.com/hyperdapr/dapr/pkg/runtime/lock"
+	"github.com/hyperdapr/dapr/pkg/runtime/middleware"
+	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/secret"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+)
+
+// The names of the app and of each component.
+const appID, name = "app", "checked"
+
+// Serve implements valuecheck.Flag.
+func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
+	var requests []valuecheck.Request
+	if err := json.NewDecoder(in).Decode(&requests); err != nil {
+		return fmt.Errorf(`read the requests of "dapr lint": %w`, err)
+	}
+	responses, err := Check(ctx, requests)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(out).Encode(responses)
+}
+
+// Check implements valuecheck.Sidecar.
+func Check(ctx context.Context, requests []valuecheck.Request) ([]string, error) {
+	owners := Owners()
+	responses := make([]string, len(requests))
+	for i, r := range requests {
+		spec := component.Spec{Name: name, Type: r.Type, Version: cmp.Or(r.Version, "v1"), Metadata: maps.Clone(r.Settings), DryRun: true}
+		var err error
+		if driver, isResolver := strings.CutPrefix(r.Type, valuecheck.ResolverPrefix); isResolver {
+			given, _ := r.Configuration.(map[string]any)
+			spec.Metadata = pathsetting.Texts(given) // for its secrets
+			err = spec.HideSecrets(openResolver(ctx, driver, r))
+		} else if owner := owners[spec.Category()]; owner != nil {
+			goduration.InSettings(spec.Metadata)
+			secrets := spec.Hider() // before the driver can change the settings
+			if err = secrets.Err(owner.Open(ctx, spec)); err == nil {
+				_ = owner.Close(ctx, name) // that says nothing about the settings
+			}
+		}
+		switch {
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case errors.Is(err, component.ErrOnlyInAll):
+			return nil, err
+		case rejects(err):
+			responses[i] = Message(err)
+		}
+	}
+	return responses, nil
+}
+
+// Owners returns new building blocks that have no app, by the category of their components.
+func Owners() map[string]component.Owner {
+	log, metrics := telemetry.Discard(), telemetry.NewMetrics(appID)
+	owners := make(map[string]component.Owner)
+	for _, b := range []block.ComponentOwner{
+		binarystore.New(binarystore.Options{Log: log, Metrics: metrics}),
+		binding.New(binding.Options{Log: log, Metrics: metrics}),
+		configuration.New(configuration.Options{Log: log, Metrics: metrics}),
+		conversation.New(conversation.Options{Log: log, Metrics: metrics}),
+		crypto.New(crypto.Options{Log: log, Metrics: metrics}),
+		lock.New(lock.Options{AppID: appID, Log: log, Metrics: metrics}),
+		middleware.New(log),
+		pubsub.New(pubsub.Options{AppID: appID, Log: log, Metrics: metrics}),
+		search.New(search.Options{Log: log, Metrics: metrics}),
+		secret.New(secret.Options{Log: log, Metrics: metrics}),
+		state.New(state.Options{AppID: appID, Log: log, Metrics: metrics}),
+		vector.New(vector.Options{Log: log, Metrics: metrics}),
+	} {
+		owners[b.Components().Category()] = b.Components()
+	}
+	return owners
+}
+
+func openResolver(ctx context.Context, driver string, r valuecheck.Request) error {
+	resolver, err := nameresolution.Open(dryrun.Context(ctx), nameresolution.Options{
+		Driver: driver, Version: r.Version, Configuration: r.Configuration,
+		Instance: contrib.Instance{AppID: appID, Address: "127.0.0.1", DaprHTTPPort: 3500, DaprInternalPort: 50002, AppPort: 8080},
+	}, telemetry.Discard())
+	if err == nil {
+		_ = resolver.Close() // that says nothing about the settings
+	}
+	return err
+}
+
+// rejects is false for the end of a dry run, and for a missing file, which the sidecar's machine may have.
+func rejects(err error) bool {
+	return err != nil && !errors.Is(err, dryrun.ErrStopped) && !errors.Is(err, context.Canceled) && !errors.As(err, new(*fs.PathError))
+}
+
+var (
+	// opening matches the words with which a building block names the component.
+	opening = regexp.MustCompile(`^[a-z/ ]*` + name + `(?: \(\S+\))?: `)
+	// decoding matches the words with which mapstructure begins a single error.
+	decoding = regexp.MustCompile(`1 error\(s\) decoding: \* (?:error decoding )?`)
+)
+
+// Message returns the text of an error in one line, without the name of the component.
+func Message(err error) string {
+	text := strings.Join(strings.Fields(err.Error()), " ")
+	return decoding.ReplaceAllString(opening.ReplaceAllString(text, ""), "")
+}
