@@ -53,6 +53,7 @@ type store struct {
 	name       string
 	target     *outbound.Target
 	disposable bool // a reset empties it
+	reset      storeapi.Reset
 }
 
 // The operations in the metrics: each is an index of the names in New.
@@ -120,7 +121,7 @@ func operation[In request, Out any](b *Block, serve func(*store, context.Context
 
 func (s *store) createIndex(ctx context.Context, in *proto119.CreateIndexRequestAlpha1) (*emptypb.Empty, error) {
 	return new(emptypb.Empty), storeapi.Create(ctx, storeapi.Patient(s.target, s.Driver), opCreateIndex, func(ctx context.Context) error {
-		return s.CreateIndex(ctx, in.GetIndex(), in.GetMetadata())
+		return s.create(ctx, in.GetIndex(), in.GetMetadata())
 	})
 }
 

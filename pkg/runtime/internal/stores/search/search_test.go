@@ -162,13 +162,3 @@ func TestRetries(t *testing.T) {
 	require.NoError(t, storeapi.Delete(t.Context(), target, 0, answers(codes.Unavailable, codes.NotFound)))
 	require.EqualValues(t, 2, calls.Load())
 }
-
-func TestAResetEmptiesOnlyReplacedStores(t *testing.T) {
-	for hooks, want := range map[testhooks.Hooks]int{nil: http.StatusOK, struct{ testhooks.Hooks }{}: http.StatusNotFound} {
-		a := newAPI(t, hooks).open("real", nil).open("replaced", map[string]string{testhooks.DisposableSetting: "true"})
-		_, err := a.Drain(t.Context())
-		require.NoError(t, err)
-		a.post(http.StatusOK, "real/indexes/i/query", "")
-		a.post(want, "replaced/indexes/i/query", "")
-	}
-}

@@ -56,16 +56,3 @@ func Final(err error) bool {
 	}
 	return errors.Is(err, errWaitExpired)
 }
-
-// DeleteAll deletes all indexes or collections of a store, for a reset of "dapr test". Pass the driver's own methods,
-// because injected faults must not stop a reset.
-func DeleteAll(ctx context.Context, list func(context.Context) ([]string, error), remove func(context.Context, string) error) error {
-	names, err := list(ctx)
-	for _, name := range names {
-		// The other sidecars of the run empty the same file.
-		if failure := remove(ctx, name); status.Code(failure) != codes.NotFound {
-			err = errors.Join(err, failure)
-		}
-	}
-	return err
-}

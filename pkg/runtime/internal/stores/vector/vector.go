@@ -73,6 +73,7 @@ type store struct {
 	name       string
 	target     *outbound.Target
 	disposable bool // it belongs to a run of "dapr test"
+	reset      storeapi.Reset
 }
 
 // New returns a Block without stores. Components opens them.
@@ -133,7 +134,7 @@ func (b *Block) CreateCollection(ctx context.Context, in *pb.CreateCollectionReq
 		}
 		shape := Shape{Dimensions: int(in.GetDimensions()), Metric: cmp.Or(in.GetMetric(), Cosine)}
 		return new(emptypb.Empty), storeapi.Create(ctx, storeapi.Patient(s.target, s.Driver), opCreateCollection, func(ctx context.Context) error {
-			return s.CreateCollection(ctx, in.GetCollection(), shape, in.GetMetadata())
+			return s.create(ctx, in.GetCollection(), shape, in.GetMetadata())
 		})
 	})
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	pb "github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/inmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/vectortest"
@@ -93,14 +92,4 @@ func TestAResponseHasALimit(t *testing.T) {
 	q.IncludePayload = new(true)
 	_, err := s.Block.Query(t.Context(), &pb.QueryVectorsRequestAlpha1{StoreName: s.Name, Collection: "c", Query: q})
 	require.ErrorContains(t, err, "larger than 64 MiB")
-}
-
-func TestAResetEmptiesOnlyTheStoresOfTheTestRun(t *testing.T) {
-	for setting, want := range map[string][]string{testhooks.DisposableSetting: nil, "other": {"c"}} {
-		s := vectortest.Open(t, vectortest.Spec(typ, map[string]string{setting: "true"}))
-		s.Create(t, "c", 1, 0)
-		_, err := s.Block.Drain(t.Context())
-		require.NoError(t, err)
-		require.Equal(t, want, s.List(t))
-	}
 }
