@@ -33,7 +33,7 @@ const (
 // miss their deadlines beside the many daemons of the others.
 var suites = []suite{
 	{dir: "test/daprd", needs: "servers", left: "other databases and brokers, and the long kill and load tests"},
-	{dir: "test/e2e", needs: "sdks", left: "the story that needs Node.js"},
+	{dir: "test/e2e", needs: "sdks servers", left: "the story that needs Node.js, and the move to PostgreSQL and S3"},
 	{dir: "test/workflows", left: "the long kill tests"},
 	{dir: "test/actors", left: "the long kill and load tests"},
 	// With the detector, its minute would have only a few histories.

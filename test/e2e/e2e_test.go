@@ -113,12 +113,14 @@ func emptyHome(env *testscript.Env) error {
 	env.Values[mcpKey{}] = new(mcpClient)
 	env.Values[terminalKey{}] = make(map[string]*terminal)
 	// Whatever a failed script leaves must not outlive it.
-	env.Defer(func() {
-		for _, pid := range processesOf(home) {
-			if p, err := os.FindProcess(pid); err == nil {
-				_ = p.Kill()
-			}
-		}
-	})
+	env.Defer(func() { killProcessesOf(home) })
 	return os.Mkdir(home, 0o755)
+}
+
+func killProcessesOf(home string) {
+	for _, pid := range processesOf(home) {
+		if p, err := os.FindProcess(pid); err == nil {
+			_ = p.Kill()
+		}
+	}
 }

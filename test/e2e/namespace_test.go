@@ -83,6 +83,15 @@ func forwardPort(w http.ResponseWriter, r *http.Request, port int) {
 	}
 }
 
+// writeKubeconfig returns the path of a kubeconfig for the namespace shop of an API server.
+func writeKubeconfig(t *testing.T, server string) string {
+	t.Helper()
+	kubeconfig := filepath.Join(t.TempDir(), "config")
+	require.NoError(t, os.WriteFile(kubeconfig, fmt.Appendf(nil, `{apiVersion: v1, kind: Config, current-context: c,
+  clusters: [{name: c, cluster: {server: %q}}], contexts: [{name: c, context: {cluster: c, namespace: shop}}]}`, server), 0o600))
+	return kubeconfig
+}
+
 func TestAdminOfOneNamespace(t *testing.T) {
 	t.Parallel()
 	const token = "dapr-api-token: secret"
@@ -116,9 +125,7 @@ func TestAdminOfOneNamespace(t *testing.T) {
 		oneNamespace{"cart": cart, "locked": locked}.ServeHTTP(w, r)
 	}))
 	defer server.Close()
-	kubeconfig := filepath.Join(t.TempDir(), "config")
-	require.NoError(t, os.WriteFile(kubeconfig, fmt.Appendf(nil, `{apiVersion: v1, kind: Config, current-context: c,
-  clusters: [{name: c, cluster: {server: %q}}], contexts: [{name: c, context: {cluster: c, namespace: shop}}]}`, server.URL), 0o600))
+	kubeconfig := writeKubeconfig(t, server.URL)
 
 	env := []string{"HOME=" + t.TempDir(), "DAPR_API_TOKEN=secret"}
 	command := func(line string) *exec.Cmd {
