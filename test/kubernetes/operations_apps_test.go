@@ -3,8 +3,13 @@
 package kubernetes
 
 import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,6 +48,25 @@ func hiddenMistakes(t *testing.T, c cluster) {
 	require.Equal(t, "the pull Secret keeper/login does not exist; it is named for the app keeper", missing[0].Found)
 	c.createPullSecret(t, namespace, privateHost)
 	require.Empty(t, c.doctor(t).of("pull-secrets"))
+
+	moveFiles(t, c, namespace)
+}
+
+// moveFiles imports a file of several chunks into the app's binary store, and exports it again.
+func moveFiles(t *testing.T, c cluster, namespace string) {
+	const chunkSize, chunks = 192 << 10, 8
+	chunk := `{"chunk":"` + base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{0, 0xff}, chunkSize/2)) + "\"}\n"
+	export := `{"format":"dapr-store-export","version":1,"kind":"binarystore"}` + "\n" +
+		fmt.Sprintf(`{"file":{"name":"2026/Invoice #12.bin","size":%d}}`, chunks*chunkSize) + "\n" +
+		strings.Repeat(chunk, chunks) + `{"end":{"collections":0,"items":1}}` + "\n"
+	in, out := filepath.Join(t.TempDir(), "in.jsonl"), filepath.Join(t.TempDir(), "out.jsonl")
+	require.NoError(t, os.WriteFile(in, []byte(export), 0o600))
+	require.Contains(t, c.dapr(t, "binarystore", "import", "-k", "-n", namespace, "-f", in), "Imported 1 file")
+	require.Contains(t, c.dapr(t, "binarystore", "list", "-k", "-n", namespace), "2026/Invoice #12.bin")
+	c.dapr(t, "binarystore", "export", "-k", "-n", namespace, "-o", out)
+	exported, err := os.ReadFile(out)
+	require.NoError(t, err)
+	require.Equal(t, sha256.Sum256([]byte(export)), sha256.Sum256(exported))
 }
 
 // runInNamespace runs a run file outside the namespace default, first with an image that its registry refuses.
