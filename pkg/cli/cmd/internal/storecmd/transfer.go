@@ -144,7 +144,7 @@ func (opts *options) importInto(ctx context.Context, store stores.Store, from *t
 	case errors.Is(err, transfer.ErrDamaged), errors.Is(err, transfer.ErrIncomplete):
 		return fmt.Errorf("the import stopped after %s: %w; export again, and repeat the import", opts.items(counts.Done), err)
 	case err != nil:
-		return fmt.Errorf("the import stopped after %s: %w; repeat the command to continue", opts.items(counts.Done), err)
+		return fmt.Errorf("the import stopped after %s: %w; once that is resolved, repeat the import to continue", opts.items(counts.Done), err)
 	case counts.Rejected == 0 && counts.RejectedCollections == 0:
 		return opts.Done(opts.output, counts, "Imported %s", summary)
 	case cmdutil.IsData(opts.output):
