@@ -188,6 +188,7 @@ func TestExportHasSettingsAndAllPages(t *testing.T) {
 	var out strings.Builder
 	progress, _ := newProgress()
 	require.NoError(t, transfer.Export(t.Context(), store, []string{"i", "i"}, &out, progress))
+	//nolint:testifylint // these are lines of JSON, whose spelling counts
 	require.Equal(t, `{"format":"dapr-store-export","version":1,"kind":"search"}
 {"collection":{"name":"i","settings":{"language":"de"}}}
 {"item":{"id":"a","content":"e30="}}
