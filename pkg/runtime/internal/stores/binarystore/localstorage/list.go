@@ -176,5 +176,6 @@ func (s *store) readHeader(file string) (binarystore.Entry, error) {
 }
 
 func (l *lister) warn(at string, err error) {
-	l.page.Warnings = append(l.page.Warnings, fmt.Sprintf("cannot list %q in rootPath: %v", at, err))
+	reason := strings.ToValidUTF8(err.Error(), "?") // it may have a path, and gRPC sends only UTF-8
+	l.page.Warnings = append(l.page.Warnings, fmt.Sprintf("cannot list %q in rootPath: %s", at, reason))
 }
