@@ -54,11 +54,19 @@ func ranges(t *testing.T, s Store) {
 
 // versions replaces a file without a pause, and mostly with the same size.
 func versions(t *testing.T, s Store) {
+	ninthByte := func(version string) ([]byte, error) {
+		file, err := s.GetPart(t.Context(), StoreName, "file", version, binarystore.Part{Offset: 8, Length: 1})
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		return io.ReadAll(file)
+	}
 	var earlier []string
 	for _, content := range []string{"version 1", "version 2", "version 3", "4", ""} {
 		require.NoError(t, s.Put(t.Context(), "file", strings.NewReader(content)))
 		for _, version := range earlier {
-			_, err := s.GetPart(t.Context(), StoreName, "file", version, binarystore.Part{Offset: 8, Length: 1})
+			_, err := ninthByte(version)
 			require.ErrorIs(t, err, binarystore.ErrChanged, content)
 		}
 		info, err := s.Stat(t.Context(), StoreName, "file")
@@ -66,11 +74,8 @@ func versions(t *testing.T, s Store) {
 		require.EqualValues(t, len(content), info.Size)
 		earlier = append(earlier, info.Version)
 		if len(content) > 8 {
-			file, err := s.GetPart(t.Context(), StoreName, "file", info.Version, binarystore.Part{Offset: 8, Length: 1})
+			got, err := ninthByte(info.Version)
 			require.NoError(t, err)
-			got, err := io.ReadAll(file)
-			require.NoError(t, err)
-			require.NoError(t, file.Close())
 			require.Equal(t, content[8:], string(got))
 		}
 	}
