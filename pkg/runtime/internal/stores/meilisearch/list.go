@@ -35,7 +35,11 @@ func listPage[Document any](ctx context.Context, c *client, index, cursor string
 		}
 	}
 	for relocations := 0; relocations <= maxRelocations; {
-		texts, ids, err := c.browse(ctx, index, object{"offset": offset, "limit": limit + 1, "retrieveVectors": withVectors})
+		request := object{"offset": offset, "limit": limit + 1}
+		if withVectors {
+			request["retrieveVectors"] = true
+		}
+		texts, ids, err := c.browse(ctx, index, request)
 		switch {
 		case status.Code(err) == codes.OutOfRange && limit > 1:
 			limit /= 2
