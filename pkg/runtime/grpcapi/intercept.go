@@ -120,6 +120,7 @@ func (s *Server) callUnary(ctx context.Context, req any, method string, handler 
 		}
 		return nil, err
 	}
+	s.warnOfUnknownField(method, req)
 	if resp, err = handler(ctx, req); err == nil {
 		err = s.limit.checkSent(resp)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/system/socket"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -106,6 +107,7 @@ type Server struct {
 	running atomic.Int64 // calls
 	grace   time.Duration
 	log     *slog.Logger
+	ignored *jsonbody.Warner
 }
 
 var _ grpc.ServiceRegistrar = (*Server)(nil)
@@ -116,6 +118,7 @@ func New(o Options) *Server {
 	if s.log == nil {
 		s.log = telemetry.Discard()
 	}
+	s.ignored = jsonbody.NewWarner(s.log)
 	options := []grpc.ServerOption{
 		grpc.UnaryInterceptor(s.unary),
 		grpc.StreamInterceptor(s.stream),

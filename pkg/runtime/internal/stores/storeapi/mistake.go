@@ -3,11 +3,11 @@ package storeapi
 import (
 	"fmt"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 )
 
@@ -68,8 +68,7 @@ func CheckUnderstood(request proto.Message) *Mistake {
 		parts = append(parts, m.Get(queries).List().Get(i).Message())
 	}
 	for _, part := range parts {
-		if unknown := part.GetUnknown(); len(unknown) > 0 {
-			number, _, _ := protowire.ConsumeTag(unknown)
+		if number := proto119.Undeclared(part.Interface()); number != 0 {
 			return Mistakef(fmt.Sprint(number), "%s has the field number %d, which this sidecar does not know and which may be a condition: remove it, or upgrade the sidecar",
 				part.Descriptor().Name(), number)
 		}

@@ -1,0 +1,29 @@
+package grpcapi
+
+import (
+	"fmt"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
+)
+
+// unknownField is the number of a request's field.
+type unknownField protowire.Number
+
+// String implements fmt.Stringer.
+func (f unknownField) String() string {
+	return fmt.Sprintf("the field number %d is unknown, and is ignored: the SDK may be newer than the sidecar", int(f))
+}
+
+// warnOfUnknownField logs a field of a request to the Dapr service that no supported version of Dapr has. It skips
+// nested messages, because visiting them would slow down every call.
+func (s *Server) warnOfUnknownField(method string, req any) {
+	if m, ok := req.(proto.Message); ok && strings.HasPrefix(method, prefix) {
+		if number := proto119.Undeclared(m); number != 0 {
+			s.ignored.Warn(method, unknownField(number))
+		}
+	}
+}
