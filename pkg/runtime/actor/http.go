@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/joboptions"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
@@ -77,16 +78,20 @@ func (b *Block) invoke(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
+type operationBody struct {
+	Operation string `json:"operation"`
+	Request   struct {
+		Key      jsonkey.Key       `json:"key"`
+		Value    json.RawMessage   `json:"value"`
+		Metadata map[string]string `json:"metadata"`
+	} `json:"request"`
+}
+
+var operationForm = jsonbody.New(jsonbody.Rules{Needed: []string{"request"}, NeededFor: map[string]string{"request.value": "upsert"}}, operationBody{})
+
 func (b *Block) saveState(w http.ResponseWriter, r *http.Request) error {
-	var in []struct {
-		Operation string `json:"operation"`
-		Request   struct {
-			Key      jsonkey.Key       `json:"key"`
-			Value    json.RawMessage   `json:"value"`
-			Metadata map[string]string `json:"metadata"`
-		} `json:"request"`
-	}
-	if err := httpapi.DecodeJSON(r, &in); err != nil {
+	var in []operationBody
+	if err := httpapi.DecodeJSON(r, operationForm.Of(&in)); err != nil {
 		return err
 	}
 	operations := make([]state.Operation, len(in))
@@ -144,14 +149,29 @@ func policyIn(body []byte) (*commonv1.JobFailurePolicy, error) {
 	return policy, protojson.Unmarshal(*text, policy)
 }
 
+type reminderBody struct {
+	times
+	Overwrite      *bool `json:"overwrite"`
+	CollapseMissed bool  `json:"collapseMissed"`
+}
+
+type timerBody struct {
+	times
+	Callback string `json:"callback"`
+}
+
+// A body may repeat the names in the path. The Python SDK sends reminderName, and responses have the others.
+var (
+	reminderForm = jsonbody.New(jsonbody.Rules{
+		Content: []string{"data"}, Accepted: []string{"failurePolicy", "failure_policy", "reminderName", "name", "actorType", "actorID"},
+	}, reminderBody{})
+	timerForm = jsonbody.New(jsonbody.Rules{Content: []string{"data"}, Accepted: []string{"name", "actorType", "actorID"}}, timerBody{})
+)
+
 func (b *Block) createReminder(w http.ResponseWriter, r *http.Request) error {
-	var in struct {
-		times
-		Overwrite      *bool `json:"overwrite"`
-		CollapseMissed bool  `json:"collapseMissed"`
-	}
+	var in reminderBody
 	var policy *commonv1.JobFailurePolicy
-	if err := httpapi.DecodeJSON(r, &in, func(body []byte) (err error) {
+	if err := httpapi.DecodeJSON(r, reminderForm.Of(&in), func(body []byte) (err error) {
 		policy, err = policyIn(body)
 		return err
 	}); err != nil {
@@ -189,11 +209,8 @@ func (b *Block) deleteReminder(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (b *Block) createTimer(w http.ResponseWriter, r *http.Request) error {
-	var in struct {
-		times
-		Callback string `json:"callback"`
-	}
-	if err := httpapi.DecodeJSON(r, &in); err != nil {
+	var in timerBody
+	if err := httpapi.DecodeJSON(r, timerForm.Of(&in)); err != nil {
 		return err
 	}
 	return emptyUnless(w, b.CreateTimer(r.Context(), in.alarm(r), in.Callback))

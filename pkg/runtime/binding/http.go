@@ -8,6 +8,7 @@ import (
 	contrib "github.com/dapr/components-contrib/bindings"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 )
 
 // group is the name of the operations in the Configuration's spec.api.
@@ -21,13 +22,17 @@ func (b *Block) Routes() []httpapi.Route {
 	}}
 }
 
+type invokeBody struct {
+	Operation contrib.OperationKind `json:"operation"`
+	Data      json.RawMessage       `json:"data"`
+	Metadata  map[string]string     `json:"metadata"`
+}
+
+var invokeForm = jsonbody.New(jsonbody.Rules{Content: []string{"data"}}, invokeBody{})
+
 func (b *Block) invoke(w http.ResponseWriter, r *http.Request) error {
-	var body struct {
-		Operation contrib.OperationKind `json:"operation"`
-		Data      json.RawMessage       `json:"data"`
-		Metadata  map[string]string     `json:"metadata"`
-	}
-	if err := httpapi.DecodeJSON(r, &body); err != nil {
+	var body invokeBody
+	if err := httpapi.DecodeJSON(r, invokeForm.Of(&body)); err != nil {
 		return err
 	}
 	if body.Data == nil {

@@ -4,10 +4,13 @@ import (
 	"net/http"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 )
 
 // group is the name of the operations in the Configuration's spec.api.
 const group = "configuration"
+
+var keyParams = jsonbody.Params([]string{"key"})
 
 // Routes returns the HTTP operations.
 func (b *Block) Routes() []httpapi.Route {
@@ -26,6 +29,9 @@ func (b *Block) Routes() []httpapi.Route {
 }
 
 func (b *Block) get(w http.ResponseWriter, r *http.Request) error {
+	if err := keyParams.CheckParams(r); err != nil {
+		return err
+	}
 	items, err := b.Get(r.Context(), httpapi.Param(r, "store"), httpapi.QueryAll(r, "key"), httpapi.Metadata(r))
 	if err != nil {
 		return err
@@ -37,6 +43,9 @@ func (b *Block) get(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (b *Block) subscribe(w http.ResponseWriter, r *http.Request) error {
+	if err := keyParams.CheckParams(r); err != nil {
+		return err
+	}
 	id, err := b.SubscribeApp(r.Context(), Request{Store: httpapi.Param(r, "store"), Keys: httpapi.QueryAll(r, "key"), Metadata: httpapi.Metadata(r)})
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 )
 
@@ -52,10 +53,15 @@ func (f flags) input(i int) *bool {
 	return f.Inputs[i].ScrubPII
 }
 
+var (
+	alpha1Form = jsonbody.New(jsonbody.Rules{}, flags{}, new(runtimev1.ConversationRequest))
+	alpha2Form = jsonbody.New(jsonbody.Rules{}, flags{}, new(runtimev1.ConversationRequestAlpha2), new(proto119.ConversationRequestAlpha2))
+)
+
 func (b *Block) converseAlpha1(w http.ResponseWriter, r *http.Request) error {
 	in := new(runtimev1.ConversationRequest)
 	var f flags
-	if err := httpapi.DecodeJSON(r, &f, httpapi.Into(in)); err != nil {
+	if err := httpapi.DecodeJSON(r, alpha1Form.Of(&f), httpapi.Into(in)); err != nil {
 		return err
 	}
 	in.Name, in.Metadata, in.ScrubPII = httpapi.Param(r, "name"), metadata(r, in.GetMetadata()), cmp.Or(f.ScrubPII, in.ScrubPII)
@@ -69,7 +75,7 @@ func (b *Block) converseAlpha1(w http.ResponseWriter, r *http.Request) error {
 func (b *Block) converseAlpha2(w http.ResponseWriter, r *http.Request) error {
 	in, more := new(runtimev1.ConversationRequestAlpha2), new(proto119.ConversationRequestAlpha2)
 	var f flags
-	if err := httpapi.DecodeJSON(r, &f, httpapi.Into(in), httpapi.Into(more)); err != nil {
+	if err := httpapi.DecodeJSON(r, alpha2Form.Of(&f), httpapi.Into(in), httpapi.Into(more)); err != nil {
 		return err
 	}
 	if err := proto119.Write(in, more); err != nil {

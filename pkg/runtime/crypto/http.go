@@ -19,6 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 )
 
 // group and subtleGroup are the names of the operations in the Configuration's spec.api.
@@ -149,13 +150,14 @@ func subtleRoute[In any, Request interface {
 	*In
 	proto.Message
 }, Response proto.Message](operation string, call func(context.Context, Request) (Response, error)) httpapi.Route {
+	form := jsonbody.New(jsonbody.Rules{}, Request(new(In)))
 	return httpapi.Route{
 		Methods: []string{http.MethodPost}, Path: "/v1.0-alpha1/subtlecrypto/{component}/" + strings.ToLower(operation), Group: subtleGroup, Version: "v1alpha1",
 		ErrorCategory: group, Name: "Subtle" + operation,
 		Handler: func(w http.ResponseWriter, r *http.Request) error {
 			in := Request(new(In))
 			var body json.RawMessage
-			if err := httpapi.DecodeJSON(r, &body, httpapi.Into(in)); err != nil {
+			if err := httpapi.DecodeJSON(r, form.Of(&body), httpapi.Into(in)); err != nil {
 				return err
 			}
 			m := in.ProtoReflect()

@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/joboptions"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 )
 
 const (
@@ -39,15 +40,23 @@ func (b *Block) Routes() []httpapi.Route {
 	return all
 }
 
+// ownFields are what the message of the request lacks: our additions, and the data with all digits of its numbers.
+type ownFields struct {
+	CollapseMissed bool            `json:"collapseMissed"`
+	Data           json.RawMessage `json:"data"`
+}
+
+var (
+	scheduleForm = jsonbody.New(jsonbody.Rules{Content: []string{"data"}}, ownFields{}, new(internalsv1.JobHTTPRequest))
+	listParams   = jsonbody.Params([]string{"prefix"})
+)
+
 func (b *Block) schedule(w http.ResponseWriter, r *http.Request) error {
 	var (
 		in   internalsv1.JobHTTPRequest
-		ours struct {
-			CollapseMissed bool            `json:"collapseMissed"`
-			Data           json.RawMessage `json:"data"`
-		}
+		ours ownFields
 	)
-	if err := httpapi.DecodeJSON(r, &ours, func(body []byte) error {
+	if err := httpapi.DecodeJSON(r, scheduleForm.Of(&ours), func(body []byte) error {
 		body, err := joboptions.NormalizeFailurePolicy(body)
 		if err != nil {
 			return err
@@ -84,6 +93,9 @@ func (b *Block) get(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (b *Block) list(w http.ResponseWriter, r *http.Request) error {
+	if err := listParams.CheckParams(r); err != nil {
+		return err
+	}
 	all, err := b.List(r.Context(), httpapi.Query(r, "prefix"))
 	if err != nil {
 		return err

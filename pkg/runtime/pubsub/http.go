@@ -9,6 +9,7 @@ import (
 	"github.com/dapr/components-contrib/contenttype"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
 
@@ -67,6 +68,8 @@ type bulkEntry struct {
 	Metadata    map[string]string `json:"metadata"`
 }
 
+var bulkForm = jsonbody.New(jsonbody.Rules{Needed: []string{"event"}}, bulkEntry{})
+
 func (b *Block) publishBulk(w http.ResponseWriter, r *http.Request) error {
 	pubsub := httpapi.Param(r, "pubsub")
 	topic := httpapi.Param(r, "topic")
@@ -79,7 +82,7 @@ func (b *Block) publishBulk(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	var list []bulkEntry
-	if err := json.Unmarshal(body, &list); err != nil {
+	if err := jsonbody.Unmarshal(r, body, bulkForm.Of(&list)); err != nil {
 		return errList(pubsub, topic, b.o.AppID, err)
 	}
 	query := httpapi.Metadata(r)

@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
@@ -272,9 +273,14 @@ func (b *Block) deadLetterConsumer(br *broker, topic string) (*consumer, error) 
 	return consumers[0], nil
 }
 
+var (
+	replayForm = jsonbody.New(jsonbody.Rules{Conditions: []string{"ids", "after"}, Guarded: true}, topicapi.Replay{})
+	purgeForm  = jsonbody.New(jsonbody.Rules{Conditions: []string{"onlyHeld"}, Guarded: true}, topicapi.Purge{})
+)
+
 func (b *Block) replay(r *http.Request, br *broker, in Inspector) (any, error) {
 	var req topicapi.Replay
-	if err := httpapi.DecodeJSON(r, &req); err != nil {
+	if err := httpapi.DecodeJSON(r, replayForm.Of(&req)); err != nil {
 		return nil, err
 	}
 	if err := b.checkRead(br, req.Topic); err != nil {
@@ -312,7 +318,7 @@ func (b *Block) replay(r *http.Request, br *broker, in Inspector) (any, error) {
 
 func (b *Block) purge(r *http.Request, br *broker, in Inspector) (any, error) {
 	var req topicapi.Purge
-	if err := httpapi.DecodeJSON(r, &req); err != nil {
+	if err := httpapi.DecodeJSON(r, purgeForm.Of(&req)); err != nil {
 		return nil, err
 	}
 	if err := b.checkRead(br, req.Topic); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
@@ -180,6 +181,8 @@ type saveBody struct {
 	} `json:"options"`
 }
 
+var saveForm = jsonbody.New(jsonbody.Rules{Needed: []string{"value"}}, saveBody{})
+
 // request returns the SaveRequest. Metadata in the URL's query takes precedence.
 func (s *saveBody) request(query map[string]string) SaveRequest {
 	value := s.Value
@@ -202,7 +205,7 @@ func (s *saveBody) request(query map[string]string) SaveRequest {
 
 func (b *Block) save(w http.ResponseWriter, r *http.Request, store string) error {
 	var body []saveBody
-	if err := b.decode(r, store, &body); err != nil {
+	if err := b.decode(r, store, saveForm.Of(&body)); err != nil {
 		return err
 	}
 	query := httpapi.Metadata(r)
@@ -273,13 +276,17 @@ func itemBodies(items []Item) ([]itemBody, error) {
 	return bodies, nil
 }
 
+type bulkGetBody struct {
+	Keys        []jsonkey.Key     `json:"keys"`
+	Parallelism int               `json:"parallelism"`
+	Metadata    map[string]string `json:"metadata"`
+}
+
+var bulkGetForm = jsonbody.New(jsonbody.Rules{Needed: []string{"keys"}}, bulkGetBody{})
+
 func (b *Block) bulkGet(w http.ResponseWriter, r *http.Request, store string) error {
-	var body struct {
-		Keys        []jsonkey.Key     `json:"keys"`
-		Parallelism int               `json:"parallelism"`
-		Metadata    map[string]string `json:"metadata"`
-	}
-	if err := b.decode(r, store, &body); err != nil {
+	var body bulkGetBody
+	if err := b.decode(r, store, bulkGetForm.Of(&body)); err != nil {
 		return err
 	}
 	metadata := merge(body.Metadata, httpapi.Metadata(r))
@@ -304,12 +311,18 @@ type operationBody struct {
 	Request   saveBody `json:"request"`
 }
 
+type transactionBody struct {
+	Operations []operationBody   `json:"operations"`
+	Metadata   map[string]string `json:"metadata"`
+}
+
+var transactionForm = jsonbody.New(jsonbody.Rules{
+	Needed: []string{"operations", "operations.request"}, NeededFor: map[string]string{"operations.request.value": "upsert"},
+}, transactionBody{})
+
 func (b *Block) transact(w http.ResponseWriter, r *http.Request, store string) error {
-	var body struct {
-		Operations []operationBody   `json:"operations"`
-		Metadata   map[string]string `json:"metadata"`
-	}
-	if err := b.decode(r, store, &body); err != nil {
+	var body transactionBody
+	if err := b.decode(r, store, transactionForm.Of(&body)); err != nil {
 		return err
 	}
 	query := httpapi.Metadata(r)
@@ -326,6 +339,9 @@ func (b *Block) transact(w http.ResponseWriter, r *http.Request, store string) e
 }
 
 func (b *Block) query(w http.ResponseWriter, r *http.Request) error {
+	if err := queryForm.CheckParams(r); err != nil {
+		return err
+	}
 	query, err := httpapi.ReadBody(r)
 	if err != nil {
 		return err
@@ -353,8 +369,13 @@ const (
 	maxKeys     = 1000
 )
 
+var keysParams = jsonbody.Params([]string{"prefix"}, "limit", "token")
+
 // keys lists keys. The protocol does not have this operation.
 func (b *Block) keys(w http.ResponseWriter, r *http.Request) error {
+	if err := keysParams.CheckParams(r); err != nil {
+		return err
+	}
 	limit := defaultKeys
 	if given := httpapi.Query(r, "limit"); given != "" {
 		var err error

@@ -2,10 +2,13 @@ package state
 
 import (
 	"context"
+	"encoding/json"
 	"strings"
 
 	contrib "github.com/dapr/components-contrib/state"
+	contribquery "github.com/dapr/components-contrib/state/query"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/jsonquery"
 )
@@ -37,10 +40,30 @@ func (b *Block) Query(ctx context.Context, storeName string, query []byte, metad
 		return Answer{}, errNoQueries(s.name)
 	case s.cipher != nil:
 		return Answer{}, errQueryEncrypted(s.name)
-	case finds:
+	}
+	if err := b.checkFields(query); err != nil {
+		return Answer{}, errMalformedQuery(err)
+	}
+	if finds {
 		return s.find(ctx, finder, query, metadata)
 	}
 	return s.queryAllApps(ctx, query, metadata)
+}
+
+var queryForm = jsonbody.New(jsonbody.Rules{
+	Conditions: []string{"filter", "sort", "page", "page.limit", "page.token"}, Needed: []string{"filter"},
+}, contribquery.QueryFields{})
+
+// checkFields applies queryForm. It is not left to the HTTP API, because a query is JSON over gRPC too.
+func (b *Block) checkFields(query []byte) error {
+	if !json.Valid(query) {
+		return nil // parsing it gives a better error
+	}
+	ignored, err := queryForm.Check(query)
+	for _, one := range ignored {
+		b.ignored.Warn("QueryState", one)
+	}
+	return err
 }
 
 // find asks again for as many results as it has left out, so that only the last page is short.

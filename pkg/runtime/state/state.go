@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -54,6 +55,7 @@ type Block struct {
 	stores           *component.Set[*store]
 	broker           Broker
 	spelling         *nearmiss.Checker
+	ignored          *jsonbody.Warner
 
 	actorsMu     sync.Mutex
 	actorsStore  string // the store that keeps actors' state
@@ -80,6 +82,7 @@ func New(o Options) *Block {
 		log:       telemetry.Scope(o.Log, "dapr.runtime.state"),
 		metrics:   newMetrics(o.Metrics, o.Namespace),
 	}
+	b.ignored = jsonbody.NewWarner(b.log)
 	b.spelling = nearmiss.New(b.log, nearmiss.Names{
 		Of: "the metadata of a state request", Exact: []string{"ttlInSeconds", "contentType", "partitionKey", "queryIndexName", projection},
 	})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
@@ -49,6 +50,9 @@ func (b *Block) operatorRoutes() []httpapi.Route {
 }
 
 func (b *Block) serveList(w http.ResponseWriter, r *http.Request) error {
+	if err := listParams.CheckParams(r); err != nil {
+		return err
+	}
 	asked, err := workflowapi.ParseQuery(r.URL.Query())
 	if err != nil {
 		return errInvalid(codeBadRequest, "%w", err)
@@ -97,9 +101,15 @@ func shorten(text string) string {
 	return strings.ToValidUTF8(text[:maxListedText], "") + "…"
 }
 
+var (
+	listParams = jsonbody.Params([]string{"status", "name", "createdAfter", "createdBefore"}, "limit", "token", "reindex")
+	startForm  = jsonbody.New(jsonbody.Rules{Content: []string{"input"}}, workflowapi.StartRequest{})
+	actionForm = jsonbody.New(jsonbody.Rules{Conditions: []string{"keepChildren"}, Content: []string{"data"}}, workflowapi.ActionRequest{})
+)
+
 func (b *Block) serveStart(w http.ResponseWriter, r *http.Request) error {
 	var in workflowapi.StartRequest
-	if err := httpapi.DecodeJSON(r, &in); err != nil {
+	if err := httpapi.DecodeJSON(r, startForm.Of(&in)); err != nil {
 		return err
 	}
 	req := &protos.CreateInstanceRequest{InstanceId: in.ID, Name: in.Name, Input: wrap(in.Input)}
@@ -160,7 +170,7 @@ func (b *Block) serveHistory(w http.ResponseWriter, r *http.Request) error {
 func (b *Block) serveAction(w http.ResponseWriter, r *http.Request) (err error) {
 	var in workflowapi.ActionRequest
 	if r.ContentLength != 0 {
-		if err := httpapi.DecodeJSON(r, &in); err != nil {
+		if err := httpapi.DecodeJSON(r, actionForm.Of(&in)); err != nil {
 			return err
 		}
 	}

@@ -34,7 +34,7 @@ func simplify(name string) string { return strings.ToLower(separators.Replace(na
 func resembles(name, known string) bool {
 	name, known = simplify(name), simplify(known)
 	hasSimilarLength := max(len(name)-len(known), len(known)-len(name)) <= 2
-	return slices.Contains(synonyms[known], name) || hasSimilarLength && nearest.IsTypo(name, known)
+	return slices.Contains(synonyms[known], name) || name == known+"es" || hasSimilarLength && nearest.IsTypo(name, known)
 }
 
 // endangered returns the field that the request would lose if an unknown field of an object were ignored, or nil.

@@ -18,7 +18,7 @@ import (
 // Rules say which ignored fields make a request invalid. A path has the JSON names of fields with dots between them,
 // and no positions in lists, such as "records.values". The path of the body is "".
 //
-// An unknown field whose value is empty never makes a request invalid, and null does not get a warning either.
+// An unknown field with an empty value is never taken for a condition, and one with null does not even get a warning.
 type Rules struct {
 	// Conditions are the paths of fields that restrict an operation. A field that resembles one is rejected anywhere in
 	// the body, and so is a repeated key in one.

@@ -50,6 +50,7 @@ func TestRejectedFields(t *testing.T) {
 		`{"filter": {"a": 1}, "FILTER": {}}`:                  `"filter" appears twice`,
 		`{"filter": {"AND": [{"a": 1, "\u0061": 2}]}}`:        `"filter.AND[0].a" appears twice`,
 		`{"operations": [{"request": {"filter": {"a": 1}}}]}`: `"operations[0].request.filter" is unknown: it belongs at the top level`,
+		`{"payload": ""}`:                                     `did you mean data?`,
 		`{"payload": 0}`:                                      `did you mean data?`,
 		`{"operations": [{"request": {}}, {"key": "k"}]}`:     `"operations[1].key" is unknown, and request is missing: it belongs in operations.request`,
 		`{"operations": [{"request": {}, "value": 1}]}`:       `"operations[0].value" is unknown: it belongs in operations.request`,

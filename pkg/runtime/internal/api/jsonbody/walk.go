@@ -61,8 +61,8 @@ func (w *walk) value(f *field, outer int) *Error {
 
 func (w *walk) object(f *field, outer int) *Error {
 	start := w.at
-	var present uint64 // by the index in f.fields
-	var unknown []string
+	var present uint64          // by the index in f.fields
+	var unknown, empty []string // the names of unknown fields, by their values
 	for w.at++; w.more(); {
 		key := w.unquoted()
 		i := f.index(key)
@@ -71,8 +71,10 @@ func (w *walk) object(f *field, outer int) *Error {
 			if e := w.unknown(f, name, value); e != nil {
 				return e
 			}
-			if !isEmpty(value) && !slices.Contains(unknown, name) {
-				unknown = append(unknown, name)
+			if !isEmpty(value) {
+				unknown = appendNew(unknown, name)
+			} else if string(value) != "null" {
+				empty = appendNew(empty, name)
 			}
 			continue
 		}
@@ -88,17 +90,24 @@ func (w *walk) object(f *field, outer int) *Error {
 			return within(known.name, e)
 		}
 	}
-	if unknown == nil {
+	if unknown == nil && empty == nil {
 		return nil
 	}
 	for i, known := range f.fields {
 		if present&(1<<i) == 0 {
-			if e := w.missing(known, unknown, outer); e != nil {
+			if e := w.missing(known, unknown, empty, outer); e != nil {
 				return e
 			}
 		}
 	}
 	return nil
+}
+
+func appendNew(names []string, name string) []string {
+	if slices.Contains(names, name) {
+		return names
+	}
+	return append(names, name)
 }
 
 func errRepeated(name string) *Error {
@@ -144,8 +153,11 @@ func (w *walk) unknown(in *field, name string, value []byte) *Error {
 }
 
 // missing returns an error if one of an object's unknown fields may be meant as the absent field f.
-func (w *walk) missing(f *field, unknown []string, outer int) *Error {
-	if f.role == plain || f.operation != "" && !strings.EqualFold(f.operation, w.operationAt(outer)) {
+func (w *walk) missing(f *field, unknown, empty []string, outer int) *Error {
+	if f.role == content && f.fields == nil { // an empty value is data too
+		unknown = slices.Concat(unknown, empty)
+	}
+	if f.role == plain || len(unknown) == 0 || f.operation != "" && !strings.EqualFold(f.operation, w.operationAt(outer)) {
 		return nil
 	}
 	for _, name := range unknown {
