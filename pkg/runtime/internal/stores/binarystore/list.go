@@ -3,13 +3,11 @@ package binarystore
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/base64"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
@@ -42,9 +40,9 @@ func (b *Block) List(ctx context.Context, l Listing) (Page, error) {
 		return Page{}, errMalformed(err)
 	}
 	prefix := s.prefix + l.Prefix
-	cursor, err := cursorOf(l.Token, prefix)
-	if err != nil {
-		return Page{}, errMalformed(err)
+	cursor, mistake := storeapi.Cursor(l.Token, prefix)
+	if mistake != nil {
+		return Page{}, errMalformed(fmt.Errorf("%w, with the same prefix", mistake))
 	}
 	limit := int(min(cmp.Or(l.PageSize, defaultPageSize), maxPageSize))
 	found, err := outbound.Call(ctx, s.target, opList, func(ctx context.Context) (Page, error) { return s.List(ctx, prefix, cursor, limit) })
@@ -52,7 +50,7 @@ func (b *Block) List(ctx context.Context, l Listing) (Page, error) {
 		return Page{}, errList(l.Store, err)
 	}
 
-	page := Page{Files: make([]Entry, 0, len(found.Files)), Warnings: found.Warnings, Next: tokenOf(found.Next, prefix)}
+	page := Page{Files: make([]Entry, 0, len(found.Files)), Warnings: found.Warnings, Next: storeapi.Token(found.Next, prefix)}
 	for _, file := range found.Files {
 		isDirectory := file.Size == 0 && strings.HasSuffix(file.Name, "/") // the consoles of object stores create these
 		if isDirectory || !strings.HasPrefix(file.Name, prefix) {
@@ -70,22 +68,4 @@ func (b *Block) List(ctx context.Context, l Listing) (Page, error) {
 		b.log.Warn("a listing of files is incomplete", "component", l.Store, "reason", warning)
 	}
 	return page, nil
-}
-
-// tokenOf returns the continuation token for a driver's cursor: a version, a checksum, and the cursor. The checksum keeps
-// a damaged token, or that of another listing, away from the store.
-func tokenOf(cursor, prefix string) string {
-	if cursor == "" {
-		return ""
-	}
-	sum := sha256.Sum256([]byte(prefix + "\x00" + cursor))
-	return fmt.Sprintf("1.%x.%s", sum[:8], base64.RawURLEncoding.EncodeToString([]byte(cursor)))
-}
-
-func cursorOf(token, prefix string) (string, error) {
-	cursor, err := base64.RawURLEncoding.DecodeString(token[strings.LastIndex(token, ".")+1:])
-	if err != nil || tokenOf(string(cursor), prefix) != token {
-		return "", errors.New("the continuation token does not belong to this listing: pass that of the previous page, with the same prefix")
-	}
-	return string(cursor), nil
 }
