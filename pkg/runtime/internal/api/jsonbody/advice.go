@@ -22,7 +22,7 @@ var synonyms = map[string][]string{
 	"documents":         {"docs"},
 	"records":           {"vectors", "points"},
 	"values":            {"vector", "embedding"},
-	"metadata":          {"meta"},
+	"metadata":          {"meta", "settings", "language"},
 	"data":              {"body", "payload", "value"},
 }
 

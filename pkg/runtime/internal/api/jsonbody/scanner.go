@@ -3,7 +3,6 @@ package jsonbody
 import (
 	"bytes"
 	"encoding/json"
-	"slices"
 )
 
 // scanner finds the keys in valid JSON without allocating. BenchmarkSave compares it with json.Decoder, whose tokens
@@ -106,26 +105,3 @@ func isEmpty(value []byte) bool {
 }
 
 func isCompound(value []byte) bool { return len(value) > 0 && (value[0] == '{' || value[0] == '[') }
-
-// CutList returns the items of the array in a field of an object, and the object with that array emptied. There are no
-// items if the JSON is invalid, has no such array, or has more than limit items in it.
-func CutList(object []byte, name string, limit int) (rest []byte, items [][]byte) {
-	s := scanner{text: object}
-	if !json.Valid(object) || s.peek() != '{' {
-		return nil, nil
-	}
-	for s.at++; s.more(); s.skip() {
-		if key := s.unquoted(); string(key) != name || s.peek() != '[' {
-			continue
-		}
-		s.at++
-		start := s.at
-		for s.more() {
-			if items = append(items, s.skip()); len(items) > limit {
-				return nil, nil
-			}
-		}
-		return slices.Concat(object[:start], object[s.at-1:]), items
-	}
-	return nil, nil
-}

@@ -134,16 +134,13 @@ func (d *decoder) unmarshal(r *http.Request, body []byte, in proto.Message) erro
 // left, or if the mistake is elsewhere.
 func (d *decoder) unmarshalEach(r *http.Request, body []byte, in proto.Message, whole error) (context.Context, error) {
 	rest, items := jsonbody.CutList(body, d.items.JSONName(), maxSifted)
-	if len(items) == 0 {
-		return nil, whole
-	}
-	if err := d.unmarshal(r, rest, in); err != nil {
+	if len(items) == 0 || d.unmarshal(r, rest, in) != nil {
 		return nil, whole
 	}
 	list, failures := in.ProtoReflect().Mutable(d.items).List(), make(undecodable)
 	for i, item := range items {
 		alone := in.ProtoReflect().New()
-		err := d.unmarshal(r, fmt.Appendf(nil, `{%q:[%s]}`, d.items.JSONName(), item), alone.Interface())
+		err := d.unmarshal(r, fmt.Appendf(nil, `{%q:[%s]}`, d.items.JSONName(), item.JSON), alone.Interface())
 		if err == nil {
 			list.Append(alone.Get(d.items).List().Get(0))
 			continue
@@ -154,10 +151,8 @@ func (d *decoder) unmarshalEach(r *http.Request, body []byte, in proto.Message, 
 			err = fmt.Errorf("%s[%d] cannot be decoded: %s", d.items.JSONName(), i, position.ReplaceAllString(err.Error(), ""))
 		}
 		failures[i] = err
-		var named struct{ ID string }
-		_ = json.Unmarshal(item, &named) // without a string as its ID, only the message identifies the item
 		placeholder := list.NewElement()
-		placeholder.Message().Set(d.items.Message().Fields().ByName("id"), protoreflect.ValueOfString(named.ID))
+		placeholder.Message().Set(d.items.Message().Fields().ByName("id"), protoreflect.ValueOfString(item.ID))
 		list.Append(placeholder)
 	}
 	if len(failures) == len(items) {

@@ -158,6 +158,7 @@ func TestABadRecordFailsAlone(t *testing.T) {
 		{`{"id": "bad", "values": [1], "metadata": {"by": "\ud83d"}}`, "bad", "records[1] cannot be decoded"},
 		{`{"id": "bad", "values": [1], "metadata": "text"}`, "bad", "records[1] cannot be decoded"},
 		{`{"id": "bad", "values": [1], "payload": "no base64!"}`, "bad", "records[1] cannot be decoded: invalid value for bytes field payload"},
+		{`{"values": [NaN, -Infinity], "id": "NaN"}`, "NaN", "records[1] cannot be decoded"},
 		{`{"id": "bad", "values": [null]}`, "bad", "records[1] cannot be decoded"},
 		{`{"id": "bad", "values": [1e99]}`, "bad", "records[1] cannot be decoded"},
 		{`{"id": "bad", "values": [1, 2]}`, "bad", "has 2 values"},
@@ -177,6 +178,7 @@ func TestABadRecordFailsAlone(t *testing.T) {
 		require.JSONEq(t, `{"records": [{"id": "a", "values": [1]}, {"id": "z", "values": [1]}]}`, a.call(200, "POST c/vectors/list", ""))
 	}
 	newAPI(t).rejects("POST c/vectors", `{"records": [{"id": "a", "values": [1]}], "options": 1}`, "line 1")
+	newAPI(t).rejects("POST c/vectors", `{"records": [{"id": "a", "values": [1]} {"id": "b", "values": [1]}]}`, "syntax error")
 }
 
 func TestDeleteByFilterInSeveralSteps(t *testing.T) {
