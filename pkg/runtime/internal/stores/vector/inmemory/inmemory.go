@@ -3,19 +3,21 @@ package inmemory
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/dapr/components-contrib/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/garbage"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/internal/exact"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/writequeue"
 )
+
+// queueShare divides maxMemory, to give the memory that queued writes may take.
+const queueShare = 4
 
 // collectionBytes is the memory of an empty collection, without its name.
 const collectionBytes = 300
@@ -24,7 +26,7 @@ type store struct {
 	log   *slog.Logger
 	limit exact.Limit
 	pacer *garbage.Pacer
-	queue *queue // nil without indexingDelay
+	queue *writequeue.Queue // nil without indexingDelay
 
 	mu          sync.RWMutex // a query does not hold it while it scans
 	collections map[string]*collection
@@ -51,22 +53,17 @@ func (s *store) Init(ctx context.Context, settings metadata.Base) (err error) {
 	if s.limit, err = exact.ParseLimit(maxMemory); err != nil {
 		return err
 	}
-	if setting, _ := settings.GetProperty("indexingDelay"); setting != "" {
-		delay, err := time.ParseDuration(setting)
-		if err != nil || delay < 0 {
-			return fmt.Errorf("indexingDelay is %q: use a duration such as 2s", setting)
-		}
-		if delay > 0 {
-			s.queue = startQueue(ctx, delay, int64(s.limit), s.log)
-		}
+	maxQueued := int64(s.limit)
+	if maxQueued > 0 {
+		maxQueued /= queueShare
 	}
-	return nil
+	delay, _ := settings.GetProperty("indexingDelay")
+	s.queue, err = writequeue.Start(ctx, s.log, delay, maxQueued)
+	return err
 }
 
 func (s *store) Close() error {
-	if s.queue != nil {
-		s.queue.close()
-	}
+	s.queue.Close()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.grow(-s.bytes)

@@ -27,14 +27,19 @@ func (s *store) write(ctx context.Context, name string, w storeapi.Write, bytes 
 	if err != nil {
 		return vector.Written{}, err
 	}
-	return s.queue.write(ctx, w, bytes, func() (vector.Written, error) {
+	var written vector.Written
+	done, err := s.queue.Write(ctx, w, bytes, func(context.Context) (refused int, err error) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if target.Collection == nil { // the write was accepted first, so it is deleted with the collection
-			return vector.Written{}, nil
+		if target.Collection != nil { // otherwise the write was accepted first, so it is deleted with the collection
+			written, err = counted(target)
 		}
-		return counted(target)
+		return len(written.Failed), err
 	})
+	if !done {
+		return vector.Written{Queued: err == nil}, err
+	}
+	return written, err
 }
 
 func (s *store) Upsert(ctx context.Context, name string, records []vector.Record, w storeapi.Write) (vector.Written, error) {
