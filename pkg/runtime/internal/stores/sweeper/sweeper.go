@@ -1,4 +1,4 @@
-// Package sweeper frees the space of deleted data in the background, so that a deletion of any size returns at once.
+// Package sweeper does a store's long work in the background and in short steps, such as freeing the space of deleted data.
 package sweeper
 
 import (
@@ -31,15 +31,16 @@ type Sweeper struct {
 	checked time.Time
 }
 
-// Start returns a Sweeper that is idle until Wake or Check. It runs until Close, whenever ctx ends.
-func Start(ctx context.Context, log *slog.Logger, step Step) *Sweeper {
+// Start returns a Sweeper that is idle until Wake or Check. It runs until Close, whenever ctx ends. work completes
+// the warning "The store cannot ...".
+func Start(ctx context.Context, log *slog.Logger, work string, step Step) *Sweeper {
 	s := &Sweeper{wake: make(chan struct{}, 1)}
 	ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	s.running.Go(func() {
 		for {
 			select {
 			case <-s.wake:
-				sweep(ctx, log, step)
+				sweep(ctx, log, work, step)
 			case <-ctx.Done():
 				return
 			}
@@ -49,7 +50,7 @@ func Start(ctx context.Context, log *slog.Logger, step Step) *Sweeper {
 }
 
 // sweep pauses for as long as a step has taken, which leaves at least half of the database's time to requests.
-func sweep(ctx context.Context, log *slog.Logger, step Step) {
+func sweep(ctx context.Context, log *slog.Logger, work string, step Step) {
 	retries := backoff.Doubling{First: time.Second, Longest: time.Minute, Jitter: true}
 	var logged string
 	for {
@@ -65,7 +66,7 @@ func sweep(ctx context.Context, log *slog.Logger, step Step) {
 			pause = retries.Next()
 			if err.Error() != logged {
 				logged = err.Error()
-				log.Warn("The store cannot look for deleted data or free its space, and keeps trying", "error", err)
+				log.Warn("The store cannot "+work+", and keeps trying", "error", err)
 			}
 		default:
 			retries.Reset()

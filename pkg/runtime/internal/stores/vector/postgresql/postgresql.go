@@ -83,7 +83,7 @@ func (s *store) Init(ctx context.Context, base metadata.Base) (err error) {
 	if err := pgschema.Prepare(ctx, s.pool, s.settings.TablePrefix, s.format()); err != nil {
 		return err
 	}
-	s.sweeper = sweeper.Start(ctx, s.log, s.sweep)
+	s.sweeper = sweeper.Start(ctx, s.log, "free the space of deleted vectors", s.sweep)
 	s.sweeper.Check()
 	return nil
 }

@@ -69,7 +69,7 @@ func (s *store) Init(ctx context.Context, settings metadata.Base) (err error) {
 		return err
 	}
 	s.replicas.pacer = garbage.PacerOf(ctx)
-	s.sweeper = sweeper.Start(ctx, s.log, s.sweep)
+	s.sweeper = sweeper.Start(ctx, s.log, "free the space of deleted vectors", s.sweep)
 	return nil
 }
 
