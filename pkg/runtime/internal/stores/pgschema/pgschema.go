@@ -37,6 +37,8 @@ type Format struct {
 	// Name and Version are stored in the table "formats". Tables with another version are refused.
 	Name    string
 	Version int
+	// Oldest is an older version that is accepted too, or 0. Its tables keep it, so older sidecars can still share them.
+	Oldest int
 	// Schema has the statements that create the tables.
 	Schema string
 	// Before prepares what the tables need. It runs at every start, in one sidecar at a time, and may be nil.
@@ -79,7 +81,7 @@ func (f Format) prepare(ctx context.Context, tx pgx.Tx, formats string) error {
 		if _, err = tx.Exec(ctx, f.Schema); err == nil {
 			_, err = tx.Exec(ctx, "INSERT INTO "+formats+" VALUES ($1, $2)", f.Name, f.Version)
 		}
-	case err == nil && version != f.Version:
+	case err == nil && version != f.Version && version != f.Oldest:
 		err = fmt.Errorf("the %s tables have version %d, and this sidecar reads version %d: upgrade the sidecar", f.Name, version, f.Version)
 	}
 	return err

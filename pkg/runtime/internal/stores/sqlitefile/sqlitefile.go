@@ -36,6 +36,9 @@ type Format struct {
 	Version int
 	// Schema has the statements that create the tables.
 	Schema string
+	// Additions has the older versions that are accepted too, with statements that add to them what they lack. Those run
+	// whenever a sidecar opens the file. It keeps its version, so older sidecars can still share it.
+	Additions map[int]string
 	// Shrinks makes a file that this store creates ready for Shrink.
 	Shrinks bool
 }
@@ -170,6 +173,8 @@ func (f *File) prepare(ctx context.Context) (err error) {
 			if _, err = tx.ExecContext(ctx, f.format.Schema); err == nil {
 				_, err = tx.ExecContext(ctx, "INSERT INTO dapr_formats VALUES (?, ?)", f.format.Name, f.format.Version)
 			}
+		case err == nil && f.format.Additions[version] != "":
+			_, err = tx.ExecContext(ctx, f.format.Additions[version])
 		case err == nil && version != f.format.Version:
 			err = fmt.Errorf("its %s tables have version %d, and this sidecar reads version %d: upgrade the sidecar", f.format.Name, version, f.format.Version)
 		}
