@@ -1,0 +1,129 @@
+package inverted
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/analysis"
+)
+
+const (
+	// maxCorrected limits the words of a query that are replaced, and maxReplacements the replacements of each.
+	maxCorrected    = 16
+	maxReplacements = 32
+	// A word needs this many letters for one edit, and for two.
+	oneEditLetters = 4
+	twoEditLetters = 8
+)
+
+// vocabularyKeys returns the keys under which a folded word is listed. One edit rarely changes both of them.
+func vocabularyKeys(word string) []string {
+	letters := []rune(word)
+	if len(letters) < 2 {
+		return nil
+	}
+	return []string{beginningMark + string(letters[:2]), endingMark + string(letters[len(letters)-2:])}
+}
+
+func isVocabulary(key []byte) bool {
+	return bytes.HasPrefix(key, []byte(beginningMark)) || bytes.HasPrefix(key, []byte(endingMark))
+}
+
+// vocabulary returns the folded words of the segment by their keys.
+func (b *builder) vocabulary() map[string][]string {
+	lists := make(map[string][]string)
+	seen := make(map[string]bool)
+	for t := range b.terms {
+		if word := analysis.Fold(t.form); !seen[word] && analysis.IsWord(word) {
+			seen[word] = true
+			for _, key := range vocabularyKeys(word) {
+				lists[key] = append(lists[key], word)
+			}
+		}
+	}
+	return lists
+}
+
+// correct scores the replacements of words: the index's words that begin with one, or else those within one edit, or
+// else those within two.
+func (s *scorer) correct(ctx context.Context, words []word) error {
+	words = slices.DeleteFunc(slices.Clone(words), func(w word) bool { return !analysis.IsWord(w.form) })
+	words = words[:min(len(words), maxCorrected)]
+	var keys []string
+	for _, w := range words {
+		keys = append(keys, vocabularyKeys(analysis.Fold(w.form))...)
+	}
+	vocabulary, err := s.lookup(ctx, keys)
+	if err != nil {
+		return err
+	}
+	hadMatches := s.Len() > 0
+	for _, w := range words {
+		for _, replacements := range similar(analysis.Fold(w.form), vocabulary) {
+			replaced := word{weight: w.weight * replacedWeight}
+			for _, text := range replacements {
+				replaced.stems = append(replaced.stems, s.analyzer.Stems(text)...)
+			}
+			unknown, err := s.score(ctx, []word{replaced})
+			if err != nil {
+				return err
+			}
+			if len(unknown) == 0 && (hadMatches || s.Len() > 0) {
+				break
+			}
+		}
+	}
+	return nil
+}
+
+// similar returns the words that begin with a folded word, those within one edit, and those within two. Of each, it
+// keeps the shortest.
+func similar(word string, vocabulary map[string][]list) (groups [3][]string) {
+	letters := []rune(word)
+	edits := 0
+	switch {
+	case len(letters) >= twoEditLetters:
+		edits = 2
+	case len(letters) >= oneEditLetters:
+		edits = 1
+	}
+	for _, key := range vocabularyKeys(word) {
+		for _, l := range vocabulary[key] {
+			for other := range strings.SplitSeq(string(l.data), " ") {
+				if strings.HasPrefix(other, word) {
+					groups[0] = append(groups[0], other)
+					continue
+				}
+				difference := utf8.RuneCountInString(other) - len(letters)
+				for n := max(1, difference, -difference); n <= edits; n++ {
+					if withinEdits(letters, []rune(other), n) {
+						groups[n] = append(groups[n], other)
+						break
+					}
+				}
+			}
+		}
+	}
+	for i, group := range groups {
+		slices.SortFunc(group, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
+		group = slices.Compact(group)
+		groups[i] = group[:min(len(group), maxReplacements)]
+	}
+	return groups
+}
+
+// withinEdits reports whether at most n insertions, deletions, substitutions or swaps of neighbours turn a into b.
+func withinEdits(a, b []rune, n int) bool {
+	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	if len(a) == 0 || len(b) == 0 || n == 0 {
+		return len(a)+len(b) <= n
+	}
+	swapped := len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0]
+	return withinEdits(a[1:], b[1:], n-1) || withinEdits(a[1:], b, n-1) || withinEdits(a, b[1:], n-1) || swapped && withinEdits(a[2:], b[2:], n-1)
+}

@@ -1,0 +1,146 @@
+package inverted
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
+)
+
+// keysAtOnce bounds the pages that a query holds in memory.
+const keysAtOnce = 64
+
+// reader reads the segments for one query. It numbers the documents of all segments consecutively.
+type reader struct {
+	*Index
+
+	// bases has the number of each segment's first document, and codes the length code of each document.
+	bases  []int32
+	codes  []byte
+	buffer []posting
+}
+
+// list is an entry with the segment that it is from.
+type list struct {
+	entry
+
+	segment int
+}
+
+func (ix *Index) newReader(ctx context.Context) (*reader, error) {
+	r := &reader{Index: ix}
+	var numbers []int64
+	size := 0
+	for _, s := range ix.Segments {
+		numbers = append(numbers, s.lengthsPage())
+		size += s.Size
+	}
+	pages, err := ix.read(ctx, numbers)
+	if err != nil {
+		return nil, err
+	}
+	r.codes = make([]byte, 0, size)
+	for _, s := range ix.Segments {
+		if len(pages[s.lengthsPage()]) != s.Size {
+			return nil, errDamaged
+		}
+		r.bases = append(r.bases, int32(len(r.codes))) //nolint:gosec // the memory for more would be missing first
+		r.codes = append(r.codes, pages[s.lengthsPage()]...)
+	}
+	return r, nil
+}
+
+// lookup returns the entries of some keys in all segments, with one read.
+func (r *reader) lookup(ctx context.Context, keys []string) (map[string][]list, error) {
+	keys = slices.Compact(slices.Sorted(slices.Values(keys)))
+	var numbers []int64
+	for _, s := range r.Segments {
+		for _, key := range keys {
+			numbers = append(numbers, s.bucketOf(key))
+		}
+	}
+	slices.Sort(numbers)
+	pages, err := r.read(ctx, slices.Compact(numbers))
+	if err != nil {
+		return nil, err
+	}
+	lists := make(map[string][]list, len(keys))
+	for i, s := range r.Segments {
+		for _, key := range keys {
+			err := eachEntry(pages[s.bucketOf(key)], func(e entry) error {
+				if string(e.key) == key {
+					lists[key] = append(lists[key], list{entry: e, segment: i})
+				}
+				return nil
+			})
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return lists, nil
+}
+
+// postingsOf decodes a list. The result is valid until the next call.
+func (r *reader) postingsOf(l list) (base int32, _ []posting, err error) {
+	r.buffer, err = decodePostings(r.buffer, l.data, r.Segments[l.segment].Size)
+	return r.bases[l.segment], r.buffer, err
+}
+
+// narrow returns the documents that can pass a filter, judged by its comparisons for equality. nil stands for all.
+// exact says that all of them do pass.
+func (r *reader) narrow(ctx context.Context, e *filter.Expr) (passing []bool, exact bool, err error) {
+	switch {
+	case e == nil:
+		return nil, true, nil
+	case e.Op == filter.In:
+		passing, err = r.withValues(ctx, fieldAt(e.Path), e.Values)
+		return passing, true, err
+	case e.Op != filter.And && e.Op != filter.Or:
+		return nil, false, nil
+	}
+	exact = true
+	for _, child := range e.Children {
+		other, otherIsExact, err := r.narrow(ctx, child)
+		if err != nil || other == nil && e.Op == filter.Or {
+			return nil, false, err
+		}
+		exact = exact && otherIsExact
+		if passing == nil {
+			passing = other
+			continue
+		}
+		for document, passes := range other {
+			if decides := passes == (e.Op == filter.Or); decides {
+				passing[document] = passes
+			}
+		}
+	}
+	return passing, exact, nil
+}
+
+func (r *reader) withValues(ctx context.Context, f field, values []any) ([]bool, error) {
+	passing := make([]bool, len(r.codes))
+	for values := range slices.Chunk(values, keysAtOnce) {
+		var keys []string
+		for _, value := range values {
+			keys = append(keys, f.valueKey(value))
+		}
+		found, err := r.lookup(ctx, keys)
+		if err != nil {
+			return nil, err
+		}
+		for _, lists := range found {
+			for _, l := range lists {
+				base, postings, err := r.postingsOf(l)
+				if err != nil {
+					return nil, err
+				}
+				for _, p := range postings {
+					passing[base+p.ordinal] = true
+				}
+			}
+		}
+	}
+	return passing, nil
+}
