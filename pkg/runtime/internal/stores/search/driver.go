@@ -129,7 +129,6 @@ type Hit struct {
 	Document
 	// Score is higher for a better match.
 	Score float64
-	// Highlights has the text of fields by their dotted names, with <em> around the matches. If it is nil, the block
-	// marks the words of the query itself.
+	// Highlights has the text of fields by their dotted names, with <em> around the matches.
 	Highlights map[string]string
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/fulltext"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
@@ -50,14 +49,10 @@ func (s *store) search(ctx context.Context, in *proto119.SearchRequestAlpha1) (*
 	}
 	for _, hit := range page.Hits {
 		m := &proto119.SearchHit{Document: hit.message(given.GetIncludeContent()), Score: hit.Score, Highlights: hit.Highlights}
-		if m.Highlights == nil && len(q.HighlightFields) > 0 {
-			m.Highlights, err = highlight(hit.Content, q)
-		}
-		if err == nil && len(returned) > 0 {
-			m.Document.Content, err = project(hit.Content, returned)
-		}
-		if err != nil {
-			return nil, storeapi.FromDriver(fmt.Errorf("the stored document %q: %w", hit.ID, err))
+		if len(returned) > 0 {
+			if m.Document.Content, err = project(hit.Content, returned); err != nil {
+				return nil, storeapi.FromDriver(fmt.Errorf("the stored document %q: %w", hit.ID, err))
+			}
 		}
 		out.Hits = append(out.Hits, m)
 	}
@@ -129,22 +124,6 @@ func tokenPrefix(in *proto119.SearchRequestAlpha1) string {
 	encoded, _ := proto.MarshalOptions{Deterministic: true}.Marshal(query) // it was decoded from a request
 	sum := sha256.Sum256(append([]byte(in.GetIndex()+"\x00"), encoded...))
 	return fmt.Sprintf("1.%x.", sum[:8])
-}
-
-func highlight(content []byte, q Query) (map[string]string, error) {
-	var fields map[string]any
-	if err := json.Unmarshal(content, &fields); err != nil {
-		return nil, err
-	}
-	words := fulltext.Words(q.Text)
-	highlights := make(map[string]string)
-	for _, path := range q.HighlightFields {
-		value, _ := filter.Lookup(fields, path)
-		if text := fulltext.Text(value); text != "" {
-			highlights[strings.Join(path, ".")] = fulltext.Highlight(text, words)
-		}
-	}
-	return highlights, nil
 }
 
 // project returns an object with only the fields at the paths. Numbers keep all their digits.

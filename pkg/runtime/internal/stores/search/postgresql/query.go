@@ -5,64 +5,64 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/legacy"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/sqlsearch"
 )
 
-// scores ranks the documents of the index $1 that match one of the terms $2. ts_rank does not know how rare a word is,
-// so each rank is weighted as in BM25, by the share of the matching documents that have the word.
-const scores = `WITH ranks AS (
-		SELECT id, word, ts_rank(tokens, term, 1) AS rank, count(*) OVER (PARTITION BY word) AS frequency
-		FROM unnest($2::text[]::tsquery[]) WITH ORDINALITY terms (term, word) JOIN {documents} ON tokens @@ term WHERE index_n = $1
-	), scores AS (
-		SELECT id, sum(rank * ln(((SELECT count(DISTINCT id) FROM ranks) + 1) / (frequency + 0.5)::float8) ORDER BY word) AS score FROM ranks GROUP BY id
-	) `
+const (
+	// withSlots has the documents in the slots $2. Each LIMIT keeps the planner from reading a whole table.
+	withSlots = `(SELECT d.*, (position - 1)::float8 AS score FROM unnest($2::bigint[]) WITH ORDINALITY wanted (slot, position),
+		LATERAL (SELECT id FROM {slots} WHERE index_n = $1 AND slot = wanted.slot LIMIT 1) s,
+		LATERAL (SELECT * FROM {documents} WHERE index_n = $1 AND id = s.id LIMIT 1) d)`
+	// withWords ranks the documents that match one of the legacy terms $2. ts_rank does not know how rare a word is, so
+	// each rank is weighted as in BM25, by the share of the matching documents that have the word.
+	withWords = `(WITH ranks AS (
+			SELECT id, word, ts_rank(tokens, term, 1) AS rank, count(*) OVER (PARTITION BY word) AS frequency
+			FROM unnest($2::text[]::tsquery[]) WITH ORDINALITY terms (term, word) JOIN {documents} ON tokens @@ term WHERE index_n = $1
+		), scores AS (
+			SELECT id, sum(rank * ln(((SELECT count(DISTINCT id) FROM ranks) + 1) / (frequency + 0.5)::float8) ORDER BY word) AS score FROM ranks GROUP BY id
+		) SELECT * FROM scores JOIN {documents} USING (id))`
+	withWordsUnranked = "(SELECT * FROM {documents} WHERE tokens @@ ANY ($2::text[]::tsquery[]))"
+	all               = "(SELECT *, 0::float8 AS score FROM {documents})"
+)
 
-// Search implements search.Driver.
-func (s *store) Search(ctx context.Context, index string, q search.Query) (search.Page, error) {
-	words, all, err := sqlsearch.Words(q)
-	if err != nil {
-		return search.Page{}, err
+func (t tables) Select(ctx context.Context, s sqlsearch.Selection, do sqlsearch.Each) error {
+	from, args := t.clauses(s, withWords)
+	order, args := orderBy(s.Sort, args)
+	switch {
+	case s.Words != nil:
+		order += "score DESC, "
+	case s.Slots != nil && s.Ranked:
+		order += "score, "
 	}
-	n, err := s.number(ctx, index)
-	if err != nil {
-		return search.Page{}, err
-	}
-	args := []any{n}
-	ranked, matching, order := "SELECT id, content, metadata, 0::float8 FROM {documents} d", "", "id"
-	if !all {
-		terms := make([]string, len(words))
-		for i, word := range words {
-			terms[i] = strings.Join(sqlsearch.Terms(word, q.SearchFields, "'", ":*"), " | ")
+	args = append(args, s.Limit, s.Offset)
+	return t.each(ctx, do, fmt.Sprintf("SELECT id, content, metadata, score %s ORDER BY %s id LIMIT $%d OFFSET $%d", from, order, len(args)-1, len(args)), args...)
+}
+
+func (t tables) Count(ctx context.Context, s sqlsearch.Selection) (count int, err error) {
+	from, args := t.clauses(s, withWordsUnranked)
+	query := fmt.Sprintf("SELECT count(*) FROM (SELECT %s LIMIT nullif(%d, 0)) counted", from, s.Limit)
+	err = t.tx.QueryRow(ctx, t.names.Replace(query), args...).Scan(&count)
+	return count, err
+}
+
+// clauses returns the clauses FROM and WHERE of a selection, in which d is the document.
+func (t tables) clauses(s sqlsearch.Selection, ifWords string) (from string, args []any) {
+	source, args := all, []any{t.n}
+	switch {
+	case s.Slots != nil:
+		source, args = withSlots, append(args, s.Slots)
+	case s.Words != nil:
+		terms := make([]string, len(s.Words))
+		for i, word := range s.Words {
+			terms[i] = strings.Join(legacy.Terms(word, s.Fields, "'", ":*"), " | ")
 		}
-		args = append(args, terms)
-		ranked = scores + "SELECT id, content, metadata, score FROM scores JOIN {documents} d USING (id)"
-		matching = " AND tokens @@ ANY ($2::text[]::tsquery[])"
-		order = "score DESC, id"
+		source, args = ifWords, append(args, terms)
 	}
-	condition, args := filter.Postgres(q.Filter, "d.fields", args)
-	where := " WHERE index_n = $1 AND " + condition
-	sorted, allArgs := orderBy(q.Sort, args)
-	allArgs = append(allArgs, q.Limit+1, q.Offset)
-	rows, err := s.pool.Query(ctx, s.sql(fmt.Sprintf("%s ORDER BY %s LIMIT $%d OFFSET $%d", ranked+where, sorted+order, len(allArgs)-1, len(allArgs))), allArgs...)
-	if err != nil {
-		return search.Page{}, err
-	}
-	var reader sqlsearch.Reader
-	hits, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (hit search.Hit, err error) {
-		hit.Document, err = reader.Scan(row, &hit.Score)
-		return hit, err
-	})
-	if err != nil {
-		return search.Page{}, err
-	}
-	return sqlsearch.Page(q, hits, func(total *int) error {
-		count := fmt.Sprintf("SELECT count(*) FROM (SELECT FROM {documents} d%s LIMIT %d) counted", where+matching, sqlsearch.MaxCounted)
-		return s.pool.QueryRow(ctx, s.sql(count), args...).Scan(total)
-	})
+	condition, args := filter.Postgres(s.Filter, "d.fields", args)
+	return "FROM " + source + " d WHERE index_n = $1 AND " + condition, args
 }
 
 // orderBy returns the sort keys, each with a comma behind it.

@@ -2,6 +2,7 @@ package searchtest
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
@@ -17,8 +18,13 @@ import (
 func RunOwn(t *testing.T, d search.Driver) {
 	const index, odd = `x"; DROP TABLE 'é' --`, `k"'\ [0]`
 	ctx := t.Context()
-	require.Equal(t, codes.InvalidArgument, status.Code(d.CreateIndex(ctx, index, map[string]string{"stopWords": "the"})))
-	require.NoError(t, d.CreateIndex(ctx, index, settings))
+	t.Run("relevance", func(t *testing.T) { relevance(t, d) })
+	t.Run("fields", func(t *testing.T) { fields(t, d) })
+	t.Run("filters", func(t *testing.T) { filters(t, d) })
+
+	given := maps.Clone(settings)
+	given["forAnotherEngine"] = "ignored"
+	require.NoError(t, d.CreateIndex(ctx, index, given))
 	info, err := d.GetIndex(ctx, index)
 	require.NoError(t, err)
 	require.Equal(t, settings, info.Properties)
@@ -49,15 +55,13 @@ func RunOwn(t *testing.T, d search.Driver) {
 	put(t, d, index, many...)
 	page, err := d.Search(ctx, index, search.Query{Text: "many", Limit: 1})
 	require.NoError(t, err)
-	require.Equal(t, proto119.TotalHitsRelation_TOTAL_HITS_RELATION_LOWER_BOUND, page.Relation)
-	require.EqualValues(t, 1000, page.Total)
-	widest := search.Query{Text: strings.Join(strings.Fields(text)[:127], " ") + " refund", SearchFields: [][]string{{"text"}}}
+	require.Equal(t, proto119.TotalHitsRelation_TOTAL_HITS_RELATION_EXACT, page.Relation)
+	require.EqualValues(t, 1100, page.Total)
+	widest := search.Query{Text: text[:4000] + " refund", SearchFields: [][]string{{"text"}}}
 	for i := range 15 {
 		widest.SearchFields = append(widest.SearchFields, []string{fmt.Sprint("field", i)})
 	}
 	require.Equal(t, []string{odd}, find(t, d, index, widest), "the most words in the most fields")
-	for _, q := range []search.Query{{Native: object{}, Limit: 1}, {Text: text, Limit: 1}} {
-		_, err = d.Search(ctx, index, q)
-		require.Equal(t, codes.InvalidArgument, status.Code(err))
-	}
+	_, err = d.Search(ctx, index, search.Query{Native: object{}, Limit: 1})
+	require.Equal(t, codes.InvalidArgument, status.Code(err))
 }

@@ -1,64 +1,56 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
-	"database/sql"
 	"fmt"
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/legacy"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/sqlsearch"
 )
 
-// Search implements search.Driver. The score is that of BM25.
-func (s *store) Search(ctx context.Context, index string, q search.Query) (page search.Page, err error) {
-	words, all, err := sqlsearch.Words(q)
-	if err != nil {
-		return page, err
-	}
-	columns, from, args := matches(q, words, all)
-	order, allArgs := orderBy(q.Sort, args)
-	if len(words) > 0 {
+func (t tables) Select(ctx context.Context, s sqlsearch.Selection, do sqlsearch.Each) error {
+	score, from, args := clauses(s)
+	order, args := orderBy(s.Sort, args)
+	switch {
+	case s.Words != nil:
 		order += "score DESC, "
+	case s.Slots != nil && s.Ranked:
+		order += "score, "
 	}
-	// The inner query ranks the matches, so that only the content of one page is read.
-	query := fmt.Sprintf(`SELECT id, content, metadata, score FROM (SELECT %s %s ORDER BY %[3]s hit LIMIT %d OFFSET %d)
-		CROSS JOIN {documents} d ON d.n = hit ORDER BY %[3]s hit`, columns, from, order, q.Limit+1, q.Offset)
-	count := fmt.Sprintf("SELECT count(*) FROM (SELECT 1 %s LIMIT %d)", from, sqlsearch.MaxCounted)
-	err = within(ctx, s.file.Read, index, func(t tables) error {
-		var reader sqlsearch.Reader
-		var hits []search.Hit
-		err := t.each(ctx, query, allArgs, func(rows *sql.Rows) (err error) {
-			var hit search.Hit
-			hit.Document, err = reader.Scan(rows, &hit.Score)
-			hits = append(hits, hit)
-			return err
-		})
-		if err == nil {
-			page, err = sqlsearch.Page(q, hits, func(total *int) error { return t.QueryRowContext(ctx, t.sql(count), args...).Scan(total) })
-		}
-		return err
-	})
-	return page, err
+	// The inner query orders the documents, so that only the content of one page is read.
+	query := fmt.Sprintf(`SELECT id, content, metadata, score FROM (SELECT d.n AS hit, %s AS score %s ORDER BY %[3]s hit LIMIT %d OFFSET %d)
+		CROSS JOIN {documents} d ON d.n = hit ORDER BY %[3]s hit`, score, from, order, s.Limit, s.Offset)
+	return t.each(ctx, do, query, args...)
 }
 
-// matches returns the columns hit and score, and the clauses FROM and WHERE.
-func matches(q search.Query, words []string, all bool) (columns, from string, args []any) {
-	condition, args := filter.SQLite(q.Filter, "d.fields", nil)
-	if len(words) == 0 {
-		return "d.n AS hit, 0 AS score", fmt.Sprintf("FROM {documents} d WHERE %t AND %s", all, condition), args
+func (t tables) Count(ctx context.Context, s sqlsearch.Selection) (count int, err error) {
+	_, from, args := clauses(s)
+	query := fmt.Sprintf("SELECT count(*) FROM (SELECT 1 %s LIMIT %d)", from, cmp.Or(s.Limit, -1))
+	err = t.tx.QueryRowContext(ctx, t.sql(query), args...).Scan(&count)
+	return count, err
+}
+
+// clauses returns the last column of a selection, and its clauses FROM and WHERE, in which d is the document.
+func clauses(s sqlsearch.Selection) (score, from string, args []any) {
+	condition, args := filter.SQLite(s.Filter, "d.fields", nil)
+	switch {
+	case s.Slots != nil:
+		args = append(args, sqlsearch.JSON(s.Slots))
+		return "wanted_slot.key", fmt.Sprintf(`FROM json_each(?%d) wanted_slot CROSS JOIN search_slots s ON s.index_n = {n} AND s.slot = wanted_slot.value
+			CROSS JOIN {documents} d ON d.id = s.id WHERE %s`, len(args), condition), args
+	case s.Words != nil:
+		var terms []string
+		for _, word := range s.Words {
+			terms = append(terms, legacy.Terms(word, s.Fields, `"`, "*")...)
+		}
+		args = append(args, strings.Join(terms, " OR "))
+		return "-bm25({words})", fmt.Sprintf("FROM {words} CROSS JOIN {documents} d ON d.n = {words}.rowid WHERE {words} MATCH ?%d AND %s", len(args), condition), args
 	}
-	var terms []string
-	for _, word := range words {
-		terms = append(terms, sqlsearch.Terms(word, q.SearchFields, `"`, "*")...)
-	}
-	args = append(args, strings.Join(terms, " OR "))
-	from = "FROM {words}"
-	if q.Filter != nil || len(q.Sort) > 0 {
-		from += " CROSS JOIN {documents} d ON d.n = {words}.rowid"
-	}
-	return "{words}.rowid AS hit, -bm25({words}) AS score", fmt.Sprintf("%s WHERE {words} MATCH ?%d AND %s", from, len(args), condition), args
+	return "0", "FROM {documents} d WHERE " + condition, args
 }
 
 // orderBy returns the sort keys, each with a comma behind it.

@@ -1,28 +1,33 @@
-// Package fulltext splits text into words, for the drivers that keep their index in a SQL database. So they all find
-// the same documents, and no character of the user's text reaches the database's query language.
+// Package legacy has the tokens of the first format of the SQL search stores. Older sidecars search only these, and a
+// newer one searches them while it rebuilds an index. They are stored, so they must not change.
 //
-// A token has only letters, digits, marks and underscores. The tokens are stored, so a change of them needs a new
-// version of the drivers' formats.
-package fulltext
+// A token has only letters, digits, marks and underscores, so no character of the user's text reaches the database's
+// query language.
+package legacy
 
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"html"
 	"iter"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/inverted"
 )
 
-// maxWordBytes is how much of a word counts.
-const maxWordBytes = 64
+const (
+	// maxWordBytes is how much of a word counts.
+	maxWordBytes = 64
+	// maxWords limits the different words of a query.
+	maxWords = 128
+)
 
 func inWord(r rune) bool { return unicode.IsLetter(r) || unicode.IsNumber(r) || unicode.IsMark(r) }
 
@@ -65,7 +70,7 @@ func fold(word string) string {
 }
 
 // Words returns the different words of a query, folded and sorted.
-func Words(text string) []string {
+func Words(text string) ([]string, error) {
 	var words []string
 	for start, end := range spans(text) {
 		if word := fold(text[start:end]); word != "" {
@@ -73,7 +78,10 @@ func Words(text string) []string {
 		}
 	}
 	slices.Sort(words)
-	return slices.Compact(words)
+	if words = slices.Compact(words); len(words) > maxWords {
+		return nil, status.Errorf(codes.InvalidArgument, "the text has %d different words, and the limit is %d until the index is rebuilt", len(words), maxWords)
+	}
+	return words, nil
 }
 
 // Tokens calls add twice for each word in the strings and numbers of a document: with the word, and with the word
@@ -95,7 +103,7 @@ func tokens(value any, field string, depth int, add func(string)) {
 			tokens(element, field, depth, add)
 		}
 	default:
-		text := Text(value)
+		text := inverted.Text(value)
 		for start, end := range spans(text) {
 			if word := fold(text[start:end]); word != "" {
 				add(word)
@@ -105,48 +113,24 @@ func tokens(value any, field string, depth int, add func(string)) {
 	}
 }
 
-// InField returns the prefix of the tokens that a word has in a field, and in the fields below it.
-func InField(word string, path []string) string {
-	word += "_"
-	for _, key := range path {
-		word += digest(key)
+// Terms returns the alternatives that match a word in some fields and below them, in quotes. prefix is what the database
+// writes behind a prefix.
+func Terms(word string, fields [][]string, quote, prefix string) []string {
+	if len(fields) == 0 {
+		return []string{quote + word + quote}
 	}
-	return word
+	terms := make([]string, len(fields))
+	for i, path := range fields {
+		term := word + "_"
+		for _, key := range path {
+			term += digest(key)
+		}
+		terms[i] = quote + term + quote + prefix
+	}
+	return terms
 }
 
 func digest(key string) string {
 	sum := sha256.Sum256([]byte(key))
 	return hex.EncodeToString(sum[:4])
-}
-
-// Text returns a string or a number as text, the elements of an array with commas, and "" for other values.
-func Text(value any) string {
-	switch v := value.(type) {
-	case string:
-		return v
-	case float64:
-		return strconv.FormatFloat(v, 'f', -1, 64)
-	case []any:
-		var parts []string
-		for _, element := range v {
-			if text := Text(element); text != "" {
-				parts = append(parts, text)
-			}
-		}
-		return strings.Join(parts, ", ")
-	}
-	return ""
-}
-
-// Highlight returns text as HTML, with <em> around the words, which are a result of Words.
-func Highlight(text string, words []string) string {
-	var b strings.Builder
-	done := 0
-	for start, end := range spans(text) {
-		if _, found := slices.BinarySearch(words, fold(text[start:end])); found {
-			b.WriteString(html.EscapeString(text[done:start]) + "<em>" + text[start:end] + "</em>")
-			done = end
-		}
-	}
-	return b.String() + html.EscapeString(text[done:])
 }
