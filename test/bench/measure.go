@@ -160,9 +160,6 @@ func (b *bench) measure(ctx context.Context) (_ *report, err error) {
 	if err := b.measureTenants(ctx, r); err != nil {
 		return nil, err
 	}
-	if err := b.measureSearch(ctx, r); err != nil {
-		return nil, err
-	}
 	if err := b.measureCheck(ctx, r); err != nil {
 		return nil, err
 	}

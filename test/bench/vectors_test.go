@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"encoding/binary"
 	"flag"
@@ -10,11 +9,9 @@ import (
 	"math"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -139,32 +136,11 @@ func littleEndian(values []float32) []byte {
 }
 
 // startNumPy returns a function that asks nearest.py.
-func startNumPy(b *testing.B, vectors [][]float32) func(b *testing.B, query, tenant int) (time.Duration, []string) {
+func startNumPy(b *testing.B, vectors [][]float32) func(b *testing.B, queryAndTenant ...any) (time.Duration, []string) {
 	b.Helper()
 	file := filepath.Join(b.TempDir(), "vectors")
 	require.NoError(b, os.WriteFile(file, littleEndian(slices.Concat(vectors...)), 0o600))
-	cmd := exec.Command("../../.cache/python/bench/bin/python", "nearest.py", file, strconv.Itoa(vectorDimensions), strconv.Itoa(*vectorCount), strconv.Itoa(vectorTenants))
-	cmd.Env = append(os.Environ(), "OPENBLAS_NUM_THREADS=1")
-	cmd.Stderr = os.Stderr
-	in, err := cmd.StdinPipe()
-	require.NoError(b, err)
-	out, err := cmd.StdoutPipe()
-	require.NoError(b, err)
-	require.NoError(b, cmd.Start(), "run .ci/deps bench")
-	b.Cleanup(func() {
-		in.Close()
-		require.NoError(b, cmd.Wait())
-	})
-	lines := bufio.NewScanner(out)
-	return func(b *testing.B, query, tenant int) (time.Duration, []string) {
-		b.Helper()
-		fmt.Fprintln(in, query, tenant)
-		require.True(b, lines.Scan(), "nearest.py has ended")
-		fields := strings.Fields(lines.Text())
-		took, err := time.ParseDuration(fields[0] + "ns")
-		require.NoError(b, err)
-		return took, fields[1:]
-	}
+	return startPython(b, "nearest.py", file, strconv.Itoa(vectorDimensions), strconv.Itoa(*vectorCount), strconv.Itoa(vectorTenants))
 }
 
 // queryPGVector returns a function that times the statement which a client of PostgreSQL would send. It calls load
