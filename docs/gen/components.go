@@ -94,7 +94,7 @@ var experiences = map[string]experience{
 	"search.in-memory":   {local, "SQLite in memory, up to 1 GiB. Loses its data when the sidecar stops, and when the component changes"},
 	"search.meilisearch": {mock, "needs Meilisearch 1.35 or later, and has [its own restrictions](search.md#meilisearch)"},
 	"search.postgresql":  {server, "needs no extension, and creates its tables"},
-	"search.sqlite":      {local, "uses FTS5. The sidecars of one machine can share its file"},
+	"search.sqlite":      {local, "the sidecars of one machine can share its file"},
 
 	"vector.in-memory":   {local, "exact. Loses its data when the sidecar stops, and when the component changes"},
 	"vector.meilisearch": {mock, "needs Meilisearch 1.35 or later, and has [only the cosine metric](vector.md#meilisearch)"},

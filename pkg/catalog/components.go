@@ -833,15 +833,15 @@ var all = []Component{
 		"maxawaitdurationms", "maxmessagescount", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "search.in-memory", Version: "v1", Settings: []string{
-		"timeout",
+		"indexingDelay", "matchingStrategy", "timeout",
 	}, AlsoRead: []string{
 		"connectionstring", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "search.meilisearch", Version: "v1", OnlyInAll: true, Settings: []string{
 		"apiKey", "host", "timeout",
 	}, AlsoRead: []string{
-		"embedders", "filterable", "filterableattributes", "pagination", "priority", "queryindexname", "rawpayload", "searchable",
-		"searchableattributes", "sortable", "sortableattributes", "ttl", "ttlinseconds",
+		"embedders", "filterable", "filterableattributes", "localized", "localizedattributes", "pagination", "priority", "queryindexname",
+		"rawpayload", "searchable", "searchableattributes", "sortable", "sortableattributes", "ttl", "ttlinseconds",
 	}},
 	{Type: "search.postgresql", Version: "v1", OnlyInAll: true, Settings: []string{
 		"awsAccessKey", "awsSecretKey", "connectionMaxIdleTime", "connectionString", "database", "host", "hostaddr", "maxConns",
@@ -853,7 +853,7 @@ var all = []Component{
 	{Type: "search.sqlite", Version: "v1", Settings: []string{
 		"connectionString", "timeout",
 	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"indexingdelay", "matchingstrategy", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "secretstores.aws.parameterstore", Version: "v1", Title: "AWS SSM Parameter Store", OnlyInAll: true, Settings: []string{
 		"accessKey", "prefix", "region", "secretKey", "sessionToken",
@@ -1232,8 +1232,8 @@ var all = []Component{
 	{Type: "vector.meilisearch", Version: "v1", OnlyInAll: true, Settings: []string{
 		"apiKey", "host", "timeout",
 	}, AlsoRead: []string{
-		"embedders", "filterable", "filterableattributes", "pagination", "priority", "queryindexname", "rawpayload", "searchable",
-		"searchableattributes", "sortable", "sortableattributes", "ttl", "ttlinseconds",
+		"embedders", "filterable", "filterableattributes", "localized", "localizedattributes", "pagination", "priority", "queryindexname",
+		"rawpayload", "searchable", "searchableattributes", "sortable", "sortableattributes", "ttl", "ttlinseconds",
 	}},
 	{Type: "vector.postgresql", Version: "v1", OnlyInAll: true, Settings: []string{
 		"awsAccessKey", "awsSecretKey", "connectionMaxIdleTime", "connectionString", "database", "efSearch", "host", "hostaddr",
