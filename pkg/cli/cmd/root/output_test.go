@@ -26,7 +26,7 @@ import (
 
 const (
 	onlyProgress = "it prints only its progress, which --log-as-json makes JSON"
-	otherOutput  = "Dapr's CLI has given -o another meaning"
+	otherOutput  = "-o has another meaning, as in Dapr's CLI"
 	ownFormat    = "its output has a format of its own"
 )
 
@@ -35,6 +35,7 @@ var withoutJSON = map[string]string{
 	"init": onlyProgress, "uninstall": onlyProgress, "upgrade": onlyProgress, "migrate": onlyProgress, "dashboard": onlyProgress,
 	"mtls renew-certificate": onlyProgress, "scheduler recover": onlyProgress,
 	"mtls export": otherOutput, "scheduler export": otherOutput, "workflow terminate": otherOutput,
+	"search export": otherOutput, "vector export": otherOutput, "binarystore export": otherOutput, "binarystore get": ownFormat,
 	"run": ownFormat, "test init": ownFormat, "mcp": ownFormat, "annotate": ownFormat, "inject": ownFormat,
 	"completion bash": ownFormat, "completion fish": ownFormat, "completion powershell": ownFormat, "completion zsh": ownFormat,
 }
