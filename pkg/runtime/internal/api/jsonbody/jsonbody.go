@@ -78,22 +78,14 @@ type target struct {
 	value any
 }
 
-// plainForms has a *Form without rules for each reflect.Type that was a target.
-var plainForms sync.Map
-
 // Unmarshal is json.Unmarshal for the body of a request. v is a pointer, or a result of Form.Of. The error is that of
 // encoding/json, or an *Error.
 func Unmarshal(r *http.Request, body []byte, v any) error {
 	t, hasForm := v.(target)
 	if !hasForm {
-		form, found := plainForms.Load(reflect.TypeOf(v))
-		if !found {
-			empty := reflect.Zero(reflect.TypeOf(v)).Interface() // v itself would keep a request in memory
-			form, _ = plainForms.LoadOrStore(reflect.TypeOf(v), New(Rules{}, empty))
-		}
-		t = target{form.(*Form), v}
+		t = target{warnerOf(r).formOf(reflect.TypeOf(v)), v}
 	}
-	if err := json.Unmarshal(body, t.value); err != nil {
+	if err := json.Unmarshal(body, t.value); err != nil || t.form == nil {
 		return err
 	}
 	return t.form.CheckBody(r, body)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"reflect"
 	"strings"
 	"sync"
 	"time"
@@ -66,6 +67,8 @@ func (i Ignored) problem() string {
 type Warner struct {
 	log   *slog.Logger
 	limit *rate.Limiter
+	// forms has a *Form without rules for each reflect.Type that Unmarshal has got without one.
+	forms sync.Map
 
 	mu sync.Mutex
 	// logged stays small, because only a warning within the limit adds to it.
@@ -110,11 +113,28 @@ func (w *Warner) Attach(ctx context.Context) context.Context {
 	return context.WithValue(ctx, warnerKey{}, w)
 }
 
+func warnerOf(r *http.Request) *Warner {
+	w, _ := r.Context().Value(warnerKey{}).(*Warner)
+	return w
+}
+
+// formOf returns the form of a type without rules, or nil if there is no Warner to report to.
+func (w *Warner) formOf(t reflect.Type) *Form {
+	if w == nil || t == nil {
+		return nil
+	}
+	form, found := w.forms.Load(t)
+	if !found {
+		form, _ = w.forms.LoadOrStore(t, New(Rules{}, reflect.Zero(t).Interface()))
+	}
+	return form.(*Form)
+}
+
 func warnOf(r *http.Request, ignored []Ignored) {
 	if len(ignored) == 0 {
 		return
 	}
-	w, _ := r.Context().Value(warnerKey{}).(*Warner)
+	w := warnerOf(r)
 	route := r.Method + " " + r.Pattern
 	for _, one := range ignored {
 		w.Warn(route, one)
