@@ -20,12 +20,12 @@ func writesBesideQueries(t *testing.T, d search.Driver) {
 	const index, clients = "busy", 8
 	require.NoError(t, d.CreateIndex(t.Context(), index, settings))
 	var documents []search.Document
-	for i := range 1000 {
+	for i := range 1500 {
 		documents = append(documents, document(t, fmt.Sprint(i), object{"price": float64(i)}))
 	}
 	put(t, d, index, documents...)
 	slow := &filter.Expr{Op: filter.Or}
-	for i := range 40 {
+	for i := range 100 {
 		slow.Children = append(slow.Children, &filter.Expr{Op: filter.Less, Path: []string{"price"}, Values: []any{float64(-i)}})
 	}
 
