@@ -118,6 +118,8 @@ func (s *scorer) prepare(q Query) {
 		s.saturation[code] = bm25K1 * (1 - bm25B + bm25B*float32(length)/average)
 	}
 	s.frequencies = make([]frequency, len(s.codes))
+	s.touched = make([]int32, 0, len(s.codes))
+	s.documents = make([]int32, 0, len(s.codes))
 }
 
 // parse returns the different tokens of a text. A token that is repeated weighs more.
