@@ -114,17 +114,20 @@ var (
 
 func editPostgres(value string, replace func(string) string) string {
 	pattern := postgresKeyword
-	decode := func(text string) (string, error) { return strings.Trim(text, "'"), nil }
+	decode := func(text string) string { return strings.Trim(text, "'") }
 	encode := func(path string) string { return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(path) + "'" }
 	if strings.HasPrefix(strings.TrimSpace(value), "postgres") {
 		pattern = postgresParameter
-		decode = url.QueryUnescape
+		decode = func(text string) string {
+			path, _ := url.QueryUnescape(text) // the driver reports an invalid escape
+			return path
+		}
 		encode = func(path string) string { return strings.ReplaceAll(url.QueryEscape(path), "+", "%20") }
 	}
 	return pattern.ReplaceAllStringFunc(value, func(match string) string {
 		groups := pattern.FindStringSubmatch(match)
-		path, err := decode(groups[2])
-		if err != nil || path == "system" {
+		path := decode(groups[2])
+		if path == "system" {
 			return match
 		}
 		if replaced := replace(path); replaced != path {

@@ -39,6 +39,7 @@ func TestAResetKeepsTheShapeThatATestHasChosen(t *testing.T) {
 		s.Upsert(t, "c", vectortest.Record("a", make([]float32, shape.Dimensions)...))
 		info := afterReset(t, s)
 		require.Zero(t, info.GetRecordCount())
-		require.Equal(t, shape, vector.Shape{Dimensions: int(info.GetDimensions()), Metric: info.GetMetric()})
+		require.EqualValues(t, shape.Dimensions, info.GetDimensions())
+		require.Equal(t, shape.Metric, info.GetMetric())
 	}
 }
