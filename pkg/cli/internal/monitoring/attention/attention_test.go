@@ -76,6 +76,14 @@ func TestATaskThatCrashesWorkersLeadsToItsInstance(t *testing.T) {
 	assert.Contains(t, item.Command(cluster), "dapr workflow explain r1")
 }
 
+func TestRejectedWritesNameTheirCollection(t *testing.T) {
+	subject := symptom.Subject{Kind: symptom.Rejected, Name: "vectorstore", Topic: "chunks", Reason: "write"}
+	items, _ := System{Rows: []App{shop(&symptom.Report{Symptoms: []symptom.Symptom{{Subject: subject, Error: "wrong length", Count: 3, Since: longAgo}}})}}.Items()
+	require.Len(t, items, 1)
+	assert.Equal(t, `The store vectorstore keeps rejecting writes of shop in "chunks"`, items[0].Title)
+	assert.Contains(t, items[0].Text, "wrong length")
+}
+
 func TestAScopeIsMisspelledOnlyIfNoAppHasTheName(t *testing.T) {
 	app := shop(&symptom.Report{Symptoms: []symptom.Symptom{{Subject: symptom.Subject{Kind: symptom.Scope, Name: "shops"}}}})
 	assert.Len(t, System{Rows: []App{app}}.symptoms(), 1)
