@@ -137,17 +137,14 @@ func (s *store) within(ctx context.Context, tx pgx.Tx, index, lock string, do fu
 		lock = ""
 	}
 	query := "SELECT n, properties::text, (" + formatVersion + ") FROM {indexes} WHERE name = $1" + lock
-	if err := tx.QueryRow(ctx, s.names.Replace(query), index).Scan(&t.n, &t.info.Properties, &t.info.Version); err != nil {
-		return orNoIndex(index, err)
-	}
-	return do(t)
-}
-
-func orNoIndex(index string, err error) error {
+	err := tx.QueryRow(ctx, s.names.Replace(query), index).Scan(&t.n, &t.info.Properties, &t.info.Version)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return search.ErrNoIndex(index)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return do(t)
 }
 
 // CreateIndex implements search.Driver.
@@ -168,13 +165,8 @@ func (s *store) CreateIndex(ctx context.Context, index string, settings map[stri
 	})
 }
 
-// ListIndexes implements search.Driver.
-func (s *store) ListIndexes(ctx context.Context) (names []string, err error) {
+// Names implements sqlsearch.Database.
+func (s *store) Names(ctx context.Context) (names []string, err error) {
 	err = s.pool.QueryRow(ctx, s.names.Replace("SELECT array_agg(name) FROM {indexes}")).Scan(&names)
 	return names, err
-}
-
-// DeleteIndex implements search.Driver.
-func (s *store) DeleteIndex(ctx context.Context, index string) error {
-	return orNoIndex(index, s.pool.QueryRow(ctx, s.names.Replace("DELETE FROM {indexes} WHERE name = $1 RETURNING n"), index).Scan(nil))
 }

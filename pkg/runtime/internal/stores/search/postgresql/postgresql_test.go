@@ -41,6 +41,7 @@ func TestPostgreSQL(t *testing.T) {
 	require.NoError(t, err)
 	searchtest.Run(t, d)
 	searchtest.RunOwn(t, d)
+	searchtest.RunListing(t, d)
 
 	other, err := open("public.two_")
 	require.NoError(t, err)
@@ -59,17 +60,23 @@ func TestPostgreSQL(t *testing.T) {
 type older struct{ *pgx.Conn }
 
 func (o older) Exec(t *testing.T, statement string, args ...any) {
+	t.Helper()
 	_, err := o.Conn.Exec(t.Context(), statement, args...)
 	require.NoError(t, err)
 }
 
 func (o older) Create(t *testing.T, index string) {
+	t.Helper()
 	o.Exec(t, "INSERT INTO dapr_search_indexes (name, properties) VALUES ($1, 'null')", index)
 }
 
-func (o older) Drop(t *testing.T) { o.Exec(t, "DELETE FROM dapr_search_indexes") }
+func (o older) Drop(t *testing.T) {
+	t.Helper()
+	o.Exec(t, "DELETE FROM dapr_search_indexes")
+}
 
 func (o older) Write(t *testing.T, words map[string]string) {
+	t.Helper()
 	list, err := json.Marshal(words)
 	require.NoError(t, err)
 	o.Exec(t, "DELETE FROM dapr_search_documents WHERE id IN (SELECT key FROM json_each_text($1::text::json) WHERE value = '')", string(list))
@@ -79,7 +86,15 @@ func (o older) Write(t *testing.T, words map[string]string) {
 }
 
 func (o older) Count(t *testing.T, word string) (count int) {
+	t.Helper()
 	require.NoError(t, o.QueryRow(t.Context(), "SELECT count(*) FROM dapr_search_documents WHERE tokens @@ $1::text::tsquery", word).Scan(&count))
+	return count
+}
+
+func (o older) Rows(t *testing.T) (count int) {
+	t.Helper()
+	require.NoError(t, o.QueryRow(t.Context(), `SELECT (SELECT count(*) FROM dapr_search_indexes) + (SELECT count(*) FROM dapr_search_documents) +
+		(SELECT count(*) FROM dapr_search_pages)`).Scan(&count))
 	return count
 }
 

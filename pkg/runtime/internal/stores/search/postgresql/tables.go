@@ -49,6 +49,14 @@ func (t tables) each(ctx context.Context, do sqlsearch.Each, query string, args 
 
 func (t tables) Info() sqlsearch.Info { return t.info }
 
+func (t tables) Rename(ctx context.Context, name string) error {
+	return t.exec(ctx, "UPDATE {indexes} SET name = $2 WHERE n = $1", t.n, name)
+}
+
+func (t tables) Drop(ctx context.Context) error {
+	return t.exec(ctx, "DELETE FROM {indexes} WHERE n = $1", t.n)
+}
+
 // Put keeps the order of the documents, which decides between equal scores. But older sidecars write without the lock
 // of the index, so in their tables it locks the rows in the order of their IDs, as they and Delete do.
 func (t tables) Put(ctx context.Context, documents []search.Document) (map[string]error, error) {

@@ -20,6 +20,8 @@ type Older interface {
 	Write(t *testing.T, words map[string]string)
 	// Count returns how many documents a query for a word finds.
 	Count(t *testing.T, word string) int
+	// Rows counts those of all indexes, documents and pages.
+	Rows(t *testing.T) int
 }
 
 // RunRebuild tests that an older sidecar and the drivers that open returns always find each other's writes, while the
@@ -98,7 +100,22 @@ func RunRebuild(t *testing.T, older Older, open func() search.Driver) {
 	require.Zero(t, older.Count(t, "orders"))
 	require.Equal(t, counted("refunds"), older.Count(t, "refunds"))
 
+	older.Write(t, change(count))
+	require.NoError(t, d.DeleteIndex(ctx, index))
+	require.NoError(t, d.Close())
+	require.Positive(t, older.Rows(t), "a large index is emptied in the background")
+	d = open()
+	names, err := d.ListIndexes(ctx)
+	require.NoError(t, err)
+	require.Empty(t, names)
+	eventually.True(t, func() bool { return older.Rows(t) == 0 }, "the next sidecar finishes the deletion")
+
+	older.Create(t, index)
+	stored = map[string]string{"old": "invoices"}
+	older.Write(t, stored)
+	check("invoice", "invoices")
 	older.Drop(t)
+	require.Zero(t, older.Rows(t))
 	older.Create(t, index)
 	stored = map[string]string{"new": "invoices"}
 	older.Write(t, stored)

@@ -59,16 +59,16 @@ func (s *store) Close() error {
 
 // Read implements sqlsearch.Database.
 func (s *store) Read(ctx context.Context, index string, do func(sqlsearch.Tables) error) error {
-	return within(ctx, s.file.Read, index, func(t tables) error { return do(t) })
+	return within(ctx, s.file.Read, index, do)
 }
 
 // Write implements sqlsearch.Database.
 func (s *store) Write(ctx context.Context, index string, do func(sqlsearch.Tables) error) error {
-	return within(ctx, s.file.Update, index, func(t tables) error { return do(t) })
+	return within(ctx, s.file.Update, index, do)
 }
 
 // within calls do with the tables of an index. transact is the file's Read or Update.
-func within(ctx context.Context, transact func(context.Context, func(*sql.Tx) error) error, index string, do func(tables) error) error {
+func within(ctx context.Context, transact func(context.Context, func(*sql.Tx) error) error, index string, do func(sqlsearch.Tables) error) error {
 	err := transact(ctx, func(tx *sql.Tx) error {
 		t, err := find(ctx, tx, index)
 		if err != nil {
@@ -119,8 +119,8 @@ func (s *store) CreateIndex(ctx context.Context, index string, settings map[stri
 	})
 }
 
-// ListIndexes implements search.Driver.
-func (s *store) ListIndexes(ctx context.Context) (names []string, err error) {
+// Names implements sqlsearch.Database.
+func (s *store) Names(ctx context.Context) (names []string, err error) {
 	err = s.file.Read(ctx, func(tx *sql.Tx) error {
 		var list []byte
 		if err := tx.QueryRowContext(ctx, "SELECT json_group_array(name) FROM search_indexes").Scan(&list); err != nil {
@@ -132,11 +132,4 @@ func (s *store) ListIndexes(ctx context.Context) (names []string, err error) {
 		return nil, nil
 	}
 	return names, err
-}
-
-// DeleteIndex implements search.Driver.
-func (s *store) DeleteIndex(ctx context.Context, index string) error {
-	return within(ctx, s.file.Update, index, func(t tables) error {
-		return t.exec(ctx, "DROP TABLE IF EXISTS {words}; DROP TABLE {documents}; DELETE FROM search_indexes WHERE n = {n}")
-	})
 }

@@ -42,11 +42,13 @@ func TestSuite(t *testing.T) {
 type older struct{ *sql.DB }
 
 func (o older) Exec(t *testing.T, statement string, args ...any) {
+	t.Helper()
 	_, err := o.DB.Exec(statement, args...)
 	require.NoError(t, err)
 }
 
 func (o older) Create(t *testing.T, index string) {
+	t.Helper()
 	o.Exec(t, `CREATE TABLE IF NOT EXISTS dapr_formats (name TEXT PRIMARY KEY, version INTEGER NOT NULL);
 		INSERT OR IGNORE INTO dapr_formats VALUES ('search', 1);
 		CREATE TABLE IF NOT EXISTS search_indexes (n INTEGER PRIMARY KEY, name TEXT NOT NULL UNIQUE, properties TEXT NOT NULL);
@@ -56,10 +58,12 @@ func (o older) Create(t *testing.T, index string) {
 }
 
 func (o older) Drop(t *testing.T) {
+	t.Helper()
 	o.Exec(t, "DROP TABLE search_words_1; DROP TABLE search_documents_1; DELETE FROM search_indexes")
 }
 
 func (o older) Write(t *testing.T, words map[string]string) {
+	t.Helper()
 	list, err := json.Marshal(words)
 	require.NoError(t, err)
 	o.Exec(t, `BEGIN IMMEDIATE;
@@ -72,7 +76,15 @@ func (o older) Write(t *testing.T, words map[string]string) {
 }
 
 func (o older) Count(t *testing.T, word string) (count int) {
+	t.Helper()
 	require.NoError(t, o.QueryRow("SELECT count(*) FROM search_words_1(?) w JOIN search_documents_1 ON n = w.rowid", word).Scan(&count))
+	return count
+}
+
+func (o older) Rows(t *testing.T) (count int) {
+	t.Helper()
+	require.NoError(t, o.QueryRow(`SELECT (SELECT count(*) FROM search_indexes) + (SELECT count(*) FROM search_pages) + (SELECT count(*) FROM search_slots) +
+		(SELECT count(*) FROM sqlite_schema WHERE name LIKE 'search_documents_%')`).Scan(&count))
 	return count
 }
 

@@ -66,6 +66,14 @@ func (t tables) execAll(ctx context.Context, statement string, rows [][]any) err
 
 func (t tables) Info() sqlsearch.Info { return t.info }
 
+func (t tables) Rename(ctx context.Context, name string) error {
+	return t.exec(ctx, "UPDATE search_indexes SET name = ? WHERE n = {n}", name)
+}
+
+func (t tables) Drop(ctx context.Context) error {
+	return t.exec(ctx, "DROP TABLE IF EXISTS {words}; DROP TABLE {documents}; DELETE FROM search_indexes WHERE n = {n}")
+}
+
 func (t tables) hasLegacyTokens() bool { return t.info.Version == sqlsearch.LegacyVersion }
 
 // Put refuses no document.

@@ -11,7 +11,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/analysis"
 )
 
-func analyzer(t testing.TB, language string) analysis.Analyzer {
+func analyzer(t *testing.T, language string) analysis.Analyzer {
+	t.Helper()
 	a, err := analysis.New(language)
 	require.NoError(t, err)
 	return a

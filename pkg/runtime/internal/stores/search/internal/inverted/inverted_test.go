@@ -39,9 +39,10 @@ func (m memory) DeletePages(_ context.Context, first, end int64) error {
 	return nil
 }
 
-func (m memory) open(t testing.TB) *Index {
-	ix, err := Open(t.Context(), m, analysis.Analyzer{})
-	require.NoError(t, err)
+func (m memory) open(tb testing.TB) *Index {
+	tb.Helper()
+	ix, err := Open(tb.Context(), m, analysis.Analyzer{})
+	require.NoError(tb, err)
 	return ix
 }
 

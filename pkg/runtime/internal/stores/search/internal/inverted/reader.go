@@ -44,7 +44,7 @@ func (ix *Index) newReader(ctx context.Context) (*reader, error) {
 		if len(pages[s.lengthsPage()]) != s.Size {
 			return nil, errDamaged
 		}
-		r.bases = append(r.bases, int32(len(r.codes))) //nolint:gosec // the memory for more would be missing first
+		r.bases = append(r.bases, int32(len(r.codes)))
 		r.codes = append(r.codes, pages[s.lengthsPage()]...)
 	}
 	return r, nil

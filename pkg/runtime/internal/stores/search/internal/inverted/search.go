@@ -97,7 +97,7 @@ func (ix *Index) Search(ctx context.Context, q Query) (*Matches, error) {
 func (s *scorer) selectAll() {
 	for document, code := range s.codes {
 		if code != deleted && (s.passing == nil || s.passing[document]) {
-			s.documents = append(s.documents, int32(document)) //nolint:gosec // as in newReader
+			s.documents = append(s.documents, int32(document))
 		}
 	}
 }

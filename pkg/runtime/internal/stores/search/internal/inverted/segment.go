@@ -49,7 +49,7 @@ var lengths = func() (table [256]int) {
 
 func lengthCode(tokens int) byte {
 	code, _ := slices.BinarySearch(lengths[:], max(tokens, 1))
-	return byte(min(code, math.MaxUint8)) //nolint:gosec // it is in range
+	return byte(min(code, math.MaxUint8))
 }
 
 // decodeSlots reads a page of slots, which has the difference of each to the one before.
@@ -112,11 +112,11 @@ type postings struct {
 
 func (p *postings) add(ordinal, frequency int) {
 	if len(p.data) == 0 || ordinal != p.last {
-		p.data = append(binary.AppendUvarint(p.data, uint64(ordinal-p.last)), 0) //nolint:gosec // the ordinals ascend
+		p.data = append(binary.AppendUvarint(p.data, uint64(ordinal-p.last)), 0)
 		p.last = ordinal
 	}
 	count := &p.data[len(p.data)-1]
-	*count = byte(min(int(*count)+frequency, math.MaxUint8)) //nolint:gosec // it is in range
+	*count = byte(min(int(*count)+frequency, math.MaxUint8))
 }
 
 // posting is a decoded item of postings.
@@ -139,7 +139,7 @@ func decodePostings(buffer []posting, data []byte, size int) ([]posting, error) 
 		if width <= 0 || at >= len(data) || ordinal >= size {
 			return nil, errDamaged
 		}
-		buffer = append(buffer, posting{ordinal: int32(ordinal), frequency: uint16(data[at])}) //nolint:gosec // it is below size
+		buffer = append(buffer, posting{ordinal: int32(ordinal), frequency: uint16(data[at])})
 	}
 	return buffer, nil
 }

@@ -21,8 +21,10 @@ const (
 	Version       = 2
 )
 
-// Database runs transactions on one index, or returns search.ErrNoIndex. It may call do more than once.
+// Database has the indexes. A transaction may call do more than once, or returns search.ErrNoIndex.
 type Database interface {
+	// Names returns those of all indexes.
+	Names(ctx context.Context) ([]string, error)
 	// Read calls do with a snapshot.
 	Read(ctx context.Context, index string, do func(Tables) error) error
 	// Write commits unless do fails. Only one Write at a time runs on an index, in all sidecars.
@@ -49,6 +51,10 @@ type Tables interface {
 	inverted.Pages
 
 	Info() Info
+	Rename(ctx context.Context, name string) error
+	// Drop deletes the index with all that it has.
+	Drop(ctx context.Context) error
+
 	// Put adds or replaces documents, and returns the errors of those that it refuses.
 	Put(ctx context.Context, documents []search.Document) (failed map[string]error, _ error)
 	Delete(ctx context.Context, ids []string) error

@@ -38,13 +38,13 @@ func (s *Store) Search(ctx context.Context, index string, q search.Query) (page 
 			return err
 		})
 	}
-	err = read(s.rebuilds.has(index))
+	err = read(s.background.has(index))
 	for attempt := 1; errors.Is(err, errBehind) && attempt <= catchUps; attempt++ {
 		limited, cancel := context.WithTimeout(ctx, catchUpTimeout)
 		current, failure := s.catchUp(limited, index, inline)
 		cancel()
 		if !current || failure != nil { // the rebuild reports a failure that lasts
-			s.rebuild(ctx, index)
+			s.maintain(ctx, index)
 			attempt = catchUps
 		}
 		err = read(attempt == catchUps)
@@ -162,7 +162,7 @@ func widen(ctx context.Context, matches *inverted.Matches, selection Selection, 
 func newPage(q search.Query, hits []search.Hit, total int, exact bool) search.Page {
 	page := search.Page{
 		Hits: hits[:min(len(hits), q.Limit)], More: len(hits) > q.Limit,
-		Total: uint64(total), Relation: proto119.TotalHitsRelation_TOTAL_HITS_RELATION_EXACT, //nolint:gosec // a count is not negative
+		Total: uint64(total), Relation: proto119.TotalHitsRelation_TOTAL_HITS_RELATION_EXACT,
 	}
 	if !exact {
 		page.Relation = proto119.TotalHitsRelation_TOTAL_HITS_RELATION_LOWER_BOUND

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -34,14 +35,16 @@ func ignoreEnough(err error) error {
 	return err
 }
 
-// Store has the methods of search.Driver that work within one index.
+// Store has the methods of search.Driver but Init, Close and CreateIndex.
 type Store struct {
 	// MatchAll makes a query match only the documents that have all of its words. Set it before the first call.
 	MatchAll bool
 
-	db       Database
-	log      *slog.Logger
-	rebuilds rebuilds
+	db         Database
+	log        *slog.Logger
+	background background
+	// resumed says that a write has looked for the deletions that an earlier sidecar has left.
+	resumed atomic.Bool
 }
 
 // New returns the store of a database. The caller must call Stop before it closes that.
@@ -82,21 +85,25 @@ func (s *Store) GetIndex(ctx context.Context, index string) (info search.Index, 
 			behind = ix
 			count, err = t.Count(ctx, Selection{})
 		}
-		info.Documents = uint64(count) //nolint:gosec // a count is not negative
+		info.Documents = uint64(count)
 		return err
 	})
 	if err == nil && behind != nil {
-		s.rebuild(ctx, index)
+		s.maintain(ctx, index)
 		if info.Properties == nil { // they are stored as null
 			info.Properties = make(map[string]string)
 		}
-		info.Properties[rebuildProperty] = s.rebuilds.describe(index, behind.Documents())
+		info.Properties[rebuildProperty] = s.background.describe(index, behind.Documents())
 	}
 	return info, err
 }
 
 // write runs a change of about that many documents and bytes, and indexes it in the same transaction.
 func (s *Store) write(ctx context.Context, index string, documents, bytes int, change func(Tables) error) error {
+	if !s.resumed.Load() {
+		_, err := s.ListIndexes(ctx)
+		s.resumed.Store(err == nil)
+	}
 	var current bool
 	err := s.db.Write(ctx, index, func(t Tables) (err error) {
 		if err := change(t); err != nil {
@@ -109,7 +116,7 @@ func (s *Store) write(ctx context.Context, index string, documents, bytes int, c
 		return err
 	})
 	if err == nil && !current {
-		s.rebuild(ctx, index)
+		s.maintain(ctx, index)
 	}
 	return err
 }

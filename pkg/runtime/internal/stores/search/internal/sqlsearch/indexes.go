@@ -1,0 +1,75 @@
+package sqlsearch
+
+import (
+	"context"
+	"crypto/rand"
+	"slices"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
+)
+
+// droppedAtOnce is the number of documents up to which an index is deleted in one transaction.
+const droppedAtOnce = 2000
+
+// deletedMark begins the name of an index that is deleted, but still has documents. It is too long for an app's name.
+var deletedMark = strings.Repeat("deleted ", 33)
+
+func isDeleted(index string) bool { return strings.HasPrefix(index, deletedMark) }
+
+// ListIndexes implements search.Driver. It also resumes the deletions that a sidecar has left.
+func (s *Store) ListIndexes(ctx context.Context) ([]string, error) {
+	names, err := s.db.Names(ctx)
+	for _, name := range names {
+		if isDeleted(name) {
+			s.maintain(ctx, name)
+		}
+	}
+	return slices.DeleteFunc(names, isDeleted), err
+}
+
+// DeleteIndex implements search.Driver. It only renames a large index, and empties that in the background.
+func (s *Store) DeleteIndex(ctx context.Context, index string) error {
+	var large bool
+	name := deletedMark + rand.Text()
+	err := s.db.Write(ctx, index, func(t Tables) error {
+		count, err := t.Count(ctx, Selection{Limit: droppedAtOnce + 1})
+		if err != nil {
+			return err
+		}
+		if large = count > droppedAtOnce && !t.Info().LegacyOnly; large {
+			return t.Rename(ctx, name)
+		}
+		return t.Drop(ctx)
+	})
+	if err == nil && large {
+		s.maintain(ctx, name)
+	}
+	return err
+}
+
+// purge deletes some documents of a deleted index, and then the index itself.
+func (s *Store) purge(ctx context.Context, index string) (done bool, err error) {
+	err = s.db.Write(ctx, index, func(t Tables) error {
+		documents, next, err := list(ctx, t, "", budget{documents: step.documents, bytes: pageBytes})
+		if err != nil {
+			return err
+		}
+		if done = next == ""; done {
+			return t.Drop(ctx)
+		}
+		if err := t.Delete(ctx, idsOf(documents)); err != nil || t.Info().LegacyOnly {
+			return err
+		}
+		_, err = catchUp(ctx, t, step)
+		return err
+	})
+	return done, err
+}
+
+func idsOf(documents []search.Document) (ids []string) {
+	for _, d := range documents {
+		ids = append(ids, d.ID)
+	}
+	return ids
+}
