@@ -8,6 +8,8 @@ export default async ({ page, open, check }) => {
     ["trace?id=abc", "Trace not found"],
     ["events", "No app is running"],
     ["state", "No app is running"],
+    ["stores", "No app is running"],
+    ["index?app=shop&id=articles", "shop is not running"],
     ["actors", "No app is running"],
     ["workflows", "No app is running"],
     ["jobs", "Nothing is scheduled"],
