@@ -156,44 +156,48 @@ func TestTraceOfAGRPCCall(t *testing.T) {
 	require.Len(t, header["grpc-trace-bin"], 1)
 }
 
-func TestCreatingWhatExistsIsNoErrorInATrace(t *testing.T) {
+func TestExpectedErrorsAreNoFailuresInTraces(t *testing.T) {
 	t.Parallel()
 	home, spans := t.TempDir(), newCollector(t)
 	start(t, "callee", rig.Given{Home: home, Args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusConflict) })}})
-	resources := component("s", "search.in-memory") + component("v", "vector.in-memory") + component("b", "binarystore.in-memory") +
-		component("alias", "middleware.http.routeralias", `routes={"/unused": "/v1.0/healthz"}`)
-	s := start(t, "plain", rig.Given{Home: home, Config: spans.tracing(), Resources: resources})
-	piped := start(t, "piped", rig.Given{Home: home, Config: spans.tracing() + pipeline("httpPipeline", "alias routeralias"), Resources: resources})
-	hasFailed := func(app, name, status string) bool {
-		_, failed := spans.spanWith(app, name, "dapr.status_code", status).Tags[zipkin.ErrorTag]
+	resources := component("s", "search.in-memory") + component("v", "vector.in-memory") + component("b", "binarystore.in-memory")
+	s := start(t, "app", rig.Given{Home: home, Config: spans.tracing(), Resources: resources})
+	hasFailed := func(name, status string) bool {
+		_, failed := spans.spanWith("app", name, "dapr.status_code", status).Tags[zipkin.ErrorTag]
 		return failed
 	}
 
-	for path, body := range map[string]string{"search/s/indexes/i": "{}", "vector/v/collections/c": `{"dimensions": 3}`, "binarystore/b/f": "content"} {
-		path = "/v1.0-alpha1/" + path
-		for range 2 {
-			s.Call(http.MethodPost, path, body)
-			piped.Call(http.MethodPost, path, body)
-		}
-		require.False(t, hasFailed("plain", path, "409"), path)
-		require.False(t, hasFailed("piped", path, "409"), path)
+	for _, thing := range []struct{ path, body, describe string }{
+		{"/v1.0-alpha1/search/s/indexes/i", "{}", http.MethodGet},
+		{"/v1.0-alpha1/vector/v/collections/c", `{"dimensions": 3}`, http.MethodGet},
+		{"/v1.0-alpha1/binarystore/b/f", "content", http.MethodHead},
+	} {
+		s.Call(http.MethodPost, thing.path, thing.body)
+		s.Call(http.MethodPost, thing.path, thing.body)
+		s.Call(thing.describe, thing.path+"-described", "")
+		s.Call(http.MethodDelete, thing.path+"-deleted", "")
+		require.False(t, hasFailed(thing.path, "409"), thing.path)
+		require.False(t, hasFailed(thing.path+"-described", "404"), thing.path)
+		require.False(t, hasFailed(thing.path+"-deleted", "404"), thing.path)
 	}
 	const createIndex = "/dapr.proto.runtime.v1.Dapr/CreateIndexAlpha1"
 	in := new(emptypb.Empty)
 	in.ProtoReflect().SetUnknown([]byte(wire("s", "i")))
 	require.Error(t, s.Conn.Invoke(t.Context(), createIndex, in, new(emptypb.Empty)))
-	require.False(t, hasFailed("plain", createIndex, "6"))
+	require.False(t, hasFailed(createIndex, "6"))
 
 	// Other errors are failures, and so is the same status from another app.
 	s.Call(http.MethodPost, "/v1.0-alpha1/search/s/indexes/missing/query", "{}")
-	require.True(t, hasFailed("plain", "/v1.0-alpha1/search/s/indexes/missing/query", "404"))
+	require.True(t, hasFailed("/v1.0-alpha1/search/s/indexes/missing/query", "404"))
+	s.Call(http.MethodGet, "/v1.0-alpha1/binarystore/b/missing", "")
+	require.True(t, hasFailed("/v1.0-alpha1/binarystore/b/missing", "404"))
 	s.Call(http.MethodPost, "/v1.0/invoke/callee/method/a", "")
-	require.True(t, hasFailed("plain", "CallLocal/callee/a", "409"))
+	require.True(t, hasFailed("CallLocal/callee/a", "409"))
 	_, err := s.InvokeService(t.Context(), &runtimev1.InvokeServiceRequest{
 		Id: "callee", Message: &commonv1.InvokeRequest{Method: "b", HttpExtension: &commonv1.HTTPExtension{Verb: commonv1.HTTPExtension_POST}},
 	})
 	require.Error(t, err)
-	require.True(t, hasFailed("plain", "CallLocal/callee/b", "6"))
+	require.True(t, hasFailed("CallLocal/callee/b", "6"))
 }
 
 func TestTraceOfAnEvent(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/schedule"
@@ -61,6 +62,7 @@ func (b *Block) CreateReminder(ctx context.Context, a Alarm, policy *commonv1.Jo
 	}
 	err = b.o.Scheduler.Schedule(ctx, &schedulerv1.ScheduleJobRequest{Name: a.Name, Metadata: about, Overwrite: overwrite, Job: job})
 	if status.Code(err) == codes.AlreadyExists {
+		outcome.MarkExpected(ctx)
 		return apierror.New("ERR_ACTOR_REMINDER_ALREADY_EXISTS", http.StatusConflict, codes.AlreadyExists, "actor reminder already exists: %s", a.Name)
 	}
 	return creating.fail(err)

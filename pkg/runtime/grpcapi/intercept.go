@@ -108,7 +108,7 @@ func (s *Server) admit(ctx context.Context, set *current, fullMethod string) (ad
 	if m.untraced {
 		return ctx, noTrace, nil
 	}
-	admitted, end = trace(ctx, set.Tracer, m.operation.Group, fullMethod)
+	admitted, end = trace(ctx, set.Tracer, fullMethod)
 	return admitted, end, nil
 }
 

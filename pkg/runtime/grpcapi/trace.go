@@ -9,13 +9,12 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
 // trace starts the span of a call. The handler finds the span's trace context in the metadata of
 // the call and passes it on. Call end with the result.
-func trace(ctx context.Context, t *tracing.Tracer, group, method string) (traced context.Context, end func(error)) {
+func trace(ctx context.Context, t *tracing.Tracer, method string) (traced context.Context, end func(error)) {
 	if t == nil {
 		return ctx, noTrace
 	}
@@ -35,9 +34,6 @@ func trace(ctx context.Context, t *tracing.Tracer, group, method string) (traced
 			span.SetAttributes(
 				attribute.String("dapr.api", method), attribute.String("dapr.protocol", "grpc"), attribute.Int("dapr.status_code", int(status.Code(err))),
 			)
-		}
-		if outcome.Expected(group, err) {
-			err = nil
 		}
 		tracing.End(span, err)
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
 )
 
 // api holds the routes and the middleware for one version of the settings. It
@@ -96,7 +95,6 @@ func (a *api) dispatch(rec *recorder, r *http.Request) {
 		r = r.WithContext(introspection.Mark(r.Context()))
 	}
 	if err := route.Handler(rec, r); err != nil {
-		rec.expected = outcome.Expected(route.Group, err)
 		a.fail(rec, r, route, err)
 	}
 }

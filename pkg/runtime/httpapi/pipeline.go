@@ -21,7 +21,6 @@ func (a *api) throughPipeline(run Pipeline, next step) step {
 			inner := record(w)
 			defer func() {
 				rec.path = inner.path
-				rec.expected = inner.expected
 				inner.release()
 				if failed = recover(); failed != nil {
 					panic(failed)

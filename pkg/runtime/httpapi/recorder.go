@@ -15,8 +15,6 @@ type recorder struct {
 	// path is the path label of the metrics. It stays empty if the request does not reach its
 	// route, because strangers must not create labels.
 	path string
-	// expected means that the status is that of an error, but the call has not failed.
-	expected bool
 }
 
 // recorders holds unused recorders, to save an allocation per request.

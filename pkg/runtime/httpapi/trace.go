@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"context"
 	"net/http"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -36,23 +35,13 @@ func (a *api) trace(t *tracing.Tracer, next step) step {
 		}
 		defer func() { // also after a panic
 			if span.IsRecording() {
-				describeCall(ctx, span, rec, r)
+				tracing.SetStatus(span, rec.code(),
+					attribute.String("dapr.api", r.Method+" "+r.URL.Path), attribute.String("dapr.protocol", "http"),
+					attribute.String("http.request.method", r.Method), attribute.String("url.full", r.URL.Path), attribute.String("server.address", r.Host),
+				)
 			}
 			span.End()
 		}()
 		next(rec, r.WithContext(ctx))
 	}
-}
-
-// describeCall adds the request and its status to a span. ctx is that of the span.
-func describeCall(ctx context.Context, span trace.Span, rec *recorder, r *http.Request) {
-	tracing.Describe(ctx, "",
-		attribute.String("dapr.api", r.Method+" "+r.URL.Path), attribute.String("dapr.protocol", "http"),
-		attribute.String("http.request.method", r.Method), attribute.String("url.full", r.URL.Path), attribute.String("server.address", r.Host),
-	)
-	if rec.expected {
-		span.SetAttributes(attribute.Int("dapr.status_code", rec.code()))
-		return
-	}
-	tracing.SetStatus(span, rec.code())
 }

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
 )
 
 // The error codes of the jobs API.
@@ -64,6 +66,14 @@ func (b *Block) failure(op operation, name string, err error) error {
 		code = codes.Internal
 	}
 	return b.newError(op.code, apierror.HTTPStatus(code), code, "failed to "+op.verb+" due to: "+reason)
+}
+
+// schedulingFailure is failure for a new job. Apps schedule their jobs at each start, so it is normal that one exists.
+func (b *Block) schedulingFailure(ctx context.Context, name string, err error) error {
+	if status.Code(err) == codes.AlreadyExists {
+		outcome.MarkExpected(ctx)
+	}
+	return b.failure(scheduling, name, err)
 }
 
 func errMalformed(format string, args ...any) error {

@@ -138,7 +138,7 @@ func (b *Block) Schedule(ctx context.Context, job Job, overwrite bool) error {
 	if err == nil && b.o.App == nil {
 		b.warnNoPort()
 	}
-	return b.failure(scheduling, job.GetName(), err)
+	return b.schedulingFailure(ctx, job.GetName(), err)
 }
 
 // Get returns a job.

@@ -64,7 +64,7 @@ func (b *Block) scheduleWorkflow(ctx context.Context, req *schedulerv1.ScheduleJ
 	if err == nil {
 		b.scheduled.add(w.Name, req.GetName())
 	}
-	return b.failure(scheduling, req.GetName(), err)
+	return b.schedulingFailure(ctx, req.GetName(), err)
 }
 
 func (b *Block) errCannotStart(why string) error {

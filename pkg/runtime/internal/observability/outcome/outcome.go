@@ -1,17 +1,16 @@
-// Package outcome tells the errors that are normal results of an API call from those that are failures.
+// Package outcome keeps the errors that are normal results of an API call from appearing as failures in traces.
 package outcome
 
 import (
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
+	"context"
+
+	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/trace"
 )
 
-// invokeGroup is the API group whose errors are those of other apps.
-const invokeGroup = "invoke"
-
-// Expected reports whether the error of an API call, which may be nil, is no failure. Apps create their indexes, jobs
-// and reminders at each start, so it is normal that these already exist. group is that of the call in the API lists,
-// or "" for a call that is proxied to an app.
-func Expected(group string, err error) bool {
-	return err != nil && group != "" && group != invokeGroup && status.Code(err) == codes.AlreadyExists
+// MarkExpected says that the error with which the API call of ctx is about to end is no failure. It is for the errors
+// by which an app learns whether something exists, such as the index that it creates at each start. The span keeps its
+// status code.
+func MarkExpected(ctx context.Context) {
+	trace.SpanFromContext(ctx).SetStatus(codes.Ok, "") // the server's later status cannot replace this one
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -161,6 +162,9 @@ func call(ctx context.Context, target *outbound.Target, operation int, f func(co
 	})
 	if err != nil {
 		return err
+	}
+	if errors.Is(mistake, ErrExists) || errors.Is(mistake, ErrNotFound) && operation == opDelete {
+		outcome.MarkExpected(ctx)
 	}
 	return mistake
 }

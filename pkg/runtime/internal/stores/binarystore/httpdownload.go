@@ -7,6 +7,9 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
 )
 
 // rangeAttempts is how often a range is requested of a file that keeps being replaced. After that, the whole file is sent.
@@ -19,6 +22,9 @@ func (b *Block) head(w http.ResponseWriter, r *http.Request) error {
 	store, name := names(r)
 	info, err := b.Stat(r.Context(), store, name)
 	if err != nil {
+		if apierror.From(err).Code == codeFileNotFound {
+			outcome.MarkExpected(r.Context())
+		}
 		return err
 	}
 	if done, err := applyConditions(w, r, info); done {

@@ -5,11 +5,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	otelcodes "go.opentelemetry.io/otel/codes"
-	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
@@ -58,19 +57,19 @@ func Delete(ctx context.Context, target *outbound.Target, operation int, f func(
 // expecting calls a driver. An error with the expected code reaches the app, but is no failure in metrics, traces and
 // symptoms, because it is how an app learns at startup whether its index or collection exists.
 func expecting[R any](ctx context.Context, target *outbound.Target, operation int, expected codes.Code, f func(context.Context) (R, error)) (R, error) {
-	type outcome struct {
+	type response struct {
 		result R
 		err    error
 	}
-	o, err := outbound.Call(ctx, target, operation, func(ctx context.Context) (outcome, error) {
+	o, err := outbound.Call(ctx, target, operation, func(ctx context.Context) (response, error) {
 		result, err := f(ctx)
 		if status.Code(err) == expected {
-			return outcome{result, err}, nil
+			return response{result, err}, nil
 		}
-		return outcome{result: result}, err
+		return response{result: result}, err
 	})
 	if o.err != nil {
-		trace.SpanFromContext(ctx).SetStatus(otelcodes.Ok, "") // the server's later status cannot replace this one
+		outcome.MarkExpected(ctx)
 		err = o.err
 	}
 	return o.result, FromDriver(err)
