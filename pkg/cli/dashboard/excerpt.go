@@ -1,13 +1,14 @@
 package dashboard
 
 import (
+	"encoding/json"
 	"html"
 	"regexp"
 	"unicode/utf8"
 )
 
 const (
-	// excerptLength is how much of a highlighted field a hit shows, and excerptLead how much of that precedes the first
+	// excerptLength is how much of a highlighted field a hit shows, and excerptLead how much of that precedes the longest
 	// match. Both count characters.
 	excerptLength, excerptLead = 300, 60
 	// cutMark stands where a text is cut.
@@ -22,24 +23,43 @@ type fragment struct {
 
 var emphasis = regexp.MustCompile(`(?s)<em>(.*?)</em>`)
 
-// excerpt returns the part of a highlight around its first match, or nil if it has no match. A highlight is HTML from a
-// store, so it never reaches the page as such: any tag but <em> becomes text.
+// excerpt returns the part of a highlight around its longest match, because the short ones are words such as "a". It
+// returns nil if there is no match. A highlight is HTML from a store, so it never reaches the page as such: any tag but
+// <em> becomes text.
 func excerpt(highlight string) []fragment {
-	matches := emphasis.FindAllStringSubmatchIndex(highlight, excerptLength)
-	if matches == nil {
-		return nil
-	}
 	var all []fragment
-	done := 0
-	for _, m := range matches {
-		all = append(all, fragment{html.UnescapeString(highlight[done:m[0]]), false}, fragment{html.UnescapeString(highlight[m[2]:m[3]]), true})
+	done, longest := 0, 1
+	for _, m := range emphasis.FindAllStringSubmatchIndex(highlight, -1) {
+		match := html.UnescapeString(highlight[m[2]:m[3]])
+		all = append(all, fragment{html.UnescapeString(highlight[done:m[0]]), false}, fragment{match, true})
+		if len(match) > len(all[longest].Text) {
+			longest = len(all) - 1
+		}
 		done = m[1]
 	}
-	all = append(all, fragment{html.UnescapeString(highlight[done:]), false})
-
-	if lead := []rune(all[0].Text); len(lead) > excerptLead {
-		all[0].Text = cutMark + string(lead[len(lead)-excerptLead:])
+	if all == nil {
+		return nil
 	}
+	all = append(all, fragment{html.UnescapeString(highlight[done:]), false})
+	return cutEnd(cutStart(all, longest))
+}
+
+// cutStart keeps excerptLead characters before the fragment with an index.
+func cutStart(all []fragment, index int) []fragment {
+	room := excerptLead
+	for i := index - 1; i >= 0; i-- {
+		text := []rune(all[i].Text)
+		if len(text) > room {
+			all[i].Text = cutMark + string(text[len(text)-room:])
+			return all[i:]
+		}
+		room -= len(text)
+	}
+	return all
+}
+
+// cutEnd keeps the first excerptLength characters.
+func cutEnd(all []fragment) []fragment {
 	room := excerptLength
 	for i, f := range all {
 		length := utf8.RuneCountInString(f.Text)
@@ -64,4 +84,11 @@ func cut(text string, limit int) string {
 }
 
 // preview returns the start of a value, for a list.
-func preview(data []byte) string { return cut(string(unescaped(data)), previewLength) }
+func preview(data []byte) string {
+	const longestEscape = len(`\ud83d\ude00`)
+	start := data[:min(len(data), longestEscape*(previewLength+1))]
+	if json.Valid(data) {
+		start = unescape(start)
+	}
+	return cut(string(start), previewLength)
+}

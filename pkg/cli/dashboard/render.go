@@ -12,6 +12,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
 	"github.com/hyperdapr/dapr/pkg/credential"
@@ -35,9 +37,10 @@ func (s *Server) parseTemplates() {
 		"link": link, "logAt": logAt, "text": printable.Line, "count": quantity.Count, "number": number, "duration": duration, "version": version.Version,
 		"icon": icon, "mask": credential.Mask, "json": formatted, "rate": perSecond, "health": attention.HealthOf,
 		"metric": metricName, "kind": kindOf,
-		"size": func(bytes int) string { return quantity.Format(int64(bytes)) },
-		"cut":  func(text string) string { return cut(text, previewLength) },
-		"int":  func(n int64) int { return int(n) },
+		"size":   func(bytes int) string { return quantity.Format(int64(bytes)) },
+		"extent": extent,
+		"cut":    func(text string) string { return cut(text, previewLength) },
+		"int":    func(n int64) int { return int(n) },
 		"target": func(path string) eventrule.Target {
 			t, _ := eventrule.ParseTarget(path) // a path of the app has no Kind
 			return t
@@ -88,6 +91,15 @@ func icon(name string) template.HTML {
 	return template.HTML(`<svg class="icon" aria-hidden="true"><use href="#i-` + template.HTMLEscapeString(cmp.Or(name, "info")) + `"/></svg>`)
 }
 
+// extent gives the size of a value, and says if formatted cuts it.
+func extent(value []byte) string {
+	size := quantity.Format(int64(len(value)))
+	if len(value) > maxShown {
+		return size + ", of which the first " + quantity.Format(maxShown) + " are shown"
+	}
+	return size
+}
+
 func number(n int) string { return attention.Number(n) }
 
 // duration has about three digits.
@@ -126,16 +138,29 @@ func ago(d time.Duration) string {
 	return text + " ago"
 }
 
-// htmlEscapes has the backslash so that the text after an escaped one stays.
-var htmlEscapes = strings.NewReplacer(`\\`, `\\`, `\u003c`, "<", `\u003e`, ">", `\u0026`, "&")
+// jsonEscape matches an escaped backslash too, so that the text after one stays.
+var jsonEscape = regexp.MustCompile(`\\\\|\\u[dD][89abAB][[:xdigit:]]{2}\\u[dD][c-fC-F][[:xdigit:]]{2}|\\u[[:xdigit:]]{4}`)
 
-// unescaped returns the same JSON value with <, > and &, which Go's encoder in sidecars and drivers writes as
-// escapes. Other data stays as it is.
+// unescaped returns the same JSON value without needless escapes. Go's encoder in sidecars and drivers writes them for
+// <, > and &, and Python's for all text that is not ASCII. Other data stays as it is.
 func unescaped(data []byte) []byte {
-	if !bytes.Contains(data, []byte(`\u00`)) || !json.Valid(data) {
+	if !bytes.Contains(data, []byte(`\u`)) || !json.Valid(data) {
 		return data
 	}
-	return []byte(htmlEscapes.Replace(string(data)))
+	return unescape(data)
+}
+
+// unescape is unescaped for JSON or the start of it.
+func unescape(data []byte) []byte {
+	return jsonEscape.ReplaceAllFunc(data, func(escape []byte) []byte {
+		var text string
+		_ = json.Unmarshal([]byte(`"`+string(escape)+`"`), &text) // each match is a valid escape
+		c, _ := utf8.DecodeRuneInString(text)
+		if c == '"' || c == '\\' || c == utf8.RuneError || !unicode.IsPrint(c) { // half of a surrogate pair gives RuneError
+			return escape
+		}
+		return []byte(text)
+	})
 }
 
 var jsonToken = regexp.MustCompile(`("(?:[^"\\]|\\.)*")(:?)|[\w.+-]+`)

@@ -45,12 +45,17 @@ func metadataOf(item stores.Item) []byte {
 	return compact.Bytes()
 }
 
+// unnamed is the notice of a view whose URL lacks the index or collection. The sidecar would report a missing route.
+func (r *request) unnamed(kind stores.Kind) *notice {
+	return &notice{Icon: "stores", Title: "The URL names no " + kind.Words().Collection, Link: r.InStore("stores"), Label: "Choose one"}
+}
+
 // loadItems describes the index or collection that the request names, and lets fill add the rows.
 func loadItems(ctx context.Context, r *request, kind stores.Kind, fill func(*itemList, stores.Store) error) (any, error) {
 	var l itemList
 	err := r.withStoreOf(ctx, kind, func(store stores.Store) (err error) {
 		if r.Get("id") == "" {
-			return &notice{Icon: "stores", Title: "The URL names no " + kind.Words().Collection, Link: r.InStore("stores"), Label: "Choose one"}
+			return r.unnamed(kind)
 		}
 		if l.Collection, err = store.Describe(ctx, r.Get("id")); err != nil {
 			return err
@@ -107,6 +112,9 @@ func loadItem(kind stores.Kind) func(context.Context, *request) (any, error) {
 	return func(ctx context.Context, r *request) (any, error) {
 		var d itemDetails
 		err := r.withStoreOf(ctx, kind, func(store stores.Store) error {
+			if r.Get("in") == "" {
+				return r.unnamed(kind)
+			}
 			found, err := store.Get(ctx, r.Get("in"), []string{r.Get("id")}, true)
 			if err != nil {
 				return err

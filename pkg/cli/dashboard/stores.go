@@ -165,8 +165,12 @@ func metricName(metric string) string {
 	return strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(metric, "DISTANCE_METRIC_"), "_", " "))
 }
 
+// allStores returns an app's stores, sorted by kind and then by name.
 func allStores(ctx context.Context, app stores.App) ([]stores.Store, error) {
-	return app.Stores(ctx, stores.Search, stores.Vector, stores.Binary)
+	kinds := []stores.Kind{stores.Search, stores.Vector, stores.Binary}
+	all, err := app.Stores(ctx, kinds...)
+	slices.SortStableFunc(all, func(a, b stores.Store) int { return slices.Index(kinds, a.Kind) - slices.Index(kinds, b.Kind) })
+	return all, err
 }
 
 func loadStores(ctx context.Context, r *request) (any, error) {

@@ -68,12 +68,14 @@ func TestOperandsCannotBecomeFlags(t *testing.T) {
 	require.Equal(t, []string{"state", "set", "--store", "s", "--", "k", "-1"}, arguments("state set", []string{"k", "-1"}, "--store", "s"))
 }
 
-func TestValuesHaveNoEscapesForHTML(t *testing.T) {
+func TestValuesHaveNoNeedlessEscapes(t *testing.T) {
 	for stored, shown := range map[string]string{
-		`"\u003cb\u003e \u0026"`: `"<b> &"`,
-		`"\\u003c \\\u003c"`:     `"\\u003c \\<"`,
-		`"\u0022\u001b"`:         `"\u0022\u001b"`,
-		`no JSON: \u003c`:        `no JSON: \u003c`,
+		`"\u003cb\u003e \u0026"`:      `"<b> &"`,
+		`"\\u003c \\\u003c"`:          `"\\u003c \\<"`,
+		`"\u0022\u001b"`:              `"\u0022\u001b"`,
+		`"\u4f1a\u793E \ud83d\ude00"`: `"会社 😀"`,
+		`"\ud83d\u00e9 \u202e\u005c"`: `"\ud83dé \u202e\u005c"`,
+		`no JSON: \u003c`:             `no JSON: \u003c`,
 	} {
 		text, ok := editable([]byte(stored))
 		require.True(t, ok)
