@@ -1,24 +1,28 @@
-// A document service creates an index and a collection at each start, and fills them and its binary store.
+// A document service creates an index, a collection, a file, a job and a reminder at each start, and fills its stores.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 
 const base64 = (text) => Buffer.from(text).toString("base64");
 const numbered = (count, make) => Array.from({ length: count }, (_, i) => make(String(i).padStart(3, "0"), i));
 
 export default async ({ page, home, open, follow, check, dapr, start, until, hostile, hostileShown }) => {
+  const server = createServer((req, res) => res.end(req.url === "/dapr/config" ? '{"entities": ["Shelf"]}' : "[]")).listen(0, "127.0.0.1").unref();
+  await once(server, "listening");
   const runFile = `${home}/testdata/library.yaml`;
-  writeFileSync(runFile, JSON.stringify({ version: 1, apps: [{ appID: "library", appDirPath: "." }] }));
+  writeFileSync(runFile, JSON.stringify({ version: 1, apps: [{ appID: "library", appDirPath: ".", appPort: server.address().port }] }));
   const { stop } = await start(/up and running!/, "run", "-f", runFile);
   const { httpPort } = JSON.parse(await dapr("list", "-o", "json")).find((app) => app.appId === "library");
   const send = async (path, body, want = 200) => {
-    const answer = await fetch(`http://127.0.0.1:${httpPort}/v1.0-alpha1/${path}`, { method: "POST", body: typeof body === "string" ? body : JSON.stringify(body) });
+    const answer = await fetch(`http://127.0.0.1:${httpPort}/${path}`, { method: "POST", body: typeof body === "string" ? body : JSON.stringify(body) });
     const text = await answer.text();
     assert.equal(answer.ok ? 200 : answer.status, want, `${path}: ${text}`);
     assert.doesNotMatch(text, /"failedItems":\s*\[\s*\{/);
   };
-  const [index, collection] = ["search/searchstore/indexes/articles", "vector/vectorstore/collections/chunks"];
-  const upload = (name, content, want) => send(`binarystore/binarystore/${name.split("/").map(encodeURIComponent).join("/")}`, content, want);
+  const [index, collection] = ["v1.0-alpha1/search/searchstore/indexes/articles", "v1.0-alpha1/vector/vectorstore/collections/chunks"];
+  const upload = (name, content, want) => send(`v1.0-alpha1/binarystore/binarystore/${name.split("/").map(encodeURIComponent).join("/")}`, content, want);
   const rows = page.locator("tbody tr");
   const ids = () => page.locator("tbody th").allInnerTexts();
   const shows = (text) => page.getByText(text).first().waitFor();
@@ -41,10 +45,13 @@ export default async ({ page, home, open, follow, check, dapr, start, until, hos
   for (const text of ["This search store has no indexes", "This vector store has no collections", "This binary store has no files"]) await shows(text);
   if (process.env.SHOTS) await check("stores-empty");
 
+  await until("the actor type is hosted", () => dapr("actor", "list", "Shelf").then(() => true, () => false));
   for (const status of [200, 409, 409, 409, 409, 409]) {
     await send(index, { metadata: { filterableAttributes: "tenant" } }, status);
     await send(collection, { dimensions: 3 }, status);
     await upload("logo.svg", "<svg/>", status);
+    await send("v1.0/jobs/reindex", { dueTime: "1h" }, status);
+    await send("v1.0/actors/Shelf/1/reminders/dust", { dueTime: "1h", overwrite: false }, status);
   }
   await open("index?app=library&store=searchstore&id=articles");
   await shows("This index has no documents");
@@ -70,7 +77,7 @@ export default async ({ page, home, open, follow, check, dapr, start, until, hos
   await send(`${index}/query`, { query: { filter: { a: { $nope: 1 } } } }, 400);
   await open("traces?app=library&errors=1");
   await until("the failed query has a trace", async () => (await rows.count()) > 0);
-  assert.deepEqual((await ids()).map((title) => title.split("\n")[0]), [`POST ${index}/query`]);
+  assert.deepEqual((await ids()).map((title) => title.split("\n")[0]), ["POST search/searchstore/indexes/articles/query"]);
   await open("");
   for (const store of ["searchstore", "vectorstore", "binarystore"]) await page.locator(".tag", { hasText: `library to ${store}` }).waitFor();
   assert.deepEqual(await page.locator(".tag.failed").allTextContents(), []);
@@ -96,7 +103,7 @@ export default async ({ page, home, open, follow, check, dapr, start, until, hos
   assert.ok(Number(await rows.first().locator(".num").innerText()) > 0);
   await check("index-search");
   await click("link", "terms");
-  await shows(/… and [\d,]+ more bytes/);
+  await shows("Content, 309 KiB, of which the first 256 KiB are shown");
   await shows('"source"');
   if (process.env.SHOTS) await check("document");
   await click("link", "articles");
@@ -126,6 +133,13 @@ export default async ({ page, home, open, follow, check, dapr, start, until, hos
     await page.locator(".empty", { hasText: message }).waitFor();
   }
 
+  const embedding = numbered(3072, (_, i) => Math.sin(i));
+  await send(`${collection}-large`, { dimensions: embedding.length });
+  await send(`${collection}-large/vectors`, { records: [{ id: "wide", values: embedding }] });
+  await open("collection?app=library&store=vectorstore&id=chunks-large");
+  await submit("Find neighbors", { "Or near the vector": JSON.stringify(embedding) });
+  await page.getByRole("row", { name: /^wide 1\.0000/ }).waitFor();
+
   await click("link", "Stores");
   await click("link", "Browse files");
   await submit("Filter", { "Name prefix": "scans/" });
@@ -141,6 +155,7 @@ export default async ({ page, home, open, follow, check, dapr, start, until, hos
     ["stores?store=nope", "library has not loaded a store named nope"],
     ["index?store=searchstore&id=nope", "Not found"],
     ["index?store=searchstore&id=articles&q=a&page=after%3Dnope", "This page is no longer valid"],
+    ["document?store=searchstore&id=terms", "The URL names no index"],
     ["document?store=searchstore&in=articles&id=nope", "No such document"],
     ["files?store=binarystore&prefix=nope", "No files match this prefix"],
     ["file?store=binarystore&id=nope", "Not found"],
@@ -150,5 +165,7 @@ export default async ({ page, home, open, follow, check, dapr, start, until, hos
   }
   await open("");
   assert.deepEqual(await page.locator(".tag.failed").allTextContents(), [], "the dashboard's own requests are not the app's failures");
+  for (const name of ["app/library/reindex", "actor/Shelf/1/dust"]) await dapr("scheduler", "delete", name); // later stories list all jobs
   await stop();
+  server.close().closeAllConnections();
 };
