@@ -109,15 +109,18 @@ func (im *importer) create(ctx context.Context, c collection) (err error) {
 			settings[name] = c.Settings[name]
 		}
 		err = im.store.Create(ctx, stores.Collection{Name: c.Name, Dimensions: c.Dimensions, Metric: c.Metric, Properties: settings})
-		if stores.IsInvalid(err) {
-			continue
+		if !stores.IsInvalid(err) {
+			break
 		}
-		for _, name := range names {
-			if err == nil && !slices.Contains(tried, name) {
-				im.progress.Warn("The %s %q was created without the setting %s=%q, which this store rejects", im.store.Kind.Words().Collection, c.Name, name, c.Settings[name])
-			}
+	}
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	created, err := im.store.Describe(ctx, c.Name) // a store may also ignore a setting
+	for _, name := range names {
+		if err == nil && created.Properties[name] == "" && c.Settings[name] != "" {
+			im.progress.Warn("The %s %q was created without the setting %s=%q, which this store does not accept", im.store.Kind.Words().Collection, c.Name, name, c.Settings[name])
 		}
-		break
 	}
 	return err
 }

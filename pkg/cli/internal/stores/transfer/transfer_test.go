@@ -152,8 +152,10 @@ func TestOnlyRejectedSettingsAreDropped(t *testing.T) {
 	store := storeOf(t, stores.Search, func(w http.ResponseWriter, r *http.Request) {
 		var in struct{ Metadata map[string]string }
 		switch json.NewDecoder(r.Body).Decode(&in); {
-		case r.Method == http.MethodGet:
+		case r.Method == http.MethodGet && created == nil:
 			refuse(w, http.StatusNotFound, "NOT_FOUND")
+		case r.Method == http.MethodGet:
+			io.WriteString(w, `{"properties": {"a": "1"}}`)
 		case in.Metadata["b"] != "" || in.Metadata["d"] != "":
 			refuse(w, http.StatusBadRequest, "INVALID_ARGUMENT")
 		default:
@@ -164,8 +166,9 @@ func TestOnlyRejectedSettingsAreDropped(t *testing.T) {
 	require.NoError(t, transfer.Import(t.Context(), store, documents(t, `{"a":"1","b":"2","c":"3","d":"4"}`, 0, 0), false, progress))
 	require.Equal(t, []string{"a", "c"}, created)
 	require.Equal(t, []string{
-		`The index "i" was created without the setting b="2", which this store rejects`,
-		`The index "i" was created without the setting d="4", which this store rejects`,
+		`The index "i" was created without the setting b="2", which this store does not accept`,
+		`The index "i" was created without the setting c="3", which this store does not accept`,
+		`The index "i" was created without the setting d="4", which this store does not accept`,
 	}, *warnings)
 }
 
