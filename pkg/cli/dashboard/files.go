@@ -19,6 +19,8 @@ import (
 type fileList struct {
 	Files         []fileRow
 	Next, Command string
+	// Warnings describe what the store has but cannot list.
+	Warnings []string
 	// Failure stands in place of the files, so that the prefix can be changed.
 	Failure template.HTML
 }
@@ -29,9 +31,10 @@ type fileRow struct {
 	Link string
 }
 
-// listFiles returns a page of an app's files, and the token of the next page.
-func listFiles(ctx context.Context, app string, store stores.Store, prefix, token string, limit int) (rows []fileRow, next string, err error) {
-	list := func(page stores.Page) ([]stores.File, string, error) { return store.Files(ctx, prefix, page) }
+// listFiles returns a page of an app's files, and the token of the next page. It adds the store's warnings to warnings.
+func listFiles(ctx context.Context, app string, store stores.Store, prefix, token string, limit int, warnings *[]string) (rows []fileRow, next string, err error) {
+	warn := func(warning string) { *warnings = append(*warnings, warning) }
+	list := func(page stores.Page) ([]stores.File, string, error) { return store.Files(ctx, prefix, page, warn) }
 	next, err = stores.Walk(token, limit, list, func(files []stores.File) error {
 		for _, f := range files {
 			rows = append(rows, fileRow{f, link("file", "app", app, "store", store.Name, "id", f.Name)})
@@ -45,7 +48,7 @@ func loadFiles(ctx context.Context, r *request) (any, error) {
 	var l fileList
 	err := r.withStoreOf(ctx, stores.Binary, func(store stores.Store) (err error) {
 		l.Command = r.storeCommand(store, "list", nonEmpty(r.Get("prefix")))
-		l.Files, l.Next, err = listFiles(ctx, r.Get("app"), store, r.Get("prefix"), r.Get("page"), pageSize)
+		l.Files, l.Next, err = listFiles(ctx, r.Get("app"), store, r.Get("prefix"), r.Get("page"), pageSize, &l.Warnings)
 		if err != nil {
 			l.Failure = r.server.failure(r, r.storeNotice(err))
 		}

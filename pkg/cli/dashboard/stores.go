@@ -195,7 +195,7 @@ func loadStores(ctx context.Context, r *request) (any, error) {
 // hasContent reports false after an error.
 func hasContent(ctx context.Context, store stores.Store) bool {
 	if store.Kind == stores.Binary {
-		files, _, _ := store.Files(ctx, "", stores.Page{Size: 1})
+		files, _, _ := store.Files(ctx, "", stores.Page{Size: 1}, func(string) {})
 		return len(files) > 0
 	}
 	names, _ := store.Collections(ctx)
@@ -242,7 +242,7 @@ func (c *storeCard) load(ctx context.Context, r *request, app string) (err error
 	ctx, cancel := context.WithTimeoutCause(ctx, storeTimeout, fmt.Errorf("no response within %s", storeTimeout))
 	defer cancel()
 	if c.Kind == stores.Binary {
-		c.Files, c.Next, err = listFiles(ctx, app, c.Store, "", "", firstFiles)
+		c.Files, c.Next, err = listFiles(ctx, app, c.Store, "", "", firstFiles, new([]string)) // the page of all files has the warnings
 		return err
 	}
 	names, err := c.Store.Collections(ctx)

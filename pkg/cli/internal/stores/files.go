@@ -18,8 +18,9 @@ type File struct {
 }
 
 // Files returns a page of the files whose names begin with prefix, and the token of the next page, which is "" after
-// the last. The error wraps sidecarapi.ErrNoRoute if the sidecar is too old.
-func (s Store) Files(ctx context.Context, prefix string, page Page) (files []File, next string, err error) {
+// the last. It calls warn with the description of each thing that the store has but cannot list, such as a damaged file.
+// The error wraps sidecarapi.ErrNoRoute if the sidecar is too old.
+func (s Store) Files(ctx context.Context, prefix string, page Page, warn func(string)) (files []File, next string, err error) {
 	query := url.Values{"prefix": {prefix}, "continuationToken": {page.Token}}
 	if page.Size > 0 {
 		query.Set("pageSize", strconv.Itoa(page.Size))
@@ -30,8 +31,12 @@ func (s Store) Files(ctx context.Context, prefix string, page Page) (files []Fil
 			Size json.Number // the JSON of protocol buffers quotes it
 		}
 		ContinuationToken string
+		Warnings          []string
 	}
 	err = s.call(ctx, http.MethodGet, s.path()+"?"+query.Encode(), nil, &out)
+	for _, warning := range out.Warnings {
+		warn(warning)
+	}
 	for _, f := range out.Files {
 		size, _ := f.Size.Int64() // a size of 0 may be left out
 		files = append(files, File{f.Name, size})

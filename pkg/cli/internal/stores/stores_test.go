@@ -48,7 +48,7 @@ func (r slowReader) Read(p []byte) (int, error) {
 func TestOnlyTheSilenceOfTheSidecarTimesOut(t *testing.T) {
 	const silent = "the sidecar has not responded within 1m0s"
 	synctest.Test(t, func(t *testing.T) {
-		_, _, err := storeOf(t, "").Files(t.Context(), "", stores.Page{})
+		_, _, err := storeOf(t, "").Files(t.Context(), "", stores.Page{}, nil)
 		require.ErrorContains(t, err, silent)
 
 		file := stores.File{Name: "a", Size: 3}

@@ -27,7 +27,7 @@ token of the next page is printed to standard error. With --output, it is the fi
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return opts.withStore(cmd.Context(), func(store stores.Store) error {
 				return l.show([]string{"size", "name"}, func(page stores.Page) (rows []row, next string, err error) {
-					files, next, err := store.Files(cmd.Context(), strings.Join(args, ""), page)
+					files, next, err := store.Files(cmd.Context(), strings.Join(args, ""), page, func(warning string) { opts.note(cmdutil.Warning, "%s", warning) })
 					for _, f := range files {
 						rows = append(rows, row{f, []string{quantity.Format(f.Size), f.Name}})
 					}

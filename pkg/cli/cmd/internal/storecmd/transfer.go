@@ -60,6 +60,8 @@ func (opts *options) export(ctx context.Context, store stores.Store, only []stri
 	switch {
 	case err != nil:
 		return fmt.Errorf("the export has failed: %w", err)
+	case counts.Rejected > 0:
+		return fmt.Errorf("exported %s, but not the %d that the store cannot list: repair or remove those", opts.items(counts.Done), counts.Rejected)
 	case path == "-":
 		opts.note(cmdutil.Success, "Exported %s", opts.items(counts.Done))
 	default:

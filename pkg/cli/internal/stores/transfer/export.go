@@ -21,7 +21,7 @@ type exporter struct {
 }
 
 // Export writes the data of a store to w. only names the indexes or collections, or has one prefix of files; without it,
-// all are exported. After an error, the output lacks its last line.
+// all are exported. After an error, the output lacks its last line. What a store cannot list is no error: progress names and counts that.
 func Export(ctx context.Context, store stores.Store, only []string, w io.Writer, progress *Progress) error {
 	out := bufio.NewWriter(w)
 	e := &exporter{store: store, lines: json.NewEncoder(out), progress: progress}
@@ -104,7 +104,13 @@ func (e *exporter) collection(ctx context.Context, c collection) error {
 
 func (e *exporter) files(ctx context.Context, prefix string) error {
 	chunks := bufio.NewWriterSize(chunkWriter{e}, chunkSize)
-	list := func(page stores.Page) ([]stores.File, string, error) { return e.store.Files(ctx, prefix, page) }
+	leaveOut := func(warning string) {
+		e.progress.add(Counts{Rejected: 1})
+		e.progress.Warn("Not exported: %s", warning)
+	}
+	list := func(page stores.Page) ([]stores.File, string, error) {
+		return e.store.Files(ctx, prefix, page, leaveOut)
+	}
 	_, err := stores.Walk("", 0, list, func(files []stores.File) error {
 		for _, f := range files {
 			if err := e.file(ctx, f.Name, chunks); err != nil {

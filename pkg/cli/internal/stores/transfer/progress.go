@@ -7,6 +7,7 @@ type Counts struct {
 	// Done counts the items that were exported or imported.
 	Done int64 `json:"imported"`
 	// Existing counts those that the target had already, and Rejected those that it lacks or has with other content.
+	// In an export, Rejected counts what the source cannot list.
 	Existing int64 `json:"existing"`
 	Rejected int64 `json:"rejected"`
 	// RejectedCollections counts the indexes or collections that the target cannot hold.
