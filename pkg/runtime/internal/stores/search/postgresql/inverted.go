@@ -2,6 +2,7 @@ package postgresql
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -36,9 +37,10 @@ func invertedSchema(names *strings.Replacer) string {
 // Watch does nothing, because the triggers cover all indexes.
 func (tables) Watch(context.Context) error { return nil }
 
-func (t tables) Changes(ctx context.Context, limit int, do sqlsearch.Each) error {
-	return t.each(ctx, do, `SELECT n, id, (SELECT content FROM {documents} d WHERE d.index_n = $1 AND d.id = c.id)
-		FROM {changes} c WHERE index_n = $1 ORDER BY n LIMIT $2`, t.n, limit)
+func (t tables) Changes(ctx context.Context, limit, bytes int, do sqlsearch.Each) error {
+	const query = `SELECT n, id, (SELECT content FROM {documents} d WHERE d.index_n = $1 AND d.id = c.id) AS content
+		FROM {changes} c WHERE index_n = $1 ORDER BY n LIMIT $2`
+	return t.each(ctx, do, withinBytes("n, id, content", query, "n"), t.n, limit, bytes)
 }
 
 // HasChanges orders the notes so that it uses the index, because the table is mostly deleted rows.
@@ -61,6 +63,18 @@ func (t tables) Release(ctx context.Context, ids []string) (slots []int64, err e
 
 func (t tables) Assign(ctx context.Context, ids []string, first int64) error {
 	return t.exec(ctx, "INSERT INTO {slots} SELECT $1::bigint, id, $3::bigint + position - 1 FROM unnest($2::text[]) WITH ORDINALITY given (id, position)", t.n, ids, first)
+}
+
+func (t tables) Shed(ctx context.Context, limit int) (found bool, _ error) {
+	for table, key := range map[string]string{"{pages}": "page", "{slots}": "slot", "{changes}": "n"} {
+		statement := fmt.Sprintf("DELETE FROM %s WHERE index_n = $1 AND %s = ANY (ARRAY(SELECT %[2]s FROM %[1]s WHERE index_n = $1 LIMIT $2))", table, key)
+		tag, err := t.tx.Exec(ctx, t.names.Replace(statement), t.n, limit)
+		if err != nil {
+			return false, err
+		}
+		found = found || tag.RowsAffected() > 0
+	}
+	return found, nil
 }
 
 func (t tables) ReadPages(ctx context.Context, numbers []int64) (map[int64][]byte, error) {

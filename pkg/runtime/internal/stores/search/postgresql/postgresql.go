@@ -2,8 +2,10 @@
 package postgresql
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"hash/crc32"
 	"log/slog"
 	"maps"
 	"reflect"
@@ -51,12 +53,17 @@ type store struct {
 	pool       *pgpool.Pool
 	names      *strings.Replacer
 	legacyOnly bool
+	// writers has a turn for each index, by a hash of its name. Writes that wait for its lock would fill the pool.
+	writers [64]chan struct{}
 }
 
 // New returns the driver of search.postgresql.
 func New(log *slog.Logger) search.Driver {
 	s := &store{log: log}
 	s.Store = sqlsearch.New(s, log)
+	for i := range s.writers {
+		s.writers[i] = make(chan struct{}, 1)
+	}
 	return s
 }
 
@@ -89,19 +96,34 @@ func (s *store) Init(ctx context.Context, base metadata.Base) (err error) {
 		return err
 	}
 	err = pgschema.Prepare(ctx, s.pool, prefix, pgschema.Format{Name: "inverted index", Version: 1, Schema: invertedSchema(s.names)})
-	if err == nil { // another role may have created the tables
-		_, err = s.pool.Exec(ctx, s.names.Replace("SELECT FROM {pages}, {slots}, {changes} LIMIT 0"))
-	}
-	if code := pgpool.Code(err); code != insufficientPrivilege && code != readOnlyTransaction {
+	if code := pgpool.Code(err); err != nil && code != insufficientPrivilege && code != readOnlyTransaction {
 		return err
 	}
+	return s.checkRights(ctx, err)
+}
+
+// checkRights lets a role that could use the tables of version 1 go on with only those. notCreated is the reason why the
+// tables of the inverted index are missing, or nil.
+func (s *store) checkRights(ctx context.Context, notCreated error) error {
+	ctx, cancel := s.pool.Limit(ctx)
+	defer cancel()
 	var version int
-	if s.pool.QueryRow(ctx, s.names.Replace(formatVersion)).Scan(&version) != nil || version != sqlsearch.LegacyVersion {
-		return err
+	if err := s.pool.QueryRow(ctx, s.names.Replace(formatVersion)).Scan(&version); err != nil || version != sqlsearch.LegacyVersion {
+		return cmp.Or(err, notCreated)
 	}
-	s.legacyOnly = true
-	s.log.Warn("queries of this search store are slow and match only whole words, because the sidecar may not create or use the tables of the inverted index: "+
-		"start a sidecar once as the owner of the store's tables, grant this role the same rights on the new tables, and restart", "error", err)
+	allowed := false
+	if notCreated == nil {
+		const query = `SELECT has_table_privilege($1::text, 'UPDATE') AND bool_and(has_table_privilege(name, privilege))
+			FROM unnest($2::text[]) name, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) privilege`
+		name := s.names.Replace
+		if err := s.pool.QueryRow(ctx, query, name("{indexes}"), []string{name("{pages}"), name("{slots}"), name("{changes}")}).Scan(&allowed); err != nil {
+			return err
+		}
+	}
+	if s.legacyOnly = !allowed; s.legacyOnly {
+		s.log.Warn("queries of this search store are slow and match only whole words, because the sidecar may not create or use its inverted index: " +
+			s.names.Replace("start one sidecar as the owner of the tables, grant this role SELECT, INSERT, UPDATE and DELETE on {indexes}, {pages}, {slots} and {changes}, and restart"))
+	}
 	return nil
 }
 
@@ -126,6 +148,13 @@ func (s *store) Read(ctx context.Context, index string, do func(sqlsearch.Tables
 
 // Write implements sqlsearch.Database. Its lock does not stop the writes of older sidecars.
 func (s *store) Write(ctx context.Context, index string, do func(sqlsearch.Tables) error) error {
+	turn := s.writers[crc32.ChecksumIEEE([]byte(index))%uint32(len(s.writers))]
+	select {
+	case turn <- struct{}{}:
+		defer func() { <-turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	return pgx.BeginTxFunc(ctx, s.pool, pgx.TxOptions{BeginQuery: beginWrite}, func(tx pgx.Tx) error {
 		return s.within(ctx, tx, index, " FOR NO KEY UPDATE", do)
 	})

@@ -122,7 +122,10 @@ func TestTablesOfAnOlderSidecar(t *testing.T) {
 	for i := range 60000 {
 		fmt.Fprint(&text, i, " ")
 	}
-	for round := range 2 { // before and after the owner has created the new tables
+	for round := range 3 { // the owner creates the new tables in the first, and the role may use them in the last, but not lock
+		if round == 2 {
+			o.Exec(t, "GRANT ALL ON ALL TABLES IN SCHEMA public TO search_app; REVOKE UPDATE ON dapr_search_indexes FROM search_app")
+		}
 		log.Reset()
 		d := open("&role=search_app")
 		require.Contains(t, log.String(), "as the owner")

@@ -34,11 +34,21 @@ func (t tables) Select(ctx context.Context, s sqlsearch.Selection, do sqlsearch.
 	switch {
 	case s.Words != nil:
 		order += "score DESC, "
-	case s.Slots != nil && s.Ranked:
+	case s.Slots != nil:
 		order += "score, "
 	}
 	args = append(args, s.Limit, s.Offset)
 	return t.each(ctx, do, fmt.Sprintf("SELECT id, content, metadata, score %s ORDER BY %s id LIMIT $%d OFFSET $%d", from, order, len(args)-1, len(args)), args...)
+}
+
+func (t tables) Examine(ctx context.Context, s sqlsearch.Selection, cursor string, do sqlsearch.Each) error {
+	from, args := t.clauses(sqlsearch.Selection{Slots: s.Slots}, "")
+	if s.Slots == nil {
+		args = append(args, cursor)
+		from += " AND id > $2 ORDER BY id"
+	}
+	condition, args := filter.Postgres(s.Filter, "d.fields", args)
+	return t.each(ctx, do, fmt.Sprintf("SELECT id, id, %s %s LIMIT %d", condition, from, s.Limit), args...)
 }
 
 func (t tables) Count(ctx context.Context, s sqlsearch.Selection) (count int, err error) {

@@ -2,6 +2,7 @@ package postgresql
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/legacy"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/sqlsearch"
@@ -111,9 +113,10 @@ func tsvector(fields map[string]any) (string, error) {
 	return b.String(), nil
 }
 
-func (t tables) Delete(ctx context.Context, ids []string) error {
-	return t.exec(ctx, `DELETE FROM {documents} WHERE index_n = $1 AND id IN
-		(SELECT id FROM {documents} WHERE index_n = $1 AND id = ANY ($2::text[]) ORDER BY id FOR UPDATE)`, t.n, ids)
+func (t tables) Delete(ctx context.Context, ids []string, f *filter.Expr) error {
+	condition, args := filter.Postgres(f, "d.fields", []any{t.n, ids})
+	return t.exec(ctx, `DELETE FROM {documents} WHERE index_n = $1 AND id = ANY (ARRAY(
+		SELECT id FROM {documents} d WHERE index_n = $1 AND id = ANY ($2::text[]) AND `+condition+" ORDER BY id FOR UPDATE))", args...)
 }
 
 func (t tables) Get(ctx context.Context, ids []string, do sqlsearch.Each) error {
@@ -121,6 +124,15 @@ func (t tables) Get(ctx context.Context, ids []string, do sqlsearch.Each) error 
 }
 
 // List has an ID as its cursor.
-func (t tables) List(ctx context.Context, cursor string, limit int, do sqlsearch.Each) error {
-	return t.each(ctx, do, "SELECT id, content, metadata, id FROM {documents} WHERE index_n = $1 AND id > $2 ORDER BY id LIMIT $3", t.n, cursor, limit)
+func (t tables) List(ctx context.Context, cursor string, limit, bytes int, do sqlsearch.Each) error {
+	const query = "SELECT * FROM {documents} WHERE index_n = $1 AND id > $4 ORDER BY id LIMIT $2"
+	return t.each(ctx, do, withinBytes("id, content, metadata, id", query, "id"), t.n, limit, bytes, cursor)
+}
+
+// withinBytes cuts a query off after the first row that begins after $3 bytes of content. The server sends all rows of a
+// result, also if the client stops reading.
+func withinBytes(columns, query, order string) string {
+	return fmt.Sprintf(`SELECT %s FROM (
+		SELECT *, sum(octet_length(content)) OVER (ORDER BY %[3]s ROWS BETWEEN UNBOUNDED PRECEDING AND 2 PRECEDING) AS earlier FROM (%[2]s) whole
+	) summed WHERE coalesce(earlier, 0) < $3::bigint ORDER BY %[3]s`, columns, query, order)
 }

@@ -2,6 +2,7 @@ package searchtest
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"strings"
@@ -28,7 +29,7 @@ func filters(t *testing.T, d search.Driver) {
 	var documents []search.Document
 	for i := range count {
 		id := fmt.Sprint("d", i)
-		stored[id] = object{"text": strings.Repeat("word ", 1+r.IntN(9)) + strings.Repeat("other ", r.IntN(9)), "a": value(), "n": float64(i)}
+		stored[id] = object{"text": strings.Repeat("word ", 1+r.IntN(9)) + strings.Repeat("other ", r.IntN(9)), "a": value(), "n": float64(i), "all": true}
 		documents = append(documents, document(t, id, stored[id]))
 	}
 	put(t, d, index, documents...)
@@ -75,4 +76,27 @@ func filters(t *testing.T, d search.Driver) {
 			}
 		}
 	}
+
+	// The first filter spares nearly all that it examines, and the index knows all that the last one deletes.
+	for _, given := range []object{{"n": object{"$gte": count - 5.0}}, {"a": true, "n": object{"$lt": 99.0}}, {"all": true}} {
+		f, err := filter.Parse(given)
+		require.NoError(t, err)
+		deleteMatching(t, d, index, f)
+		maps.DeleteFunc(stored, func(_ string, fields object) bool { return f.Match(fields) })
+		info, err := d.GetIndex(ctx, index)
+		require.NoError(t, err)
+		require.EqualValues(t, len(stored), info.Documents, given)
+	}
+}
+
+func deleteMatching(t *testing.T, d search.Driver, index string, f *filter.Expr) {
+	w := wait
+	for range 20 {
+		written, err := d.DeleteMatching(t.Context(), index, f, w)
+		require.NoError(t, err)
+		if w.Resume = written.Resume; !written.More {
+			return
+		}
+	}
+	require.Fail(t, "the deletion does not end")
 }

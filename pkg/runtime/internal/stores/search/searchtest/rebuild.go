@@ -92,11 +92,7 @@ func RunRebuild(t *testing.T, older Older, open func() search.Driver) {
 	check("invoice", "invoices")
 
 	older.Write(t, change(400))
-	for more := true; more; {
-		written, err := d.DeleteMatching(ctx, index, &filter.Expr{Op: filter.In, Path: []string{"text"}, Values: []any{"orders"}}, wait)
-		require.NoError(t, err)
-		more = written.More
-	}
+	deleteMatching(t, d, index, &filter.Expr{Op: filter.In, Path: []string{"text"}, Values: []any{"orders"}})
 	require.Zero(t, older.Count(t, "orders"))
 	require.Equal(t, counted("refunds"), older.Count(t, "refunds"))
 

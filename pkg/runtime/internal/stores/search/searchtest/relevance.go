@@ -84,7 +84,7 @@ func fields(t *testing.T, d search.Driver) {
 	}
 	require.NoError(t, d.CreateIndex(ctx, index, map[string]string{"searchableAttributes": "title, body,by.name"}))
 	put(t, d, index,
-		document(t, "body", object{"tenant": "red", "title": "Shipping", "body": "refund" + filler, "secret": "zebra"}),
+		document(t, "body", object{"tenant": "red", "title": "Shipping", "body": "refund" + filler[10:], "secret": "zebra"}),
 		document(t, "title", object{"tenant": "red", "title": "Refund", "body": "shipping" + filler}),
 		document(t, "by", object{"tenant": "blue", "by": object{"name": "zebras", "city": "refund"}, "body": "shipment"}),
 	)
@@ -96,6 +96,6 @@ func fields(t *testing.T, d search.Driver) {
 
 	blue, err := filter.Parse(object{"tenant": "blue"})
 	require.NoError(t, err)
-	put(t, d, index, document(t, "other", object{"tenant": "red", "title": "ship"}))
-	require.Equal(t, []string{"by"}, find(t, d, index, search.Query{Text: "ship", Filter: blue}), "another tenant's word does not hide a prefix")
+	put(t, d, index, document(t, "other", object{"tenant": "red", "title": "ship"}), document(t, "price", object{"tenant": "blue", "title": "price"}))
+	require.ElementsMatch(t, []string{"by", "price"}, find(t, d, index, search.Query{Text: "ship price", Filter: blue}), "another tenant's word does not hide a prefix")
 }

@@ -124,5 +124,9 @@ func (m *inMemory) Delete(ctx context.Context, index string, ids []string, w sto
 
 // DeleteMatching implements search.Driver.
 func (m *inMemory) DeleteMatching(ctx context.Context, index string, f *filter.Expr, w storeapi.Write) (search.Written, error) {
-	return m.write(ctx, index, w, 0, func(ctx context.Context) (search.Written, error) { return m.store.DeleteMatching(ctx, index, f, w) })
+	return m.write(ctx, index, w, 0, func(ctx context.Context) (search.Written, error) {
+		written, err := m.store.DeleteMatching(ctx, index, f, w)
+		w.Resume = written.Resume
+		return written, err
+	})
 }

@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -32,7 +33,7 @@ func (t tables) Watch(ctx context.Context) error {
 		END`)
 }
 
-func (t tables) Changes(ctx context.Context, limit int, do sqlsearch.Each) error {
+func (t tables) Changes(ctx context.Context, limit, _ int, do sqlsearch.Each) error {
 	return t.each(ctx, do, "SELECT c.n, id, content FROM search_changes c LEFT JOIN {documents} USING (id) WHERE index_n = {n} ORDER BY c.n LIMIT ?", limit)
 }
 
@@ -55,6 +56,20 @@ func (t tables) Release(ctx context.Context, ids []string) (slots []int64, err e
 
 func (t tables) Assign(ctx context.Context, ids []string, first int64) error {
 	return t.exec(ctx, "INSERT INTO search_slots SELECT {n}, value, ? + key FROM json_each(?)", first, sqlsearch.JSON(ids))
+}
+
+func (t tables) Shed(ctx context.Context, limit int) (found bool, _ error) {
+	for table, key := range map[string]string{"search_pages": "page", "search_slots": "slot", "search_changes": "n"} {
+		statement := fmt.Sprintf("DELETE FROM %s WHERE index_n = {n} AND %s IN (SELECT %[2]s FROM %[1]s WHERE index_n = {n} LIMIT ?) RETURNING 1", table, key)
+		err := t.each(ctx, func(sqlsearch.Row) error {
+			found = true
+			return nil
+		}, statement, limit)
+		if err != nil {
+			return false, err
+		}
+	}
+	return found, nil
 }
 
 func (t tables) ReadPages(ctx context.Context, numbers []int64) (map[int64][]byte, error) {

@@ -18,13 +18,26 @@ func (t tables) Select(ctx context.Context, s sqlsearch.Selection, do sqlsearch.
 	switch {
 	case s.Words != nil:
 		order += "score DESC, "
-	case s.Slots != nil && s.Ranked:
+	case s.Slots != nil:
 		order += "score, "
 	}
 	// The inner query orders the documents, so that only the content of one page is read.
 	query := fmt.Sprintf(`SELECT id, content, metadata, score FROM (SELECT d.n AS hit, %s AS score %s ORDER BY %[3]s hit LIMIT %d OFFSET %d)
 		CROSS JOIN {documents} d ON d.n = hit ORDER BY %[3]s hit`, score, from, order, s.Limit, s.Offset)
 	return t.each(ctx, do, query, args...)
+}
+
+func (t tables) Examine(ctx context.Context, s sqlsearch.Selection, cursor string, do sqlsearch.Each) error {
+	after, err := rowOf(cursor)
+	if err != nil {
+		return err
+	}
+	_, from, args := clauses(sqlsearch.Selection{Slots: s.Slots})
+	if s.Slots == nil {
+		from += fmt.Sprintf(" AND d.n > %d ORDER BY d.n", after)
+	}
+	condition, args := filter.SQLite(s.Filter, "d.fields", args)
+	return t.each(ctx, do, fmt.Sprintf("SELECT d.id, d.n, %s %s LIMIT %d", condition, from, s.Limit), args...)
 }
 
 func (t tables) Count(ctx context.Context, s sqlsearch.Selection) (count int, err error) {

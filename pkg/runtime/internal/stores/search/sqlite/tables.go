@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/legacy"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/sqlsearch"
@@ -84,7 +85,7 @@ func (t tables) Put(ctx context.Context, documents []search.Document) (failed ma
 		ids[i] = d.ID
 		rows[i] = []any{d.ID, sqlsearch.JSON(d.Fields), sqlsearch.JSON(d.Metadata), d.Content}
 	}
-	if err := t.Delete(ctx, ids); err != nil {
+	if err := t.Delete(ctx, ids, nil); err != nil {
 		return failed, err
 	}
 	err := t.execAll(ctx, "INSERT INTO {documents} (id, fields, metadata, content) VALUES (?, jsonb(?), ?, ?)", rows)
@@ -107,7 +108,8 @@ func (t tables) Put(ctx context.Context, documents []search.Document) (failed ma
 // withIDs selects the documents whose IDs are in a list.
 const withIDs = " FROM {documents} WHERE id IN (SELECT value FROM json_each(?1))"
 
-func (t tables) Delete(ctx context.Context, ids []string) error {
+// Delete needs no filter, because nobody else writes during the transaction.
+func (t tables) Delete(ctx context.Context, ids []string, _ *filter.Expr) error {
 	statement := "DELETE" + withIDs
 	if t.hasLegacyTokens() {
 		statement = "DELETE FROM {words} WHERE rowid IN (SELECT n" + withIDs + "); " + statement
@@ -119,11 +121,20 @@ func (t tables) Get(ctx context.Context, ids []string, do sqlsearch.Each) error 
 	return t.each(ctx, do, "SELECT id, content, metadata"+withIDs, sqlsearch.JSON(ids))
 }
 
-// List has the number of a row as its cursor.
-func (t tables) List(ctx context.Context, cursor string, limit int, do sqlsearch.Each) error {
-	after, err := strconv.ParseInt("0"+cursor, 10, 64)
+// rowOf reads a cursor, which is the number of a row.
+func rowOf(cursor string) (int64, error) {
+	n, err := strconv.ParseInt("0"+cursor, 10, 64)
 	if err != nil {
-		return status.Error(codes.InvalidArgument, "the continuation token is not from this store: start the listing again")
+		return 0, status.Error(codes.InvalidArgument, "the continuation token is not from this store: start the listing again")
+	}
+	return n, nil
+}
+
+// List needs no limit of bytes, because SQLite reads only the rows that do asks for.
+func (t tables) List(ctx context.Context, cursor string, limit, _ int, do sqlsearch.Each) error {
+	after, err := rowOf(cursor)
+	if err != nil {
+		return err
 	}
 	return t.each(ctx, do, "SELECT id, content, metadata, n FROM {documents} WHERE n > ? ORDER BY n LIMIT ?", after, limit)
 }

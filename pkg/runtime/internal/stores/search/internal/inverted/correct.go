@@ -61,7 +61,6 @@ func (s *scorer) correct(ctx context.Context, words []word) error {
 	if err != nil {
 		return err
 	}
-	hadMatches := s.Len() > 0
 	for _, w := range words {
 		for _, replacements := range similar(analysis.Fold(w.form), vocabulary) {
 			replaced := word{weight: w.weight * replacedWeight}
@@ -72,7 +71,7 @@ func (s *scorer) correct(ctx context.Context, words []word) error {
 			if err != nil {
 				return err
 			}
-			if len(unknown) == 0 && (hadMatches || s.Len() > 0) {
+			if len(unknown) == 0 {
 				break
 			}
 		}

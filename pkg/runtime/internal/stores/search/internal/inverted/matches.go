@@ -11,6 +11,8 @@ import (
 type Matches struct {
 	// Filtered says that all matches pass the filter. Otherwise the caller must apply it.
 	Filtered bool
+	// Unrestricted says that the query has no text, and that the index cannot narrow its filter.
+	Unrestricted bool
 	// Stems are those of the query's words and of their replacements, for highlights.
 	Stems map[string]bool
 

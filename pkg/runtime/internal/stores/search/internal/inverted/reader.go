@@ -2,13 +2,14 @@ package inverted
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 )
 
-// keysAtOnce bounds the pages that a query holds in memory.
-const keysAtOnce = 64
+// These bound the pages that a query holds in memory.
+const wordsAtOnce, pagesAtOnce = 32, 4096
 
 // reader reads the segments for one query. It numbers the documents of all segments consecutively.
 type reader struct {
@@ -50,35 +51,45 @@ func (ix *Index) newReader(ctx context.Context) (*reader, error) {
 	return r, nil
 }
 
-// lookup returns the entries of some keys in all segments, with one read.
+// lookup returns the entries of some keys in all segments.
 func (r *reader) lookup(ctx context.Context, keys []string) (map[string][]list, error) {
-	keys = slices.Compact(slices.Sorted(slices.Values(keys)))
-	var numbers []int64
-	for _, s := range r.Segments {
-		for _, key := range keys {
-			numbers = append(numbers, s.bucketOf(key))
+	lists := make(map[string][]list, len(keys))
+	return lists, r.each(ctx, keys, func(l list) error {
+		lists[string(l.key)] = append(lists[string(l.key)], l)
+		return nil
+	})
+}
+
+// each calls do for the entries of some keys. It reads each page once, and those of many segments at a time.
+func (r *reader) each(ctx context.Context, keys []string, do func(list) error) error {
+	wanted := make(map[string]bool, len(keys))
+	for _, key := range keys {
+		wanted[key] = true
+	}
+	segmentOf := make(map[int64]int)
+	for i, s := range r.Segments {
+		for key := range wanted {
+			segmentOf[s.bucketOf(key)] = i
 		}
 	}
-	slices.Sort(numbers)
-	pages, err := r.read(ctx, slices.Compact(numbers))
-	if err != nil {
-		return nil, err
-	}
-	lists := make(map[string][]list, len(keys))
-	for i, s := range r.Segments {
-		for _, key := range keys {
-			err := eachEntry(pages[s.bucketOf(key)], func(e entry) error {
-				if string(e.key) == key {
-					lists[key] = append(lists[key], list{entry: e, segment: i})
+	for numbers := range slices.Chunk(slices.Sorted(maps.Keys(segmentOf)), pagesAtOnce) {
+		pages, err := r.read(ctx, numbers)
+		if err != nil {
+			return err
+		}
+		for _, number := range numbers {
+			err := eachEntry(pages[number], func(e entry) error {
+				if !wanted[string(e.key)] {
+					return nil
 				}
-				return nil
+				return do(list{entry: e, segment: segmentOf[number]})
 			})
 			if err != nil {
-				return nil, err
+				return err
 			}
 		}
 	}
-	return lists, nil
+	return nil
 }
 
 // postingsOf decodes a list. The result is valid until the next call.
@@ -120,27 +131,16 @@ func (r *reader) narrow(ctx context.Context, e *filter.Expr) (passing []bool, ex
 }
 
 func (r *reader) withValues(ctx context.Context, f field, values []any) ([]bool, error) {
-	passing := make([]bool, len(r.codes))
-	for values := range slices.Chunk(values, keysAtOnce) {
-		var keys []string
-		for _, value := range values {
-			keys = append(keys, f.valueKey(value))
-		}
-		found, err := r.lookup(ctx, keys)
-		if err != nil {
-			return nil, err
-		}
-		for _, lists := range found {
-			for _, l := range lists {
-				base, postings, err := r.postingsOf(l)
-				if err != nil {
-					return nil, err
-				}
-				for _, p := range postings {
-					passing[base+p.ordinal] = true
-				}
-			}
-		}
+	var keys []string
+	for _, value := range values {
+		keys = append(keys, f.valueKey(value))
 	}
-	return passing, nil
+	passing := make([]bool, len(r.codes))
+	return passing, r.each(ctx, keys, func(l list) error {
+		base, postings, err := r.postingsOf(l)
+		for _, p := range postings {
+			passing[base+p.ordinal] = true
+		}
+		return err
+	})
 }

@@ -19,6 +19,9 @@ const (
 	writtenShare, accentShare = 0.15, 0.6
 	// These weigh an extra token, a stop word and a replaced word of a query against an ordinary one.
 	extraWeight, stopWeight, replacedWeight = 0.5, 0.2, 0.7
+
+	// shortWords is the most words of a query that is not a question.
+	shortWords = 4
 )
 
 // Query selects and ranks documents.
@@ -48,6 +51,9 @@ type scorer struct {
 
 	fields  []string // nil for all
 	passing []bool   // nil for all
+	// short says that a word is also unknown if the filter excludes all documents that have it. So another tenant's
+	// word does not hide a completion. In a whole question, most rare words would be replaced that way.
+	short bool
 	// saturation is the term of BM25 that depends on a document's length, by its code.
 	saturation [256]float32
 	// frequencies are those of the current word, and touched lists the documents that have it.
@@ -71,17 +77,16 @@ func (ix *Index) Search(ctx context.Context, q Query) (*Matches, error) {
 		return nil, err
 	}
 	if strings.TrimSpace(q.Text) == "" {
+		s.Unrestricted = s.passing == nil
 		s.selectAll()
 		return s.Matches, nil
 	}
 	s.prepare(q)
 	words, extras := s.parse(q.Text)
+	s.short = len(words) <= shortWords
 	unknown, err := s.score(ctx, words)
 	if err != nil {
 		return nil, err
-	}
-	if len(s.documents) == 0 { // the words that exist are only in documents that the filter excludes
-		unknown = words
 	}
 	if err := s.correct(ctx, unknown); err != nil {
 		return nil, err
@@ -142,7 +147,7 @@ func (s *scorer) parse(text string) (words, extras []word) {
 
 // score adds the scores of words, and returns those that no document has.
 func (s *scorer) score(ctx context.Context, words []word) (unknown []word, _ error) {
-	for words := range slices.Chunk(words, keysAtOnce/2) {
+	for words := range slices.Chunk(words, wordsAtOnce) {
 		var keys []string
 		for _, w := range words {
 			keys = append(keys, w.stems...)
@@ -156,13 +161,18 @@ func (s *scorer) score(ctx context.Context, words []word) (unknown []word, _ err
 			if err != nil {
 				return nil, err
 			}
-			if len(s.touched) == 0 {
+			if !slices.ContainsFunc(s.touched, s.counts) {
 				unknown = append(unknown, w)
 			}
 			s.add(w, found)
 		}
 	}
 	return unknown, nil
+}
+
+// counts reports whether a document that has a word makes it known.
+func (s *scorer) counts(document int32) bool {
+	return !s.short || s.passing == nil || s.passing[document]
 }
 
 // forms describes the forms of a word in the index.

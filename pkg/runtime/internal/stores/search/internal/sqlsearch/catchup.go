@@ -52,6 +52,7 @@ type batch struct {
 }
 
 func (b *batch) add(id string, content []byte) error {
+	b.bytes += len(content)
 	if b.seen[id] {
 		return nil
 	}
@@ -66,7 +67,6 @@ func (b *batch) add(id string, content []byte) error {
 	}
 	b.ids = append(b.ids, id)
 	b.documents = append(b.documents, fields)
-	b.bytes += len(content)
 	return nil
 }
 
@@ -85,7 +85,7 @@ func catchUp(ctx context.Context, t Tables, limit budget) (current bool, _ error
 	b := batch{changed: []string{}, seen: make(map[string]bool), ids: []string{}} // a nil list would be null in JSON
 	var notes []int64
 	current = true
-	err = t.Changes(ctx, limit.documents+1, func(row Row) error {
+	err = t.Changes(ctx, limit.documents+1, limit.bytes, func(row Row) error {
 		if len(notes) == limit.documents || b.bytes >= limit.bytes {
 			current = false
 			return errEnough

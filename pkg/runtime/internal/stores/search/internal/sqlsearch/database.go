@@ -52,15 +52,21 @@ type Tables interface {
 
 	Info() Info
 	Rename(ctx context.Context, name string) error
+	// Shed deletes up to limit rows of each table of the inverted index, and reports whether it has found any.
+	Shed(ctx context.Context, limit int) (bool, error)
 	// Drop deletes the index with all that it has.
 	Drop(ctx context.Context) error
 
 	// Put adds or replaces documents, and returns the errors of those that it refuses.
 	Put(ctx context.Context, documents []search.Document) (failed map[string]error, _ error)
-	Delete(ctx context.Context, ids []string) error
+	// Delete deletes documents. f is nil, or a filter that they have passed in this transaction, and must still pass.
+	Delete(ctx context.Context, ids []string, f *filter.Expr) error
 	Get(ctx context.Context, ids []string, do Each) error
-	// List returns the documents after a cursor, each followed by its own cursor.
-	List(ctx context.Context, cursor string, limit int, do Each) error
+	// List returns the documents after a cursor, each followed by its own cursor. It may end with the first one that
+	// begins after that many bytes of content.
+	List(ctx context.Context, cursor string, limit, bytes int, do Each) error
+	// Examine returns the ID, the cursor and the result of s.Filter for the documents in s.Slots, or else after a cursor.
+	Examine(ctx context.Context, s Selection, cursor string, do Each) error
 	// Select returns documents, each followed by its position in s.Slots from 0, or by its score for s.Words.
 	Select(ctx context.Context, s Selection, do Each) error
 	// Count returns how many documents Select would return without an offset. A Limit of 0 counts all.
@@ -69,7 +75,8 @@ type Tables interface {
 	// Watch makes sure that the changes of this index are noted from now on.
 	Watch(ctx context.Context) error
 	// Changes returns the oldest notes: a number, the document's ID, and its content, which is NULL if it is deleted.
-	Changes(ctx context.Context, limit int, do Each) error
+	// bytes is as in List.
+	Changes(ctx context.Context, limit, bytes int, do Each) error
 	// HasChanges reports whether there is a note.
 	HasChanges(ctx context.Context) (bool, error)
 	// Forget deletes notes by their numbers.
@@ -82,9 +89,8 @@ type Tables interface {
 
 // Selection is a query for the documents that pass a filter. At most one of Slots and Words is set.
 type Selection struct {
-	// Slots restrict the documents, unless they are nil. Ranked says that their order is that of the result, after Sort.
-	Slots  []int64
-	Ranked bool
+	// Slots restrict the documents, unless they are nil. Their order is that of the result, after Sort.
+	Slots []int64
 	// Words are legacy tokens, of which a document must have one in Fields. Their score orders the result, after Sort.
 	Words  []string
 	Fields [][]string

@@ -5,8 +5,6 @@ import (
 	"crypto/rand"
 	"slices"
 	"strings"
-
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
 )
 
 // droppedAtOnce is the number of documents up to which an index is deleted in one transaction.
@@ -48,28 +46,30 @@ func (s *Store) DeleteIndex(ctx context.Context, index string) error {
 	return err
 }
 
-// purge deletes some documents of a deleted index, and then the index itself.
+// purge deletes some rows of a deleted index, and at last the index itself. It reads no pages, which may be damaged.
 func (s *Store) purge(ctx context.Context, index string) (done bool, err error) {
 	err = s.db.Write(ctx, index, func(t Tables) error {
-		documents, next, err := list(ctx, t, "", budget{documents: step.documents, bytes: pageBytes})
+		documents, _, err := list(ctx, t, "", budget{documents: droppedAtOnce, bytes: 4 * step.bytes})
 		if err != nil {
 			return err
 		}
-		if done = next == ""; done {
-			return t.Drop(ctx)
+		ids := []string{}
+		for _, d := range documents {
+			ids = append(ids, d.ID)
 		}
-		if err := t.Delete(ctx, idsOf(documents)); err != nil || t.Info().LegacyOnly {
+		if err := t.Delete(ctx, ids, nil); err != nil {
 			return err
 		}
-		_, err = catchUp(ctx, t, step)
-		return err
+		found := false
+		if !t.Info().LegacyOnly {
+			if found, err = t.Shed(ctx, droppedAtOnce); err != nil {
+				return err
+			}
+		}
+		if done = len(ids) == 0 && !found; done {
+			return t.Drop(ctx)
+		}
+		return nil
 	})
 	return done, err
-}
-
-func idsOf(documents []search.Document) (ids []string) {
-	for _, d := range documents {
-		ids = append(ids, d.ID)
-	}
-	return ids
 }

@@ -66,7 +66,7 @@ func (s *Store) query(ctx context.Context, t Tables, q search.Query, orLegacy bo
 		return page, marks, err
 	}
 	hasText := strings.TrimSpace(q.Text) != ""
-	selection := Selection{Filter: q.Filter, Sort: q.Sort, Offset: q.Offset, Limit: q.Limit + 1, Ranked: hasText}
+	selection := Selection{Filter: q.Filter, Sort: q.Sort, Offset: q.Offset, Limit: q.Limit + 1}
 	ix, current, err := open(ctx, t)
 	var matches *inverted.Matches
 	switch {
@@ -100,7 +100,7 @@ func find(ctx context.Context, t Tables, q search.Query, selection Selection, ma
 	if exact {
 		total = matches.Len()
 	}
-	if matches != nil && !selection.Ranked && matches.Len() > maxCounted { // so many are found sooner without their slots
+	if matches != nil && matches.Unrestricted { // the database finds them sooner without their slots
 		matches = nil
 	}
 	var hits []search.Hit
@@ -123,7 +123,7 @@ func find(ctx context.Context, t Tables, q search.Query, selection Selection, ma
 	if isLast := len(hits) <= q.Limit && (len(hits) > 0 || q.Offset == 0); isLast {
 		return newPage(q, hits, q.Offset+len(hits), true), nil
 	}
-	selection.Sort, selection.Ranked, selection.Offset, selection.Limit = nil, true, 0, maxCounted
+	selection = Selection{Words: selection.Words, Fields: selection.Fields, Filter: q.Filter, Limit: maxCounted}
 	err = widen(ctx, matches, selection, func(selection Selection, _ []float64) (_ int, err error) {
 		total, err = t.Count(ctx, selection)
 		return total, err
@@ -143,7 +143,7 @@ func widen(ctx context.Context, matches *inverted.Matches, selection Selection, 
 		return err
 	}
 	n := selection.Offset + selection.Limit
-	if !selection.Ranked || len(selection.Sort) > 0 {
+	if len(selection.Sort) > 0 {
 		n = matches.Len()
 	}
 	for ; ; n *= 4 {

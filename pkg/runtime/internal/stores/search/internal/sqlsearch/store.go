@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/inverted"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
@@ -21,8 +20,6 @@ const (
 	maxResultBytes = 64 << 20
 	// pageBytes is where a page of a listing ends early.
 	pageBytes = 2 << 20
-	// deletedAtOnce limits the documents that one call of DeleteMatching deletes.
-	deletedAtOnce = 1000
 )
 
 // errEnough ends a statement whose other rows are not needed.
@@ -111,7 +108,7 @@ func (s *Store) write(ctx context.Context, index string, documents, bytes int, c
 		}
 		if current = t.Info().LegacyOnly; !current {
 			// SQLite notes a replaced document twice.
-			current, err = catchUp(ctx, t, budget{documents: 2*documents + inline.documents, bytes: bytes + inline.bytes})
+			current, err = catchUp(ctx, t, budget{documents: 2*documents + inline.documents, bytes: 2*bytes + inline.bytes})
 		}
 		return err
 	})
@@ -130,46 +127,6 @@ func (s *Store) Put(ctx context.Context, index string, documents []search.Docume
 	err = s.write(ctx, index, len(documents), bytes, func(t Tables) (err error) {
 		written.Failed, err = t.Put(ctx, documents)
 		return err
-	})
-	return written, err
-}
-
-// Delete implements search.Driver.
-func (s *Store) Delete(ctx context.Context, index string, ids []string, _ storeapi.Write) (search.Written, error) {
-	return search.Written{}, s.write(ctx, index, len(ids), 0, func(t Tables) error { return t.Delete(ctx, ids) })
-}
-
-// DeleteMatching implements search.Driver.
-func (s *Store) DeleteMatching(ctx context.Context, index string, f *filter.Expr, _ storeapi.Write) (written search.Written, err error) {
-	err = s.write(ctx, index, deletedAtOnce, 0, func(t Tables) error {
-		ix, current, err := open(ctx, t)
-		if err != nil {
-			return err
-		}
-		var matches *inverted.Matches
-		if current {
-			if matches, err = ix.Search(ctx, inverted.Query{Filter: f}); err != nil {
-				return err
-			}
-		}
-		if !current || matches.Len() == ix.Documents() { // the filter alone decides
-			matches = nil
-		}
-		var ids []string
-		err = widen(ctx, matches, Selection{Filter: f, Ranked: true, Limit: deletedAtOnce}, func(selection Selection, _ []float64) (int, error) {
-			ids = nil
-			err := t.Select(ctx, selection, func(row Row) error {
-				d, err := new(reader).scan(row, new(float64))
-				ids = append(ids, d.ID)
-				return err
-			})
-			return len(ids), err
-		})
-		if err != nil || len(ids) == 0 {
-			return err
-		}
-		written.More = len(ids) == deletedAtOnce
-		return t.Delete(ctx, ids)
 	})
 	return written, err
 }
@@ -200,7 +157,7 @@ func (s *Store) List(ctx context.Context, index, cursor string, limit int) (docu
 // list returns the documents after a cursor until the budget is spent. next is empty at the end.
 func list(ctx context.Context, t Tables, cursor string, b budget) (documents []search.Document, next string, _ error) {
 	var r reader
-	err := t.List(ctx, cursor, b.documents+1, func(row Row) error {
+	err := t.List(ctx, cursor, b.documents+1, b.bytes, func(row Row) error {
 		if len(documents) == b.documents || r.bytes >= b.bytes {
 			next = cursor
 			return errEnough
