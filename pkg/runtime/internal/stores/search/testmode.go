@@ -29,7 +29,8 @@ func (s *store) create(ctx context.Context, name string, settings map[string]str
 	}
 	return s.reset.Create(ctx, resettable{s.Driver}, name, create, func() (uint64, bool, error) {
 		index, err := s.GetIndex(ctx, name)
-		return index.Documents, maps.Equal(onlySettings(index.Properties), onlySettings(settings)), err
+		wanted := onlySettings(settings) // without any, the caller only makes sure that the index exists
+		return index.Documents, len(wanted) == 0 || maps.Equal(onlySettings(index.Properties), wanted), err
 	})
 }
 

@@ -73,10 +73,11 @@ func TestAResetEmptiesAnIndexAndKeepsItsSettings(t *testing.T) {
 func TestEachTestCanCreateItsIndex(t *testing.T) {
 	dir := t.TempDir()
 	app, other := sidecarOf(t, inTestRun, dir, "true"), sidecarOf(t, inTestRun, dir, "true")
-	for _, settings := range []string{"{}", "{}", byTitle, byTitle, "{}"} {
+	const inGerman = `{"metadata": {"language": "de"}}`
+	for i, settings := range []string{"{}", "{}", byTitle, byTitle, "{}", inGerman} {
 		app.post(http.StatusOK, "s/indexes/i", settings)
 		app.post(http.StatusConflict, "s/indexes/i", settings)
-		if settings == byTitle {
+		if 2 <= i && i <= 4 { // a request without settings keeps those that the index has
 			require.Contains(t, app.describeIndex(), "title")
 		} else {
 			require.NotContains(t, app.describeIndex(), "title")
