@@ -48,7 +48,13 @@ func relevance(t *testing.T, d search.Driver) {
 		{"", "cat", nil, []string{"a car"}},
 		{"", "10235", nil, []string{"order 10234", "order 102356"}},
 		{"", "inv2025", nil, []string{"inv2024"}},
-		{"", "max_size", []string{"set [max]_[size] now", "the [size] [max]"}, nil},
+		{"", "max_size", []string{"set [max_size] now", "the [size] [max]"}, nil},
+		{"", "wifi", []string{"free [Wi-Fi]"}, nil},
+		{"", "e-mail", []string{"an [email]"}, nil},
+		{"", "XJ-9000", []string{"the [XJ9000]"}, []string{"the XK8000"}},
+		{"", "2024-01-02", []string{"[2024-01-02]", "[2024]-[02]-[01]"}, nil},
+		{"", "C++ 🚀", []string{"[C++] [🚀]", "[C]# ok"}, nil},
+		{"", "John's", []string{"[John] runs"}, []string{"it's raining"}},
 		{"", "avion", []string{"dans l’[avion]"}, nil},
 		{"", "lodz kobenhavn dong", []string{"[Łódź] [København] [Đồng]"}, nil},
 		{"", "HAUPTSTRASSE file", []string{"[Hauptstraße] [ﬁ\u00adle]"}, nil},
@@ -98,4 +104,13 @@ func fields(t *testing.T, d search.Driver) {
 	require.NoError(t, err)
 	put(t, d, index, document(t, "other", object{"tenant": "red", "title": "ship"}), document(t, "price", object{"tenant": "blue", "title": "price"}))
 	require.ElementsMatch(t, []string{"by", "price"}, find(t, d, index, search.Query{Text: "ship price", Filter: blue}), "another tenant's word does not hide a prefix")
+
+	var shorter string
+	for i := range 100 {
+		shorter += fmt.Sprintf("ship%c%c ", 'a'+i/10, 'a'+i%10)
+	}
+	put(t, d, index, document(t, "shorter", object{"tenant": "red", "title": shorter}))
+	notRed, err := filter.Parse(object{"tenant": object{"$ne": "red"}})
+	require.NoError(t, err)
+	require.Equal(t, []string{"by"}, find(t, d, index, search.Query{Text: "ship", Filter: notRed}), "nor do its many completions")
 }

@@ -22,7 +22,8 @@ func analyzer(t *testing.T, language string) analysis.Analyzer {
 func TestStoredTokens(t *testing.T) {
 	for _, c := range []struct{ language, text, want string }{
 		{"", "The ﬁnal INVOICES, re\u00adsent", "the=the final=final invoices=invoic resent=resent"},
-		{"", "max_size l'avion 3.14 ４２", "max=max size=size +max_size=max_size l=l avion=avion 3=3 14=14 +3.14=3.14 42=42"},
+		{"", "max_size l'avion 3.14 ４２", "max=max size=size *maxsize=maxsiz avion=avion 3=3 14=14 *3.14=3.14 42=42"},
+		{"", "Wi-Fi - C++ 👍🏽 500ml a1b2", "wi=wi fi=fi *wifi=wifi c=c *c++=c++ 👍=👍 500ml=500ml +500=500 +ml=ml a1b2=a1b2"},
 		{"", "Łódź Straße ٤٢", "łódź=lodz strasse=strass ٤٢=42"},
 		{"", "книгами مُحَمَّد שָׁלוֹם ΆΝΘΡΩΠΟΣ", "книгами=книг مُحَمَّد=محمد שָׁלוֹם=שלום άνθρωποσ=ανθρω"},
 		{"", "3ｶﾞｽ", "3=3 +3ガ=3ガ +ガ=ガ ガス=ガス +ス=ス +ス =ス "},
@@ -37,7 +38,7 @@ func TestStoredTokens(t *testing.T) {
 		a := analyzer(t, c.language)
 		var got []string
 		for token := range a.Tokens(c.text) {
-			got = append(got, map[bool]string{true: "+"}[token.Extra]+token.Text+"="+strings.Join(a.Stems(token.Text), "/"))
+			got = append(got, []string{"", "*", "+"}[token.Kind]+token.Text+"="+strings.Join(a.Stems(token.Text), "/"))
 		}
 		require.Equal(t, c.want, strings.Join(got, " "))
 	}
@@ -51,7 +52,7 @@ func TestLanguageIsATwoLetterCode(t *testing.T) {
 }
 
 func FuzzHighlight(f *testing.F) {
-	for _, text := range []string{"<b>Café</b> & ½", "㍿ｶﾞｽ 회사는", "a\u200db\u0301\u0301 İI", "ทำงาน كَتَبَ", "\u0301", strings.Repeat("é", 99), "ﷺ"} {
+	for _, text := range []string{"<b>Café</b> & ½", "㍿ｶﾞｽ 회사는", "a\u200db\u0301\u0301 İI", "ทำงาน كَتَبَ", "\u0301", strings.Repeat("é", 99), "ﷺ", "-a--b- c#’ é1é"} {
 		f.Add(text, uint8(0))
 	}
 	languages := strings.Fields("en ar da de el es fi fr ga hu it nl no pt ro ru sv ta tr")

@@ -5,19 +5,28 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
-
-	"github.com/clipperhouse/uax29/v2/words"
 )
 
 // maxWordBytes is how much of a word counts.
 const maxWordBytes = 64
 
-// Token is a normalized word, or one or two characters of a script without spaces.
+// Kind says whether other tokens cover the same text.
+type Kind int
+
+// Only the plain tokens add to a document's length, and only those of a query must all match or are corrected.
+const (
+	// Plain is a word, a symbol, or a pair of characters.
+	Plain Kind = iota
+	// Joined is several words with punctuation between them, such as "wi-fi", as one.
+	Joined
+	// Part is a piece of a plain token. In a query it raises the score of a match, but selects none.
+	Part
+)
+
+// Token is a piece of normalized text that an index can find.
 type Token struct {
 	Text string
-	// Extra says that other tokens cover the same text. An extra token does not add to a document's length, and in a
-	// query it raises the score of a match, but selects none.
-	Extra bool
+	Kind Kind
 
 	start, end int // in the normalized text
 }
@@ -78,27 +87,11 @@ type splitter struct {
 	stopped bool
 }
 
-func (s *splitter) emit(text string, start, end int, extra bool) {
+func (s *splitter) emit(text string, start, end int, kind Kind) {
 	if len(text) > maxWordBytes {
 		text = strings.ToValidUTF8(text[:maxWordBytes], "")
 	}
-	s.stopped = s.stopped || !s.yield(Token{Text: text, Extra: extra, start: start, end: end})
-}
-
-// words splits by UAX 29. That keeps "example.com", "max_size" and "l'avion" whole, but people search for their parts.
-// So the parts are the tokens, and the whole is an extra one, unless an apostrophe joins it.
-func (s *splitter) words(start, end int) {
-	for segments := words.FromString(s.text[start:end]); segments.Next(); {
-		word, parts := segments.Value(), 0
-		for from, to := range runs(word, inWord) {
-			s.emit(word[from:to], start+from, start+to, false)
-			parts++
-		}
-		if parts > 1 && !strings.ContainsAny(word, "'’") {
-			s.emit(word, start, start+len(word), true)
-		}
-		start += len(word)
-	}
+	s.stopped = s.stopped || !s.yield(Token{Text: text, Kind: kind, start: start, end: end})
 }
 
 // pairs emits each pair of neighbouring characters, and each character, so that a query of one character matches. The
@@ -111,13 +104,17 @@ func (s *splitter) pairs(start, end int) {
 		_, size := utf8.DecodeRuneInString(s.text[at:end])
 		next := end - len(strings.TrimLeftFunc(s.text[at+size:end], unicode.IsMark)) // a character has its marks
 		if previous >= 0 {
-			s.emit(s.text[previous:next], previous, next, false)
+			s.emit(s.text[previous:next], previous, next, Plain)
 		} else {
-			s.emit(neighbour(before)+s.text[at:next], at, next, true)
+			s.emit(neighbour(before)+s.text[at:next], at, next, Part)
 		}
-		s.emit(s.text[at:next], at, next, at > start || next < end)
+		if at == start && next == end {
+			s.emit(s.text[at:next], at, next, Plain)
+		} else {
+			s.emit(s.text[at:next], at, next, Part)
+		}
 		if next == end {
-			s.emit(s.text[at:next]+neighbour(after), at, next, true)
+			s.emit(s.text[at:next]+neighbour(after), at, next, Part)
 		}
 		previous, at = at, next
 	}

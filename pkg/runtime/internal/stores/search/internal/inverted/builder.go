@@ -55,7 +55,7 @@ func (b *builder) addDocument(a analysis.Analyzer, slot int64, document map[stri
 				for _, p := range b.listsOf(a, token.Text, id) {
 					p.add(ordinal, weight)
 				}
-				if !token.Extra {
+				if token.Kind == analysis.Plain {
 					length++
 				}
 			}

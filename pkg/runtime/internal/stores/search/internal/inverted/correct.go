@@ -15,6 +15,8 @@ const (
 	// maxCorrected limits the words of a query that are replaced, and maxReplacements the replacements of each.
 	maxCorrected    = 16
 	maxReplacements = 32
+	// maxCandidates limits the words that are tried for that.
+	maxCandidates = 1024
 	// A word needs this many letters for one edit, and for two.
 	oneEditLetters = 4
 	twoEditLetters = 8
@@ -63,7 +65,7 @@ func (s *scorer) correct(ctx context.Context, words []word) error {
 	}
 	for _, w := range words {
 		for _, replacements := range similar(analysis.Fold(w.form), vocabulary) {
-			replaced := word{weight: w.weight * replacedWeight}
+			replaced := word{weight: w.weight * replacedWeight, selects: true}
 			for _, text := range replacements {
 				replaced.stems = append(replaced.stems, s.analyzer.Stems(text)...)
 			}
@@ -79,9 +81,10 @@ func (s *scorer) correct(ctx context.Context, words []word) error {
 	return nil
 }
 
-// similar returns the words that begin with a folded word, those within one edit, and those within two. Of each, it
-// keeps the shortest.
-func similar(word string, vocabulary map[string][]list) (groups [3][]string) {
+// similar returns the words that begin with a folded word, those within one edit, and those within two. They come in
+// batches, the shortest first, because those of a batch may all be in documents that are deleted or filtered out.
+func similar(word string, vocabulary map[string][]list) (batches [][]string) {
+	var groups [3][]string
 	letters := []rune(word)
 	edits := 0
 	switch {
@@ -107,12 +110,12 @@ func similar(word string, vocabulary map[string][]list) (groups [3][]string) {
 			}
 		}
 	}
-	for i, group := range groups {
+	for _, group := range groups {
 		slices.SortFunc(group, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
 		group = slices.Compact(group)
-		groups[i] = group[:min(len(group), maxReplacements)]
+		batches = slices.AppendSeq(batches, slices.Chunk(group[:min(len(group), maxCandidates)], maxReplacements))
 	}
-	return groups
+	return batches
 }
 
 // withinEdits reports whether at most n insertions, deletions, substitutions or swaps of neighbours turn a into b.

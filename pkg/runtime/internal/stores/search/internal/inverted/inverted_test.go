@@ -76,7 +76,7 @@ func TestScoresAreBM25WhateverTheHistory(t *testing.T) {
 	zipf := rand.NewZipf(r, 1.1, 1, 2000)
 	text := func(words int) (list []string) {
 		for range words {
-			list = append(list, fmt.Sprint("w", zipf.Uint64()))
+			list = append(list, fmt.Sprint(zipf.Uint64()))
 		}
 		return list
 	}

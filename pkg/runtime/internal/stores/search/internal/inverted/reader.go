@@ -107,6 +107,14 @@ func (r *reader) narrow(ctx context.Context, e *filter.Expr) (passing []bool, ex
 	case e.Op == filter.In:
 		passing, err = r.withValues(ctx, fieldAt(e.Path), e.Values)
 		return passing, true, err
+	case e.Op == filter.Not:
+		if passing, exact, err = r.narrow(ctx, e.Children[0]); passing == nil || !exact {
+			return nil, false, err
+		}
+		for document := range passing {
+			passing[document] = !passing[document]
+		}
+		return passing, true, err
 	case e.Op != filter.And && e.Op != filter.Or:
 		return nil, false, nil
 	}

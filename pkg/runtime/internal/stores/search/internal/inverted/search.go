@@ -17,7 +17,7 @@ const (
 	// writtenShare is the part of a word's score that only its written form earns. It is accentShare if the index also
 	// has the word with other accents, which in Vietnamese make another word.
 	writtenShare, accentShare = 0.15, 0.6
-	// These weigh an extra token, a stop word and a replaced word of a query against an ordinary one.
+	// These weigh a token that is not plain, a stop word and a replaced word of a query against an ordinary one.
 	extraWeight, stopWeight, replacedWeight = 0.5, 0.2, 0.7
 
 	// shortWords is the most words of a query that is not a question.
@@ -41,7 +41,8 @@ type word struct {
 	form   string
 	stems  []string
 	weight float32
-	extra  bool
+	// selects says that the word finds documents. Otherwise it only adds to the scores of those that are found.
+	selects bool
 }
 
 // scorer adds up the scores of a query, one word at a time.
@@ -127,22 +128,27 @@ func (s *scorer) prepare(q Query) {
 	s.documents = make([]int32, 0, len(s.codes))
 }
 
-// parse returns the different tokens of a text. A token that is repeated weighs more.
+// parse returns the different plain tokens of a text, and the others. A token that is repeated weighs more.
 func (s *scorer) parse(text string) (words, extras []word) {
+	var joined []word // they come first, so that the parts add to what they find
 	for token := range s.analyzer.Tokens(text) {
 		list, weight := &words, float32(1)
-		if token.Extra {
+		switch {
+		case token.Kind == analysis.Joined:
+			list, weight = &joined, extraWeight
+		case token.Kind == analysis.Part:
 			list, weight = &extras, extraWeight
-		} else if s.analyzer.IsStopWord(token.Text) {
+		case s.analyzer.IsStopWord(token.Text):
 			weight = stopWeight
 		}
+		selects := token.Kind == analysis.Plain || token.Kind == analysis.Joined && s.matched == nil
 		if i := slices.IndexFunc(*list, func(w word) bool { return w.form == token.Text }); i >= 0 {
 			(*list)[i].weight += weight
 		} else {
-			*list = append(*list, word{form: token.Text, stems: s.analyzer.Stems(token.Text), weight: weight, extra: token.Extra})
+			*list = append(*list, word{form: token.Text, stems: s.analyzer.Stems(token.Text), weight: weight, selects: selects})
 		}
 	}
-	return words, extras
+	return words, append(joined, extras...)
 }
 
 // score adds the scores of words, and returns those that no document has.
@@ -246,7 +252,7 @@ func (s *scorer) add(w word, found forms) {
 			continue
 		}
 		if scores[document] == 0 {
-			if w.extra {
+			if !w.selects {
 				continue
 			}
 			s.documents = append(s.documents, document)
@@ -259,6 +265,6 @@ func (s *scorer) add(w word, found forms) {
 		scores[document] += ofStem*all/(all+saturation) + ofForm*written/(written+saturation)
 	}
 	for _, stem := range w.stems {
-		s.Stems[stem] = s.Stems[stem] || !w.extra
+		s.Stems[stem] = s.Stems[stem] || w.selects
 	}
 }
