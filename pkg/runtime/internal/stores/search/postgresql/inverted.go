@@ -13,10 +13,10 @@ import (
 // invertedSchema returns the statements that create the tables of all inverted indexes.
 //
 // The triggers' function has its owner's rights, so an older sidecar needs no new ones. It notes nothing for an index
-// that is being deleted.
+// that is being deleted. A join for that would lose the order of the rows.
 func invertedSchema(names *strings.Replacer) string {
 	body := names.Replace(`BEGIN
-		INSERT INTO {changes} (index_n, id) SELECT index_n, id FROM changed WHERE EXISTS (SELECT FROM {indexes} WHERE n = index_n);
+		INSERT INTO {changes} (index_n, id) SELECT index_n, id FROM changed WHERE (SELECT true FROM {indexes} WHERE n = index_n);
 		RETURN NULL;
 	END`)
 	return names.Replace(`

@@ -50,6 +50,18 @@ func TestPostgreSQL(t *testing.T) {
 	conn, err := pgx.Connect(ctx, url)
 	require.NoError(t, err)
 	defer conn.Close(ctx)
+	_, err = conn.Exec(ctx, "ANALYZE") // with statistics, the planner chooses joins that reorder rows
+	require.NoError(t, err)
+	var same []search.Document
+	for i := range 500 {
+		same = append(same, search.Document{ID: fmt.Sprint(i), Content: []byte(`{"text":"same"}`), Fields: map[string]any{"text": "same"}})
+	}
+	_, err = other.Put(ctx, "model", same, storeapi.Write{})
+	require.NoError(t, err)
+	page, err := other.Search(ctx, "model", search.Query{Text: "same", Limit: 1})
+	require.NoError(t, err)
+	require.Equal(t, "0", page.Hits[0].ID, "equal scores are in the order of the writes")
+
 	_, err = conn.Exec(ctx, "UPDATE one_formats SET version = 3")
 	require.NoError(t, err)
 	_, err = open("one_")

@@ -1,10 +1,12 @@
 package searchtest
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,6 +38,9 @@ func filters(t *testing.T, d search.Driver) {
 	ranking, err := d.Search(ctx, index, search.Query{Text: "word", Limit: count})
 	require.NoError(t, err)
 	require.Len(t, ranking.Hits, count)
+	require.True(t, slices.IsSortedFunc(ranking.Hits, func(a, b search.Hit) int {
+		return cmp.Or(cmp.Compare(b.Score, a.Score), cmp.Compare(stored[a.ID]["n"].(float64), stored[b.ID]["n"].(float64)))
+	}), "equal scores are in the order of the writes")
 
 	var condition func(depth int) object
 	condition = func(depth int) object {
