@@ -26,8 +26,8 @@ func TestStoredTokens(t *testing.T) {
 		{"", "Wi-Fi - C++ 👍🏽 500ml a1b2", "wi=wi fi=fi *wifi=wifi c=c *c++=c++ 👍=👍 500ml=500ml +500=500 +ml=ml a1b2=a1b2"},
 		{"", "Łódź Straße ٤٢", "łódź=lodz strasse=strass ٤٢=42"},
 		{"", "книгами مُحَمَّد שָׁלוֹם ΆΝΘΡΩΠΟΣ", "книгами=книг مُحَمَّد=محمد שָׁלוֹם=שלום άνθρωποσ=ανθρω"},
-		{"", "3ｶﾞｽ", "3=3 +3ガ=3ガ +ガ=ガ ガス=ガス +ス=ス +ス =ス "},
-		{"", "คืน", "+ คื= คื +คื=คื คืน=คืน +น=น +น =น "},
+		{"", "3ｶﾞｽ", "3=3 +3ガ=3ガ -ガ=ガ ガス=ガス -ス=ス +ス =ス "},
+		{"", "คืน", "+ คื= คื -คื=คื คืน=คืน -น=น +น =น "},
 		{"", "차", "+ 차= 차 차=차 +차 =차 "},
 		{"es", "información books книгами", "información=inform/informacion books=books книгами=книг"},
 		{"DE", "Häusern", "häusern=haus"},
@@ -38,7 +38,7 @@ func TestStoredTokens(t *testing.T) {
 		a := analyzer(t, c.language)
 		var got []string
 		for token := range a.Tokens(c.text) {
-			got = append(got, []string{"", "*", "+"}[token.Kind]+token.Text+"="+strings.Join(a.Stems(token.Text), "/"))
+			got = append(got, []string{"", "*", "+", "-"}[token.Kind]+token.Text+"="+strings.Join(a.Stems(token.Text), "/"))
 		}
 		require.Equal(t, c.want, strings.Join(got, " "))
 	}

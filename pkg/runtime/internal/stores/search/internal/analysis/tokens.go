@@ -21,6 +21,8 @@ const (
 	Joined
 	// Part is a piece of a plain token. In a query it raises the score of a match, but selects none.
 	Part
+	// Sound is a character within a word that has no meaning of its own, such as a kana. A query ignores it.
+	Sound
 )
 
 // Token is a piece of normalized text that an index can find.
@@ -101,18 +103,20 @@ func (s *splitter) pairs(start, end int) {
 	after, _ := utf8.DecodeRuneInString(s.text[end:])
 	previous := -1
 	for at := start; at < end; {
-		_, size := utf8.DecodeRuneInString(s.text[at:end])
+		r, size := utf8.DecodeRuneInString(s.text[at:end])
 		next := end - len(strings.TrimLeftFunc(s.text[at+size:end], unicode.IsMark)) // a character has its marks
 		if previous >= 0 {
 			s.emit(s.text[previous:next], previous, next, Plain)
 		} else {
 			s.emit(neighbour(before)+s.text[at:next], at, next, Part)
 		}
+		kind := Sound
 		if at == start && next == end {
-			s.emit(s.text[at:next], at, next, Plain)
-		} else {
-			s.emit(s.text[at:next], at, next, Part)
+			kind = Plain
+		} else if unicode.In(r, unicode.Han, unicode.Hangul) {
+			kind = Part
 		}
+		s.emit(s.text[at:next], at, next, kind)
 		if next == end {
 			s.emit(s.text[at:next]+neighbour(after), at, next, Part)
 		}

@@ -134,6 +134,8 @@ func (s *scorer) parse(text string) (words, extras []word) {
 	for token := range s.analyzer.Tokens(text) {
 		list, weight := &words, float32(1)
 		switch {
+		case token.Kind == analysis.Sound:
+			continue
 		case token.Kind == analysis.Joined:
 			list, weight = &joined, extraWeight
 		case token.Kind == analysis.Part:

@@ -23,7 +23,7 @@ func (h *highlighter) addWords(text string) {
 	h.stems = make(map[string]bool)
 	for token := range h.analyzer.Tokens(text) {
 		for _, stem := range h.analyzer.Stems(token.Text) {
-			h.stems[stem] = h.stems[stem] || token.Kind != analysis.Part
+			h.stems[stem] = h.stems[stem] || token.Kind == analysis.Plain
 		}
 	}
 }
