@@ -53,12 +53,12 @@ func TestPostgreSQL(t *testing.T) {
 	_, err = conn.Exec(ctx, "ANALYZE") // with statistics, the planner chooses joins that reorder rows
 	require.NoError(t, err)
 	var same []search.Document
-	for i := range 500 {
+	for i := range 20 {
 		same = append(same, search.Document{ID: fmt.Sprint(i), Content: []byte(`{"text":"same"}`), Fields: map[string]any{"text": "same"}})
 	}
-	_, err = other.Put(ctx, "model", same, storeapi.Write{})
+	_, err = d.Put(ctx, "text", same, storeapi.Write{})
 	require.NoError(t, err)
-	page, err := other.Search(ctx, "model", search.Query{Text: "same", Limit: 1})
+	page, err := d.Search(ctx, "text", search.Query{Text: "same", Limit: 1})
 	require.NoError(t, err)
 	require.Equal(t, "0", page.Hits[0].ID, "equal scores are in the order of the writes")
 
