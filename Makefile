@@ -170,6 +170,7 @@ lint: lint-samples ## run golangci-lint, shellcheck, actionlint, ESLint, tsc, ru
 	test/dashboard/node_modules/.bin/eslint --config test/dashboard/eslint.config.js pkg/cli/dashboard/assets test/dashboard
 	test/dashboard/node_modules/.bin/tsc --checkJs --project test/dashboard
 	$(RUFF) check test/sdks/python
+	$(RUFF) check --no-cache --config test/sdks/python/ruff.toml test/bench
 	$(RUFF) format --diff test/sdks/python
 	GOGC=400 GOMEMLIMIT=4GiB $(RUN) ./test/platforms $(subst _,/,$(filter-out linux_amd64,$(PLATFORMS)))
 	cd test/cluster/knode && $(SETTINGS) go vet ./...
