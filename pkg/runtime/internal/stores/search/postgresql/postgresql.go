@@ -5,11 +5,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"log/slog"
 	"maps"
 	"reflect"
 	"strings"
+	"time"
 
 	"github.com/dapr/components-contrib/metadata"
 	kit "github.com/dapr/kit/metadata"
@@ -31,10 +33,8 @@ const (
 			fields jsonb NOT NULL, metadata text NOT NULL, content bytea NOT NULL, tokens tsvector NOT NULL)`
 
 	// Every statement finds its rows by a key, but the tables grow and shrink faster than their statistics.
-	useKeys = "; SET LOCAL enable_seqscan = off; SET LOCAL jit = off"
-	// A write holds the lock of its index, which a sidecar that hangs must not keep.
-	beginWrite = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = '30s'" + useKeys
-	beginRead  = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY" + useKeys
+	useKeys   = "; SET LOCAL enable_seqscan = off; SET LOCAL jit = off"
+	beginRead = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY" + useKeys
 
 	insufficientPrivilege = "42501"
 	readOnlyTransaction   = "25006"
@@ -155,9 +155,20 @@ func (s *store) Write(ctx context.Context, index string, do func(sqlsearch.Table
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	return pgx.BeginTxFunc(ctx, s.pool, pgx.TxOptions{BeginQuery: beginWrite}, func(tx pgx.Tx) error {
+	return pgx.BeginTxFunc(ctx, s.pool, beginWrite(ctx), func(tx pgx.Tx) error {
 		return s.within(ctx, tx, index, " FOR NO KEY UPDATE", do)
 	})
+}
+
+// beginWrite makes the server end a transaction whose sidecar is silent for longer than the write may take. Otherwise a
+// sidecar that hangs or is cut off would keep the lock of the index.
+func beginWrite(ctx context.Context) pgx.TxOptions {
+	limit := time.Hour
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = max(min(time.Until(deadline), limit), time.Second)
+	}
+	const begin = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = %d"
+	return pgx.TxOptions{BeginQuery: fmt.Sprintf(begin, limit.Milliseconds()) + useKeys}
 }
 
 func (s *store) within(ctx context.Context, tx pgx.Tx, index, lock string, do func(sqlsearch.Tables) error) error {
@@ -182,7 +193,7 @@ func (s *store) CreateIndex(ctx context.Context, index string, settings map[stri
 	if err != nil {
 		return err
 	}
-	return pgx.BeginTxFunc(ctx, s.pool, pgx.TxOptions{BeginQuery: beginWrite}, func(tx pgx.Tx) error {
+	return pgx.BeginTxFunc(ctx, s.pool, beginWrite(ctx), func(tx pgx.Tx) error {
 		tag, err := tx.Exec(ctx, s.names.Replace("INSERT INTO {indexes} (name, properties) VALUES ($1, $2::text::json) ON CONFLICT DO NOTHING"), index, properties)
 		if err != nil {
 			return err
