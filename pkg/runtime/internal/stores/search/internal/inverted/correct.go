@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/analysis"
 )
 
@@ -85,26 +86,28 @@ func (s *scorer) correct(ctx context.Context, words []word) error {
 // batches, the shortest first, because those of a batch may all be in documents that are deleted or filtered out.
 func similar(word string, vocabulary map[string][]list) (batches [][]string) {
 	var groups [3][]string
-	letters := []rune(word)
+	letters := utf8.RuneCountInString(word)
 	edits := 0
 	switch {
-	case len(letters) >= twoEditLetters:
+	case letters >= twoEditLetters:
 		edits = 2
-	case len(letters) >= oneEditLetters:
+	case letters >= oneEditLetters:
 		edits = 1
 	}
+	seen := make(map[string]bool) // most words are in many segments
 	for _, key := range vocabularyKeys(word) {
 		for _, l := range vocabulary[key] {
 			for other := range strings.SplitSeq(string(l.data), " ") {
-				if strings.HasPrefix(other, word) {
-					groups[0] = append(groups[0], other)
+				if seen[other] {
 					continue
 				}
-				difference := utf8.RuneCountInString(other) - len(letters)
-				for n := max(1, difference, -difference); n <= edits; n++ {
-					if withinEdits(letters, []rune(other), n) {
+				seen[other] = true
+				difference := utf8.RuneCountInString(other) - letters
+				if strings.HasPrefix(other, word) {
+					groups[0] = append(groups[0], other)
+				} else if max(difference, -difference) <= edits {
+					if n := nearest.Distance(word, other); n <= edits {
 						groups[n] = append(groups[n], other)
-						break
 					}
 				}
 			}
@@ -112,20 +115,7 @@ func similar(word string, vocabulary map[string][]list) (batches [][]string) {
 	}
 	for _, group := range groups {
 		slices.SortFunc(group, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
-		group = slices.Compact(group)
 		batches = slices.AppendSeq(batches, slices.Chunk(group[:min(len(group), maxCandidates)], maxReplacements))
 	}
 	return batches
-}
-
-// withinEdits reports whether at most n insertions, deletions, substitutions or swaps of neighbours turn a into b.
-func withinEdits(a, b []rune, n int) bool {
-	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
-		a, b = a[1:], b[1:]
-	}
-	if len(a) == 0 || len(b) == 0 || n == 0 {
-		return len(a)+len(b) <= n
-	}
-	swapped := len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0]
-	return withinEdits(a[1:], b[1:], n-1) || withinEdits(a[1:], b, n-1) || withinEdits(a, b[1:], n-1) || swapped && withinEdits(a[2:], b[2:], n-1)
 }
