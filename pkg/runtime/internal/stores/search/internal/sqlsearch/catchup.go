@@ -23,15 +23,20 @@ func open(ctx context.Context, t Tables) (ix *inverted.Index, current bool, _ er
 	if t.Info().LegacyOnly {
 		return nil, false, nil
 	}
-	settings, err := t.Info().settings()
-	if err != nil {
-		return nil, false, err
-	}
-	if ix, err = inverted.Open(ctx, t, settings.analyzer); err != nil || !ix.Backfill.Done {
+	ix, err := load(ctx, t)
+	if err != nil || !ix.Backfill.Done {
 		return ix, false, err
 	}
 	changed, err := t.HasChanges(ctx)
 	return ix, !changed, err
+}
+
+func load(ctx context.Context, t Tables) (*inverted.Index, error) {
+	settings, err := t.Info().settings()
+	if err != nil {
+		return nil, err
+	}
+	return inverted.Open(ctx, t, settings.analyzer)
 }
 
 // Begin starts the inverted index of a new index, in the transaction that creates it.
@@ -73,7 +78,7 @@ func (b *batch) add(id string, content []byte) error {
 // catchUp indexes the changed documents, and then some of those that are older than the inverted index. It reports
 // whether it has found nothing more. All progress is in the database, so any sidecar can continue.
 func catchUp(ctx context.Context, t Tables, limit budget) (current bool, _ error) {
-	ix, _, err := open(ctx, t)
+	ix, err := load(ctx, t)
 	if err != nil {
 		return false, err
 	}
