@@ -84,7 +84,7 @@ func (c *compiler) sqlite(e *Expr) string {
 	if e.Op == Exists {
 		return "(json_type(" + field + ") IS NOT NULL)"
 	}
-	values := c.param(encode(append([]any{}, e.Values...))) // never null
+	values := c.param(JSON(append([]any{}, e.Values...))) // never null
 	test := "(replace(element.type, 'integer', 'real'), ifnull(element.atom, 0)) IN " +
 		"(SELECT replace(wanted.type, 'integer', 'real'), ifnull(wanted.atom, 0) FROM json_each(" + values + ") wanted)"
 	if e.Op != In {
@@ -107,19 +107,20 @@ func (c *compiler) postgres(e *Expr) string {
 	case In: // a scalar contains itself, and an array its scalars
 		values := make([]string, len(e.Values))
 		for i, value := range e.Values {
-			values[i] = encode(value)
+			values[i] = JSON(value)
 		}
 		return "((" + field + " @> ANY (" + c.param(values) + "::text[]::jsonb[])) IS TRUE)"
 	}
 	if text, ok := e.Values[0].(string); ok {
 		test = `'string' AND (element #>> '{}') COLLATE "C" ` + signs[e.Op] + " " + c.param(text) + "::text"
 	} else {
-		test = "'number' AND element " + signs[e.Op] + " " + c.param(encode(e.Values[0])) + "::text::jsonb"
+		test = "'number' AND element " + signs[e.Op] + " " + c.param(JSON(e.Values[0])) + "::text::jsonb"
 	}
 	return "EXISTS (SELECT FROM jsonb_array_elements('[]'::jsonb || " + field + ") element WHERE jsonb_typeof(element) = " + test + ")"
 }
 
-func encode(value any) string {
-	text, _ := json.Marshal(value) // Parse admits only what JSON can express
+// JSON encodes the argument of a statement: a list, or a value that Parse or a block has checked.
+func JSON(value any) string {
+	text, _ := json.Marshal(value) // those admit only what JSON can express
 	return string(text)
 }

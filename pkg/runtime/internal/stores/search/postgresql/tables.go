@@ -76,8 +76,8 @@ func (t tables) Put(ctx context.Context, documents []search.Document) (map[strin
 			}
 		}
 		ids = append(ids, d.ID)
-		fields = append(fields, sqlsearch.JSON(d.Fields))
-		notes = append(notes, sqlsearch.JSON(d.Metadata))
+		fields = append(fields, filter.JSON(d.Fields))
+		notes = append(notes, filter.JSON(d.Metadata))
 		contents = append(contents, d.Content)
 		vectors = append(vectors, vector)
 	}

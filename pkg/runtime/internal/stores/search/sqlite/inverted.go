@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/sqlsearch"
 )
 
@@ -43,19 +44,19 @@ func (t tables) HasChanges(ctx context.Context) (found bool, err error) {
 }
 
 func (t tables) Forget(ctx context.Context, numbers []int64) error {
-	return t.exec(ctx, "DELETE FROM search_changes WHERE n IN (SELECT value FROM json_each(?))", sqlsearch.JSON(numbers))
+	return t.exec(ctx, "DELETE FROM search_changes WHERE n IN (SELECT value FROM json_each(?))", filter.JSON(numbers))
 }
 
 func (t tables) Release(ctx context.Context, ids []string) (slots []int64, err error) {
 	err = t.each(ctx, func(row sqlsearch.Row) error {
 		slots = append(slots, 0)
 		return row.Scan(&slots[len(slots)-1])
-	}, "DELETE FROM search_slots WHERE index_n = {n} AND id IN (SELECT value FROM json_each(?)) RETURNING slot", sqlsearch.JSON(ids))
+	}, "DELETE FROM search_slots WHERE index_n = {n} AND id IN (SELECT value FROM json_each(?)) RETURNING slot", filter.JSON(ids))
 	return slots, err
 }
 
 func (t tables) Assign(ctx context.Context, ids []string, first int64) error {
-	return t.exec(ctx, "INSERT INTO search_slots SELECT {n}, value, ? + key FROM json_each(?)", first, sqlsearch.JSON(ids))
+	return t.exec(ctx, "INSERT INTO search_slots SELECT {n}, value, ? + key FROM json_each(?)", first, filter.JSON(ids))
 }
 
 func (t tables) Shed(ctx context.Context, limit int) (found bool, _ error) {
@@ -80,7 +81,7 @@ func (t tables) ReadPages(ctx context.Context, numbers []int64) (map[int64][]byt
 		err := row.Scan(&number, &data)
 		pages[number] = data
 		return err
-	}, "SELECT page, data FROM json_each(?) CROSS JOIN search_pages ON index_n = {n} AND page = value", sqlsearch.JSON(numbers))
+	}, "SELECT page, data FROM json_each(?) CROSS JOIN search_pages ON index_n = {n} AND page = value", filter.JSON(numbers))
 }
 
 func (t tables) WritePages(ctx context.Context, pages map[int64][]byte) error {

@@ -52,7 +52,7 @@ func clauses(s sqlsearch.Selection) (score, from string, args []any) {
 	condition, args := filter.SQLite(s.Filter, "d.fields", nil)
 	switch {
 	case s.Slots != nil:
-		args = append(args, sqlsearch.JSON(s.Slots))
+		args = append(args, filter.JSON(s.Slots))
 		return "wanted_slot.key", fmt.Sprintf(`FROM json_each(?%d) wanted_slot CROSS JOIN search_slots s ON s.index_n = {n} AND s.slot = wanted_slot.value
 			CROSS JOIN {documents} d ON d.id = s.id WHERE %s`, len(args), condition), args
 	case s.Words != nil:

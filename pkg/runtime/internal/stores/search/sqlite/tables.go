@@ -83,7 +83,7 @@ func (t tables) Put(ctx context.Context, documents []search.Document) (failed ma
 	rows := make([][]any, len(documents))
 	for i, d := range documents {
 		ids[i] = d.ID
-		rows[i] = []any{d.ID, sqlsearch.JSON(d.Fields), sqlsearch.JSON(d.Metadata), d.Content}
+		rows[i] = []any{d.ID, filter.JSON(d.Fields), filter.JSON(d.Metadata), d.Content}
 	}
 	if err := t.Delete(ctx, ids, nil); err != nil {
 		return failed, err
@@ -114,11 +114,11 @@ func (t tables) Delete(ctx context.Context, ids []string, _ *filter.Expr) error 
 	if t.hasLegacyTokens() {
 		statement = "DELETE FROM {words} WHERE rowid IN (SELECT n" + withIDs + "); " + statement
 	}
-	return t.exec(ctx, statement, sqlsearch.JSON(ids))
+	return t.exec(ctx, statement, filter.JSON(ids))
 }
 
 func (t tables) Get(ctx context.Context, ids []string, do sqlsearch.Each) error {
-	return t.each(ctx, do, "SELECT id, content, metadata"+withIDs, sqlsearch.JSON(ids))
+	return t.each(ctx, do, "SELECT id, content, metadata"+withIDs, filter.JSON(ids))
 }
 
 // rowOf reads a cursor, which is the number of a row.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/internal/exact"
@@ -19,14 +20,9 @@ const keptRevisions = 1000
 const (
 	// selectRecords has the columns of scanRecord.
 	selectRecords = "SELECT id, metadata, embedding, payload, payload IS NOT NULL FROM vector_records WHERE collection = ?1"
-	// listedIDs takes what asJSON returns.
+	// listedIDs takes what filter.JSON returns.
 	listedIDs = " AND id IN (SELECT value FROM json_each(?2))"
 )
-
-func asJSON(value any) string {
-	text, _ := json.Marshal(value) // the block admits only what JSON can express
-	return string(text)
-}
 
 func (s *store) Upsert(ctx context.Context, name string, records []vector.Record, _ storeapi.Write) (written vector.Written, err error) {
 	err = s.write(ctx, name, func(tx *sql.Tx, c *collection) ([]string, error) {
@@ -68,7 +64,7 @@ func (s *store) write(ctx context.Context, name string, change func(*sql.Tx, *co
 		_, err = tx.ExecContext(ctx, `INSERT INTO vector_writes VALUES (?1, ?2, ?3, ?4);
 			DELETE FROM vector_writes WHERE collection = ?1 AND revision <= ?2 - ?5;
 			UPDATE vector_collections SET stamp = random(), revision = ?2, records = ?6, bytes = ?7 WHERE id = ?1`,
-			c.id, c.revision, c.stamp, asJSON(deleted), keptRevisions, c.records, c.bytes)
+			c.id, c.revision, c.stamp, filter.JSON(deleted), keptRevisions, c.records, c.bytes)
 		stored = c.bytes
 		return err
 	})
@@ -97,7 +93,7 @@ func remove(ctx context.Context, tx *sql.Tx, c *collection, ids []string, revisi
 		c.records--
 		c.bytes -= size
 		return err
-	}, "DELETE FROM vector_records WHERE collection = ?1"+listedIDs+" AND +revision <= ?3 RETURNING id, bytes", c.id, asJSON(ids), revision) // the plus rules out the index of revisions
+	}, "DELETE FROM vector_records WHERE collection = ?1"+listedIDs+" AND +revision <= ?3 RETURNING id, bytes", c.id, filter.JSON(ids), revision) // the plus rules out the index of revisions
 	return deleted, err
 }
 
@@ -112,7 +108,7 @@ func insert(ctx context.Context, tx *sql.Tx, c *collection, records []vector.Rec
 		if embedding, err = binary.Append(embedding[:0], binary.LittleEndian, r.Values); err != nil {
 			return err
 		}
-		metadata := sql.NullString{String: asJSON(r.Metadata), Valid: r.Metadata != nil}
+		metadata := sql.NullString{String: filter.JSON(r.Metadata), Valid: r.Metadata != nil}
 		if _, err := statement.ExecContext(ctx, c.id, r.ID, c.revision, exact.Size(r), metadata, embedding, r.Payload != nil, r.Payload); err != nil {
 			return err
 		}
@@ -134,7 +130,7 @@ func (s *store) Get(ctx context.Context, name string, ids []string, withValues b
 			}
 			found = append(found, r)
 			return size.Add(metadataBytes + 4*len(r.Values) + len(r.Payload))
-		}, selectRecords+listedIDs, c.id, asJSON(ids))
+		}, selectRecords+listedIDs, c.id, filter.JSON(ids))
 	})
 	return found, err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/sqlitefile"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/internal/page"
 )
@@ -71,7 +72,7 @@ func purge(ctx context.Context, tx *sql.Tx, id int64) error {
 			return nil
 		}, fmt.Sprintf("SELECT rowid, %s FROM %s WHERE collection = ? ORDER BY revision DESC", table.size, table.name), id)
 		if err == nil && len(doomed) > 0 {
-			_, err = tx.ExecContext(ctx, "DELETE FROM "+table.name+" WHERE rowid IN (SELECT value FROM json_each(?))", asJSON(doomed)) //nolint:gosec // the name is a constant
+			_, err = tx.ExecContext(ctx, "DELETE FROM "+table.name+" WHERE rowid IN (SELECT value FROM json_each(?))", filter.JSON(doomed)) //nolint:gosec // the name is a constant
 		}
 		if err != nil {
 			return err

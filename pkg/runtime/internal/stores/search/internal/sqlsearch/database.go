@@ -7,7 +7,6 @@ package sqlsearch
 
 import (
 	"context"
-	"encoding/json"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
@@ -98,10 +97,4 @@ type Selection struct {
 	Filter        *filter.Expr
 	Sort          []search.Sort
 	Offset, Limit int
-}
-
-// JSON encodes a value that was decoded from JSON or protobuf.
-func JSON(value any) string {
-	text, _ := json.Marshal(value) // the block has refused what JSON cannot express
-	return string(text)
 }

@@ -76,7 +76,7 @@ func (s *Store) Properties(index string, given map[string]string) (string, error
 		s.log.Warn("this search store ignores some settings of an index", "index", index,
 			"ignored", strings.ToValidUTF8(names[:min(len(names), 200)], ""), "known", strings.Join(known, ", "))
 	}
-	return JSON(kept), nil
+	return filter.JSON(kept), nil
 }
 
 // fields returns the searchable parts of a query's fields, or nil for all.
