@@ -6,6 +6,9 @@ import (
 	"encoding/base64"
 	"fmt"
 	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // These limit the items on a page of a listing.
@@ -13,6 +16,9 @@ const (
 	defaultPageSize = 100
 	maxPageSize     = 1000
 )
+
+// ErrCursor is a driver's error for a cursor that it cannot have returned.
+var ErrCursor = status.Error(codes.InvalidArgument, "the continuation token is not from this store: start the listing again")
 
 // PageSize returns the most items on a page. 0 selects the default, and more than the maximum the maximum.
 func PageSize(given uint32) int { return int(min(cmp.Or(given, defaultPageSize), maxPageSize)) }

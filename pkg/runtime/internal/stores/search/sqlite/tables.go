@@ -7,13 +7,11 @@ import (
 	"strconv"
 	"strings"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/legacy"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/sqlsearch"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
 )
 
 // tables implements sqlsearch.Tables. A list is passed to a statement as a JSON array.
@@ -125,7 +123,7 @@ func (t tables) Get(ctx context.Context, ids []string, do sqlsearch.Each) error 
 func rowOf(cursor string) (int64, error) {
 	n, err := strconv.ParseInt("0"+cursor, 10, 64)
 	if err != nil {
-		return 0, status.Error(codes.InvalidArgument, "the continuation token is not from this store: start the listing again")
+		return 0, storeapi.ErrCursor
 	}
 	return n, nil
 }

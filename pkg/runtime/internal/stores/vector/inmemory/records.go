@@ -107,7 +107,7 @@ func (s *store) List(_ context.Context, name, cursor string, limit int) (records
 func (c *collection) fill(p *page.Page, cursor string) (records []vector.Record, next string, err error) {
 	last, err := strconv.ParseUint(cmp.Or(cursor, "0"), 10, 64)
 	if err != nil {
-		return nil, "", page.ErrCursor
+		return nil, "", storeapi.ErrCursor
 	}
 	for position, r := range c.After(last) {
 		if !p.Add(exact.Size(r)) {

@@ -91,7 +91,7 @@ func (s *store) endOfPage(ctx context.Context, c collection, after string, p *pa
 // List returns the records in the order of their IDs. The cursor is the last ID.
 func (s *store) List(ctx context.Context, name, cursor string, limit int) (records []vector.Record, next string, err error) {
 	if !filter.IsText(cursor) {
-		return nil, "", page.ErrCursor
+		return nil, "", storeapi.ErrCursor
 	}
 	next, err = read(ctx, s, name, func(c collection) (string, error) {
 		stored := page.ForList(limit) // it keeps the server from sending much more than fits

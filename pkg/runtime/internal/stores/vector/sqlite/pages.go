@@ -41,7 +41,7 @@ type position struct{ revision, row int64 }
 func (s *store) DeleteMatching(ctx context.Context, name string, f *filter.Expr, w storeapi.Write) (written vector.Written, err error) {
 	var after position
 	if _, err := fmt.Sscan(w.Resume, &after.revision, &after.row); err != nil && w.Resume != "" {
-		return written, page.ErrCursor
+		return written, storeapi.ErrCursor
 	}
 	var ids []string
 	var examined collection

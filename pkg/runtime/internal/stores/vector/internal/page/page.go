@@ -1,11 +1,6 @@
 // Package page limits how much of a collection one call of a driver goes through.
 package page
 
-import (
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-)
-
 const (
 	// maxListedBytes keeps a page below the 4 MiB that a gRPC client accepts by default.
 	maxListedBytes = 3 << 20
@@ -13,9 +8,6 @@ const (
 	maxDeletedRecords = 2000
 	maxDeletedBytes   = 8 << 20
 )
-
-// ErrCursor is the error for a cursor that the driver cannot have returned.
-var ErrCursor = status.Error(codes.InvalidArgument, "the continuation token is not from this store: start the listing again")
 
 // Page counts the records that a call has taken.
 type Page struct {
