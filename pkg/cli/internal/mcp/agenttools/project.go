@@ -102,7 +102,7 @@ func severity(m resource.Error) string {
 
 type manualInput struct {
 	Query   string `json:"query,omitempty" jsonschema:"a few keywords, a setting or an error code"`
-	Section string `json:"section,omitempty" jsonschema:"instead of query: a section or page to read, such as state.md#transactional-outbox"`
+	Section string `json:"section,omitempty" jsonschema:"instead of query: a section or page to read, such as guide/state.md#transactional-outbox"`
 	paged
 }
 

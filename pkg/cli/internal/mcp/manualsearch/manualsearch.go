@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"io/fs"
 	"math"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -19,33 +20,68 @@ const maxWords = 12
 
 // Section is the text from one heading to the next.
 type Section struct {
-	// Name is the page and the anchor, as the manual's links have them: "workflow-patterns.md#saga".
+	// Name is the page's path from docs/ and the anchor: "guide/workflow-patterns.md#saga".
 	Name string
-	// Lines begins with the heading.
+	// Lines begins with the heading. The target of each link to the manual is the name of a section or a page.
 	Lines []string
 
 	lower string
 }
 
 // Manual is the sections of all pages for users.
-type Manual []Section
+type Manual struct {
+	// all has every section that can be read, and searched has those of the guide and the reference.
+	all, searched []Section
+	// moved maps the former name of a page or a section, which has no directory, to its current name.
+	moved map[string]string
+}
 
 var (
 	heading     = regexp.MustCompile(`^#{1,4} +(.+)`)
 	notInAnchor = regexp.MustCompile(`[^\pL\pN _-]`)
+	// link matches the end of a link to a page or a section. It does not match a URL.
+	link = regexp.MustCompile(`\]\(([\w./-]+\.md)?(#[^)\s]+)?\)`)
+	// directories removes the directories from names and links, because they are no keywords: "guide" contains "id".
+	directories = strings.NewReplacer("guide/", "", "reference/", "")
 )
 
 // Load divides the pages into sections.
-func Load() (m Manual) {
-	pages, _ := fs.Glob(docs.Pages, "*.md") // fails only for a wrong pattern
-	for _, page := range pages {
-		if slices.Contains([]string{"README.md", "architecture.md", "contributing.md", "releasing.md", "simulation.md", "workflow-engine.md"}, page) {
-			continue // they are about this program's own code
-		}
-		text, _ := docs.Pages.ReadFile(page) // it has just been listed
-		m = append(m, sections(page, string(text))...)
+func Load() Manual {
+	m := Manual{moved: make(map[string]string)}
+	m.searched = slices.Concat(sectionsOf("guide/*.md"), sectionsOf("reference/*.md"))
+	m.all = slices.Concat(m.searched, sectionsOf("contributing/*.md"))
+	for _, s := range sectionsOf("*.md") {
+		m.addFormerName(s)
 	}
 	return m
+}
+
+// addFormerName records where a section of a forwarding page leads: to the target of its first link.
+func (m Manual) addFormerName(s Section) {
+	page, _, _ := strings.Cut(s.Name, "#")
+	match := link.FindStringSubmatch(strings.Join(s.Lines, "\n"))
+	if match == nil || page == "README.md" {
+		return
+	}
+	target := match[1] + match[2]
+	if m.moved[page] == "" {
+		// This is the title. It leads to the new page, and its section is the first of that page.
+		m.moved[page] = target
+		if i := slices.IndexFunc(m.all, func(s Section) bool { return s.belongsTo(target) }); i >= 0 {
+			target = m.all[i].Name
+		}
+	}
+	m.moved[s.Name] = target
+}
+
+// sectionsOf returns the sections of all pages whose paths match the pattern.
+func sectionsOf(pattern string) (all []Section) {
+	pages, _ := fs.Glob(docs.Pages, pattern) // fails only for a wrong pattern
+	for _, page := range pages {
+		text, _ := docs.Pages.ReadFile(page) // it has just been listed
+		all = append(all, sections(page, string(text))...)
+	}
+	return all
 }
 
 func sections(page, text string) (all []Section) {
@@ -54,7 +90,8 @@ func sections(page, text string) (all []Section) {
 		line = strings.TrimRight(line, "\r\n")
 		inCode = inCode != strings.HasPrefix(line, "```")
 		if match := heading.FindStringSubmatch(line); match != nil && !inCode {
-			anchor := strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(match[1]), ""), " ", "-")
+			title := strings.ToLower(link.ReplaceAllString(match[1], ""))
+			anchor := strings.ReplaceAll(notInAnchor.ReplaceAllString(title, ""), " ", "-")
 			name := page + "#" + anchor
 			if n := used[anchor]; n > 0 {
 				name += "-" + strconv.Itoa(n)
@@ -62,20 +99,49 @@ func sections(page, text string) (all []Section) {
 			used[anchor]++
 			all = append(all, Section{Name: name})
 		}
+		if !inCode {
+			line = resolveLinks(page, line)
+		}
 		if len(all) > 0 {
 			all[len(all)-1].Lines = append(all[len(all)-1].Lines, line)
 		}
 	}
 	for i, s := range all {
-		all[i].lower = strings.ToLower(strings.Join(s.Lines, "\n"))
+		all[i].lower = searchable(strings.Join(s.Lines, "\n"))
 	}
 	return all
 }
 
-// Read returns the lines of a section, or of a whole page if the name has no anchor. It returns nil for other names.
+// resolveLinks makes the links in a line of a page relative to docs/, so that a reader can pass their targets to Read.
+// Otherwise "state.md" would mean one page in the guide, another in the reference, and a third as a former name.
+func resolveLinks(page, line string) string {
+	return link.ReplaceAllStringFunc(line, func(text string) string {
+		match := link.FindStringSubmatch(text)
+		file, anchor := match[1], match[2]
+		switch {
+		case file != "":
+			return "](" + path.Join(path.Dir(page), file) + anchor + ")"
+		case anchor != "":
+			return "](" + page + anchor + ")"
+		}
+		return text
+	})
+}
+
+// searchable returns the form of a text in which the words of a query are looked for.
+func searchable(text string) string { return directories.Replace(strings.ToLower(text)) }
+
+// belongsTo reports whether the name is that of the section or of its page.
+func (s Section) belongsTo(name string) bool {
+	return s.Name == name || strings.HasPrefix(s.Name, name+"#")
+}
+
+// Read returns the lines of a section, or of a whole page if the name has no anchor. It also accepts the former
+// names, which have no directory. It returns nil for other names.
 func (m Manual) Read(name string) (lines []string) {
-	for _, s := range m {
-		if s.Name == name || strings.HasPrefix(s.Name, name+"#") {
+	name = cmp.Or(m.moved[name], name)
+	for _, s := range m.all {
+		if s.belongsTo(name) {
 			lines = append(lines, s.Lines...)
 		}
 	}
@@ -95,12 +161,13 @@ type Hit struct {
 func (m Manual) Search(query string, limit int) (hits []Hit) {
 	const usualLength, saturation, lengthEffect, linesPerHit = 1000, 1.2, 0.6, 4
 	weights := m.weights(query)
-	for _, s := range m {
+	for _, s := range m.searched {
 		hit := Hit{Name: s.Name, Lines: s.Lines[1:]}
+		name := searchable(s.Name)
 		for _, w := range weights {
 			n := float64(strings.Count(s.lower, w.word))
 			hit.score += w.weight * n / (n + saturation*(1-lengthEffect+lengthEffect*float64(len(s.lower))/usualLength))
-			if strings.Contains(s.Name, w.word) {
+			if strings.Contains(name, w.word) {
 				hit.score += w.weight / 2
 			}
 		}
@@ -132,12 +199,12 @@ func (m Manual) weights(query string) (all []weighted) {
 			}
 		}
 		n := 0.0
-		for _, s := range m {
+		for _, s := range m.searched {
 			if strings.Contains(s.lower, word) {
 				n++
 			}
 		}
-		all = append(all, weighted{word, math.Log(1 + (float64(len(m))-n+0.5)/(n+0.5))})
+		all = append(all, weighted{word, math.Log(1 + (float64(len(m.searched))-n+0.5)/(n+0.5))})
 	}
 	return all
 }
@@ -147,7 +214,7 @@ func bestLines(lines []string, weights []weighted, limit int) (best []string) {
 	scores := make([]float64, len(lines))
 	for i, line := range lines {
 		for _, w := range weights {
-			if strings.Contains(strings.ToLower(line), w.word) {
+			if strings.Contains(searchable(line), w.word) {
 				scores[i] += w.weight
 			}
 		}
