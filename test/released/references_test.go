@@ -10,7 +10,7 @@ import (
 // eachLine calls visit with each line of a generated page in docs, and the heading of its section.
 func (m *machine) eachLine(page string, visit func(section, line string)) {
 	section := ""
-	for line := range strings.Lines(m.sourceFile("docs/" + page + ".md")) {
+	for line := range strings.Lines(m.referencePage(page)) {
 		if heading, ok := strings.CutPrefix(line, "## "); ok {
 			section = strings.TrimSpace(heading)
 		}
@@ -30,12 +30,30 @@ func namesIn(line string, column int) (names []string) {
 	return names
 }
 
+// sharedFlag matches the link from a command to a flag that the page describes once for several commands.
+var sharedFlag = regexp.MustCompile("\\[`(--[a-z-]+)`\\]\\(#([a-z-]+)\\)")
+
 // flagVariables lists the environment variables that set the flags of each command.
 func flagVariables(m *machine) (all []string) {
-	m.eachLine("cli", func(command, line string) {
-		for _, variable := range namesIn(line, 3) {
-			if strings.HasPrefix(line, "| `--") {
-				all = append(all, command+" "+namesIn(line, 1)[0]+": "+variable)
+	type flagInGroup struct{ name, anchor string }
+	shared, anchor := make(map[flagInGroup][]string), ""
+	add := func(command, flag string, variables []string) {
+		for _, variable := range variables {
+			all = append(all, command+" "+flag+": "+variable)
+		}
+	}
+	m.eachLine("cli", func(section, line string) {
+		isFlag := strings.HasPrefix(line, "| `--")
+		switch group, isGroup := strings.CutPrefix(line, "### "); {
+		case isGroup:
+			anchor = strings.ReplaceAll(strings.ToLower(strings.TrimSpace(group)), " ", "-")
+		case isFlag && section == "Shared flags":
+			shared[flagInGroup{namesIn(line, 1)[0], anchor}] = namesIn(line, 3)
+		case isFlag:
+			add(section, namesIn(line, 1)[0], namesIn(line, 3))
+		case strings.HasPrefix(line, "Shared flags: "):
+			for _, link := range sharedFlag.FindAllStringSubmatch(line, -1) {
+				add(section, link[1], shared[flagInGroup{link[1], link[2]}])
 			}
 		}
 	})

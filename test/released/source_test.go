@@ -24,6 +24,14 @@ func (m *machine) sourceFile(name string) string {
 	return string(data)
 }
 
+// referencePage returns a generated page of the reference, such as "cli". The first releases have it directly in docs.
+func (m *machine) referencePage(name string) string {
+	if _, err := os.Stat(filepath.Join(*source, "docs", "reference")); err != nil {
+		return m.sourceFile("docs/" + name + ".md")
+	}
+	return m.sourceFile("docs/reference/" + name + ".md")
+}
+
 // goFiles calls visit with every file in pkg that is not a test.
 func (m *machine) goFiles(visit func(folder string, file *ast.File)) {
 	require.NoError(m.t, fs.WalkDir(os.DirFS(*source), "pkg", func(name string, _ fs.DirEntry, err error) error {
@@ -46,7 +54,7 @@ var quoted = regexp.MustCompile("`([^`]+)`")
 func fields(m *machine) (all []string) {
 	for _, page := range []string{"resources", "annotations"} {
 		section := page
-		for line := range strings.Lines(m.sourceFile("docs/" + page + ".md")) {
+		for line := range strings.Lines(m.referencePage(page)) {
 			if heading, ok := strings.CutPrefix(line, "## "); ok {
 				section = strings.TrimSpace(heading)
 			}

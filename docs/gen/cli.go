@@ -1,0 +1,151 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/root"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
+)
+
+const cliPage = "docs/reference/cli.md"
+
+const intro = `<!-- Written by "make docs" from the commands: change their help texts. -->
+
+# The command dapr
+
+You can set every flag on the command line, by the environment variable in its table, or in the file
+` + "`~/.dapr/cli.yaml`" + `. The file can set a flag for all commands or for one command:
+
+` + "```yaml" + `
+log-as-json: true
+run:
+  log-level: debug
+` + "```" + `
+
+The command line overrides the environment, and the environment overrides the file. An empty variable has no effect.
+Variables that ` + "`dapr run`" + ` sets for apps, such as ` + "`DAPR_HTTP_PORT`" + `, do not set flags. So an app can start
+` + "`dapr`" + ` without passing on its own ports.
+
+The exit code is 0 for success, 1 for a failed command, 130 after an interruption, and 255 for an invalid command line.
+` + "`dapr run`" + ` returns the exit code of the app.
+
+## Common forms
+
+| form | meaning |
+|---|---|
+| ` + "`--app-id`, `-a`" + ` | names the app. In ` + "`dapr dashboard`, `-a`" + ` is the address |
+| ` + "`30s`, `1d12h`, `1w`" + ` | a duration, in every flag or argument that takes a time. A day has 24 hours. A flag that counts seconds takes only whole seconds |
+| ` + "`--limit 0`" + ` | lists all; for actors and traces, up to the number in the flag's help |
+| ` + "`list`" + ` | the subcommand that lists. An empty list has the exit code 0, and is ` + "`[]`" + ` in JSON |
+| ` + "`-o json`" + ` | chooses the format, also [of errors](json-output.md). Where ` + "`-o`" + ` is a file, a directory or a workflow's output, the command warns |
+`
+
+// cli returns the page docs/reference/cli.md.
+func cli() ([]byte, error) {
+	streams, _, _, _ := iostreams.Test()
+	cmd := root.NewCmdRoot(cmdutil.NewFactory(nil, streams))
+	shared, err := findSharedFlags(cmd, flagGroups)
+	if err != nil {
+		return nil, err
+	}
+	var b bytes.Buffer
+	b.WriteString(intro)
+	b.WriteString("\n## Flags of every command\n\n")
+	help := flagRow{name: "help", shorthand: "h", meaning: "Print the help of the command"}
+	writeFlags(&b, append([]flagRow{help}, flagRows(cmd.PersistentFlags())...))
+	shared.write(&b)
+	for _, sub := range cmd.Commands() {
+		writeCommand(&b, sub, shared)
+	}
+	trimEnd(&b)
+	return b.Bytes(), nil
+}
+
+func writeCommand(b *bytes.Buffer, cmd *cobra.Command, shared sharedFlags) {
+	if !cmd.IsAvailableCommand() {
+		return
+	}
+	trimEnd(b)
+	fmt.Fprintf(b, "\n## %s\n\n", cmd.CommandPath())
+	text := cmd.Long
+	if text == "" {
+		text = cmd.Short + "."
+	}
+	fmt.Fprintf(b, "%s\n\n", strings.TrimSpace(text))
+	if cmd.Runnable() {
+		fmt.Fprintf(b, "    %s\n\n", cmd.UseLine())
+	}
+	if cmd.Example != "" {
+		fmt.Fprintf(b, "Examples:\n\n```sh\n%s\n```\n\n", unindent(cmd.Example))
+	}
+	own, links := shared.split(flagRows(cmd.NonInheritedFlags()))
+	writeFlags(b, own)
+	links = append(links, inheritedFlags(cmd)...)
+	if len(links) > 0 {
+		fmt.Fprintf(b, "Shared flags: %s.\n", strings.Join(links, ", "))
+	}
+	for _, sub := range cmd.Commands() {
+		writeCommand(b, sub, shared)
+	}
+}
+
+// inheritedFlags returns links to the parent commands whose flags the command accepts too. It omits the root.
+func inheritedFlags(cmd *cobra.Command) (links []string) {
+	for parent := cmd.Parent(); parent.HasParent(); parent = parent.Parent() {
+		if parent.HasAvailablePersistentFlags() {
+			links = append(links, fmt.Sprintf("those of [`%s`](#%s)", parent.CommandPath(), headingAnchor(parent.CommandPath())))
+		}
+	}
+	return links
+}
+
+// flagRow is what the page says about a flag.
+type flagRow struct {
+	name, shorthand, defaultValue, variable, meaning string
+}
+
+// flagRows returns the rows of the visible flags, except --help.
+func flagRows(flags *pflag.FlagSet) (rows []flagRow) {
+	flags.VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden && f.Name != "help" {
+			rows = append(rows, flagRow{f.Name, f.Shorthand, f.DefValue, cmdutil.EnvName(f), f.Usage})
+		}
+	})
+	return rows
+}
+
+// writeFlags writes a table and an empty line, or nothing if there are no rows.
+func writeFlags(b *bytes.Buffer, rows []flagRow) {
+	if len(rows) == 0 {
+		return
+	}
+	b.WriteString("| flag | default | environment | meaning |\n|---|---|---|---|\n")
+	for _, row := range rows {
+		name := "`--" + row.name + "`"
+		if row.shorthand != "" {
+			name += ", `-" + row.shorthand + "`"
+		}
+		fmt.Fprintf(b, "| %s | %s | %s | %s |\n", name, code(row.defaultValue), code(row.variable), escape(row.meaning))
+	}
+	b.WriteString("\n")
+}
+
+// headingAnchor returns the anchor of a heading that has only letters, hyphens and spaces.
+func headingAnchor(heading string) string {
+	return strings.ReplaceAll(strings.ToLower(heading), " ", "-")
+}
+
+// unindent removes the two spaces before each line of an example.
+func unindent(s string) string {
+	lines := strings.Split(s, "\n")
+	for i, line := range lines {
+		lines[i] = strings.TrimPrefix(line, "  ")
+	}
+	return strings.Join(lines, "\n")
+}
