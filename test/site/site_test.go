@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"html"
 	"io"
+	"io/fs"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -32,24 +33,29 @@ import (
 const built = "../../site"
 
 var (
-	reference = regexp.MustCompile(`<(\w+)[^>]*? (?:href|src|data-index)=(?:"([^"]*)"|([^ >]+))`)
+	reference = regexp.MustCompile(`<(\w+)[^>]*? (?:href|src|data-src)=(?:"([^"]*)"|([^ >]+))`)
 	anchor    = regexp.MustCompile(` id=(?:"([^"]*)"|([^ >]+))`)
 )
 
-// pages returns the pages by file name.
+// pages returns the pages by their paths, such as "guide/state.html".
 func pages(t *testing.T) map[string]string {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(built, "*.html"))
-	require.NoError(t, err)
-	require.NotEmpty(t, files, "run make site")
+	site := os.DirFS(built)
 	all := make(map[string]string)
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		require.NoError(t, err)
-		all[filepath.Base(file)] = string(text)
-	}
+	require.NoError(t, fs.WalkDir(site, ".", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || path.Ext(name) != ".html" {
+			return err
+		}
+		text, err := fs.ReadFile(site, name)
+		all[name] = string(text)
+		return err
+	}), "run make site")
+	require.NotEmpty(t, all, "run make site")
 	return all
 }
+
+// isForwarding reports whether a page only forwards a former address.
+func isForwarding(name string) bool { return path.Dir(name) == "." && name != "index.html" }
 
 func anchors(page string) map[string]bool {
 	ids := make(map[string]bool)
@@ -62,6 +68,10 @@ func anchors(page string) map[string]bool {
 func TestLinks(t *testing.T) {
 	all := pages(t)
 	linked := map[string]bool{"index.html": true}
+	anchorsOf := make(map[string]map[string]bool)
+	for name, text := range all {
+		anchorsOf[name] = anchors(text)
+	}
 	checked := 0
 	for name, text := range all {
 		for _, m := range reference.FindAllStringSubmatch(text, -1) {
@@ -77,7 +87,8 @@ func TestLinks(t *testing.T) {
 				continue
 			}
 			checked++
-			file := path.Clean(u.Path)
+			assert.False(t, path.IsAbs(u.Path), "%s links to %s, which works only at the root of a server", name, target)
+			file := path.Join(path.Dir(name), u.Path)
 			if u.Path == "" {
 				file = name
 			}
@@ -85,31 +96,108 @@ func TestLinks(t *testing.T) {
 			if !assert.NoError(t, err, "%s links to %s", name, target) {
 				continue
 			}
-			if element == "a" {
+			if element == "a" && file != name && !isForwarding(name) {
 				linked[file] = true
 			}
 			if u.Fragment != "" {
-				assert.True(t, anchors(all[file])[u.Fragment], "%s links to %s, which does not exist", name, target)
+				assert.True(t, anchorsOf[file][u.Fragment], "%s links to %s, which does not exist", name, target)
 			}
 		}
 	}
 	require.Greater(t, checked, 500, "number of links")
 	for name := range all {
-		assert.True(t, linked[name], "no page links to %s", name)
+		if isForwarding(name) {
+			assert.False(t, linked[name], "a page links to %s, which only forwards", name)
+		} else {
+			assert.True(t, linked[name], "no page links to %s", name)
+		}
 	}
 }
 
 func TestSiteHasAllPages(t *testing.T) {
 	all := pages(t)
-	sources, err := filepath.Glob("../../docs/*.md")
-	require.NoError(t, err)
-	for _, source := range sources {
-		name := strings.TrimSuffix(filepath.Base(source), ".md") + ".html"
-		if name == "README.html" {
-			name = "index.html"
+	for _, pattern := range []string{"*.md", "*/*.md"} {
+		sources, err := fs.Glob(os.DirFS("../../docs"), pattern)
+		require.NoError(t, err)
+		require.NotEmpty(t, sources)
+		for _, source := range sources {
+			name := strings.TrimSuffix(source, ".md") + ".html"
+			if name == "README.html" {
+				name = "index.html"
+			}
+			assert.NotEmpty(t, all[name], "the website lacks %s", name)
 		}
-		assert.Contains(t, all, name)
 	}
+}
+
+var menuPart = regexp.MustCompile(`(?s)<details class="part"( open)?>\s*<summary>(\w+)</summary>(.*?)</details>`)
+
+func TestMenuHasEachPageOnceInItsPart(t *testing.T) {
+	all := pages(t)
+	var titles, listed, want []string
+	for _, part := range menuPart.FindAllStringSubmatch(all["index.html"], -1) {
+		titles = append(titles, part[2])
+		for _, m := range reference.FindAllStringSubmatch(part[3], -1) {
+			name := path.Clean(m[2] + m[3])
+			listed = append(listed, name)
+			assert.Equal(t, strings.ToLower(part[2]), path.Dir(name), "the part of the menu that lists %s", name)
+		}
+	}
+	assert.Equal(t, []string{"Guide", "Reference", "Contributing"}, titles)
+	for name, text := range all {
+		if path.Dir(name) == "." {
+			continue
+		}
+		want = append(want, name)
+		for _, part := range menuPart.FindAllStringSubmatch(text, -1) {
+			isOpen := part[1] != ""
+			assert.Equal(t, strings.ToLower(part[2]) == path.Dir(name), isOpen, "whether %s is open in the menu of %s", part[2], name)
+		}
+	}
+	assert.ElementsMatch(t, want, listed)
+}
+
+func TestSearchIndexHasNoForwardingPage(t *testing.T) {
+	files, err := filepath.Glob(filepath.Join(built, "search-index.*.js"))
+	require.NoError(t, err)
+	require.Len(t, files, 1)
+	script, err := os.ReadFile(files[0])
+	require.NoError(t, err)
+	var entries []struct {
+		URL string `json:"url"`
+	}
+	require.NoError(t, json.Unmarshal(bytes.TrimSuffix(bytes.TrimPrefix(script, []byte("window.searchIndex = ")), []byte(";")), &entries))
+	var indexed, want []string
+	for _, entry := range entries {
+		indexed = append(indexed, entry.URL)
+	}
+	for name := range pages(t) {
+		if path.Dir(name) != "." {
+			want = append(want, name)
+		}
+	}
+	assert.ElementsMatch(t, want, indexed)
+}
+
+// Each heading of a forwarding page must have the anchor that the former page gave its title.
+func TestForwardingPagesKeepTheirAnchors(t *testing.T) {
+	heading := regexp.MustCompile(`(?m)^## \[(.*)\]\(.*\)$`)
+	notInAnchor := regexp.MustCompile(`[^\w -]`)
+	checked := 0
+	for name, text := range pages(t) {
+		if !isForwarding(name) {
+			continue
+		}
+		source, err := os.ReadFile(filepath.Join("../../docs", strings.TrimSuffix(name, ".html")+".md"))
+		require.NoError(t, err)
+		ids := anchors(text)
+		for _, m := range heading.FindAllStringSubmatch(string(source), -1) {
+			checked++
+			id := strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")
+			assert.True(t, ids[id], "%s has no anchor %s", name, id)
+		}
+	}
+	require.Greater(t, checked, 900, "number of headings")
 }
 
 // browser loads a page in Chromium. It returns the document after the scripts have run, and
@@ -136,16 +224,18 @@ func browser(t *testing.T, address, size string) (dom, console string) {
 }
 
 func TestBrowser(t *testing.T) {
+	const directory = "/manual" // the website must work in any directory of a server
 	pages(t)
 	served := http.FileServer(http.Dir(built))
 	var missing []string
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(http.StripPrefix(directory, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, err := os.Stat(filepath.Join(built, filepath.FromSlash(path.Clean(r.URL.Path)))); err != nil {
 			missing = append(missing, r.URL.Path)
 		}
 		served.ServeHTTP(w, r)
-	}))
+	})))
 	defer server.Close()
+	address := server.URL + directory
 
 	for _, c := range []struct {
 		name, path, size string
@@ -153,22 +243,22 @@ func TestBrowser(t *testing.T) {
 		want, not []string
 	}{
 		{
-			"a page", "/state.html", "1400,900",
+			"a page", "/guide/state.html", "1400,900",
 			[]string{
-				"<title>State · Dapr in one file</title>", `<details class="menu" open="">`,
+				"<title>State · Hyperdapr</title>", `<details class="menu" open="">`,
 				`aria-current="page">State</a>`, `<button class="copy">Copy</button>`, `href="#concurrency-and-etags"`,
 			}, nil,
 		},
-		{"the menu of a phone is closed", "/state.html", "500,900", []string{`<details class="menu">`}, nil},
+		{"the menu of a phone is closed", "/guide/state.html", "500,900", []string{`<details class="menu">`}, nil},
 		{
-			"a search", "/secrets.html?q=first-write", "1400,900",
-			[]string{`<ol id="results"><li><a href="state.html`}, []string{"Nothing found."},
+			"a search", "/guide/secrets.html?q=first-write", "1400,900",
+			[]string{`<ol id="results"><li><a href="` + address + "/guide/state.html"}, []string{"Nothing found."},
 		},
-		{"a search for a heading", "/index.html?q=dapr+uninstall", "1400,900", []string{`<a href="cli.html#dapr-uninstall">`}, nil},
-		{"a search without results", "/state.html?q=xyzzy", "1400,900", []string{"Nothing found."}, nil},
+		{"a search for a heading", "/index.html?q=dapr+uninstall", "1400,900", []string{`<a href="` + address + `/reference/cli.html#dapr-uninstall">`}, nil},
+		{"a search without results", "/guide/state.html?q=xyzzy", "1400,900", []string{"Nothing found."}, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			dom, console := browser(t, server.URL+c.path, c.size)
+			dom, console := browser(t, address+c.path, c.size)
 			assert.Empty(t, console)
 			for _, want := range c.want {
 				assert.Contains(t, dom, want)
@@ -179,6 +269,60 @@ func TestBrowser(t *testing.T) {
 		})
 	}
 	assert.Empty(t, missing, "missing files")
+}
+
+// destinations is a page that opens addresses in a frame, and lists where the frame ends up.
+const destinations = `<!doctype html><pre id="arrived"></pre><script>
+addEventListener("load", async () => {
+  const arrived = [];
+  for (const address of ADDRESSES) {
+    const frame = document.createElement("iframe");
+    frame.src = address;
+    await new Promise((loaded) => {
+      frame.onload = () => frame.contentDocument.querySelector("header") && loaded(); // a forwarding page has no header
+      document.body.append(frame);
+    });
+    arrived.push(frame.contentWindow.location.href.replace(new URL(".", location).href, ""));
+    frame.remove();
+  }
+  document.getElementById("arrived").textContent = arrived.join(" ");
+});
+</script>`
+
+func TestFormerAddressesForward(t *testing.T) {
+	forwards := [][2]string{
+		{"state.html", "guide/state.html"},
+		{"state.html#concurrency-and-etags", "guide/state.html#concurrency-and-etags"},
+		{"state.html#state", "guide/state.html"},
+		{"state.html#xyzzy", "guide/state.html"},
+		{"state.html?q=etag", "guide/state.html?q=etag"},
+		{"cli.html#dapr-uninstall", "reference/cli.html#dapr-uninstall"},
+		{"upgrading.html#upgrade-a-cluster", "guide/upgrading.html#upgrade-a-cluster"},
+		{"contributing.html", "contributing/development.html"},
+	}
+	var former, want []string
+	for _, forward := range forwards {
+		former, want = append(former, forward[0]), append(want, forward[1])
+	}
+	addresses, err := json.Marshal(former)
+	require.NoError(t, err)
+	arrived := resultOf(t, strings.Replace(destinations, "ADDRESSES", string(addresses), 1), "arrived")
+	assert.Equal(t, want, strings.Fields(arrived))
+}
+
+// resultOf serves a page beside those of the website and opens it. It returns the text of the element <pre> with the ID.
+func resultOf(t *testing.T, page, id string) string {
+	t.Helper()
+	mux := http.NewServeMux()
+	mux.Handle("/manual/", http.StripPrefix("/manual", http.FileServer(http.Dir(built))))
+	mux.HandleFunc("/manual/test", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, page) })
+	server := httptest.NewServer(mux)
+	defer server.Close()
+	dom, _ := browser(t, server.URL+"/manual/test", "1500,900")
+	_, result, found := strings.Cut(dom, `<pre id="`+id+`">`)
+	require.True(t, found)
+	result, _, _ = strings.Cut(result, "</pre>")
+	return html.UnescapeString(result)
 }
 
 // widths is a page that opens all pages in frames of different widths. It lists everything
@@ -203,20 +347,9 @@ addEventListener("load", async () => {
 </script>`
 
 func TestPagesFitScreens(t *testing.T) {
-	names, err := json.Marshal(slices.Sorted(maps.Keys(pages(t))))
+	names, err := json.Marshal(slices.DeleteFunc(slices.Sorted(maps.Keys(pages(t))), isForwarding))
 	require.NoError(t, err)
-	mux := http.NewServeMux()
-	mux.Handle("/", http.FileServer(http.Dir(built)))
-	mux.HandleFunc("/widths", func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, strings.Replace(widths, "PAGES", string(names), 1))
-	})
-	server := httptest.NewServer(mux)
-	defer server.Close()
-	dom, _ := browser(t, server.URL+"/widths", "1500,900")
-	_, wide, found := strings.Cut(dom, `<pre id="wide">`)
-	require.True(t, found)
-	wide, _, _ = strings.Cut(wide, "</pre>")
-	require.Equal(t, "none", html.UnescapeString(wide))
+	require.Equal(t, "none", resultOf(t, strings.Replace(widths, "PAGES", string(names), 1), "wide"))
 }
 
 // Readers copy text from the pages. So "--" must not become "–", and quotes must not change.

@@ -33,11 +33,14 @@ for (const pre of document.querySelectorAll("main pre")) {
 const query = document.getElementById("query");
 const results = document.getElementById("results");
 
+// The index is at the top level of the website, and its addresses are relative to it.
+const indexURL = new URL(query.dataset.src, location.href);
+
 // Load the search index at the first search.
 let loading;
 const index = () => (loading ??= new Promise((resolve, reject) => {
   const script = document.createElement("script");
-  script.src = query.dataset.index;
+  script.src = indexURL;
   script.onload = () => resolve(window.searchIndex);
   script.onerror = () => reject(new Error("the search index cannot be loaded"));
   document.head.append(script);
@@ -64,7 +67,7 @@ const search = async () => {
   const found = (await index()).map((page) => rank(page, words)).filter(Boolean).sort((a, b) => b.score - a.score);
   results.replaceChildren(...found.slice(0, 10).map((hit) => {
     const item = document.createElement("li"), link = document.createElement("a"), text = document.createElement("small");
-    link.href = hit.url;
+    link.href = new URL(hit.url, indexURL);
     link.textContent = hit.title;
     text.textContent = hit.text;
     link.append(text);
@@ -94,6 +97,6 @@ document.addEventListener("click", (event) => {
   if (!event.target.closest("search")) results.hidden = true;
 });
 
-// A link can start a search, such as state.html?q=etag.
+// A link can start a search, such as index.html?q=etag.
 query.value = new URLSearchParams(location.search).get("q") ?? "";
 search();
