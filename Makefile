@@ -228,10 +228,11 @@ cross-%:
 docs: ## write the generated pages in docs/
 	$(RUN) ./docs/gen
 
-screenshot: ## take docs/dashboard.png, and pictures of all views in .cache/screenshots
+screenshot: ## take docs/dashboard.png and docs/timeline.png, and pictures of all views in .cache/screenshots
 	@.ci/deps screenshot
 	SHOTS=$(CURDIR)/.cache/screenshots $(SETTINGS) $(TEST) ./test/dashboard
-	pngquant --force --strip --nofs --output docs/dashboard.png 128 .cache/screenshots/readme.png
+	pngquant --force --strip --nofs --output docs/dashboard.png 128 .cache/screenshots/guide-overview.png
+	pngquant --force --strip --nofs --output docs/timeline.png 128 .cache/screenshots/readme-timeline.png
 
 site: ## build the website from docs/, into site/
 	@.ci/deps site

@@ -1,8 +1,19 @@
-// With SHOTS, this takes the picture for the README, under steady traffic.
+// With SHOTS, this takes the pictures of the manual: the overview under steady traffic, and the timeline of an order.
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-export default async ({ page, open, check, dapr }) => {
+/** Saves a picture of the page. Its commands lose the flag for the test's home, which a user with the default home does not see. */
+async function shoot(page, name) {
+  await page.route("**/*", (route) => route.abort()); // so that no refresh brings the flag back
+  await page.evaluate(() => {
+    const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+    while (texts.nextNode()) texts.currentNode.data = texts.currentNode.data.replace(/ --runtime-path \S+/, "");
+  });
+  await page.screenshot({ path: `${process.env.SHOTS}/${name}.png` });
+  await page.unroute("**/*");
+}
+
+export default async ({ page, open, check, dapr, order, until }) => {
   if (!process.env.SHOTS) return;
   const { httpPort } = JSON.parse(await dapr("list", "-o", "json")).find((app) => app.appId === "shop");
   await open("");
@@ -17,16 +28,23 @@ export default async ({ page, open, check, dapr }) => {
   await sleep(20_000);
   // The diagnostics are repeated once a minute, and may still be about the apps of the story before.
   await page.getByText("Diagnostics found").first().waitFor({ state: "detached", timeout: 150_000 });
-  // The commands on the page name the test's home, which those of a user with the default home do not.
-  await page.route("**/*", (route) => route.abort()); // so that no refresh brings it back
-  await page.evaluate(() => {
-    const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
-    while (texts.nextNode()) texts.currentNode.data = texts.currentNode.data.replace(/ --runtime-path \S+/, "");
-  });
-  await page.screenshot({ path: `${process.env.SHOTS}/readme.png` });
-  await page.unroute("**/*");
+  await shoot(page, "guide-overview");
   await open("app?id=prices");
   await check("app-busy");
   ordering = false;
   await orders;
+
+  const id = "order-1042";
+  await order({ id, item: "hat", count: 50 });
+  await until("the order waits", async () => (await dapr("workflow", "list", "-a", "shop", "--filter-id-prefix", id)).includes("needs the event approval"));
+  await order({ id, approved: true });
+  await page.setViewportSize({ width: 1440, height: 800 });
+  await open(`workflow?app=shop&id=${id}`);
+  await page.locator(".summary").getByText("Completed").waitFor();
+  const charge = page.locator("details.lane", { hasText: "charge" });
+  await charge.locator("summary").click();
+  await charge.getByText('"total": 750').waitFor();
+  await page.mouse.move(0, 0);
+  await shoot(page, "readme-timeline");
+  await page.setViewportSize({ width: 1440, height: 900 });
 };
