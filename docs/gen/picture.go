@@ -91,7 +91,7 @@ func drawLine(b *bytes.Buffer, line string, y int) {
 	}
 	// A terminal gives a symbol two columns; a browser's font may give it another
 	// width, so what follows the symbol is drawn on its own.
-	if symbol, rest, found := strings.Cut(line, "  "); found && utf8.RuneCountInString(symbol) <= 2 {
+	if symbol, rest, found := strings.Cut(line, "  "); found && symbol != "" && utf8.RuneCountInString(symbol) <= 2 {
 		draw(0, "quiet", symbol)
 		draw(4, "quiet", rest)
 		return

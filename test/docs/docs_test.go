@@ -214,7 +214,7 @@ func TestPages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := newPage(t, filepath.Join(root, name))
-			if folder := filepath.Dir(name); folder == "docs" || folder == "." {
+			if folder := filepath.Dir(name); !strings.HasPrefix(folder, "samples/") {
 				p.addSDKs(t)
 			} else { // the page of a sample
 				p.folder = filepath.Join(p.home, "dapr", folder)
@@ -240,13 +240,17 @@ func TestPicture(t *testing.T) {
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	p := newPage(t, path)
-	p.folder, p.anyNumbers = filepath.Join(p.home, "dapr", "samples", "hello"), true
+	p.folder, p.anyNumbers = filepath.Join(p.home, "dapr", "samples", "patterns"), true
+	p.addSDKs(t)
 	session := openTerminal(t, p)
 	picture := block{place: "session.txt", lines: strings.Split(string(text), "\n")}
 	for _, c := range picture.commands(t) {
-		if strings.HasPrefix(c.text, "dapr run ") {
+		switch {
+		case strings.HasPrefix(c.text, "dapr run "):
 			openTerminal(t, p).start(t, c)
-		} else {
+		case strings.Contains(strings.Join(c.output, "\n"), "❌"):
+			session.run(t, c, "1")
+		default:
 			session.run(t, c, "0")
 		}
 	}
