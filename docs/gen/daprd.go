@@ -48,7 +48,7 @@ const daprdEnvironment = `
 | ` + "`DAPR_SCHEDULER_HOST_ADDRESS_DNS_A`" + ` | default of ` + "`--scheduler-host-address`" + ` |
 | ` + "`DAPR_WORKFLOW_HEALTH_PING_INTERVAL`" + ` | time between the pings that keep a workflow worker's stream open through proxies; 15s by default |
 | ` + "`DAPR_HTTP_DISABLE_H2C`" + ` | ` + "`true`" + ` turns off HTTP/2 without TLS |
-| ` + "`DAPR_DISABLE_DIRECT_CONNECTIONS`" + ` | ` + "`true`" + ` turns off [direct connections](../guide/security.md#direct-connections), as the flag with the same name does |
+| ` + "`DAPR_DISABLE_DIRECT_CONNECTIONS`" + ` | ` + "`true`" + ` turns off [direct connections](security.md#direct-connections), as the flag with the same name does |
 | ` + "`DAPR_CONTROLPLANE_TRUST_DOMAIN`, `DAPR_CONTROLPLANE_NAMESPACE`" + ` | defaults of the flags with the same names |
 
 ## Exit codes
