@@ -58,7 +58,10 @@ func TestPlan(t *testing.T) {
 		"test/process/testdata/a.txtar": {full: "test/process", short: house, lint: "test/process"},
 		"test/cluster/cluster_test.go":  {short: house, lint: "test/cluster"},
 		"test/cluster/other/main.go":    {short: house},
-		"docs/guide/state.md":                 {full: "test/docs", short: house},
+		"docs/guide/state.md":           {full: "test/docs", short: house},
+		"docs/reference/cli.md":         {full: "test/docs", short: house},
+		"docs/state.md":                 {full: "test/docs", short: house},
+		"CONTRIBUTING.md":               {full: "test/docs", short: house},
 		"install/a.txt":                 {full: "pkg/top", short: house},
 		".ci/run deleted.sh":            {short: house, scripts: ".ci/run"},
 		linterConfig:                    {short: house, lint: everything},
@@ -77,7 +80,7 @@ func TestAffectedTargets(t *testing.T) {
 		"pkg/inject/inject_test.go":       nil,
 		"test/kubernetes/testdata/a.yaml": {"test-kubernetes"},
 		"install/install.sh":              {"test-release"},
-		"docs/guide/state.md":                   {"test-site"},
+		"docs/guide/state.md":             {"test-site"},
 		"test/daprd/app_test.go":          nil,
 	} {
 		require.Equal(t, want, affectedTargets([]string{changed}), changed)

@@ -31,7 +31,7 @@ var limitUnits = map[string]int64{
 }
 
 func TestLimitsMatchCode(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "docs", "limits.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs", "reference", "limits.md"))
 	require.NoError(t, err)
 	marked := markedLimit.FindAllStringSubmatch(string(text), -1)
 	require.NotEmpty(t, marked)

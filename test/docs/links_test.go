@@ -4,10 +4,13 @@ package docs
 
 import (
 	"io/fs"
+	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -18,33 +21,45 @@ import (
 var (
 	// link matches the file and the anchor of a link. It leaves out URLs.
 	link    = regexp.MustCompile(`\]\(([^):#]*)(?:#([^)]*))?\)`)
-	heading = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	heading = regexp.MustCompile(`^#+ (.*)$`)
 	// notInAnchor matches what GitHub leaves out of the anchor of a heading.
 	notInAnchor = regexp.MustCompile(`[^\w -]`)
 )
 
+// This includes the forwarding pages, whose headings are links. A link must not lead to such a page.
 func TestLinksHaveTargets(t *testing.T) {
-	for page := range pagesWithBlocks(t) {
-		path := filepath.Join(root, page)
-		text, err := os.ReadFile(path)
-		require.NoError(t, err)
-		for _, m := range link.FindAllStringSubmatch(string(text), -1) {
-			target := path
+	pages := append(slices.Collect(maps.Keys(pagesWithBlocks(t))), "CHANGELOG.md", "SECURITY.md", "test/bench/README.md")
+	anchorsOf := make(map[string][]string)
+	checked := 0
+	for _, page := range pages {
+		for _, m := range link.FindAllStringSubmatch(textOf(t, page), -1) {
+			checked++
+			target := page
 			if m[1] != "" {
-				target = filepath.Join(filepath.Dir(path), m[1])
+				target = path.Join(path.Dir(page), m[1])
 			}
-			if _, err := os.Stat(target); err != nil {
+			if _, err := os.Stat(filepath.Join(root, target)); err != nil {
 				t.Errorf("%s: %v", page, err)
-			} else if m[2] != "" {
-				assert.Contains(t, anchors(t, target), m[2], "%s links to %s#%s", page, m[1], m[2])
+				continue
+			}
+			assert.False(t, isForwarding(target), "%s links to %s, which only forwards to the new page", page, m[1])
+			if m[2] == "" {
+				continue
+			}
+			if anchorsOf[target] == nil {
+				anchorsOf[target] = anchors(t, target)
+			}
+			if !slices.Contains(anchorsOf[target], m[2]) {
+				t.Errorf("%s links to %s#%s, which is no section", page, m[1], m[2])
 			}
 		}
 	}
+	require.Greater(t, checked, 2000, "number of links")
 }
 
 var (
 	// pageInCode matches a page or a section that the code names by its file.
-	pageInCode = regexp.MustCompile(`docs/([a-z-]+\.md)|([a-z-]+\.md)#([\w-]+)`)
+	pageInCode = regexp.MustCompile(`docs/((?:[a-z]+/)?[a-z-]+\.md)(?:#([\w-]+))?|((?:[a-z]+/)?[a-z-]+\.md)#([\w-]+)`)
 	// titleInCode matches a page or a section that a message names by its heading.
 	titleInCode = regexp.MustCompile(`"([A-Z][^"]+)" in (?:the documentation|the manual|docs/)`)
 )
@@ -52,42 +67,70 @@ var (
 func TestCodeNamesExistingPages(t *testing.T) {
 	var titles []string
 	for page := range pagesWithBlocks(t) {
-		text, err := os.ReadFile(filepath.Join(root, page))
-		require.NoError(t, err)
-		for _, m := range heading.FindAllStringSubmatch(string(text), -1) {
-			titles = append(titles, m[1])
+		if !isForwarding(page) {
+			titles = append(titles, headings(t, page)...)
 		}
 	}
 	pages, sections := 0, 0
-	require.NoError(t, filepath.WalkDir(filepath.Join(root, "pkg"), func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+	require.NoError(t, filepath.WalkDir(filepath.Join(root, "pkg"), func(file string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
 			return err
 		}
-		code, err := os.ReadFile(path)
+		code, err := os.ReadFile(file)
 		for _, m := range pageInCode.FindAllStringSubmatch(string(code), -1) {
 			pages++
-			target := filepath.Join(root, "docs", m[1]+m[2])
-			if assert.FileExists(t, target, path) && m[3] != "" {
-				assert.True(t, slices.Contains(anchors(t, target), m[3]), "%s names %s, which is no section", path, m[0])
+			page, anchor := "docs/"+m[1]+m[3], m[2]+m[4]
+			assert.False(t, isForwarding(page), "%s names %s, which only forwards to the new page", file, m[0])
+			if assert.FileExists(t, filepath.Join(root, page), file) && anchor != "" {
+				assert.True(t, slices.Contains(anchors(t, page), anchor), "%s names %s, which is no section", file, m[0])
 			}
 		}
 		for _, m := range titleInCode.FindAllStringSubmatch(string(code), -1) {
 			sections++
-			assert.True(t, slices.Contains(titles, m[1]), "%s names %q, which is no heading", path, m[1])
+			assert.True(t, slices.Contains(titles, m[1]), "%s names %q, which is no heading", file, m[1])
 		}
 		return err
 	}))
-	require.Positive(t, pages)
+	require.GreaterOrEqual(t, pages, 15, "number of pages that the code names")
 	require.Positive(t, sections)
 }
 
-func anchors(t *testing.T, path string) []string {
+// textOf returns the text of a file, given its path from the root of the repository.
+func textOf(t *testing.T, page string) string {
 	t.Helper()
-	text, err := os.ReadFile(path)
+	text, err := os.ReadFile(filepath.Join(root, page))
 	require.NoError(t, err)
-	var all []string
-	for _, m := range heading.FindAllStringSubmatch(string(text), -1) {
-		all = append(all, strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+	return string(text)
+}
+
+// headings returns the titles of a page's sections. A comment in a code block is not one.
+func headings(t *testing.T, page string) (titles []string) {
+	t.Helper()
+	inCode := false
+	for line := range strings.SplitSeq(textOf(t, page), "\n") {
+		if fence.MatchString(line) {
+			inCode = !inCode
+		}
+		if m := heading.FindStringSubmatch(line); m != nil && !inCode {
+			titles = append(titles, m[1])
+		}
+	}
+	return titles
+}
+
+// anchors returns the anchors that GitHub gives the headings of a page. It numbers the repetitions of a title.
+func anchors(t *testing.T, page string) (all []string) {
+	t.Helper()
+	used := make(map[string]int)
+	for _, title := range headings(t, page) {
+		title = strings.ToLower(link.ReplaceAllString(title, ""))
+		anchor := strings.ReplaceAll(notInAnchor.ReplaceAllString(title, ""), " ", "-")
+		if n := used[anchor]; n > 0 {
+			all = append(all, anchor+"-"+strconv.Itoa(n))
+		} else {
+			all = append(all, anchor)
+		}
+		used[anchor]++
 	}
 	return all
 }

@@ -35,6 +35,9 @@ var notRun = map[string]map[string]string{
 	"README.md": {
 		"make install PREFIX=~/.local        # installs dapr into ~/.local/bin": "test/install and the demo have their own tests",
 	},
+	"CONTRIBUTING.md": {
+		"make            # lists all targets": "make would run this very test",
+	},
 	"docs/contributing/architecture.md": {
 		"pkg/runtime/state/": "a list of files",
 	},
@@ -45,15 +48,16 @@ var notRun = map[string]map[string]string{
 		"make            # lists the targets":                       "make would run this very test",
 		"go test ./test/daprd -run Killed -events 100000 -rate 500": "make test-all runs these tests with less load",
 	},
-	"docs/guide/install.md":   {"*": "test/install runs the commands"},
+	"docs/guide/install.md":          {"*": "test/install runs the commands"},
 	"docs/contributing/releasing.md": {"*": "test/release checks the result of the commands"},
 }
 
 // pagesWithBlocks returns the blocks of all pages, by path.
 func pagesWithBlocks(t *testing.T) map[string][]block {
 	t.Helper()
+	patterns := []string{"README.md", "CONTRIBUTING.md", "docs/*.md", "docs/guide/*.md", "docs/reference/*.md", "docs/contributing/*.md", "samples/*/README.md"}
 	pages := make(map[string][]block)
-	for _, pattern := range []string{"README.md", "docs/*.md", "samples/*/README.md"} {
+	for _, pattern := range patterns {
 		paths, err := filepath.Glob(filepath.Join(root, pattern))
 		require.NoError(t, err)
 		require.NotEmpty(t, paths, pattern)
@@ -124,21 +128,8 @@ func TestTextNamesFiles(t *testing.T) {
 	}
 }
 
-func TestAllPagesAreListed(t *testing.T) {
-	first, err := os.ReadFile(filepath.Join(root, "docs", "README.md"))
-	require.NoError(t, err)
-	menu, err := os.ReadFile(filepath.Join(root, "docs", "site", "data", "menu.toml"))
-	require.NoError(t, err)
-	for page := range pagesWithBlocks(t) {
-		if name, is := strings.CutPrefix(page, "docs/"); is && name != "README.md" {
-			assert.Contains(t, string(first), "("+name+")", "docs/README.md has no link to %s", page)
-			assert.Contains(t, string(menu), strconv.Quote(strings.TrimSuffix(name, ".md")), "docs/site/data/menu.toml lacks %s", page)
-		}
-	}
-}
-
 func TestArchitectureListsAllPackages(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "docs", "architecture.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs", "contributing", "architecture.md"))
 	require.NoError(t, err)
 	for _, folder := range []string{"", "cli", "runtime", "controlplane"} {
 		packages, err := os.ReadDir(filepath.Join(root, "pkg", folder))
@@ -245,7 +236,7 @@ func TestYAMLIsValid(t *testing.T) {
 				resources++
 				_, err := resource.Parse(b.place, []byte(text))
 				assert.NoError(t, err)
-			case page == "docs/guide/self-hosted.md": // its sessions read the files
+			case filepath.Base(page) == "self-hosted.md": // its sessions read the files
 			case strings.HasPrefix(text, "version: 1\napps:"):
 				runFiles++
 				folder := t.TempDir()

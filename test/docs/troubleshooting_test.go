@@ -33,7 +33,7 @@ func TestMistakesAndMigration(t *testing.T) {
 // The headings of docs/guide/troubleshooting.md quote messages. A command in the session must print
 // each of them, except those about the stand-in for Redis and a missing scheduler or worker, which their code or tests must have.
 func TestMessagesInTroubleshootingArePrinted(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "docs", "troubleshooting.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs", "guide", "troubleshooting.md"))
 	require.NoError(t, err)
 	var printed strings.Builder
 	for _, b := range readPage(t, mistakes) {

@@ -96,7 +96,7 @@ func TestUnmaintainedDependencies(t *testing.T) {
 		assert.Equal(t, stillLinked[module], importers[module],
 			"%s is no longer maintained: use its replacement, or list the modules that import it in stillLinked and in docs/contributing/development.md", module)
 	}
-	page, err := os.ReadFile(filepath.Join(root, "docs", "contributing.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "contributing", "development.md"))
 	require.NoError(t, err)
 	for module := range stillLinked {
 		assert.Contains(t, unmaintained, module)

@@ -144,7 +144,7 @@ func TestPackageNames(t *testing.T) {
 }
 
 func TestComponentsPageListsAllDrivers(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(root, "docs", "components.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "reference", "components.md"))
 	require.NoError(t, err)
 	sources, err := filepath.Glob(filepath.Join(root, "pkg", "runtime", "components", "*.go"))
 	require.NoError(t, err)

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/test/eventually"
 )
 
-// TestRollback follows docs/reference/releases.md without high availability, under traffic: from the previous release to today's,
+// TestRollback follows docs/guide/upgrading.md without high availability, under traffic: from the previous release to today's,
 // and back. Jobs, a reminder and workflows that today's release has stored must go on. It leaves the cluster as it was.
 func TestRollback(t *testing.T) {
 	c := startedCluster(t)

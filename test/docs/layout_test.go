@@ -1,0 +1,114 @@
+//go:build linux
+
+package docs
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	indexPage    = "docs/README.md"
+	releasesPage = "docs/reference/releases.md"
+)
+
+// isForwarding reports whether a page, given by its path from the root, only forwards a former address.
+func isForwarding(page string) bool {
+	return path.Dir(page) == "docs" && path.Ext(page) == ".md" && page != indexPage
+}
+
+// markdownFiles returns the paths of all Markdown files in the repository, without those of downloads and builds.
+func markdownFiles(t *testing.T) (files []string) {
+	t.Helper()
+	ignored := []string{".git", ".cache", ".venv", ".pytest_cache", "node_modules", "dist"}
+	require.NoError(t, fs.WalkDir(os.DirFS(root), ".", func(file string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && slices.Contains(ignored, entry.Name()):
+			return fs.SkipDir
+		case path.Ext(file) == ".md":
+			files = append(files, file)
+		}
+		return nil
+	}))
+	return files
+}
+
+// The website's menu takes the groups and the order of the guide from the list items of the index.
+// test/site checks that the menu has all pages.
+func TestAllPagesAreListed(t *testing.T) {
+	index, tested := textOf(t, indexPage), pagesWithBlocks(t)
+	for _, page := range markdownFiles(t) {
+		name, inDocs := strings.CutPrefix(page, "docs/")
+		if !inDocs || page == indexPage || isForwarding(page) {
+			continue
+		}
+		_, isTested := tested[page]
+		assert.True(t, isTested, "move %s into docs/guide, docs/reference or docs/contributing", page)
+		if path.Dir(name) == "guide" {
+			item := regexp.MustCompile(`(?m)^- \[[^]]+\]\(` + regexp.QuoteMeta(name) + `\)`)
+			assert.True(t, item.MatchString(index), "%s has no list item that begins with a link to %s", indexPage, name)
+		} else {
+			assert.True(t, strings.Contains(index, "("+name+")"), "%s has no link to %s", indexPage, name)
+		}
+	}
+}
+
+// The website and "dapr mcp" rely on this form: the first link leads to the new page, and each heading to a section.
+func TestForwardingPagesHaveOnlyLinks(t *testing.T) {
+	form := regexp.MustCompile(`^# .+\n\nThis page has moved to \[.+\n(\n(## \[.+\]\(\S+\)\n)+)?\s*$`)
+	checked := 0
+	for page := range pagesWithBlocks(t) {
+		if isForwarding(page) {
+			checked++
+			assert.True(t, form.MatchString(textOf(t, page)), "%s must have only a title, the new address, and headings that are links", page)
+		}
+	}
+	require.GreaterOrEqual(t, checked, 61, "number of forwarding pages; other sites link to them, so none may be deleted")
+}
+
+// Words are counted as by "wc -w", with those in code blocks.
+func TestGuideIsShort(t *testing.T) {
+	const maxWords = 50_000
+	words := 0
+	for page := range pagesWithBlocks(t) {
+		if path.Dir(page) == "docs/guide" {
+			words += len(strings.Fields(textOf(t, page)))
+		}
+	}
+	require.Positive(t, words)
+	assert.LessOrEqual(t, words, maxWords, "number of words in docs/guide: move details to docs/reference")
+}
+
+func TestOnlyOnePageNamesCommitsOfReleases(t *testing.T) {
+	// The data of each release is in a directory with the name of its commit.
+	recorded, err := filepath.Glob(filepath.Join(root, "test", "released", "testdata", strings.Repeat("[0-9a-f]", 7)+"*"))
+	require.NoError(t, err)
+	require.NotEmpty(t, recorded)
+	var hashes []string
+	for _, directory := range recorded {
+		hash := filepath.Base(directory)
+		assert.True(t, strings.Contains(textOf(t, releasesPage), hash), "%s lacks the release %s", releasesPage, hash)
+		hashes = append(hashes, hash[:7])
+	}
+	anyHash := regexp.MustCompile(strings.Join(hashes, "|"))
+	for _, file := range markdownFiles(t) {
+		// The headings of the page's former address must stay, because they are the anchors of old links.
+		if file == releasesPage || file == "docs/upgrading.md" {
+			continue
+		}
+		for i, line := range strings.Split(textOf(t, file), "\n") {
+			assert.Empty(t, anyHash.FindString(line), "%s:%d: describe the release in words, and link to %s", file, i+1, releasesPage)
+		}
+	}
+}
