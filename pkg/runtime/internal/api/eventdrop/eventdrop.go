@@ -9,7 +9,7 @@ import (
 // Reason is the label "reason" of the counter of dropped events. It is also in the log and in the span.
 type Reason string
 
-// The reasons. docs/guide/publish-subscribe.md explains them to users.
+// The reasons. docs/reference/publish-subscribe.md explains them to users.
 const (
 	NoRoute          Reason = "no_route"
 	AppDropped       Reason = "app_dropped"
