@@ -77,7 +77,7 @@ type Options struct {
 	// Port of the app. Required.
 	Port int
 	// Dial, if set, connects to an app on another machine, for which Host and Port are only a name. Its error wraps
-	// ErrNotListening if the app is away. The channel sends no request twice to such an app.
+	// ErrNotListening if the app is disconnected. The channel sends no request twice to such an app.
 	Dial func(context.Context) (net.Conn, error)
 	// MaxConcurrency is the number of calls that may run at the same time. 0 or less
 	// means no limit.
@@ -255,7 +255,7 @@ func (e unavailableError) GRPCStatus() *status.Status {
 	return status.New(codes.Unavailable, e.Error())
 }
 
-// acquire is admit for a call that counts as the app's work, also while it waits.
+// acquire waits as admit does, and counts the call as the app's work, including the wait.
 func (c *Channel) acquire(ctx context.Context) (release func(), err error) {
 	c.options.Work.Begin()
 	free, err := c.admit(ctx)
@@ -294,7 +294,7 @@ func (c *Channel) admit(ctx context.Context) (release func(), err error) {
 	}
 }
 
-// explain adds to the error of an app that does not listen what the user can do.
+// explain adds advice for the user to the error of an app that is not listening.
 func (c *Channel) explain(err error) error {
 	if !errors.Is(err, connectionRefused) && !errors.Is(err, ErrNotListening) {
 		return err

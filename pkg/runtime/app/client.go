@@ -83,7 +83,7 @@ func (c *client) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// refusal returns the error of a new connection if the app has closed its port, and otherwise nil.
+// refusal tries a new connection, and returns the error if the app has closed its port. Otherwise it returns nil.
 func refusal(req *http.Request) error {
 	conn, err := dial(req.Context(), "tcp", req.URL.Host)
 	if err == nil {
@@ -153,8 +153,9 @@ type clientConn struct {
 func (c *clientConn) closedByApp() bool { return c.reused && c.left == maxHeader }
 
 // resetUnread reports whether a call has failed as it does if a server that shuts down closes a connection without
-// reading it. The system then resets it, while the end of an app that has read all it got is a normal close. A request
-// in several parts may have been read in part, and a late reset may be a server that aborts a running request.
+// reading it. The operating system then resets the connection, whereas it closes normally if the app exits after
+// reading everything. A request in several parts may have been read in part, and a late reset may be a server that
+// aborts a running request.
 func (c *clientConn) resetUnread(err error) bool {
 	isReset := errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 	return isReset && c.left == maxHeader && c.writes == 1 && time.Since(c.began) < unreadWithin

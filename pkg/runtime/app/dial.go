@@ -14,9 +14,9 @@ const (
 	loopback     = "127.0.0.1"
 	loopbackIPv6 = "::1"
 	dialTimeout  = 5 * time.Second
-	// maxIdle is how long an idle HTTP/1.1 connection to the app is used again. Servers close theirs after as little as a
-	// second. A request that meets that moment fails with a reset, and cannot be repeated, because an app that has read
-	// it can cause the same reset. A new connection on the same machine costs little.
+	// maxIdle is how long an idle HTTP/1.1 connection to the app is used again. Servers close theirs after as little as
+	// a second. A request that races with the close fails with a reset, and cannot be retried, because an app that has
+	// read it can cause the same reset. A new connection on the same machine costs little.
 	maxIdle = 500 * time.Millisecond
 )
 
@@ -41,10 +41,10 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 
 // An app behind Options.Dial is on another machine.
 const (
-	// remoteIdle is how long an idle connection to it is kept. Servers close theirs after as little as 2 seconds, and
-	// a request that crosses that news on its way is lost.
+	// remoteIdle is how long an idle connection to it is kept. Servers close theirs after as little as 2 seconds, and a
+	// request that races with the close is lost.
 	remoteIdle = 1500 * time.Millisecond
-	// remotePoll is how often its port is tried.
+	// remotePoll is how often its port is polled.
 	remotePoll = 100 * time.Millisecond
 )
 

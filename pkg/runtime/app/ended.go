@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// hasEnded reports whether a connection is closed, without reading from it. Unread data hides the end.
+// hasEnded reports whether a connection is closed, without reading from it. Unread data hides the
+// close.
 func hasEnded(socket syscall.RawConn) (ended bool) {
 	err := socket.Control(func(fd uintptr) {
 		var b [1]byte

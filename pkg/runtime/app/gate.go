@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Gate knows the calls on which the app works, and can keep new ones from it. The zero value is
-// open. It is safe for concurrent use.
+// Gate tracks the calls that the app is handling, and can reject new ones. The zero value is open. It is safe for
+// concurrent use.
 type Gate struct {
 	mu       sync.Mutex
 	closed   atomic.Bool // changed only with mu
@@ -27,14 +27,14 @@ type Gate struct {
 // not got the call, so they may send it again, or to another replica.
 var errGateClosed error = unavailableError{fmt.Errorf("%w: it is being stopped", ErrNotListening)}
 
-// SetClosed closes or opens the gate. Running calls go on.
+// SetClosed closes or opens the gate. Running calls continue.
 func (g *Gate) SetClosed(closed bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.closed.Store(closed)
 }
 
-// SetDraining says whether the app is finishing its running work. That closes the gate for Closed and Enter, but not
+// SetDraining sets whether the app is finishing its running work. That closes the gate for Closed and Enter, but not
 // for a guarded channel.
 func (g *Gate) SetDraining(draining bool) {
 	g.mu.Lock()
@@ -98,8 +98,8 @@ func (g *Gate) end(call chan struct{}) bool {
 	return running
 }
 
-// Wait waits for the calls that are running now, or until ctx ends. At the deadline of ctx, it
-// returns the number of those that are late. Nobody waits for these again.
+// Wait waits for the calls that are running now, or until ctx ends. At the deadline of ctx, it returns the number of
+// calls that are still running. Later calls of Wait ignore these.
 func (g *Gate) Wait(ctx context.Context) (late int) {
 	g.mu.Lock()
 	calls := slices.Collect(maps.Keys(g.running))

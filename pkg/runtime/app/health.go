@@ -15,8 +15,7 @@ type HealthOptions struct {
 	Path string
 	// Interval is the time between the starts of two checks. 0 means 5 s.
 	Interval time.Duration
-	// Timeout is the time limit of one check. 0 means 500 ms. It must be less than
-	// Interval.
+	// Timeout limits the duration of one check. 0 means 500 ms. It must be less than Interval.
 	Timeout time.Duration
 	// Threshold is the number of failed checks in a row that make the app
 	// unhealthy. 0 means 3.
@@ -24,7 +23,7 @@ type HealthOptions struct {
 	// OnChange, when set, is called with each new state, before the next check.
 	OnChange func(ctx context.Context, healthy bool)
 	// Observe, when set, is called after each check with the app's status: a number for HTTP, which is
-	// 500 without an answer, or the name of a code for gRPC.
+	// 500 without a response, or the name of a code for gRPC.
 	Observe func(status string, took time.Duration)
 }
 

@@ -118,5 +118,5 @@ func TestHealthDefaults(t *testing.T) {
 func TestAForwardedStatusIsNotErrUnhealthy(t *testing.T) {
 	forwarded := status.ErrorProto(status.Convert(ErrUnhealthy).Proto())
 	require.Equal(t, ErrUnhealthy.Error(), forwarded.Error())
-	require.NotErrorIs(t, answerError{forwarded}, ErrUnhealthy)
+	require.NotErrorIs(t, responseError{forwarded}, ErrUnhealthy)
 }

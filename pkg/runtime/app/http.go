@@ -153,7 +153,7 @@ func send(rt http.RoundTripper, req *http.Request) (resp *http.Response, err err
 		resp, err = rt.RoundTrip(req)
 	}
 	if err != nil && !marked && req.Header[RepeatedHeader] != nil && DialFailed(err) {
-		return nil, interrupted(err.Error()) // only the second try has found nobody
+		return nil, interrupted(err.Error()) // only the second attempt failed to connect
 	}
 	return resp, err
 }
@@ -187,17 +187,17 @@ func fromHTTP(in *http.Response) (*Response, error) {
 
 // probe is one health check. Every status 2xx means healthy.
 func (a *httpApp) probe(ctx context.Context) (string, error) {
-	const noAnswer = "500"
+	const noResponse = "500"
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, a.scheme+"://"+a.address+a.health, nil)
 	if err != nil {
-		return noAnswer, err
+		return noResponse, err
 	}
 	if a.token != nil {
 		req.Header[tokenHeader] = a.token
 	}
 	resp, err := a.transport.RoundTrip(req)
 	if err != nil {
-		return noAnswer, err
+		return noResponse, err
 	}
 	defer resp.Body.Close()
 	status := strconv.Itoa(resp.StatusCode)

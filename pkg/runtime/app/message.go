@@ -97,8 +97,8 @@ type Response struct {
 // IsHTTP reports whether Status is an HTTP status: gRPC codes are below 100.
 func (r *Response) IsHTTP() bool { return r.Status >= 100 }
 
-// Failure returns the status if it says that the call failed, and 0 otherwise. An app that wants
-// to change the protocol (101) fails too, unless the caller has asked for that.
+// Failure returns the status if it says that the call failed, and 0 otherwise. An app that wants to
+// change the protocol (101) fails too, unless the caller has requested the upgrade.
 func (r *Response) Failure() int {
 	if r.Status >= http.StatusBadRequest || r.Status == http.StatusSwitchingProtocols && r.Tunnel == nil || !r.IsHTTP() {
 		return r.Status
@@ -136,8 +136,8 @@ func (r *Response) ReadAll(limit int) ([]byte, error) {
 	return readAll(r.Reader(), limit, "response")
 }
 
-// Discard reads the rest of the body and drops it. An error means that the response was cut off, or that
-// the rest has more than 64 MiB. Then its status does not count as a success.
+// Discard reads the rest of the body and drops it. An error means that the response was truncated, or
+// that the rest has more than 64 MiB. Then its status does not count as a success.
 func (r *Response) Discard() error {
 	if r.Body == nil {
 		return nil
@@ -147,7 +147,7 @@ func (r *Response) Discard() error {
 	case err != nil:
 		return fmt.Errorf("the response was cut off: %w", err)
 	case n > limit:
-		return answerError{fmt.Errorf("the response body is larger than %d MiB: send a shorter one", limit>>20)}
+		return responseError{fmt.Errorf("the response body is larger than %d MiB: send a shorter one", limit>>20)}
 	}
 	return nil
 }

@@ -13,15 +13,15 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// RepeatedHeader is in a request that its receiver may have got before.
+// RepeatedHeader marks a request that its receiver may have got before.
 const RepeatedHeader = "Dapr-Repeated"
 
 // ErrInterrupted is wrapped by an error with the status Unavailable if the request had been sent. Without
 // it, that status means that the request has not arrived.
 var ErrInterrupted = errors.New("the app may have processed the request")
 
-// Idempotent reports whether a request with this HTTP method may be repeated although it may have
-// arrived (RFC 9110, 9.2.2). A gRPC call without a method may not.
+// Idempotent reports whether a request with this HTTP method may be retried although it may have arrived
+// (RFC 9110, 9.2.2). A gRPC call without a method may not.
 func Idempotent(verb string) bool {
 	switch verb {
 	case http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace, http.MethodPut, http.MethodDelete:
@@ -49,8 +49,8 @@ func DialFailed(err error) bool {
 	return errors.As(err, &op) && op.Op == "dial"
 }
 
-// transportRoundTrip sends a request. An http.Transport repeats some requests by itself, if a reused
-// connection ends before the answer. Here it does so only for idempotent methods, with RepeatedHeader.
+// transportRoundTrip sends a request. An http.Transport retries some requests by itself, if a reused
+// connection ends before the response. Here it does so only for idempotent methods, with RepeatedHeader.
 func transportRoundTrip(t *http.Transport, req *http.Request) (*http.Response, error) {
 	if !Idempotent(req.Method) {
 		for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {

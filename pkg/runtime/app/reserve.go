@@ -24,7 +24,7 @@ func afterWait(ctx context.Context) error {
 	return nil
 }
 
-// Refuses reports whether nothing listens on the app's port. An app that is only slow to accept does not refuse.
+// Refuses reports whether nothing listens on the app's port. An app that is only slow to accept does not count.
 func (c *Channel) Refuses(ctx context.Context) bool {
 	conn, err := c.options.dialer()(ctx, "tcp", c.address)
 	if err == nil {

@@ -16,8 +16,8 @@ import (
 // TrackSending returns the context for a gRPC call on a connection with the options WithSendTracking.
 // After the call has failed, sent reports whether the server may have got it.
 //
-// The status does not tell. It is also Unavailable if a server that ends has refused the call unread, or
-// had closed the connection before the call.
+// The status cannot show that. It is also Unavailable if a server that is shutting down has refused the call
+// without reading it, or had closed the connection before the call.
 func TrackSending(ctx context.Context) (_ context.Context, sent func() bool) {
 	ctx, call := track(ctx)
 	return ctx, func() bool {
@@ -35,8 +35,8 @@ func WithSendTracking(creds credentials.TransportCredentials) []grpc.DialOption 
 type trackedCall struct {
 	began time.Time
 	conn  atomic.Pointer[trackedConn] // nil until gRPC has given the call to a connection
-	// answered says that the server has sent a status.
-	answered atomic.Bool
+	// responded is set when the server has sent a status.
+	responded atomic.Bool
 }
 
 func track(ctx context.Context) (context.Context, *trackedCall) {
@@ -55,11 +55,11 @@ func (sendTracker) HandleRPC(ctx context.Context, s stats.RPCStats) {
 	switch s := s.(type) {
 	case *stats.Begin: // gRPC begins another attempt only if the server has not read the one before
 		call.conn.Store(nil)
-		call.answered.Store(false)
+		call.responded.Store(false)
 	case *stats.OutHeader:
 		call.conn.Store(s.LocalAddr.(trackedAddr).conn)
 	case *stats.InTrailer:
-		call.answered.Store(true)
+		call.responded.Store(true)
 	}
 }
 
@@ -94,8 +94,8 @@ type trackedConn struct {
 	socket    syscall.RawConn // may be nil
 	opened    time.Time
 	lastWrite atomic.Int64 // nanoseconds after opened
-	// greeted says that the server has sent its preface. There is no call before that, and the failure of a read
-	// says why the server refuses the connection.
+	// greeted is set when the server has sent its preface. There is no call before that, and the failure of a
+	// read says why the server refuses the connection.
 	greeted atomic.Bool
 }
 

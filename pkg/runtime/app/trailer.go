@@ -8,8 +8,8 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
-// addTrailer makes a request end with the announced fields of the trailer. It leaves out those that
-// HTTP forbids there, and Dapr's own: an app that mixes them with the header could be told a wrong caller.
+// addTrailer makes a request end with the announced fields of the trailer. It leaves out those that HTTP
+// forbids there, and Dapr's own: an app that mixes them with the header could see a forged caller.
 func addTrailer(out *http.Request, trailer http.Header) {
 	if len(trailer) == 0 {
 		return

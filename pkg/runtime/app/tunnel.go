@@ -11,11 +11,11 @@ import (
 // writes and a third one closes it.
 type Tunnel interface {
 	io.ReadWriteCloser
-	// CloseWrite makes the other side read io.EOF. That side can go on writing.
+	// CloseWrite makes the other side read io.EOF. That side can continue writing.
 	CloseWrite() error
 }
 
-// Lingerer is a Tunnel whose Close drops written bytes that are still on their way.
+// Lingerer is a Tunnel whose Close drops written bytes that are still in flight.
 type Lingerer interface {
 	// Linger waits until they have arrived, or until Close. It is called after the last Read and Write.
 	Linger()
@@ -24,8 +24,9 @@ type Lingerer interface {
 const (
 	// relayBuffer is the size of the buffer for each direction of a tunnel, in bytes.
 	relayBuffer = 16 << 10
-	// lastWords is how long the bytes of a side that has gone may take to reach the other side.
-	lastWords = 5 * time.Second
+	// flushTimeout is how long the remaining bytes of a disconnected side may take to reach the other
+	// side.
+	flushTimeout = 5 * time.Second
 )
 
 // Relay copies between two tunnels until both directions have ended, one side fails or ctx ends.
@@ -44,7 +45,7 @@ func Relay(ctx context.Context, a, b Tunnel) error {
 		case readErr != nil:
 			cancel(readErr)
 		case writeErr != nil: // what that side has sent before, such as its reason, may still be unread
-			time.AfterFunc(lastWords, func() { cancel(writeErr) })
+			time.AfterFunc(flushTimeout, func() { cancel(writeErr) })
 		}
 	}
 	go pass(a, b)
@@ -66,7 +67,7 @@ func Relay(ctx context.Context, a, b Tunnel) error {
 	return nil
 }
 
-// copyTunnel copies one direction, and its end.
+// copyTunnel copies one direction, and forwards its EOF.
 func copyTunnel(to, from Tunnel) (readErr, writeErr error) {
 	buf := make([]byte, relayBuffer)
 	for {

@@ -70,7 +70,7 @@ func onlyHTTP1(rt http.RoundTripper) http.RoundTripper {
 	switch wrapper := rt.(type) {
 	case *client:
 		rt = wrapper.other
-	case joinapi.OnceTransport: // only a reused connection is tried again
+	case joinapi.OnceTransport: // only requests on reused connections are retried
 		rt = wrapper.Transport
 	}
 	t, ok := rt.(*http.Transport)

@@ -18,7 +18,7 @@ type api struct {
 	first    step
 }
 
-// notFoundName is the name of the route that answers 404.
+// notFoundName is the name of the route that responds with 404.
 const notFoundName = "NotFound"
 
 func newAPI(o Options, set Settings) *api {
@@ -41,7 +41,7 @@ func newAPI(o Options, set Settings) *api {
 
 func offered(r *Route, f apifilter.Filter) bool { return r.AlwaysAllowed || f.Allows(r.Operation()) }
 
-// step is one part of the way of a request through the server.
+// step is one stage of the server's middleware chain.
 type step func(rec *recorder, r *http.Request)
 
 // serve finds the route and starts the first step.
@@ -55,7 +55,7 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request) {
 	a.first(rec, r)
 }
 
-// chain returns the steps that are turned on. The last one is dispatch.
+// chain returns the steps that are enabled. The last one is dispatch.
 func (a *api) chain() step {
 	next := a.dispatch
 	if !a.o.Public {

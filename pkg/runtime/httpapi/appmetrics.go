@@ -10,7 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
-// The metrics of the calls to the app that have the label path.
+// These metrics of calls to the app have the label "path".
 const (
 	appCompletedName = "dapr_http_client_completed_count"
 	appLatencyName   = "dapr_http_client_roundtrip_latency"

@@ -139,10 +139,11 @@ func putBuffer(b *bytes.Buffer) {
 type timedBody struct {
 	io.ReadCloser
 	w     http.ResponseWriter
-	start time.Time // of the idle time
+	start time.Time // when the connection became idle
 
 	reading sync.Mutex // held during a Read
-	// complete tells that the whole body was read, and stopped that the handler has returned.
+	// complete is set when the whole body has been read, and stopped when the handler has
+	// returned.
 	complete, stopped atomic.Bool
 }
 
@@ -182,8 +183,8 @@ func (b *timedBody) Read(p []byte) (int, error) {
 // stop interrupts a Read that another goroutine has begun, and makes later ones fail. A handler
 // that leaves such a Read behind must set "Connection: close".
 //
-// net/http interrupts the Read too. But if the body ends at that moment, net/http waits for
-// more data, without a time limit.
+// net/http interrupts the Read too. But if the body ends at that moment, net/http waits for more
+// data, without a timeout.
 func (b *timedBody) stop() {
 	b.stopped.Store(true)
 	for !b.complete.Load() {

@@ -7,7 +7,7 @@ import (
 )
 
 // SentPath returns the path of a URL with the escapes that the client has sent. URL.EscapedPath
-// forgets all of them if the path also has a character that needs one, such as "|".
+// discards all of them if the path also has a character that needs one, such as "|".
 func SentPath(u *url.URL) string {
 	if u.RawPath != "" {
 		if plain, err := url.PathUnescape(u.RawPath); err == nil && plain == u.Path {

@@ -17,8 +17,8 @@ func (a *api) fail(w http.ResponseWriter, r *http.Request, route *Route, err err
 		if errors.As(err, &reason) {
 			a.report(r, route, reason, err)
 		}
-		// The response is incomplete. Only a closed connection tells the
-		// client.
+		// The response is incomplete. Closing the connection is the only way to signal
+		// that to the client.
 		panic(http.ErrAbortHandler)
 	}
 	e := apierror.From(err)

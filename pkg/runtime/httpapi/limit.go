@@ -22,7 +22,7 @@ func limitBody(r *http.Request, limit int64) *limitedBody {
 	if limit <= 0 || r.ContentLength >= 0 && r.ContentLength <= limit {
 		return nil
 	}
-	b := &limitedBody{ReadCloser: r.Body, limit: limit, left: limit, unasked: r.Header.Get("Expect") == ""}
+	b := &limitedBody{ReadCloser: r.Body, limit: limit, left: limit, sendsEagerly: r.Header.Get("Expect") == ""}
 	if r.ContentLength > limit {
 		b.left = -1
 	}
@@ -32,10 +32,10 @@ func limitBody(r *http.Request, limit int64) *limitedBody {
 
 type limitedBody struct {
 	io.ReadCloser
-	limit   int64
-	left    int64 // negative once the limit is exceeded
-	unasked bool  // the client sends the body without waiting for "100 Continue"
-	refused atomic.Bool
+	limit        int64
+	left         int64 // negative once the limit is exceeded
+	sendsEagerly bool  // the client sends the body without waiting for "100 Continue"
+	refused      atomic.Bool
 }
 
 func (b *limitedBody) Read(p []byte) (int, error) {
@@ -55,16 +55,17 @@ func (b *limitedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// refuse returns the error for a body over the limit. Clients know its beginning from Dapr.
+// refuse returns the error for a body over the limit. Its message begins like Dapr's, which clients
+// recognize.
 func (b *limitedBody) refuse() error {
 	b.refused.Store(true)
 	return fmt.Errorf("stream too large: the limit for a body is %s; raise it with --max-body-size", quantity.Exact(b.limit))
 }
 
-// discardRest reads what is left of a refused body. Many clients read the answer only after they have
-// sent everything, and would see nothing but a reset connection.
+// discardRest reads what is left of a refused body. Many clients read the response only after they
+// have sent everything, and would see nothing but a reset connection.
 func (b *limitedBody) discardRest(w http.ResponseWriter) {
-	if b == nil || !b.refused.Load() || !b.unasked {
+	if b == nil || !b.refused.Load() || !b.sendsEagerly {
 		return
 	}
 	if http.NewResponseController(w).SetReadDeadline(time.Now().Add(discardTimeout)) == nil {

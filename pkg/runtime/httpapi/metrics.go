@@ -18,7 +18,7 @@ import (
 // invokeGroup is the API group of service invocation.
 const invokeGroup = "invoke"
 
-// The metrics of the API that have the label path.
+// These metrics of the API have the label "path".
 const (
 	requestsName  = "dapr_http_server_request_count"
 	responsesName = "dapr_http_server_response_count"

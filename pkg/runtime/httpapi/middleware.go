@@ -57,7 +57,7 @@ func refuseWebsites(allowed origins, next step) step {
 // corsMethods are the HTTP methods that pages of an allowed origin may use.
 var corsMethods = []string{http.MethodHead, http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete}
 
-// allowOrigins answers CORS preflight requests and adds the CORS headers to
+// allowOrigins responds to CORS preflight requests and adds the CORS headers to
 // responses. It refuses no request: browsers enforce CORS.
 func allowOrigins(o origins, next step) step {
 	all := o.all()

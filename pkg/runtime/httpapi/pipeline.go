@@ -6,7 +6,7 @@ import (
 )
 
 // throughPipeline is the step that runs the middleware components. They may change the path, so
-// the route is searched again behind them.
+// the route is matched again after they have run.
 func (a *api) throughPipeline(run Pipeline, next step) step {
 	return func(rec *recorder, r *http.Request) {
 		if rec.route.AlwaysAllowed { // a health check has no token for the middleware

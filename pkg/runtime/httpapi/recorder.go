@@ -13,7 +13,7 @@ type recorder struct {
 	size   int64
 	route  *Route
 	// path is the path label of the metrics. It stays empty if the request does not reach its
-	// route, because strangers must not create labels.
+	// route, because unauthorized callers must not create labels.
 	path string
 }
 
@@ -42,7 +42,7 @@ func (rec *recorder) code() int {
 func (rec *recorder) Unwrap() http.ResponseWriter { return rec.ResponseWriter }
 
 func (rec *recorder) WriteHeader(status int) {
-	if rec.status < http.StatusOK { // a status of 1xx is not the last one
+	if rec.status < http.StatusOK { // a 1xx status is not final
 		rec.status = status
 	}
 	rec.ResponseWriter.WriteHeader(status)

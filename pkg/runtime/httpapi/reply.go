@@ -25,7 +25,7 @@ func WriteJSON(w http.ResponseWriter, status int, v any) error {
 	return nil
 }
 
-// Empty answers 204: success without a value.
+// Empty responds with 204: success without a value.
 func Empty(w http.ResponseWriter) error {
 	w.WriteHeader(http.StatusNoContent)
 	return nil

@@ -30,19 +30,20 @@ type Route struct {
 	// metrics; 0 means all. It keeps state keys and secret names out of the
 	// labels.
 	MetricSegments int
-	// MetricID is the position of a later segment that the label has as "{id}", 2 for the second; 0 means none.
+	// MetricID is the position of a segment that the path label shows as "{id}", such as 2 for the second segment. 0
+	// means none.
 	MetricID int
-	// MetricTail follows these segments in the label, such as "/{instanceId}/pause".
+	// MetricTail is appended to the segments of the path label, such as "/{instanceId}/pause".
 	MetricTail string
 	// Name replaces the URL in the log of API calls if URLs are obfuscated,
 	// such as "GetState".
 	Name string
-	// Handler does the work.
+	// Handler handles the route's requests.
 	Handler HandlerFunc
 	// AlwaysAllowed exempts the route from allow and deny lists and from the API
 	// token (health checks).
 	AlwaysAllowed bool
-	// NeedsToken demands the API token in spite of AlwaysAllowed.
+	// NeedsToken requires the API token even if AlwaysAllowed is set.
 	NeedsToken bool
 	// Public also serves the route on the public port, without authentication.
 	Public bool
@@ -52,9 +53,10 @@ type Route struct {
 	// UnlimitedBody exempts the request body from the server's limit, also for middleware. The handler has a limit of
 	// its own.
 	UnlimitedBody bool
-	// Untraced gives its requests no span, because tools poll it.
+	// Untraced disables spans for the route. It is for routes that tools poll.
 	Untraced bool
-	// Extends is that of apifilter.Operation.
+	// Extends names another version of the group whose data this route can also access. A rule that denies that
+	// version denies this route too. It is empty for Dapr's own operations.
 	Extends string
 }
 

@@ -76,7 +76,7 @@ type Settings struct {
 	Pipeline Pipeline
 }
 
-// Pipeline passes a request through middleware, which answers it or calls next. Middleware may
+// Pipeline passes a request through middleware, which responds or calls next. Middleware may
 // change the request. An error means that nothing was written.
 type Pipeline func(w http.ResponseWriter, r *http.Request, next http.Handler) error
 
@@ -128,7 +128,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer s.running.Add(-1)
 	limited := limitBody(r, s.o.MaxBody)
 	if r.ProtoMajor == 1 && r.Body != http.NoBody {
-		defer limited.discardRest(w) // after stop, when nobody else reads
+		defer limited.discardRest(w) // runs after stop, when no other goroutine reads
 		body := newTimedBody(w, r.Body)
 		defer body.stop()
 		r.Body = body
@@ -136,9 +136,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.current.Load().serve(w, r)
 }
 
-// Serve answers requests until ctx ends. It then waits up to Options.Grace for
-// running requests and cuts off the rest. It closes the listeners and can be
-// called once. An error means that a listener failed or requests were cut off.
+// Serve serves requests until ctx ends. It then waits up to Options.Grace for running requests
+// and aborts the rest. It closes the listeners and can be called once. An error means that a
+// listener failed or requests were aborted.
 func (s *Server) Serve(ctx context.Context, listeners ...net.Listener) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, l := range listeners {

@@ -10,7 +10,8 @@ import (
 	"net/http"
 )
 
-// outermostKey is the key, in the context of a request, of its writer before all middleware.
+// outermostKey is the context key of a request's original ResponseWriter, before any middleware has
+// wrapped it.
 type outermostKey struct{}
 
 // keepOutermost lets SwitchProtocols find the connection behind middleware that wraps the writer.
@@ -21,9 +22,9 @@ func keepOutermost(rec *recorder, r *http.Request) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), outermostKey{}, rec))
 }
 
-// SwitchProtocols answers with the status 101 and the header of w, and takes the connection from the
+// SwitchProtocols responds with the status 101 and the header of w, and hijacks the connection from the
 // server. The caller closes it. The handler should return at once, so that middleware, metrics and the
-// span cover only the handshake. The connection has no time limits, and the server does not wait for it.
+// span cover only the handshake. The connection has no deadlines, and the server does not wait for it.
 func SwitchProtocols(w http.ResponseWriter, r *http.Request) (*Upgraded, error) {
 	if outer, ok := r.Context().Value(outermostKey{}).(*recorder); ok {
 		if inner, ok := w.(*recorder); ok {
@@ -47,10 +48,10 @@ type Upgraded struct {
 	in io.Reader
 }
 
-// Read begins with the bytes that the client has sent before the answer.
+// Read begins with the bytes that the client has sent before the response.
 func (u *Upgraded) Read(p []byte) (int, error) { return u.in.Read(p) }
 
-// CloseWrite ends the direction to the client.
+// CloseWrite shuts down the writing side of the connection.
 func (u *Upgraded) CloseWrite() error {
 	if half, ok := u.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()

@@ -27,8 +27,8 @@ func setCaller(ctx context.Context, header map[string][]string, appID, namespace
 	return ""
 }
 
-// CheckAccess is for calls that reach the app by another way, such as those of actors. It returns an error if the
-// access rules deny req to the sidecar whose call has the context.
+// CheckAccess is for calls that reach the app by another path, such as those of actors. It returns an error if
+// the access rules deny req to the sidecar whose call has the context.
 func (b *Block) CheckAccess(ctx context.Context, req *app.Request) error {
 	if err := b.checkAccess(ctx, req); err != nil {
 		return withoutCode{err}

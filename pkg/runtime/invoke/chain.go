@@ -9,19 +9,19 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 )
 
-// Sidecars tell each other about retries, so that those of several sidecars in a row add up and
+// Sidecars signal their retries to each other, so that the retries along a call chain add up and
 // never multiply.
 const (
-	// repeatedHeader is in a request that an app may get again. Sidecars further down then do not
-	// repeat the calls that belong to it, because they have done so before.
+	// repeatedHeader marks a request that the app may have received before. Downstream sidecars then
+	// do not retry the calls that the app makes for it, because they have done so already.
 	repeatedHeader = app.RepeatedHeader
-	// exhaustedHeader is in the answer to a call that has failed although a sidecar has repeated
-	// a call that belongs to it. Sidecars further up then do not repeat it.
+	// exhaustedHeader marks the response to a call that failed although a sidecar retried one of its
+	// nested calls. Upstream sidecars then do not retry it.
 	exhaustedHeader = "Dapr-Retries-Exhausted"
 )
 
-// chains are the calls that the app answers now, by the id of their trace. Calls that the app makes
-// with the same trace belong to them. It is safe for concurrent use.
+// chains tracks the calls that the app is handling, by trace ID. Calls that the app makes with the
+// same trace ID are nested in them. It is safe for concurrent use.
 type chains struct {
 	mu      sync.Mutex
 	running map[string]*chain
@@ -29,11 +29,11 @@ type chains struct {
 
 type chain struct {
 	calls, repeated int         // chains.mu protects them
-	exhausted       atomic.Bool // since the last answer of the app
+	exhausted       atomic.Bool // since the app's last response
 }
 
-// enter notes that the app answers a call with this traceparent. leave reports whether the retries of
-// a call that belongs to it are exhausted.
+// enter records that the app is handling a call with this traceparent. leave reports whether a nested
+// call has exhausted its retries.
 func (c *chains) enter(traceparent []string, repeated bool) (leave func() (exhausted bool)) {
 	trace := traceID(traceparent)
 	if trace == "" {
@@ -90,21 +90,21 @@ func traceID(traceparent []string) string {
 	return id
 }
 
-// attempts are those of one call that the app makes.
+// attempts tracks the attempts of one call that the app makes.
 type attempts struct {
 	in        *chain  // to which the call belongs, or nil
-	single    bool    // the call belongs to a repeated one, so it is not repeated itself
-	stream    bool    // the answer may be silent for long, so there is no time-out
+	single    bool    // the call is nested in a retried one, so it is not retried itself
+	stream    bool    // the response may be idle for long, so there is no timeout
 	marked    bool    // the call is for a session of "dapr run --join"
 	body      *replay // of a streamed request that may be repeated, or nil
 	hold      workload.Hold
 	count     int
 	reached   bool // an attempt may have reached the app
 	consumed  bool // an attempt has read from a body that can be read only once
-	exhausted bool // a sidecar further down has repeated the call, or one that belongs to it
+	exhausted bool // a downstream sidecar has retried the call, or a nested one
 }
 
-// repeated reports whether the app may get the call again, or the call belongs to such a one.
+// repeated reports whether the app may get the call again, or the call is nested in a retried one.
 func (a *attempts) repeated() bool { return a.reached || a.single }
 
 // failed notes that the last attempt has failed.

@@ -30,7 +30,8 @@ func errInvoke(target string, err error) *apierror.Error {
 	return apierror.New(codeDirectInvoke, httpStatus, codes.Internal, "failed to invoke, id: %s, err: %w", target, withoutCode{err})
 }
 
-// The reasons in the status of a call that a sidecar has refused. The app has not got it, so the caller can repeat it.
+// These reasons appear in the status of a call that a sidecar has refused. The app has not received the call, so the
+// caller can retry it.
 const (
 	// notListening says that nothing listens on the app's port.
 	notListening = "APP_NOT_LISTENING"

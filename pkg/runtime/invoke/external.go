@@ -109,7 +109,7 @@ func (b *Block) invokeExternal(ctx context.Context, target string, req *app.Requ
 	if err != nil {
 		return nil, err
 	}
-	// The request's own credentials come first, unless they only name the target.
+	// The request's own credentials take precedence, unless they only name the target.
 	if user := e.base.User; user != nil && (req.Header.Get("Authorization") == "" || basicAuth(req.Header) != "") {
 		password, _ := user.Password()
 		(&http.Request{Header: req.Header}).SetBasicAuth(user.Username(), password)
@@ -117,7 +117,7 @@ func (b *Block) invokeExternal(ctx context.Context, target string, req *app.Requ
 	maps.Copy(req.Header, e.header)
 	return b.callServer(ctx, target, req, func(ctx context.Context, req *app.Request) (*app.Response, error) {
 		if hooks := b.o.Hooks; hooks != nil {
-			if resp, err := disturbTarget(ctx, hooks, target, false, req); resp != nil || err != nil {
+			if resp, err := injectTargetFaults(ctx, hooks, target, false, req); resp != nil || err != nil {
 				return resp, err
 			}
 		}
@@ -150,7 +150,7 @@ func join(base *url.URL, req *app.Request) (*url.URL, error) {
 		}
 		escaped = escapePath(method)
 	}
-	if strings.Trim(base.Path, "/") != "" && climbs(method) {
+	if strings.Trim(base.Path, "/") != "" && traversesUp(method) {
 		return nil, fmt.Errorf(`method %q has ".." beside a backslash or a semicolon, with which some servers leave the base path: remove it`, method)
 	}
 	return &url.URL{
@@ -161,9 +161,9 @@ func join(base *url.URL, req *app.Request) (*url.URL, error) {
 
 func escapePath(p string) string { return (&url.URL{Path: p}).EscapedPath() }
 
-// climbs reports whether a path has the segment ".." for a server that takes a backslash for a slash, or
-// ignores parameters after a semicolon.
-func climbs(p string) bool {
+// traversesUp reports whether a path has the segment ".." for a server that takes a backslash for a
+// slash, or ignores parameters after a semicolon.
+func traversesUp(p string) bool {
 	return slices.ContainsFunc(strings.Split(strings.ReplaceAll(p, `\`, "/"), "/"), func(segment string) bool {
 		return segment == ".." || strings.HasPrefix(segment, "..;")
 	})

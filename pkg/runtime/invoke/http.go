@@ -47,7 +47,7 @@ func (b *Block) serveHTTP(w http.ResponseWriter, r *http.Request) error {
 	}
 	upgrade := offeredUpgrade(r)
 	app.RemoveHopByHop(r.Header)
-	delete(r.Header, "Expect")         // this server answers it
+	delete(r.Header, "Expect")         // this server handles it
 	delete(r.Header, "Dapr-Api-Token") // it is for this sidecar, not for the app
 	req := &app.Request{Verb: r.Method, Path: method, RawPath: escaped, Query: r.URL.RawQuery, Header: r.Header}
 	if err := setBody(req, r); err != nil {
@@ -88,9 +88,9 @@ func setBody(req *app.Request, r *http.Request) error {
 	return req.SetBody(r.Body, -1)
 }
 
-// closeLate makes the server close the connection half a second after the answer. The rest of the body would be
+// closeLate makes the server close the connection half a second after the response. The rest of the body would be
 // read as the next request. If the connection ended at once, a client that still sends would get an error instead
-// of the answer.
+// of the response.
 func closeLate(w http.ResponseWriter) {
 	w.Header().Set("Connection", "close")
 	for {
@@ -184,9 +184,8 @@ func writeStream(w http.ResponseWriter, status int, resp *app.Response) error {
 	return nil
 }
 
-// copyFlushing writes a body of unknown length and flushes after each read. If the
-// app aborts the response, the connection to the client is aborted too, so that it
-// cannot take the body for complete.
+// copyFlushing writes a body of unknown length and flushes after each read. If the app aborts the response, the
+// connection to the client is aborted too, so that it cannot mistake the body for a complete one.
 func copyFlushing(w http.ResponseWriter, resp *app.Response) error {
 	buf := mem.DefaultBufferPool().Get(app.SmallBody)
 	defer mem.DefaultBufferPool().Put(buf)
@@ -197,7 +196,7 @@ func copyFlushing(w http.ResponseWriter, resp *app.Response) error {
 		if disconnected == nil {
 			disconnected = control.Flush()
 		}
-		if errors.Is(disconnected, http.ErrNotSupported) { // middleware holds the response back
+		if errors.Is(disconnected, http.ErrNotSupported) { // middleware buffers the response
 			disconnected = nil
 		}
 		if disconnected != nil {

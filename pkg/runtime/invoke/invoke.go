@@ -38,8 +38,7 @@ import (
 
 // Options configures a Block.
 type Options struct {
-	// AppID and Namespace are those of this sidecar. An empty Namespace means
-	// "default".
+	// AppID and Namespace identify this sidecar's app. An empty Namespace means "default".
 	AppID, Namespace string
 	// App is the app of this sidecar. Nil means that it has no port.
 	App *app.Channel
@@ -65,31 +64,29 @@ type Options struct {
 	LookupHost func(ctx context.Context, host string) ([]string, error)
 	// Dial opens the gRPC connections to other sidecars. Nil means TCP. Direct connections do not use it.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// DisableDirect sends all calls of other sidecars over gRPC.
+	// DisableDirect sends all calls to other sidecars over gRPC.
 	DisableDirect bool
 	// MaxBodySize is the size limit of bodies that do not fit in a stream, in bytes.
 	// 0 means 4 MiB.
 	MaxBodySize int
-	// Retry is the retry policy of calls of other sidecars. Nil means
-	// resiliency.ServiceRetries.
+	// Retry is the retry policy for calls to other sidecars. Nil means resiliency.ServiceRetries.
 	Retry *resiliency.Policy
-	// Rules are the declared policies for calls of apps and endpoints.
+	// Rules are the declared policies for calls to apps and endpoints.
 	Rules *resiliency.Rules
 	// Metrics is where the metrics are registered. It may be nil.
 	Metrics *telemetry.Metrics
 	// Tracer makes a span for each call of the app. It may be nil.
 	Tracer *tracing.Tracer
 	Log    *slog.Logger
-	// Work holds the calls of apps that are asleep. It may be nil.
+	// Work holds the calls to apps that are scaled to zero. It may be nil.
 	Work *workload.Tracker
 	// Hooks is nil outside "dapr test".
 	Hooks testhooks.Hooks
-	// Symptoms gets what fails. It may be nil.
+	// Symptoms records failures. It may be nil.
 	Symptoms *diagnostics.Recorder
 }
 
-// Block calls other apps, and answers the calls of other sidecars. It is safe for
-// concurrent use.
+// Block calls other apps, and serves the calls from other sidecars. It is safe for concurrent use.
 type Block struct {
 	o         Options
 	peers     *peer.Client
@@ -99,12 +96,11 @@ type Block struct {
 	access    atomic.Pointer[security.Policy]
 	pipeline  atomic.Pointer[httpapi.Pipeline] // nil without middleware
 	resolvers *component.Set[nameresolution.Resolver]
-	// resolution and control are the settings of the open resolver and of access. Only
-	// Apply uses them.
+	// resolution and control are the settings of the current resolver and access rules. Only Apply uses them.
 	resolution *resource.NameResolution
 	control    resource.AccessControl
 	external   *http.Transport // for targets that are URLs
-	// The policies for calls of other sidecars, and for all others.
+	// toSidecar has the policies for calls to other sidecars, and once those for all other calls.
 	toSidecar, once outbound.Target
 	metrics         *metrics
 
@@ -206,8 +202,8 @@ func (b *Block) callServer(ctx context.Context, name string, req *app.Request, f
 	})
 }
 
-// call makes a call that is repeated as the policies for the app or endpoint say. f makes one attempt,
-// with attempts.send.
+// call makes a call and retries it according to the policies for the app or endpoint. f makes one attempt, with
+// attempts.send.
 func (b *Block) call(ctx context.Context, base *outbound.Target, name string, req *app.Request, f func(context.Context, *attempts) (*app.Response, error)) (*app.Response, error) {
 	if hooks := b.o.Hooks; hooks != nil {
 		f = recorded(hooks, name, req, f)
@@ -239,7 +235,7 @@ func (b *Block) call(ctx context.Context, base *outbound.Target, name string, re
 	return resp, err
 }
 
-// declaresRetries reports whether a declared policy may repeat a call of the app or endpoint.
+// declaresRetries reports whether a declared policy may retry a call to the app or endpoint.
 func (b *Block) declaresRetries(name string, a *attempts) bool {
 	declared := b.o.Rules.For(resiliency.ToApp(name))
 	return !a.single && declared != nil && declared.Retry != nil && declared.Retry.MaxRetries != 0
@@ -315,7 +311,7 @@ var errNoApp = errors.New("the app takes no calls: give the port it listens on w
 
 func (b *Block) invokeApp(ctx context.Context, req *app.Request) (*app.Response, error) {
 	if hooks := b.o.Hooks; hooks != nil {
-		if resp, err := b.disturb(ctx, hooks, req); resp != nil || err != nil {
+		if resp, err := b.injectFaults(ctx, hooks, req); resp != nil || err != nil {
 			return resp, err
 		}
 	}
@@ -351,7 +347,7 @@ func (b *Block) invokePeer(ctx context.Context, c callee, req *app.Request) (*ap
 			metrics.received(unaryType, resp.Status, time.Since(start))
 			return nil
 		})
-		// The try that finds an app asleep is no failure if the app then answers.
+		// An attempt that finds the app scaled to zero is not a failure if the app then responds.
 		if woken := err == nil && a.hold.Waited(); !woken {
 			for _, f := range failures {
 				metrics.received(unaryType, int(f.code), f.after)
@@ -375,7 +371,7 @@ type failedTry struct {
 	after time.Duration
 }
 
-// ServeInvoke answers a call of another sidecar. It implements peer.Handler.
+// ServeInvoke handles a call from another sidecar. It implements peer.Handler.
 func (b *Block) ServeInvoke(ctx context.Context, req *app.Request) (*app.Response, error) {
 	if err := b.refuseIfStopping(req.Header, failoverHeader, lastResortHeader); err != nil {
 		return nil, err

@@ -10,11 +10,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 )
 
-// leastMessage is what a kept message counts at least, in bytes, because it keeps a buffer of gRPC in use.
-const leastMessage = 1 << 10
+// minMessageCost is the minimum size that a buffered message counts as, in bytes, because it keeps a gRPC buffer in
+// use.
+const minMessageCost = 1 << 10
 
-// messages is replay for the request of a proxied gRPC call: it keeps what attempts have received, so that the next
-// attempt can send it again. It is safe for concurrent use.
+// messages buffers the request messages of a proxied gRPC call as attempts receive them, so that the next attempt
+// can send them again. It is safe for concurrent use.
 type messages struct {
 	// receiving is held during RecvMsg. An attempt that has failed may still wait in one.
 	receiving sync.Mutex
@@ -51,7 +52,7 @@ func (r *messages) sendTo(out grpc.ClientStream, cancel func()) {
 				cancel()
 				return
 			}
-			// After an error, the app has ended the call, and its answer has the status. Whether the first
+			// After an error, the app has ended the call, and its response has the status. Whether the first
 			// message was the whole request still matters for a retry.
 			if err := out.SendMsg(&m); err != nil && n > 0 {
 				return
@@ -98,7 +99,7 @@ func (r *messages) getKept(attempt, n int) (m peer.Raw, ok bool, err error) {
 func (r *messages) keep(attempt int, m *peer.Raw) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.room -= max(m.Len(), leastMessage)
+	r.room -= max(m.Len(), minMessageCost)
 	// What a replaced attempt has received belongs to the current one, also beyond the limit.
 	if r.dropped || attempt == r.current && r.room < 0 {
 		r.drop()
@@ -122,7 +123,7 @@ func (r *messages) state() (whole bool, count int) {
 	return !r.dropped, len(r.kept)
 }
 
-// finish says that no attempt follows, so that the rest of the request is not kept.
+// finish signals that no attempt follows, so that the rest of the request is not kept.
 func (r *messages) finish() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

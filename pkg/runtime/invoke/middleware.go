@@ -68,8 +68,8 @@ func keepsRawPath(req *app.Request) bool {
 	return err == nil && strings.Trim(singleSlashes(plain), "/") == strings.TrimPrefix(req.Path, "/")
 }
 
-// toHTTP converts a call to the request that middleware sees. The middleware may change its header,
-// but a repeated call must begin with the original one.
+// toHTTP converts a call to the request that middleware sees. The middleware may change its header, but
+// a retry must begin with the original one.
 func toHTTP(ctx context.Context, req *app.Request) *http.Request {
 	r := (&http.Request{
 		Method: cmp.Or(req.Verb, http.MethodPost), URL: &url.URL{Path: "/" + strings.TrimPrefix(req.Path, "/"), RawQuery: req.Query},

@@ -13,7 +13,7 @@ import (
 // A call has its method in two forms. Request.Path is normalized. Access rules and gRPC apps get it, and
 // so do sidecars that know no other form. Request.RawPath is what the caller has sent, for HTTP apps.
 
-// setPaths brings both forms of the method of an outgoing call into the shape in which they travel.
+// setPaths converts both forms of an outgoing call's method to their wire format.
 func setPaths(req *app.Request) (err error) {
 	if req.RawPath != "" {
 		return useRawPath(req)
@@ -58,7 +58,7 @@ func useRawPath(req *app.Request) error {
 	return nil
 }
 
-// unlessPlain returns the escaped path, or "" if the normalized method says the same.
+// unlessPlain returns the escaped path, or "" if the normalized method is equivalent.
 func unlessPlain(escaped, method string) string {
 	if escaped[1:] == escapePath(strings.TrimPrefix(method, "/")) && !strings.ContainsAny(method, "?#") {
 		return ""

@@ -44,7 +44,7 @@ func (p *proxied) resendable() bool {
 	return whole
 }
 
-// replayable reports whether a policy may repeat the request. It must be a single message.
+// replayable reports whether a policy may retry the request. It must be a single message.
 func (p *proxied) replayable() bool {
 	if !p.started {
 		return true
@@ -58,32 +58,33 @@ func (p *proxied) replayable() bool {
 	}
 }
 
-// forward makes the call, as often as the target's policies say, and passes the answer on. The
-// error is the status of the app. call returns an error only if the app has not got the request.
-func (p *proxied) forward(t *outbound.Target, call func(context.Context, *proxied) (*proxyAnswer, error)) error {
+// forward makes the call, retries it according to the target's policies, and forwards the
+// response. The error is the status of the app. call returns an error only if the app has not
+// received the request.
+func (p *proxied) forward(t *outbound.Target, call func(context.Context, *proxied) (*proxyResponse, error)) error {
 	defer p.request.close()
-	answer, err := outbound.Call(p.in.Context(), t, 0, func(ctx context.Context) (*proxyAnswer, error) {
+	resp, err := outbound.Call(p.in.Context(), t, 0, func(ctx context.Context) (*proxyResponse, error) {
 		p.count++
 		if p.repeated() {
 			p.metadata.Set(repeatedHeader, "true")
 		}
-		answer, err := call(ctx, p)
+		resp, err := call(ctx, p)
 		p.reached = p.reached || err == nil
-		return answer, err
+		return resp, err
 	})
 	p.request.finish()
-	if err != nil || answer.Failure() != 0 {
+	if err != nil || resp.Failure() != 0 {
 		p.failed()
 	}
 	if err != nil {
 		return err
 	}
-	defer answer.Close()
-	return answer.pass(p.in)
+	defer resp.Close()
+	return resp.pass(p.in)
 }
 
-// call sends the request on a connection and waits until the answer begins.
-func (p *proxied) call(ctx context.Context, conn *grpc.ClientConn, release func()) (*proxyAnswer, error) {
+// call sends the request on a connection and waits until the response begins.
+func (p *proxied) call(ctx context.Context, conn *grpc.ClientConn, release func()) (*proxyResponse, error) {
 	options := []grpc.CallOption{grpc.ForceCodecV2(peer.Codec())}
 	for _, t := range p.metadata.Get("content-type") {
 		if _, subtype, ok := strings.Cut(t, "+"); ok {
@@ -92,7 +93,7 @@ func (p *proxied) call(ctx context.Context, conn *grpc.ClientConn, release func(
 	}
 	ctx, cancel := context.WithCancel(metadata.NewOutgoingContext(ctx, p.metadata))
 	ctx, sent := app.TrackSending(ctx)
-	a := &proxyAnswer{end: func() { cancel(); release() }}
+	a := &proxyResponse{end: func() { cancel(); release() }}
 	var err error
 	if a.out, err = conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, p.method, options...); err != nil {
 		a.end()
@@ -101,25 +102,26 @@ func (p *proxied) call(ctx context.Context, conn *grpc.ClientConn, release func(
 	p.started = true
 	p.request.sendTo(a.out, cancel)
 	if a.header, a.failure = a.out.Header(); len(a.header) == 0 && a.failure == nil {
-		a.failure = a.out.RecvMsg(&peer.Raw{}) // an answer without a header is only a status
+		a.failure = a.out.RecvMsg(&peer.Raw{}) // a response without a header is only a status
 		a.unsent = status.Code(a.failure) == codes.Unavailable && !sent()
 		p.exhausted = len(a.out.Trailer().Get(exhaustedHeader)) > 0
 	}
 	return a, nil
 }
 
-// proxyAnswer is the answer to a proxied call.
-type proxyAnswer struct {
+// proxyResponse is the response to a proxied call.
+type proxyResponse struct {
 	out    grpc.ClientStream
 	header metadata.MD
-	// failure is the status of a call that has ended without an answer. It is io.EOF for success.
+	// failure is the status of a call that has ended without a response. It is io.EOF for
+	// success.
 	failure error
 	unsent  bool // the server has not got the call
 	end     func()
 }
 
-// Failure returns the code of a call that failed before its answer has begun, and 0 otherwise.
-func (a *proxyAnswer) Failure() int {
+// Failure returns the code of a call that failed before its response has begun, and 0 otherwise.
+func (a *proxyResponse) Failure() int {
 	if a.failure == nil || errors.Is(a.failure, io.EOF) {
 		return 0
 	}
@@ -127,15 +129,15 @@ func (a *proxyAnswer) Failure() int {
 }
 
 // Close frees the connection.
-func (a *proxyAnswer) Close() error {
+func (a *proxyResponse) Close() error {
 	a.end()
 	return nil
 }
 
-// pass copies the response to the caller, without the signals of its sender.
-func (a *proxyAnswer) pass(in grpc.ServerStream) error {
+// pass copies the response to the caller, without the sender's retry signals.
+func (a *proxyResponse) pass(in grpc.ServerStream) error {
 	err := a.failure
-	if a.out == nil { // a fault of this sidecar's app has made it
+	if a.out == nil { // an injected fault of this sidecar's app produced the response
 		in.SetTrailer(metadata.Pairs(injectedHeader, "true"))
 		return err
 	}

@@ -66,7 +66,7 @@ func (b *Block) ProxyFromApp(_ any, in grpc.ServerStream) error {
 	md.Set(failoverMD, "true")
 	metrics := b.metrics.callee(c.appID)
 	metrics.sent(streamType)
-	err = p.forward(b.target(&b.toSidecar, c.appID, p.attempts, p.replayable), b.recordedProxy(c.appID, func(ctx context.Context, p *proxied) (answer *proxyAnswer, err error) {
+	err = p.forward(b.target(&b.toSidecar, c.appID, p.attempts, p.replayable), b.recordedProxy(c.appID, func(ctx context.Context, p *proxied) (resp *proxyResponse, err error) {
 		err = b.reachOrWake(ctx, c, &p.hold, func(error) bool { return p.resendable() }, func(to peer.Target, lastResort bool) error {
 			if lastResort {
 				p.metadata.Set(lastResortMD, "true")
@@ -76,14 +76,14 @@ func (b *Block) ProxyFromApp(_ any, in grpc.ServerStream) error {
 			if err != nil {
 				return err
 			}
-			answer, err = p.call(ctx, conn, release)
-			if err == nil && (answer.unsent || isRefusal(answer.failure)) && p.resendable() {
-				_ = answer.Close()
-				return peer.SentBy(answer.out, answer.failure)
+			resp, err = p.call(ctx, conn, release)
+			if err == nil && (resp.unsent || isRefusal(resp.failure)) && p.resendable() {
+				_ = resp.Close()
+				return peer.SentBy(resp.out, resp.failure)
 			}
 			return err
 		})
-		return answer, err
+		return resp, err
 	}))
 	if _, ok := status.FromError(err); !ok {
 		err = status.Errorf(codes.Unavailable, "failed to invoke, id: %s, err: %v", ids[0], err)
@@ -93,7 +93,7 @@ func (b *Block) ProxyFromApp(_ any, in grpc.ServerStream) error {
 	return withoutRefusal(err)
 }
 
-// invokeCallback answers a call of OnInvoke in another app. This is the same as InvokeService, and so
+// invokeCallback handles a call of OnInvoke in another app. This is the same as InvokeService, and so
 // the access rules for the called method apply.
 func (b *Block) invokeCallback(in grpc.ServerStream) error {
 	message := new(commonv1.InvokeRequest)
@@ -145,10 +145,10 @@ func (b *Block) ProxyFromPeer(_ any, in grpc.ServerStream) error {
 }
 
 // callApp forwards a call to the app of this sidecar.
-func (b *Block) callApp(ctx context.Context, p *proxied) (*proxyAnswer, error) {
+func (b *Block) callApp(ctx context.Context, p *proxied) (*proxyResponse, error) {
 	if hooks := b.o.Hooks; hooks != nil {
-		if answer, err := disturbProxied(ctx, hooks, p); answer != nil || err != nil {
-			return answer, err
+		if resp, err := injectProxiedFaults(ctx, hooks, p); resp != nil || err != nil {
+			return resp, err
 		}
 	}
 	p.metadata.Delete(appIDHeader)
@@ -157,21 +157,21 @@ func (b *Block) callApp(ctx context.Context, p *proxied) (*proxyAnswer, error) {
 		if session != nil {
 			to = session.App
 		}
-		answer, err := p.callChannel(b.whileDraining(ctx), to)
+		resp, err := p.callChannel(b.whileDraining(ctx), to)
 		switch {
 		case session.Gone(err):
 			continue
 		case status.Code(err) == codes.Unavailable:
 			return nil, errNotListening(err)
-		case err == nil && (session != nil || b.o.Sessions.IsHolder()) && answer.failure != nil && len(answer.out.Trailer()) == 0:
-			answer.failure = unrepeatable(answer.failure) // a status of the app itself comes with a trailer
+		case err == nil && (session != nil || b.o.Sessions.IsHolder()) && resp.failure != nil && len(resp.out.Trailer()) == 0:
+			resp.failure = unrepeatable(resp.failure) // a status of the app itself comes with a trailer
 		}
-		return answer, err
+		return resp, err
 	}
 }
 
 // callChannel forwards a call to an app, which may be nil. After an error, the app has not got the call.
-func (p *proxied) callChannel(ctx context.Context, to *app.Channel) (*proxyAnswer, error) {
+func (p *proxied) callChannel(ctx context.Context, to *app.Channel) (*proxyResponse, error) {
 	if to == nil {
 		return nil, status.Error(codes.FailedPrecondition, errNoApp.Error())
 	}
@@ -180,13 +180,13 @@ func (p *proxied) callChannel(ctx context.Context, to *app.Channel) (*proxyAnswe
 	if err != nil {
 		return nil, err
 	}
-	answer, err := p.call(ctx, conn, release)
-	if err == nil && answer.unsent {
-		_ = answer.Close()
-		return nil, answer.failure
+	resp, err := p.call(ctx, conn, release)
+	if err == nil && resp.unsent {
+		_ = resp.Close()
+		return nil, resp.failure
 	}
-	p.exhausted = false // only a sidecar can say that
-	return answer, err
+	p.exhausted = false // only a sidecar can report exhausted retries
+	return resp, err
 }
 
 // methodAndMetadata returns the method of a call and a copy of its metadata. Dapr's

@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// maxReplicas is how many sidecars of an app one attempt tries in vain to reach. Those that refuse a call answer
-	// at once, and a rolling update stops many together, so it tries up to maxRefusals of these.
+	// maxReplicas is how many unreachable sidecars of an app one attempt tries. Sidecars that refuse a call respond
+	// immediately, and a rolling update stops many together, so an attempt tries up to maxRefusals of those.
 	maxReplicas, maxRefusals = 3, 16
-	// failoverHeader says that the caller tries other replicas after a refusal, and comes back with lastResortHeader if
-	// none takes the call. DNS may name the successor of a pod only some seconds after that is ready.
+	// failoverHeader signals that the caller tries other replicas after a refusal, and retries with lastResortHeader if
+	// none accepts the call. DNS may list a replacement pod only some seconds after it is ready.
 	failoverHeader, lastResortHeader = "Dapr-Failover", "Dapr-Last-Resort"
 )
 
@@ -27,8 +27,8 @@ var yes = []string{"true"}
 // sender sends a call to one sidecar, with lastResortHeader or without.
 type sender func(to peer.Target, lastResort bool) error
 
-// reach sends a call to a sidecar of the app. If that one or its app cannot be reached, reach sends it to
-// another one at once, if again allows that after the error.
+// reach sends a call to a sidecar of the app. If that one or its app cannot be reached, reach sends it to another one
+// immediately, if again returns true for the error.
 func (b *Block) reach(ctx context.Context, c callee, again func(error) bool, send sender) error {
 	to, err := b.resolve(ctx, c)
 	if err != nil {
@@ -90,9 +90,9 @@ func (b *Block) resolveOther(ctx context.Context, c callee, tried []peer.Target)
 	return peer.Target{}, false
 }
 
-// refuseIfStopping returns an error while the app is being stopped, if the caller has said that it can go elsewhere.
-// An older sidecar would fail the call instead. The keys are failoverHeader and lastResortHeader, as the header
-// spells them.
+// refuseIfStopping returns an error while the app is being stopped, if the caller has signalled that it can fail over.
+// An older sidecar would fail the call instead. The keys are failoverHeader and lastResortHeader, as the header spells
+// them.
 func (b *Block) refuseIfStopping(header map[string][]string, failoverKey, lastResortKey string) error {
 	canGoElsewhere := header[failoverKey] != nil && header[lastResortKey] == nil
 	delete(header, failoverKey)
@@ -120,7 +120,7 @@ func (b *Block) servesItself(ctx context.Context, c callee) bool {
 	return !b.o.Gate.Closed() || b.o.App == nil || !b.o.App.Refuses(ctx)
 }
 
-// absenceExplainer is a resolver that returns an address also for an app without sidecars. ExplainAbsence may ask a
+// absenceExplainer is a resolver that returns an address also for an app without sidecars. ExplainAbsence may query a
 // server. It returns nil unless it knows that the app has none.
 type absenceExplainer interface {
 	ExplainAbsence(ctx context.Context, appID, namespace, address string) error
@@ -154,8 +154,8 @@ func (b *Block) resolve(ctx context.Context, c callee) (peer.Target, error) {
 	return peer.Target{Address: found.Address, Secret: found.Secret, AppID: c.appID, Namespace: c.namespace}, err
 }
 
-// handleUnavailable makes the next call search for the sidecar again, if it or its app could not be
-// reached, or if it demands another secret. It reports whether the search may find another sidecar.
+// handleUnavailable makes the next call resolve the sidecar again, if it or its app could not be reached, or if it
+// requires another secret. It reports whether name resolution may find another sidecar.
 func (b *Block) handleUnavailable(c callee, to peer.Target, reason error) bool {
 	if !isUnreachable(reason) {
 		return false

@@ -41,23 +41,24 @@ func mayHaveArrived(err error) bool {
 	return !isUnreachable(err)
 }
 
-// isUnreachable reports whether an error says that a sidecar or its app could not be reached, or demands another secret.
+// isUnreachable reports whether an error says that a sidecar or its app could not be reached, or requires another
+// secret.
 func isUnreachable(err error) bool {
 	code := status.Code(err)
 	return code == codes.Unavailable || code == codes.Unauthenticated
 }
 
-// harmless reports whether the sidecar may repeat a failed request without a declared policy.
+// harmless reports whether the sidecar may retry a failed request without a declared policy.
 func (a *attempts) harmless(req *app.Request, err error) bool {
 	return !a.consumed && (app.Idempotent(req.Verb) && !a.marked || !errors.Is(err, app.ErrInterrupted))
 }
 
-// harmfulError is the error of a request that is not harmless.
+// harmfulError is the error of a request that is not safe to retry.
 type harmfulError struct{ error }
 
 func (e harmfulError) Unwrap() error { return e.error }
 
-// onlyHarmless returns a policy that does not repeat a call after a harmfulError.
+// onlyHarmless returns a policy that does not retry a call after a harmfulError.
 func onlyHarmless(p resiliency.Policy) resiliency.Policy {
 	retryable := p.Retryable
 	p.Retryable = func(err error) bool {
@@ -66,8 +67,8 @@ func onlyHarmless(p resiliency.Policy) resiliency.Policy {
 	return p
 }
 
-// forCaller converts an error of the app's connection to the status from which the calling sidecar
-// learns whether it may repeat the request. Sidecars of other versions repeat every request after Unavailable.
+// forCaller converts an error of the app's connection to the status from which the calling sidecar learns whether it
+// may retry the request. Sidecars of other versions retry every request after Unavailable.
 func forCaller(req *app.Request, err error) error {
 	switch {
 	case errors.Is(err, app.ErrNotListening):

@@ -8,8 +8,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
 
-// refusedWithin is more than another sidecar receives of a request that it refuses, in bytes: the flow control of gRPC
-// stops the sender after 1 MiB.
+// refusedWithin is an upper bound, in bytes, on how much of a request another sidecar receives before it refuses the
+// request: the flow control of gRPC stops the sender after 1 MiB.
 const refusedWithin = 2 << 20
 
 // replay keeps what attempts have read of a streamed body, so that the next attempt can send it again.
@@ -49,7 +49,7 @@ func (r *replay) whole() bool {
 	return !r.dropped && !r.broken
 }
 
-// finish says that no attempt follows, so that the rest of the body is not kept.
+// finish signals that no attempt follows, so that the rest of the body is not kept.
 func (r *replay) finish() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

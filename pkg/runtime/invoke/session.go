@@ -42,8 +42,8 @@ func (b *Block) deliver(ctx context.Context, req *app.Request) (resp *app.Respon
 	return resp, err
 }
 
-// unrepeatable keeps callers from repeating a call that may have reached a session, whatever its method. The second
-// one could reach the deployed app.
+// unrepeatable keeps callers from retrying a call that may have reached a session, whatever its method. A retry
+// could reach the deployed app.
 func unrepeatable(err error) error {
 	if status.Code(err) != codes.Unavailable || errors.Is(err, app.ErrNotListening) {
 		return err

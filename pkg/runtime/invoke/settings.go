@@ -54,8 +54,8 @@ func (b *Block) Apply(ctx context.Context, s *resource.Settings) error {
 	return err
 }
 
-// applyMiddleware replaces the middleware for calls of the app. There is no moment without it, because it may
-// protect the app.
+// applyMiddleware replaces the middleware for calls of the app. The swap is atomic, because the middleware
+// may protect the app.
 func (b *Block) applyMiddleware(c *resource.Configuration) {
 	if b.o.Middleware == nil || b.o.App == nil && b.o.Sessions == nil {
 		return

@@ -13,9 +13,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
 
-// Sidecars tell each other in headers and status details whether a call may be repeated. These signals are valid for
-// one hop, but apps forward headers and return downstream errors unchanged. So the signals are removed from everything
-// that an app sends or returns, and from the responses that an app gets.
+// Sidecars signal to each other in headers and status details whether a call may be retried. These signals are valid
+// for one hop, but apps forward headers and return downstream errors unchanged. So the signals are removed from
+// everything that an app sends or returns, and from the responses that an app gets.
 
 // signalHeaders are the signals in their canonical spelling, and signalKeys are the same as keys of gRPC metadata.
 var (

@@ -12,20 +12,20 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 )
 
-// record notes the result of a call of an app or endpoint, after its retries. failure is the status of HTTP or the
-// code of gRPC with which that has refused the call, or 0.
+// record notes the result of a call of an app or endpoint, after its retries. failure is the HTTP status or gRPC
+// code with which the target has rejected the call, or 0.
 func (b *Block) record(ctx context.Context, name, method string, failure int, err error) {
 	s := symptom.Subject{Kind: symptom.Calls, Name: name}
 	switch {
 	case err == nil && failure == 0:
 		b.o.Symptoms.Record(s, method, nil)
-	case errors.Is(ctx.Err(), context.Canceled): // the caller has left
+	case errors.Is(ctx.Err(), context.Canceled): // the caller has cancelled
 	case err != nil:
 		b.o.Symptoms.Broken(s, method, err)
 	case isServerFault(failure):
-		b.o.Symptoms.Broken(s, method, answered(method, failure))
-	default: // a status such as 404 is a normal answer, unless there is no other
-		b.o.Symptoms.Record(s, "", answered(method, failure))
+		b.o.Symptoms.Broken(s, method, statusError(method, failure))
+	default: // a status such as 404 is a normal response, unless no call succeeds
+		b.o.Symptoms.Record(s, "", statusError(method, failure))
 	}
 }
 
@@ -47,7 +47,7 @@ func isServerFault(failure int) bool {
 	}
 }
 
-func answered(method string, failure int) error {
+func statusError(method string, failure int) error {
 	if failure < http.StatusContinue {
 		return fmt.Errorf("the method %s responds with %s", method, codes.Code(failure))
 	}

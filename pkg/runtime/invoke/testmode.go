@@ -21,19 +21,21 @@ import (
 // The faults of an endpoint are applied by the caller's sidecar.
 
 const (
-	// injectedHeader tells the caller's sidecar that an answer is that of a fault. A proxied call has it in its trailer.
+	// injectedHeader signals to the caller's sidecar that a response comes from an injected fault. A proxied call has
+	// it in its trailer.
 	injectedHeader = "Dapr-Injected-Fault"
 	// bodyWait is how long an injected error waits for the end of a streamed request.
 	bodyWait = 20 * time.Second
 )
 
-// disturb applies the faults of this sidecar's app. If it returns an answer or an error, the app does not get the call.
-func (b *Block) disturb(ctx context.Context, hooks testhooks.Hooks, req *app.Request) (*app.Response, error) {
-	return disturbTarget(ctx, hooks, "", b.o.App != nil && !b.o.App.Protocol().IsHTTP(), req)
+// injectFaults applies the faults of this sidecar's app. If it returns a response or an error, the app does not get the
+// call.
+func (b *Block) injectFaults(ctx context.Context, hooks testhooks.Hooks, req *app.Request) (*app.Response, error) {
+	return injectTargetFaults(ctx, hooks, "", b.o.App != nil && !b.o.App.Protocol().IsHTTP(), req)
 }
 
-// disturbTarget is disturb for an endpoint, or for this sidecar's app if target is empty.
-func disturbTarget(ctx context.Context, hooks testhooks.Hooks, target string, isGRPC bool, req *app.Request) (*app.Response, error) {
+// injectTargetFaults applies the faults of an endpoint, or of this sidecar's app if target is empty.
+func injectTargetFaults(ctx context.Context, hooks testhooks.Hooks, target string, isGRPC bool, req *app.Request) (*app.Response, error) {
 	err := hooks.Disturb(ctx, testhooks.Site{App: target, Name: req.Path})
 	injected, ok := errors.AsType[testhooks.Injected](err)
 	if !ok {
@@ -53,7 +55,7 @@ func disturbTarget(ctx context.Context, hooks testhooks.Hooks, target string, is
 }
 
 // skipBody reads a request as an app would, so that the record has its body. A caller that sends the rest only after
-// the answer leaves a Read waiting, which the end of the call ends.
+// the response leaves a Read waiting, which the end of the call ends.
 func skipBody(ctx context.Context, body io.Reader) {
 	read := make(chan struct{})
 	go func() {
@@ -67,17 +69,17 @@ func skipBody(ctx context.Context, body io.Reader) {
 	}
 }
 
-// disturbProxied is disturb for a proxied call.
-func disturbProxied(ctx context.Context, hooks testhooks.Hooks, p *proxied) (*proxyAnswer, error) {
+// injectProxiedFaults applies the faults of this sidecar's app to a proxied call.
+func injectProxiedFaults(ctx context.Context, hooks testhooks.Hooks, p *proxied) (*proxyResponse, error) {
 	err := hooks.Disturb(ctx, testhooks.Site{Name: p.method})
 	if injected, ok := errors.AsType[testhooks.Injected](err); ok {
-		return &proxyAnswer{failure: status.Error(apierror.GRPCCode(int(injected)), injected.Error()), end: func() {}}, nil
+		return &proxyResponse{failure: status.Error(apierror.GRPCCode(int(injected)), injected.Error()), end: func() {}}, nil
 	}
 	return nil, status.FromContextError(err).Err()
 }
 
-// injected reports whether the answer is that of a fault, of this sidecar or another.
-func (a *proxyAnswer) injected() bool {
+// injected reports whether the response comes from an injected fault, of this sidecar or another.
+func (a *proxyResponse) injected() bool {
 	return a.out == nil || a.Failure() != 0 && len(a.out.Trailer().Get(injectedHeader)) > 0
 }
 
@@ -127,32 +129,32 @@ func recorded(hooks testhooks.Hooks, to string, req *app.Request, attempt sendAt
 }
 
 // proxyAttempt makes one attempt of a proxied call.
-type proxyAttempt = func(context.Context, *proxied) (*proxyAnswer, error)
+type proxyAttempt = func(context.Context, *proxied) (*proxyResponse, error)
 
-// recordedProxy is recorded for a proxied call. Outside "dapr test" it returns attempt.
+// recordedProxy wraps an attempt of a proxied call so that it is recorded. Outside "dapr test" it returns attempt.
 func (b *Block) recordedProxy(to string, attempt proxyAttempt) proxyAttempt {
 	hooks := b.o.Hooks
 	if hooks == nil {
 		return attempt
 	}
-	return func(ctx context.Context, p *proxied) (*proxyAnswer, error) {
+	return func(ctx context.Context, p *proxied) (*proxyResponse, error) {
 		call := testhooks.Call{Time: hooks.Now(), To: to, Method: strings.TrimPrefix(p.method, "/"), Truncated: true}
-		answer, err := attempt(ctx, p)
+		resp, err := attempt(ctx, p)
 		if call.Error = reason(ctx, err); err == nil {
-			call.Status, call.Injected = new(answer.Failure()), answer.injected()
+			call.Status, call.Injected = new(resp.Failure()), resp.injected()
 		}
 		hooks.RecordCall(call, nil)
-		return answer, err
+		return resp, err
 	}
 }
 
-// reason says why an attempt has had no answer. It is empty for a nil error.
+// reason describes why an attempt got no response. It is empty for a nil error.
 func reason(ctx context.Context, err error) string {
 	switch {
 	case err == nil:
 		return ""
 	case ctx.Err() != nil:
-		return context.Cause(ctx).Error() // such as the declared time-out
+		return context.Cause(ctx).Error() // such as the declared timeout
 	}
 	return withoutCode{err}.Error()
 }

@@ -87,7 +87,7 @@ func offeredUpgrade(r *http.Request) string {
 	return app.Upgrades(r.Header["Upgrade"]...)
 }
 
-// serveUpgrade answers a request with an Upgrade. It returns after the handshake.
+// serveUpgrade handles a request with an Upgrade. It returns after the handshake.
 func (b *Block) serveUpgrade(w http.ResponseWriter, r *http.Request, target string, req *app.Request) error {
 	open, leave, err := b.admitTunnel(context.WithoutCancel(r.Context()))
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 )
 
-// reachOrWake is reach, but holds a call that no replica has got while its app wakes, if calls wake that app.
+// reachOrWake sends a call as reach does. If no replica has received the call and calls wake the app, it holds the
+// call while the app starts.
 func (b *Block) reachOrWake(ctx context.Context, c callee, hold *workload.Hold, again func(error) bool, send sender) error {
 	for {
 		arrived := false
@@ -34,8 +35,8 @@ func (b *Block) reachOrWake(ctx context.Context, c callee, hold *workload.Hold, 
 	}
 }
 
-// hasReplica reports whether a sidecar of the app accepts a connection. That is a new one, which looks up its name
-// again. In a cluster, the name has only the addresses of pods that are ready.
+// hasReplica reports whether a sidecar of the app accepts a connection. The connection is new, so the host name is
+// resolved again. In a cluster, the name has only the addresses of pods that are ready.
 func (b *Block) hasReplica(ctx context.Context, c callee) bool {
 	to, err := b.resolve(ctx, c)
 	if err != nil {

@@ -23,7 +23,7 @@ import (
 
 // Names of properties.
 const (
-	folderProperty  = "folder"
+	dirProperty     = "folder"
 	privateProperty = "private"
 	// multicastProperty is false in a Configuration whose apps use only the registry.
 	multicastProperty = "multicast"
@@ -33,7 +33,7 @@ const (
 	// cacheTime is how long addresses from the registry are cached. New instances of an
 	// app receive calls after this time.
 	cacheTime = time.Second
-	// multicastCacheTime is the same for addresses from multicast.
+	// multicastCacheTime is how long addresses from multicast DNS are cached.
 	multicastCacheTime = 5 * time.Second
 	// searchTime is how long ResolveID searches. An app may start at the same time as
 	// its caller.
@@ -53,7 +53,7 @@ var (
 func NewLocal(log *slog.Logger) Resolver { return &local{log: log, clock: time.Now} }
 
 type local struct {
-	folder    string // empty if the user has no home folder
+	dir       string // empty if the user has no home directory
 	log       *slog.Logger
 	clock     func() time.Time
 	announcer Resolver // nil if this sidecar is not announced by multicast
@@ -75,16 +75,17 @@ type sidecars struct {
 
 func (s *sidecars) next() Sidecar { return s.found[int(s.turn.Add(1))%len(s.found)] }
 
-// Init reads the folder from the Configuration, or else from the properties. It
-// announces the sidecar by multicast, unless only the same user may call it.
+// Init reads the registry's directory from the Configuration, or else from the
+// properties. It announces the sidecar by multicast, unless only the same user may call
+// it.
 func (r *local) Init(ctx context.Context, md contrib.Metadata) error {
-	r.folder = md.Properties[folderProperty]
-	if c, ok := md.Configuration.(map[string]any); ok && c[folderProperty] != nil {
-		folder, ok := c[folderProperty].(string)
+	r.dir = md.Properties[dirProperty]
+	if c, ok := md.Configuration.(map[string]any); ok && c[dirProperty] != nil {
+		dir, ok := c[dirProperty].(string)
 		if !ok {
-			return fmt.Errorf("configuration %s is %T: it is the path of a directory", folderProperty, c[folderProperty])
+			return fmt.Errorf("configuration %s is %T: it is the path of a directory", dirProperty, c[dirProperty])
 		}
-		r.folder = folder
+		r.dir = dir
 	}
 	if c, ok := md.Configuration.(map[string]any); ok {
 		r.onlyRegistry = fmt.Sprint(c[multicastProperty]) == "false"
@@ -143,7 +144,7 @@ func (r *local) search(k key) (*sidecars, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), searchTime)
 	defer cancel()
 	before, known := r.cache.Load(k)
-	var byMulticast chan []Sidecar // started when the first look into the registry finds nothing
+	var byMulticast chan []Sidecar // started when the first registry lookup finds nothing
 	for {
 		found, err := r.registered(k)
 		expires := r.clock().Add(cacheTime)
@@ -181,10 +182,10 @@ func (r *local) search(k key) (*sidecars, error) {
 // registered returns the sidecars of the app in the registry: those in the namespace,
 // or else all. Outside Kubernetes a namespace does not hide an app.
 func (r *local) registered(k key) ([]Sidecar, error) {
-	if r.folder == "" {
+	if r.dir == "" {
 		return nil, nil
 	}
-	all, err := instances.Find(r.folder, k.appID)
+	all, err := instances.Find(r.dir, k.appID)
 	var same, other []Sidecar
 	for _, i := range all {
 		s := Sidecar{Address: i.Address, Secret: i.Secret}
@@ -200,8 +201,8 @@ func (r *local) registered(k key) ([]Sidecar, error) {
 	return same, err
 }
 
-// browse searches by multicast. Each search has a new resolver, because a resolver
-// keeps the addresses of ended sidecars for a minute.
+// browse searches by multicast. Each search has a new resolver, because a resolver keeps
+// the addresses of stopped sidecars for a minute.
 func (r *local) browse(ctx context.Context, appID string) []Sidecar {
 	resolver, err := Drivers.New(multicast, r.log)
 	if err != nil {

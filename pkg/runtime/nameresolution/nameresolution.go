@@ -21,8 +21,8 @@ type Resolver = contrib.Resolver
 type Sidecar struct {
 	// Address is "host:port".
 	Address string
-	// Secret is what the sidecar demands from callers (see peer.Target). It is empty
-	// if the sidecar accepts all.
+	// Secret is what the sidecar requires from callers (see peer.Target). It is empty if
+	// the sidecar accepts all.
 	Secret string
 }
 
@@ -33,7 +33,7 @@ func Resolve(ctx context.Context, r Resolver, req contrib.ResolveRequest) (Sidec
 	}
 	address, err := r.ResolveID(ctx, req)
 	if address == "" && err == nil {
-		// The mDNS driver of the component library may lose its first answer. It has
+		// The mDNS driver of the component library may lose its first response. It has
 		// then stored the address, and returns it to the next call.
 		address, err = r.ResolveID(ctx, req)
 	}
@@ -61,14 +61,15 @@ type Options struct {
 	Configuration any
 	// Instance is this sidecar. Some drivers announce it to others.
 	Instance contrib.Instance
-	// Folder is the registry that the driver "local" reads (see package instances).
+	// Folder is the directory of the registry that the driver "local" reads (see package
+	// instances).
 	Folder string
-	// Private says that only sidecars of the same user may call this one. Then the
+	// Private is true if only sidecars of the same user may call this one. Then the
 	// driver "local" does not announce it by multicast.
 	Private bool
 }
 
-// Open creates and initialises a resolver. Close it.
+// Open creates and initialises a resolver. The caller must close it.
 func Open(ctx context.Context, o Options, l *slog.Logger) (Resolver, error) {
 	spec := component.Spec{Name: o.Driver, Type: "nameresolution." + o.Driver, Version: o.Version, DryRun: dryrun.Active(ctx)}
 	r, err := Drivers.New(spec, l)
@@ -78,7 +79,7 @@ func Open(ctx context.Context, o Options, l *slog.Logger) (Resolver, error) {
 	md := contrib.Metadata{Instance: o.Instance, Configuration: o.Configuration}
 	md.Name = o.Driver
 	md.Properties = md.GetPropertiesMap()
-	md.Properties[folderProperty] = o.Folder
+	md.Properties[dirProperty] = o.Folder
 	if o.Private {
 		md.Properties[privateProperty] = "true"
 	}

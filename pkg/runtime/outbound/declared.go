@@ -8,9 +8,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
-// answer is a result that can say that the call failed, although there was no error. Its body
-// may still be on the way.
-type answer interface {
+// response is a result whose status can indicate a failure, although the call returned no
+// error. Its body may still be streaming.
+type response interface {
 	// Failure returns the status of a failed call, and 0 otherwise.
 	Failure() int
 	Close() error
@@ -22,12 +22,12 @@ func callDeclared[R any](ctx context.Context, t *Target, p *resiliency.Policies,
 	if p.Timeout > 0 {
 		target.Timeout = p.Timeout
 	}
-	if _, ok := any(*new(R)).(answer); ok && target.Timeout > 0 {
-		f = untilAnswer(target.Timeout, f)
+	if _, ok := any(*new(R)).(response); ok && target.Timeout > 0 {
+		f = untilResponse(target.Timeout, f)
 		target.Timeout = 0
 	}
 	var result R
-	var last answer // the failed answer of the last attempt
+	var last response // the failed response of the last attempt
 	var final error
 	once := func(ctx context.Context) (err error) {
 		if last != nil {
@@ -46,7 +46,7 @@ func callDeclared[R any](ctx context.Context, t *Target, p *resiliency.Policies,
 			final = err
 			return nil
 		}
-		if a, ok := any(result).(answer); ok && err == nil && a.Failure() != 0 {
+		if a, ok := any(result).(response); ok && err == nil && a.Failure() != 0 {
 			last = a
 			return resiliency.StatusError(a.Failure())
 		}
@@ -70,9 +70,9 @@ func callDeclared[R any](ctx context.Context, t *Target, p *resiliency.Policies,
 	return result, err
 }
 
-// untilAnswer limits the time until f returns. The body of the answer may take longer, so the
-// context of f ends with the one of the caller.
-func untilAnswer[R any](limit time.Duration, f func(context.Context) (R, error)) func(context.Context) (R, error) {
+// untilResponse limits the time until f returns. The body of the response may take longer, so
+// the context of f ends with the caller's context.
+func untilResponse[R any](limit time.Duration, f func(context.Context) (R, error)) func(context.Context) (R, error) {
 	return func(ctx context.Context) (R, error) {
 		timed, cancel := context.WithCancelCause(ctx)
 		timer := time.AfterFunc(limit, func() { cancel(ErrTimeout) })
@@ -80,7 +80,7 @@ func untilAnswer[R any](limit time.Duration, f func(context.Context) (R, error))
 		if timer.Stop() {
 			return result, err
 		}
-		if a, ok := any(result).(answer); ok && err == nil {
+		if a, ok := any(result).(response); ok && err == nil {
 			_ = a.Close() // it came too late
 		}
 		if ctx.Err() != nil {

@@ -18,7 +18,7 @@ func Faults(test *testapi.Mode, at testapi.Site) func(context.Context) error {
 }
 
 // Inject returns the Target.Fault for a site, which is nil outside "dapr test". Policies see the error of an app as
-// an answer with its status.
+// a response with its status.
 func Inject(hooks testhooks.Hooks, at testhooks.Site) func(context.Context) error {
 	if hooks == nil {
 		return nil
@@ -40,8 +40,8 @@ func hooksOf(rules *resiliency.Rules) testhooks.Hooks {
 	return testhooks.Or(rules.Hooks, rules.Test) //nolint:staticcheck // released programs set it
 }
 
-// behind returns a function that calls f only if fault has succeeded.
-func behind[R any](fault func(context.Context) error, f func(context.Context) (R, error)) func(context.Context) (R, error) {
+// afterFault returns a function that calls f only if fault has succeeded.
+func afterFault[R any](fault func(context.Context) error, f func(context.Context) (R, error)) func(context.Context) (R, error) {
 	return func(ctx context.Context) (R, error) {
 		if err := fault(ctx); err != nil {
 			return *new(R), err

@@ -1,6 +1,5 @@
-// Package outbound makes every call that leaves the sidecar: of a component, of
-// the app and of another sidecar. It applies the time limit and the retries of
-// the call's target and counts the call, so that no building block can forget
+// Package outbound makes every call that leaves the sidecar: to a component, to the app or to another sidecar. It
+// applies the timeout and the retries of the call's target and counts the call, so that no building block can forget
 // them.
 package outbound
 
@@ -23,41 +22,41 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
-// ErrTimeout is in the error of an attempt that took too long.
+// ErrTimeout is wrapped by the error of an attempt that timed out.
 var ErrTimeout = errors.New("no response")
 
-// Target is what the sidecar calls: a component, the app or other sidecars. The
-// zero value is called once, without a time limit. It is safe for concurrent use.
+// Target is what the sidecar calls: a component, the app or other sidecars. The zero value is called once, without a
+// timeout. It is safe for concurrent use.
 type Target struct {
 	// Timeout is how long one attempt may take. 0 means no limit.
 	Timeout time.Duration
-	// Retry says whether a failed attempt is repeated.
+	// Retry is the retry policy for failed attempts.
 	Retry resiliency.Policy
-	// IgnoresContext says that the target may go on after its context has ended. Its
-	// calls run in a goroutine of their own, so that nobody waits for them longer.
+	// IgnoresContext is true if the target may keep running after its context has ended. Its calls then run in a
+	// separate goroutine, so that the caller can stop waiting.
 	IgnoresContext bool
 	// Metrics count the attempts, except those that introspection has marked. They may be nil.
 	Metrics *telemetry.ComponentOperations
-	// Declared returns the policies that the user has declared for the target, or nil. It
-	// may be nil. A declared time-out replaces Timeout. Declared retries come before Retry.
+	// Declared returns the policies that the user has declared for the target, or nil. It may be nil. A declared
+	// timeout replaces Timeout. Declared retries come before Retry.
 	Declared func() *resiliency.Policies
-	// Final reports that an error does not mean that the target fails, such as a wrong ETag.
-	// So a declared policy does not repeat the call. It may be nil.
+	// Final reports whether an error is a normal result, such as an ETag mismatch, and not a failure of the target. A
+	// declared policy does not retry after such an error. Final may be nil.
 	Final func(error) bool
 	// Attributes describe a component in the spans of the API calls that use it.
 	Attributes []attribute.KeyValue
-	// Fault begins each attempt, within its time limit. Its error is that of the attempt. It is nil outside "dapr test".
+	// Fault runs at the start of each attempt, within its timeout. If it returns an error, the attempt fails with that
+	// error. It is nil outside "dapr test".
 	Fault func(context.Context) error
 	// Secrets are removed from the error of each attempt. They may be nil.
 	Secrets *credential.Hider
 
-	driver   bool         // its panic is an error, also without a time limit
-	identity *svid.Source // for a driver's login; may be nil
+	driver   bool         // a panic becomes an error, even without a timeout
+	identity *svid.Source // for a driver's authentication; may be nil
 	recorded recorded
 }
 
-// ToComponent returns the target for a component. obeysContext says that its
-// driver returns when its context ends.
+// ToComponent returns the target for a component. obeysContext is true if its driver returns when its context ends.
 func ToComponent(rules *resiliency.Rules, spec resource.ResolvedComponent, obeysContext bool, metrics *telemetry.ComponentOperations) *Target {
 	target := resiliency.ToComponent(spec.Category(), spec.Name)
 	var identity *svid.Source
@@ -91,13 +90,12 @@ func FromComponent(rules *resiliency.Rules, spec resource.ResolvedComponent, met
 	}
 }
 
-// Call runs one operation and returns its result. operation is the index of the
-// operation in the target's metrics. With a time limit, Call returns in time even
-// if the target ignores its context; a later result is lost.
+// Call runs one operation and returns its result. operation is the index of the operation in the target's metrics. With
+// a timeout, Call returns in time even if the target ignores its context; a later result is lost.
 func Call[R any](ctx context.Context, t *Target, operation int, f func(context.Context) (R, error)) (R, error) {
 	ctx = t.identity.Attach(ctx)
 	if t.Fault != nil {
-		f = behind(t.Fault, f)
+		f = afterFault(t.Fault, f)
 	}
 	if t.Attributes != nil {
 		tracing.Describe(ctx, "", t.Attributes...)
@@ -156,7 +154,7 @@ func limit[R any](ctx context.Context, start time.Time, t *Target, f func(contex
 		return result, err
 	}
 	var none R
-	if ctx.Err() != nil { // the target would do the work although the caller has left
+	if ctx.Err() != nil { // the target would do the work although the caller has given up
 		return none, ctx.Err()
 	}
 	type outcome struct {
@@ -172,14 +170,14 @@ func limit[R any](ctx context.Context, start time.Time, t *Target, f func(contex
 	case o := <-done:
 		return o.result, o.err
 	case <-limited.Done():
-		if ctx.Err() != nil { // the caller has left
+		if ctx.Err() != nil { // the caller has given up
 			return none, ctx.Err()
 		}
 		return none, fmt.Errorf("%w within %s", ErrTimeout, t.Timeout)
 	}
 }
 
-// recovered makes a panic of a driver an error.
+// recovered calls f, and converts a driver's panic into an error.
 func recovered[R any](ctx context.Context, f func(context.Context) (R, error)) (result R, err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -24,7 +24,8 @@ func recordedAs(rules *resiliency.Rules, kind symptom.Kind, name string) recorde
 	return recorded{rules.Symptoms, symptom.Subject{Kind: kind, Name: name}}
 }
 
-// record notes the result of an attempt. Each operation is an item, so that reads do not hide failing writes.
+// record notes the result of an attempt. Each operation is recorded separately, so that reads do not hide
+// failing writes.
 func (t *Target) record(ctx context.Context, operation int, err error) {
 	r := &t.recorded
 	nothingToRecord := err == nil && !r.in.Failing()

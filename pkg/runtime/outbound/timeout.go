@@ -10,7 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/schedule"
 )
 
-// componentTimeout is how long a component has for one operation, unless it sets a time-out.
+// componentTimeout is how long a component has for one operation, unless it sets a timeout.
 const componentTimeout = 5 * time.Second
 
 var (
@@ -23,7 +23,7 @@ var (
 // timeoutOf returns how long one operation of the component may take. 0 means no limit.
 func timeoutOf(spec resource.ResolvedComponent) time.Duration {
 	if category := spec.Category(); category == "bindings" || category == "conversation" {
-		return 0 // a report or a model's answer can take any time
+		return 0 // a report or a model's response can take any time
 	}
 	for _, name := range callTimeouts {
 		if own := durationOf(spec, name); own > 0 {

@@ -19,13 +19,14 @@ import (
 // Actor names an actor.
 type Actor = wire.Actor
 
-// ActorHandler answers the calls of actors that other sidecars pass on. The server calls it from many
-// goroutines, and cancels ctx when the caller leaves. The caller receives the gRPC status of an error. Dapr's
-// sidecars repeat a call after the code Unavailable, so it must mean that the actor has not run.
+// ActorHandler handles the actor calls that other sidecars forward. The server calls it from many goroutines,
+// and cancels ctx when the caller disconnects. The caller receives the gRPC status of an error. Dapr's sidecars
+// retry a call after the code Unavailable, so it must mean that the actor has not run.
 type ActorHandler interface {
 	// ServeActor calls a method, which req.Path names. The response has no Body.
 	ServeActor(ctx context.Context, actor Actor, req *app.Request) (*app.Response, error)
-	// ServeReminder delivers a reminder or a timer. callback is that of a timer; Dapr's sidecars do not send it.
+	// ServeReminder delivers a reminder or a timer. callback names a timer's callback; Dapr's sidecars do not
+	// send it.
 	ServeReminder(ctx context.Context, r *internalsv1.Reminder, callback string) error
 }
 
@@ -65,8 +66,8 @@ func (c *Client) CallActor(ctx context.Context, t Target, actor Actor, req *app.
 	return wire.ParseResponse(in.received)
 }
 
-// CallReminder delivers a reminder or a timer to the sidecar that hosts its actor. callback is that of a timer.
-// Errors are those of Invoke.
+// CallReminder delivers a reminder or a timer to the sidecar that hosts its actor. callback names a timer's
+// callback. Errors are those of Invoke.
 func (c *Client) CallReminder(ctx context.Context, t Target, r *internalsv1.Reminder, callback string) error {
 	conn, err := c.pool.get(t)
 	if err != nil {

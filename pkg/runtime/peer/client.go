@@ -108,8 +108,8 @@ func (c *Client) Close() error {
 // connection.
 func (c *Client) Forget(t Target) { c.pool.drop(t) }
 
-// Avoid gives the replica that has refused a call no calls for some seconds, and reports whether the name of the
-// target has another one. refusal is an error of Invoke, or from SentBy.
+// Avoid excludes the replica that has refused a call for some seconds, and reports whether the name of the target
+// has another one. refusal is an error of Invoke, or from SentBy.
 func (c *Client) Avoid(ctx context.Context, t Target, refusal error) (other bool) {
 	address, known := replicas.Sender(refusal)
 	if !known {
@@ -123,7 +123,7 @@ func (c *Client) Avoid(ctx context.Context, t Target, refusal error) (other bool
 	return conn.replicas.Avoid(ctx, address)
 }
 
-// SentBy adds to the error with which a stream has ended which replica has sent it.
+// SentBy annotates the error that ended a stream with the address of the replica that sent it.
 func SentBy(stream grpc.ClientStream, err error) error {
 	if p, ok := grpcpeer.FromContext(stream.Context()); ok && status.Code(err) == codes.Unavailable {
 		return replicas.From(p.Addr.String(), err)

@@ -54,7 +54,7 @@ func (r *Raw) Clone() Raw {
 	return Raw{slices.Clone(r.buffers)}
 }
 
-// Free gives up a reference to the message that is not sent.
+// Free releases a reference to the message that is not sent.
 func (r *Raw) Free() {
 	r.buffers.Free()
 	r.buffers = nil

@@ -19,10 +19,10 @@ type DirectOptions struct {
 	Log *slog.Logger
 }
 
-// DirectServer answers the calls on direct connections. See direct.Server.
+// DirectServer serves the calls on direct connections. See direct.Server.
 type DirectServer struct{ server *direct.Server }
 
-// NewDirectServer returns a server. End it with Shutdown.
+// NewDirectServer returns a server. Stop it with Shutdown.
 func NewDirectServer(h Handler, o DirectOptions) *DirectServer {
 	server := direct.NewServer(h.ServeInvoke, direct.Options(o))
 	if actors, ok := h.(ActorHandler); ok {
@@ -36,5 +36,6 @@ func (s *DirectServer) Credentials(secure credentials.TransportCredentials) cred
 	return s.server.Credentials(secure)
 }
 
-// Shutdown waits up to grace for running calls and cuts off the rest, which is an error.
+// Shutdown waits up to grace for running calls and aborts the rest, in which case it returns an
+// error.
 func (s *DirectServer) Shutdown(grace time.Duration) error { return s.server.Shutdown(grace) }

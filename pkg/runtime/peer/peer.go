@@ -8,9 +8,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
 
-// Handler answers the calls of other sidecars. The server calls ServeInvoke from
-// many goroutines and closes the response. The caller receives the gRPC status of
-// an error.
+// Handler handles the calls from other sidecars. The server calls ServeInvoke from many
+// goroutines and closes the response. The caller receives the gRPC status of an error.
 type Handler interface {
 	ServeInvoke(ctx context.Context, req *app.Request) (*app.Response, error)
 }
@@ -22,6 +21,6 @@ type Target struct {
 	// AppID and Namespace are those of the app. With mTLS the certificate of the
 	// sidecar must name them.
 	AppID, Namespace string
-	// Secret is sent with each call, if the sidecar demands one (see RequireSecret).
+	// Secret is sent with each call, if the sidecar requires one (see RequireSecret).
 	Secret string
 }

@@ -21,12 +21,13 @@ func (s secret) GetRequestMetadata(context.Context, ...string) (map[string]strin
 	return map[string]string{secretKey: string(s)}, nil
 }
 
-// RequireTransportSecurity returns false: sidecars with a secret run on one machine.
+// RequireTransportSecurity returns false: sidecars with a secret are self-hosted and
+// share a host.
 func (secret) RequireTransportSecurity() bool { return false }
 
-// RequireSecret returns options for a server that refuses calls without the secret.
-// The code is Unauthenticated, after which callers search for the sidecar again: it
-// may have restarted with another secret.
+// RequireSecret returns options for a server that refuses calls without the secret. The
+// code is Unauthenticated, after which callers resolve the sidecar again: it may have
+// restarted with another secret.
 func RequireSecret(want string) []grpc.ServerOption {
 	check := func(ctx context.Context) (context.Context, error) {
 		md, _ := metadata.FromIncomingContext(ctx)

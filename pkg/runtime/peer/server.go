@@ -27,9 +27,9 @@ func ServerOptions() []grpc.ServerOption {
 	}
 }
 
-// Register adds the service to s, which must have the ServerOptions. maxBody is the
-// size limit of response bodies that are sent in one message, in bytes. direct says that
-// the port accepts direct connections (see DirectServer). Methods for actors answer
+// Register adds the service to s, which must have the ServerOptions. maxBody is the size
+// limit of response bodies that are sent in one message, in bytes. direct is true if the
+// port accepts direct connections (see DirectServer). Methods for actors return
 // Unimplemented, unless h is from WithActors.
 func Register(s grpc.ServiceRegistrar, h Handler, maxBody int, direct bool) {
 	// Three methods use the message types of this package, not the generated ones.

@@ -28,8 +28,8 @@ type Upgrader interface {
 // is the handshake. After the status 101 the payloads are the bytes of the tunnel, and an empty one ends
 // its direction.
 //
-// It is not a part of CallLocalStream, because a sidecar without upgrades would wait there for the
-// end of the request. Sidecars pass on no calls of apps whose name begins with "dapr.proto.".
+// It is not a part of CallLocalStream, because a sidecar without upgrades would wait there for the end of
+// the request. Sidecars do not forward an app's call if its method name begins with "dapr.proto.".
 const upgradeService = "dapr.proto.hyperdapr.v1.Upgrade"
 
 // upgradeHeader has the value of Upgrade in both messages of the handshake. Package wire drops that header

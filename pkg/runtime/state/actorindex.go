@@ -23,7 +23,8 @@ func (b *Block) InstanceIndex(ctx context.Context, actorType string) (instancein
 	if !ok {
 		return nil, nil
 	}
-	// Each commit asks, and the answer is in memory after the first. So this does not count as a call of the store.
+	// Every commit requests the index, which is cached after the first time. So this does not count as a call to the
+	// store.
 	ctx, cancel := context.WithTimeout(ctx, openIndexTimeout)
 	defer cancel()
 	index, err := driver.InstanceIndex(ctx, b.appID+separator+actorType+separator)

@@ -15,7 +15,7 @@ import (
 // Scanner is a driver that reads many keys with their values faster than by KeysLike and BulkGet.
 type Scanner interface {
 	// Scan calls visit for each key that begins with prefix and ends with suffix, with the part between them. The
-	// order is any, and a key may come twice. visit must not block, nor keep the value.
+	// order is unspecified, and a key may be visited twice. visit must not block, nor keep the value.
 	Scan(ctx context.Context, prefix, suffix string, visit func(middle string, value []byte)) error
 }
 
@@ -25,7 +25,7 @@ type Indexer interface {
 	Index(ctx context.Context, prefix, suffix string) error
 }
 
-// IndexKeeper is an Indexer whose database does not see by itself which writes concern the index.
+// IndexKeeper is an Indexer whose database cannot detect by itself which writes affect the index.
 type IndexKeeper interface {
 	// Indexed returns the metadata that an operation of a transaction needs if it creates or deletes a key for Scan.
 	// It is nil if there is no index.
@@ -34,13 +34,13 @@ type IndexKeeper interface {
 	Outdate(ctx context.Context, prefix, suffix string) error
 }
 
-// PrefixLister is a driver whose KeysLike knows "%" only at the end of a pattern.
+// PrefixLister is a driver whose KeysLike supports "%" only at the end of a pattern.
 type PrefixLister interface{ ListsByPrefix() }
 
 // actorParallelism is how many keys of actors are read at the same time, in stores without bulk reads.
 const actorParallelism = 32
 
-// scanPage is how many keys ScanActors lists at a time, if the driver is no Scanner.
+// scanPage is how many keys ScanActors lists at a time, if the driver is not a Scanner.
 const scanPage = 1000
 
 // GetActorKeys reads different keys of an actor with strong consistency, and returns their items in the same order.
@@ -84,7 +84,7 @@ func (s *store) getAll(ctx context.Context, requests []contrib.GetRequest) ([]It
 				return nil, fmt.Errorf("key %s: %s", r.Key, r.Error)
 			}
 		}
-		return responses, ctx.Err() // some drivers give the keys that they had no time for as missing
+		return responses, ctx.Err() // some drivers report the keys that timed out as missing
 	}
 	responses, err := s.readAll(ctx, allOrNone, requests, actorParallelism, math.MaxInt)
 	if err != nil {
@@ -96,7 +96,7 @@ func (s *store) getAll(ctx context.Context, requests []contrib.GetRequest) ([]It
 	}
 	items := make([]Item, len(requests))
 	for _, r := range responses {
-		if i, asked := position[r.Key]; asked {
+		if i, requested := position[r.Key]; requested {
 			items[i] = Item{Data: r.Data, ETag: deref(r.ETag)}
 		}
 	}
@@ -105,7 +105,7 @@ func (s *store) getAll(ctx context.Context, requests []contrib.GetRequest) ([]It
 
 // ActorsPage has actors in the store's own order.
 type ActorsPage struct {
-	// Items have the ID of an actor as their Key, and the value of the key that was asked for.
+	// Items have the ID of an actor as their Key, and the value of the key that was requested.
 	Items []Item
 	// Token is for the next page. It is empty on the last page. A page without items can have one.
 	Token string
@@ -138,14 +138,14 @@ func (b *Block) ListActors(ctx context.Context, actorType, key string, limit int
 		return ActorsPage{}, errKeys(s.name, err)
 	}
 	var (
-		ids      []string
-		requests []contrib.GetRequest
-		asked    = make(map[string]bool)
+		ids       []string
+		requests  []contrib.GetRequest
+		requested = make(map[string]bool)
 	)
 	for _, stored := range response.Keys {
 		rest, starts := strings.CutPrefix(stored, prefix) // some databases ignore the case of letters
-		if id, ends := strings.CutSuffix(rest, suffix); starts && ends && !asked[id] {
-			ids, asked[id] = append(ids, id), true
+		if id, ends := strings.CutSuffix(rest, suffix); starts && ends && !requested[id] {
+			ids, requested[id] = append(ids, id), true
 			requests = append(requests, contrib.GetRequest{
 				Key: stored, Metadata: map[string]string{"partitionKey": prefix + id}, Options: contrib.GetStateOption{Consistency: contrib.Strong},
 			})
@@ -195,8 +195,9 @@ func (b *Block) ReindexActors(ctx context.Context, actorType, key string) error 
 	return nil
 }
 
-// ScanActors calls visit for each actor of a type that has a value for the key, one call at a time. The order is any,
-// and an actor may come twice. visit must not block, nor keep the value. It fails if the store cannot list keys.
+// ScanActors calls visit for each actor of a type that has a value for the key, one call at a time. The order is
+// unspecified, and an actor may be visited twice. visit must not block, nor keep the value. It fails if the store
+// cannot list keys.
 func (b *Block) ScanActors(ctx context.Context, actorType, key string, visit func(id string, value []byte)) error {
 	open, err := b.openForActors()
 	if err != nil {
@@ -227,7 +228,7 @@ func (b *Block) ScanActors(ctx context.Context, actorType, key string, visit fun
 }
 
 func (s *store) scan(ctx context.Context, scanner Scanner, prefix, suffix string, visit func(string, []byte)) error {
-	// An attempt that took too long can still run during the next one, and after the last.
+	// An attempt that timed out can still run during the next one, and after the last.
 	var (
 		mu    sync.Mutex
 		ended bool

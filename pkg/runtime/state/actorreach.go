@@ -8,20 +8,20 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 )
 
-// actorCalls follows the results of the reads and transactions of actors and workflows.
+// actorCalls tracks the results of the reads and transactions of actors and workflows.
 type actorCalls struct {
-	answered  atomic.Uint64
+	responses atomic.Uint64
 	onTrouble atomic.Pointer[func()]
 }
 
 // note records the result of a call.
 func (c *actorCalls) note(err error) {
 	if err == nil {
-		c.answered.Add(1)
+		c.responses.Add(1)
 		return
 	}
 	if _, conflict := errors.AsType[*contrib.ETagError](err); conflict {
-		c.answered.Add(1)
+		c.responses.Add(1)
 		return
 	}
 	if f := c.onTrouble.Load(); f != nil {
@@ -33,9 +33,9 @@ func (c *actorCalls) note(err error) {
 // must not block.
 func (b *Block) OnActorStoreTrouble(f func()) { b.actorCalls.onTrouble.Store(&f) }
 
-// ReachActorStore reads one small key from the store of actors. It returns nil if that or any call of an actor is
-// answered meanwhile, because a store that is only busy must not count as lost. It also returns nil if no store is
-// declared. It returns as soon as ctx ends.
+// ReachActorStore reads one small key from the store of actors. It returns nil if the store responds to that read
+// or, meanwhile, to any call of an actor, because a store that is only busy must not count as unreachable. It also
+// returns nil if no store is declared. It returns as soon as ctx ends.
 func (b *Block) ReachActorStore(ctx context.Context) error {
 	open, err := b.openForActors()
 	if errors.Is(err, ErrNoActorStore) {
@@ -46,15 +46,15 @@ func (b *Block) ReachActorStore(ctx context.Context) error {
 	}
 	defer open.Release()
 	s, partition := b.ofActor(open.Component, identityType, identityActor)
-	// The probe is no call of the app, so it neither obeys nor affects its policies, injected faults and metrics.
+	// The probe is not a call from the app, so it bypasses the store's policies, injected faults and metrics.
 	target := *s.target
 	target.Declared, target.Fault, target.Metrics = nil, nil, nil
 	target.Timeout, target.IgnoresContext = 0, true
 	s.target = &target
 
-	before := b.actorCalls.answered.Load()
+	before := b.actorCalls.responses.Load()
 	_, err = s.get(ctx, GetRequest{Key: identityKey, Consistency: contrib.Strong, Metadata: partition})
-	if b.actorCalls.answered.Load() == before {
+	if b.actorCalls.responses.Load() == before {
 		return err
 	}
 	return nil

@@ -22,7 +22,7 @@ import (
 // ErrNoActorStore is wrapped by the error of an operation on the state of an actor, if no store can keep it.
 var ErrNoActorStore = errors.New("there is no state store for actors")
 
-// UniqueETagger is a driver that never gives a key an ETag again that it has had, even after a delete.
+// UniqueETagger is a driver that never reuses an ETag for a key, even after a delete.
 type UniqueETagger interface {
 	// UniqueETags returns the metadata that a first-write needs for that, or nil. Each call may return other values.
 	// Other conditional writes may have it too, and an ETagPredictor may need that.
@@ -31,8 +31,8 @@ type UniqueETagger interface {
 
 // SlotFinder is a driver whose transactions may be limited to the keys of one slot.
 type SlotFinder interface {
-	// SlotSuffix returns what puts a key into the slot of another one when it is appended. That is "" if nothing is
-	// needed, or nothing would do.
+	// SlotSuffix returns the suffix that puts key into the same slot as other. It returns "" if no suffix is needed,
+	// or if none would work.
 	SlotSuffix(key, other string) string
 }
 
@@ -59,9 +59,9 @@ type ActorStore struct {
 	Unique UniqueETagger
 	// Index is nil if writes need not care about the index of ScanActors.
 	Index IndexKeeper
-	// Expires says that the component has a ttlInSeconds for the values that have none of their own.
+	// Expires is true if the component has a ttlInSeconds for the values that have none of their own.
 	Expires bool
-	// Scannable says that ScanActors works.
+	// Scannable is true if the store supports ScanActors.
 	Scannable bool
 
 	appID string
@@ -70,12 +70,13 @@ type ActorStore struct {
 	rule  keyrule.Checker // may be nil
 }
 
-// NextETag is that of ETagPredictor.
+// NextETag predicts the ETag that a conditional write with this etag and metadata gives to its key. It returns "" if
+// the driver cannot predict it.
 func (s ActorStore) NextETag(etag string, metadata map[string]string) string {
 	if s.etags == nil {
 		return ""
 	}
-	// The next ETag of a marked row comes from TransactActorKeys, but callers also ask whether it can be predicted.
+	// The next ETag of a marked row comes from TransactActorKeys, but callers also check whether it can be predicted.
 	return s.etags.NextETag(strings.TrimPrefix(etag, markedETag), metadata)
 }
 
@@ -95,7 +96,8 @@ func (s ActorStore) CheckKey(actorType, id, key string) error {
 	return nil
 }
 
-// SlotSuffix is that of SlotFinder for two keys of an actor.
+// SlotSuffix returns the suffix that puts an actor's key into the same slot as its key other. It returns "" if no
+// suffix is needed, or if none would work.
 func (s ActorStore) SlotSuffix(actorType, id, key, other string) string {
 	if s.slots == nil {
 		return ""

@@ -21,15 +21,16 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/envelope"
 )
 
-// This file encrypts the rows of actors and workflows. All callers see clear values, so a row that one of them copies
-// to another key is sealed again under its new name.
+// This file encrypts the rows of actors and workflows. All callers see plaintext values, so a row that one of them
+// copies to another key is sealed again under its new name.
 
 // encryptActors is the metadata name of the setting.
 const encryptActors = "encryptActorState"
 
-// Older sidecars would take sealed rows for damage, and fail their workflow instance. So the row "metadata" of such an
-// instance ends with sealMark, which they read as a newer format: protobuf field 1000, with the version 2. The mark must
-// outlast the setting. Each write of that row is conditional, so its ETag carries the mark from one write to the next.
+// Older sidecars would treat sealed rows as corrupt, and fail their workflow instance. So the row "metadata" of such an
+// instance ends with sealMark, which they read as a newer format: protobuf field 1000, with the version 2. The mark
+// must outlast the setting. Each write of that row is conditional, so its ETag carries the mark from one write to the
+// next.
 const (
 	instanceRow = "metadata"
 	sealMark    = "\xc2\x3e\x05\x08\x02\xa0\x06\x01"
@@ -45,7 +46,8 @@ type sealer struct {
 	// keys is empty if the store has none. The first one seals, if on is set.
 	keys []envelope.Key
 	on   bool
-	// forgotten says that the store has a key and the rows of actors, but its component does not mention the setting.
+	// forgotten is true if the store has an encryption key and holds actor state, but its component does not mention
+	// the setting.
 	forgotten bool
 
 	mu         sync.Mutex
@@ -167,7 +169,7 @@ func (s *sealer) noteUnreadable(why string) {
 	s.unreadable.Error = why
 }
 
-// unreadableRows returns a symptom if a row could not be opened lately. A reload of the store ends it.
+// unreadableRows returns a symptom if a row could not be opened recently. A reload of the store clears the symptom.
 func (b *Block) unreadableRows(context.Context) []symptom.Symptom {
 	open, err := b.openForActors()
 	if err != nil {

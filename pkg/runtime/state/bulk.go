@@ -68,8 +68,8 @@ func sizeOf[R write](r *R) int {
 	return size
 }
 
-// writeAll writes the requests in batches, and those of one key in their order. It goes on after an error, unless the
-// store does not answer. It returns the requests that have failed.
+// writeAll writes the requests in batches, and those of one key in their order. It continues after an error, unless the
+// store does not respond. It returns the requests that have failed.
 func writeAll[R write](ctx context.Context, s *store, operation int, requests []R, send func(context.Context, []R) error) ([]R, error) {
 	if len(requests) == 1 {
 		return requests, doWrite(ctx, s.target, operation, func(ctx context.Context) error { return send(ctx, requests) })
@@ -128,7 +128,7 @@ func (e bulkError) Error() string {
 // writePart writes one batch. After an error, it returns the requests that failed. Declared retries repeat only these,
 // because the etags of the others have changed.
 func writePart[R write](ctx context.Context, t *outbound.Target, operation int, requests []R, send func(context.Context, []R) error) ([]R, error) {
-	var rest atomic.Pointer[[]R] // atomic, because an attempt that took too long can still run during the next one
+	var rest atomic.Pointer[[]R] // atomic, because an attempt that timed out can still run during the next one
 	rest.Store(&requests)
 	err := doWrite(ctx, t, operation, func(ctx context.Context) error {
 		tried := *rest.Load()

@@ -125,7 +125,7 @@ func (c *cipher) encrypt(value []byte) []byte {
 	return append(stored, key.name...)
 }
 
-// decrypt also returns the key that fits.
+// decrypt returns the plaintext and the key that decrypted it.
 func (c *cipher) decrypt(stored []byte) ([]byte, encryptionKey, error) {
 	encoded, _, found := bytes.Cut(stored, []byte(separator))
 	if !found {

@@ -191,7 +191,8 @@ func errQuery(store string, err error) *apierror.Error {
 		"state store %s query failed: %w", store, err))
 }
 
-// ErrCannotList is wrapped by the error of a list in a store whose driver has none.
+// ErrCannotList is wrapped by the error of a list operation if the store's driver cannot
+// list keys.
 var ErrCannotList = errors.New("cannot list its keys")
 
 func errNoKeys(store string) *apierror.Error {

@@ -72,12 +72,12 @@ func (b *Block) SaveItems(ctx context.Context, store string, items []*commonv1.S
 
 // QueryStateAlpha1 implements the Dapr service.
 func (r rpc) QueryStateAlpha1(ctx context.Context, in *runtimev1.QueryStateRequest) (*runtimev1.QueryStateResponse, error) {
-	answer, err := r.block.Query(ctx, in.GetStoreName(), []byte(in.GetQuery()), in.GetMetadata())
+	page, err := r.block.Query(ctx, in.GetStoreName(), []byte(in.GetQuery()), in.GetMetadata())
 	if err != nil {
 		return nil, err
 	}
-	out := &runtimev1.QueryStateResponse{Results: make([]*runtimev1.QueryStateItem, len(answer.Items)), Token: answer.Token, Metadata: answer.Metadata}
-	for i, item := range answer.Items {
+	out := &runtimev1.QueryStateResponse{Results: make([]*runtimev1.QueryStateItem, len(page.Items)), Token: page.Token, Metadata: page.Metadata}
+	for i, item := range page.Items {
 		out.Results[i] = &runtimev1.QueryStateItem{Key: item.Key, Data: item.Data, Etag: item.ETag, Error: item.Err}
 	}
 	return out, nil

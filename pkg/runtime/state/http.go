@@ -236,7 +236,8 @@ func (b *Block) saveBytes(w http.ResponseWriter, r *http.Request, store string) 
 	return httpapi.Empty(w)
 }
 
-// conditionOf returns the options of a write whose body has none.
+// conditionOf reads the options of a write from the request, for writes that have no options in their
+// body.
 func conditionOf(r *http.Request) Condition {
 	return Condition{
 		ETag:        r.Header.Get("If-Match"),
@@ -350,14 +351,14 @@ func (b *Block) query(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	answer, err := b.Query(r.Context(), httpapi.Param(r, "store"), query, httpapi.Metadata(r))
+	page, err := b.Query(r.Context(), httpapi.Param(r, "store"), query, httpapi.Metadata(r))
 	if err != nil {
 		return err
 	}
-	if len(answer.Items) == 0 && !answer.hidden {
+	if len(page.Items) == 0 && !page.hidden {
 		return httpapi.Empty(w)
 	}
-	results, err := itemBodies(answer.Items)
+	results, err := itemBodies(page.Items)
 	if err != nil {
 		return err
 	}
@@ -365,7 +366,7 @@ func (b *Block) query(w http.ResponseWriter, r *http.Request) error {
 		Results  []itemBody        `json:"results"`
 		Token    string            `json:"token,omitempty"`
 		Metadata map[string]string `json:"metadata,omitempty"`
-	}{results, answer.Token, answer.Metadata})
+	}{results, page.Token, page.Metadata})
 }
 
 const (

@@ -18,9 +18,9 @@ const (
 	identityLength                           = 8
 )
 
-// ActorStoreID returns letters and digits that tell the app's store for actors from its other ones, wherever the
-// database is and however the component reaches it. The first call writes them into the store. All stores in
-// memory have the same id. An error that a repetition cannot change has the gRPC code DataLoss.
+// ActorStoreID returns an alphanumeric ID that distinguishes the app's actor store from its other ones, wherever
+// the database is and however the component reaches it. The first call writes the ID into the store. All
+// in-memory stores have the same ID. An error that a retry cannot fix has the gRPC code DataLoss.
 func (b *Block) ActorStoreID(ctx context.Context) (string, error) {
 	open, err := b.openForActors()
 	if err != nil {

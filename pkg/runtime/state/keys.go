@@ -10,13 +10,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
-// KeysRequest asks for a page of keys.
+// KeysRequest is a request for a page of keys.
 type KeysRequest struct {
-	// Prefix is how the keys begin. Empty means all keys of the app.
+	// Prefix selects the keys that begin with it. Empty means all keys of the app.
 	Prefix string
 	// Limit is about how many keys a page has. It must be more than 0.
 	Limit int
-	// Token is that of the page before. It is empty for the first page.
+	// Token is the token of the previous page. It is empty for the first page.
 	Token string
 }
 
@@ -48,7 +48,7 @@ func (s *store) keys(ctx context.Context, r KeysRequest) (KeysPage, error) {
 		return KeysPage{}, errNoKeys(s.name)
 	}
 	size, start := uint32(r.Limit), s.prefix+r.Prefix
-	// A prefix may end as no key can, such as with a space.
+	// A valid prefix may end with a character that cannot end a key, such as a space.
 	if err := s.checkKey(start); err != nil && s.checkKey(start+"a") != nil {
 		return KeysPage{}, err
 	}

@@ -21,7 +21,7 @@ const (
 	// censusWait is how long a request waits for the rows to be read, and censusPage how many are read at a time.
 	censusWait = 10 * time.Second
 	censusPage = 250
-	// keepCensus is how long the result waits for a request, if the one that has asked for it has returned.
+	// keepCensus is how long a result is kept for a later request, if the request that started the census has returned.
 	keepCensus = time.Hour
 )
 
@@ -35,7 +35,7 @@ type census struct {
 	count keyusage.Count
 }
 
-// serveKeyUsage answers a request for keyusage.Path.
+// serveKeyUsage handles a request for keyusage.Path.
 func (b *Block) serveKeyUsage(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), censusWait)
 	defer cancel()
@@ -152,7 +152,7 @@ func (b *Block) actorRow(stored string) (actorType, key string, ok bool) {
 	return parts[1], parts[3], true
 }
 
-// countRow needs the lock of the census.
+// countRow adds a row to the census. The caller holds the lock of the census.
 func (b *Block) countRow(s *store, c *census, name string, stored []byte) {
 	c.count.Rows++
 	actorType, key, ofActor := b.actorRow(name)

@@ -9,7 +9,7 @@ import (
 )
 
 // Lists and queries leave out the keys of outboxes. An app can have keys of the same form, because the ID of an
-// event has it too. So the value decides.
+// event has it too. So a marker is recognized by its value.
 
 func looksLikeMarker(key string) bool {
 	id, ok := strings.CutPrefix(key, markerPrefix)

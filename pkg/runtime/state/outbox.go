@@ -55,8 +55,8 @@ type Broker interface {
 }
 
 const (
-	// outboxLimit is how long a transaction may take, together with the message before it. Both
-	// have time limits, which are shorter by default.
+	// outboxLimit is how long a transaction may take, together with the message before it. Both have timeouts, which
+	// are shorter by default.
 	outboxLimit = 15 * time.Second
 	// refusedTTL is how long the marker of a refused transaction stays, in seconds. No database
 	// executes the transaction after that.
@@ -76,7 +76,7 @@ type outbox struct {
 	named         bool      // the user has chosen its name
 
 	database atomic.Pointer[database] // nil until its ID is known
-	newID    chan struct{}            // tells Work that the ID has changed
+	newID    chan struct{}            // signals to Work that the ID has changed
 	ownFails atomic.Bool              // the broker takes messages for the shared topic only
 }
 
@@ -175,7 +175,7 @@ func (b *Block) transactAndPublish(ctx context.Context, s *store, operations []O
 	}
 	create := Operation{Type: string(contrib.OperationUpsert), SaveRequest: createMarker(&a, saved)}
 	if err := s.transact(ctx, append(operations, create), metadata); err != nil {
-		// The events need not wait for outboxLimit. If this fails, they do.
+		// Refusing the transaction now saves its events from waiting for outboxLimit. If this write fails, they wait.
 		_ = s.save(context.WithoutCancel(ctx), []SaveRequest{createMarker(&a, refused)})
 		return err
 	}
@@ -309,7 +309,7 @@ func (b *Block) result(ctx context.Context, a *announcement) (string, error) {
 	if sent := a.Time.Add(outboxLimit); sent.Before(limit) {
 		limit = sent
 	}
-	pauses := backoff.Doubling{First: 5 * time.Millisecond, Longest: 500 * time.Millisecond}
+	delays := backoff.Doubling{First: 5 * time.Millisecond, Longest: 500 * time.Millisecond}
 	for {
 		item, err := b.Get(ctx, a.Store, GetRequest{Key: a.marker(), Consistency: contrib.Strong, Metadata: a.partition()})
 		if err != nil || len(item.Data) > 0 {
@@ -332,7 +332,7 @@ func (b *Block) result(ctx context.Context, a *announcement) (string, error) {
 			// The transaction may have created the marker since.
 			b.log.Debug("cannot refuse a transaction; trying again", "component", a.Store, "id", a.ID, "error", err)
 		}
-		if err := pauses.Wait(ctx); err != nil {
+		if err := delays.Wait(ctx); err != nil {
 			return "", err
 		}
 	}

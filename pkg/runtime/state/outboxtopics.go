@@ -27,7 +27,7 @@ const (
 	databaseKey = markerPrefix + "00000000-0000-0000-0000-000000000000"
 	// databaseValue is before the ID in the value of databaseKey, a string in JSON.
 	databaseValue = "database v1 "
-	// rereadAfter is how long a sidecar trusts the ID that it has read.
+	// rereadAfter is how long a sidecar caches the ID that it has read.
 	rereadAfter = time.Second
 	// foreignLimit is how long a message for another database goes back to the broker. That database may not exist any more.
 	foreignLimit = time.Hour
@@ -71,7 +71,7 @@ func (s *store) databaseID(ctx context.Context) (string, error) {
 	if old := s.outbox.database.Swap(&database{id, time.Now()}); old == nil || old.id != id {
 		select {
 		case s.outbox.newID <- struct{}{}:
-		default: // Work will look already
+		default: // Work has a signal pending already
 		}
 	}
 	return id, nil
@@ -103,7 +103,7 @@ func (b *Block) announce(ctx context.Context, s *store, a *announcement) (err er
 	if ownErr == nil || errors.Is(ctx.Err(), context.Canceled) {
 		return ownErr
 	}
-	// If the caller's time is up, only the next transaction can use the other topic.
+	// If the caller's deadline has passed, only the next transaction can use the other topic.
 	if err = send(o.shared); err != nil && ctx.Err() == nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 // Answer is the result of a query.
 type Answer struct {
 	Items []Item
-	// Token is for the query of the next page, which can be empty. No page follows one without a token.
+	// Token requests the next page, which can be empty. A page without a token is the last one.
 	Token    string
 	Metadata map[string]string
 
@@ -66,50 +66,50 @@ func (b *Block) checkFields(query []byte) error {
 	return err
 }
 
-// find asks again for as many results as it has left out, so that only the last page is short.
-func (s *store) find(ctx context.Context, finder jsonquery.Finder, text []byte, metadata map[string]string) (answer Answer, _ error) {
+// find queries again for as many results as it has filtered out, so that only the last page is short.
+func (s *store) find(ctx context.Context, finder jsonquery.Finder, text []byte, metadata map[string]string) (page Answer, _ error) {
 	q, err := jsonquery.Parse(text, s.prefix)
 	if err != nil {
 		return Answer{}, errMalformedQuery(err)
 	}
 	q.Metadata = metadata
-	for limit := q.Limit; ; q.Limit = limit - len(answer.Items) {
-		asked := *q // a call that took too long can still read it
+	for limit := q.Limit; ; q.Limit = limit - len(page.Items) {
+		request := *q // a call that timed out can still read it
 		results, err := outbound.Call(ctx, s.target, opQuery, func(ctx context.Context) ([]jsonquery.Result, error) {
-			return finder.Find(ctx, &asked)
+			return finder.Find(ctx, &request)
 		})
 		if err != nil {
 			return Answer{}, errQuery(s.name, err)
 		}
 		for _, r := range results {
-			answer.Items = s.appendOwn(answer.Items, r.QueryItem)
+			page.Items = s.appendOwn(page.Items, r.QueryItem)
 			q.After = new(r.Position())
 		}
 		q.Skip = 0
 		if limit == 0 {
-			return answer, nil
+			return page, nil
 		}
-		if len(results) < q.Limit || len(answer.Items) >= limit {
+		if len(results) < q.Limit || len(page.Items) >= limit {
 			break
 		}
 	}
-	// The last page with items has a token too, as in Dapr: some clients go on until a page is empty.
-	if len(answer.Items) > 0 {
-		if answer.Token, err = q.Token(q.After); err != nil {
+	// The last page with items has a token too, as in Dapr: some clients continue until a page is empty.
+	if len(page.Items) > 0 {
+		if page.Token, err = q.Token(q.After); err != nil {
 			return Answer{}, errQuery(s.name, err)
 		}
 	}
-	return answer, nil
+	return page, nil
 }
 
-// queryAllApps is for a driver that knows nothing of prefixes. Its pages lose the values of others. It skips pages that
-// have nothing else, because some clients stop at an empty one.
+// queryAllApps is for a driver that cannot filter by key prefix. It removes the values of other apps from each page. It
+// skips pages that have nothing else, because some clients stop at an empty one.
 func (s *store) queryAllApps(ctx context.Context, text []byte, metadata map[string]string) (Answer, error) {
 	query, err := jsonquery.ParseLibrary(text)
 	if err != nil {
 		return Answer{}, errMalformedQuery(err)
 	}
-	var answer Answer
+	var page Answer
 	for range maxSkippedPages {
 		request := contrib.QueryRequest{Query: query, Metadata: metadata}
 		response, err := outbound.Call(ctx, s.target, opQuery, func(ctx context.Context) (*contrib.QueryResponse, error) {
@@ -121,18 +121,18 @@ func (s *store) queryAllApps(ctx context.Context, text []byte, metadata map[stri
 		if response == nil {
 			return Answer{}, nil
 		}
-		answer = Answer{Token: response.Token, Metadata: response.Metadata}
+		page = Answer{Token: response.Token, Metadata: response.Metadata}
 		for _, r := range response.Results {
-			answer.Items = s.appendOwn(answer.Items, r)
+			page.Items = s.appendOwn(page.Items, r)
 		}
-		advances := answer.Token != "" && answer.Token != query.Page.Token
-		answer.hidden = advances && len(answer.Items) == 0
-		if !answer.hidden {
+		advances := page.Token != "" && page.Token != query.Page.Token
+		page.hidden = advances && len(page.Items) == 0
+		if !page.hidden {
 			break
 		}
-		query.Page.Token = answer.Token
+		query.Page.Token = page.Token
 	}
-	return answer, nil
+	return page, nil
 }
 
 // maxSkippedPages limits the pages without a value of the app that one query reads.

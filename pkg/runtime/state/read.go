@@ -50,7 +50,7 @@ func (b *Block) Get(ctx context.Context, storeName string, r GetRequest) (Item, 
 	}
 	defer open.Release()
 	item, err := open.Component.get(ctx, r)
-	if b.hooks != nil && r.Metadata[stateexpiry.AskKey] != "" { // a command asks, and shows the virtual time
+	if b.hooks != nil && r.Metadata[stateexpiry.AskKey] != "" { // the request comes from a CLI command, which shows virtual time
 		if at, failure := time.Parse(time.RFC3339, item.Metadata[contrib.GetRespMetaKeyTTLExpireTime]); failure == nil {
 			item.Metadata[contrib.GetRespMetaKeyTTLExpireTime] = b.hooks.Now().Add(time.Until(at)).Round(time.Second).UTC().Format(time.RFC3339)
 		}
@@ -115,7 +115,7 @@ func (b *Block) BulkGet(ctx context.Context, storeName string, keys []string, pa
 		if err != nil {
 			return nil, err
 		}
-		if _, asked := position[key]; !asked {
+		if _, requested := position[key]; !requested {
 			position[key] = len(requests)
 			requests = append(requests, contrib.GetRequest{Key: key, Metadata: metadata})
 		}
@@ -128,8 +128,8 @@ func (b *Block) BulkGet(ctx context.Context, storeName string, keys []string, pa
 
 	found := make([]Item, len(requests))
 	for _, r := range responses {
-		i, asked := position[r.Key]
-		if !asked {
+		i, requested := position[r.Key]
+		if !requested {
 			continue
 		}
 		item := Item{Data: r.Data, ETag: deref(r.ETag), Metadata: r.Metadata, Err: s.target.Secrets.Text(r.Error)}

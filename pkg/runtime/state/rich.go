@@ -18,8 +18,8 @@ type richError struct {
 	status *status.Status
 }
 
-// asRich returns the store's rich error in err, or nil. A wrong etag is none: apps depend on its status. Nor is the
-// error of another block, such as that of the outbox's broker.
+// asRich returns the store's rich error in err, or nil. An ETag mismatch does not count, because apps depend on its
+// status. Nor does the error of another block, such as that of the outbox's broker.
 func asRich(err error) *richError {
 	kit, ok := kiterrors.FromError(err)
 	var outermost interface{ GRPCStatus() *status.Status }

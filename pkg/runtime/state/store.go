@@ -29,7 +29,7 @@ type store struct {
 	target *outbound.Target
 
 	expires   bool // the component has a ttlInSeconds for all values
-	volatile  bool // its data ends with the sidecar
+	volatile  bool // its data is lost when the sidecar exits
 	forActors bool // the component has actorStateStore
 	nested    bool // the app's keys may contain the separator
 
@@ -121,7 +121,8 @@ func (s *store) connect(ctx context.Context, spec component.Spec, log *slog.Logg
 	return nil
 }
 
-// unlistedQuerier is a driver that may answer queries although its features do not say so.
+// unlistedQuerier is a driver that may support queries although its features do not list
+// them.
 type unlistedQuerier interface{ AnswersQueries() bool }
 
 // Close implements io.Closer.

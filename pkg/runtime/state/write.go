@@ -38,8 +38,8 @@ type SaveRequest struct {
 	Key string
 	// Value must not be changed after the call.
 	Value []byte
-	// JSON says that Value is JSON. The store may then change its format, for queries.
-	// Other values are stored unchanged.
+	// JSON is true if Value is JSON. The store may then change its format, for queries. Other values are stored
+	// unchanged.
 	JSON bool
 	// ContentType is passed to the driver. It may be empty.
 	ContentType string
@@ -233,7 +233,7 @@ func (s *store) transact(ctx context.Context, operations []Operation, metadata m
 }
 
 func (s *store) transactFenced(ctx context.Context, driver FencedWriter, steps []contrib.TransactionalStateOperation, newETag *string) error {
-	var written atomic.Pointer[string] // an attempt that took too long can still run
+	var written atomic.Pointer[string] // an attempt that timed out can still run
 	err := doWrite(ctx, s.target, opTransaction, func(ctx context.Context) error {
 		etag, err := driver.MultiFenced(ctx, steps)
 		if err == nil {
@@ -319,21 +319,22 @@ func (c *Condition) etag() *string {
 // does not look for a conflict behind its other errors.
 type ConflictReporter interface{ ReportsConflicts() }
 
-// Unanswered reports whether err may be the lack of an answer. The database may have executed the write then.
+// Unanswered reports whether err may mean that no response arrived. In that case, the database may have executed the
+// write.
 func Unanswered(err error) bool {
 	cutOff := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(net.Error))
 	return cutOff || errors.Is(err, outbound.ErrTimeout) || errors.Is(err, unconfirmed.Err)
 }
 
-// doWrite is outbound.Do for a write. If a declared retry finds a conflict, that may be with the attempt before it. That
-// holds even after a refused connection, which may have been only the last of a client's own attempts.
+// doWrite is outbound.Do for a write. If a declared retry finds a conflict, the previous attempt may have caused it.
+// That holds even after a refused connection, which may have been only the last of a client's own attempts.
 func doWrite(ctx context.Context, t *outbound.Target, operation int, write func(context.Context) error) error {
-	var sent, answered atomic.Int32 // an attempt that took too long can still run
+	var sent, responded atomic.Int32 // an attempt that timed out can still run
 	err := outbound.Do(ctx, t, operation, func(ctx context.Context) error {
 		sent.Add(1)
 		err := write(ctx)
 		if ctx.Err() == nil && !Unanswered(err) {
-			answered.Add(1)
+			responded.Add(1)
 		}
 		return err
 	})
@@ -341,7 +342,7 @@ func doWrite(ctx context.Context, t *outbound.Target, operation int, write func(
 		return err
 	}
 	err = unconfirmed.Replace(err)
-	if answered.Load() < sent.Load() && !Unanswered(err) { // some drivers have no ETagError for a first-write
+	if responded.Load() < sent.Load() && !Unanswered(err) { // some drivers have no ETagError for a first-write
 		return fmt.Errorf("%w: an earlier attempt got no response: %w", err, unconfirmed.Err)
 	}
 	return err

@@ -30,9 +30,9 @@ import (
 const (
 	// dialTimeout limits the time to open a direct connection. The call that opens it waits.
 	dialTimeout = time.Second
-	// Calls use gRPC for this time after a direct connection could not be opened. The time doubles with
-	// each failure, because a proxy between the sidecars may let only HTTP/2 through.
-	leastPause, mostPause = 5 * time.Second, 10 * time.Minute
+	// Calls use gRPC for a backoff delay after a direct connection could not be opened. The delay doubles
+	// with each failure, because a proxy between the sidecars may let only HTTP/2 through.
+	minBackoff, maxBackoff = 5 * time.Second, 10 * time.Minute
 )
 
 // Client keeps the direct connections to one sidecar, or to the sidecars of all replicas of
@@ -47,8 +47,8 @@ type Client struct {
 	enabled bool      // the sidecar accepts direct connections
 	actors  bool      // it accepts calls of actors on them
 	since   time.Time // when calls may use them
-	pauses  backoff.Doubling
-	// addresses are those of replicas, as set has named them last.
+	delays  backoff.Doubling
+	// addresses are the replicas' addresses, as set last returned them.
 	addresses []string
 	replicas  []*replica
 	next      int
@@ -79,18 +79,19 @@ func NewClient(address, secret string, creds credentials.TransportCredentials, m
 func NewClientOf(set *replicas.Set, address, secret string, creds credentials.TransportCredentials, maxMessage int) *Client {
 	return &Client{
 		address: address, secret: secret, credentials: creds, maxMessage: maxMessage, set: set,
-		pauses: backoff.Doubling{First: leastPause, Longest: mostPause},
+		delays: backoff.Doubling{First: minBackoff, Longest: maxBackoff},
 	}
 }
 
-// Enable is called when the sidecar has said that it accepts direct connections.
+// Enable is called when the sidecar has advertised that it accepts direct connections.
 func (d *Client) Enable() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.enabled = idleconn.Supported
 }
 
-// EnableActors is called when the sidecar has said that it accepts calls of actors on direct connections.
+// EnableActors is called when the sidecar has advertised that it accepts calls of actors on direct
+// connections.
 func (d *Client) EnableActors() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -173,9 +174,9 @@ func (d *Client) opened(err error) {
 	now := time.Now()
 	switch {
 	case err == nil:
-		d.pauses.Reset()
+		d.delays.Reset()
 	case now.After(d.since): // otherwise another call has failed at the same time
-		d.since = now.Add(d.pauses.Next())
+		d.since = now.Add(d.delays.Next())
 		d.set.Failed()
 	}
 }
@@ -262,11 +263,12 @@ func (d *Client) dial(ctx context.Context, r *replica) (_ *directConn, err error
 // errNotWritten means that the server has not got the whole request, and so has not passed it on.
 var errNotWritten = errors.New("the request could not be written")
 
-// exchange begins the use of the connection. It sends the request and returns the first frame of the answer.
+// exchange begins the use of the connection. It sends the request and returns the first frame of the
+// response.
 func (c *directConn) exchange(ctx context.Context, write func(io.Writer) error, limit int) (kind, []byte, error) {
 	c.ctx = ctx
 	c.uncancel = context.AfterFunc(ctx, func() { c.Close() })
-	// Read the answer even if writing fails, because it may be kindGoodbye.
+	// Read the response even if writing fails, because it may be kindGoodbye.
 	writeErr := write(c)
 	k, message, err := readFrame(c.in, limit)
 	if err != nil && writeErr != nil {
@@ -320,7 +322,7 @@ func (c *directConn) fail(err error) error {
 		err = io.ErrUnexpectedEOF
 	}
 	code := codes.Unavailable
-	if errors.Is(err, errFrameSize) { // the app has answered, so nobody may send the request again
+	if errors.Is(err, errFrameSize) { // the app has responded, so the request must not be retried
 		code = codes.ResourceExhausted
 	}
 	return status.Errorf(code, "connection to the sidecar at %s: %v", c.replica.address, err)

@@ -1,6 +1,6 @@
-// Package direct carries calls between two sidecars of this project without gRPC, which takes much
-// less CPU time. The messages are the same. A sidecar says in the gRPC header Header of its answers
-// that it accepts direct connections, on the same port and with the same TLS settings.
+// Package direct carries calls between two sidecars of this project without gRPC, which takes much less
+// CPU time. The messages are the same. A sidecar advertises in the gRPC response header Header that it
+// accepts direct connections, on the same port and with the same TLS settings.
 //
 // The client begins a connection with a preface. Then both sides send a frame kindHello. The one from
 // the client holds the secret of the called sidecar, if that has one. Then the client sends one request
@@ -9,10 +9,11 @@ package direct
 
 import "github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 
-// Header is the gRPC header with which a sidecar says that it accepts direct connections.
+// Header is the gRPC header with which a sidecar advertises that it accepts direct connections.
 const Header = capability.DirectCallsKey
 
-// ActorsHeader is the gRPC header with which a sidecar says that it also accepts calls of actors on them.
+// ActorsHeader is the gRPC header with which a sidecar advertises that it also accepts calls of actors on
+// them.
 const ActorsHeader = capability.DirectActorsKey
 
 // preface has the version of the protocol. HTTP/2, and so gRPC, begins with other bytes.

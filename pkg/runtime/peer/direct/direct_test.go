@@ -113,7 +113,7 @@ func TestClientPausesAfterARefusal(t *testing.T) {
 		require.False(t, sent)
 	}
 	require.Equal(t, idleconn.Supported, c.since.After(time.Now()), "the next calls do not try it")
-	require.LessOrEqual(t, time.Until(c.since), leastPause)
+	require.LessOrEqual(t, time.Until(c.since), minBackoff)
 }
 
 // lateGreeting is a handshake after which the greeting arrives just as the time for dialing ends.

@@ -29,13 +29,13 @@ const (
 	kindEnd
 	// kindFailure is a google.rpc.Status: the call has failed.
 	kindFailure
-	// kindGoodbye: the server closes the connection. It has not read a request that the client may just
-	// have sent.
+	// kindGoodbye means that the server closes the connection. It has not read a request that the client may
+	// just have sent.
 	kindGoodbye
 	// kindTrailer may come before kindEnd, if the request asks for it. See wire.ReadsTrailer.
 	kindTrailer
 	// kindActorRequest is an InternalInvokeRequest for an actor. It has its own kind, because a sidecar without
-	// actors would take it for a call of its app. Such a sidecar closes the connection instead.
+	// actors would mistake it for a call of its app. Such a sidecar closes the connection instead.
 	kindActorRequest
 )
 

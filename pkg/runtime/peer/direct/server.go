@@ -28,20 +28,20 @@ import (
 )
 
 const (
-	// helloTimeout limits the time until a client has said what it wants.
+	// helloTimeout limits the time for a client's handshake.
 	helloTimeout = 10 * time.Second
-	// quickCall is the time after which the server begins to watch whether the client is still
-	// there. To watch each call, or to set a timer for each, would cost more than most calls.
+	// quickCall is the time after which the server begins to watch whether the client is still connected. To
+	// watch each call, or to set a timer for each, would cost more than most calls.
 	quickCall = 10 * time.Millisecond
 	// maxSecret is the size limit of the secret of a sidecar, in bytes.
 	maxSecret = 1 << 10
 	// idleAfter is how long a connection without requests stays open.
 	idleAfter = 5 * time.Minute
-	// goAwayTimeout limits the time to tell a client that the server ends.
+	// goAwayTimeout limits the time to notify a client that the server is shutting down.
 	goAwayTimeout = time.Second
 )
 
-// Handler answers a call. The server calls it from many goroutines, cancels ctx when the caller leaves,
+// Handler handles a call. The server calls it from many goroutines, cancels ctx when the caller disconnects,
 // and closes the response. The caller receives the gRPC status of an error.
 type Handler func(ctx context.Context, req *app.Request) (*app.Response, error)
 
@@ -58,21 +58,20 @@ type Options struct {
 	Log *slog.Logger
 }
 
-// Server answers the calls on direct connections. It gets them from the gRPC server that uses
-// Credentials.
+// Server serves the calls on direct connections. It gets them from the gRPC server that uses Credentials.
 type Server struct {
-	o       Options
-	handler Handler
-	actors  ActorHandler // may be nil
-	ending  atomic.Bool
-	looking atomic.Bool // lookForLongCalls will be called
+	o             Options
+	handler       Handler
+	actors        ActorHandler // may be nil
+	ending        atomic.Bool
+	scanScheduled atomic.Bool // a run of scanLongCalls is scheduled
 
 	mu    sync.Mutex
 	conns map[*directPeer]struct{}
 	done  sync.WaitGroup // the goroutines of the connections
 }
 
-// NewServer returns a server. End it with Shutdown.
+// NewServer returns a server. Stop it with Shutdown.
 func NewServer(h Handler, o Options) *Server {
 	if o.Log == nil {
 		o.Log = telemetry.Discard()
@@ -80,7 +79,7 @@ func NewServer(h Handler, o Options) *Server {
 	return &Server{o: o, handler: h, conns: make(map[*directPeer]struct{})}
 }
 
-// ServeActors makes the server answer calls of actors. Call it before Credentials.
+// ServeActors makes the server accept actor calls. Call it before Credentials.
 func (s *Server) ServeActors(h ActorHandler) { s.actors = h }
 
 // Credentials returns the credentials for the gRPC server on the port. After the TLS handshake, if
@@ -135,7 +134,7 @@ func (c *begunConn) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-// accept serves a connection in a goroutine. It returns false if the server ends.
+// accept serves a connection in a goroutine. It returns false if the server is shutting down.
 func (s *Server) accept(conn net.Conn, info credentials.AuthInfo) bool {
 	p := &directPeer{
 		Conn: conn, server: s, in: bufio.NewReader(conn),
@@ -157,8 +156,8 @@ func (s *Server) accept(conn net.Conn, info credentials.AuthInfo) bool {
 	return true
 }
 
-// Shutdown tells all clients that the server ends. It waits up to grace for running calls and cuts
-// off the rest, which is an error.
+// Shutdown notifies all clients that the server is shutting down. It waits up to grace for running calls and
+// aborts the rest, in which case it returns an error.
 func (s *Server) Shutdown(grace time.Duration) error {
 	s.mu.Lock()
 	s.ending.Store(true)
@@ -206,7 +205,7 @@ type directPeer struct {
 	watched chan struct{} // closed when watch returns; nil without it
 }
 
-// serve answers requests until the client or the server ends.
+// serve handles requests until the client disconnects or the server shuts down.
 func (p *directPeer) serve() {
 	if !p.greet() {
 		return
@@ -228,13 +227,13 @@ func (p *directPeer) serve() {
 		case errors.Is(err, errFrameSize):
 			_ = writeFailure(p, status.New(codes.ResourceExhausted, err.Error()).Proto())
 			return
-		case err != nil || !p.server.answers(k) || !p.answer(k, string(message)):
+		case err != nil || !p.server.supports(k) || !p.serveRequest(k, string(message)):
 			return
 		}
 	}
 }
 
-func (s *Server) answers(k kind) bool {
+func (s *Server) supports(k kind) bool {
 	return k == kindRequest || k == kindActorRequest && s.actors != nil
 }
 
@@ -242,7 +241,7 @@ func (p *directPeer) greet() bool {
 	_ = p.SetDeadline(time.Now().Add(helloTimeout))
 	k, secret, err := readFrame(p.in, maxSecret)
 	if err != nil || k != kindHello || subtle.ConstantTimeCompare(secret, []byte(p.server.o.Secret)) != 1 {
-		return false // the client then uses gRPC, which says what is wrong
+		return false // the client then uses gRPC, which reports the error
 	}
 	return writeBytes(p, kindHello, nil) == nil && p.SetDeadline(time.Time{}) == nil
 }
@@ -259,8 +258,8 @@ func (p *directPeer) sayGoodbye() {
 	}
 }
 
-// answer handles one request. If it returns false, the connection must be closed.
-func (p *directPeer) answer(k kind, message string) bool {
+// serveRequest handles one request. If it returns false, the connection must be closed.
+func (p *directPeer) serveRequest(k kind, message string) bool {
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer cancel()
 	p.begin(cancel)
@@ -273,8 +272,8 @@ func (p *directPeer) begin(cancel context.CancelFunc) {
 	p.mu.Lock()
 	p.cancel, p.began = cancel, time.Now()
 	p.mu.Unlock()
-	if p.server.looking.CompareAndSwap(false, true) {
-		time.AfterFunc(quickCall, p.server.lookForLongCalls)
+	if p.server.scanScheduled.CompareAndSwap(false, true) {
+		time.AfterFunc(quickCall, p.server.scanLongCalls)
 	}
 }
 
@@ -293,18 +292,18 @@ func (p *directPeer) end() {
 	}
 }
 
-// lookForLongCalls watches the clients of calls that run for longer than quickCall. It is called again until no
+// scanLongCalls watches the clients of calls that run for longer than quickCall. It is called again until no
 // call has begun since the last time.
-func (s *Server) lookForLongCalls() {
-	s.looking.Store(false) // before the search, so that a call that begins now is found the next time
+func (s *Server) scanLongCalls() {
+	s.scanScheduled.Store(false) // before the search, so that a call that begins now is found the next time
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	again := false
 	for p := range s.conns {
 		again = p.watchLongCall() || again
 	}
-	if again && s.looking.CompareAndSwap(false, true) {
-		time.AfterFunc(quickCall, s.lookForLongCalls)
+	if again && s.scanScheduled.CompareAndSwap(false, true) {
+		time.AfterFunc(quickCall, s.scanLongCalls)
 	}
 }
 
@@ -323,7 +322,7 @@ func (p *directPeer) watchLongCall() bool {
 	return false
 }
 
-// watch cancels the running call if the client leaves.
+// watch cancels the running call if the client disconnects.
 func (p *directPeer) watch(cancel context.CancelFunc, returned chan struct{}) {
 	defer close(returned)
 	for {

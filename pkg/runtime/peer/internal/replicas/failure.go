@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// failure is the error with which one replica has answered.
+// failure is an error that one replica has returned.
 type failure struct {
 	error
 	address string

@@ -27,7 +27,7 @@ func (r grpcResolver) Build(_ resolver.Target, conn resolver.ClientConn, _ resol
 	s.conn = conn
 	if s.running != nil || len(s.usable) == 0 {
 		s.usable = nil // so that the result of the lookup is published
-		s.hurry(0)
+		s.expediteLookup(0)
 		return r, nil
 	}
 	s.updateConn()

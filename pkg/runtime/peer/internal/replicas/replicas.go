@@ -1,5 +1,5 @@
 // Package replicas keeps the addresses behind the host name of an app. Calls over gRPC and over direct connections
-// use the same list, and both pass over a replica that has refused a call.
+// use the same list, and both skip a replica that has refused a call.
 //
 // gRPC's own DNS resolver cannot do that: it looks up a name only after a connection has failed, and at most every
 // 30 seconds. A sidecar whose app has stopped keeps its connections.
@@ -18,10 +18,11 @@ import (
 )
 
 const (
-	// lookUpEvery is how often a name that is in use is looked up. While its replicas change, that is lookUpSoon.
+	// lookUpEvery is how often a name that is in use is looked up. While its replicas change, the interval is
+	// lookUpSoon.
 	lookUpEvery, lookUpSoon = 30 * time.Second, time.Second
-	// leastPause is the least time between two lookups that refused calls cause.
-	leastPause = 100 * time.Millisecond
+	// minLookupInterval is the minimum time between two lookups that refused calls cause.
+	minLookupInterval = 100 * time.Millisecond
 	// patience is how long a refused call waits for a lookup.
 	patience      = 250 * time.Millisecond
 	lookupTimeout = 10 * time.Second
@@ -39,7 +40,8 @@ type Set struct {
 	lookupHost LookupHost // nil if the target has no name to look up
 
 	mu sync.Mutex
-	// found is the last answer, and usable is its part that gets calls. Both are replaced, never changed.
+	// found is the result of the last lookup, and usable is the subset that gets calls. Both are replaced, never
+	// changed.
 	found, usable []string
 	avoided       map[string]time.Time // until when
 	lookedUp, due time.Time
@@ -81,14 +83,14 @@ func (s *Set) Use() {
 	s.refresh()
 }
 
-// Failed says that a connection has failed, so the replicas may have changed.
+// Failed reports that a connection has failed, so the replicas may have changed.
 func (s *Set) Failed() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.hurry(lookUpSoon)
+	s.expediteLookup(lookUpSoon)
 }
 
-// Avoid gives a replica no calls for a while, and reports whether another one takes them.
+// Avoid excludes a replica for avoidFor, and reports whether another one accepts calls.
 func (s *Set) Avoid(ctx context.Context, address string) (other bool) {
 	if s.lookupHost == nil {
 		return false
@@ -98,7 +100,7 @@ func (s *Set) Avoid(ctx context.Context, address string) (other bool) {
 	s.avoided[address] = time.Now().Add(avoidFor)
 	s.publish()
 	// In a rolling update, the other known replicas may be gone too.
-	s.hurry(leastPause)
+	s.expediteLookup(minLookupInterval)
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	s.awaitLookup(ctx)
@@ -109,9 +111,9 @@ func (s *Set) Avoid(ctx context.Context, address string) (other bool) {
 
 func (s *Set) takesCalls(address string) bool { return s.avoided[address].IsZero() }
 
-// hurry makes the next lookup due a pause after the last one.
-func (s *Set) hurry(pause time.Duration) {
-	if due := s.lookedUp.Add(pause); due.Before(s.due) {
+// expediteLookup makes the next lookup due at most delay after the last one.
+func (s *Set) expediteLookup(delay time.Duration) {
+	if due := s.lookedUp.Add(delay); due.Before(s.due) {
 		s.due = due
 	}
 	s.refresh()
@@ -134,7 +136,7 @@ func (s *Set) refresh() {
 	}()
 }
 
-// awaitLookup waits for the running lookup, if there is one. It gives up mu meanwhile.
+// awaitLookup waits for the running lookup, if there is one. It releases mu meanwhile.
 func (s *Set) awaitLookup(ctx context.Context) {
 	running := s.running
 	if running == nil {
@@ -168,7 +170,7 @@ func (s *Set) record(hosts []string, err error) {
 	s.publish()
 }
 
-// publish computes the usable addresses, and tells gRPC if they have changed.
+// publish computes the usable addresses, and notifies gRPC if they have changed.
 func (s *Set) publish() {
 	usable := slices.DeleteFunc(slices.Clone(s.found), func(address string) bool { return !s.takesCalls(address) })
 	if len(usable) == 0 {

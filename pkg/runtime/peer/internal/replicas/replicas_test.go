@@ -28,10 +28,10 @@ func (d *dns) lookUp(context.Context, string) ([]string, error) {
 	return d.hosts, nil
 }
 
-// after returns the addresses that a set has when it is used after a pause.
-func after(t *testing.T, pause time.Duration, s *replicas.Set) []string {
+// after returns the addresses that a set has when it is used after a delay.
+func after(t *testing.T, delay time.Duration, s *replicas.Set) []string {
 	t.Helper()
-	time.Sleep(pause)
+	time.Sleep(delay)
 	s.Use()
 	synctest.Wait()
 	return s.Addresses(t.Context())
