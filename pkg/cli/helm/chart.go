@@ -72,8 +72,8 @@ func (c *Chart) parse() (*chart.Chart, error) {
 	return parsed, nil
 }
 
-// SetGlobal changes the default of the value global.NAME. Unlike the values of a request, a
-// default does not outlast the next upgrade.
+// SetGlobal changes the default of the value global.NAME. Unlike the values of a request, a default
+// is not carried over to the next upgrade.
 func (c *Chart) SetGlobal(name string, value any) {
 	c.globals[name] = value
 	c.defaults.Put(value, "global", name)

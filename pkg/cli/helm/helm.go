@@ -102,7 +102,7 @@ type Release struct {
 	// Chart is the name of the chart, and Version the version of the programs it
 	// installs.
 	Chart, Version string
-	// Values are those that were given, without the chart's own.
+	// Values are the values set by the user, without the chart's defaults.
 	Values Values
 	// Manifest holds all objects of the release as YAML.
 	Manifest string

@@ -66,7 +66,7 @@ func asJSON(v Values) (any, error) {
 	return jsonschema.UnmarshalJSON(bytes.NewReader(text))
 }
 
-// problems returns one sentence per mistake, starting with the name of the value.
+// problems returns one sentence per validation error, starting with the name of the value.
 func (c *Chart) problems(e *jsonschema.ValidationError) []string {
 	at := strings.Join(e.InstanceLocation, ".")
 	switch k := e.ErrorKind.(type) {

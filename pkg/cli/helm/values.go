@@ -97,7 +97,7 @@ func copyTree(value any) any {
 	}
 }
 
-// ValuesError lists all mistakes in the values.
+// ValuesError lists all validation errors of the values.
 type ValuesError struct{ Problems []string }
 
 // Multiline implements printable.Multiline.

@@ -23,10 +23,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/version"
 )
 
-// lookupTimeout bounds the questions to registries, which this machine may be unable to reach.
+// lookupTimeout limits requests to registries, which may be unreachable from this machine.
 const lookupTimeout = 5 * time.Second
 
-// architectureValue is the global value that keeps the control plane on nodes with one processor.
+// architectureValue is the global chart value that restricts the control plane to nodes of one CPU
+// architecture.
 const architectureValue = "daprControlPlaneArch"
 
 // imageSource is what is known about images and nodes. With the zero value, nothing is checked.
@@ -34,9 +35,10 @@ type imageSource struct {
 	cluster clientset.Interface
 	// pinned is the image of this program's release, as NAME:TAG@DIGEST, or "".
 	pinned string
-	// own are the processors of the release's image, or else of the one that "dapr image" builds.
+	// own are the CPU architectures of the release's image, or else of the image that "dapr image" builds.
 	own []string
-	// build is the tag of a build from source, or "" if the tag is the version. commit is that of this program.
+	// build is the tag of a build from source, or "" if the tag is the version. commit is this program's Git
+	// commit.
 	build, commit string
 }
 
@@ -55,9 +57,9 @@ func newImageSource(cluster *kubernetes.Client) imageSource {
 type imagePlan struct {
 	names    []string
 	warnings []string
-	// confined means that the check has kept the control plane to some of the nodes.
+	// confined means that the check has restricted the control plane to some of the nodes.
 	confined bool
-	// hasSecrets means that the pods name Secrets for the registry.
+	// hasSecrets means that the pods have image pull secrets.
 	hasSecrets bool
 }
 
@@ -111,14 +113,14 @@ const (
 	bothAdvice  = `the image for amd64 and arm64 is a release's dapr_image.tar, or what "make image" builds: pass it to "dapr image push --from"`
 )
 
-// architectures returns the processors of an image, or none if they are unknown. The only error
-// is imagecopy.ErrNotFound. ask allows a question to the registry.
-func (c *ControlPlane) architectures(ctx context.Context, name string, ask bool) (has []string, certain bool, err error) {
+// architectures returns the CPU architectures of an image, or none if they are unknown. The only error is
+// imagecopy.ErrNotFound. mayQuery allows a request to the registry.
+func (c *ControlPlane) architectures(ctx context.Context, name string, mayQuery bool) (has []string, certain bool, err error) {
 	if name == c.images.pinned {
 		return c.images.own, true, nil
 	}
 	// In the default registry, the name of a build from source stands for an image on the nodes.
-	if ask && !strings.HasPrefix(name, image.DefaultRegistry+"/") {
+	if mayQuery && !strings.HasPrefix(name, image.DefaultRegistry+"/") {
 		has, err := imagecopy.Architectures(ctx, name)
 		if err == nil || errors.Is(err, imagecopy.ErrNotFound) {
 			return has, err == nil, err
@@ -130,7 +132,7 @@ func (c *ControlPlane) architectures(ctx context.Context, name string, ask bool)
 	return nil, false, nil
 }
 
-// nodeArchitectures returns the processors of the Linux nodes, or none if they cannot be listed.
+// nodeArchitectures returns the CPU architectures of the Linux nodes, or none if they cannot be listed.
 func (s imageSource) nodeArchitectures(ctx context.Context) []string {
 	nodes, err := s.cluster.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: corev1.LabelOSStable + "=linux", ResourceVersion: "0"})
 	if err != nil {
@@ -145,7 +147,8 @@ func (s imageSource) nodeArchitectures(ctx context.Context) []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// planImages checks the images of the next revision, and returns it as it is afterwards.
+// planImages checks the images of the next revision, and returns that revision with any changes from the
+// check.
 func (c *ControlPlane) planImages(ctx context.Context, p *UpgradePlan, next *helm.Release) (_ *helm.Release, err error) {
 	if p.images, err = c.checkImages(ctx, p.request, next); err != nil || !p.images.confined {
 		return next, err

@@ -76,7 +76,7 @@ func (c *ControlPlane) Install(ctx context.Context, o InstallOptions, report Rep
 // injector is the name of the injector's Deployment.
 const injector = "dapr-sidecar-injector"
 
-// prepareInstall makes all checks that need no change of the cluster.
+// prepareInstall runs the preflight checks, which do not change the cluster.
 func (c *ControlPlane) prepareInstall(ctx context.Context, o InstallOptions) (request helm.Request, rendered *helm.Release, err error) {
 	server, err := c.Cluster.ServerVersion(ctx)
 	if err != nil {
@@ -171,8 +171,8 @@ func inNamespace(definitions []*unstructured.Unstructured, namespace string) []*
 	return all
 }
 
-// install creates the release, and records in undo what it created. warned are the warnings
-// that the user has seen.
+// install creates the release, and records in undo what it created. warned are the warnings that
+// the user has already seen.
 func (c *ControlPlane) install(ctx context.Context, o InstallOptions, request helm.Request, images imagePlan, warned []string, undo *cleanup, report Reporter) error {
 	runner, err := c.Helm(o.Namespace)
 	if err != nil {
@@ -187,8 +187,7 @@ func (c *ControlPlane) install(ctx context.Context, o InstallOptions, request he
 	}
 	if err == nil {
 		undo.release, undo.keepTrust = runner, adopted
-		// Helm continues in the background when its context ends, which would race with
-		// the undoing.
+		// Helm continues in the background when its context is canceled, which would race with the cleanup.
 		made, err = runner.Install(context.WithoutCancel(ctx), request)
 	}
 	if err == nil {

@@ -30,7 +30,7 @@ const (
 	release = "dapr"
 	// selector finds the Deployments and StatefulSets of the release.
 	selector = installation.ControlPlaneSelector + ",app.kubernetes.io/instance=" + release
-	// undoTimeout bounds the undoing of a failed operation, whose own time may be over.
+	// undoTimeout limits the cleanup or rollback of a failed operation, whose own timeout may have expired.
 	undoTimeout = 2 * time.Minute
 )
 
@@ -148,7 +148,8 @@ func (c *ControlPlane) Release(ctx context.Context, namespace string) (*helm.Rel
 	return found, nil
 }
 
-// refuseDapr returns an error if the control plane in a namespace is Dapr's. With everywhere, it checks all namespaces.
+// refuseDapr returns an error if the control plane in a namespace is upstream Dapr's. If everywhere is true, it checks
+// all namespaces.
 func (c *ControlPlane) refuseDapr(ctx context.Context, namespace string, everywhere bool) error {
 	if c.images.cluster == nil {
 		return nil

@@ -7,9 +7,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 
-// resources maps the kinds in the chart to their API names. wide marks cluster-wide
-// kinds. Permissions are checked before the cluster is asked, so its discovery cannot
-// be used.
+// resources maps the kinds in the chart to their API resource names. wide marks cluster-scoped
+// kinds. Permissions are checked before the cluster is queried, so API discovery cannot be used.
 var resources = map[schema.GroupKind]struct {
 	name string
 	wide bool
@@ -68,7 +67,7 @@ func basePermissions(namespace string) []kubernetes.Permission {
 	return append(permissions, kubernetes.Permission{Verb: "update", Resource: "configmaps", Namespace: namespace}) // the trust bundle
 }
 
-// leasePermission allows to delete the operator's lease, which is not part of the
+// leasePermission returns the permission to delete the operator's lease, which is not part of the
 // chart.
 func leasePermission(namespace string) kubernetes.Permission {
 	return kubernetes.Permission{Verb: "delete", Group: "coordination.k8s.io", Resource: "leases", Namespace: namespace}

@@ -11,7 +11,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 
-// planPauses adds the pauses to the plan. newest is the last revision, which may have failed.
+// planPauses adds to the plan which work of the apps the upgrade will pause. newest is the last revision,
+// which may have failed.
 func (c *ControlPlane) planPauses(ctx context.Context, p *UpgradePlan, newest, next *helm.Release) error {
 	old := p.previous.Manifest
 	if p.unfinished {

@@ -22,11 +22,12 @@ const (
 // greeting matches the first line of a service's log.
 var greeting = regexp.MustCompile(`Starting Dapr \S+ -- version \S+ -- commit ([0-9a-f]{7,64})`)
 
-// tag returns the tag of the image with this program's own programs.
+// tag returns the tag of the image that was built with this program.
 func (c *ControlPlane) tag() string { return cmp.Or(c.images.build, c.Version) }
 
-// checkPrograms fails if a pod has the image of this build from source by its name, but runs the programs of another
-// commit: a node uses whatever it has under a name. Pods whose logs cannot be read, or do not say it, pass.
+// checkPrograms fails if a pod's image has the name of this build from source, but its binaries are from another
+// commit: a node uses whichever image it has cached under a name. A pod passes if its log cannot be read or names no
+// commit.
 func (c *ControlPlane) checkPrograms(ctx context.Context, namespace string) error {
 	s := c.images
 	if s.build == "" || s.commit == "unknown" {

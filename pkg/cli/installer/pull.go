@@ -15,22 +15,22 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 
-// firstPullTimeout is how long an installation that does not wait looks for a pull that fails.
+// firstPullTimeout is how long an installation without Wait watches for a failed image pull.
 const firstPullTimeout = 8 * time.Second
 
-// hopeless reports whether a pod whose pull has failed will never get one of the planned images. Old pods have other
-// images, and somebody may still create a Secret that the pods name.
-func (p imagePlan) hopeless(t kubernetes.Problem) bool {
+// isPermanent reports whether a failed pull is of a planned image and can never succeed. Other failures do not count:
+// old pods have other images, and somebody may still create an image pull secret that the pods name.
+func (p imagePlan) isPermanent(t kubernetes.Problem) bool {
 	if !slices.Contains(p.names, t.Image) {
 		return false
 	}
 	return t.ImageMissing() || !p.hasSecrets && t.PullDenied()
 }
 
-// errNoImage is wrapped by the error of a wait that was given up.
+// errNoImage is wrapped by the error of a wait that was aborted because an image cannot be pulled.
 var errNoImage = errors.New("the control plane cannot start")
 
-// waitReady waits for the control plane, but not for an image that will never come. It looks at all pods meanwhile,
+// waitReady waits for the control plane, but fails early if an image can never be pulled. It polls all pods meanwhile,
 // because those of the first workload pull nothing before sentry has written the volume with the trust bundle.
 func (c *ControlPlane) waitReady(ctx context.Context, namespace string, images imagePlan, report Reporter) error {
 	ctx, giveUp := context.WithCancelCause(ctx)
@@ -39,7 +39,7 @@ func (c *ControlPlane) waitReady(ctx context.Context, namespace string, images i
 	defer giveUp(nil)
 	watching.Go(func() {
 		c.images.pollPulls(ctx, namespace, func(failures []kubernetes.Problem, _ bool) bool {
-			i := slices.IndexFunc(failures, images.hopeless)
+			i := slices.IndexFunc(failures, images.isPermanent)
 			if i >= 0 {
 				giveUp(fmt.Errorf("%w: %s; %s", errNoImage, failures[i], imageAdvice))
 			}
@@ -56,8 +56,8 @@ func (c *ControlPlane) waitReady(ctx context.Context, namespace string, images i
 	return c.checkPrograms(ctx, namespace)
 }
 
-// watchFirstPull waits until the first pod has its image, and warns if one fails to get it. That is
-// no error: a script that does not wait may provide the image afterwards.
+// watchFirstPull waits until the first pod has pulled its image, and warns if a pull fails. That is not an error,
+// because a script that does not wait may provide the image afterwards.
 func (s imageSource) watchFirstPull(ctx context.Context, namespace string, report Reporter) {
 	ctx, cancel := context.WithTimeout(ctx, firstPullTimeout) // a slow pull is normal
 	defer cancel()

@@ -25,8 +25,8 @@ type Replacement struct {
 	images    imagePlan
 }
 
-// PlanReplacement renders the revision that replaces Dapr's, and makes all checks that need no change of the cluster. It
-// ignores the options Wait and Dev, and has the errors of Install.
+// PlanReplacement renders the revision that replaces Dapr's, and runs the preflight checks, which do not change the
+// cluster. It ignores the options Wait and Dev, and returns the same errors as Install.
 func (c *ControlPlane) PlanReplacement(ctx context.Context, o InstallOptions) (*Replacement, error) {
 	chart, err := c.chart()
 	if err != nil {

@@ -13,11 +13,11 @@ import (
 
 // Trial says whether pods would start with the images of a new revision. Each finding is one line.
 type Trial struct {
-	// ControlPlane is why its own pods would not start, or "". The apps are then not tried.
+	// ControlPlane is why the control plane's pods would not start, or "". If it is set, the apps are not tested.
 	ControlPlane string
-	// Failed are the apps whose pods would not start, and Unproven what could not be tried.
+	// Failed lists the apps whose pods would not start, and Unproven lists what could not be tested.
 	Failed, Unproven []string
-	// Warnings need no decision.
+	// Warnings are findings that need no decision from the user.
 	Warnings []string
 }
 
@@ -30,7 +30,7 @@ func (c *ControlPlane) TryUpgrade(ctx context.Context, p *UpgradePlan, report Re
 	return c.try(ctx, p.Namespace, p.request, objects, report)
 }
 
-// TryReplacement is like TryUpgrade.
+// TryReplacement tests the images of a replacement with short-lived pods, as TryUpgrade does for an upgrade.
 func (c *ControlPlane) TryReplacement(ctx context.Context, r *Replacement, report Reporter) (Trial, error) {
 	return c.try(ctx, r.namespace, r.request, r.Objects, report)
 }

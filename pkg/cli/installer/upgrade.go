@@ -51,10 +51,10 @@ type UpgradePlan struct {
 	// Pauses are sentences that say which work of the apps pauses, for how long, and why.
 	Pauses []string
 
-	// unfinished means that a later upgrade than that of previous failed or was interrupted. It may
-	// have changed some objects.
+	// unfinished means that an upgrade after the revision previous failed or was interrupted. It may have changed some
+	// objects.
 	unfinished bool
-	// unsets means that the release's record loses values, even if no object changes.
+	// unsets means that values are removed from the stored release, even if no object changes.
 	unsets bool
 
 	runner   helm.Runner
@@ -68,7 +68,7 @@ type UpgradePlan struct {
 	grown *helm.Request
 	// sidecar is the image for the sidecars of new pods.
 	sidecar string
-	// manifest is that of the next revision.
+	// manifest is the manifest of the next revision.
 	manifest string
 }
 
@@ -77,8 +77,7 @@ func (p *UpgradePlan) Empty() bool {
 	return !p.unfinished && !p.unsets && len(p.Objects) == 0 && !slices.ContainsFunc(p.CRDs, func(c kubernetes.CRDChange) bool { return c.Action != kubernetes.Keep })
 }
 
-// PlanUpgrade finds out what an upgrade changes, and makes all checks that need no
-// change of the cluster.
+// PlanUpgrade finds out what an upgrade changes, and runs the preflight checks, which do not change the cluster.
 func (c *ControlPlane) PlanUpgrade(ctx context.Context, o UpgradeOptions) (*UpgradePlan, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
@@ -247,8 +246,8 @@ func (c *ControlPlane) request(previous *helm.Release, o UpgradeOptions) (helm.R
 	return helm.Request{Name: release, Chart: chart, Values: v, Timeout: o.Timeout}, nil
 }
 
-// unset removes a value, and the maps that are empty without it. A null would not do: it stays in the release's record,
-// where the chart of an older version rejects its name.
+// unset removes a value, and the maps that are empty without it. Setting it to null is not enough: a null stays in the
+// stored release, where the chart of an older version rejects its name.
 func unset(v helm.Values, name string) error {
 	path := strings.Split(name, ".")
 	if _, found := v.Lookup(path...); !found {

@@ -61,8 +61,8 @@ func hasVolumes(set *appsv1.StatefulSet) bool {
 	return set != nil && len(set.Spec.VolumeClaimTemplates) > 0
 }
 
-// checkVolumes finds out whether the scheduler of a rendered release would get its volumes.
-// It returns the zero value if the release needs none, or if the user may not look.
+// checkVolumes finds out whether the scheduler of a rendered release would get its volumes. It
+// returns the zero value if the release needs none, or if the user lacks the permissions to check.
 func (c *ControlPlane) checkVolumes(ctx context.Context, namespace string, r *helm.Release) (volumes, error) {
 	set, err := schedulerOf(r)
 	if err != nil || c.Storage == nil || !hasVolumes(set) {
@@ -101,8 +101,8 @@ func (v volumes) warnings() []string {
 	}
 }
 
-// explain adds the choices to the error of a scheduler that still waits for a volume, as
-// it does if the driver of its StorageClass is not installed.
+// explain adds StorageChoices to the error of a scheduler that is still waiting for a volume. That
+// happens if the driver of its StorageClass is not installed.
 func (v volumes) explain(ctx context.Context, failure error) error {
 	if notReady := (*kubernetes.NotReadyError)(nil); v.storage == nil || !errors.As(failure, &notReady) {
 		return failure
@@ -118,8 +118,9 @@ func (v volumes) explain(ctx context.Context, failure error) error {
 	return failure
 }
 
-// deleteNew deletes the claims of a failed operation. The next attempt would use them with
-// their StorageClass and number of members. keepBound spares those that may have jobs.
+// deleteNew deletes the volume claims that a failed operation created. Otherwise the next attempt
+// would reuse them, with their StorageClass and number of members. keepBound keeps bound claims,
+// which may hold jobs.
 func (v volumes) deleteNew(ctx context.Context, keepBound bool) error {
 	if v.storage == nil {
 		return nil
@@ -156,8 +157,8 @@ func (c *ControlPlane) planRevision(ctx context.Context, p *UpgradePlan) (*helm.
 	return p.runner.PlanUpgrade(ctx, p.request)
 }
 
-// planGrowth postpones new members of the scheduler until the rest of the upgrade has
-// succeeded. Members that are not ready cannot leave in a rollback, and one alone has no majority.
+// planGrowth postpones new members of the scheduler until the rest of the upgrade has succeeded.
+// Members that are not ready cannot leave in a rollback, and one member alone has no quorum.
 func (p *UpgradePlan) planGrowth(next *helm.Release) error {
 	running, err := schedulerOf(p.previous)
 	if err != nil {

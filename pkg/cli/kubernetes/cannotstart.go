@@ -17,12 +17,12 @@ import (
 const (
 	// recentEvent is the age up to which an event explains why a controller lacks pods.
 	recentEvent = time.Minute
-	// kubeletLag leaves a kubelet the time for three attempts.
+	// kubeletLag is long enough for a kubelet to make three attempts.
 	kubeletLag = time.Minute
 )
 
-// Kubernetes has one reason for all failed pulls. Only the text of containerd, CRI-O or Docker
-// tells those that would fail again. Any other text counts as temporary.
+// Kubernetes has one reason for all failed pulls. Only the error message of containerd, CRI-O or Docker identifies the
+// permanent failures. Any other message counts as transient.
 var (
 	missingImage = regexp.MustCompile(`code = NotFound|: not found|manifest unknown|name unknown|no match for platform|no matching manifest|no image found in`)
 	deniedImage  = regexp.MustCompile(`401 Unauthorized|403 Forbidden|unauthorized:|denied[:,]|no basic auth credentials`)
@@ -31,12 +31,12 @@ var (
 // missingSource matches the event about a volume whose Secret, ConfigMap or key does not exist.
 var missingSource = regexp.MustCompile(`not found$|references non-existent`)
 
-// PullFailed reports whether a container does not get its image, for whatever reason.
+// PullFailed reports whether a container's image cannot be pulled, for whatever reason.
 func (t Problem) PullFailed() bool {
 	return slices.Contains([]string{"ErrImagePull", "ImagePullBackOff", "RegistryUnavailable", "ErrImageNeverPull", "InvalidImageName"}, t.Reason)
 }
 
-// PullDenied reports whether the registry wants a password, or another one.
+// PullDenied reports whether the registry has denied the pull because credentials are missing or wrong.
 func (t Problem) PullDenied() bool { return t.PullFailed() && deniedImage.MatchString(t.Message) }
 
 // ImageMissing reports whether there is no such image for the pod's node.
@@ -47,7 +47,8 @@ func (t Problem) ImageMissing() bool {
 // Unschedulable reports whether no node can run the pod, which an autoscaler may change.
 func (t Problem) Unschedulable() bool { return t.Reason == reasonUnschedulable }
 
-// Err returns an error if waiting for the pod is of no use, because somebody has to provide its image or a password.
+// Err returns an error if waiting for the pod is useless, because somebody has to provide its image or registry
+// credentials.
 func (t Problem) Err() error {
 	if !t.ImageMissing() && !t.PullDenied() {
 		return nil
@@ -70,8 +71,8 @@ func Once(report func(Problem)) func(Problem) {
 	}
 }
 
-// StartProblem returns what keeps a pod from starting, in the words of Kubernetes. It reports false for a pod that is
-// ready, or that merely takes its time.
+// StartProblem returns what keeps a pod from starting, as Kubernetes reports it. It returns false for a pod that is
+// ready, or that is only slow to start.
 func (c *Client) StartProblem(ctx context.Context, pod *corev1.Pod) (Problem, bool) {
 	t, found := podProblem(pod)
 	switch {
@@ -91,7 +92,7 @@ func (c *Client) StartProblem(ctx context.Context, pod *corev1.Pod) (Problem, bo
 }
 
 // kubeletLags reports whether a new pod has failed only because its kubelet is busy, or has not seen a Secret yet. The
-// kubelet then pulls without the password, and succeeds when it tries again.
+// kubelet then pulls without credentials, and succeeds when it retries.
 func (c *Client) kubeletLags(ctx context.Context, pod *corev1.Pod, t Problem) bool {
 	switch {
 	case time.Since(pod.CreationTimestamp.Time) > kubeletLag:
@@ -116,7 +117,7 @@ func (c *Client) Refusal(ctx context.Context, namespace, controller string) (Pro
 	return Problem{Pod: controller, Reason: reasonRefused, Message: e}, e != ""
 }
 
-// lastWarning returns the message of the newest warning about an object that fits, or "".
+// lastWarning returns the message of an object's newest warning event for which fits returns true, or "".
 func (c *Client) lastWarning(ctx context.Context, namespace, name string, fits func(corev1.Event) bool) string {
 	list, err := c.Clientset.CoreV1().Events(namespace).List(ctx, metav1.ListOptions{FieldSelector: "type=Warning,involvedObject.name=" + name})
 	if err != nil {
@@ -129,8 +130,8 @@ func (c *Client) lastWarning(ctx context.Context, namespace, name string, fits f
 	return strings.TrimSpace(slices.MaxFunc(events, func(a, b corev1.Event) int { return cmp.Compare(eventTime(a), eventTime(b)) }).Message)
 }
 
-// startProblems passes to found what keeps the pods of a workload from starting, and stops at its first error. The pod is
-// nil if the cluster refuses to create it. What cannot be read is left out.
+// startProblems calls found for each problem that keeps a workload's pods from starting, until found returns an error.
+// The pod is nil if the cluster refuses to create it. Objects that cannot be read are skipped.
 func (c *Client) startProblems(ctx context.Context, namespace string, w Workload, found func(*corev1.Pod, Problem) error) error {
 	list, err := c.Clientset.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(w.selector)})
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // logLines is the number of log lines shown in an error.
 const logLines = 10
 
-// Reasons in addition to those of the kubelet.
+// These reasons supplement those of the kubelet.
 const (
 	reasonRefused       = "PodsRefused"
 	reasonNoPods        = "NoPods"
@@ -37,7 +37,7 @@ type Problem struct {
 	Image string
 	// Reason is a single word, as in Kubernetes' own status.
 	Reason string
-	// Message is the explanation of the cluster, or "".
+	// Message is the cluster's explanation, or "".
 	Message string
 	// Log holds the last lines of the container's log.
 	Log []string

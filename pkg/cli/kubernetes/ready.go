@@ -21,7 +21,7 @@ import (
 // diagnosisTimeout bounds the search for the cause after a wait has timed out.
 const diagnosisTimeout = 10 * time.Second
 
-// diagnosisInterval is how often a wait looks for pods that cannot start.
+// diagnosisInterval is how often a wait checks for pods that cannot start.
 const diagnosisInterval = time.Second
 
 // Workload is the state of a Deployment or a StatefulSet.
@@ -36,7 +36,7 @@ type Workload struct {
 	selector *metav1.LabelSelector
 	// refused is why the controller cannot create pods, such as an exceeded quota.
 	refused string
-	// appID is that in the annotations of its pods, or "".
+	// appID is the app ID in the annotations of the workload's pods, or "".
 	appID string
 }
 
@@ -91,7 +91,7 @@ func (c *Client) WaitReady(ctx context.Context, namespace, selector string, watc
 	err := wait.PollUntilContextCancel(ctx, pollInterval, true, func(ctx context.Context) (bool, error) {
 		var err error
 		workloads, err = c.Workloads(ctx, namespace, selector)
-		return err == nil, lasting(err)
+		return err == nil, permanent(err)
 	})
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return c.notReadyError(context.WithoutCancel(ctx), namespace, selector)
@@ -106,7 +106,8 @@ func (c *Client) WaitReady(ctx context.Context, namespace, selector string, watc
 			done = watch.Begin(w)
 		}
 		err := c.waitFor(ctx, namespace, w, func(now Workload) error {
-			// This workload may be waiting for a later one that has no image, as all services do for sentry.
+			// This workload may be waiting for a later one whose image cannot be pulled. For example, all services wait for
+			// sentry.
 			for n, other := range append([]Workload{now}, workloads[i+1:]...) {
 				if other.Done {
 					continue
@@ -131,7 +132,8 @@ func (c *Client) WaitReady(ctx context.Context, namespace, selector string, watc
 	return nil
 }
 
-// waitFor calls unfinished once in a diagnosisInterval while the workload is not done. Its error ends the wait.
+// waitFor waits until the workload is done, and meanwhile calls unfinished once per diagnosisInterval. An error
+// from unfinished ends the wait.
 func (c *Client) waitFor(ctx context.Context, namespace string, w Workload, unfinished func(Workload) error) error {
 	var diagnosed time.Time
 	return wait.PollUntilContextCancel(ctx, pollInterval, true, func(ctx context.Context) (bool, error) {
@@ -140,7 +142,7 @@ func (c *Client) waitFor(ctx context.Context, namespace string, w Workload, unfi
 			return false, ctx.Err()
 		}
 		if err != nil {
-			return false, lasting(err)
+			return false, permanent(err)
 		}
 		if now.Done {
 			return w.Name != "dapr-sidecar-injector" || !c.hasEndingPods(ctx, namespace, now), nil
@@ -153,8 +155,8 @@ func (c *Client) waitFor(ctx context.Context, namespace string, w Workload, unfi
 	})
 }
 
-// hasEndingPods reports whether a deleted pod of a workload is within its grace period. The API server keeps its
-// connection to such an injector, which would give new pods the old sidecar.
+// hasEndingPods reports whether a workload has a terminating pod that is within its grace period. The API server
+// keeps its connection to a terminating injector, which would give new pods the old sidecar.
 func (c *Client) hasEndingPods(ctx context.Context, namespace string, w Workload) bool {
 	pods, err := c.Clientset.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(w.selector)})
 	return err == nil && slices.ContainsFunc(pods.Items, func(pod corev1.Pod) bool {
@@ -162,9 +164,9 @@ func (c *Client) hasEndingPods(ctx context.Context, namespace string, w Workload
 	})
 }
 
-// lasting returns err if the same request would fail again, and nil if it may succeed
-// later. An API server that restarts must not end a wait of several minutes.
-func lasting(err error) error {
+// permanent returns err if the same request would fail again, and nil if the error is transient. A restart of
+// the API server must not end a wait of several minutes.
+func permanent(err error) error {
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) {
 		return err
 	}
@@ -321,7 +323,7 @@ func (c *Client) podProblems(ctx context.Context, namespace string, w Workload) 
 // addDetails adds details from events and logs.
 func (c *Client) addDetails(ctx context.Context, namespace string, t *Problem) {
 	if t.needsEvents() {
-		// Of a pull, later events say only that it backs off, or repeat the reason.
+		// Later events about a failed pull only report the backoff, or repeat the reason.
 		failedPull := fmt.Sprintf("Failed to pull image %q: ", t.Image)
 		message := ""
 		if t.PullFailed() {

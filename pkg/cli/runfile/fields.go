@@ -28,8 +28,8 @@ type content struct {
 	Apps    []one  `json:"apps"`
 }
 
-// shared are the fields that an app can have, or the section common for all apps. Pointers tell
-// a missing value from an empty one.
+// shared has the fields that can be set for one app or, in the section "common", for all apps.
+// Pointers distinguish a missing value from an empty one.
 type shared struct {
 	ConfigFilePath         string            `json:"configFilePath"`
 	ResourcesPath          string            `json:"resourcesPath"` // deprecated
@@ -57,7 +57,7 @@ type shared struct {
 	AppLogDestination      string            `json:"appLogDestination"`
 }
 
-// one are the fields of one app.
+// one has the fields of one app.
 type one struct {
 	shared
 	AppID                    string   `json:"appID"`
@@ -81,7 +81,7 @@ type one struct {
 	CreateService            bool     `json:"createService"`
 }
 
-// list is a list of texts, or one text with commas.
+// list is a list of strings, written as a YAML sequence or as one comma-separated string.
 type list []string
 
 // UnmarshalYAML implements yaml.Unmarshaler.
@@ -96,7 +96,8 @@ func (l *list) UnmarshalYAML(n *yaml.Node) error {
 	return nil
 }
 
-// paths returns the items as paths from base, or one path if its commas are a part of its name.
+// paths returns the items as paths relative to base, or a single path if the commas are part of its
+// name.
 func (l list) paths(base string) []string {
 	found := func(path string) bool {
 		return filepath.IsAbs(path) && exists(path) || exists(filepath.Join(base, path))
@@ -108,8 +109,8 @@ func (l list) paths(base string) []string {
 	return l
 }
 
-// others has the ids of apps, with the stage for each: as a list for the stage started, or as a
-// mapping.
+// others maps the IDs of an app's dependencies to the stage that each must reach. It is written as a
+// mapping, or as a list, which means the stage "started".
 type others map[string]string
 
 // UnmarshalYAML implements yaml.Unmarshaler.
@@ -151,7 +152,7 @@ func keyOf(flag string) string {
 	return strings.Join(words, "")
 }
 
-// reader turns the content of a run file into apps and collects the mistakes.
+// reader turns the content of a run file into apps and collects the errors.
 type reader struct {
 	*resource.Document
 	home     string
@@ -206,22 +207,23 @@ func (r *reader) readVariables(field, path string, to map[string]string) {
 	}
 }
 
-// path returns the absolute path of a file or, if folder is true, of a folder. It returns "" if the
+// path returns the absolute path of a file or, if isDir is true, of a directory. It returns "" if the
 // path is not given or does not exist.
-func (r *reader) path(field, base, given string, folder bool) string {
+func (r *reader) path(field, base, given string, isDir bool) string {
 	path := r.existing(field, base, given)
-	if info, err := os.Stat(path); path == "" || err != nil || info.IsDir() == folder {
+	if info, err := os.Stat(path); path == "" || err != nil || info.IsDir() == isDir {
 		return path
 	}
 	kind := "file"
-	if folder {
+	if isDir {
 		kind = "directory"
 	}
 	r.Problem(field, "%s is not a %s", path, kind)
 	return ""
 }
 
-// existing returns the absolute path of a file or folder, or "" if it is not given or does not exist.
+// existing returns the absolute path of a file or directory, or "" if it is not given or does not
+// exist.
 func (r *reader) existing(field, base, given string) string {
 	path := given
 	switch rest, below := strings.CutPrefix(filepath.ToSlash(given), "~/"); {
@@ -245,13 +247,13 @@ func (r *reader) existing(field, base, given string) string {
 	return filepath.Clean(path)
 }
 
-// app turns the fields of an app into an App. base is the folder of the run file.
+// app turns the fields of an app into an App. base is the directory of the run file.
 func (r *reader) app(field, base string, f one, common shared) App {
 	r.Require(field+".appDirPath", f.AppDirPath != "")
 	dir := r.path(field+".appDirPath", base, f.AppDirPath, true)
 	if dir != "" {
 		r.resolve(field, dir, &f.shared)
-		// Files in the folder .dapr of the app come before those of the section common.
+		// Files in the app's .dapr directory take precedence over those of the section "common".
 		f.useDefaults(filepath.Join(dir, layout.FolderName), "resources")
 		f.AppID = cmp.Or(f.AppID, filepath.Base(dir))
 	}
@@ -311,8 +313,8 @@ func (r *reader) app(field, base string, f one, common shared) App {
 	}
 }
 
-// inherit sets the fields that the app does not have to those of the section common. The app gets
-// the variables of both.
+// inherit fills the app's unset fields from the section "common". The app gets the environment
+// variables of both.
 func (s *shared) inherit(common shared) {
 	env := maps.Clone(common.Env)
 	if env == nil {
@@ -328,17 +330,18 @@ func (s *shared) inherit(common shared) {
 	s.Env = env
 }
 
-// useDefaults uses the Configuration and the resources in a folder if the app has none yet.
-func (s *shared) useDefaults(folder, resources string) {
-	if path := filepath.Join(folder, "config.yaml"); s.ConfigFilePath == "" && exists(path) {
+// useDefaults uses the Configuration and the resources in a directory if the app has none yet.
+func (s *shared) useDefaults(dir, resources string) {
+	if path := filepath.Join(dir, "config.yaml"); s.ConfigFilePath == "" && exists(path) {
 		s.ConfigFilePath = path
 	}
-	if path := filepath.Join(folder, resources); len(s.ResourcesPaths) == 0 && exists(path) {
+	if path := filepath.Join(dir, resources); len(s.ResourcesPaths) == 0 && exists(path) {
 		s.ResourcesPaths = list{path}
 	}
 }
 
-// choice returns one of the allowed values, in their spelling. The first is the default.
+// choice returns the allowed value that matches value, in its canonical spelling. The first is the
+// default.
 func (r *reader) choice(field, value string, allowed ...string) string {
 	r.OneOf(field, value, allowed...)
 	for _, a := range allowed {

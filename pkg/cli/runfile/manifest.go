@@ -23,11 +23,11 @@ const Namespace = "default"
 // servicePort is the port of an app's Service.
 const servicePort = 80
 
-// Manifests returns the paths of the app's Deployment and Service in its folder. The files
-// may not exist.
+// Manifests returns the paths of the app's Deployment and Service in its directory. The files may
+// not exist.
 func (a App) Manifests() []string {
-	folder := filepath.Join(a.Dir, ".dapr", "deploy")
-	return []string{filepath.Join(folder, "deployment.yaml"), filepath.Join(folder, "service.yaml")}
+	dir := filepath.Join(a.Dir, ".dapr", "deploy")
+	return []string{filepath.Join(dir, "deployment.yaml"), filepath.Join(dir, "service.yaml")}
 }
 
 // WriteManifests writes the files of Manifests, and returns the objects in them.

@@ -20,16 +20,16 @@ import (
 	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
 
-// Name is the name of the run file when the user gives its folder.
+// Name is the name of the run file when the user gives its directory.
 const Name = "dapr.yaml"
 
 // File is a run file.
 type File struct {
 	// Path is absolute, or apps.StandardInput.
 	Path string
-	// Name is the name that the file gives itself, or "".
+	// Name is the name set in the file, or "".
 	Name string
-	// Apps has each app after those that it depends on, else in the order of the file.
+	// Apps lists each app after its dependencies, and otherwise in the order of the file.
 	Apps []App
 	// Warnings are about the file and its envFiles, such as unknown fields. The apps can run despite them.
 	Warnings []*resource.Error
@@ -40,7 +40,7 @@ type App struct {
 	// RunOptions has what the file says. Its Env has only the variables in the file, and its
 	// paths are absolute.
 	runner.RunOptions
-	// RuntimePath is the folder of the .dapr folder with the sidecar's program, or "".
+	// RuntimePath is the parent of the .dapr directory that has the sidecar's executable, or "".
 	RuntimePath string
 
 	// Image and PullPolicy are for the app's container in Kubernetes. CreateService makes the
@@ -53,9 +53,9 @@ type App struct {
 
 // Source says where a run file is.
 type Source struct {
-	// Path is a file, a folder that has a dapr.yaml or dapr.yml, or apps.StandardInput.
+	// Path is a file, a directory that has a dapr.yaml or dapr.yml, or apps.StandardInput.
 	Path string
-	// Home is the folder that "~/" means, or "".
+	// Home is the directory that "~/" expands to, or "".
 	Home  string
 	Stdin io.Reader
 	// Env has the variables that an envFile can refer to. The default is the environment of the process.
@@ -89,18 +89,17 @@ func (s Source) file() string {
 	return filepath.Join(s.Path, Name)
 }
 
-// Read reads a run file. The error has all mistakes, with their lines. If the apps run on this
-// machine, check completes the options of each app and returns the mistakes in them. For
-// Kubernetes, check is nil.
+// Read reads a run file. The error lists all problems, with their line numbers. In self-hosted mode, check
+// completes and validates the options of each app. For Kubernetes, check is nil.
 func (s Source) Read(check func(*App) error) (*File, error) {
 	path, text, err := s.open()
 	if err != nil {
 		return nil, err
 	}
-	name, folder := s.file(), filepath.Dir(path)
+	name, dir := s.file(), filepath.Dir(path)
 	if path == apps.StandardInput {
 		name = "standard input"
-		if folder, err = os.Getwd(); err != nil {
+		if dir, err = os.Getwd(); err != nil {
 			return nil, err
 		}
 	}
@@ -115,17 +114,17 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 		return nil, r.Err()
 	}
 	if err := r.Err(); err != nil && content.Version == 0 && len(content.Apps) == 0 {
-		return nil, err // the file could not be read far enough for more
+		return nil, err // the file could not be parsed far enough to find more errors
 	}
 	if content.Version < 1 {
 		r.Problem("version", `missing: write "version: 1"`)
 	}
 	r.Require("apps", len(content.Apps) > 0)
-	r.resolve("common", folder, &content.Common)
+	r.resolve("common", dir, &content.Common)
 	file := &File{Path: path, Name: content.Name}
 	for i, fields := range content.Apps {
 		field := fmt.Sprintf("apps[%d]", i)
-		app := r.app(field, folder, fields, content.Common)
+		app := r.app(field, dir, fields, content.Common)
 		if check != nil && app.Dir != "" {
 			r.Add(field, check(&app))
 		}
@@ -165,8 +164,8 @@ func (s Source) open() (path string, text []byte, err error) {
 // maxApps is the largest number of apps in a run file.
 const maxApps = 1000
 
-// distinct reports app ids that are not unique and, for apps on one machine, ports.
-func (r *reader) distinct(apps []App, sameMachine bool) {
+// distinct reports duplicate app IDs and, in self-hosted mode, duplicate ports.
+func (r *reader) distinct(apps []App, selfHosted bool) {
 	ids, ports := make(map[string]int), make(map[int]string)
 	for i, app := range apps {
 		field := fmt.Sprintf("apps[%d].", i)
@@ -179,9 +178,9 @@ func (r *reader) distinct(apps []App, sameMachine bool) {
 			key := field + keyOf(flag)
 			first, taken := ports[port]
 			switch {
-			case !sameMachine && port > 65535:
+			case !selfHosted && port > 65535:
 				r.Problem(key, "%d is out of range: use a port from 1 to 65535", port)
-			case sameMachine && taken && !strings.HasPrefix(first, field):
+			case selfHosted && taken && !strings.HasPrefix(first, field):
 				r.Problem(key, "%d is also %s", port, first)
 			case !taken:
 				ports[port] = key
@@ -190,7 +189,7 @@ func (r *reader) distinct(apps []App, sameMachine bool) {
 	}
 }
 
-// oneTerminal reports further apps that ask for the terminal.
+// oneTerminal reports an error for each app after the first that requests the terminal.
 func (r *reader) oneTerminal(apps []App) {
 	first := slices.IndexFunc(apps, func(app App) bool { return app.Terminal })
 	for i, app := range apps {
@@ -200,8 +199,8 @@ func (r *reader) oneTerminal(apps []App) {
 	}
 }
 
-// order returns the apps so that each comes after those that it depends on. It reports apps that do
-// not exist and apps that wait for each other.
+// order sorts the apps so that each comes after its dependencies. It reports unknown dependencies and dependency
+// cycles.
 func (r *reader) order(apps []App) []App {
 	index := make(map[string]int)
 	for i, app := range apps {

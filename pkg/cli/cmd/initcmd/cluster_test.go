@@ -99,7 +99,7 @@ func TestFlagsWithoutEffect(t *testing.T) {
 	}, opts.notes)
 	opts, err = parse(t, "-k", "--slim", "--enable-ha", "--redis-stack")
 	require.NoError(t, err)
-	require.Equal(t, []string{"--slim has no effect: " + machine, "--redis-stack has no effect: " + container}, opts.notes)
+	require.Equal(t, []string{"--slim has no effect: " + selfHosted, "--redis-stack has no effect: " + container}, opts.notes)
 }
 
 // certificates writes the files of a certificate authority and returns the

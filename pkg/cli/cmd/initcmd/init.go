@@ -62,7 +62,7 @@ CustomResourceDefinitions.`,
   dapr init --kubernetes --set global.logAsJson=true --set dapr_sentry.logLevel=debug`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			notUsed := onlyMachine
+			notUsed := onlySelfHosted
 			if !opts.kubernetes {
 				notUsed = onlyCluster
 			} else if err := opts.check(); err != nil {
@@ -141,7 +141,7 @@ const (
 	embedded   = "the runtime is inside this program; nothing is downloaded"
 	container  = "no container is started, and no image is pulled"
 	kubernetes = "it needs --kubernetes"
-	machine    = "it does not work with --kubernetes"
+	selfHosted = "it does not work with --kubernetes"
 )
 
 // ignored are flags for downloads and containers, which existing scripts use.
@@ -155,11 +155,11 @@ var ignored = []cmdutil.IgnoredFlag{
 	{Name: "scheduler-volume", Default: "dapr_scheduler", Why: container},
 }
 
-// onlyMachine flags have no effect with --kubernetes, onlyCluster flags have none
-// without it.
+// onlySelfHosted flags have no effect with --kubernetes, and onlyCluster flags have none without
+// it.
 var (
-	onlyMachine = []cmdutil.IgnoredFlag{{Name: "slim", Why: machine}}
-	onlyCluster = []cmdutil.IgnoredFlag{
+	onlySelfHosted = []cmdutil.IgnoredFlag{{Name: "slim", Why: selfHosted}}
+	onlyCluster    = []cmdutil.IgnoredFlag{
 		{Name: "runtime-version", Why: embedded},
 		{Name: "dev", Why: container},
 		{Name: "image-registry", Why: container},

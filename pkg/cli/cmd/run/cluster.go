@@ -29,7 +29,7 @@ import (
 const (
 	readyTimeout  = time.Minute     // for the pod of one app
 	deleteTimeout = 2 * time.Minute // for all apps
-	outageTimeout = time.Minute     // for an API server that does not answer while the apps run
+	outageTimeout = time.Minute     // for an API server that does not respond while the apps run
 	pollInterval  = time.Second
 	// configuration is the name of the Configuration that sidecars use if it exists.
 	configuration = "appconfig"
@@ -140,12 +140,12 @@ func isMissingNamespace(err error) bool {
 func (c *clusterApps) await(ctx context.Context, app runfile.App) (kubernetes.App, error) {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	var hopeless error
+	var pullErr error
 	err := c.cluster.WaitReady(ctx, c.opts.namespace, "app="+app.AppID, kubernetes.Progress{
 		Begin: func(w kubernetes.Workload) func(error) { return c.opts.Status.Spin("Starting " + w.Name) },
 		Problem: func(t kubernetes.Problem) {
 			if t.PullFailed() && c.isCurrent(ctx, app, t) {
-				hopeless = errors.New(t.String() + c.pullAdvice(app, t))
+				pullErr = errors.New(t.String() + c.pullAdvice(app, t))
 				cancel()
 				return
 			}
@@ -153,7 +153,7 @@ func (c *clusterApps) await(ctx context.Context, app runfile.App) (kubernetes.Ap
 		},
 	})
 	if err != nil {
-		return kubernetes.App{}, cmp.Or(hopeless, err)
+		return kubernetes.App{}, cmp.Or(pullErr, err)
 	}
 	pod, err := c.cluster.FindApp(ctx, c.opts.namespace, app.AppID, "")
 	if err != nil {
@@ -172,7 +172,7 @@ func (c *clusterApps) isCurrent(ctx context.Context, app runfile.App, t kubernet
 	return err == nil && slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Image == app.Image })
 }
 
-// pullAdvice returns the end of the message about a failed pull, or "" if that says enough.
+// pullAdvice returns advice to append to the message about a failed image pull, or "" if the message is enough.
 func (c *clusterApps) pullAdvice(app runfile.App, t kubernetes.Problem) string {
 	switch {
 	case t.Reason == "ErrImageNeverPull", t.Reason == "InvalidImageName":
@@ -209,7 +209,7 @@ func (c *clusterApps) follow(ctx context.Context, pod kubernetes.App) error {
 		for o := (kubernetes.LogOptions{Follow: true, Tail: -1}); ; o.Since = time.Now() {
 			err := c.cluster.Logs(ctx, pod, pod.ID, in, o)
 			if err == nil || apierrors.IsNotFound(err) || !backoff.Sleep(ctx, pollInterval) {
-				return nil // the container has ended, or the apps have
+				return nil // the container has exited, or the apps were stopped
 			}
 			c.opts.Status.Warning("%v; trying again", err)
 		}
@@ -232,15 +232,15 @@ func (c *clusterApps) follow(ctx context.Context, pod kubernetes.App) error {
 }
 
 func (c *clusterApps) untilGone(ctx context.Context) error {
-	for answered := time.Now(); backoff.Sleep(ctx, pollInterval); {
+	for lastResponse := time.Now(); backoff.Sleep(ctx, pollInterval); {
 		pods, err := c.cluster.Apps(ctx, c.opts.namespace)
 		if err != nil {
-			if ctx.Err() == nil && time.Since(answered) > outageTimeout {
+			if ctx.Err() == nil && time.Since(lastResponse) > outageTimeout {
 				return err
 			}
 			continue // the API server may only be restarting
 		}
-		answered = time.Now()
+		lastResponse = time.Now()
 		ours := slices.ContainsFunc(pods, func(pod kubernetes.App) bool {
 			return slices.ContainsFunc(c.apps, func(app runfile.App) bool { return app.AppID == pod.ID })
 		})

@@ -11,7 +11,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 )
 
-// backgroundFlag is a hidden flag. It tells "dapr run" that another one waits for it.
+// backgroundFlag is a hidden flag. It tells "dapr run" that "dapr run --detach" has started it and
+// is waiting for it.
 const backgroundFlag = "in-background"
 
 // errShorthand is for users of other tools, where -d means --detach.

@@ -13,8 +13,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/nearest"
 )
 
-// readRunFile reads the run file and prints its warnings, which may also explain a mistake. The result has only the
-// apps that run.
+// readRunFile reads the run file and prints its warnings, which may also explain an error. The result has only the
+// apps selected to run.
 func (opts *runOptions) readRunFile(check func(*runfile.App) error) (*runfile.File, error) {
 	file, err := opts.RunFile(opts.runFile).Read(check)
 	if file != nil {
@@ -42,12 +42,12 @@ func (opts *runOptions) readRunFile(check func(*runfile.App) error) (*runfile.Fi
 	return file, opts.applyFlags(file.Apps)
 }
 
-// runs reports whether an app of the run file is among those that run.
+// runs reports whether an app of the run file is selected to run.
 func (opts *runOptions) runs(appID string) bool {
 	return len(opts.only) == 0 || slices.Contains(opts.only, appID)
 }
 
-// fileRun runs the apps of a run file on this machine.
+// fileRun runs the apps of a run file in self-hosted mode.
 func fileRun(ctx context.Context, opts *runOptions) error {
 	l, err := opts.Layout()
 	if err != nil {

@@ -50,7 +50,7 @@ func isJoinFlag(name string) bool {
 	return slices.Contains([]string{"join", "session", "take", "namespace", "service-account", "new-app"}, name)
 }
 
-// pointlessWithJoin returns why a flag has no meaning with --join, or "".
+// pointlessWithJoin returns why a flag does not apply with --join, or "".
 func pointlessWithJoin(name string) string {
 	switch name {
 	case "resources-path", "components-path", "local-redis":
@@ -67,7 +67,7 @@ func pointlessWithJoin(name string) string {
 	return ""
 }
 
-// checkJoin refuses the flags that do not go with --join, or that need it. Values from the environment and the
+// checkJoin rejects flags that conflict with --join, or that require it. Values from the environment and the
 // configuration file are meant for other runs too, so they are ignored.
 func (opts *runOptions) checkJoin(cmd *cobra.Command) (err error) {
 	if opts.join.on && cmdutil.Typed(cmd.Flag("config")) && opts.runFile == "" {
@@ -104,7 +104,7 @@ func (opts *runOptions) checkJoin(cmd *cobra.Command) (err error) {
 	return nil
 }
 
-// hello says who joins. account is the name of the user on this machine.
+// hello returns the message that identifies the joining user. account is the user's name on this machine.
 func (o joinOptions) hello(account, host string) (joinapi.Hello, error) {
 	h := joinapi.Hello{Name: cmp.Or(o.session, joinapi.NameFor(account)), User: account, Host: host, TakeAll: o.take == takeAll}
 	if h.Name == "" {
@@ -144,7 +144,7 @@ func joinRun(ctx context.Context, opts *runOptions) error {
 	return exit(runner.RunJoined(context.WithoutCancel(ctx), o, opts.singleStreams(), join.Options{Target: target, Hello: hello}))
 }
 
-// joinedApp returns the app that joins: that of the flags, or the one of the run file.
+// joinedApp returns the app that joins the cluster. The flags or the run file describe it.
 func (opts *runOptions) joinedApp() (o runner.RunOptions, err error) {
 	o = opts.run
 	if opts.runFile != "" {

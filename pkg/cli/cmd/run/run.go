@@ -26,17 +26,18 @@ type runOptions struct {
 	componentsPath string
 	runFile        string
 	kubernetes     bool
-	// namespace is that of the apps with --kubernetes.
+	// namespace is the namespace of the apps with --kubernetes.
 	namespace string
 	join      joinOptions
-	// only has the apps of the run file that run. Empty means all.
+	// only has the IDs of the run file's apps that are selected to run. Empty means all.
 	only []string
-	// detach starts a "dapr run" in the background, which gets inBackground and the arguments.
+	// detach starts a second "dapr run" in the background. That process gets arguments, and has
+	// inBackground set.
 	detach, inBackground bool
 	arguments            []string
 	// background is the output of a "dapr run" in the background, or nil.
 	background *runner.Background
-	// fullLog tells that the user asked for more of the sidecar's log than warnings.
+	// fullLog reports whether the user requested more of the sidecar's log than its warnings.
 	fullLog bool
 	// terminal is the id of the app that gets the terminal, or "".
 	terminal string
@@ -279,7 +280,7 @@ func (opts *runOptions) ignored(cmd *cobra.Command) {
 	}
 }
 
-// namesCluster reports whether a flag chooses the cluster.
+// namesCluster reports whether a flag selects the cluster.
 func namesCluster(flag string) bool {
 	return flag == "kubernetes" || flag == "kubeconfig" || flag == "context"
 }
@@ -317,7 +318,7 @@ func (opts *runOptions) singleStreams() runner.Streams {
 	return streams
 }
 
-// streams returns the output streams of a run, which handles the signals from now on.
+// streams returns the output streams of a run. From this call on, the run handles the signals.
 func (opts *runOptions) streams() runner.Streams {
 	s := runner.Streams{
 		Out:        opts.IOStreams.Out,
@@ -342,7 +343,7 @@ func exit(code int, err error) error {
 	return &cmdutil.ExitError{Code: max(code, 1), Err: err}
 }
 
-// prepare sets the programs of a run.
+// prepare sets the executables that a run starts.
 func (opts *runOptions) prepare(ctx context.Context) error {
 	l, err := opts.Layout()
 	if err != nil {

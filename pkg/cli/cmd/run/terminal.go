@@ -14,7 +14,7 @@ import (
 
 const terminalFlag = "terminal"
 
-// checkTerminal refuses --terminal where no app can have the terminal, and applies it to a single app.
+// checkTerminal rejects --terminal where no app can have the terminal, and applies it to a single app.
 func (opts *runOptions) checkTerminal(cmd *cobra.Command) error {
 	switch {
 	case !cmd.Flags().Changed(terminalFlag):
@@ -32,7 +32,7 @@ func (opts *runOptions) checkTerminal(cmd *cobra.Command) error {
 	return nil
 }
 
-// applyFlags changes the apps of a run file by the flags that go with it.
+// applyFlags applies the flags that work with --run-file to the file's apps.
 func (opts *runOptions) applyFlags(all []runfile.App) error {
 	if opts.terminal != "" && !slices.ContainsFunc(all, func(app runfile.App) bool { return app.AppID == opts.terminal && len(app.Command) > 0 }) {
 		return cmdutil.FlagErrorf("--terminal %s: no app with this id and a command is among those that run", opts.terminal)
@@ -52,7 +52,8 @@ func (opts *runOptions) applyFlags(all []runfile.App) error {
 	return nil
 }
 
-// withInput adds the standard input to the streams, unless the run is in the background or has read its file from there.
+// withInput adds the standard input to the streams, unless the run is in the background or has read its run file from
+// the standard input.
 func (opts *runOptions) withInput(s runner.Streams) runner.Streams {
 	if opts.background == nil && opts.runFile != apps.StandardInput {
 		s.In, _ = opts.IOStreams.In.(*os.File)

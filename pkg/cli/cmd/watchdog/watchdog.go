@@ -1,5 +1,5 @@
-// Package watchdog implements a hidden command, which "dapr run" starts. It ends the run
-// if "dapr run" is killed. On Windows, it asks an app to end.
+// Package watchdog implements a hidden command, which "dapr run" starts. It stops the run if "dapr
+// run" is killed. On Windows, it sends an app a stop request.
 package watchdog
 
 import (
@@ -20,11 +20,11 @@ func NewCmdWatchdog(f *cmdutil.Factory) *cobra.Command {
 		Use:    Name,
 		Hidden: true,
 		Args:   cmdutil.NoArgs,
-		// Replaces the root's function: a broken configuration file must not matter here.
+		// This overrides the root command's hook, because a broken configuration file must not matter here.
 		PersistentPreRunE: func(*cobra.Command, []string) error { return nil },
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			// Ignore signals: those for "dapr run" may reach the watchdog too, which must
-			// not end before it.
+			// The watchdog ignores signals. Those meant for "dapr run" may reach it too, and it must not exit
+			// before "dapr run" does.
 			f.TakeSignals()
 			return process.Watch(context.WithoutCancel(cmd.Context()), f.IOStreams.In)
 		},

@@ -9,9 +9,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
 )
 
-// announceAbsence tells other commands that an app of a run file has no sidecar, until withdraw is called. asked ends
-// with ctx, or when one of them asks to start the app.
-func (t *together) announceAbsence(ctx context.Context, o *RunOptions, a inactiveapps.App) (asked context.Context, withdraw func()) {
+// announceAbsence tells other commands that an app of a run file has no sidecar, until withdraw is called. startCtx is
+// canceled with ctx, or when another command requests the app's start.
+func (t *together) announceAbsence(ctx context.Context, o *RunOptions, a inactiveapps.App) (startCtx context.Context, withdraw func()) {
 	if t.runFile == "" {
 		return ctx, func() {}
 	}
@@ -21,24 +21,24 @@ func (t *together) announceAbsence(ctx context.Context, o *RunOptions, a inactiv
 			a.Namespace = value
 		}
 	}
-	asked, withdraw, err := inactiveapps.Announce(ctx, o.Layout.Instances(), a)
+	startCtx, withdraw, err := inactiveapps.Announce(ctx, o.Layout.Instances(), a)
 	if err != nil {
 		t.console.Say(t.Report.Warning, "%s: the dashboard cannot show or start this app: %v", o.AppID, err)
 		return ctx, func() {}
 	}
-	return asked, withdraw
+	return startCtx, withdraw
 }
 
-// announceWait is announceAbsence for an app that waits for others.
+// announceWait tells other commands that an app is waiting for its dependencies, until withdraw is called.
 func (t *together) announceWait(m *member) (withdraw func()) {
-	_, withdraw = t.announceAbsence(m.asked, &m.options, inactiveapps.App{WaitsFor: slices.Sorted(maps.Keys(m.options.DependsOn))})
+	_, withdraw = t.announceAbsence(m.stopCtx, &m.options, inactiveapps.App{WaitsFor: slices.Sorted(maps.Keys(m.options.DependsOn))})
 	return withdraw
 }
 
-// startOnRequest starts an app that has ended whenever its restart policy or another command asks for it, with the options
-// of its first start, until over ends. It returns the last member of that app, which may still run.
-func (t *together) startOnRequest(ctx, over context.Context, place int, finish func()) *member {
-	for m := t.members[place]; ; {
+// startOnRequest restarts an app that has exited whenever its restart policy or another command requests it, until over
+// is canceled. It uses the options of the first start, and returns the app's last member, which may still run.
+func (t *together) startOnRequest(ctx, over context.Context, index int, finish func()) *member {
+	for m := t.members[index]; ; {
 		select {
 		case <-m.ended:
 		case <-over.Done():
@@ -48,18 +48,18 @@ func (t *together) startOnRequest(ctx, over context.Context, place int, finish f
 		}
 		last := m
 		if !last.restarts {
-			asked, withdraw := t.announceAbsence(over, &m.options, inactiveapps.App{Stopped: m.stopped, ExitCode: m.result.code, Broken: m.result.err != nil})
-			<-asked.Done()
+			startCtx, withdraw := t.announceAbsence(over, &m.options, inactiveapps.App{Stopped: m.stopped, ExitCode: m.result.code, Broken: m.result.err != nil})
+			<-startCtx.Done()
 			withdraw()
 			if over.Err() != nil {
 				return m
 			}
-			t.running.Add(1) // one that restarts has never stopped counting
+			t.running.Add(1) // an app that its policy restarts is still counted as running
 		}
 		m = newMember(ctx, m.options, ports{})
 		m.again, m.options.DependsOn = true, nil
 		wanted := m.options
-		if last.restarts { // clients go on using the ports that they know
+		if last.restarts { // clients keep using the ports that they know
 			m.crashes, m.cause = last.crashes, last.result.sidecarCrash
 			wanted.HTTPPort, wanted.GRPCPort = last.ports.http, last.ports.grpc
 		}
@@ -68,7 +68,7 @@ func (t *together) startOnRequest(ctx, over context.Context, place int, finish f
 			if t.running.Add(-1) == 0 {
 				finish()
 			}
-			t.voice.notStarted(m.options.AppID, err)
+			t.announcer.notStarted(m.options.AppID, err)
 			m.result = result{code: 1, err: err}
 			close(m.ended)
 			continue
@@ -76,6 +76,6 @@ func (t *together) startOnRequest(ctx, over context.Context, place int, finish f
 		m.ports = reserved[0]
 		close(m.turn)
 		close(m.up) // the start of all apps is reported once
-		go t.live(m, place, finish)
+		go t.live(m, index, finish)
 	}
 }

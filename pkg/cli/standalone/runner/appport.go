@@ -29,8 +29,8 @@ type appPort struct {
 	option    func(flag string) string // names options in warnings
 	isolation Isolation
 	started   time.Time
-	// taken tells that another process has listened on the port since before the app
-	// started. holder is its process id, or 0 if the system does not tell it.
+	// taken reports whether another process has listened on the port since before the app started. holder
+	// is its process ID, or 0 if the operating system does not report it.
 	taken  bool
 	holder int
 	// open is the result of the last check.
@@ -38,8 +38,8 @@ type appPort struct {
 	warned bool
 }
 
-// appAddresses returns where the sidecar calls the app. An app that listens on "localhost" may listen
-// only on IPv6.
+// appAddresses returns the addresses at which the sidecar calls the app. An app that listens on
+// "localhost" may listen only on IPv6.
 func appAddresses(o *RunOptions) []string {
 	const loopback = "127.0.0.1"
 	host, port := cmp.Or(strings.Trim(o.AppChannelAddress, "[]"), loopback), strconv.Itoa(o.AppPort)
@@ -50,13 +50,13 @@ func appAddresses(o *RunOptions) []string {
 	return all
 }
 
-func (p *appPort) answers() bool { return slices.ContainsFunc(p.addresses, freeport.Answers) }
+func (p *appPort) accepts() bool { return slices.ContainsFunc(p.addresses, freeport.Answers) }
 
 // newAppPort checks the port before the app starts. The warning is not "" if another process
 // listens on it.
 func newAppPort(o *RunOptions) (p *appPort, warning string) {
 	p = &appPort{addresses: appAddresses(o), port: o.AppPort, option: o.option, isolation: o.Isolation, started: time.Now()}
-	if p.taken = p.answers(); !p.taken {
+	if p.taken = p.accepts(); !p.taken {
 		return p, ""
 	}
 	name, pid, known := freeport.Owner(p.port)
@@ -72,7 +72,7 @@ func newAppPort(o *RunOptions) (p *appPort, warning string) {
 // come before the app has printed that it listens.
 func (p *appPort) listens() bool {
 	before := p.open
-	p.open = p.answers()
+	p.open = p.accepts()
 	if !p.open {
 		p.taken = false
 	}
@@ -83,8 +83,8 @@ func (p *appPort) listens() bool {
 	return before && p.open
 }
 
-// healthy reports whether an app that listens on its port answers its health check. Only those over
-// HTTP are checked here.
+// healthy reports whether an app that listens on its port passes its health check. Only HTTP health
+// checks are made here.
 func (r *run) healthy(ctx context.Context) bool {
 	if !r.EnableAppHealthCheck || r.AppPort == 0 || r.AppProtocol != "http" {
 		return true
@@ -113,8 +113,8 @@ func (p *appPort) warning(members func() []int) string {
 		return ""
 	}
 	ports := freeport.PortsOf(members())
-	mistaken := slices.Contains(ports, p.isolation.FormerPort) || slices.Contains(ports, p.port) && !p.answers()
-	if p.isolation.Session != nil && !mistaken { // the caller has a time-out of its own
+	mistaken := slices.Contains(ports, p.isolation.FormerPort) || slices.Contains(ports, p.port) && !p.accepts()
+	if p.isolation.Session != nil && !mistaken { // the caller has its own timeout
 		p.started = time.Now()
 		return ""
 	}

@@ -66,7 +66,7 @@ func (o *RunOptions) sidecarArgs(p ports) []string {
 	text("unix-domain-socket", o.UnixDomainSocket)
 	number("dapr-internal-grpc-port", p.internal)
 	text("dapr-internal-grpc-listen-address", o.peerHost())
-	number("dapr-graceful-shutdown-seconds", int(math.Ceil(o.Grace.Seconds()))) // it also limits the running events of a pause
+	number("dapr-graceful-shutdown-seconds", int(math.Ceil(o.Grace.Seconds()))) // it also limits in-flight events when the sidecar is paused
 	flag("log-as-json", o.LogAsJSON)
 	flag("placement-host-address=", o.NoPlacement)
 	flag("scheduler-host-address=", o.NoScheduler)
@@ -97,9 +97,8 @@ func withPort(addresses string, port int) string {
 	return strings.Join(list, ",")
 }
 
-// sidecarEnv returns the environment of the sidecar. The sidecar registers in the
-// folder where this command line looks. Other users cannot call it, unless the user
-// sets DAPR_SAME_USER_ONLY to false.
+// sidecarEnv returns the environment of the sidecar. The sidecar registers in the directory that
+// this CLI reads. Other users cannot call it, unless the user sets DAPR_SAME_USER_ONLY to false.
 func (o *RunOptions) sidecarEnv() []string {
 	env := append([]string{"DAPR_SAME_USER_ONLY=true"}, o.Env...)
 	return append(env, "DAPR_RUNTIME_PATH="+filepath.Dir(o.Layout.Root))

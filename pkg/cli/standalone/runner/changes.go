@@ -14,13 +14,13 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// quietPeriod is the time without changes after which an app starts again. Editors and tools write
-// several files in a row.
+// quietPeriod is the debounce interval: an app restarts only after this time without changes,
+// because editors and tools write several files in a row.
 const quietPeriod = 200 * time.Millisecond
 
-// watchChanges sends the name of a file that changes after it has returned to changed, until stop is
-// called. The paths are files and folders with everything below them, except for what ignore leaves
-// out. failed is called if the watching cannot begin or go on.
+// watchChanges sends the names of changed files to changed, from the time it returns until stop is
+// called. The paths are files and directories. Directories are watched recursively, except for what
+// ignore excludes. failed is called if watching cannot start or continue.
 func watchChanges(ctx context.Context, paths []string, ignore ignoreRules, changed chan<- string, failed func(error)) (stop func()) {
 	w, err := fsnotify.NewWatcher()
 	if err != nil {
@@ -32,7 +32,7 @@ func watchChanges(ctx context.Context, paths []string, ignore ignoreRules, chang
 			failed(errors.Join(err, w.Close()))
 			return func() {}
 		}
-		_ = w.Add(filepath.Dir(path)) // shows when a build deletes the folder and makes it again
+		_ = w.Add(filepath.Dir(path)) // detects when a build deletes the directory and recreates it
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var following sync.WaitGroup
@@ -60,22 +60,23 @@ func followChanges(ctx context.Context, w *fsnotify.Watcher, paths []string, ign
 			return err
 		case event := <-w.Events:
 			info, err := os.Stat(event.Name)
-			folder, gone := err == nil && info.IsDir(), err != nil
+			isDir, gone := err == nil && info.IsDir(), err != nil
 			i := slices.IndexFunc(paths, func(path string) bool {
 				if event.Name != path && !strings.HasPrefix(event.Name, path+string(filepath.Separator)) {
 					return false
 				}
-				// What is gone may have been a file or a folder.
-				ignored := ignore.ignores(path, event.Name, folder) || gone && ignore.ignores(path, event.Name, true)
+				// A deleted path may have been a file or a directory.
+				ignored := ignore.ignores(path, event.Name, isDir) || gone && ignore.ignores(path, event.Name, true)
 				return !ignored
 			})
-			// Windows reports a write to a folder for each change in it, also for that of an ignored file.
-			inside := folder && event.Op == fsnotify.Write
+			// Windows reports a write to a directory for each change in it, even for a change of an ignored
+			// file.
+			inside := isDir && event.Op == fsnotify.Write
 			if event.Op == fsnotify.Chmod || inside || i < 0 {
 				continue
 			}
-			if folder {
-				_ = watchBelow(w, paths[i], event.Name, ignore) // the folder may be gone again
+			if isDir {
+				_ = watchBelow(w, paths[i], event.Name, ignore) // the directory may already have been deleted
 			}
 			last = event.Name
 			quiet.Reset(quietPeriod)
@@ -88,8 +89,8 @@ func followChanges(ctx context.Context, w *fsnotify.Watcher, paths []string, ign
 	}
 }
 
-// watchBelow watches a folder and those below it, or the folder of a file, because editors replace
-// files. root is the watched path that it belongs to.
+// watchBelow watches a directory recursively. For a file, it watches the parent directory, because
+// editors replace files. root is the watched path that contains path.
 func watchBelow(w *fsnotify.Watcher, root, path string, ignore ignoreRules) error {
 	info, err := os.Stat(path)
 	if err != nil {

@@ -9,11 +9,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 )
 
-// Crash is the failure of an app or a sidecar that nobody has told to end.
+// Crash is the failure of an app or a sidecar that got no stop request.
 type Crash struct {
 	// Program is "the app ID" or "the sidecar of ID".
 	Program string
-	// How is its end, such as "exit status 3".
+	// How describes the exit, such as "exit status 3".
 	How string
 	// LastLines are the last lines of its output.
 	LastLines []string
@@ -22,18 +22,18 @@ type Crash struct {
 // Error implements error.
 func (c *Crash) Error() string { return fmt.Sprintf("%s crashed (%s)", c.Program, c.How) }
 
-// Crashes returns the first crash of each app and sidecar, also if a restart policy has started the app again. No exit
-// counts once Stop is called. Read their LastLines only after Stop.
+// Crashes returns the first crash of each app and sidecar, even if a restart policy has restarted the app. Exits after
+// the call of Stop do not count. Read the crashes' LastLines only after Stop.
 func (g *Group) Crashes() []*Crash {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return slices.Clone(g.crashes)
 }
 
-// noteCrash looks at a run whose programs the runner has not told to end yet.
+// noteCrash checks a run for a crash. It is called before the runner stops the run's processes.
 func (g *Group) noteCrash(r *run) {
 	g.noteEnd(r, r.sidecar, "the sidecar of ", &r.lastSidecarLines)
-	if !r.sidecar.Ended() { // else the app's end is only a consequence
+	if !r.sidecar.Ended() { // otherwise the app's exit is only a consequence
 		g.noteEnd(r, r.app, "the app ", &r.lastLines)
 	}
 }
@@ -42,7 +42,7 @@ func (g *Group) noteEnd(r *run, p *process.Process, role string, lines *[]string
 	if p == nil || !p.Ended() {
 		return
 	}
-	if code := process.ExitCode(p.State); code == 0 || endedAsAsked(runtime.GOOS, code) {
+	if code := process.ExitCode(p.State); code == 0 || exitedOnRequest(runtime.GOOS, code) {
 		return
 	}
 	c := &Crash{Program: role + r.AppID, How: p.State.String()}
@@ -60,7 +60,7 @@ func (g *Group) noteEnd(r *run, p *process.Process, role string, lines *[]string
 	}
 }
 
-// logSidecarCrash writes how the sidecar has ended to the logs, because a killed one cannot, and returns that.
+// logSidecarCrash logs and returns how the sidecar has exited, because a killed sidecar cannot log that itself.
 func (r *run) logSidecarCrash() (how string) {
 	if r.joined != nil {
 		return ""
@@ -70,14 +70,14 @@ func (r *run) logSidecarCrash() (how string) {
 	return how
 }
 
-// The restart policy of an app also covers its sidecar, but gives up after maxSidecarCrashes within crashWindow. There is
-// no pause as for an app: "dapr stop" finds a run only through its sidecars.
+// The restart policy of an app also covers its sidecar, but gives up after maxSidecarCrashes within crashWindow. Unlike
+// an app, a sidecar restarts without a backoff delay, because "dapr stop" finds a run only through its sidecars.
 const (
 	maxSidecarCrashes = 5
 	crashWindow       = time.Minute
 )
 
-// planRestart reports whether an app that has ended starts again at once, with a new sidecar.
+// planRestart reports whether an app that has exited restarts immediately, with a new sidecar.
 func (t *together) planRestart(m *member) bool {
 	hasPolicy := m.options.Restart == RestartOnFailure || m.options.Restart == RestartAlways
 	if m.result.sidecarCrash == "" || !hasPolicy || t.runFile == "" {

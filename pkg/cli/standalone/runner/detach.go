@@ -21,12 +21,12 @@ const (
 	gaveUp byte = '\x15' // an app still cannot be called
 )
 
-// Detach starts a command that calls Run or RunTogether with a Background as its output, and
-// copies its status lines to out until all apps can be called. The command then runs on, also
-// when the terminal is closed. in is the standard input of the command.
+// Detach starts a command that calls Run or RunTogether with a Background as its output, and copies its
+// status lines to out until all apps can be called. The command then keeps running, even when the
+// terminal is closed. in is the standard input of the command.
 //
-// If an app cannot be called a minute after its start, code is 1, and the command runs on too.
-// If the command ends before that, code is its exit code. Signals end it.
+// If an app cannot be called a minute after its start, code is 1, and the command keeps running too. If
+// the command exits before that, code is its exit code. A signal stops the command.
 func Detach(command, env []string, in io.Reader, out io.Writer, signals <-chan os.Signal) (code int, err error) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -85,7 +85,7 @@ func copyStatus(out io.Writer, in io.Reader) (end byte) {
 		if i := bytes.IndexAny(lines, string([]byte{allUp, gaveUp})); i >= 0 {
 			lines, end = lines[:i], lines[i]
 		}
-		_, _ = out.Write(lines) // the run goes on without a reader
+		_, _ = out.Write(lines) // the run continues without a reader
 		if end != 0 || err != nil {
 			return end
 		}
@@ -96,13 +96,13 @@ func copyStatus(out io.Writer, in io.Reader) (end byte) {
 type Background struct {
 	// timeout is how long Detach waits for one app.
 	timeout time.Duration
-	// survival is how long an app without a port must run.
+	// survival is how long an app without a port must run to count as started.
 	survival time.Duration
 	// afterFunc is time.AfterFunc, except in tests. As a pointer, it leaves Background comparable.
 	afterFunc *func(time.Duration, func()) *time.Timer
 
 	mu sync.Mutex
-	// to is nil after leave.
+	// to receives the status lines. It is nil once leave has been called.
 	to io.Writer
 }
 
@@ -149,7 +149,7 @@ func (b *Background) afterTimeout(f func()) (cancel func()) {
 	return func() { timer.Stop() }
 }
 
-// giveUpUnlessUp lets Detach fail if the app could never be called.
+// giveUpUnlessUp makes Detach fail if the app could never be called.
 func (r *run) giveUpUnlessUp() {
 	switch {
 	case r.wasUp.Load():
@@ -160,7 +160,7 @@ func (r *run) giveUpUnlessUp() {
 	}
 }
 
-// giveUp lets Detach fail, and prints the reason. All apps run on.
+// giveUp makes Detach fail, and prints the reason. All apps keep running.
 func (r *run) giveUp(reason string) {
 	r.say(r.Report.Failure, "The app %s is not ready after a minute: %s. Nothing was stopped. To see the logs: dapr logs %s. To stop: %s",
 		r.AppID, reason, r.AppID, r.stopCommand)

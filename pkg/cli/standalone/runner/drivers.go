@@ -12,7 +12,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
-// installDrivers installs daprd-all if a component or the name resolution needs it. The first run has left it out.
+// installDrivers installs daprd-all if a component or the name resolution needs it. The installation on the first
+// run omits that program.
 func (r *run) installDrivers(ctx context.Context) error {
 	forComponent := slices.ContainsFunc(r.components, func(c *resource.Component) bool {
 		known := catalog.Find(c.Spec.Type, c.Spec.Version)

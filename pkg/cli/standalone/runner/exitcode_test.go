@@ -7,7 +7,7 @@ import (
 )
 
 func TestJavaOnWindowsEndsWith130WhenAsked(t *testing.T) {
-	require.True(t, endedAsAsked("windows", 130))
-	require.False(t, endedAsAsked("windows", 1))
-	require.False(t, endedAsAsked("linux", 130), "a run sends no SIGINT")
+	require.True(t, exitedOnRequest("windows", 130))
+	require.False(t, exitedOnRequest("windows", 1))
+	require.False(t, exitedOnRequest("linux", 130), "a run sends no SIGINT")
 }

@@ -16,19 +16,19 @@ import (
 type RunFile struct {
 	// Path is the absolute path of the file, or apps.StandardInput.
 	Path string
-	// Name is the name that the file gives itself, or "".
+	// Name is the name set in the file, or "".
 	Name string
 	Apps []RunOptions
-	// Partial tells that the file has more apps than Apps, which may run already.
+	// Partial reports whether Apps is only a subset of the file's apps. The others may already be running.
 	Partial bool
 }
 
 // appStyles are the colours of the apps of a run file. Red is for errors.
 var appStyles = []string{"36", "33", "32", "35", "34", "96", "93", "92", "95", "94"}
 
-// RunTogether runs all apps of a run file until the last one has ended or a signal arrives. The
-// apps start in the order of the file and are stopped in reverse order. If one cannot start, the
-// others are stopped. If one ends later, the others go on.
+// RunTogether runs all apps of a run file until the last one has exited or a signal arrives. The apps start in
+// the order of the file and are stopped in reverse order. If one cannot start, the others are stopped. If one
+// exits later, the others keep running.
 //
 // After it returns, no process, socket or registry entry of the apps is left. code is 1 if an app
 // has failed.
@@ -42,15 +42,15 @@ func RunTogether(ctx context.Context, f RunFile, s Streams) (code int, err error
 		return 1, err
 	}
 	c := &logs.Console{Color: s.Color}
-	t := &together{Streams: s, console: c, voice: fileVoice{f, s, c}, stopFiles: true, runFile: f.Path}
+	t := &together{Streams: s, console: c, announcer: fileAnnouncer{f, s, c}, stopFiles: true, runFile: f.Path}
 	if err := t.run(ctx, f.Apps); err != nil || slices.ContainsFunc(slices.Concat(t.members, t.latest), (*member).failedForGood) {
 		return 1, err
 	}
 	return 0, nil
 }
 
-// checkNotRunning returns an error if the apps of the file run already. It warns of apps that they need and that
-// will not run.
+// checkNotRunning returns an error if the apps of the file are already running. It warns about dependencies that
+// will not be running.
 func (f *RunFile) checkNotRunning(report Reporter) error {
 	running, err := instances.List(f.Apps[0].Layout.Instances())
 	if err != nil {
@@ -85,15 +85,15 @@ func (f *RunFile) appIDs() []string {
 	return ids
 }
 
-// fileVoice has the messages of a run file, which name the app.
-type fileVoice struct {
+// fileAnnouncer prints the status lines of a run file, which name the app.
+type fileAnnouncer struct {
 	RunFile
 	Streams
 	console *logs.Console
 }
 
-func (v fileVoice) introduce(r *run, place int) {
-	style := appStyles[place%len(appStyles)]
+func (v fileAnnouncer) introduce(r *run, index int) {
+	style := appStyles[index%len(appStyles)]
 	r.label, r.stopCommand = r.AppID+": ", "dapr stop -f "+v.Path
 	r.appPrefix, r.appStyle = "== APP - "+r.AppID+" == ", style+";1"
 	r.sidecarPrefix, r.sidecarStyle = "== DAPR - "+r.AppID+" == ", style
@@ -104,7 +104,7 @@ func (v fileVoice) introduce(r *run, place int) {
 	r.say(r.Report.Info, "Validating config and starting app %q", r.AppID)
 }
 
-func (fileVoice) sidecarStarted(r *run, _ bool) {
+func (fileAnnouncer) sidecarStarted(r *run, _ bool) {
 	r.say(r.Report.Info, "Started Dapr with app id %q. HTTP Port: %d. gRPC Port: %d", r.AppID, r.ports.http, r.ports.grpc)
 	r.say(r.Report.Info, "Writing log files to directory : %s", r.LogFolder)
 	if len(r.Command) == 0 {
@@ -112,7 +112,7 @@ func (fileVoice) sidecarStarted(r *run, _ bool) {
 	}
 }
 
-func (v fileVoice) up(r *run, last bool) {
+func (v fileAnnouncer) up(r *run, last bool) {
 	ids := strings.Join(v.appIDs(), " ")
 	switch {
 	case !last:
@@ -129,11 +129,11 @@ func (v fileVoice) up(r *run, last bool) {
 	}
 }
 
-func (v fileVoice) notStarted(appID string, err error) {
+func (v fileAnnouncer) notStarted(appID string, err error) {
 	v.console.Say(v.Report.Failure, "App %s did not start: %v", appID, err)
 }
 
-func (fileVoice) ended(r *run, result result, request *stopRequest) {
+func (fileAnnouncer) ended(r *run, result result, request *stopRequest) {
 	if result.killed {
 		r.warn(killedWarning)
 	}

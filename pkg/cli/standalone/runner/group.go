@@ -21,30 +21,30 @@ import (
 // ErrNotListening is in the error of Group.Await if an app has not opened its port.
 var ErrNotListening = errors.New("does not listen")
 
-// Isolation is what a caller adds to a run whose local service it has started itself.
+// Isolation has the extra settings of a run whose caller has started the local service itself.
 type Isolation struct {
-	// Session is the caller's, who closes it. With it, the run starts no local service and no embedded Redis.
+	// Session belongs to the caller, who closes it. If it is set, the run starts no local service and no embedded Redis.
 	Session *process.Session
 	// Env is added to the environment of the sidecar, but not of the app.
 	Env []string
 	// Args are added to the arguments of the sidecar.
 	Args []string
-	// FormerPort is the port that the user has named for the app, if the caller has given it another. PortAdvice ends the
-	// warning about an app that listens there. An app that is only slow causes no warning.
+	// FormerPort is the port that the user has configured for the app, if the caller has replaced it. PortAdvice is
+	// appended to the warning about an app that listens on FormerPort. An app that is only slow causes no warning.
 	FormerPort int
 	PortAdvice string
 	// RunFile is the path of the file that has the app, for "dapr stop --run-file", or "".
 	RunFile string
 }
 
-// AppPortAnswers reports whether a program listens where the sidecar would call the app.
+// AppPortAnswers reports whether a program listens at the address at which the sidecar would call the app.
 func (o *RunOptions) AppPortAnswers() bool {
 	return slices.ContainsFunc(appAddresses(o), freeport.Answers)
 }
 
-// Group is apps that run beside their caller, with their output only in the logs.
+// Group is a set of apps that run concurrently with their caller. Their output goes only to the logs.
 type Group struct {
-	// Failed gets an error for each app that cannot start, or fails before Stop.
+	// Failed receives an error for each app that cannot start, or fails before Stop.
 	Failed <-chan error
 
 	failed   chan error
@@ -74,7 +74,8 @@ type Member struct {
 	LastLines, Warnings []string
 }
 
-// StartGroup starts apps as RunTogether does, and returns at once. warn prints a line. Call Stop.
+// StartGroup starts apps as RunTogether does, but returns immediately. warn prints a warning line. The caller must
+// call Stop.
 func StartGroup(ctx context.Context, apps []RunOptions, warn func(format string, args ...any)) (*Group, error) {
 	g := &Group{
 		failed: make(chan error, len(apps)), signals: make(chan os.Signal, 2), allUp: make(chan struct{}), finished: make(chan struct{}),
@@ -88,7 +89,7 @@ func StartGroup(ctx context.Context, apps []RunOptions, warn func(format string,
 		g.ids = append(g.ids, apps[i].AppID)
 	}
 	s := Streams{Out: io.Discard, Err: io.Discard, Signals: g.signals, Report: warnings(warn)}
-	t := &together{Streams: s, console: new(logs.Console), voice: g, stopFiles: true}
+	t := &together{Streams: s, console: new(logs.Console), announcer: g, stopFiles: true}
 	go func() {
 		defer close(g.finished)
 		g.err = t.run(context.WithoutCancel(ctx), apps)
@@ -127,7 +128,7 @@ func (g *Group) Await(ctx context.Context) error {
 	}
 }
 
-// unready says why the first app is not ready, or returns nil.
+// unready returns an error for the first app that is not ready, or nil if all are ready.
 func (g *Group) unready(ctx context.Context, client *http.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
@@ -192,8 +193,8 @@ func (g *Group) Members() []Member {
 	return all
 }
 
-// ForgetLines empties the LastLines and Warnings of the members. The warnings before its first call stay, because they
-// concern the start of the sidecars.
+// ForgetLines clears the LastLines and Warnings of the members. It keeps the warnings from before its first call,
+// because they concern the start of the sidecars.
 func (g *Group) ForgetLines() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -207,7 +208,7 @@ func (g *Group) ForgetLines() {
 	}
 }
 
-// Stop ends the apps and their sidecars: without grace from the time when ctx ends.
+// Stop stops the apps and their sidecars gracefully. Once ctx is canceled, it skips the rest of the grace period.
 func (g *Group) Stop(ctx context.Context) {
 	g.mu.Lock()
 	g.stopping = true

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// defaultIgnore is what is no source code: hidden files, and those that package managers and Python write.
+// defaultIgnore matches files that are not source code: hidden files, and those that package managers and Python write.
 var defaultIgnore = []string{".*", "node_modules", "__pycache__"}
 
 // windowsSeparator finds a backslash before a character that needs no escape. The pattern would silently match nothing.
@@ -19,15 +19,15 @@ var windowsSeparator = regexp.MustCompile(`\\[\pL\pN_.]`)
 // ignoreRules are patterns with the syntax of .gitignore. The last one that matches decides. The matchers of Helm and
 // Kustomize, which the CLI links, have no "**".
 type ignoreRules struct {
-	// base is the absolute path of the folder that the patterns are relative to.
+	// base is the absolute path of the directory that the patterns are relative to.
 	base  string
 	rules []ignoreRule
 }
 
 type ignoreRule struct {
-	// parts are patterns of path.Match, or "**" for any number of folders.
-	parts               []string
-	negated, onlyFolder bool
+	// parts are patterns of path.Match, or "**" for any number of directories.
+	parts            []string
+	negated, onlyDir bool
 }
 
 // newIgnoreRules returns the default rules, followed by the patterns.
@@ -43,7 +43,7 @@ func newIgnoreRules(base string, patterns []string) (ignoreRules, error) {
 	return all, nil
 }
 
-// CheckIgnore returns the mistake in a pattern of RunOptions.WatchIgnore, or nil.
+// CheckIgnore returns an error if a pattern of RunOptions.WatchIgnore is invalid.
 func CheckIgnore(pattern string) error {
 	_, err := newIgnoreRules("", []string{pattern})
 	return err
@@ -51,7 +51,7 @@ func CheckIgnore(pattern string) error {
 
 func parseIgnoreRule(pattern string) (r ignoreRule, err error) {
 	pattern, r.negated = strings.CutPrefix(strings.TrimSpace(pattern), "!")
-	pattern, r.onlyFolder = strings.CutSuffix(pattern, "/")
+	pattern, r.onlyDir = strings.CutSuffix(pattern, "/")
 	if strings.Trim(pattern, "/") == "" {
 		return r, errors.New("is empty: write a pattern such as *.log, and in YAML put one that begins with * or ! in quotes")
 	}
@@ -65,16 +65,16 @@ func parseIgnoreRule(pattern string) (r ignoreRule, err error) {
 		}
 		r.parts = append(r.parts, part)
 	}
-	if r.parts[len(r.parts)-1] == "**" { // what is inside a folder, but not the folder
+	if r.parts[len(r.parts)-1] == "**" { // matches a directory's contents, but not the directory itself
 		r.parts = append(r.parts, "*")
 	}
 	return r, nil
 }
 
-// ignores reports whether changes of a file or folder below root do not count. As in Git, that includes all that
-// is in an ignored folder. root itself always counts, because the user has named it, and so do base and its parents.
-func (all ignoreRules) ignores(root, name string, folder bool) bool {
-	for ; len(name) > len(root); name, folder = filepath.Dir(name), true {
+// ignores reports whether changes of a file or directory below root are ignored. As in Git, everything in an ignored
+// directory is ignored. root itself is never ignored, because the user has named it, nor are base and its parents.
+func (all ignoreRules) ignores(root, name string, isDir bool) bool {
+	for ; len(name) > len(root); name, isDir = filepath.Dir(name), true {
 		relative, err := filepath.Rel(all.base, name)
 		if err != nil { // it is on another drive
 			relative = name
@@ -82,23 +82,24 @@ func (all ignoreRules) ignores(root, name string, folder bool) bool {
 		if last := filepath.Base(relative); last == "." || last == ".." {
 			return false
 		}
-		if all.matches(strings.Split(filepath.ToSlash(relative), "/"), folder) {
+		if all.matches(strings.Split(filepath.ToSlash(relative), "/"), isDir) {
 			return true
 		}
 	}
 	return false
 }
 
-func (all ignoreRules) matches(names []string, folder bool) bool {
+func (all ignoreRules) matches(names []string, isDir bool) bool {
 	for _, r := range slices.Backward(all.rules) {
-		if (folder || !r.onlyFolder) && matchParts(r.parts, names) {
+		if (isDir || !r.onlyDir) && matchParts(r.parts, names) {
 			return !r.negated
 		}
 	}
 	return false
 }
 
-// matchParts goes back only to the last "**", so its time is at most the product of the two lengths.
+// matchParts reports whether the names of a path match the parts of a pattern. It backtracks only to the last "**", so
+// its running time is at most the product of the two lengths.
 func matchParts(parts, names []string) bool {
 	p, star, resume := 0, -1, 0
 	for n := 0; n < len(names); {

@@ -18,13 +18,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
-// RunJoined is Run for an app that uses the sidecars of a cluster. It starts no sidecar and no service, and ignores
-// the options for those and AppSSL. session needs only its Target, and who joins in its Hello.
+// RunJoined is like Run, for an app that uses the sidecars of a cluster. It starts no sidecar and no service, and
+// ignores their options and AppSSL. In session, the caller sets only Target, and the user's identity in Hello.
 func RunJoined(ctx context.Context, o RunOptions, s Streams, session join.Options) (code int, err error) {
 	o.join = &session
 	o.LogRoot, o.Layout = cmp.Or(o.LogRoot, o.Layout.Root), join.Layout(o.Layout)
 	o.ListenAddresses, o.UnixDomainSocket, o.EnableProfiling, o.SidecarLog = "", "", false, ToConsole
-	return runOne(ctx, o, s, joinedVoice{})
+	return runOne(ctx, o, s, joinedAnnouncer{})
 }
 
 // openSession joins the cluster, and waits until its sidecar is ready.
@@ -91,7 +91,7 @@ func (r *run) tellSession(again bool) {
 	}
 }
 
-// endAll ends the app and its sidecar or session. The app first finishes its running work.
+// endAll stops the app and its sidecar or session. The app first finishes its in-flight work.
 func (r *run) endAll(forced context.Context) error {
 	if r.joined == nil {
 		return r.supervisor.End(forced)
@@ -107,17 +107,17 @@ func (r *run) endAll(forced context.Context) error {
 	return err
 }
 
-// joinedVoice has the messages of an app that joins a cluster.
-type joinedVoice struct{ singleVoice }
+// joinedAnnouncer prints the status lines of an app that joins a cluster.
+type joinedAnnouncer struct{ singleAnnouncer }
 
-func (joinedVoice) introduce(r *run, _ int) {
+func (joinedAnnouncer) introduce(r *run, _ int) {
 	r.stopCommand = "dapr stop " + r.AppID
 	r.appPrefix, r.appStyle, r.sidecarPrefix = "== APP == ", "92;1", "== DAPR == "
 	// restartApp keeps the first output, which is that of the sidecar.
 	r.outputs = append(r.outputs, &logs.Output{Console: r.console})
 }
 
-func (joinedVoice) sidecarStarted(r *run, _ bool) {
+func (joinedAnnouncer) sidecarStarted(r *run, _ bool) {
 	if len(r.Command) > 0 {
 		r.say(r.Report.Info, "Starting the app. HTTP Port: %d. gRPC Port: %d", r.ports.http, r.ports.grpc)
 		return
@@ -129,15 +129,15 @@ func (joinedVoice) sidecarStarted(r *run, _ bool) {
 	r.say(r.Report.Info, "Start the app with these variables: %s", strings.Join(append(variables, tokens(r.joined.App())...), " "))
 }
 
-func (v joinedVoice) up(r *run, last bool) {
+func (v joinedAnnouncer) up(r *run, last bool) {
 	if r.Background != nil {
-		v.singleVoice.up(r, last)
+		v.singleAnnouncer.up(r, last)
 		return
 	}
 	r.say(r.Report.Success, "You're up and running! Press Ctrl-C to leave the cluster.")
 }
 
-func (v joinedVoice) ended(r *run, result result, _ *stopRequest) {
+func (v joinedAnnouncer) ended(r *run, result result, _ *stopRequest) {
 	if result.complete {
 		r.say(r.Report.Success, "Left the cluster")
 		v.appEnded(r, result)

@@ -2,7 +2,7 @@ package runner
 
 import "math/rand/v2"
 
-// The words of generated app ids.
+// Generated app IDs are made of these words.
 var (
 	firstWords = []string{
 		"amber", "brisk", "calm", "clever", "cosy", "curious", "dapper", "eager", "early", "fair",

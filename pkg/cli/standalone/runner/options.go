@@ -24,9 +24,9 @@ import (
 
 // RunOptions are options of Run. For ports of 0 or less, Run chooses free ones.
 type RunOptions struct {
-	// Layout is the runtime folder. Required.
+	// Layout is the runtime directory. Required.
 	Layout layout.Layout
-	// Daprd is the program of the sidecar. Required.
+	// Daprd is the sidecar's executable. Required.
 	Daprd string
 	// Watchdog is a command that calls Watch with its standard input. It ends the run if
 	// this process is killed. Required, but not used on Windows.
@@ -35,9 +35,9 @@ type RunOptions struct {
 	Env []string
 	// Command is the command line of the app. If it is empty, only the sidecar runs.
 	Command []string
-	// Dir is the working folder of both programs; empty means that of this process.
+	// Dir is the working directory of both programs; empty means that of this process.
 	Dir string
-	// Grace is the time for each step of the run's end, as process.DefaultGrace describes; 0 means that of
+	// Grace is the grace period for each step of the shutdown (see process.DefaultGrace); 0 means the value of
 	// DAPR_GRACE_PERIOD in Env, or else process.DefaultGrace.
 	Grace time.Duration
 	// Key returns the name of an option in error messages. Its argument is the flag of "dapr
@@ -67,22 +67,22 @@ type RunOptions struct {
 	MetricsPort      int
 	ProfilePort      int
 	EnableProfiling  bool
-	// ListenAddresses is a list separated by commas; empty means this machine only.
+	// ListenAddresses is a comma-separated list; empty means loopback only.
 	ListenAddresses string
-	// AllowedOrigins lists the websites that may call the sidecar, separated by commas.
+	// AllowedOrigins is a comma-separated list of the CORS origins that may call the sidecar.
 	AllowedOrigins string
-	// UnixDomainSocket is a folder for Unix domain sockets, which the APIs then use instead
-	// of the HTTP and gRPC ports.
+	// UnixDomainSocket is a directory for Unix domain sockets, which the APIs then use instead of the HTTP and gRPC
+	// ports.
 	UnixDomainSocket string
 
 	// Config is the file of the Configuration; empty means the default one, if it exists.
 	Config string
-	// ResourcesPaths are folders with resources; none means the default folder.
+	// ResourcesPaths are directories with resources; none means the default directory.
 	ResourcesPaths []string
 	// NoLocalRedis prevents the embedded Redis from replacing a server that a component expects on this
 	// machine.
 	NoLocalRedis bool
-	// PlacementHostAddress and SchedulerHostAddress name other services than those of the local service.
+	// PlacementHostAddress and SchedulerHostAddress select external services instead of the local service.
 	PlacementHostAddress string
 	SchedulerHostAddress string
 	// NoPlacement turns actors off, and NoScheduler jobs and reminders.
@@ -95,22 +95,22 @@ type RunOptions struct {
 	LogAsJSON        bool
 	EnableAPILogging bool
 
-	// LogFolder is the folder of the logs of the app and of the sidecar; empty means that of
-	// Layout. The log with the lines of both is always in Layout.
+	// LogFolder is the directory for the logs of the app and of the sidecar; empty means the one in Layout. The
+	// merged log of both is always in Layout.
 	LogFolder string
-	// LogRoot replaces the runtime folder for all logs, so that the run does not count as the app's last one.
+	// LogRoot replaces the runtime directory for all logs, so that the run does not count as the app's last one.
 	LogRoot string
 	// AppLog and SidecarLog are where the output goes; empty means ToBoth.
 	AppLog, SidecarLog Destination
 
 	// FreeAppPort chooses a free port for the app, which reads it from APP_PORT.
 	FreeAppPort bool
-	// Restart tells when the app starts again after it has ended; empty means never.
+	// Restart is the app's restart policy; empty means never.
 	Restart Restart
-	// Watch has the paths of files and folders, absolute or relative to Dir. When one of them changes, the app
-	// starts again.
+	// Watch has the paths of files and directories, absolute or relative to Dir. When one of them changes, the app
+	// restarts.
 	Watch []string
-	// WatchIgnore has patterns for what does not count below the folders of Watch. They have the syntax of a
+	// WatchIgnore has patterns for the paths to ignore below the directories of Watch. They have the syntax of a
 	// .gitignore in Dir.
 	WatchIgnore []string
 	// Terminal gives the app a pseudo-terminal that is connected to the user's, except on Windows. Of the apps of a
@@ -119,18 +119,18 @@ type RunOptions struct {
 	// DependsOn has the ids of the apps in the same run file that this one waits for.
 	DependsOn map[string]Stage
 
-	// Isolation is set for a run in a runtime folder of its own.
+	// Isolation is set for a run that has its own runtime directory.
 	Isolation Isolation
 
 	// components are those that the app uses.
 	components []*resource.Component
-	// ignore is made of WatchIgnore.
+	// ignore has the parsed patterns of WatchIgnore.
 	ignore ignoreRules
 	// join is set if the app uses the sidecars of a cluster.
 	join *join.Options
 }
 
-// Restart tells when an app starts again.
+// Restart is a restart policy: it says when an app that has exited is restarted.
 type Restart string
 
 // The values of Restart.
@@ -140,14 +140,14 @@ const (
 	RestartAlways    Restart = "always"
 )
 
-// Stage is how far an app must have come before the apps that depend on it start.
+// Stage is the state that an app must reach before the apps that depend on it start.
 type Stage string
 
 // The stages.
 const (
 	Started   Stage = "started"
-	Healthy   Stage = "healthy"   // listens on its port, and answers its health check
-	Completed Stage = "completed" // has ended with exit code 0
+	Healthy   Stage = "healthy"   // listens on its port, and passes its health check
+	Completed Stage = "completed" // has exited with code 0
 )
 
 // Destination is where the output of a program goes.
@@ -182,19 +182,19 @@ func (o *RunOptions) option(flag string) string {
 	return "--" + flag
 }
 
-// Complete sets defaults and returns all mistakes in the options. Run calls it too.
+// Complete sets defaults and returns all validation errors of the options. Run calls it too.
 func (o *RunOptions) Complete() error {
 	o.AppPort = max(o.AppPort, 0)
 	o.AppProtocol = strings.ToLower(o.AppProtocol)
 	if o.ListenAddresses == "" {
 		o.ListenAddresses = loopback()
 	}
-	var folderErr error
+	var dirErr error
 	if o.UnixDomainSocket != "" && !filepath.IsAbs(o.UnixDomainSocket) {
-		o.UnixDomainSocket, folderErr = filepath.Abs(filepath.Join(o.Dir, o.UnixDomainSocket))
+		o.UnixDomainSocket, dirErr = filepath.Abs(filepath.Join(o.Dir, o.UnixDomainSocket))
 	}
 	return errors.Join(
-		folderErr,
+		dirErr,
 		o.checkID(),
 		o.oneOf("app-protocol", &o.AppProtocol, "http", appProtocols),
 		o.oneOf("log-level", &o.LogLevel, "info", logLevels),
@@ -208,7 +208,7 @@ func (o *RunOptions) Complete() error {
 	)
 }
 
-// longestGrace is the longest pause that a sidecar accepts.
+// longestGrace is the maximum grace period. A sidecar accepts no longer one when it is paused for a drain.
 const longestGrace = time.Hour
 
 func (o *RunOptions) completeGrace() error {
@@ -278,8 +278,8 @@ func (o *RunOptions) checkCommand() error {
 	return nil
 }
 
-// notFound explains why an app's command was not found. Go does not run programs from the
-// current folder unless they are given with a path.
+// notFound explains why an app's command was not found. Go does not run programs from the current directory
+// unless they are given with a path.
 func notFound(command string, err error) error {
 	if errors.Is(err, exec.ErrDot) {
 		return fmt.Errorf("the app's command %q is in the current directory, not in the PATH: use %s", command, "."+string(filepath.Separator)+command)
@@ -360,7 +360,7 @@ func (o *RunOptions) completeFiles() error {
 	return errors.Join(errs...)
 }
 
-// readComponents returns the app's components. The error says that a folder cannot be read.
+// readComponents returns the app's components. An error means that a directory cannot be read.
 func (o *RunOptions) readComponents() ([]*resource.Component, error) {
 	loaded, err := resource.Disk{Folders: o.ResourcesPaths, Filter: resource.Filter{AppID: o.AppID}}.Load(context.Background())
 	return resource.Select[*resource.Component](loaded.Resources), err

@@ -39,8 +39,9 @@ func chooseAppPorts(apps []RunOptions) error {
 	return nil
 }
 
-// listenForApp listens on a free port. Until the app binds it, and during each restart, Linux could give it to any
-// program that names no port. By default, it does that only below firstAppPort. Other systems go round all ports.
+// listenForApp listens on a free port. Until the app binds it, and during each restart, Linux could assign it to
+// another program as an ephemeral port. By default, Linux's ephemeral ports are below firstAppPort, so higher ones
+// are tried first. Other systems cycle through all ports.
 func listenForApp() (net.Listener, error) {
 	const firstAppPort, attempts = 61000, 20
 	for i := 0; i < attempts && runtime.GOOS == "linux"; i++ {
@@ -114,8 +115,8 @@ func (p *ports) reserve(o *RunOptions, chosen bool, avoid []int) error {
 	return nil
 }
 
-// checkSockets returns an error if another sidecar uses the sockets of the app. Its answers would look
-// like those of the new sidecar.
+// checkSockets returns an error if another sidecar uses the sockets of the app. Its responses would be mistaken
+// for those of the new sidecar.
 func (o *RunOptions) checkSockets() error {
 	for _, path := range sidecarapi.Sockets(o.UnixDomainSocket, o.AppID) {
 		if stale, err := unixsocket.Stale(path); err == nil && !stale {
@@ -156,7 +157,7 @@ func (o *RunOptions) peerHost() string {
 	return "127.0.0.1"
 }
 
-// listen binds one port. For port 0 it chooses a free one, but none of those to avoid.
+// listen binds one port. For port 0 it chooses a free one that is not in avoid.
 func listen(host string, port int, option string, avoid []int) (net.Listener, error) {
 	for {
 		l, err := freeport.Listen(host, port, option)

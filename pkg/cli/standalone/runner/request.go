@@ -7,15 +7,15 @@ import (
 	"syscall"
 )
 
-// stopRequest is the cause of a context that ends because of a signal or "dapr stop".
+// stopRequest is the cause of a context that is canceled by a signal or "dapr stop".
 type stopRequest struct{ signal os.Signal }
 
 func (s *stopRequest) Error() string { return "asked to stop" }
 
-// requestOf returns the request that ended asked, or nil.
-func requestOf(asked context.Context) *stopRequest {
+// requestOf returns the stop request that canceled stopCtx, or nil.
+func requestOf(stopCtx context.Context) *stopRequest {
 	var request *stopRequest
-	_ = errors.As(context.Cause(asked), &request)
+	_ = errors.As(context.Cause(stopCtx), &request)
 	return request
 }
 
@@ -28,11 +28,11 @@ func (s *stopRequest) code() int {
 	return 128 + int(number)
 }
 
-// watch waits for requests to end. The first one ends the context asked, with a
-// *stopRequest as its cause. The second one ends the context forced.
-func watch(ctx context.Context, signals <-chan os.Signal, events, keys <-chan struct{}) (asked, forced context.Context) {
-	asked, ask := context.WithCancelCause(ctx)
-	// The end of ctx must not end the grace.
+// watch waits for stop requests. The first one cancels stopCtx, with a *stopRequest as its cause.
+// The second one cancels forced.
+func watch(ctx context.Context, signals <-chan os.Signal, events, keys <-chan struct{}) (stopCtx, forced context.Context) {
+	stopCtx, stop := context.WithCancelCause(ctx)
+	// Canceling ctx must not cut the grace period short.
 	forced, force := context.WithCancel(context.WithoutCancel(ctx))
 	go func() {
 		defer force()
@@ -45,8 +45,8 @@ func watch(ctx context.Context, signals <-chan os.Signal, events, keys <-chan st
 			case <-ctx.Done():
 				return
 			}
-			ask(request)
+			stop(request)
 		}
 	}()
-	return asked, forced
+	return stopCtx, forced
 }

@@ -32,21 +32,20 @@ import (
 type Streams struct {
 	// In is the standard input of the app, or nil.
 	In *os.File
-	// InTerminal tells that In is a terminal.
+	// InTerminal reports whether In is a terminal.
 	InTerminal bool
 	Out, Err   io.Writer
-	// Color tells that Out and Err support colours.
+	// Color reports whether Out and Err support colours.
 	Color bool
 	// OnlyWarnings hides messages of the sidecar below the level warning if it runs with an
 	// app. The log files still have them.
 	OnlyWarnings bool
 	// RawApp passes the output of the app to Out and Err unchanged. The log files stay as they are.
 	RawApp bool
-	// Background is set if Detach waits until all apps can be called. An app that fails while it
-	// waits ends all apps.
+	// Background is set if Detach is waiting until all apps can be called. If an app fails during that wait, all apps are
+	// stopped.
 	Background *Background
-	// Signals delivers requests to end. The first ends the run, the second ends it without
-	// grace.
+	// Signals delivers stop requests. The first stops the run gracefully, and the second skips the grace period.
 	Signals <-chan os.Signal
 	Report  Reporter
 }
@@ -60,7 +59,7 @@ type Reporter interface {
 }
 
 const (
-	// readyTimeout is how long the start of the app waits for components whose first attempt to open has failed.
+	// readyTimeout is how long the app's start is delayed for components whose first attempt to open has failed.
 	readyTimeout = 5 * time.Second
 	// survivalTime is how long an app without a port must run in the background to count as started.
 	survivalTime = time.Second
@@ -72,11 +71,11 @@ const (
 type run struct {
 	RunOptions
 	Streams
-	// label begins the warnings of the run. It is empty if there is only one run.
+	// label is the prefix of the run's warnings. It is empty if there is only one run.
 	label string
-	// stopCommand ends this run and those that run with it.
+	// stopCommand is the command line that stops this run and the others that were started with it.
 	stopCommand string
-	// prefixes and styles of the output of the app and of the sidecar
+	// The prefixes and styles mark the output lines of the app and of the sidecar.
 	appPrefix, sidecarPrefix string
 	appStyle, sidecarStyle   string
 	ports                    ports
@@ -87,47 +86,48 @@ type run struct {
 	outputs                  []*logs.Output
 	// lastLine is the last line of the sidecar's log.
 	lastLine atomic.Pointer[string]
-	// lastLines are the last lines of the app, and firstWarnings and lastSidecarLines are of a sidecar whose log is only
-	// in a file. lastLock protects them.
+	// lastLines are the app's last output lines. firstWarnings and lastSidecarLines are kept only for a sidecar that logs
+	// only to a file. lastLock protects all three.
 	lastLines, firstWarnings, lastSidecarLines []string
 	lastLock                                   sync.Mutex
 
 	services local.Use
-	// hostingEnv leads the sidecar to placement and the scheduler, until stopHosting, which may be nil, is called.
+	// hostingEnv has the variables with which the sidecar finds placement and the scheduler. They are valid until
+	// stopHosting, which may be nil, is called.
 	hostingEnv  []string
 	stopHosting func()
-	// record is what the registry has about the run.
+	// record is the run's entry in the registry.
 	record map[string]string
 
 	sidecar, app *process.Process
-	// joined takes the place of the sidecar in a run that joins a cluster. sidecar then has only the id of this
-	// process, and ends with the session. unregister is nil, or removes the run from the registry.
+	// joined replaces the sidecar in a run that joins a cluster. The field sidecar then holds only the ID of this process,
+	// and ends with the session. unregister, which may be nil, removes the run from the registry.
 	joined     *join.Session
 	unregister func() error
-	// changes has the names of changed files, and stopWatching ends them. Both are nil without Watch.
+	// changes delivers the names of changed files until stopWatching is called. Both are nil without Watch.
 	changes      chan string
 	stopWatching func()
 	// restarts delivers the requests of "dapr restart" until stopRestarts is called. Both are nil without an app.
 	restarts     <-chan int64
 	stopRestarts func()
-	// restart is the request that waits for the app to come up or exit, or 0.
+	// restart identifies the "dapr restart" request that is waiting for the app to come up or exit, or is 0.
 	restart int64
-	// typed is the pipe from which each start of the app reads the terminal, or nil.
+	// typed is the pipe that carries the terminal's input to the app, or nil. It is reused when the app restarts.
 	typed *os.File
 	// lastCtrlC is when an app on a pseudo-terminal last got Ctrl-C, or nil.
 	lastCtrlC atomic.Pointer[time.Time]
-	// stopAll has the effect of a signal, and does not block. stopping is closed after the first request to end all apps.
+	// stopAll has the effect of a signal, and does not block. stopping is closed after the first request to stop all apps.
 	stopAll  func()
 	stopping <-chan struct{}
-	// appPort is nil if the app has no port, or listens on it.
+	// appPort is nil if the app has no port, or already listens on it.
 	appPort *appPort
 	// survived fires when an app without a port has run long enough in the background to count as started.
 	survived <-chan time.Time
 	// onUp is called when the app can be called.
 	onUp func()
-	// onExit, which may be nil, is called when the app or the sidecar may have ended without being told to.
+	// onExit, which may be nil, is called when the app or the sidecar may have exited without a stop request.
 	onExit func()
-	// wasUp tells that the app could be called at least once.
+	// wasUp reports whether the app could be called at least once.
 	wasUp atomic.Bool
 }
 
@@ -211,7 +211,7 @@ func (r *run) openSidecar(ctx context.Context) (ready bool, err error) {
 	return ready, nil
 }
 
-// announce lets "dapr restart" and "dapr stop" reach the run. The sidecar must have its entry in the registry.
+// announce lets "dapr restart" and "dapr stop" reach the run. The sidecar must already have its entry in the registry.
 func (r *run) announce() {
 	if len(r.Command) > 0 {
 		r.restarts, r.stopRestarts = process.WatchRestartFile(instances.RestartFile(r.Layout.Instances(), r.sidecar.PID))
@@ -246,7 +246,7 @@ func (r *run) openApp(ctx context.Context) error {
 	r.register(instances.KeyAppLog, r.logs.App)
 	switch {
 	case r.appPort != nil:
-	case r.Background != nil: // nobody would see that it fails right after its start
+	case r.Background != nil: // otherwise nobody would see a failure right after its start
 		r.survived = time.After(r.Background.survival)
 	case r.restart > 0:
 		r.survived = time.After(survivalTime)
@@ -260,10 +260,10 @@ func (r *run) openApp(ctx context.Context) error {
 func (r *run) markUp() {
 	r.tellSession(r.wasUp.Swap(true))
 	r.onUp()
-	r.answerRestart()
+	r.acknowledgeRestart()
 }
 
-// checkPort prints once that the app listens on its port, or why it cannot be called.
+// checkPort marks the app as up once it listens on its port, or warns once why it cannot be called.
 func (r *run) checkPort() {
 	if r.appPort.listens() {
 		r.appPort = nil
@@ -324,7 +324,7 @@ func (r *run) noteWarning(line string) {
 	}
 }
 
-// noteLine adds a line to the last ones of a program.
+// noteLine appends a line to a program's last lines, and keeps at most tailLines of them.
 func (r *run) noteLine(last *[]string, line string) {
 	r.lastLock.Lock()
 	defer r.lastLock.Unlock()
@@ -398,13 +398,13 @@ func (r *run) output(prefix, style string, screen io.Writer, log *logs.File) *lo
 // awaitSidecar waits until the sidecar is ready. If components are not ready readyTimeout after their first
 // attempts to open, the app starts without them, because it may not need them.
 func (r *run) awaitSidecar(ctx context.Context) (ready bool, err error) {
-	begun, patience := time.Now(), readyTimeout
+	begun, timeout := time.Now(), readyTimeout
 	if r.Isolation.Session != nil { // a test must not depend on how busy the machine is
-		patience = sidecarapi.AnswerTimeout
+		timeout = sidecarapi.AnswerTimeout
 	}
 	var failing time.Time
 	for {
-		asked := time.Now() // the answer may be as old as this
+		sent := time.Now() // the state in the response may be as old as the request
 		ready, reason, err := r.api.Outbound(ctx)
 		waited := time.Since(begun)
 		if failing.IsZero() && err == nil && !strings.Contains(reason, ": "+instances.Starting) {
@@ -417,7 +417,7 @@ func (r *run) awaitSidecar(ctx context.Context) (ready bool, err error) {
 			return false, context.Cause(ctx)
 		case ready:
 			return true, nil
-		case err == nil && (!failing.IsZero() && asked.Sub(failing) > patience || waited > sidecarapi.AnswerTimeout):
+		case err == nil && (!failing.IsZero() && sent.Sub(failing) > timeout || waited > sidecarapi.AnswerTimeout):
 			r.warn("Dapr sidecar is up, but not ready: " + reason)
 			return false, nil
 		case waited > sidecarapi.AnswerTimeout:
@@ -454,9 +454,9 @@ func (r *run) register(logKey string, log *logs.File) {
 	}
 }
 
-// waitOnce waits until the app or the sidecar ends, or asked does, or there is a cause for a restart, which it
+// waitOnce waits until the app or the sidecar exits, stopCtx is canceled, or there is a cause for a restart, which it
 // returns.
-func (r *run) waitOnce(asked context.Context, changes <-chan string) (cause string) {
+func (r *run) waitOnce(stopCtx context.Context, changes <-chan string) (cause string) {
 	var appDone <-chan struct{} // stays nil without an app
 	if r.app != nil {
 		appDone = r.app.Done
@@ -473,12 +473,12 @@ func (r *run) waitOnce(asked context.Context, changes <-chan string) (cause stri
 			return ""
 		case <-r.sidecar.Done:
 			return ""
-		case <-asked.Done():
+		case <-stopCtx.Done():
 			return ""
 		case file := <-changes:
 			return file + hasChanged
 		case r.restart = <-r.restarts:
-			return restartAsked
+			return restartRequested
 		case <-r.survived:
 			if !r.app.Ended() {
 				r.markUp()
@@ -489,25 +489,23 @@ func (r *run) waitOnce(asked context.Context, changes <-chan string) (cause stri
 	}
 }
 
-// result tells how a run has ended.
+// result describes how a run has ended.
 type result struct {
 	// code and err are the results of Run.
 	code int
 	err  error
-	// complete tells that the app, if there is one, was started, and that all has ended as it
-	// should.
+	// complete reports whether the app, if there is one, was started, and the run has ended normally.
 	complete bool
-	// killed tells that the app was asked to end, did not, and was killed. That is no failure.
+	// killed reports whether the app was killed because it did not exit after a stop request. That is not a failure.
 	killed bool
 	// sidecarCrash says how the sidecar has ended, if it has failed while the run was up.
 	sidecarCrash string
 }
 
-// killedWarning is for a result with killed.
+// killedWarning is printed if result.killed is set.
 const killedWarning = "the app was killed, because it did not exit in time when it was asked to. To give it longer, set DAPR_GRACE_PERIOD, for example to 30s"
 
-// end ends the run. request is nil if nobody asked for the end. startErr tells why the start
-// failed.
+// end stops the run. request is nil if there was no stop request. startErr says why the start failed.
 func (r *run) end(forced context.Context, request *stopRequest, startErr error) result {
 	appFirst := r.app != nil && r.app.Ended()
 	sidecarFirst := !appFirst && r.sidecar != nil && r.sidecar.Ended()
@@ -529,15 +527,16 @@ func (r *run) end(forced context.Context, request *stopRequest, startErr error) 
 	return r.appResult(!appFirst || request != nil, endErr)
 }
 
-// appResult is the result of a run whose programs have ended as they should. asked is false if the app ended on its own.
-func (r *run) appResult(asked bool, endErr error) result {
+// appResult returns the result of a run whose programs have exited normally. requested is false if the app exited on its
+// own.
+func (r *run) appResult(requested bool, endErr error) result {
 	code := 0
 	if r.app != nil {
 		code = process.ExitCode(r.app.State)
 	}
-	killed := asked && r.app != nil && r.supervisor.Killed(r.app)
+	killed := requested && r.app != nil && r.supervisor.Killed(r.app)
 	interrupted := r.lastCtrlC.Load() != nil && code == interruptedCode
-	if killed || asked && (interrupted || endedAsAsked(runtime.GOOS, code)) {
+	if killed || requested && (interrupted || exitedOnRequest(runtime.GOOS, code)) {
 		code = 0
 	}
 	if code != 0 { // "dapr logs" shows it, also if the app ran in the background
@@ -554,8 +553,8 @@ func (r *run) sidecarFailed() bool {
 	return r.sidecar.State.ExitCode() != 0
 }
 
-// endedAsAsked reports whether an exit code only says that the app has obeyed the request to end.
-func endedAsAsked(goos string, code int) bool {
+// exitedOnRequest reports whether an exit code only means that the app has obeyed the stop request.
+func exitedOnRequest(goos string, code int) bool {
 	const javaAfterCtrlC = 130
 	return code == process.TerminatedCode || goos == "windows" && code == javaAfterCtrlC
 }

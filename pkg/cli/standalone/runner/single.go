@@ -9,48 +9,47 @@ import (
 	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
-// Run runs an app with its sidecar until one of them ends or a signal arrives. After it
-// returns, no process, socket or registry entry of the run is left.
+// Run runs an app with its sidecar until one of them exits or a signal arrives. After it returns, no
+// process, socket or registry entry of the run is left.
 //
-// code is the exit code of the app, or 128 plus the number of the signal that ended it. It
-// is 0 if the app ended because Run asked it to or had to kill it. err tells why the run could not start or
-// ended early.
+// code is the exit code of the app, or 128 plus the number of the signal that terminated it. It is 0 if Run
+// stopped the app or had to kill it. err says why the run could not start or ended early.
 func Run(ctx context.Context, o RunOptions, s Streams) (code int, err error) {
 	if o.AppID == "" {
 		if o.AppID, err = freeAppID(o.Layout); err != nil {
 			return 1, err
 		}
 	}
-	return runOne(ctx, o, s, singleVoice{})
+	return runOne(ctx, o, s, singleAnnouncer{})
 }
 
-func runOne(ctx context.Context, o RunOptions, s Streams, v voice) (code int, err error) {
+func runOne(ctx context.Context, o RunOptions, s Streams, v announcer) (code int, err error) {
 	if err := o.Complete(); err != nil {
 		return 1, err
 	}
 	o.DependsOn = nil
-	t := &together{Streams: s, console: &logs.Console{Color: s.Color}, voice: v}
+	t := &together{Streams: s, console: &logs.Console{Color: s.Color}, announcer: v}
 	err = t.run(ctx, []RunOptions{o})
 	if len(t.members) == 0 {
 		return 1, err
 	}
 	result := t.members[0].result
 	if result.code == 1 && !result.complete && result.err == nil {
-		result.err = ctx.Err() // it has ended before the start
+		result.err = ctx.Err() // ctx was canceled before the start
 	}
 	return result.code, errors.Join(result.err, err)
 }
 
-// singleVoice has the messages of a single app. Run returns its errors instead of printing them.
-type singleVoice struct{}
+// singleAnnouncer prints the status lines of a single app. Run returns its errors instead of printing them.
+type singleAnnouncer struct{}
 
-func (singleVoice) introduce(r *run, _ int) {
+func (singleAnnouncer) introduce(r *run, _ int) {
 	r.stopCommand = "dapr stop " + r.AppID
 	r.appPrefix, r.appStyle, r.sidecarPrefix, r.sidecarStyle = "== APP == ", "92;1", "== DAPR == ", "94;1"
 	r.say(r.Report.Info, "Starting Dapr with id %s. HTTP Port: %d. gRPC Port: %d", r.AppID, r.ports.http, r.ports.grpc)
 }
 
-func (singleVoice) sidecarStarted(r *run, ready bool) {
+func (singleAnnouncer) sidecarStarted(r *run, ready bool) {
 	if ready {
 		r.say(r.Report.Info, "Dapr sidecar is up and running.")
 	}
@@ -59,9 +58,9 @@ func (singleVoice) sidecarStarted(r *run, ready bool) {
 	}
 }
 
-func (singleVoice) notStarted(string, error) {}
+func (singleAnnouncer) notStarted(string, error) {}
 
-func (singleVoice) up(r *run, _ bool) {
+func (singleAnnouncer) up(r *run, _ bool) {
 	switch {
 	case r.Background != nil:
 		r.say(r.Report.Success, "You're up and running in the background! To see the logs: dapr logs %s. To stop: %s", r.AppID, r.stopCommand)
@@ -76,7 +75,7 @@ func (singleVoice) up(r *run, _ bool) {
 	}
 }
 
-func (v singleVoice) ended(r *run, result result, _ *stopRequest) {
+func (v singleAnnouncer) ended(r *run, result result, _ *stopRequest) {
 	if !result.complete {
 		return
 	}
@@ -88,7 +87,7 @@ func (v singleVoice) ended(r *run, result result, _ *stopRequest) {
 	v.appEnded(r, result)
 }
 
-func (singleVoice) appEnded(r *run, result result) {
+func (singleAnnouncer) appEnded(r *run, result result) {
 	if result.killed {
 		r.warn(killedWarning)
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// ctrlCTime is the time after a Ctrl-C for the app in which a second one, or the end of the app, stops all apps.
+	// ctrlCTime is the window after a forwarded Ctrl-C in which a second one, or the app's exit, stops all apps.
 	ctrlCTime = 2 * time.Second
 	// interruptedCode is the exit code of a program that Ctrl-C has ended.
 	interruptedCode = 130
@@ -25,7 +25,8 @@ func (r *run) launchOnTerminal(cmd *exec.Cmd) (*process.Process, error) {
 	return process.Terminal{In: r.In, OnCtrlC: r.onCtrlC}.Launch(r.supervisor, cmd, out)
 }
 
-// onCtrlC reports whether the app gets a Ctrl-C, for example to break into its debugger. Otherwise it stops all apps.
+// onCtrlC reports whether a Ctrl-C is forwarded to the app, for example to break into its debugger. Otherwise onCtrlC
+// stops all apps.
 func (r *run) onCtrlC() (forward bool) {
 	if r.justGotCtrlC() || isClosed(r.stopping) {
 		r.stopAll()

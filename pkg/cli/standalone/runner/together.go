@@ -17,16 +17,16 @@ import (
 	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
-// voice prints the status lines of apps. Scripts read them, and they differ between a single app and a
-// run file. The goroutines of several apps call it at the same time.
-type voice interface {
-	// introduce names a run that is about to start. place is its index among the apps.
-	introduce(r *run, place int)
+// announcer prints the status lines of apps. Scripts read them, and they differ between a single app and a run file.
+// The goroutines of several apps call it concurrently.
+type announcer interface {
+	// introduce names a run that is about to start. index is its position among the apps.
+	introduce(r *run, index int)
 	sidecarStarted(r *run, ready bool)
 	// up is called each time an app can be called, also after a restart. last is true once, when this
 	// completes the start of all apps.
 	up(r *run, last bool)
-	// notStarted is called instead of all others if an app has no run.
+	// notStarted is called instead of all other methods if an app's run was never created.
 	notStarted(appID string, err error)
 	ended(r *run, result result, request *stopRequest)
 }
@@ -34,44 +34,44 @@ type voice interface {
 // together runs one or more apps.
 type together struct {
 	Streams
-	console *logs.Console
-	voice   voice
-	// stopFiles lets "dapr stop" end single apps.
+	console   *logs.Console
+	announcer announcer
+	// stopFiles lets "dapr stop" stop individual apps.
 	stopFiles bool
 	// runFile is the path of the run file. With it, other commands see the apps that have no sidecar, and can start them.
 	runFile string
 
-	session       *process.Session
-	asked, forced context.Context //nolint:containedctx // they end with the run
-	// keys has the requests to end that the user has typed into an app's terminal.
+	session         *process.Session
+	stopCtx, forced context.Context //nolint:containedctx // they end with the run
+	// keys delivers the stop requests that the user has typed into an app's terminal.
 	keys chan struct{}
-	// running is the number of apps that have not ended, and notUp of those that cannot be
-	// called yet.
+	// running counts the apps that have not exited, and notUp counts those that cannot be called yet.
 	running, notUp atomic.Int64
-	// members has the first start of each app, and latest the last one, when the run is over.
+	// members has the first start of each app. Once the run is over, latest has the last start of each.
 	members, latest []*member
 }
 
-// member is one of the apps.
+// member is one start of one app.
 type member struct {
 	options RunOptions
 	ports   ports
-	// asked ends when the app must stop.
-	asked context.Context //nolint:containedctx // it ends with the app
-	stop  context.CancelCauseFunc
-	// turn is closed when the app may start: when the one before it in the file has started, or
-	// waits for others.
+	// stopCtx is canceled when the app must stop.
+	stopCtx context.Context //nolint:containedctx // it ends with the app
+	stop    context.CancelCauseFunc
+	// turn is closed when the app may start: when the previous app in the file has started, or is waiting for its
+	// dependencies.
 	turn chan struct{}
 	// run is valid after started is closed.
 	run *run
 	// up is closed when the app can be called.
 	started, up, ended chan struct{}
-	// result and stopped, which means by "dapr stop", are valid after ended is closed.
+	// result and stopped are valid after ended is closed. stopped means that "dapr stop" has stopped the app.
 	result  result
 	stopped bool
-	// again marks a later start of the app, whose failure does not end the others.
+	// again marks a restart of the app. If a restart fails, the other apps keep running.
 	again bool
-	// restarts says that its sidecar has crashed, and that a new member follows. It is valid after ended is closed.
+	// restarts means that the app's sidecar has crashed, and that a new member follows. It is valid after ended is
+	// closed.
 	restarts bool
 	// crashes has the times of the recent crashes of the app's sidecars, and cause says how the last one has ended.
 	crashes []time.Time
@@ -81,7 +81,7 @@ type member struct {
 func newMember(ctx context.Context, o RunOptions, p ports) *member {
 	m := &member{options: o, ports: p}
 	m.turn, m.started, m.up, m.ended = make(chan struct{}), make(chan struct{}), make(chan struct{}), make(chan struct{})
-	m.asked, m.stop = context.WithCancelCause(ctx)
+	m.stopCtx, m.stop = context.WithCancelCause(ctx)
 	return m
 }
 
@@ -108,9 +108,9 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 		return err
 	}
 	t.keys = make(chan struct{}, 2)
-	t.asked, t.forced = watch(ctx, t.Signals, stopEvents, t.keys)
-	// over ends when all apps must stop or have ended.
-	over, finish := context.WithCancel(t.asked)
+	t.stopCtx, t.forced = watch(ctx, t.Signals, stopEvents, t.keys)
+	// over is canceled when all apps must stop or have exited.
+	over, finish := context.WithCancel(t.stopCtx)
 	defer finish()
 	t.running.Store(int64(len(apps)))
 	t.notUp.Store(int64(len(apps)))
@@ -125,7 +125,7 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 		starting.Go(func() { t.latest[i] = t.startOnRequest(ctx, over, i, finish) })
 	}
 	starting.Wait()
-	request := requestOf(t.asked)
+	request := requestOf(t.stopCtx)
 	if request != nil {
 		t.console.Say(t.Report.Info, "terminated signal received: shutting down")
 	}
@@ -137,7 +137,7 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 	return nil
 }
 
-// started returns what is needed to pause the apps that have started.
+// started returns the footprints of the running apps' sidecars, which are needed to pause them.
 func (t *together) started() []process.Footprint {
 	var all []process.Footprint
 	for _, m := range t.latest {
@@ -148,7 +148,7 @@ func (t *together) started() []process.Footprint {
 	return all
 }
 
-// live runs one app. It calls finish if the app cannot start, or is the last one that ends.
+// live runs one app. It calls finish if the app cannot start, or is the last one to exit.
 func (t *together) live(m *member, i int, finish func()) {
 	defer close(m.ended)
 	abort := finish
@@ -163,11 +163,11 @@ func (t *together) live(m *member, i int, finish func()) {
 	}()
 	select {
 	case <-m.turn:
-	case <-m.asked.Done():
+	case <-m.stopCtx.Done():
 	}
-	if m.asked.Err() != nil {
+	if m.stopCtx.Err() != nil {
 		m.result.code = 1
-		if request := requestOf(t.asked); request != nil {
+		if request := requestOf(t.stopCtx); request != nil {
 			m.result.code = request.code()
 		}
 		return
@@ -180,7 +180,7 @@ func (t *together) live(m *member, i int, finish func()) {
 	var err error
 	if len(m.options.DependsOn) > 0 {
 		next()
-		if err = t.await(m); m.asked.Err() != nil {
+		if err = t.await(m); m.stopCtx.Err() != nil {
 			return
 		}
 	}
@@ -189,7 +189,7 @@ func (t *together) live(m *member, i int, finish func()) {
 		r, err = newRun(m.options, t.Streams, m.ports, t.session, t.console)
 	}
 	if err != nil {
-		t.voice.notStarted(m.options.AppID, err)
+		t.announcer.notStarted(m.options.AppID, err)
 		m.result = result{code: 1, err: err}
 		abort()
 		return
@@ -200,23 +200,23 @@ func (t *together) live(m *member, i int, finish func()) {
 	if m.cause != "" { // "dapr logs" shows only the last start
 		fmt.Fprintf(r.logs.Both, "%s, so the app starts again\n", m.cause)
 	}
-	startErr := t.start(m.asked, r, i)
+	startErr := t.start(m.stopCtx, r, i)
 	if startErr == nil {
-		asked, done := m.asked, func() {}
+		stopCtx, done := m.stopCtx, func() {}
 		if t.stopFiles {
-			asked, done = process.WatchStopFile(asked, instances.StopFile(r.Layout.Instances(), r.sidecar.PID))
+			stopCtx, done = process.WatchStopFile(stopCtx, instances.StopFile(r.Layout.Instances(), r.sidecar.PID))
 		}
 		close(m.started)
 		next()
-		startErr = r.wait(asked)
-		m.stopped = asked.Err() != nil
+		startErr = r.wait(stopCtx)
+		m.stopped = stopCtx.Err() != nil
 		done()
 	}
-	// A signal to all processes can end the app before its turn.
-	request := cmp.Or(requestOf(t.asked), requestOf(m.asked))
+	// A signal to all processes can terminate the app before the runner stops it.
+	request := cmp.Or(requestOf(t.stopCtx), requestOf(m.stopCtx))
 	m.result = r.end(t.forced, request, startErr)
 	m.result.err = errors.Join(m.result.err, r.close())
-	t.voice.ended(r, m.result, request)
+	t.announcer.ended(r, m.result, request)
 	switch {
 	case startErr != nil, m.failed() && t.Background.isAwaited():
 		abort()
@@ -227,7 +227,7 @@ func (t *together) live(m *member, i int, finish func()) {
 	}
 }
 
-// noteUp announces that an app is up. One that starts again is up several times.
+// noteUp announces that an app is up. It is called again after each restart.
 func (t *together) noteUp(m *member, r *run) {
 	first := !isClosed(m.up)
 	if first {
@@ -237,7 +237,7 @@ func (t *together) noteUp(m *member, r *run) {
 	if last && r.join == nil {
 		r.say(r.Report.Info, "To see apps, traces, events and state in a browser: dapr dashboard")
 	}
-	t.voice.up(r, last)
+	t.announcer.up(r, last)
 }
 
 // connect gives a run the standard input if it may read it, and lets it stop all apps.
@@ -245,23 +245,23 @@ func (t *together) connect(r *run) {
 	if t.runFile != "" && !r.Terminal {
 		r.In = nil
 	}
-	r.stopping = t.asked.Done()
+	r.stopping = t.stopCtx.Done()
 	r.stopAll = func() {
 		select {
 		case t.keys <- struct{}{}:
-		default: // two requests are all that count
+		default: // only the first two stop requests have an effect
 		}
 	}
 }
 
 // start starts the sidecar, waits until it is ready, and starts the app.
-func (t *together) start(ctx context.Context, r *run, place int) error {
-	t.voice.introduce(r, place)
+func (t *together) start(ctx context.Context, r *run, index int) error {
+	t.announcer.introduce(r, index)
 	ready, err := r.openSidecar(ctx)
 	if err != nil {
 		return err
 	}
-	t.voice.sidecarStarted(r, ready)
+	t.announcer.sidecarStarted(r, ready)
 	if len(r.Command) == 0 {
 		r.markUp()
 		return nil
@@ -272,13 +272,12 @@ func (t *together) start(ctx context.Context, r *run, place int) error {
 	return r.openApp(ctx)
 }
 
-// await waits for the apps that an app depends on. It returns an error if one of them has ended too
-// early.
+// await waits for an app's dependencies. It returns an error if one of them has exited too early.
 func (t *together) await(m *member) error {
 	defer t.announceWait(m)()
 	for _, other := range t.members {
 		stage, depends := m.options.DependsOn[other.options.AppID]
-		if depends && !other.reaches(m.asked, stage) {
+		if depends && !other.reaches(m.stopCtx, stage) {
 			return fmt.Errorf("it depends on the app %s, which ended without reaching the state %q", other.options.AppID, stage)
 		}
 	}
