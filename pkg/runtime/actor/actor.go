@@ -45,14 +45,14 @@ type Options struct {
 	App *app.Channel
 	// Gate is that of App. While it is closed and does not drain, only the app itself can call its actors. It may be nil.
 	Gate *app.Gate
-	// SkipConfig keeps the block from asking an HTTP app for its actor types.
+	// SkipConfig keeps the block from requesting the actor types of an HTTP app.
 	SkipConfig bool
 	// AskOnlyWithStore delays that request until there is a store for actors, or the API for actors is used.
 	AskOnlyWithStore bool
 	// WaitApp returns when the app has begun to listen and is healthy, or, if alive is false, when it is not.
 	// It fails when the context ends.
 	WaitApp func(ctx context.Context, alive bool) error
-	// SetReady says why the app's actors cannot be called, or "". It must not block.
+	// SetReady receives the reason why the app's actors cannot be called, or "". It must not block.
 	SetReady func(reason string)
 	// CheckAccess returns an error if the app's access rules deny a request of another app.
 	CheckAccess func(ctx context.Context, req *app.Request) error
@@ -61,22 +61,22 @@ type Options struct {
 	DialPlacement func(ctx context.Context) (*grpc.ClientConn, error)
 	// ConnectAtOnce connects to placement even if the app neither hosts nor calls actors.
 	ConnectAtOnce bool
-	// Round limits a round of placement. 0 means 30 s.
+	// Round is the timeout of a dissemination round of placement. 0 means 30 s.
 	Round time.Duration
 	// Address is HOST:PORT at which other sidecars reach this one.
 	Address string
-	// Peers and Registry are those of host.Options.
+	// Peers configures the connections to other sidecars. Registry is the directory with the secrets of local sidecars.
 	Peers    peer.ClientOptions
 	Registry string
 	// Scheduler keeps the reminders. It may be nil.
 	Scheduler *schedulerclient.Client
 	// Work counts the turns, and holds the calls of apps that are asleep. It may be nil.
 	Work *workload.Tracker
-	// WhyNoPlacement and WhyNoScheduler say how the sidecar gets what it lacks.
+	// WhyNoPlacement and WhyNoScheduler tell the user, in error messages, how to configure the missing service.
 	WhyNoPlacement, WhyNoScheduler string
 	Store                          fenced.Backend
 
-	// MaxBodySize limits an answer of the app, in bytes. 0 means 4 MiB.
+	// MaxBodySize limits a response of the app, in bytes. 0 means 4 MiB.
 	MaxBodySize int
 	// Grace is how long the end of Run waits for deactivations.
 	Grace time.Duration
@@ -90,7 +90,7 @@ type Options struct {
 	Kept *keptapp.App
 	// Hooks is nil outside "dapr test".
 	Hooks testhooks.Hooks
-	// Symptoms gets what fails. It may be nil.
+	// Symptoms records failed calls and reminders. It may be nil.
 	Symptoms *diagnostics.Recorder
 }
 
@@ -105,20 +105,20 @@ type Block struct {
 	host      *host.Host
 	store     *fenced.Store
 	timers    *timers
-	// turns counts those that the app runs.
+	// turns counts the turns that the app is running.
 	turns atomic.Int64
 
-	// declared has the types that the app has named last, also while they are not hosted.
+	// declared has the types that the app has declared most recently, also while they are not hosted.
 	declared atomic.Pointer[map[string]*declaration]
 	// storeless is set while they are not hosted, because there is no store for them.
 	storeless atomic.Bool
-	// asked is closed after the first attempt to ask the app for its types, or if there is none to make.
-	asked chan struct{}
+	// configTried is closed after the first attempt to request the app's types, or if there is none to make.
+	configTried chan struct{}
 	// used is closed by use, at the first operation. delayed is set while AskOnlyWithStore waits for that.
 	used    chan struct{}
 	use     func()
 	delayed atomic.Bool
-	// unknownType and refused wake watch: see askAgain and noteRefusal.
+	// unknownType and refused wake watch after an operation on an undeclared type and after a refused connection.
 	unknownType chan chan struct{}
 	refused     chan time.Time
 	// left is closed at the end of Leave.
@@ -145,7 +145,7 @@ func New(o Options) *Block {
 	}
 	b := &Block{
 		o: o, log: telemetry.Scope(o.Log, "dapr.runtime.actors"), store: fenced.NewAt(o.Store, o.Address),
-		asked: make(chan struct{}), used: make(chan struct{}), left: make(chan struct{}), updating: make(chan struct{}, 1),
+		configTried: make(chan struct{}), used: make(chan struct{}), left: make(chan struct{}), updating: make(chan struct{}, 1),
 		unknownType: make(chan chan struct{}), refused: make(chan time.Time, 1),
 	}
 	b.use = sync.OnceFunc(func() { close(b.used) })
@@ -162,14 +162,14 @@ func New(o Options) *Block {
 		Checker: b.checker,
 	})
 	b.host = host.New(host.Options{
-		AppID: o.AppID, Namespace: o.Namespace, Placement: askingPlacement{b.placement, b}, State: b.store, Peers: o.Peers, Registry: o.Registry,
+		AppID: o.AppID, Namespace: o.Namespace, Placement: refreshingPlacement{b.placement, b}, State: b.store, Peers: o.Peers, Registry: o.Registry,
 		Authorize: b.authorize, Unanswered: b.suspectPeer, Rules: o.Rules, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,
 	})
 	o.Work.AddSource(b.load)
 	b.timers = newTimers(o.Clock, b.fireTimer)
 	b.metrics = newMetrics(o.Metrics, b.host, b.timers)
-	if b.starting = b.asksApp(); !b.starting {
-		close(b.asked)
+	if b.starting = b.queriesApp(); !b.starting {
+		close(b.configTried)
 	}
 	b.announce()
 	return b
@@ -190,7 +190,7 @@ func (b *Block) Describe(res *runtimev1.GetMetadataResponse) {
 	if b.placement == nil {
 		return
 	}
-	if !closed(b.asked) && !b.delayed.Load() {
+	if !closed(b.configTried) && !b.delayed.Load() {
 		about.RuntimeStatus, about.Placement = runtimev1.ActorRuntime_INITIALIZING, ""
 		return
 	}

@@ -20,34 +20,34 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
-// configPath is where an HTTP app names its actor types.
+// configPath is where an HTTP app declares its actor types.
 const configPath = "/dapr/config"
 
 const (
-	// configTimeout limits one request. The pauses between requests grow to longestConfigPause.
-	configTimeout, longestConfigPause = 10 * time.Second, 30 * time.Second
-	// configPatience is how long the sidecar's readiness waits for the first answer.
-	configPatience = 250 * time.Millisecond
-	// configWait is how long an operation on a type that the app has not named waits for the first answer.
+	// configTimeout limits one request. The backoff delay between requests grows to maxConfigDelay.
+	configTimeout, maxConfigDelay = 10 * time.Second, 30 * time.Second
+	// configReadyTimeout is how long the sidecar's readiness waits for the first response.
+	configReadyTimeout = 250 * time.Millisecond
+	// configWait is how long an operation on a type that the app has not declared waits for the first response.
 	configWait = 5 * time.Second
-	// maxConfigSize is how much of an answer is read.
+	// maxConfigSize is how many bytes of a response are read.
 	maxConfigSize = 4 << 20
-	// listenPoll is how often an app that starts again is tried.
+	// listenPoll is the polling interval for an app that is not listening yet.
 	listenPoll = 50 * time.Millisecond
 )
 
-func (b *Block) asksApp() bool {
+func (b *Block) queriesApp() bool {
 	return b.o.App != nil && b.o.App.Protocol().IsHTTP() && !b.o.SkipConfig
 }
 
-// ask hosts the types of an HTTP app. It asks until the app answers, and watches it until the context ends. Most apps
-// have no actors, so only an answer that is about actors can cause a warning.
-func (b *Block) ask(ctx context.Context) {
+// discoverTypes hosts the types of an HTTP app. It retries until the app responds, and watches it until the context
+// ends. Most apps have no actors, so only a response that is about actors can cause a warning.
+func (b *Block) discoverTypes(ctx context.Context) {
 	if !b.awaitReason(ctx) {
 		return
 	}
-	defer time.AfterFunc(configPatience, b.started).Stop()
-	pause := resiliency.Exponential(250*time.Millisecond, longestConfigPause)
+	defer time.AfterFunc(configReadyTimeout, b.started).Stop()
+	delay := resiliency.Exponential(250*time.Millisecond, maxConfigDelay)
 	for failures := 0; ; {
 		body, err := outbound.Call(ctx, &outbound.Target{Timeout: configTimeout}, 0, b.getConfig)
 		if ctx.Err() != nil {
@@ -55,13 +55,13 @@ func (b *Block) ask(ctx context.Context) {
 		}
 		wait := listenPoll
 		if !errors.Is(err, app.ErrNotListening) {
-			b.answered(ctx, body, err)
+			b.applyConfig(ctx, body, err)
 			if err == nil {
 				b.watch(ctx, body)
 				return
 			}
 			failures++
-			wait = pause(failures)
+			wait = delay(failures)
 		}
 		if !backoff.Sleep(ctx, wait) {
 			return
@@ -69,7 +69,8 @@ func (b *Block) ask(ctx context.Context) {
 	}
 }
 
-// awaitReason implements Options.AskOnlyWithStore. It returns false if the context has ended.
+// awaitReason waits, if Options.AskOnlyWithStore is set, until there is an actor store or the actor API is used. It
+// returns false if the context has ended.
 func (b *Block) awaitReason(ctx context.Context) bool {
 	for b.o.AskOnlyWithStore && !closed(b.used) && b.lacksStore() {
 		if !b.delayed.Swap(true) {
@@ -99,7 +100,7 @@ func closed(c <-chan struct{}) bool {
 	}
 }
 
-// getConfig returns nothing if the app has no actors, and an error if asking again may help.
+// getConfig returns nothing if the app has no actors, and an error if a retry may help.
 func (b *Block) getConfig(ctx context.Context) ([]byte, error) {
 	resp, err := b.o.App.InvokeAnyway(ctx, &app.Request{Verb: http.MethodGet, Path: configPath, Header: http.Header{"Dapr-App-Id": {b.o.AppID}}})
 	if err != nil {
@@ -112,7 +113,7 @@ func (b *Block) getConfig(ctx context.Context) ([]byte, error) {
 	case resp.Status != http.StatusOK:
 		return nil, nil
 	}
-	// The first byte tells a page or an endless stream, which some apps send for every path.
+	// The first byte identifies a web page or an endless stream, which some apps send for every path.
 	body := bufio.NewReader(io.LimitReader(resp.Reader(), maxConfigSize))
 	if first, _ := body.Peek(1); len(first) == 1 && !strings.ContainsRune("{ \t\r\n", rune(first[0])) {
 		return nil, nil
@@ -120,8 +121,8 @@ func (b *Block) getConfig(ctx context.Context) ([]byte, error) {
 	return io.ReadAll(body)
 }
 
-// answered takes the result of one request.
-func (b *Block) answered(ctx context.Context, body []byte, failure error) {
+// applyConfig applies the result of one request for the app's config.
+func (b *Block) applyConfig(ctx context.Context, body []byte, failure error) {
 	var types map[string]settings
 	problem := ""
 	if failure != nil {
@@ -145,15 +146,15 @@ func (b *Block) answered(ctx context.Context, body []byte, failure error) {
 		b.placement.Connect()
 	}
 	b.mu.Lock()
-	if !closed(b.asked) {
-		close(b.asked)
+	if !closed(b.configTried) {
+		close(b.configTried)
 	}
 	b.mu.Unlock()
 	b.started()
 }
 
-// declarationsOf returns a declaration for each type of an HTTP app. A type whose settings are those of the last answer
-// keeps its declaration, and so its actors and timers. The caller holds mu.
+// declarationsOf returns a declaration for each type of an HTTP app. A type whose settings are those of the last
+// response keeps its declaration, and so its actors and timers. The caller holds mu.
 func (b *Block) declarationsOf(types map[string]settings) (all []*declaration) {
 	for name, s := range types {
 		d := (*b.declared.Load())[name]
@@ -165,7 +166,7 @@ func (b *Block) declarationsOf(types map[string]settings) (all []*declaration) {
 	return all
 }
 
-// started lets the sidecar be ready without waiting for the app's answer.
+// started lets the sidecar be ready without waiting for the app's response.
 func (b *Block) started() {
 	b.mu.Lock()
 	b.starting = false
@@ -182,15 +183,15 @@ func (b *Block) resolve(c config) (map[string]settings, error) {
 	return types, err
 }
 
-// declares reports whether the app has named a type.
+// declares reports whether the app has declared a type.
 func (b *Block) declares(actorType string) bool { return (*b.declared.Load())[actorType] != nil }
 
-// awaitDeclares is declares for an app that may have begun to listen just now. It waits until the app's first response
-// has taken effect, because a type is declared a moment before it is hosted.
+// awaitDeclares is like declares, but for an app that may have begun to listen just now. It waits until the app's first
+// response has taken effect, because a type is declared a moment before it is hosted.
 func (b *Block) awaitDeclares(ctx context.Context, actorType string) bool {
-	if !closed(b.asked) && !b.hostsType(actorType) {
+	if !closed(b.configTried) && !b.hostsType(actorType) {
 		select {
-		case <-b.asked:
+		case <-b.configTried:
 		case <-time.After(configWait):
 		case <-ctx.Done():
 		}
@@ -198,12 +199,12 @@ func (b *Block) awaitDeclares(ctx context.Context, actorType string) bool {
 	return b.declares(actorType)
 }
 
-// advice says what to do about a type that the app has not named. It begins with a separator.
+// advice says what to do about a type that the app has not declared. It begins with a separator.
 func (b *Block) advice(actorType string) string {
 	if hint := nearest.Hint(actorType, slices.Sorted(maps.Keys(*b.declared.Load()))); hint != "" {
 		return hint
 	}
-	if !closed(b.asked) {
+	if !closed(b.configTried) {
 		return "; this sidecar's app has not responded to GET " + configPath + " yet"
 	}
 	b.mu.Lock()

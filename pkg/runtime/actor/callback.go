@@ -17,16 +17,16 @@ import (
 
 // Headers of Dapr's protocol between the sidecar and an actor.
 const (
-	// errorHeader marks an answer whose body is an exception of the actor. The caller gets it like any other.
+	// errorHeader marks a response whose body is an exception of the actor. The caller gets it like any other.
 	errorHeader = "X-Daprerrorresponseheader"
-	// cancelHeader asks that a reminder or timer does not fire again.
+	// cancelHeader requests that a reminder or timer does not fire again.
 	cancelHeader = "X-Daprremindercancel"
 	// apiCallHeader marks the call of a method through the API, and remoteHeader one that another sidecar has passed on.
 	apiCallHeader, remoteHeader = "Dapr-Api-Call", "X-Dapr-Remote"
 )
 
 // callbacks reach the app's actors: over HTTP, or on a stream that the app has opened. The methods are
-// called concurrently, and block until the app has answered or the context ends. An *appError is a
+// called concurrently, and block until the app has responded or the context ends. An *appError is a
 // failure that the app has reported.
 type callbacks interface {
 	// invoke calls the method in req.Path. It may change the header. The response has no Body.
@@ -65,7 +65,7 @@ func (f firing) body() ([]byte, error) {
 	return json.Marshal(body)
 }
 
-// appError is an answer of the app that says that a call has failed.
+// appError is a response in which the app reports that a call has failed.
 type appError struct {
 	// status is an HTTP status, or the gRPC code of an app on a stream.
 	status   int
@@ -74,7 +74,7 @@ type appError struct {
 	text     string
 }
 
-// Error returns Dapr's texts, which SDKs take apart.
+// Error returns Dapr's texts, which SDKs parse.
 func (e *appError) Error() string {
 	if e.notFound {
 		return strings.TrimSuffix(fmt.Sprintf("actor method not found: %s: %.200s", e.method, strings.TrimSpace(e.text)), ": ")
@@ -85,11 +85,11 @@ func (e *appError) Error() string {
 // Unwrap lets a declared retry policy match the status.
 func (e *appError) Unwrap() error { return resiliency.StatusError(e.status) }
 
-// longestAppError is how much of the body of a failed call its error has, in bytes. gRPC sends an error in a header.
-const longestAppError = 4 << 10
+// maxAppError limits how much of a failed call's body goes into its error, in bytes. gRPC sends an error in a header.
+const maxAppError = 4 << 10
 
 func newAppError(status int, notFound bool, method, text string) error {
-	err := &appError{status, notFound, method, strings.ToValidUTF8(text[:min(len(text), longestAppError)], "\uFFFD")}
+	err := &appError{status, notFound, method, strings.ToValidUTF8(text[:min(len(text), maxAppError)], "\uFFFD")}
 	if notFound {
 		return host.Permanent(err)
 	}
@@ -155,8 +155,8 @@ func (h httpCallbacks) deactivate(ctx context.Context, actor Ref) error {
 	}
 	resp, err := send()
 	if err != nil && ctx.Err() == nil && !errors.Is(err, app.ErrNotListening) {
-		// The app may have closed an idle connection just then. Only once and at once: an app that has crashed does not
-		// listen yet, and later it could crash on the deactivation of an actor which it does not have.
+		// The app may have closed an idle connection just then. There is only one retry, without a delay: an app that has
+		// crashed does not listen yet, and later it could crash on the deactivation of an actor which it does not have.
 		resp, err = send()
 	}
 	if err != nil {

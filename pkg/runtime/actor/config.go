@@ -24,7 +24,7 @@ const (
 	defaultDepth = 32
 )
 
-// errNoConfig means that an answer to GET /dapr/config is not about actors, such as a web page.
+// errNoConfig means that a response to GET /dapr/config is not about actors, such as a web page.
 var errNoConfig = errors.New("the response is not a JSON object")
 
 // settings are those of one actor type.
@@ -53,7 +53,7 @@ type entityConfig struct {
 	} `json:"reentrancy"`
 }
 
-// parseConfig reads the answer to GET /dapr/config.
+// parseConfig reads the response to GET /dapr/config.
 func parseConfig(body []byte) (config, error) {
 	var c config
 	var mismatch *json.UnmarshalTypeError
@@ -94,8 +94,8 @@ func streamEntity(in interface {
 	return e
 }
 
-// resolve returns the settings by type. round is the time limit of a round of placement. An error means
-// that no type is hosted. A value with a mistake only causes a warning, as in Dapr.
+// resolve returns the settings by type. round is the timeout of a round of placement. An error means
+// that no type is hosted. An invalid value only causes a warning, as in Dapr.
 func (c config) resolve(round time.Duration) (types map[string]settings, warnings []string, err error) {
 	if len(c.Entities) > maxTypes {
 		return nil, nil, fmt.Errorf("entities has %d actor types: host at most %d in one app", len(c.Entities), maxTypes)

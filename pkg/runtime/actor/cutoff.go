@@ -39,7 +39,7 @@ func (b *Block) newChecker() *selfcheck.Checker {
 	return checker
 }
 
-// suspectPeer is host.Options.Unanswered.
+// suspectPeer tells the checker that a call to another sidecar has ended without a response.
 func (b *Block) suspectPeer(h placementclient.Host) {
 	b.checker.SuspectPeer(reachability.Peer{Address: h.Address, AppID: h.AppID})
 }

@@ -27,7 +27,7 @@ func packBytes(data []byte) *anypb.Any {
 	return packJSON(base64JSON(data))
 }
 
-// unpack returns the data as JSON, or nil. What is no JSON becomes a string in base64: other clients of
+// unpack returns the data as JSON, or nil. Data that is not JSON becomes a string in base64: other clients of
 // the scheduler may store any message.
 func unpack(data *anypb.Any) json.RawMessage {
 	if len(data.GetValue()) == 0 {

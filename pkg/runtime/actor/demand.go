@@ -29,7 +29,7 @@ func (b *Block) load() (queued, running int) {
 }
 
 // AwaitHost holds a call while the app of its actor wakes. The block for workflows does that itself for its types.
-func (p askingPlacement) AwaitHost(ctx context.Context, hold *workload.Hold, actorType string) (woken bool, err error) {
+func (p refreshingPlacement) AwaitHost(ctx context.Context, hold *workload.Hold, actorType string) (woken bool, err error) {
 	if reservedactor.Is(actorType) {
 		return false, nil
 	}

@@ -55,7 +55,7 @@ func errInstanceMissing(rest string) error {
 	return apierror.New("ERR_ACTOR_INSTANCE_MISSING", http.StatusBadRequest, codes.Internal, "actor instance is missing%s", rest)
 }
 
-// notHosted is the rest of a message about a type that the app has not named.
+// notHosted is the rest of a message about a type that the app has not declared.
 func (b *Block) notHosted(actorType string) string {
 	return fmt.Sprintf(": this sidecar's app does not host %q%s", actorType, b.advice(actorType))
 }

@@ -15,28 +15,28 @@ import (
 )
 
 const (
-	// storePoll is how often a sidecar without a store for actors looks whether one has appeared.
+	// storePoll is how often a sidecar without a store for actors checks whether one has appeared.
 	storePoll = time.Second
-	// successorPoll is how often HandOver looks whether it can go on.
+	// successorPoll is how often HandOver checks whether it can continue.
 	successorPoll = 250 * time.Millisecond
 )
 
-// declaration has the types that an app has named on one stream, or one type of an HTTP app.
+// declaration has the types that an app has declared on one stream, or one type of an HTTP app.
 type declaration struct {
 	types     map[string]settings
 	callbacks callbacks
 }
 
-// hosting is what decides which types the sidecar hosts. Block.mu guards it.
+// hosting is the state that decides which types the sidecar hosts. Block.mu guards it.
 type hosting struct {
 	// The app is up if it is alive, and neither of the others is set.
 	alive, suspended, leaving bool
-	// declarations are those of the open streams, the oldest first, or of the last answer of an HTTP app.
+	// declarations are those of the open streams, the oldest first, or of the last response of an HTTP app.
 	declarations []*declaration
-	// stopAsking is set while an HTTP app is up. Until it has answered, its last declaration is outdated.
-	stopAsking context.CancelFunc
-	outdated   bool
-	// problem says why the app's last answer named no types, or is empty.
+	// stopDiscovery is set while an HTTP app is up. Until the app has responded, its last declaration is outdated.
+	stopDiscovery context.CancelFunc
+	outdated      bool
+	// problem says why the app's last response declared no types, or is empty.
 	problem string
 	// starting keeps the sidecar from being ready for a moment, in which it learns whether the app has actors.
 	starting bool
@@ -45,7 +45,7 @@ type hosting struct {
 	hosted map[string]*declaration
 	// reported and internal are the app's types and the sidecar's own, as placement was told last.
 	reported, internal []string
-	// reason and watched are what announce has said last.
+	// reason and watched are the readiness reason and the reminder types that announce has reported last.
 	reason  string
 	watched []string
 }
@@ -64,7 +64,7 @@ func (b *Block) Run(ctx context.Context) {
 	group.Go(func() { b.placement.Run(following) })
 	for alive := true; ctx.Err() == nil && b.o.WaitApp(ctx, alive) == nil; alive = !alive {
 		b.change(ctx, func() { b.alive = alive })
-		if b.o.ConnectAtOnce && !b.asksApp() {
+		if b.o.ConnectAtOnce && !b.queriesApp() {
 			b.placement.Connect()
 		}
 	}
@@ -118,7 +118,7 @@ func (b *Block) ServesAlone(ctx context.Context) bool {
 		hosts, err := b.placement.Hosts(ctx, name)
 		return err == nil && len(hosts) == 1
 	})
-	return alone && (!b.asksApp() || !b.o.App.Refuses(ctx))
+	return alone && (!b.queriesApp() || !b.o.App.Refuses(ctx))
 }
 
 // Resume ends Suspend. The app may listen later, and may have other types.
@@ -142,7 +142,7 @@ func (b *Block) declare(ctx context.Context, d *declaration) {
 	b.change(ctx, func() { b.declarations = append(b.declarations, d) })
 }
 
-// withdraw ends declare.
+// withdraw removes a declaration that declare has added.
 func (b *Block) withdraw(ctx context.Context, d *declaration) {
 	b.change(ctx, func() {
 		b.declarations = slices.DeleteFunc(b.declarations, func(other *declaration) bool { return other == d })
@@ -156,14 +156,14 @@ func (b *Block) change(ctx context.Context, edit func()) {
 	}
 	b.mu.Lock()
 	edit()
-	switch asking := b.stopAsking != nil; {
-	case b.up() && !asking && b.asksApp():
+	switch discovering := b.stopDiscovery != nil; {
+	case b.up() && !discovering && b.queriesApp():
 		life, stop := context.WithCancel(context.WithoutCancel(ctx))
-		b.stopAsking, b.outdated = stop, true
-		b.background.Go(func() { b.ask(life) })
-	case !b.up() && asking:
-		b.stopAsking()
-		b.stopAsking = nil
+		b.stopDiscovery, b.outdated = stop, true
+		b.background.Go(func() { b.discoverTypes(life) })
+	case !b.up() && discovering:
+		b.stopDiscovery()
+		b.stopDiscovery = nil
 	}
 	declared := make(map[string]*declaration)
 	for _, d := range b.declarations {
@@ -180,7 +180,7 @@ func (b *Block) change(ctx context.Context, edit func()) {
 		select {
 		case b.updating <- struct{}{}:
 		case <-ctx.Done():
-			b.background.Go(func() { // the running update may have had its last look already
+			b.background.Go(func() { // the running update may have read the state before this edit
 				b.updating <- struct{}{}
 				b.settle(ctx)
 			})
@@ -226,7 +226,7 @@ func (b *Block) awaitStore() {
 	b.change(b.timers.ctx, func() { b.storeless.Store(false) })
 }
 
-// update makes the hosted types the wanted ones, and reports whether they were others.
+// update makes the hosted types the wanted ones, and reports whether they have changed.
 func (b *Block) update(ctx context.Context) bool {
 	b.mu.Lock()
 	old, wanted := b.hosted, b.wanted()
@@ -297,7 +297,7 @@ func (b *Block) announce() {
 	}
 }
 
-// list names the first types.
+// list returns the first type names in sorted order, for a log line.
 func list(types map[string]*declaration) string {
 	const most = 10
 	names := slices.Sorted(maps.Keys(types))

@@ -60,7 +60,7 @@ func (b *Block) invoke(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	app.RemoveHopByHop(r.Header)
-	delete(r.Header, "Expect")         // this server answers it
+	delete(r.Header, "Expect")         // this server handles it
 	delete(r.Header, "Dapr-Api-Token") // it is for this sidecar, not for the actor
 	resp, err := b.Invoke(r.Context(), refOf(r), &app.Request{
 		Verb: r.Method, Path: httpapi.Param(r, "method"), Query: r.URL.RawQuery, Header: r.Header, Data: body, ContentLength: int64(len(body)),
@@ -182,7 +182,7 @@ func (b *Block) createReminder(w http.ResponseWriter, r *http.Request) error {
 	return emptyUnless(w, b.CreateReminder(r.Context(), alarm, policy, in.Overwrite == nil || *in.Overwrite))
 }
 
-// reminderJSON is a reminder in an answer.
+// reminderJSON is a reminder in a response.
 type reminderJSON struct {
 	ActorID   string `json:"actorID"`
 	ActorType string `json:"actorType"`
@@ -200,7 +200,7 @@ func (b *Block) getReminder(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	reminder.Name = "" // Dapr's answer does not repeat it
+	reminder.Name = "" // Dapr's response does not repeat it
 	return httpapi.WriteJSON(w, http.StatusOK, reminder.json())
 }
 
@@ -216,7 +216,7 @@ func (b *Block) createTimer(w http.ResponseWriter, r *http.Request) error {
 	return emptyUnless(w, b.CreateTimer(r.Context(), in.alarm(r), in.Callback))
 }
 
-// timerJSON is a timer in an answer.
+// timerJSON is a timer in a response.
 type timerJSON struct {
 	reminderJSON
 	Callback string `json:"callback,omitempty"`
@@ -250,7 +250,7 @@ func (b *Block) deleteTimer(w http.ResponseWriter, r *http.Request) error {
 	return emptyUnless(w, b.DeleteTimer(refOf(r), httpapi.Param(r, "name")))
 }
 
-// emptyUnless answers 204 if there is no error.
+// emptyUnless responds with 204 if there is no error.
 func emptyUnless(w http.ResponseWriter, err error) error {
 	if err != nil {
 		return err

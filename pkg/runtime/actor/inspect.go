@@ -18,7 +18,7 @@ import (
 // The limits of the routes for `dapr actor`.
 const (
 	defaultListed, maxListed = 1000, 100_000
-	// maxShownKeys and maxShownBytes limit the state of one actor in an answer.
+	// maxShownKeys and maxShownBytes limit the state of one actor in a response.
 	maxShownKeys, maxShownBytes = 10_000, 64 << 20
 )
 

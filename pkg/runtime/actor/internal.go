@@ -17,12 +17,12 @@ type InternalType struct {
 	Name     string
 	Settings host.Settings
 	// Handler also gets the firings of the type's reminders, as calls with a Reminder. After an error that wraps
-	// host.ErrNotRun, a firing comes again without counting as a failure.
+	// host.ErrNotRun, a firing is redelivered without counting as a failure.
 	Handler host.Handler
 }
 
 // HostInternal replaces the internal types that this sidecar hosts, and tells placement and the scheduler. It drains
-// and deactivates the actors of the types that go, until the context ends. Calls must not overlap.
+// and deactivates the actors of the removed types, until the context ends. Calls must not overlap.
 func (b *Block) HostInternal(ctx context.Context, types ...InternalType) {
 	if b.placement == nil {
 		return

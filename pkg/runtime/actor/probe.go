@@ -24,7 +24,7 @@ func (ts *timers) probe(p testhooks.Probe, s *testhooks.Status) {
 	now := ts.clock.Now()
 	for _, named := range ts.all {
 		for _, t := range named {
-			if t.alarm != nil && t.alarm.Stop() { // it does not know of a jump
+			if t.alarm != nil && t.alarm.Stop() { // the alarm does not notice a clock jump
 				ts.arm(t, t.due, t.done)
 			}
 			name := func() string {

@@ -136,7 +136,8 @@ func (b *Block) oneReminder(ctx context.Context, o reminderOperation, actor Ref,
 	return b.allReminders(ctx, o, actor.Type, &actor.ID)
 }
 
-// allReminders is oneReminder for those of an actor, or of a type if id is nil.
+// allReminders checks a request about the reminders of an actor, or of a type if id is nil, and returns their metadata
+// for the scheduler.
 func (b *Block) allReminders(ctx context.Context, o reminderOperation, actorType string, id *string) (*schedulerv1.JobMetadata, error) {
 	actor, only := Ref{Type: actorType, ID: "any"}, ""
 	if id != nil {
@@ -158,17 +159,18 @@ func (b *Block) allReminders(ctx context.Context, o reminderOperation, actorType
 	return b.o.Scheduler.ReminderMetadata(actorType, only), nil
 }
 
-// fullPause is how long a firing that has found no room is kept before it goes back. Giving it back ends a stream
-// to the scheduler, so without a pause it would hold up the other firings.
-const fullPause = 2 * time.Second
+// fullDelay is how long a firing that was rejected with host.ErrFull is held before it is returned to the scheduler.
+// Returning it ends a stream to the scheduler, so without a delay it would hold up the other firings.
+const fullDelay = 2 * time.Second
 
 // fireReminder implements schedulerclient.Handler. Only a failure of the actor counts for the reminder's failure
-// policy. A firing that has not reached it, or was cut off by a move or the loss of its host, comes again.
+// policy. A firing that has not reached it, or was cut off by a move or the loss of its host, is redelivered.
 func (b *Block) fireReminder(ctx context.Context, firing *schedulerv1.WatchJobsResponse) error {
 	target := firing.GetMetadata().GetTarget().GetActor()
 	actor := Ref{Type: target.GetType(), ID: target.GetId()}
 	name := firing.GetName()
-	// It could end a timer early, or purge an instance. Dapr's scheduler, and an older one of ours, accept it.
+	// Another app's reminder could end a workflow's timer early, or purge an instance. Dapr's scheduler, and an older one
+	// of ours, accept such a reminder.
 	if by := firing.GetMetadata().GetAppId(); reservedactor.Is(actor.Type) && by != "" && by != b.o.AppID {
 		b.log.Warn("a reminder that another app has added to a workflow is ignored", "actor", actor.String(), "name", name, "app", by)
 		return nil
@@ -178,7 +180,7 @@ func (b *Block) fireReminder(ctx context.Context, firing *schedulerv1.WatchJobsR
 	err := b.fire(ctx, host.Call{Actor: actor, Reminder: reminder})
 	if errors.Is(err, host.ErrFull) {
 		b.log.Warn("a firing of a reminder waits for room", "actor", actor.String(), "name", name, "error", err)
-		backoff.Sleep(ctx, fullPause)
+		backoff.Sleep(ctx, fullDelay)
 	}
 	for _, away := range []error{
 		host.ErrNotRun, host.ErrMoved, host.ErrCutOff, host.ErrFull, placementclient.ErrNoPlacement, placementclient.ErrMoving, placementclient.ErrNoHost,
@@ -197,7 +199,8 @@ func (b *Block) fireReminder(ctx context.Context, firing *schedulerv1.WatchJobsR
 const checkTimeout = 2 * time.Second
 
 // withdrawn reports whether a reminder was deleted or replaced while its firing was on its way or in the mailbox.
-// Any sidecar and the command line can have done that, so only the scheduler knows. In doubt, the firing is delivered.
+// Any sidecar and the command line can have done that, so only the scheduler knows. If the check fails, the firing is
+// delivered.
 func (b *Block) withdrawn(ctx context.Context, r *internalsv1.Reminder) bool {
 	stamp := schedulerext.StampOf(r)
 	if stamp == 0 || b.o.Scheduler == nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 )
 
-// The app opens the stream, so Dapr's names call its answers requests.
+// The app opens the stream, so Dapr's names call the app's responses "requests".
 type (
 	toApp   = runtimev1.SubscribeActorEventsResponseAlpha1
 	fromApp = runtimev1.SubscribeActorEventsRequestAlpha1
@@ -40,7 +40,7 @@ type eventStream struct {
 	out        chan *toApp
 	ended      chan struct{}
 	lastID     atomic.Uint64
-	// waiting has a chan *fromApp for each request without an answer, by id.
+	// waiting has a chan *fromApp for each request without a response, by id.
 	waiting sync.Map
 }
 
@@ -95,7 +95,7 @@ func (r rpc) SubscribeActorEventsAlpha1(stream runtimev1.Dapr_SubscribeActorEven
 	}
 }
 
-// read passes on the first message, and then the answers. It returns nil if the app has closed the stream.
+// read passes on the first message, and then the responses. It returns nil if the app has closed the stream.
 func (s *eventStream) read(stream runtimev1.Dapr_SubscribeActorEventsAlpha1Server, first chan<- *fromApp) error {
 	for {
 		in, err := stream.Recv()
@@ -110,11 +110,11 @@ func (s *eventStream) read(stream runtimev1.Dapr_SubscribeActorEventsAlpha1Serve
 		case in.GetInitialRequest() != nil:
 			return status.Error(codes.InvalidArgument, "only the first message may be the initial request: open a new stream to change the actor types")
 		default:
-			// Only one of the ids is set. An answer that nobody waits for is late, not wrong.
+			// Only one of the ids is set. A response that nobody waits for has arrived late, and is ignored.
 			id := in.GetInvokeResponse().GetId() + in.GetReminderResponse().GetId() + in.GetTimerResponse().GetId() +
 				in.GetDeactivateResponse().GetId() + in.GetRequestFailed().GetId()
-			if answer, ok := s.waiting.LoadAndDelete(id); ok {
-				answer.(chan *fromApp) <- in
+			if reply, ok := s.waiting.LoadAndDelete(id); ok {
+				reply.(chan *fromApp) <- in
 			}
 		}
 	}
@@ -122,43 +122,43 @@ func (s *eventStream) read(stream runtimev1.Dapr_SubscribeActorEventsAlpha1Serve
 
 func (s *eventStream) newID() string { return strconv.FormatUint(s.lastID.Add(1), 10) }
 
-// ask sends a request and waits for the answer with its id.
-func (s *eventStream) ask(ctx context.Context, id, method string, out *toApp) error {
-	answer, err := s.send(ctx, id, out)
+// roundTrip sends a request and waits for the response with its id.
+func (s *eventStream) roundTrip(ctx context.Context, id, method string, out *toApp) error {
+	reply, err := s.send(ctx, id, out)
 	if err != nil {
 		return err
 	}
 	defer s.waiting.Delete(id)
-	_, err = s.await(ctx, method, answer)
+	_, err = s.await(ctx, method, reply)
 	return err
 }
 
-// turn is ask for a turn of an actor, which the stream cannot cancel.
+// turn is like roundTrip, but for a turn of an actor, which the stream cannot cancel.
 func (s *eventStream) turn(ctx context.Context, actor Ref, id, method string, out *toApp) (*fromApp, error) {
 	defer s.gate.Count()()
-	answer, err := s.send(ctx, id, out)
+	reply, err := s.send(ctx, id, out)
 	if err != nil {
 		return nil, err
 	}
 	return host.Outlast(ctx, s.host, actor, func(ctx context.Context) (*fromApp, error) {
 		defer s.waiting.Delete(id)
-		return s.await(ctx, method, answer)
+		return s.await(ctx, method, reply)
 	})
 }
 
-// send returns the channel for the answer, which s.waiting then has.
-func (s *eventStream) send(ctx context.Context, id string, out *toApp) (answer chan *fromApp, err error) {
+// send sends a request, and returns the channel for its response, which it registers in s.waiting.
+func (s *eventStream) send(ctx context.Context, id string, out *toApp) (reply chan *fromApp, err error) {
 	if size := proto.Size(out); size > s.maxMessage { // sending it would end the stream
 		return nil, fmt.Errorf("the call has %d bytes with its metadata, and the limit is %d: raise it with --max-body-size", size, s.maxMessage)
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	answer = make(chan *fromApp, 1)
-	s.waiting.Store(id, answer)
+	reply = make(chan *fromApp, 1)
+	s.waiting.Store(id, reply)
 	select {
 	case s.out <- out:
-		return answer, nil
+		return reply, nil
 	case <-s.ended:
 		err = fmt.Errorf("%w: %w", host.ErrNotRun, errStreamEnded)
 	case <-ctx.Done():
@@ -168,16 +168,16 @@ func (s *eventStream) send(ctx context.Context, id string, out *toApp) (answer c
 	return nil, err
 }
 
-func (s *eventStream) await(ctx context.Context, method string, answer <-chan *fromApp) (*fromApp, error) {
+func (s *eventStream) await(ctx context.Context, method string, reply <-chan *fromApp) (*fromApp, error) {
 	for {
 		select {
-		case in := <-answer:
+		case in := <-reply:
 			if failure := in.GetRequestFailed(); failure != nil {
 				return nil, newAppError(int(failure.GetCode()), codes.Code(failure.GetCode()) == codes.NotFound, method, failure.GetMessage())
 			}
 			return in, nil
 		case <-s.ended:
-			if len(answer) == 0 { // or else the app has answered before it closed the stream
+			if len(reply) == 0 { // or else the app has responded before it closed the stream
 				return nil, errStreamEnded
 			}
 		case <-ctx.Done():
@@ -209,15 +209,15 @@ func (s *eventStream) invoke(ctx context.Context, actor Ref, req *app.Request) (
 	if err != nil {
 		return nil, err
 	}
-	answer := in.GetInvokeResponse()
-	if answer == nil {
+	reply := in.GetInvokeResponse()
+	if reply == nil {
 		return nil, errors.New("the app has responded to an invoke_request with another kind of message: send invoke_response or request_failed")
 	}
-	resp := &app.Response{Status: http.StatusOK, Header: headerOf(answer.GetMetadata()), Data: answer.GetData()}
+	resp := &app.Response{Status: http.StatusOK, Header: headerOf(reply.GetMetadata()), Data: reply.GetData()}
 	if resp.Header["Content-Type"] == nil {
 		resp.Header["Content-Type"] = []string{"application/json"}
 	}
-	if answer.GetError() {
+	if reply.GetError() {
 		resp.Header[errorHeader] = []string{"true"}
 	}
 	return resp, nil
@@ -246,7 +246,7 @@ func (s *eventStream) fire(ctx context.Context, actor Ref, f firing, header http
 
 func (s *eventStream) deactivate(ctx context.Context, actor Ref) error {
 	id := s.newID()
-	err := s.ask(ctx, id, "deactivate", &toApp{ResponseType: &runtimev1.SubscribeActorEventsResponseAlpha1_DeactivateRequest{
+	err := s.roundTrip(ctx, id, "deactivate", &toApp{ResponseType: &runtimev1.SubscribeActorEventsResponseAlpha1_DeactivateRequest{
 		DeactivateRequest: &runtimev1.SubscribeActorEventsResponseDeactivateRequestAlpha1{Id: id, ActorType: actor.Type, ActorId: actor.ID},
 	}})
 	if errors.Is(err, errStreamEnded) { // the app may still run, and open another one
@@ -255,7 +255,7 @@ func (s *eventStream) deactivate(ctx context.Context, actor Ref) error {
 	return err
 }
 
-// headerOf converts the metadata in a message. It leaves out what HTTP cannot send.
+// headerOf converts the metadata in a message. It omits the entries that HTTP cannot send.
 func headerOf(metadata map[string]string) http.Header {
 	h := make(http.Header, len(metadata)+4) // room for what the sidecar adds
 	for name, value := range metadata {

@@ -11,12 +11,12 @@ func TestAnAnswerCountsWhenTheStreamEndsRightAfterIt(t *testing.T) {
 		s := &eventStream{out: make(chan *toApp), ended: make(chan struct{})}
 		done := make(chan error)
 		go func() {
-			err := s.ask(t.Context(), "1", "add", new(toApp))
+			err := s.roundTrip(t.Context(), "1", "add", new(toApp))
 			done <- err
 		}()
 		<-s.out
-		answer, _ := s.waiting.Load("1")
-		answer.(chan *fromApp) <- new(fromApp)
+		reply, _ := s.waiting.Load("1")
+		reply.(chan *fromApp) <- new(fromApp)
 		close(s.ended)
 		require.NoError(t, <-done)
 	}

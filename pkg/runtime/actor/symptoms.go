@@ -11,12 +11,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
 
-// recordedCall is Host.Call for the actors of apps, and notes the result. Workflows have symptoms of their own.
+// recordedCall is Host.Call for the actors of apps, and records the result. Workflows have symptoms of their own.
 func (b *Block) recordedCall(ctx context.Context, c host.Call) (*app.Response, error) {
 	method := c.Request.Path // the call may change the request
 	resp, err := b.host.Call(ctx, c)
 	failure := err
-	if err == nil && resp != nil && resp.Header[errorHeader] != nil { // some SDKs answer 200 with an exception
+	if err == nil && resp != nil && resp.Header[errorHeader] != nil { // some SDKs return 200 with an exception
 		failure = errors.New(string(resp.Data))
 	}
 	nothingToRecord := failure == nil && !b.o.Symptoms.Failing()

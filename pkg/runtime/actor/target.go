@@ -24,7 +24,7 @@ func (b *Block) InvokeForEvent(ctx context.Context, c eventtarget.Call) error {
 	c.Header.Set("Content-Type", "application/json")
 	resp, err := b.Invoke(ctx, actor, &app.Request{Verb: http.MethodPut, Path: c.Method, Header: c.Header, Data: c.Input, ContentLength: int64(len(c.Input))})
 	switch {
-	case err == nil && resp.Header[errorHeader] != nil: // some SDKs answer 200 with an exception
+	case err == nil && resp.Header[errorHeader] != nil: // some SDKs return 200 with an exception
 		return newAppError(http.StatusInternalServerError, false, c.Method, string(resp.Data))
 	case hasNotRun(err):
 		return fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)

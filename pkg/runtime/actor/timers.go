@@ -112,7 +112,7 @@ func (b *Block) listTimers(ctx context.Context, actor Ref) ([]*timer, error) {
 	return b.timers.of(actor), nil
 }
 
-// registered returns what a timer was created with.
+// registered returns the parameters with which a timer was created.
 func (t *timer) registered() Alarm {
 	f := t.firing
 	return Alarm{Actor: t.actor, Name: f.name, DueTime: f.dueTime, Period: f.period, TTL: schedule.ForSDKs(t.ttl), Data: f.data}

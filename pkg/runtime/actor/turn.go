@@ -30,14 +30,14 @@ func (b *Block) Invoke(ctx context.Context, actor Ref, req *app.Request) (resp *
 	if err := b.checkStore(actor.Type); err != nil {
 		return nil, err
 	}
-	// Only sidecars set these, but the app may have copied them from another request.
+	// Only sidecars set these headers, but the app may have copied them from another request.
 	delete(req.Header, app.RepeatedHeader)
 	delete(req.Header, "Dapr-Callee-App-Id")
 	if b.o.Tracer.On() {
 		tracing.Describe(ctx, spanName(actor, req.Path), spanAttributes(actor)...)
 	}
 	if resp, err = b.recordedCall(ctx, host.Call{Actor: actor, Request: req}); err != nil {
-		if errors.Is(err, placementclient.ErrNoHost) || errors.Is(err, placementclient.ErrNoPlacement) { // the app may have named the type meanwhile
+		if errors.Is(err, placementclient.ErrNoHost) || errors.Is(err, placementclient.ErrNoPlacement) { // the app may have declared the type meanwhile
 			if err := b.checkStore(actor.Type); err != nil {
 				return nil, err
 			}
@@ -47,7 +47,7 @@ func (b *Block) Invoke(ctx context.Context, actor Ref, req *app.Request) (resp *
 	return resp, nil
 }
 
-// check begins each operation. It returns an error if none can reach the actor.
+// check begins each operation. It returns an error if the actor's name is invalid or actors are disabled.
 func (b *Block) check(actor Ref) error {
 	b.use()
 	if err := checkActor(actor); err != nil || b.placement != nil {
@@ -100,7 +100,8 @@ func firingOf(c *host.Call) firing {
 	return firing{timer: r.GetIsTimer(), name: r.GetName(), callback: c.Callback, dueTime: r.GetDueTime(), period: r.GetPeriod(), data: r.GetData()}
 }
 
-// methodOf returns what follows /method/ in the path of a call. Another sidecar may have sent anything.
+// methodOf returns what follows /method/ in the path of a call. It validates the method, because the call may come from
+// another sidecar.
 func methodOf(c *host.Call) (string, error) {
 	if c.Reminder == nil {
 		return cleanMethod(c.Request.Path)
@@ -172,7 +173,7 @@ func (h handler) Turn(ctx context.Context, c *host.Call) (resp *app.Response, er
 // deliver runs the turn of a reminder or a timer.
 func (h handler) deliver(ctx context.Context, c *host.Call) error {
 	own, _ := ctx.Value(timerKey{}).(*timer)
-	if own != nil && own.ended.Load() || h.withdrawn(ctx, c.Reminder) { // while it has waited for its turn
+	if own != nil && own.ended.Load() || h.withdrawn(ctx, c.Reminder) { // deleted while it waited in the mailbox
 		return host.ErrSkipped
 	}
 	f := firingOf(c)

@@ -16,38 +16,39 @@ import (
 )
 
 const (
-	// restartPoll is how often the port of an app with idle actors is tried.
+	// restartPoll is how often the port of an app with idle actors is probed.
 	restartPoll = 500 * time.Millisecond
-	// askPause is the least time between two requests for the config that unknown types cause, and askWait is how
-	// long an operation waits for the answer. An app that takes one request at a time cannot answer before that.
-	askPause, askWait = time.Second, time.Second
+	// refreshInterval is the minimum time between two requests for the config that unknown types cause, and refreshTimeout
+	// is how long an operation waits for the response. An app that takes one request at a time cannot respond until the
+	// operation has ended.
+	refreshInterval, refreshTimeout = time.Second, time.Second
 )
 
-// watch follows an HTTP app after its first answer, which was config, until the context ends. The app may restart
+// watch follows an HTTP app after its first response, which was config, until the context ends. The app may restart
 // without its sidecar, and may have listened before it had its routes.
 func (b *Block) watch(ctx context.Context, config []byte) {
-	ask := func() error {
+	refresh := func() error {
 		body, err := outbound.Call(ctx, &outbound.Target{Timeout: configTimeout}, 0, b.getConfig)
-		// An answer that is not about actors takes no types away: the app may not have its routes yet.
+		// A response that is not about actors removes no types: the app may not have its routes yet.
 		if _, unread := parseConfig(body); err == nil && !errors.Is(unread, errNoConfig) && !bytes.Equal(body, config) {
 			config = body
-			b.answered(ctx, body, nil)
+			b.applyConfig(ctx, body, nil)
 		}
 		return err
 	}
 	tick := time.NewTicker(restartPoll)
 	defer tick.Stop()
 	var restarting bool
-	var paused <-chan time.Time
+	var cooldown <-chan time.Time
 	for requests := b.unknownType; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case done := <-requests:
-			_ = ask() // the next operation asks again
+			_ = refresh() // the next operation retries
 			close(done)
-			requests, paused = nil, time.After(askPause)
-		case <-paused:
+			requests, cooldown = nil, time.After(refreshInterval)
+		case <-cooldown:
 			requests = b.unknownType
 		case at := <-b.refused:
 			restarting = true
@@ -57,7 +58,7 @@ func (b *Block) watch(ctx context.Context, config []byte) {
 				restarting = true
 				b.host.Restarted(now, b.declares)
 			} else if restarting {
-				restarting = errors.Is(ask(), app.ErrNotListening)
+				restarting = errors.Is(refresh(), app.ErrNotListening)
 			}
 		}
 	}
@@ -81,8 +82,9 @@ func (b *Block) noteRefusal(began time.Time, err error) {
 	}
 }
 
-// askAgain makes watch ask for the config, unless it has just done so or does not run. Otherwise the result is nil.
-func (b *Block) askAgain() (done chan struct{}) {
+// refreshConfig makes watch request the config again, and returns a channel that is closed afterwards. It returns nil
+// if watch has just made a request or is not running.
+func (b *Block) refreshConfig() (done chan struct{}) {
 	done = make(chan struct{})
 	select {
 	case b.unknownType <- done:
@@ -97,34 +99,34 @@ func (b *Block) findDeclared(ctx context.Context, actorType string) bool {
 	if b.awaitDeclares(ctx, actorType) {
 		return true
 	}
-	if done := b.askAgain(); done != nil {
+	if done := b.refreshConfig(); done != nil {
 		select {
 		case <-done:
-		case <-time.After(askWait):
+		case <-time.After(refreshTimeout):
 		case <-ctx.Done():
 		}
 	}
 	return b.declares(actorType)
 }
 
-// askingPlacement asks the app for its types when a call finds no host. The retries of the call then find it.
-type askingPlacement struct {
+// refreshingPlacement requests the app's types again when a call finds no host. The retries of the call then find it.
+type refreshingPlacement struct {
 	*placementclient.Client
 	block *Block
 }
 
 var (
-	_ host.Placement      = askingPlacement{}
-	_ placementext.Mover  = askingPlacement{}
-	_ placementext.Lister = askingPlacement{}
-	_ placementext.Waker  = askingPlacement{}
+	_ host.Placement      = refreshingPlacement{}
+	_ placementext.Mover  = refreshingPlacement{}
+	_ placementext.Lister = refreshingPlacement{}
+	_ placementext.Waker  = refreshingPlacement{}
 )
 
 // Lookup implements host.Placement.
-func (p askingPlacement) Lookup(ctx context.Context, actorType, id string) (placementclient.Host, error) {
+func (p refreshingPlacement) Lookup(ctx context.Context, actorType, id string) (placementclient.Host, error) {
 	at, err := p.Client.Lookup(ctx, actorType, id)
 	if errors.Is(err, placementclient.ErrNoHost) && !reservedactor.Is(actorType) {
-		p.block.askAgain()
+		p.block.refreshConfig()
 	}
 	return at, err
 }

@@ -35,7 +35,8 @@ func (c *Client) replicated(appID string) bool {
 	return false
 }
 
-// offerChecks returns the metadata with which the sidecar offers the addition of package reachability, or nil.
+// offerChecks returns the metadata with which the sidecar offers the protocol extension of package reachability, or
+// nil.
 func (c *Client) offerChecks() metadata.MD {
 	if c.o.Checker == nil {
 		return nil
@@ -62,7 +63,8 @@ func (s *stream) serveChecks(ctx context.Context) {
 	}
 }
 
-// takeCheck passes on the check in an order. It does not wait, because the answers to heartbeats come the same way.
+// takeCheck passes on the check in an order. It does not wait, because the responses to heartbeats arrive on the
+// same stream.
 func (s *stream) takeCheck(order *placementv1.PlacementOrder) error {
 	check, err := reachability.ReadCheck(order)
 	if err != nil {

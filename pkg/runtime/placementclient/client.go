@@ -98,8 +98,8 @@ type Client struct {
 
 	// Only Run uses the following fields.
 
-	returning      bool      // there have been tables
-	warned         bool      // the log has the current outage
+	returning      bool      // the client has had tables before
+	warned         bool      // the current outage has been logged
 	searchingSince time.Time // the end of the last stream that had tables
 }
 
@@ -155,9 +155,9 @@ func (c *Client) Lookup(ctx context.Context, actorType, id string) (Host, error)
 	return host, err
 }
 
-// Owns reports whether this sidecar may begin a turn of an actor. It does not wait. The answer
-// of Lookup can be outdated when it arrives, so a host records an activation first and asks
-// Owns then: if that is true, a later Moved or Lost finds the activation.
+// Owns reports whether this sidecar may begin a turn of an actor. It does not wait. The result of
+// Lookup can be outdated when it arrives, so a host records an activation first and then calls
+// Owns: if that returns true, a later Moved or Lost finds the activation.
 //
 // A turn that is being drained may go on while Serving returns nil, although Owns is false.
 func (c *Client) Owns(actorType, id string) bool {
@@ -191,7 +191,7 @@ func (c *Client) WaitReady(ctx context.Context) error {
 	return c.wait(ctx, c.ready)
 }
 
-// Leave hands this sidecar's actors to other hosts, for good. It returns when Moved or Lost has
+// Leave hands this sidecar's actors to other hosts, permanently. It returns when Moved or Lost has
 // been called for all of them, and the other sidecars send no more calls here. Lookup works
 // until Run ends. Leave fails only when ctx ends.
 func (c *Client) Leave(ctx context.Context) error {

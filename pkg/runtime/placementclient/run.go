@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// firstRetry and longestRetry are the pauses between two streams. They are short, so that a
-	// sidecar finds a new leader among the replicas before its lease ends.
-	firstRetry   = 20 * time.Millisecond
-	longestRetry = 300 * time.Millisecond
+	// firstRetryDelay and maxRetryDelay bound the backoff delay between two streams. They are short,
+	// so that a sidecar finds a new leader among the replicas before its lease ends.
+	firstRetryDelay = 20 * time.Millisecond
+	maxRetryDelay   = 300 * time.Millisecond
 	// quietOutage is how long the client searches for a leader before it logs a warning.
 	quietOutage = 5 * time.Second
 )
@@ -28,15 +28,15 @@ func (c *Client) Run(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	pauses := &backoff.Doubling{First: firstRetry, Longest: longestRetry, Jitter: true}
+	delays := &backoff.Doubling{First: firstRetryDelay, Longest: maxRetryDelay, Jitter: true}
 	c.searchingSince = time.Now()
 	for ctx.Err() == nil {
-		c.runLease(ctx, pauses)
+		c.runLease(ctx, delays)
 	}
 }
 
 // runLease opens one stream after the other for as long as a lease lasts, and at least one.
-func (c *Client) runLease(running context.Context, pauses *backoff.Doubling) {
+func (c *Client) runLease(running context.Context, delays *backoff.Doubling) {
 	ctx, end := context.WithCancelCause(running)
 	defer end(nil)
 	l := &lease{timer: time.AfterFunc(time.Hour, func() { end(errLeaseEnded) }), running: running.Done()}
@@ -48,7 +48,7 @@ func (c *Client) runLease(running context.Context, pauses *backoff.Doubling) {
 			err = l.cause(ctx)
 		}
 		if worked {
-			pauses.Reset()
+			delays.Reset()
 			c.searchingSince = time.Now()
 		}
 		if !c.warned && running.Err() == nil && time.Since(c.searchingSince) > quietOutage {
@@ -57,11 +57,11 @@ func (c *Client) runLease(running context.Context, pauses *backoff.Doubling) {
 		}
 		if ctx.Err() != nil || !c.view.Load().outlastsStream() {
 			c.lose(err)
-			_ = pauses.Wait(running) // Run checks the context
+			_ = delays.Wait(running) // Run checks the context
 			return
 		}
 		c.o.Log.Debug(fmt.Sprintf("searching for placement's leader while the lease lasts: %v", err))
-		_ = pauses.Wait(ctx) // the next stream fails at once
+		_ = delays.Wait(ctx) // the next stream fails at once
 	}
 }
 
@@ -87,14 +87,14 @@ func (l *lease) extend(v *view, until time.Time) {
 	l.timer.Reset(time.Until(until))
 }
 
-// drop stops the serving. Any goroutine may call it.
+// drop discards the tables, so that the sidecar stops serving. Any goroutine may call it.
 func (c *Client) drop(reason error) {
 	c.change(func(v *view) {
 		*v = view{types: v.types, leaving: v.leaving, losing: v.losing || v.unlocked, reason: reason, replaced: v.replaced}
 	})
 }
 
-// lose stops the serving and has the actors deactivated.
+// lose discards the tables, and calls Options.Lost to deactivate the actors.
 func (c *Client) lose(reason error) {
 	c.drop(reason)
 	c.changed()

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// connectTimeout limits the connecting to one replica.
+	// connectTimeout is the timeout for connecting to one replica.
 	connectTimeout = 3 * time.Second
 	// goodbyeTimeout limits the wait for placement to confirm the end of the last stream.
 	goodbyeTimeout = time.Second
@@ -74,7 +74,7 @@ func (c *Client) runStream(ctx context.Context, l *lease) (worked bool, err erro
 		return false, err
 	}
 	defer conn.Close()
-	// The stream outlives ctx: placement must not see its end before the serving has stopped.
+	// The stream outlives ctx: placement must not see its end before the sidecar has stopped serving.
 	rpcCtx, hangUp := context.WithCancel(context.WithoutCancel(ctx))
 	var goroutines sync.WaitGroup
 	defer goroutines.Wait()
@@ -152,7 +152,7 @@ func (s *stream) open(ctx context.Context, conn *grpc.ClientConn, hangUp func())
 	if s.rpc, err = placementv1.NewPlacementClient(conn).ReportDaprStatus(ctx, grpc.MaxCallRecvMsgSize(maxOrder)); err != nil {
 		return err
 	}
-	limit.Reset(s.o.Timeout) // Dapr's placement answers when the current round is over
+	limit.Reset(s.o.Timeout) // Dapr's placement responds when the current round is over
 
 	s.reported = v.types
 	sent := time.Now()
@@ -307,7 +307,8 @@ func (s *stream) follow(ctx context.Context, order *placementv1.PlacementOrder) 
 	return nil
 }
 
-// announce holds the calls of the actors that move, and has those deactivated that leave.
+// announce holds the calls of the actors that move, and calls Options.Moved to deactivate those
+// that leave.
 func (s *stream) announce(ctx context.Context, order *placementv1.PlacementOrder) error {
 	v := s.view.Load()
 	whole := order.GetOperation() == placementapi.Update

@@ -14,14 +14,14 @@ import (
 // portPoll is how often a drain that waits for running work checks whether the app still listens.
 const portPoll = 100 * time.Millisecond
 
-// drain takes the work from an app that is about to stop. The preStop hook and "dapr stop" share its sequence:
+// drain moves work away from an app that is about to stop. The preStop hook and "dapr stop" share its sequence:
 //
 //  1. New events, jobs and activities go to other replicas. So do invocations, if another replica takes them.
 //  2. The running work finishes. It can call the app and its actors, also through other apps.
 //  3. The actors move to other replicas, where their remaining turns and deactivations can call them.
 //
-// They differ only in the end. A pod's app exits by itself, so the last replica keeps its actors until then: see
-// handOverActors. "dapr stop" ends the app, so stop also takes them from the last replica, and closes the gate.
+// The two differ only in the last step. A pod's app exits by itself, so the last replica keeps its actors until then:
+// see handOverActors. "dapr stop" ends the app, so stop also takes them from the last replica, and closes the gate.
 type drain struct {
 	gate   app.Gate
 	app    *app.Channel // nil if the app takes no calls
@@ -29,7 +29,7 @@ type drain struct {
 	ready  *health.Readiness
 }
 
-// setNoEvents ends the subscriptions, input bindings and jobs, or begins them again.
+// setNoEvents pauses or resumes the subscriptions, input bindings and jobs.
 func (d *drain) setNoEvents(none bool) {
 	reason := ""
 	if none {
@@ -38,7 +38,7 @@ func (d *drain) setNoEvents(none bool) {
 	d.ready.Set(health.TargetPause, reason)
 }
 
-// awaitRunning waits up to a limit for the work that is running now. It does not wait for an app that has closed its
+// awaitRunning waits for the work in flight, with limit as the timeout. It does not wait for an app that has closed its
 // port, because only other replicas can take the calls of that work.
 func (d *drain) awaitRunning(ctx context.Context, limit time.Duration) {
 	waiting, end := context.WithCancel(context.WithoutCancel(ctx)) // after a deadline, the gate would forget the work
@@ -57,21 +57,22 @@ func (d *drain) awaitRunning(ctx context.Context, limit time.Duration) {
 	polling.Wait()
 }
 
-// await waits up to a limit for the work that is running now, and returns the number of late calls.
+// await waits for the work in flight, with limit as the timeout. It returns the number of calls still running.
 func (d *drain) await(ctx context.Context, limit time.Duration) (late int) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return d.gate.Wait(ctx)
 }
 
-// close keeps all new work from the app, except invocations and actor calls that nobody else takes. stop must follow.
+// close keeps all new work from the app, except invocations and actor calls that nobody else takes. The caller must
+// call stop afterwards.
 func (d *drain) close() {
 	d.gate.SetDraining(true)
 	d.gate.SetClosed(true)
 }
 
-// stop finishes the sequence after close. The running work has the time wait, and the deactivations have until ctx
-// ends. It returns the number of calls that are still running.
+// stop finishes the sequence after close. wait is the timeout for the running work, and ctx limits the deactivations.
+// It returns the number of calls that are still running.
 func (d *drain) stop(ctx context.Context, wait time.Duration) (late int) {
 	deadline := time.Now().Add(wait)
 	d.awaitRunning(ctx, wait)
@@ -85,7 +86,7 @@ func (d *drain) stop(ctx context.Context, wait time.Duration) (late int) {
 	return late
 }
 
-// resume ends close and setNoEvents.
+// resume undoes close and setNoEvents.
 func (d *drain) resume(ctx context.Context) {
 	d.gate.SetClosed(false)
 	d.setNoEvents(false)

@@ -21,7 +21,7 @@ import (
 // server is slow.
 const firstAttempts = time.Second
 
-// firstApplyTimeout limits the time to apply the settings at the start. It is longer than that of a reload, because
+// firstApplyTimeout is the timeout for applying the settings at startup. It is longer than that of a reload, because
 // a failure ends the sidecar, and a host may stall when many programs start.
 const firstApplyTimeout = 30 * time.Second
 
@@ -30,8 +30,8 @@ var errForced = errors.New("the shutdown API was asked to end the sidecar at onc
 
 // Run serves until the context ends, then shuts down gracefully. A value on
 // reload makes it read its Configuration and resources again, as a change of
-// their files does. It takes new settings in place, and refuses settings with a
-// mistake. Run returns nil after a clean end.
+// their files does. It applies new settings without a restart, and rejects invalid ones. Run returns nil after a clean
+// shutdown.
 func (s *Sidecar) Run(ctx context.Context, reload <-chan struct{}) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -265,7 +265,7 @@ func (s *Sidecar) closeParts(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// announceReady logs what the app has, and the line that users and tools wait for.
+// announceReady logs the sidecar's summary, and the line that users and tools wait for.
 func (s *Sidecar) announceReady(ctx context.Context) error {
 	if s.ready.Wait(ctx) == nil {
 		s.log.Info(s.summary())

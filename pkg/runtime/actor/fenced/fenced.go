@@ -1,7 +1,7 @@
 // Package fenced keeps the state of actors, and lets only one activation of an actor write it.
 //
 // Placement cannot ensure that alone, because a host can be paused or cut off without knowing it. So the store
-// decides. Before its first read or write, an activation writes a random token into the actor's owner key.
+// decides. Before its first read or write, an activation writes a random fencing token into the actor's owner key.
 // Each of its transactions rewrites that key, on the condition of the ETag that the key had with this token.
 // After another activation has claimed the key, the store refuses these transactions.
 //

@@ -7,10 +7,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
-// A sidecar that is killed deactivates nothing, so its app keeps instances which the next sidecar does not know. That
-// one cannot deactivate them to be sure, because an SDK may crash on the deactivation of an actor which it does not
-// have. So whoever takes over a claim that was not released lists its sidecar in the owner key. A later sidecar
-// at a listed address lets the activation write only the keys that it has read.
+// A sidecar that is killed deactivates nothing, so its app keeps instances which the next sidecar does not know. The
+// next sidecar cannot deactivate them as a precaution, because an SDK may crash on the deactivation of an actor which
+// it does not have. So whoever takes over a claim that was not released lists its sidecar in the owner key. A later
+// sidecar at a listed address lets the activation write only the keys that it has read.
 
 const (
 	// maxFormer limits the sidecars that an owner key lists.
@@ -19,7 +19,7 @@ const (
 	maxRead = 10_000
 )
 
-// sidecar is one process.
+// sidecar identifies one sidecar process.
 type sidecar struct {
 	Address string `json:"address"`
 	Run     string `json:"run"`

@@ -16,7 +16,7 @@ import (
 // last write deletes the journal. An activation that finds a journal repeats these steps before it reads or writes.
 //
 // A hash tag in each key would need fewer writes. But this way the keys stay Dapr's, so there is nothing to migrate,
-// and the data can still move to Dapr, to an earlier release, or to a server without shards.
+// and the data can still move to Dapr, to an earlier release, or to a standalone Redis.
 
 // journalKey is how the key of a journal begins, and journalVersion the version of its format.
 const (
@@ -108,7 +108,7 @@ func (s *State) commitJournal(ctx context.Context, operations []state.Operation,
 		return err
 	}
 	s.unfinished = true
-	// The transaction counts already. After an error, the app would apply its change a second time.
+	// The transaction is committed already. After an error, the app would apply its change a second time.
 	_ = s.finish(ctx, key, parts)
 	return nil
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
-// The versions of the format of an owner key's value. Only one that names a journal has the second, so that sidecars
-// which know no journals refuse just the actors of which they would see a part of a transaction.
+// The versions of the format of an owner key's value. Only a value that names a journal has version 2, so sidecars
+// without support for journals refuse only the actors for which they would see a partial transaction.
 const (
 	ownerVersion            = 1
 	ownerVersionWithJournal = 2
@@ -23,7 +23,7 @@ const (
 type owner struct {
 	Token   string `json:"token"`
 	Version uint32 `json:"version"`
-	// Write counts the writes of the activation. It shows whether one without an answer was executed.
+	// Write counts the writes of the activation. It shows whether a write without a response was executed.
 	Write uint32 `json:"write"`
 	// Host is the sidecar of the activation.
 	Host sidecar `json:"host,omitzero"`
@@ -103,7 +103,7 @@ func (s *State) replace(ctx context.Context, read, next owner, operations []stat
 	return s.store.backend.TransactActorKeys(ctx, s.actorType, s.id, append([]state.Operation{fence}, operations...))
 }
 
-// lasting returns the operation that writes JSON which never expires. The store may have a default.
+// lasting returns the operation that writes JSON which never expires. The store may have a default TTL.
 func lasting(key string, value []byte) state.Operation {
 	o := state.Operation{Type: upsert, SaveRequest: state.SaveRequest{Key: key, Value: value, JSON: true}}
 	o.Metadata = map[string]string{"ttlInSeconds": "-1"}

@@ -10,7 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
-// On a Redis with shards, a transaction cannot have the owner key together with a key in another hash slot. Such a key
+// On Redis Cluster, a transaction cannot have the owner key together with a key in another hash slot. Such a key
 // gets an owner key of its own in its slot, and a State of its own, which works only while the actor's does.
 
 const (
@@ -102,7 +102,7 @@ func (s *State) releaseSlots(ctx context.Context) error {
 	return group.Wait()
 }
 
-// follow makes s lost if the State of a slot is. It returns the error.
+// follow marks s as lost if the State of a slot is lost. It returns err unchanged.
 func (s *State) follow(slot *State, err error) error {
 	if slot.phase == lost {
 		s.phase = lost

@@ -67,7 +67,7 @@ func (s *State) Get(ctx context.Context, key string) (state.Item, error) {
 	return s.store.backend.GetActorKey(ctx, s.actorType, s.id, key)
 }
 
-// ownKey is own before the read of a key.
+// ownKey claims the actor, and the prefixes and the hash slot of a key, before that key is read.
 func (s *State) ownKey(ctx context.Context, key string) error {
 	if err := s.takePrefixes(ctx, key); err != nil {
 		return err
@@ -143,7 +143,7 @@ func (s *State) commit(ctx context.Context, journal string, operations []state.O
 	case err != nil || !s.wrote(after):
 		return failure
 	}
-	s.phase = owning // only the answer was lost
+	s.phase = owning // only the response was lost
 	return nil
 }
 
@@ -179,7 +179,8 @@ func (s *State) Release(ctx context.Context) error {
 	})
 }
 
-// locked calls f when no other claim or write runs. A lasting channel would be a quarter of an idle actor's memory.
+// locked calls f when no other claim or write runs. A permanent channel as the lock would take a quarter of an idle
+// actor's memory.
 func (s *State) locked(ctx context.Context, f func(context.Context) error) error {
 	s.mu.Lock()
 	for s.busy != nil {
@@ -211,7 +212,7 @@ func (s *State) own(ctx context.Context) error {
 	return s.replayJournal(ctx)
 }
 
-// settle returns nil when the activation has claimed the actor, and none of its writes is still on its way.
+// settle returns nil when the activation has claimed the actor, and none of its writes is still in flight.
 func (s *State) settle(ctx context.Context) error {
 	switch s.phase {
 	case owning:
@@ -233,7 +234,7 @@ func (s *State) settle(ctx context.Context) error {
 			s.claimed(before)
 			return nil
 		}
-		// Not all drivers say that a condition has failed, so the key tells.
+		// Not all drivers report a failed condition as such, so the owner key is read to find out.
 		after, err := s.readForClaim(ctx)
 		switch {
 		case err != nil:
@@ -257,8 +258,8 @@ func (s *State) readForClaim(ctx context.Context) (owner, error) {
 	if err != nil {
 		return o, err
 	}
-	// After the read: if no successor can exist yet, the key was not a successor's, and its ETag is outdated
-	// as soon as one has claimed.
+	// mayClaim is checked after the read: if no successor can exist yet, the key was not a successor's, and its ETag is
+	// outdated as soon as one has claimed.
 	return o, s.mayClaim()
 }
 

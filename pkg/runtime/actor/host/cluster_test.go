@@ -162,7 +162,7 @@ func (h handler) Turn(ctx context.Context, c *host.Call) (*app.Response, error) 
 	if h.turn != nil {
 		return h.turn(ctx, c)
 	}
-	return answer(c.Request.Path), nil
+	return response(c.Request.Path), nil
 }
 
 func (h handler) Deactivate(ctx context.Context, a host.Actor, why host.Reason) error {
@@ -200,12 +200,12 @@ func (s *sidecar) holding() chan struct{} {
 				return nil, ctx.Err()
 			}
 		}
-		return answer(c.Request.Path), nil
+		return response(c.Request.Path), nil
 	}
 	return release
 }
 
-func answer(text string) *app.Response {
+func response(text string) *app.Response {
 	return &app.Response{Status: http.StatusOK, Header: http.Header{}, Data: []byte(text)}
 }
 

@@ -27,7 +27,7 @@ var _ host.Resident = (*resident)(nil)
 func (r *resident) Turn(ctx context.Context, _ *host.Call) (*app.Response, error) {
 	r.running.Add(1)
 	<-r.finish
-	return answer("done"), ctx.Err()
+	return response("done"), ctx.Err()
 }
 
 func (r *resident) Release(_ context.Context, _ string, gone func(string) bool) {

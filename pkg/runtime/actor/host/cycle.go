@@ -17,11 +17,11 @@ import (
 const TurnHeader = "Dapr-Actor-Turn"
 
 const (
-	// turnMember has the name in the header tracestate, which tracing libraries pass on by themselves. They also pass
-	// it on to work for which the turn does not wait, such as an event. So such a call gets cyclePatience, in which
-	// the turn may end.
-	turnMember    = "dapr-turn="
-	cyclePatience = 2 * time.Second
+	// turnMember carries the turn's name in the header tracestate, which tracing libraries pass on by themselves. They
+	// also pass it on to work for which the turn does not wait, such as an event. So such a call gets cycleGracePeriod, in
+	// which the turn may end.
+	turnMember       = "dapr-turn="
+	cycleGracePeriod = 2 * time.Second
 
 	// chainHeader has a chain between sidecars.
 	chainHeader = "Dapr-Actor-Chain"
@@ -45,7 +45,7 @@ func (c chain) certain() bool {
 	return !slices.ContainsFunc(c, func(link string) bool { return strings.HasPrefix(link, traced) })
 }
 
-// setChain replaces what the app has said about the turn that makes a call by the call's chain.
+// setChain sets the chain header of a call, in place of the header in which the app names the calling turn.
 func (h *Host) setChain(header http.Header) {
 	delete(header, chainHeader)
 	name, mark := get(header, TurnHeader), ""

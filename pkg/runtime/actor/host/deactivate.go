@@ -15,7 +15,7 @@ const (
 	maxWorkers, maxReleasing = 32, 8
 	// maxRushing replaces maxWorkers while the deactivations have a deadline; see rush.
 	maxRushing = 256
-	// deactivateTimeout limits the app's answer to a deactivation, and the deletion of an owner key.
+	// deactivateTimeout limits the wait for the app's response to a deactivation, and the deletion of an owner key.
 	deactivateTimeout = 30 * time.Second
 	// lostTimeout is how long Lost waits for the deactivations.
 	lostTimeout = 2 * time.Second
@@ -64,13 +64,13 @@ func (e *ending) ended() bool {
 // mayHaveSuccessor reports whether another host may have activated the actor. It reads the clock, so it is right at
 // once after a pause of the process.
 func (e *ending) mayHaveSuccessor() bool {
-	return e.disowned || e.successor != nil && !e.successor.asks()
+	return e.disowned || e.successor != nil && !e.successor.hasLease()
 }
 
 // cleanupQueue has the deactivations and the deletions of owner keys that run in the background.
 type cleanupQueue struct {
-	due       []*ending       // some may have begun out of turn
-	released  []*fenced.State // whose owner keys are to delete
+	due       []*ending       // some may have begun ahead of the queue
+	released  []*fenced.State // whose owner keys must be deleted
 	workers   int
 	releasing int
 	rushing   int       // the calls of rush that have not ended
@@ -247,7 +247,7 @@ func (h *Host) disown(e *ending) {
 	h.handedOver(e)
 }
 
-// hurry lets a deactivation for which a call waits pass the queue. The callers limit how many of these run.
+// hurry lets a deactivation for which a call waits skip the queue. The callers limit how many of these run.
 func (h *Host) hurry(e *ending) {
 	e.urgent = true
 	if e.begun || len(e.in.running) > 0 || h.cleanup.closed {
@@ -340,14 +340,14 @@ func (h *Host) nextDue() *mailbox {
 	}
 }
 
-// deactivate ends the activation of an actor. It gives up the lock while the app answers.
+// deactivate ends the activation of an actor. It releases the lock while it waits for the app's response.
 func (h *Host) deactivate(m *mailbox) {
 	e, handler, wasActive := m.ending, m.of.handler, m.active
 	if m.known || m.remembered && e.why == Idle {
 		h.mu.Unlock()
 		forgotten := h.makeForget(h.background, handler, m.actor(), e.why)
 		h.mu.Lock()
-		m.remembered = wasActive && !forgotten // after another idle time-out, one more attempt is the last
+		m.remembered = wasActive && !forgotten // after another idle timeout, one more attempt is the last
 	}
 	if wasActive {
 		m.active, m.known = false, false
@@ -365,7 +365,7 @@ func (h *Host) deactivate(m *mailbox) {
 	h.advance(m)
 }
 
-// makeForget tells the app to forget an actor. It reports whether the app has got that, or does not run.
+// makeForget tells the app to forget an actor. It reports whether the app has received the request, or is not running.
 func (h *Host) makeForget(ctx context.Context, handler Handler, a Actor, why Reason) bool {
 	ctx, cancel := context.WithTimeout(ctx, deactivateTimeout)
 	defer cancel()
@@ -373,7 +373,7 @@ func (h *Host) makeForget(ctx context.Context, handler Handler, a Actor, why Rea
 	return err == nil || ctx.Err() == nil && !errors.Is(err, ErrNotRun)
 }
 
-// releaseNext deletes an owner key, if there is one to delete. It gives up the lock meanwhile.
+// releaseNext deletes an owner key, if there is one to delete. It releases the lock during the deletion.
 func (h *Host) releaseNext() bool {
 	c := &h.cleanup
 	if len(c.released) == 0 {

@@ -166,7 +166,7 @@ func TestReentrantCallsWaitForTheActivation(t *testing.T) {
 			return nil
 		}
 		s.turn = func(ctx context.Context, c *host.Call) (*app.Response, error) {
-			return answer(""), s.TransactState(ctx, c.Actor, save("1"))
+			return response(""), s.TransactState(ctx, c.Actor, save("1"))
 		}
 		var wg sync.WaitGroup
 		for range 2 {
@@ -184,7 +184,7 @@ func TestNoReentrantCallEntersAfterTheDrain(t *testing.T) {
 				<-ctx.Done()
 				time.Sleep(time.Second)
 			}
-			return answer(""), nil
+			return response(""), nil
 		}
 		go func() { _ = s.call(t.Context(), "1", "slow", host.ReentrancyHeader, "chain") }()
 		synctest.Wait()
@@ -217,7 +217,7 @@ func TestARefusedActivationIsDeactivated(t *testing.T) {
 		next.stale.Store(true)
 		for _, s := range []*sidecar{old, next} {
 			s.turn = func(ctx context.Context, c *host.Call) (*app.Response, error) {
-				return answer(""), s.TransactState(ctx, c.Actor, save(c.Request.Path))
+				return response(""), s.TransactState(ctx, c.Actor, save(c.Request.Path))
 			}
 		}
 		require.NoError(t, old.call(t.Context(), "1", "1"))
@@ -246,7 +246,7 @@ func TestRandomEventsNeverOverlapTurns(t *testing.T) {
 			}
 			s.turn = func(_ context.Context, c *host.Call) (*app.Response, error) {
 				occupy(c.ID, true)
-				return answer(""), nil
+				return response(""), nil
 			}
 			s.deactivate = func(_ context.Context, a host.Actor) error {
 				occupy(a.ID, false)

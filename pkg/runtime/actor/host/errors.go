@@ -47,7 +47,7 @@ var errPermanent = errors.New("permanent")
 // Permanent marks an error of a Handler after which no policy repeats the call, such as an unknown method.
 func Permanent(err error) error { return marked{err, errPermanent} }
 
-// marked is an error that also is another one, without a change of its text.
+// marked wraps an error so that errors.Is also matches mark. The text stays the same.
 type marked struct {
 	error
 	mark error
@@ -100,7 +100,7 @@ func toPeer(c *Call, err error) error {
 	if errors.Is(err, ErrMoved) {
 		return status.Error(moved, prefix+ErrMoved.Error())
 	}
-	text := prefix + strings.ToValidUTF8(err.Error(), "\uFFFD") // it may quote the app's answer
+	text := prefix + strings.ToValidUTF8(err.Error(), "\uFFFD") // it may quote the app's response
 	for _, k := range kinds {
 		if !errors.Is(err, k.err) {
 			continue
@@ -112,7 +112,7 @@ func toPeer(c *Call, err error) error {
 	return status.Error(codes.Internal, text)
 }
 
-// fromPeer adds its meaning to the status with which a call of another sidecar has failed.
+// fromPeer maps the status of a failed call to another sidecar to the errors of this package.
 func fromPeer(ctx context.Context, err error) error {
 	s := status.Convert(err)
 	// Only the whole text counts: the error of an actor that has run may quote it.
@@ -127,7 +127,7 @@ func fromPeer(ctx context.Context, err error) error {
 			}
 		}
 	}
-	// These lose their status, because clients repeat a call after Unavailable.
+	// These errors drop their gRPC status, because clients retry a call after Unavailable.
 	switch {
 	case errors.Is(context.Cause(ctx), errHostGone):
 		return fmt.Errorf("%w: %w; %w", ErrCutOff, errHostGone, app.ErrInterrupted)
@@ -141,7 +141,7 @@ func fromPeer(ctx context.Context, err error) error {
 	return err
 }
 
-// peerError is the status that another sidecar has sent, with its meaning.
+// peerError is the status that another sidecar has sent, marked with the matching error of this package.
 type peerError struct{ marked }
 
 // GRPCStatus keeps the message, to which package status would add the code.

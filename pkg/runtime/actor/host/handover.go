@@ -14,12 +14,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
-// A round of placement cannot wait for any number of deactivations. Nor can it wait for a running turn, which may call
-// an actor that moves too: that call waits for the end of the round. So a host that has some left tells their next
-// hosts, its successors, to ask it before they activate an actor. Then it lets the round end, deactivates the rest in
-// the background, and takes those first for which a successor asks. predecessor.go has the successor's side.
+// A round of placement cannot wait for an unbounded number of deactivations. Nor can it wait for a running turn, which
+// may call an actor that moves too: that call waits for the end of the round. So a host that has deactivations left
+// tells the actors' next hosts, its successors, to consult it before they activate an actor. Then it lets the round
+// end, deactivates the rest in the background, and starts with those that a successor requests. predecessor.go has the
+// successor's side.
 //
-// A successor asks only for as long as the handover is renewed, so that a host which is killed delays it only briefly.
+// A successor consults its predecessor only for as long as the handover is renewed, so that a host which is killed
+// delays it only briefly.
 
 // handoverType is the actor type in the messages of a handover. No sidecar hosts it, so one that does not know these
 // messages refuses them. Its actors are then deactivated within the round.
@@ -27,23 +29,25 @@ const handoverType = reservedactor.HandoverType
 
 // The methods of handoverType.
 const (
-	// These go to the successor. Their actor id names the handover, and their data is the address to ask. askMethod
-	// begins or renews a handover, and its answer is renewed if the successor has been asking already.
-	askMethod, endMethod = "ask", "end"
-	renewed              = "renewed"
+	// These go to the successor. Their actor id names the handover, and their data is the predecessor's address.
+	// beginMethod begins or renews a handover. Its response is the constant renewed if the successor already knows the
+	// handover.
+	beginMethod, endMethod = "ask", "end"
+	renewed                = "renewed"
 	// releaseMethod goes to the predecessor. Its data is the type, and its actor id that of the actor to deactivate.
 	releaseMethod = "release"
-	// runsMethod has the same form, and comes from the sidecar of a caller. Its response is running while a turn of the
-	// actor runs.
+	// runsMethod has the same form, and comes from the sidecar of a caller. Its response is the constant running while a
+	// turn of the actor runs.
 	runsMethod, running = "runs", "running"
 )
 
 const (
 	// handoverAfter is how long a round waits for deactivations before they are handed over.
 	handoverAfter = 250 * time.Millisecond
-	// handoverLease is how long a successor asks after a renewal. Its predecessor counts on handoverBeat less.
+	// handoverLease is how long a successor consults its predecessor after a renewal. The predecessor assumes a lease that
+	// is shorter by handoverBeat.
 	handoverLease = 4 * time.Second
-	// handoverBeat is the time between two renewals, and the time limit of each message to a successor.
+	// handoverBeat is the time between two renewals, and the timeout of each message to a successor.
 	handoverBeat = time.Second
 )
 
@@ -57,19 +61,20 @@ type handover struct {
 	over chan struct{}
 }
 
-// successor is a sidecar that asks this one before it activates an actor.
+// successor is a sidecar that consults this one before it activates an actor.
 type successor struct {
 	at placementclient.Host
 	// id names the handover, and from is the address of this sidecar.
 	id, from string
-	// until is the time up to which it surely asks, and has done so without a gap. Host.mu guards it.
+	// until is the time up to which the successor is certain to consult this sidecar, and has done so without a gap.
+	// Host.mu guards it.
 	until time.Time
 }
 
-func (s *successor) asks() bool { return s != nil && time.Now().Before(s.until) }
+func (s *successor) hasLease() bool { return s != nil && time.Now().Before(s.until) }
 
-// handOver returns when the deactivations have ended or their next hosts ask for them, or when ctx ends. It returns
-// those for which neither is true.
+// handOver returns when the deactivations have ended or their next hosts have agreed to wait for them, or when ctx
+// ends. It returns those for which neither is true.
 func (h *Host) handOver(ctx context.Context, endings []*ending) []*ending {
 	placement, ok := h.o.Placement.(placementext.Mover)
 	var endRush func()
@@ -120,7 +125,8 @@ func unfinished(ctx context.Context, all []*ending, wait time.Duration) []*endin
 	})
 }
 
-// handTo makes a sidecar ask for actors that move to it. It reports false if the round must still wait for them.
+// handTo makes a sidecar consult this one before it activates the actors that move to it. It reports false if the round
+// must still wait for them.
 func (h *Host) handTo(ctx context.Context, self, next placementclient.Host, endings []*ending) (agreed bool) {
 	// Nobody else activates an actor that has no host or comes back. A later round calls Moved for it again.
 	if next == (placementclient.Host{}) || next == self {
@@ -128,7 +134,7 @@ func (h *Host) handTo(ctx context.Context, self, next placementclient.Host, endi
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !h.handover.successors[next].asks() && !h.beginHandover(ctx, self, next) {
+	if !h.handover.successors[next].hasLease() && !h.beginHandover(ctx, self, next) {
 		return false
 	}
 	o := &h.handover
@@ -146,14 +152,14 @@ func (h *Host) handTo(ctx context.Context, self, next placementclient.Host, endi
 	return true
 }
 
-// beginHandover reports whether a sidecar has become a successor. It gives up the lock meanwhile.
+// beginHandover reports whether a sidecar has become a successor. It releases the lock during the request.
 func (h *Host) beginHandover(ctx context.Context, self, next placementclient.Host) bool {
 	if next.AppID != self.AppID { // it would refuse
 		return false
 	}
 	s := &successor{at: next, id: rand.Text(), from: self.Address, until: time.Now().Add(handoverLease - handoverBeat)}
 	h.mu.Unlock()
-	_, err := h.tell(ctx, s, askMethod)
+	_, err := h.tell(ctx, s, beginMethod)
 	h.mu.Lock()
 	if err != nil || h.cleanup.closed {
 		h.o.Log.Debug("the round of placement waits for the deactivations, because the next host cannot ask for them", "host", next.Address, "error", err)
@@ -170,8 +176,8 @@ func (h *Host) beginHandover(ctx context.Context, self, next placementclient.Hos
 	return true
 }
 
-// renew keeps a successor asking until the handover is over. One that has restarted or was cut off asks again for
-// the actors that are left, but it may have activated some of them.
+// renew renews a successor's lease until the handover is over. A successor that has restarted or was cut off waits
+// again for the actors that are left, but it may have activated some of them.
 func (h *Host) renew(s *successor, over <-chan struct{}) {
 	beat := time.NewTicker(handoverBeat)
 	defer beat.Stop()
@@ -185,11 +191,11 @@ func (h *Host) renew(s *successor, over <-chan struct{}) {
 		case <-beat.C:
 		}
 		sent := time.Now()
-		resp, err := h.tell(h.background, s, askMethod)
+		resp, err := h.tell(h.background, s, beginMethod)
 		h.mu.Lock()
 		switch {
 		case err != nil: // the next renewal may still be in time
-		case s.asks() && string(resp.Data) == renewed:
+		case s.hasLease() && string(resp.Data) == renewed:
 			s.until = sent.Add(handoverLease - handoverBeat)
 		default:
 			s.until = time.Time{}
@@ -199,7 +205,7 @@ func (h *Host) renew(s *successor, over <-chan struct{}) {
 	}
 }
 
-// checkHandover ends a handover that has nothing left, or whose app has stopped answering: each first call of an
+// checkHandover ends a handover that has nothing left, or whose app has stopped responding: each first call of an
 // actor would wait for that in vain.
 func (h *Host) checkHandover() {
 	o := &h.handover
@@ -220,7 +226,7 @@ func (h *Host) checkHandover() {
 	*o = handover{}
 }
 
-// handedOver says that no successor has to wait for a deactivation any longer.
+// handedOver records that no successor has to wait for a deactivation any longer.
 func (h *Host) handedOver(e *ending) {
 	if _, ok := h.handover.left[e]; !ok {
 		return
@@ -257,7 +263,8 @@ func (h *Host) turnState(a Actor) string {
 	return ""
 }
 
-// releaseActor answers a successor: it returns when an actor is deactivated here, or may be activated all the same.
+// releaseActor serves a successor's request: it returns when an actor is deactivated here, or may be activated all the
+// same.
 func (h *Host) releaseActor(ctx context.Context, a Actor) error {
 	h.mu.Lock()
 	var e *ending
@@ -269,11 +276,11 @@ func (h *Host) releaseActor(ctx context.Context, a Actor) error {
 	if e == nil {
 		return nil
 	}
-	patience := time.NewTimer(releasePatience)
-	defer patience.Stop()
+	timeout := time.NewTimer(releasePatience)
+	defer timeout.Stop()
 	select {
 	case <-e.done:
-	case <-patience.C:
+	case <-timeout.C:
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.disown(e)

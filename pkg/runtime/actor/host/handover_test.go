@@ -86,7 +86,7 @@ func TestActorsMoveOnDemand(t *testing.T) {
 		next.turn = func(ctx context.Context, c *host.Call) (*app.Response, error) {
 			item, err := next.GetState(ctx, c.Actor, "n")
 			assert.Equal(t, "1", string(item.Data), "the deactivation comes first, and can save")
-			return answer(""), err
+			return response(""), err
 		}
 		require.NoError(t, next.call(t.Context(), id, "m"))
 		require.Greater(t, len(b.List("")), backlogSize-4, "the others still wait")
@@ -205,12 +205,12 @@ func TestTheRoundDoesNotWaitForARunningTurn(t *testing.T) {
 		case <-release:
 		case <-ctx.Done():
 		}
-		return answer(""), old.TransactState(ctx, call.Actor, save("1"))
+		return response(""), old.TransactState(ctx, call.Actor, save("1"))
 	}
 	next.turn = func(ctx context.Context, call *host.Call) (*app.Response, error) {
 		item, err := next.GetState(ctx, call.Actor, "n")
 		assert.Equal(t, "1", string(item.Data), "the running turn comes first")
-		return answer(""), err
+		return response(""), err
 	}
 	running := next.start(t.Context(), old, "a", "place")
 

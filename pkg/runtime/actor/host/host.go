@@ -49,7 +49,7 @@ type Call struct {
 	Request *app.Request
 	// Reminder is set for a reminder, and with IsTimer for a timer. Its actor must be that of the call.
 	Reminder *internalsv1.Reminder
-	// Callback is that of a timer.
+	// Callback is the name of a timer's callback.
 	Callback string
 	// Caller is set by the Host.
 	Caller Caller
@@ -121,15 +121,15 @@ type Options struct {
 	AppID, Namespace string
 	Placement        Placement
 	State            *fenced.Store
-	// Peers configures the connections to other sidecars. Its MaxBodySize also limits the answer of an actor.
+	// Peers configures the connections to other sidecars. Its MaxBodySize also limits the response of an actor.
 	Peers peer.ClientOptions
-	// Registry is the folder of package instances, which has the secrets of this user's sidecars by the address
+	// Registry is the directory of package instances, which has the secrets of this user's sidecars by the address
 	// that they report to placement. It may be empty.
 	Registry string
 	// Authorize may refuse a call of an actor of this sidecar, before it enters the mailbox. It must not change the
 	// call. It may be nil.
 	Authorize func(ctx context.Context, c *Call) error
-	// Unanswered is called when a call of another sidecar has ended without its answer. It must not block, and may be nil.
+	// Unanswered is called when a call of another sidecar has ended without a response. It must not block, and may be nil.
 	Unanswered func(placementclient.Host)
 	// Rules are the declared policies. They may be nil.
 	Rules *resiliency.Rules
@@ -150,13 +150,13 @@ type Host struct {
 	secrets                 secrets
 	caller, callerNamespace []string   // the values of headers
 	turnPrefix              string     // makes the names of turns unique among sidecars
-	unanswered              *lru.Cache // has the names of ended turns that the app may still run
+	unconfirmedTurns        *lru.Cache // has the names of ended turns that the app may still run
 
 	background context.Context //nolint:containedctx // of deactivations; ends with Close
 	stop       context.CancelFunc
 	sweeping   sync.Once
 	sweeper    sync.WaitGroup
-	wake       chan struct{} // makes the sweeper look at the idle actors
+	wake       chan struct{} // makes the sweeper check the idle actors
 	working    sync.WaitGroup
 
 	// mu protects the following fields, and all types, mailboxes and turns. Nobody waits while holding it.
@@ -200,10 +200,10 @@ func New(o Options) *Host {
 		o.Log = telemetry.Discard()
 	}
 	h := &Host{
-		o: o, peers: peer.NewClient(o.Peers), secrets: secrets{folder: o.Registry},
+		o: o, peers: peer.NewClient(o.Peers), secrets: secrets{dir: o.Registry},
 		caller: []string{o.AppID}, callerNamespace: []string{o.Namespace}, turnPrefix: rand.Text()[:10],
 		wake: make(chan struct{}, 1), types: make(map[string]*actorType), turns: make(map[string]*turn),
-		unanswered: lru.New(maxUnanswered), overruns: make(map[Actor][]*overrun), predecessors: make(map[string]*predecessor),
+		unconfirmedTurns: lru.New(maxUnconfirmedTurns), overruns: make(map[Actor][]*overrun), predecessors: make(map[string]*predecessor),
 	}
 	h.background, h.stop = context.WithCancel(context.Background())
 	return h
@@ -303,7 +303,7 @@ func (h *Host) find(a Actor) *mailbox {
 	return nil
 }
 
-// Count has the numbers of a type.
+// Count has the actor and call counts of a type.
 type Count struct {
 	Type string
 	// Active is the number of active actors, and Pending that of the calls that wait or run.

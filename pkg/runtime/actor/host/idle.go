@@ -4,7 +4,7 @@ import (
 	"time"
 )
 
-// idleList has the idle actors of a type. They share a time-out, so the first one is the next to be deactivated.
+// idleList has the idle actors of a type. They share a timeout, so the first one is the next to be deactivated.
 type idleList struct{ first, last *mailbox }
 
 func (l *idleList) add(m *mailbox, now time.Time) {

@@ -33,10 +33,10 @@ type mailbox struct {
 	active bool
 	// activation is the name of the turn that has activated the actor. It does not change while that or a later turn runs.
 	activation string
-	// known says that a turn of the activation may have reached the app. Others get no deactivation, because an
-	// SDK may crash on that of an actor which it does not have.
+	// known says that a turn of the activation may have reached the app. Otherwise the app gets no deactivation, because
+	// an SDK may crash on the deactivation of an actor which it does not have.
 	known bool
-	// remembered says that the actor is not active, but the app may not know.
+	// remembered says that the actor is not active, but the app may still have it in memory.
 	remembered bool
 	state      *fenced.State // nil until the activation uses it
 
@@ -59,7 +59,7 @@ type turn struct {
 	// These are set when the turn may begin.
 	name    string
 	handler Handler
-	nested  bool // another turn has let it in
+	nested  bool // it has entered reentrantly, beside a running turn
 
 	// sent is set before leave, if the turn may have reached the app.
 	sent bool
@@ -84,7 +84,8 @@ func (m *mailbox) admits(id string) bool {
 		m.active && (m.ending == nil || !m.ending.drained)
 }
 
-// enter puts a turn into the mailbox of its actor, and waits until it may begin. Then leave must follow.
+// enter puts a turn into the mailbox of its actor, and waits until it may begin. If it returns nil, the caller must
+// call leave.
 func (h *Host) enter(ctx context.Context, a Actor, t *turn) error {
 	h.mu.Lock()
 	cycle, err := h.queue(a, t)
@@ -94,7 +95,7 @@ func (h *Host) enter(ctx context.Context, a Actor, t *turn) error {
 	}
 	var suspicion <-chan time.Time
 	if cycle != nil {
-		timer := time.NewTimer(cyclePatience)
+		timer := time.NewTimer(cycleGracePeriod)
 		defer timer.Stop()
 		suspicion = timer.C
 	}
@@ -165,7 +166,7 @@ func (h *Host) open(a Actor, reentrancy string) (*mailbox, error) {
 	return m, nil
 }
 
-// begin makes a turn a running one.
+// begin marks a turn as running.
 func (h *Host) begin(t *turn) {
 	m := t.in
 	if t.reentrancy == "" && m.of.settings.Reentrant {

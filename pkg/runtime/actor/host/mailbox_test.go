@@ -132,7 +132,7 @@ func TestACancelledTurnCannotWrite(t *testing.T) {
 						<-ctx.Done()
 						return nil, ctx.Err()
 					}
-					return answer(""), nil
+					return response(""), nil
 				}
 				write := func(turn, value string) error {
 					return s.TransactState(inTurn(t.Context(), headers[turn]), cart("1"), save(value))
@@ -211,9 +211,9 @@ func TestEachActivationHasAnIDOfItsOwn(t *testing.T) {
 		s.turn = func(ctx context.Context, c *host.Call) (*app.Response, error) {
 			ids[c.Request.Path+c.Reminder.GetName()] = c.Request.Header[host.ActivationHeader]
 			if c.Request.Path == "first" {
-				return answer(""), s.call(ctx, "1", "nested", host.ReentrancyHeader, c.Request.Header.Get(host.ReentrancyHeader))
+				return response(""), s.call(ctx, "1", "nested", host.ReentrancyHeader, c.Request.Header.Get(host.ReentrancyHeader))
 			}
-			return answer(""), nil
+			return response(""), nil
 		}
 		require.NoError(t, s.call(t.Context(), "1", "first"))
 		require.NoError(t, s.call(t.Context(), "1", "forged", host.ActivationHeader, "mine"))

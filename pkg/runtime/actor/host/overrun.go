@@ -8,18 +8,18 @@ import (
 )
 
 // No SDK stops a method when its request is cancelled, and none names the turn when it saves state. So a turn that
-// was cut off could overwrite what a later one has saved. Its request stays open instead, because only the answer
+// was cut off could overwrite what a later one has saved. Its request stays open instead, because only the response
 // shows that the app has ended it, and the actor's next turn on this host waits for that.
 
 const (
-	// overrunPatience is how long after a turn was cut off other calls wait for it. Then they fail, because the method
+	// overrunWaitTimeout is how long after a turn was cut off other calls wait for it. Then they fail, because the method
 	// may be waiting for one of them.
-	overrunPatience = 10 * time.Second
+	overrunWaitTimeout = 10 * time.Second
 	// overrunLimit is when the request is cancelled and the next turn begins, so that no actor is blocked for good.
 	overrunLimit = 5 * time.Minute
 )
 
-// overrun is a request that the app has not answered, of a turn that has ended here.
+// overrun is a request that is still pending in the app, although its turn has ended in the sidecar.
 type overrun struct {
 	began  time.Time
 	cancel context.CancelFunc
@@ -82,7 +82,7 @@ func (h *Host) awaitOverruns(caller, turn context.Context, a Actor) error {
 			return caller.Err()
 		case <-turn.Done():
 			return ErrMoved
-		case <-time.After(time.Until(o.began.Add(overrunPatience))):
+		case <-time.After(time.Until(o.began.Add(overrunWaitTimeout))):
 			return fmt.Errorf("%w: the app still runs a turn of %s that was cut off %s ago: wait for its end, or restart the app",
 				ErrFull, a, time.Since(o.began).Round(time.Second))
 		}

@@ -63,7 +63,7 @@ func TestTheAppIsNotToldToForgetWhatItDoesNotHave(t *testing.T) {
 			if c.Reminder != nil {
 				return nil, host.ErrSkipped
 			}
-			return answer(""), nil
+			return response(""), nil
 		}
 		require.NoError(t, s.call(t.Context(), "old", "add"))
 		down := time.Now()

@@ -18,13 +18,13 @@ import (
 const (
 	// releasePatience is how long a predecessor lets a successor wait for the deactivation of one actor.
 	releasePatience = 10 * time.Second
-	// askPause is the pause before a predecessor that has not answered is asked again.
-	askPause = 100 * time.Millisecond
+	// releaseRetryDelay is the delay before a failed request to a predecessor is retried.
+	releaseRetryDelay = 100 * time.Millisecond
 	// maxPredecessors limits the handovers to one sidecar.
 	maxPredecessors = 1000
 )
 
-// predecessor is a replica that has not deactivated all actors yet that have moved from it; see handover.go.
+// predecessor is a replica that is still deactivating actors that have moved away from it; see handover.go.
 type predecessor struct {
 	at placementclient.Host
 	// ctx ends with the handover.
@@ -42,21 +42,21 @@ func (h *Host) awaitPredecessors(ctx context.Context, m *mailbox) {
 	}
 	all := slices.Collect(maps.Values(h.predecessors))
 	h.mu.Unlock()
-	var asking sync.WaitGroup
+	var requests sync.WaitGroup
 	for _, p := range all {
-		asking.Go(func() {
+		requests.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, releasePatience+handoverLease)
 			defer cancel()
 			defer context.AfterFunc(p.ctx, cancel)()
 			for {
 				_, err := h.callHandover(ctx, p.at, m.id, releaseMethod, m.of.name)
-				if err == nil || !backoff.Sleep(ctx, askPause) {
+				if err == nil || !backoff.Sleep(ctx, releaseRetryDelay) {
 					return
 				}
 			}
 		})
 	}
-	asking.Wait()
+	requests.Wait()
 }
 
 // handoverCalls is the Handler of handoverType.
@@ -70,38 +70,38 @@ func (r handoverCalls) Turn(ctx context.Context, c *Call) (*app.Response, error)
 	if c.Caller.AppID != h.o.AppID && c.Request.Path != runsMethod {
 		return nil, fmt.Errorf("%w: only replicas of the app %q hand actors to each other", ErrDenied, h.o.AppID)
 	}
-	var answer string
+	var response string
 	var err error
 	switch c.Request.Path {
-	case askMethod:
-		answer, err = h.keepPredecessor(c.ID, string(c.Request.Data))
+	case beginMethod:
+		response, err = h.keepPredecessor(c.ID, string(c.Request.Data))
 	case endMethod:
 		h.removePredecessor(c.ID)
 	case releaseMethod:
 		err = h.releaseActor(ctx, Actor{Type: string(c.Request.Data), ID: c.ID})
 	case runsMethod:
-		answer = h.turnState(Actor{Type: string(c.Request.Data), ID: c.ID})
+		response = h.turnState(Actor{Type: string(c.Request.Data), ID: c.ID})
 	default:
 		err = fmt.Errorf("a handover has no method %.100q", c.Request.Path)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &app.Response{Status: http.StatusOK, Header: http.Header{}, Data: []byte(answer)}, nil
+	return &app.Response{Status: http.StatusOK, Header: http.Header{}, Data: []byte(response)}, nil
 }
 
 // Deactivate implements Handler.
 func (handoverCalls) Deactivate(context.Context, Actor, Reason) error { return nil }
 
 // keepPredecessor begins or renews a handover to this sidecar.
-func (h *Host) keepPredecessor(id, address string) (answer string, _ error) {
+func (h *Host) keepPredecessor(id, address string) (response string, _ error) {
 	if _, _, err := net.SplitHostPort(address); err != nil || len(address) > maxName {
 		return "", fmt.Errorf("%w: the address %.100q of a handover is not HOST:PORT", ErrInvalid, address)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if p := h.predecessors[id]; p != nil {
-		if !p.expiry.Stop() { // its timer waits for the lock
+		if !p.expiry.Stop() { // the lease has expired, and its callback waits for the lock
 			return "", nil
 		}
 		p.expiry.Reset(handoverLease)

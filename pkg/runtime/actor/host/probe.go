@@ -11,7 +11,7 @@ import (
 func (h *Host) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.wakeSweeper() // its timer does not know of a jump
+	h.wakeSweeper() // its timer does not notice a clock jump
 	s.Count += h.lastTurn
 	for _, t := range h.types {
 		if t.pending > 0 && !t.settings.Concurrent {

@@ -23,15 +23,16 @@ func (h *Host) CallAt(ctx context.Context, to placementclient.Host, c Call) (*ap
 	return h.send(ctx, to, &c)
 }
 
-// watchHost is watch for CallAt. Thousands of such calls can last for hours, so it keeps no goroutine.
-func watchHost(ctx context.Context, l placementext.Lister, actorType string, asked placementclient.Host, wasGone bool, cancel context.CancelCauseFunc) {
+// watchHost cancels a call of CallAt when two checks in a row find that its sidecar no longer hosts the type. Thousands
+// of such calls can last for hours, so it keeps no goroutine.
+func watchHost(ctx context.Context, l placementext.Lister, actorType string, callee placementclient.Host, wasGone bool, cancel context.CancelCauseFunc) {
 	hosts, err := l.Hosts(ctx, actorType)
-	gone := err == nil && !slices.Contains(hosts, asked)
+	gone := err == nil && !slices.Contains(hosts, callee)
 	if gone && wasGone {
 		cancel(errHostGone)
 	}
 	if ctx.Err() == nil {
-		time.AfterFunc(watchEvery, func() { watchHost(ctx, l, actorType, asked, gone, cancel) })
+		time.AfterFunc(watchEvery, func() { watchHost(ctx, l, actorType, callee, gone, cancel) })
 	}
 }
 

@@ -22,15 +22,16 @@ import (
 )
 
 const (
-	// The built-in retries are for calls that have not run. Their pauses grow from firstPause to longestPause. They
+	// The built-in retries are for calls that have not run. Their backoff delays grow from firstDelay to maxDelay. They
 	// take about 12 seconds, in which placement replaces a host that is gone, or 5 for a type without a host.
 	routeRetries, noHostRetries = 20, 13
-	firstPause, longestPause    = 20 * time.Millisecond, time.Second
-	// An attempt to reach a silent host takes seconds, so these limit their sum. A call outlasts a handover. A firing
-	// goes back sooner, because this sidecar may be the one that is cut off, and another can deliver it.
-	callSilence, firingSilence = 18 * time.Second, 2 * time.Second
+	firstDelay, maxDelay        = 20 * time.Millisecond, time.Second
+	// An attempt to reach an unreachable host takes seconds, so these limit the total time of such attempts. A call outlasts
+	// a handover. A firing is returned to the scheduler sooner, because this sidecar may be the one that is cut off, and
+	// another can deliver it.
+	callConnectTimeout, firingConnectTimeout = 18 * time.Second, 2 * time.Second
 
-	// watchEvery is how often a call that waits for another sidecar checks whether that still hosts the actor.
+	// watchEvery is how often a call that waits for another sidecar checks whether that sidecar still hosts the actor.
 	watchEvery = 2 * time.Second
 )
 
@@ -39,9 +40,9 @@ const callerHeader, callerNamespaceHeader = "Dapr-Caller-App-Id", "Dapr-Caller-N
 // Call runs a call on the sidecar that hosts its actor, and may change the header of its request. The response
 // has no Body, and is nil for a reminder or a timer on another sidecar.
 //
-// A call that has not run is repeated while its actor moves, its host is away or its app wakes. One that may have run is repeated
-// only by a declared policy, and only if it is a method. An error is the Handler's, Placement's, one of this
-// package, or the gRPC status that another sidecar has sent, whose message is complete for the app.
+// A call that has not run is retried while its actor moves, its host is unreachable or its app wakes. One that may have
+// run is retried only by a declared policy, and only if it is a method. An error is the Handler's, Placement's, one of
+// this package, or the gRPC status that another sidecar has sent, whose message is complete for the app.
 //
 // A turn that has begun goes on for up to 10 seconds after ctx has ended, and Call waits for that.
 func (h *Host) Call(ctx context.Context, c Call) (*app.Response, error) {
@@ -65,7 +66,7 @@ func (h *Host) Call(ctx context.Context, c Call) (*app.Response, error) {
 		return r.deliver(ctx)
 	}
 	policies := *declared
-	policies.Timeout = 0 // it begins with the turn
+	policies.Timeout = 0 // the timeout begins with the turn
 	target := outbound.Target{Declared: func() *resiliency.Policies { return &policies }, Final: isFinal}
 	var resp *app.Response
 	err := outbound.Do(ctx, &target, 0, func(ctx context.Context) (err error) {
@@ -86,13 +87,13 @@ func (c *Call) header() http.Header {
 	return c.Request.Header
 }
 
-// route is the way of one call to its actor.
+// route holds the retry state of one call on its way to its actor.
 type route struct {
 	host    *Host
 	call    *Call
 	builtIn *resiliency.Policy // replaces the built-in retries, unless it is nil
-	retries int                // the built-in ones of all attempts, so that declared ones do not multiply them
-	silent  time.Duration      // how long its attempts have waited in vain for a connection
+	retries int                // built-in retries across all attempts, so that declared retries do not multiply them
+	waited  time.Duration      // how long its attempts have waited in vain for a connection
 	hold    workload.Hold
 }
 
@@ -108,11 +109,11 @@ func (r *route) deliver(ctx context.Context) (*app.Response, error) {
 			return nil, asleep
 		}
 		if woken {
-			r.retries, r.silent = 0, 0
+			r.retries, r.waited = 0, 0
 			continue
 		}
-		pause, again := r.next(err)
-		if !again || !backoff.Sleep(ctx, pause) {
+		delay, again := r.next(err)
+		if !again || !backoff.Sleep(ctx, delay) {
 			return nil, err
 		}
 	}
@@ -128,19 +129,19 @@ func (r *route) wake(ctx context.Context, err error) (woken bool, _ error) {
 }
 
 // next reports whether a built-in retry follows an error, and when.
-func (r *route) next(err error) (pause time.Duration, again bool) {
-	p := resiliency.Policy{MaxRetries: routeRetries, Wait: resiliency.Exponential(firstPause, longestPause)}
+func (r *route) next(err error) (delay time.Duration, again bool) {
+	p := resiliency.Policy{MaxRetries: routeRetries, Wait: resiliency.Exponential(firstDelay, maxDelay)}
 	switch {
 	case errors.Is(err, ErrMoved): // nothing has failed, so no policy turns this off
 	case errors.Is(err, placementclient.ErrNoHost):
 		p.MaxRetries = noHostRetries
 	case !errors.Is(err, ErrNotRun):
 		return 0, false
-	case r.isFiring() && r.silent > firingSilence:
+	case r.isFiring() && r.waited > firingConnectTimeout:
 		return 0, false
 	case r.builtIn != nil:
 		p = *r.builtIn
-	case r.silent > callSilence:
+	case r.waited > callConnectTimeout:
 		return 0, false
 	}
 	if p.MaxRetries >= 0 && r.retries >= p.MaxRetries {
@@ -163,7 +164,7 @@ func (r *route) attempt(ctx context.Context) (*app.Response, error) {
 		began := time.Now()
 		resp, err := h.forward(ctx, to, c)
 		if errors.Is(err, errUnreachable) {
-			r.silent += time.Since(began)
+			r.waited += time.Since(began)
 		}
 		return resp, err
 	}
@@ -214,20 +215,20 @@ func (h *Host) send(ctx context.Context, to placementclient.Host, c *Call) (resp
 		h.peers.Forget(target)
 		h.secrets.forget(to)
 	}
-	if unanswered := unreachable(err) || ctx.Err() != nil; unanswered && h.o.Unanswered != nil {
+	if noResponse := unreachable(err) || ctx.Err() != nil; noResponse && h.o.Unanswered != nil {
 		h.o.Unanswered(to)
 	}
 	return nil, fromPeer(ctx, err)
 }
 
-// watch cancels a call whose sidecar has lost the actor, unless that confirms that it is still draining the turn.
-// Otherwise it is paused or cut off, so the connection would not fail for minutes.
-func (h *Host) watch(ctx context.Context, a Actor, asked placementclient.Host, cancel context.CancelCauseFunc) {
+// watch cancels a call whose sidecar has lost the actor, unless that sidecar confirms that it is still draining the turn.
+// Otherwise the sidecar is paused or cut off, so the connection would not fail for minutes.
+func (h *Host) watch(ctx context.Context, a Actor, callee placementclient.Host, cancel context.CancelCauseFunc) {
 	for ctx.Err() == nil {
 		now, err := h.o.Placement.Lookup(ctx, a.Type, a.ID)
-		moved := err == nil && now != asked || errors.Is(err, placementclient.ErrNoHost)
+		moved := err == nil && now != callee || errors.Is(err, placementclient.ErrNoHost)
 		round, end := context.WithTimeout(ctx, watchEvery)
-		gone := moved && !h.drains(round, asked, a)
+		gone := moved && !h.drains(round, callee, a)
 		<-round.Done() // the response may be on its way
 		end()
 		if gone {
@@ -252,7 +253,7 @@ func (h *Host) ServeReminder(ctx context.Context, r *internalsv1.Reminder, callb
 	return toPeer(c, err)
 }
 
-// serve runs the call of another sidecar. It never passes it on, and never repeats it: the caller does.
+// serve runs the call of another sidecar. It never forwards or retries the call: the caller does that.
 func (h *Host) serve(ctx context.Context, c *Call) (*app.Response, error) {
 	if err := CheckActor(c.Actor); err != nil {
 		return nil, err

@@ -43,7 +43,7 @@ func TestCallsReachTheOwner(t *testing.T) {
 		if c.Reminder != nil {
 			return nil, errors.New(c.Callback)
 		}
-		return answer(string(c.Request.Data) + " from " + c.Caller.AppID), nil
+		return response(string(c.Request.Data) + " from " + c.Caller.AppID), nil
 	}
 	for range 2 { // over gRPC, then directly
 		resp, err := near.Call(t.Context(), host.Call{Actor: cart("far"), Request: &app.Request{Path: "add", Data: []byte("tea")}})
@@ -97,7 +97,7 @@ func TestWhatIsRepeated(t *testing.T) {
 			for id, s := range map[string]*sidecar{"near": near, "far": far} {
 				s.turn = func(context.Context, *host.Call) (*app.Response, error) {
 					if len(s.seen()) == 4 {
-						return answer(""), nil
+						return response(""), nil
 					}
 					return nil, c.err
 				}
@@ -219,12 +219,12 @@ func TestWhoMayCall(t *testing.T) {
 }
 
 func TestTheSecretComesFromTheRegistry(t *testing.T) {
-	c, folder := newCluster(t), t.TempDir()
+	c, dir := newCluster(t), t.TempDir()
 	owner := c.add(host.Settings{}, host.Options{}).listen(peer.RequireSecret("open sesame")...)
-	registration, err := instances.Register(folder, instances.Instance{AppID: "shop", PID: 1, Address: owner.address, Secret: "open sesame"})
+	registration, err := instances.Register(dir, instances.Instance{AppID: "shop", PID: 1, Address: owner.address, Secret: "open sesame"})
 	require.NoError(t, err)
 	defer registration.Close()
-	require.NoError(t, c.add(host.Settings{}, host.Options{Registry: folder}).call(t.Context(), "1", "m"))
+	require.NoError(t, c.add(host.Settings{}, host.Options{Registry: dir}).call(t.Context(), "1", "m"))
 }
 
 // relay makes each turn call the next actor that its method lists, with these headers of its own request.
@@ -232,7 +232,7 @@ func relay(s *sidecar, headers ...string) {
 	s.turn = func(ctx context.Context, c *host.Call) (*app.Response, error) {
 		next, rest, _ := strings.Cut(c.Request.Path, " ")
 		if next == "" {
-			return answer(""), nil
+			return response(""), nil
 		}
 		var passed []string
 		for _, name := range headers {
@@ -241,7 +241,7 @@ func relay(s *sidecar, headers ...string) {
 		if err := s.call(ctx, next, rest, passed...); err != nil {
 			return nil, fmt.Errorf("the app got: %v", err) //nolint:errorlint // an app passes on only the text
 		}
-		return answer(""), nil
+		return response(""), nil
 	}
 }
 
@@ -270,7 +270,7 @@ func TestACallInTheTraceOfATurnMayWaitForIt(t *testing.T) {
 				go func() { subscriber <- s.call(t.Context(), "1", "m", "Tracestate", state) }()
 				time.Sleep(time.Second)
 			}
-			return answer(""), nil
+			return response(""), nil
 		}
 		require.NoError(t, s.call(t.Context(), "1", "publish", "Traceparent", "any", "Tracestate", "dapr-turn=old, vendor=a"))
 		require.NoError(t, <-subscriber)

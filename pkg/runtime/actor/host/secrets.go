@@ -10,9 +10,9 @@ import (
 // maxSecrets limits the sidecars whose secrets are cached.
 const maxSecrets = 10_000
 
-// secrets finds what the sidecars of this user on this machine demand from their callers.
+// secrets finds the secrets that this user's local sidecars require from their callers.
 type secrets struct {
-	folder string // empty if there are none
+	dir string // empty if there are none
 
 	mu    sync.Mutex
 	known map[placementclient.Host]string
@@ -20,7 +20,7 @@ type secrets struct {
 
 // of returns the secret of a sidecar, or "".
 func (s *secrets) of(sidecar placementclient.Host) string {
-	if s.folder == "" {
+	if s.dir == "" {
 		return ""
 	}
 	s.mu.Lock()
@@ -29,7 +29,7 @@ func (s *secrets) of(sidecar placementclient.Host) string {
 	if ok {
 		return secret
 	}
-	all, _ := instances.Find(s.folder, sidecar.AppID) // a sidecar that misses its secret says so
+	all, _ := instances.Find(s.dir, sidecar.AppID) // a sidecar that misses its secret says so
 	for _, i := range all {
 		if i.Address == sidecar.Address {
 			secret = i.Secret

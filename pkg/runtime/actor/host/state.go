@@ -35,23 +35,23 @@ func (h *Host) TransactState(ctx context.Context, a Actor, operations []state.Op
 	}
 	return h.checkLoss(a, s, s.TransactIf(ctx, operations, func() error {
 		if name, ok := ctx.Value(turnKey{}).(string); ok {
-			if _, found := h.unanswered.Get(name); found {
-				return errUnanswered
+			if _, found := h.unconfirmedTurns.Get(name); found {
+				return errUnconfirmedTurn
 			}
 		}
 		return nil
 	}))
 }
 
-// maxUnanswered is how many turns that have ended without an answer are remembered.
-const maxUnanswered = 10_000
+// maxUnconfirmedTurns is how many turns that have ended without a response are remembered.
+const maxUnconfirmedTurns = 10_000
 
-var errUnanswered = errors.New("the write comes from a turn that was canceled or lost its connection, and later turns may have run")
+var errUnconfirmedTurn = errors.New("the write comes from a turn that was canceled or lost its connection, and later turns may have run")
 
 type turnKey struct{}
 
 // InTurn returns the context for TransactState of a request with these values of TurnHeader and tracestate. If they
-// name a turn that has ended without the app's answer, the transaction fails with fenced.ErrLost.
+// name a turn that has ended without the app's response, the transaction fails with fenced.ErrLost.
 func InTurn(ctx context.Context, turn, tracestate []string) context.Context {
 	name := member(tracestate)
 	if len(turn) > 0 {

@@ -10,7 +10,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
-// tested gives the target of a turn the faults of the app. record takes the result, and notes the call of another app.
+// tested adds the app's injected faults to the target of a turn. record takes the result, and records the call if it
+// comes from another app.
 func (h *Host) tested(hooks testhooks.Hooks, target *outbound.Target, c *Call) (record func(*app.Response, error)) {
 	target.Fault = outbound.Inject(hooks, testhooks.Site{Name: cmp.Or(c.Reminder.GetName(), c.Request.Path)})
 	if c.Reminder != nil || c.Caller.AppID == h.o.AppID {
@@ -20,8 +21,8 @@ func (h *Host) tested(hooks testhooks.Hooks, target *outbound.Target, c *Call) (
 		Time: hooks.Now(), From: c.Caller.AppID, ActorType: c.Type, ActorID: c.ID, Method: c.Request.Path, Query: c.Request.Query,
 	}, c.Request.Data
 	return func(resp *app.Response, err error) {
-		switch status, answered := errors.AsType[resiliency.StatusError](err); {
-		case answered:
+		switch status, responded := errors.AsType[resiliency.StatusError](err); {
+		case responded:
 			call.Status, call.Injected = new(int(status)), errors.As(err, new(testhooks.Injected))
 		case err != nil:
 			call.Error = err.Error()

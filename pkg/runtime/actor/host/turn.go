@@ -67,8 +67,8 @@ func (h *Host) run(ctx context.Context, c *Call) (*app.Response, error) {
 		t.sent = false
 		return nil, marked{err, ErrNotRun}
 	}
-	if !errors.As(err, new(resiliency.StatusError)) { // only an answer shows that the app has ended the turn
-		h.unanswered.Add(t.name, nil)
+	if !errors.As(err, new(resiliency.StatusError)) { // only a response shows that the app has ended the turn
+		h.unconfirmedTurns.Add(t.name, nil)
 	}
 	if errors.Is(context.Cause(own), ErrCutOff) {
 		return nil, fmt.Errorf("%w: %s may have run it", ErrCutOff, c.Actor)
@@ -109,7 +109,7 @@ func (h *Host) activate(ctx context.Context, a Actor, t *turn) error {
 	return nil
 }
 
-// perform calls the handler, with the declared time-out. The turn lasts until the whole answer is there.
+// perform calls the handler, with the declared timeout. The turn lasts until the whole response has been read.
 func (h *Host) perform(ctx context.Context, handler Handler, c *Call) (resp *app.Response, err error) {
 	var target outbound.Target
 	if hooks := h.o.Hooks; hooks != nil {
