@@ -66,7 +66,7 @@ func (a admin) List(ctx context.Context, req schedulerapi.ListRequest) (schedule
 	return page, nil
 }
 
-// unreadableKeys returns those with a prefix, but no more than a page has.
+// unreadableKeys returns the keys with a prefix whose jobs cannot be decoded, at most one page of them.
 func (e *engine) unreadableKeys(prefix string) (keys []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

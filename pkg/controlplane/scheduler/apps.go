@@ -14,7 +14,7 @@ const (
 	// maxReports limits the sidecars of one app that report work, and maxHolding the holds in all their reports.
 	maxReports = 10_000
 	maxHolding = 50_000
-	// watchedFor is how long an app counts as watched after a question of an autoscaler, and maxWatched how many do.
+	// watchedFor is how long an app counts as watched after a query by an autoscaler, and maxWatched how many do.
 	watchedFor = 10 * time.Minute
 	maxWatched = 20_000
 	// sweepEvery is how much later than its time a report may expire.
@@ -31,15 +31,15 @@ type app struct {
 	streams map[*stream]struct{}
 
 	reports map[string]*report // by sidecar
-	holding int                // the holds in those
+	holding int                // the number of holds in those reports
 
-	held      int // by other apps for this one
+	held      int // the holds that other apps report for this one
 	heldSince time.Time
 
 	wake wakeState
 
 	waiters int           // calls that wait until the app is active
-	changed chan struct{} // for those; nil until one needs it
+	changed chan struct{} // wakes the waiters; nil until one needs it
 }
 
 type report struct {
@@ -47,7 +47,7 @@ type report struct {
 	expires time.Time
 }
 
-// demand costs as much as the app has routes and sidecars, however many jobs it has.
+// demand takes time in proportion to the app's routes and sidecars, regardless of the number of its jobs.
 func (a *app) demand() schedulerext.AppDemand {
 	d := schedulerext.AppDemand{Namespace: a.namespace, AppID: a.id, Held: a.held, Since: a.heldSince}
 	for r := range a.routes {
@@ -93,8 +93,8 @@ func (e *engine) app(key appKey) *app {
 }
 
 func (e *engine) tidyApp(a *app) {
-	_, asked := e.asked[a.appKey]
-	if !asked && len(a.routes)+len(a.streams)+len(a.reports)+a.held+a.waiters == 0 {
+	_, queried := e.queried[a.appKey]
+	if !queried && len(a.routes)+len(a.streams)+len(a.reports)+a.held+a.waiters == 0 {
 		delete(e.apps, a.appKey)
 	}
 }
@@ -181,8 +181,8 @@ func (e *engine) sweep() time.Time {
 				e.dropReport(a, r)
 			}
 		}
-		if at, ok := e.asked[key]; ok && now.Sub(at) >= watchedFor {
-			delete(e.asked, key)
+		if at, ok := e.queried[key]; ok && now.Sub(at) >= watchedFor {
+			delete(e.queried, key)
 		}
 		e.tidyApp(a)
 	}
@@ -196,8 +196,8 @@ func (a *app) extend(sidecar string, now time.Time) {
 	}
 }
 
-func (e *engine) noteQuestion(a *app, now time.Time) {
-	if _, known := e.asked[a.appKey]; known || len(e.asked) < maxWatched {
-		e.asked[a.appKey] = now
+func (e *engine) noteQuery(a *app, now time.Time) {
+	if _, known := e.queried[a.appKey]; known || len(e.queried) < maxWatched {
+		e.queried[a.appKey] = now
 	}
 }

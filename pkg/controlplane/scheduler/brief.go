@@ -11,9 +11,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
-// briefList answers a request with schedulerext.Brief for the reminders with a prefix. It decodes only those that it returns.
+// briefList responds to a request with schedulerext.Brief for the reminders with a prefix. It decodes only those that
+// it returns.
 func (e *engine) briefList(prefix string, limit int) *schedulerv1.ListJobsResponse {
-	answer := &schedulerv1.ListJobsResponse{}
+	response := &schedulerv1.ListJobsResponse{}
 	var actor string // what the keys of the current actor begin with
 	var first []entry
 	omitted := 0
@@ -33,7 +34,7 @@ func (e *engine) briefList(prefix string, limit int) *schedulerv1.ListJobsRespon
 			r.Job.Data = nil
 			named := &schedulerv1.NamedJob{Name: r.Key.Name, Metadata: metadataOf(r), Job: r.Job}
 			schedulerext.SetOmitted(named, omitted)
-			answer.Jobs, omitted = append(answer.Jobs, named), 0
+			response.Jobs, omitted = append(response.Jobs, named), 0
 		}
 		first, omitted = first[:0], 0
 	}
@@ -48,5 +49,5 @@ func (e *engine) briefList(prefix string, limit int) *schedulerv1.ListJobsRespon
 		}
 	}
 	flush()
-	return answer
+	return response
 }

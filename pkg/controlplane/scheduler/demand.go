@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
-// scalersReturn is how long autoscalers have to ask a new leader, which takes all apps as watched until then.
+// scalersReturn is how long autoscalers have to query a new leader, which treats all apps as watched until then.
 const scalersReturn = 2 * time.Minute
 
 var errNoReportsYet = status.Error(codes.Unavailable, "the scheduler's leader is new, and waits for the reports of sidecars; ask again in a few seconds")
@@ -33,9 +33,9 @@ func (s *Scheduler) Watched(namespace, appID string) bool {
 }
 
 func (e *engine) watched(key appKey, now time.Time) bool {
-	_, asked := e.asked[key]
+	_, queried := e.queried[key]
 	waits := e.apps[key] != nil && e.apps[key].waiters > 0
-	return asked || waits || e.hasScaler && now.Sub(e.loadedAt) < scalersReturn
+	return queried || waits || e.hasScaler && now.Sub(e.loadedAt) < scalersReturn
 }
 
 type demands struct{ *Scheduler }
@@ -113,7 +113,7 @@ func (s demands) Get(ctx context.Context, q schedulerext.DemandQuery) (scheduler
 	}
 	defer e.addWaiter(appKey{q.Namespace, q.AppID})()
 	for {
-		d, now, changed := e.look(appKey{q.Namespace, q.AppID})
+		d, now, changed := e.currentDemand(appKey{q.Namespace, q.AppID})
 		wakes := e.mustWake(ctx, appKey{q.Namespace, q.AppID})
 		switch {
 		case wakes || d.Active(now.Add(q.WakeBefore)):
@@ -143,13 +143,13 @@ func (e *engine) addWaiter(key appKey) (remove func()) {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		a.waiters--
-		e.noteQuestion(a, e.clock.Now())
+		e.noteQuery(a, e.clock.Now())
 		e.tidyApp(a)
 	}
 }
 
-// look returns the demand of an app that has a waiter. changed is closed by the next app.notify.
-func (e *engine) look(key appKey) (_ schedulerext.AppDemand, now time.Time, changed <-chan struct{}) {
+// currentDemand returns the demand of an app that has a waiter. changed is closed by the next app.notify.
+func (e *engine) currentDemand(key appKey) (_ schedulerext.AppDemand, now time.Time, changed <-chan struct{}) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	now = e.sweep()

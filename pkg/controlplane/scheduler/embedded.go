@@ -23,7 +23,7 @@ func (s *Scheduler) Register(server grpc.ServiceRegistrar, notes recovery.Notes)
 	schedulerext.RegisterDemand(server, s.Demand())
 }
 
-// Active answers an autoscaler in the same process: it reports whether an app needs a replica now or within
+// Active serves an autoscaler in the same process: it reports whether an app needs a replica now or within
 // wakeBefore. After an error, the autoscaler should leave the app as it is.
 func (s *Scheduler) Active(ctx context.Context, namespace, appID string, wakeBefore time.Duration) (bool, error) {
 	state, err := s.Demand().Get(ctx, schedulerext.DemandQuery{Namespace: namespace, AppID: appID, WakeBefore: wakeBefore})

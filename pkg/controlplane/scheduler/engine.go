@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// chunk is how many jobs a long task handles before it lets others have the lock.
+	// chunk is how many jobs a long task handles before it releases the lock.
 	chunk = 512
 	// longestSleep bounds how late a job is after the machine was suspended or its clock was set.
 	longestSleep = time.Second
@@ -62,14 +62,14 @@ type engine struct {
 	schedules  map[string]schedule.Schedule
 
 	apps     map[appKey]*app
-	asked    map[appKey]time.Time // when an autoscaler has last asked about an app
+	queried  map[appKey]time.Time // when an autoscaler has last queried an app
 	swept    time.Time
 	hostApps hostApps
 	restored restored
 
 	writes     []*write
 	writesSize usage
-	unstored   map[string]struct{} // keys whose progress or end the store lacks
+	unstored   map[string]struct{} // keys whose progress or completion is not stored yet
 	storing    int                 // such keys in the running batch
 }
 
@@ -93,7 +93,7 @@ func newEngine(store Store, o Options, m *metrics) *engine {
 		hasEarlierJob: newSignal(), hasWrites: newSignal(), hasProgress: newSignal(), hasNewHost: newSignal(),
 		jobs:   btree.New(32, func(a, b *entry) bool { return a.key < b.key }),
 		routes: map[string]*route{}, schedules: map[string]schedule.Schedule{}, unstored: map[string]struct{}{},
-		apps: map[appKey]*app{}, asked: map[appKey]time.Time{},
+		apps: map[appKey]*app{}, queried: map[appKey]time.Time{},
 		restored: restored{wakeFor: o.WakeAfterRestore},
 		hostApps: hostApps{ids: map[string]map[string]string{}, unstored: map[string]string{}},
 	}
@@ -136,7 +136,7 @@ func (e *engine) run(ctx context.Context) error {
 	wg.Go(func() { e.keepStoringHosts(notesCtx) })
 	wg.Go(func() { e.keepAlive(notesCtx, alive) })
 
-	// Firing ends at once with ctx, but the store gets a moment more.
+	// Jobs stop firing as soon as ctx ends, but the store gets a grace period for the last write.
 	storeCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() {
@@ -215,7 +215,7 @@ func (e *engine) keepTime() {
 	}
 }
 
-// fireDue hands over all jobs that are due at now, and returns when the next one is, or 0.
+// fireDue dispatches all jobs that are due at now, and returns when the next one is, or 0.
 func (e *engine) fireDue() (now time.Time, next instant) {
 	for {
 		e.mu.Lock()
@@ -325,7 +325,7 @@ func (e *engine) forget(job *entry) {
 	e.tidy(q.route)
 }
 
-// enqueue lets a job wait for its time.
+// enqueue adds a job to the timeline, where it waits until it is due.
 func (e *engine) enqueue(job *entry, now time.Time) {
 	if job.due <= instant(now.UnixMicro()) {
 		e.fire(job)
@@ -341,7 +341,7 @@ func (e *engine) enqueue(job *entry, now time.Time) {
 	}
 }
 
-// advance moves a job on after the answer to a firing that was sent at the given time.
+// advance updates a job's progress after the result of a firing that was sent at the given time.
 func (e *engine) advance(job *entry, succeeded bool, sent, now time.Time) {
 	d, p := job.definition(), job.progress
 	p.attempts++

@@ -35,7 +35,7 @@ func (e *entry) definition() definition {
 	return d
 }
 
-// size is 0 for nil.
+// size returns the entry's size in bytes, or 0 for a nil entry.
 func (e *entry) size() int {
 	if e == nil {
 		return 0

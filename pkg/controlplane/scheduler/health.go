@@ -68,7 +68,7 @@ type lateRoute struct {
 	due instant
 }
 
-// lateRoutes needs the lock.
+// The caller of lateRoutes holds the lock.
 func (e *engine) lateRoutes() (late []lateRoute) {
 	for _, r := range e.routes {
 		if oldest := r.oldest(); oldest != nil {

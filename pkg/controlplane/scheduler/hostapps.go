@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// hostNotes, and the key of an actor type's route, are the key of the note with the id of the type's app.
+	// hostNotes is the key prefix of the notes that hold the id of an actor type's app. The key of the type's route
+	// follows it.
 	hostNotes = "host-v1/"
 	// maxHostedTypes is for how many actor types of a namespace the app is remembered.
 	maxHostedTypes = 10_000
@@ -20,9 +21,9 @@ const (
 // Notes are short texts that a store keeps beside the jobs. A Scheduler calls the methods concurrently while Run
 // runs. They may block until the context ends.
 type Notes interface {
-	// Notes returns those whose keys have a prefix, by key. An error ends Run.
+	// Notes returns the notes whose keys have a prefix, by key. An error ends Run.
 	Notes(ctx context.Context, prefix string) (map[string]string, error)
-	// SetNote is tried again after an error.
+	// SetNote is retried after an error.
 	SetNote(ctx context.Context, key, value string) error
 	DeleteNotes(ctx context.Context, prefix string) error
 }
@@ -48,8 +49,8 @@ func (h *hostApps) set(namespace, routeKey, appID string) (changed bool) {
 	return true
 }
 
-// appOf returns whose demand the jobs of a new route are. Without a known host, as after an import into an empty
-// scheduler, it is the app that has caused the route: nearly always, an actor's own app registers its reminders.
+// appOf returns the app to whose demand the jobs of a new route count. Without a known host, as after an import into an
+// empty scheduler, it is the app that has caused the route: nearly always, an actor's own app registers its reminders.
 func (e *engine) appOf(r *route, parts schedulerapi.Key, cause string) appKey {
 	id := cause
 	if parts.ActorType == "" {
@@ -90,7 +91,7 @@ func (e *engine) loadHosts(ctx context.Context) error {
 	return err
 }
 
-// keepStoringHosts works until ctx ends. What is unstored then, the next leader learns from the same streams.
+// keepStoringHosts works until ctx ends. The next leader learns any unstored hosts from the same streams.
 func (e *engine) keepStoringHosts(ctx context.Context) {
 	for {
 		select {

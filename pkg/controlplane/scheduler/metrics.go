@@ -72,7 +72,7 @@ func limitName(r *route, key string) string {
 	return r.actorType + ":" + key
 }
 
-func (c *counters) answered(succeeded bool, took time.Duration) {
+func (c *counters) recordResult(succeeded bool, took time.Duration) {
 	if succeeded {
 		c.triggered.Inc()
 	} else {
@@ -81,7 +81,7 @@ func (c *counters) answered(succeeded bool, took time.Duration) {
 	c.latency.Observe(took.Seconds() * 1000)
 }
 
-// gauges reads the engine when the metrics are asked for.
+// gauges reads the engine when the metrics are scraped.
 type gauges struct {
 	current                                             func() *engine
 	streams, jobs, waiting, unstored, inflight, pending *prometheus.Desc

@@ -13,7 +13,7 @@ import (
 )
 
 // reclaimTime is how long a scheduler that has just begun to serve grants no new permits. They are not stored, so
-// sidecars need that time to name those that they hold.
+// sidecars need that time to reclaim the permits that they hold.
 const reclaimTime = 2 * time.Second
 
 const (
@@ -106,7 +106,7 @@ func (e *engine) countStart(app string, p schedulerapi.Permit) error {
 	return nil
 }
 
-// ForgetStarts gives all rates their full room again, for the reset of a test.
+// ForgetStarts resets all rate limits, for the reset of a test.
 func (s *Scheduler) ForgetStarts(ctx context.Context) error {
 	e, err := s.serving(ctx)
 	if err == nil {

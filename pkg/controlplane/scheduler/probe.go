@@ -28,7 +28,7 @@ func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.
 		status.Add(testapi.Workflow, "work with a limit waits for the scheduler, which has just started")
 	}
 	e.fireDue()
-	e.hasEarlierJob.send() // its timer does not know of a jump
+	e.hasEarlierJob.send() // its timer does not notice that the virtual clock was advanced
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	status.Count += e.lastFiring
@@ -41,7 +41,7 @@ func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.
 			continue
 		}
 		if key, ok := job.ofInstance(); ok {
-			if strings.HasPrefix(key.Name, reservedactor.RecoveryPrefix) { // it repeats every few seconds, so a jump does not stop for it
+			if strings.HasPrefix(key.Name, reservedactor.RecoveryPrefix) { // it repeats every few seconds, so advancing the clock does not stop for it
 				status.Add(testapi.Waiting, fmt.Sprintf("the workflow instance %s has unfinished work", key.ActorID))
 				continue
 			}

@@ -9,7 +9,7 @@ import (
 
 // A stored value is a zero byte, the format's version, the progress, after a failed attempt the time of the retry,
 // and the definition. No protobuf message begins with a zero byte, so a value of Dapr's scheduler is never taken for
-// ours. Numbers are varints, and texts follow their length. The definition stays encoded in memory, where it needs a
+// ours. Numbers are varints, and strings are length-prefixed. The definition stays encoded in memory, where it needs a
 // fraction of the room of a protobuf message and has no pointers for the garbage collector.
 const formatVersion = 1
 
@@ -57,7 +57,7 @@ type definition struct {
 	retryInterval  int64 // in microseconds
 	collapse       bool
 	bytesValue     bool   // the data has the type of all reminders' data, whose long name is left out of job
-	appID          string // who has registered it
+	appID          string // the app that has registered the job
 	concurrencyKey string
 	schedule       string
 	job            string // the message Job without its schedule

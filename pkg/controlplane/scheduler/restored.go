@@ -18,8 +18,8 @@ import (
 // once after recovery.RestoredNote has changed.
 
 const (
-	// wokenNotes, and the prefix of an app's jobs, are the key of the note with the last recovery.RestoredNote for which
-	// the app has run.
+	// wokenNotes, followed by the prefix of an app's jobs, is the key of the note with the last recovery.RestoredNote for
+	// which the app has run.
 	wokenNotes = "woken-v1/"
 	// aliveNote has a time at which a leader ran, and is written every aliveEvery. Data in which it is older than
 	// longestOutage counts as restored, because a snapshot looks like an outage.
@@ -40,7 +40,8 @@ type restored struct {
 	woken   map[string]bool // by the prefix of the app's jobs
 }
 
-// wakeState says since when an app has had no sidecar, or one that does not recover. It is zero until an autoscaler asks.
+// wakeState says since when an app has had no sidecar, or one that does not recover. It is zero until an autoscaler
+// queries the app.
 type wakeState struct {
 	hasSidecar bool
 	since      time.Time
@@ -181,7 +182,7 @@ func (e *engine) mustWake(ctx context.Context, key appKey) bool {
 	return false
 }
 
-// owesWake needs the lock.
+// The caller of owesWake holds the lock.
 func (e *engine) owesWake(key appKey) bool {
 	return e.restored.wakeFor > 0 && e.restored.at != "" && !e.restored.woken[key.prefix()]
 }

@@ -14,7 +14,7 @@ type route struct {
 	key       string
 	actorType string // or empty
 	counters  *counters
-	app       *app // whose demand its jobs are
+	app       *app // the app to whose demand the jobs count
 
 	future queue // not due yet
 	index  int   // in the timeline
@@ -100,7 +100,8 @@ func (r *route) setLimits() {
 	}
 }
 
-// leastBusy goes round among the members with the fewest unanswered firings, so a stuck one gets next to none.
+// leastBusy picks round-robin among the members with the fewest unacknowledged firings, so a stuck one gets almost
+// none.
 // It returns the index of the member, or -1.
 func (r *route) leastBusy() int {
 	best, fewest := -1, schedulerapi.MaxUnanswered
@@ -131,7 +132,7 @@ func partsOf(routeKey string) schedulerapi.Key {
 	return parts
 }
 
-// workflowRoute follows the key of the route of an app's jobs in that of its jobs that start workflows. These go to
+// workflowRoute is the suffix of the route key for an app's jobs that start workflows. These jobs go to
 // the sidecars that have a worker, and the others to those whose app has a port.
 const workflowRoute = "workflows"
 
@@ -170,7 +171,7 @@ func (e *engine) tidy(r *route) {
 	}
 }
 
-// fire hands over a job that is due.
+// fire dispatches a job that is due.
 func (e *engine) fire(job *entry) {
 	if job.definition().expired(job.planned) {
 		e.finish(job)
@@ -187,7 +188,7 @@ func (e *engine) fire(job *entry) {
 	e.dispatch(r)
 }
 
-// dispatch gives streams all that the limits allow. It never waits for one.
+// dispatch assigns as many firings to streams as the limits allow. It never waits for a stream.
 func (e *engine) dispatch(r *route) {
 	for !r.atLimit("") {
 		job := r.earliest()
@@ -223,7 +224,7 @@ func (e *engine) dispatch(r *route) {
 	}
 }
 
-// release frees the place of a firing, and returns its route.
+// release frees the concurrency slot of a firing, and returns its route.
 func (f *firing) release() *route {
 	m, r := f.member, f.member.route
 	delete(m.stream.unanswered, f.id)
@@ -269,7 +270,7 @@ func (e *engine) join(of appKey, sidecar string, routes map[string]map[string]in
 	return s
 }
 
-// leave gives the unanswered firings of a stream to others. They do not count as failed.
+// leave gives the unacknowledged firings of a stream to other streams. They do not count as failed.
 func (e *engine) leave(s *stream) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -301,7 +302,7 @@ func (e *engine) nextUnsent(s *stream) (id uint64, job entry, ok bool) {
 		f := s.unsent[0]
 		s.unsent[0], s.unsent = nil, s.unsent[1:]
 		switch {
-		case s.unanswered[f.id] == nil: // answered before it was sent
+		case s.unanswered[f.id] == nil: // acknowledged before it was sent
 		case f.job.gone:
 			e.dispatch(f.release())
 		default:
@@ -321,8 +322,8 @@ func (e *engine) takeBack(s *stream, id uint64) {
 	}
 }
 
-// answer takes the result of a firing. It ignores an id that the stream does not hold.
-func (e *engine) answer(s *stream, id uint64, succeeded bool) {
+// acknowledge records the result of a firing. It ignores an id that the stream does not hold.
+func (e *engine) acknowledge(s *stream, id uint64, succeeded bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	f := s.unanswered[id]
@@ -330,7 +331,7 @@ func (e *engine) answer(s *stream, id uint64, succeeded bool) {
 		return
 	}
 	r, now := f.release(), e.clock.Now()
-	r.counters.answered(succeeded, now.Sub(f.sent))
+	r.counters.recordResult(succeeded, now.Sub(f.sent))
 	if !f.job.gone {
 		e.advance(f.job, succeeded, f.sent, now)
 	}

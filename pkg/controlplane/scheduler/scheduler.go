@@ -1,7 +1,7 @@
 // Package scheduler keeps jobs and reminders, and fires them at their times. It serves Dapr's scheduler protocol.
 //
-// All jobs are in memory, and a Store has the record. A change by a client takes effect, and is acknowledged, after
-// the store has it. The progress of a job is stored shortly after the answer to its firing, so a crash can repeat
+// All jobs are in memory, and a Store persists them. A change by a client takes effect, and is acknowledged, after
+// the store has it. The progress of a job is stored shortly after the result of its firing, so a crash can repeat
 // firings but loses none.
 package scheduler
 
@@ -48,7 +48,7 @@ type Options struct {
 	// GuardReminders keeps an app from reading, replacing and deleting a reminder that another app has registered,
 	// unless it has a stream for the actor type. It protects only as far as Authorize checks who an app is.
 	GuardReminders bool
-	// Address is the host and port that WatchHosts names. Without it, WatchHosts answers Unimplemented, and
+	// Address is the host and port that WatchHosts names. Without it, WatchHosts returns Unimplemented, and
 	// sidecars use the addresses that they were given.
 	Address string
 	// MaxMemory is the limit for all jobs together, in bytes. The default is 2 GiB.
@@ -59,18 +59,18 @@ type Options struct {
 	MaxNamespaceMemory int64
 	// Notes keep which app hosts an actor type, and when the data was restored, unless they are nil.
 	Notes Notes
-	// HasScaler says that autoscalers can ask for the demand of apps.
+	// HasScaler says that autoscalers can query the demand of apps.
 	HasScaler bool
 	// WakeAfterRestore, unless it is 0, makes each app active after the data was created or restored, until a sidecar
 	// has restored the timers of its workflows, or has been connected for this long without working on that. It needs
-	// Notes, and should be above a minute, which is how often sidecars look for a restore.
+	// Notes, and should be above a minute, which is how often sidecars check for a restore.
 	WakeAfterRestore time.Duration
 	// WakesOnCall says whether the calls that another namespace holds for an app are its demand. Without this
 	// function, they never are.
 	WakesOnCall func(ctx context.Context, namespace, appID string) (bool, error)
 }
 
-// A Scheduler is the server of Dapr's service Scheduler. Its calls wait while Run loads the jobs, and answer
+// A Scheduler is the server of Dapr's service Scheduler. Its calls wait while Run loads the jobs, and return
 // Unavailable while Run does not run.
 type Scheduler struct {
 	schedulerv1.UnimplementedSchedulerServer

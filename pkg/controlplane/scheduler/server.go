@@ -70,9 +70,9 @@ func (s *Scheduler) GetJob(ctx context.Context, req *schedulerv1.GetJobRequest) 
 	if err != nil {
 		return nil, err
 	}
-	answer := &schedulerv1.GetJobResponse{Job: r.Job}
-	schedulerext.SetStamp(answer, stamp)
-	return answer, nil
+	response := &schedulerv1.GetJobResponse{Job: r.Job}
+	schedulerext.SetStamp(response, stamp)
+	return response, nil
 }
 
 func (e *engine) record(key schedulerapi.Key) (r schedulerapi.Record, stamp uint64, err error) {
@@ -87,7 +87,7 @@ func (e *engine) record(key schedulerapi.Key) (r schedulerapi.Record, stamp uint
 	return r, schedulerext.NewStamp(job.encoded), err
 }
 
-// DeleteJob succeeds also if the job does not exist. A firing that a sidecar has already is not called back:
+// DeleteJob succeeds also if the job does not exist. A firing that a sidecar has already is not canceled:
 // see schedulerext.StampOf.
 func (s *Scheduler) DeleteJob(ctx context.Context, req *schedulerv1.DeleteJobRequest) (*schedulerv1.DeleteJobResponse, error) {
 	e, key, err := s.admit(ctx, req.GetName(), req.GetMetadata())
@@ -124,7 +124,7 @@ func (s *Scheduler) ListJobs(ctx context.Context, req *schedulerv1.ListJobsReque
 	if limit := schedulerext.Brief(req); limit > 0 && key.ActorType != "" {
 		return e.briefList(prefixOf(key), min(limit, schedulerapi.MaxPageJobs)), nil
 	}
-	answer, size := &schedulerv1.ListJobsResponse{}, 0
+	response, size := &schedulerv1.ListJobsResponse{}, 0
 	for job := range e.scan(prefixOf(key), "") {
 		if size += job.size(); size > schedulerapi.MaxListSize {
 			return nil, status.Errorf(codes.ResourceExhausted, `the list has more than %d bytes; use "dapr scheduler list"`, schedulerapi.MaxListSize)
@@ -134,9 +134,9 @@ func (s *Scheduler) ListJobs(ctx context.Context, req *schedulerv1.ListJobsReque
 			e.log.Error("A job is left out of a list", "error", err)
 			continue
 		}
-		answer.Jobs = append(answer.Jobs, &schedulerv1.NamedJob{Name: r.Key.Name, Metadata: metadataOf(r), Job: r.Job})
+		response.Jobs = append(response.Jobs, &schedulerv1.NamedJob{Name: r.Key.Name, Metadata: metadataOf(r), Job: r.Job})
 	}
-	return answer, nil
+	return response, nil
 }
 
 // DeleteByNamePrefix deletes those jobs of an app, or reminders of an actor, whose names have a prefix.
@@ -199,7 +199,7 @@ func prefixOf(key schedulerapi.Key) string {
 	return key.String()
 }
 
-// admit checks who calls, and waits until the jobs are loaded.
+// admit authorizes the caller, and waits until the jobs are loaded.
 func (s *Scheduler) admit(ctx context.Context, name string, metadata *schedulerv1.JobMetadata) (*engine, schedulerapi.Key, error) {
 	key := schedulerapi.KeyOf(name, metadata)
 	if err := s.authorize(ctx, key.Namespace, key.AppID); err != nil {

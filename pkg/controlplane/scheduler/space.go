@@ -152,7 +152,8 @@ func (e *engine) limitOf(job *entry, size int64) int64 {
 	return size // The sidecar deletes the previous timer or recovery reminder afterwards.
 }
 
-// full returns schedulerext.ReportAnswer.Full. Unlike the other methods, it takes the name as it is.
+// full returns the value of schedulerext.ReportAnswer.Full for a namespace. Unlike the other methods, it takes the
+// unescaped name.
 func (s *space) full(namespace string) string {
 	namespace = schedulerapi.Escape(namespace)
 	if s.used(namespace)+smallJob > s.quota(namespace) {

@@ -24,7 +24,7 @@ var (
 	ErrNotLeader = errors.New("this scheduler does not lead")
 )
 
-// A Store keeps the record of all jobs. Only Run calls it, one call at a time. Package storetest tests this contract.
+// A Store persists all jobs. Only Run calls it, one call at a time. Package storetest tests this contract.
 type Store interface {
 	// Load calls visit for every key, in any order, and returns the first error of visit. The bytes are valid only
 	// during that call. It sees every batch that succeeded before, also those of earlier leaders.

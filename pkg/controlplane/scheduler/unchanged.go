@@ -21,7 +21,7 @@ func (e *engine) repeatedBy(job *entry) string {
 	if !found {
 		return ""
 	}
-	// A relative due time of 0 asks for a firing at each registration. An absolute one has the same begin each time.
+	// A relative due time of 0 requests a firing at each registration. An absolute one has the same begin each time.
 	isRelative := job.definition().begin != old.definition().begin
 	if isRelative && !job.planned.time().After(e.clock.Now()) {
 		return ""

@@ -19,7 +19,7 @@ import (
 // maxActorTypes limits the actor types of a stream, and its concurrency limits.
 const maxActorTypes = 10_000
 
-// WatchHosts names Options.Address, and ends with Run.
+// WatchHosts sends Options.Address as the only host, and returns when Run ends.
 func (s *Scheduler) WatchHosts(_ *schedulerv1.WatchHostsRequest, call schedulerv1.Scheduler_WatchHostsServer) error {
 	if s.options.Address == "" {
 		return status.Error(codes.Unimplemented, "this scheduler has no address to announce; use the one that you have")
@@ -91,7 +91,7 @@ func (s *Scheduler) receive(e *engine, call schedulerv1.Scheduler_WatchJobsServe
 		if result.GetStatus() == schedulerapi.GivenBack {
 			e.takeBack(stream, result.GetId())
 		} else {
-			e.answer(stream, result.GetId(), result.GetStatus() == schedulerv1.WatchJobsRequestResultStatus_SUCCESS)
+			e.acknowledge(stream, result.GetId(), result.GetStatus() == schedulerv1.WatchJobsRequestResultStatus_SUCCESS)
 		}
 	}
 }
@@ -109,7 +109,7 @@ func (e *engine) send(s *stream, call schedulerv1.Scheduler_WatchJobsServer) err
 		}
 		r, err := job.record()
 		if err != nil {
-			e.log.Error("A job cannot fire", "error", err) // it stays unanswered, which keeps it from spinning
+			e.log.Error("A job cannot fire", "error", err) // it stays unacknowledged, which keeps it from spinning
 			continue
 		}
 		firing := &schedulerv1.WatchJobsResponse{Id: id, Name: r.Key.Name, Data: r.Job.GetData(), Metadata: metadataOf(r)}
@@ -124,7 +124,7 @@ func (e *engine) send(s *stream, call schedulerv1.Scheduler_WatchJobsServer) err
 	}
 }
 
-// routesOf returns the keys of the routes that a stream asks for, with its concurrency limits for each.
+// routesOf returns the keys of the routes that a stream requests, with its concurrency limits for each.
 func routesOf(initial *schedulerv1.WatchJobsRequestInitial) (map[string]map[string]int, error) {
 	if max(len(initial.GetActorTypes()), len(initial.GetConcurrencyLimits())) > maxActorTypes {
 		return nil, status.Errorf(codes.InvalidArgument, "a stream can have at most %d actor types, and as many concurrency limits", maxActorTypes)

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// progressDelay is how long progress waits for more, if no client waits for a write.
+	// progressDelay is how long progress updates are collected into a batch, if no client waits for a write.
 	progressDelay = 10 * time.Millisecond
-	// fullDelay is the pause before progress is offered to a full store again.
+	// fullDelay is the backoff delay before the scheduler retries writing progress to a full store.
 	fullDelay = time.Second
 	// maxWaitingWrites is the limit for the changes that wait for the store, in bytes.
 	maxWaitingWrites = 256 << 20
@@ -31,7 +31,7 @@ type write struct {
 	overwrite bool
 	// repeats is the definition of a stored job whose progress this write keeps, or empty.
 	repeats string
-	// unhurried lets the write wait as progress does, so that it can share the sync of another.
+	// unhurried delays the write like a progress update, so that it can share another write's sync.
 	unhurried bool
 	// imported frees the write from the quota of its namespace, because a backup must fit again.
 	imported bool
@@ -261,7 +261,7 @@ func (e *engine) takeProgress(b *batch) {
 }
 
 func (e *engine) takeWrites(b *batch) {
-	// The growth of each write counts against the later ones of the batch. It is counted for good when it is stored.
+	// The growth of each write counts against the later ones of the batch. It is counted permanently when it is stored.
 	defer func() {
 		for _, w := range b.writes {
 			if w.reserved > 0 {

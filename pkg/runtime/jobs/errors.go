@@ -68,7 +68,8 @@ func (b *Block) failure(op operation, name string, err error) error {
 	return b.newError(op.code, apierror.HTTPStatus(code), code, "failed to "+op.verb+" due to: "+reason)
 }
 
-// schedulingFailure is failure for a new job. Apps schedule their jobs at each start, so it is normal that one exists.
+// schedulingFailure converts the error for a new job. Apps schedule their jobs at each start, so it is normal that one
+// exists.
 func (b *Block) schedulingFailure(ctx context.Context, name string, err error) error {
 	if status.Code(err) == codes.AlreadyExists {
 		outcome.MarkExpected(ctx)

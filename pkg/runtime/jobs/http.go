@@ -40,7 +40,7 @@ func (b *Block) Routes() []httpapi.Route {
 	return all
 }
 
-// ownFields are what the message of the request lacks: our additions, and the data with all digits of its numbers.
+// ownFields are what the protobuf request lacks: our extensions, and the data with its numbers at full precision.
 type ownFields struct {
 	CollapseMissed bool            `json:"collapseMissed"`
 	Data           json.RawMessage `json:"data"`
@@ -125,7 +125,7 @@ func (b *Block) deleteByPrefix(w http.ResponseWriter, r *http.Request) error {
 	return httpapi.Empty(w)
 }
 
-// jobJSON is the JSON form of the message Job, with our additions.
+// jobJSON is the JSON form of the message Job, with our extensions.
 type jobJSON struct {
 	Name           string                      `json:"name"`
 	Schedule       *string                     `json:"schedule,omitempty"`

@@ -65,7 +65,7 @@ type Block struct {
 	// warnNoPort logs only at its first call.
 	warnNoPort  func()
 	warnWaiting rate.Sometimes
-	// receiving has the calls of ReceiveJobs, also earlier ones whose jobs still run.
+	// receiving tracks the calls of ReceiveJobs, including earlier ones whose jobs still run.
 	receiving sync.WaitGroup
 
 	scheduled scheduled

@@ -33,8 +33,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
-// absentPause is the least time without jobs after the app could not be reached.
-const absentPause = 500 * time.Millisecond
+// absentBackoff is the minimum time for which the sidecar takes no jobs after the app was unreachable.
+const absentBackoff = 500 * time.Millisecond
 
 // errNoHandler is in the error of a firing for which the app has no handler. A retry would not help.
 var errNoHandler = errors.New("the app has no handler for it")
@@ -49,7 +49,7 @@ const checkTimeout = 2 * time.Second
 // its retries, and the sidecar takes no more until the app listens again.
 //
 // While the app is unhealthy, Receive returns without waiting for running jobs, and its next call waits for them.
-// A job has no time limit, and would keep all blocks from receiving after the app has recovered.
+// A job has no timeout, and would keep all blocks from receiving after the app has recovered.
 func (b *Block) Receive(ctx context.Context) {
 	if b.o.Scheduler == nil {
 		return
@@ -72,7 +72,7 @@ func (b *Block) Receive(ctx context.Context) {
 		})
 		<-present.Done()
 		absent()
-		if !backoff.Sleep(ctx, absentPause) {
+		if !backoff.Sleep(ctx, absentBackoff) {
 			return
 		}
 		if b.o.App.WaitListening(ctx) != nil {
@@ -117,7 +117,7 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 	return err
 }
 
-// deliver calls send for the session of "dapr run --join" that takes all, or else for the sidecar's own app.
+// deliver calls send for the session of "dapr run --join" that receives all traffic, or else for the sidecar's own app.
 func (b *Block) deliver(ctx context.Context, name string, send func(context.Context) error) error {
 	if session := b.o.Sessions.Pick(); session != nil { // a job has no baggage
 		err := send(sessiondelivery.With(ctx, session))
@@ -132,7 +132,7 @@ func (b *Block) deliver(ctx context.Context, name string, send func(context.Cont
 	return send(ctx)
 }
 
-// confirm returns errWithdrawn or nil. In doubt, the firing is delivered.
+// confirm returns errWithdrawn if the job was deleted or replaced. If that is unknown, it returns nil.
 func (b *Block) confirm(ctx context.Context, firing *schedulerv1.WatchJobsResponse) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()

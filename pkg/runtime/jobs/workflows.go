@@ -26,10 +26,10 @@ import (
 )
 
 const (
-	// unavailablePause is how long a firing that has not reached the workflows is kept before it goes back. Giving it back
-	// ends a stream to the scheduler, so without a pause it would hold up the other firings.
-	unavailablePause = 2 * time.Second
-	// maxIDPrefix limits what the id of an instance has of the job's name, in bytes.
+	// unavailableBackoff is how long a firing that has not reached the workflows is kept before it goes back. Giving it
+	// back ends a stream to the scheduler, so without a delay it would hold up the other firings.
+	unavailableBackoff = 2 * time.Second
+	// maxIDPrefix limits the part of an instance's id that comes from the job's name, in bytes.
 	maxIDPrefix = 64
 )
 
@@ -93,7 +93,7 @@ func (b *Block) startWorkflow(ctx context.Context, firing *schedulerv1.WatchJobs
 	if errors.Is(err, eventtarget.ErrUnavailable) {
 		b.warnWaiting.Do(func() { b.log.Warn(fmt.Sprintf("a firing of the job %q waits, because %v", name, err)) })
 		b.record(name, err)
-		backoff.Sleep(ctx, unavailablePause)
+		backoff.Sleep(ctx, unavailableBackoff)
 		return schedulerclient.ErrNotDelivered
 	}
 	b.metrics.record(began, err == nil)
@@ -110,7 +110,8 @@ func (b *Block) startWorkflow(ctx context.Context, firing *schedulerv1.WatchJobs
 	return err
 }
 
-// startOf returns the start that a firing asks for. Its id is the job's name with the planned time of the firing.
+// startOf returns the request to start the workflow of a firing. Its id is the job's name with the planned time of the
+// firing.
 func startOf(firing *schedulerv1.WatchJobsResponse) (eventtarget.Start, error) {
 	w, err := schedulerext.WorkflowOf(firing)
 	if w == nil || err != nil {

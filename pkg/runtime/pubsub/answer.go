@@ -16,28 +16,28 @@ const (
 	answerWait = time.Second
 )
 
-// answerError is a failure with the start of the app's response. That is not part of the message, so it stays out of
-// logs and spans. The error of a gRPC app needs none: it has the message of the status.
-type answerError struct {
+// responseError is a failure with the start of the app's response body. The error's text omits the body, so it stays
+// out of logs and spans. The error of a gRPC app needs none: it has the message of the status.
+type responseError struct {
 	error
-	answer []byte
+	body []byte
 }
 
 // Unwrap returns the failure.
-func (e *answerError) Unwrap() error { return e.error }
+func (e *responseError) Unwrap() error { return e.error }
 
-// withAnswer adds the start of a response's body to err, which may be nil.
-func withAnswer(err error, body []byte) error {
+// withResponse adds the start of a response's body to err, which may be nil.
+func withResponse(err error, body []byte) error {
 	if err == nil {
 		return nil
 	}
-	return &answerError{err, bytes.Clone(body[:min(len(body), maxKeptAnswer)])}
+	return &responseError{err, bytes.Clone(body[:min(len(body), maxKeptAnswer)])}
 }
 
-// answerOf returns what withAnswer has added, or nil.
-func answerOf(err error) []byte {
-	if e, ok := errors.AsType[*answerError](err); ok {
-		return e.answer
+// responseOf returns what withResponse has added, or nil.
+func responseOf(err error) []byte {
+	if e, ok := errors.AsType[*responseError](err); ok {
+		return e.body
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
-// sender passes an event to the app and waits for the answer. The error is nil if the app
+// sender passes an event to the app and waits for the response. The error is nil if the app
 // has processed the event. Otherwise it can wrap one of the errors below.
 type sender func(ctx context.Context, s *subscription, path string, e *cloudEvent) error
 
@@ -42,13 +42,13 @@ func droppedByApp(err error) bool {
 	return errors.Is(err, errDropped) || errors.Is(err, errRouteNotFound)
 }
 
-// appUnavailable reports whether the app or a target did not get the event, or a session has not answered it.
+// appUnavailable reports whether the app or a target did not get the event, or a session has not responded to it.
 func appUnavailable(err error) bool {
 	return errors.Is(err, errAppUnavailable) || errors.Is(err, eventtarget.ErrUnavailable) ||
 		errors.Is(err, resiliency.ErrRefused) || errors.Is(err, sessiondelivery.ErrNoAnswer)
 }
 
-// maxAnswer is how much of the app's answer the sidecar reads to find the statuses, in bytes.
+// maxAnswer is how much of the app's response the sidecar reads to find the statuses, in bytes.
 const maxAnswer = 16 << 20
 
 // cloudEventType is the content type of a CloudEvent.
@@ -79,17 +79,17 @@ func (b *Block) sendHTTP(ctx context.Context, s *subscription, path string, e *c
 	if err != nil {
 		return err
 	}
-	var answer struct{ Status string }
+	var response struct{ Status string }
 	if len(body) == 0 {
 		return nil
 	}
-	if err := json.Unmarshal(body, &answer); err != nil {
+	if err := json.Unmarshal(body, &response); err != nil {
 		return nil //nolint:nilerr // many apps answer with text such as OK
 	}
-	return withAnswer(statusToError(answer.Status), body)
+	return withResponse(statusToError(response.Status), body)
 }
 
-// post sends a request to an HTTP app. It returns the body of a successful answer, of at most
+// post sends a request to an HTTP app. It returns the body of a successful response, of at most
 // maxAnswer bytes.
 func (b *Block) post(ctx context.Context, path string, header http.Header, contentType string, data []byte) ([]byte, error) {
 	header["Content-Type"] = []string{contentType}
@@ -103,10 +103,10 @@ func (b *Block) post(ctx context.Context, path string, header http.Header, conte
 		return nil, fmt.Errorf("%w: POST %s responded with %d", sessiondelivery.ErrNoRoute, path, resp.Status)
 	case resp.Status == http.StatusNotFound:
 		body := readErrorBody(resp)
-		return nil, withAnswer(fmt.Errorf("%w: POST %s responded with 404", errRouteNotFound, path), body)
+		return nil, withResponse(fmt.Errorf("%w: POST %s responded with 404", errRouteNotFound, path), body)
 	case resp.Status < 200 || resp.Status > 299:
 		body := readErrorBody(resp)
-		return nil, withAnswer(fmt.Errorf("POST %s responded with %d", path, resp.Status), body)
+		return nil, withResponse(fmt.Errorf("POST %s responded with %d", path, resp.Status), body)
 	}
 	if resp.Body == nil {
 		return resp.Data, nil
@@ -122,20 +122,20 @@ func (b *Block) post(ctx context.Context, path string, header http.Header, conte
 }
 
 func (b *Block) sendGRPC(ctx context.Context, s *subscription, path string, e *cloudEvent) error {
-	answer, err := app.Callback(withHeader(ctx, e.header(s)), sessiondelivery.App(ctx, b.o.App), runtimev1.AppCallbackClient.OnTopicEvent, e.request(s, path))
+	response, err := app.Callback(withHeader(ctx, e.header(s)), sessiondelivery.App(ctx, b.o.App), runtimev1.AppCallbackClient.OnTopicEvent, e.request(s, path))
 	if status.Code(err) == codes.Unimplemented {
 		return fmt.Errorf("%w OnTopicEvent: %w", errUnimplemented, sessiondelivery.Explain(ctx, err))
 	}
-	if sessionLacksTopic(ctx, s, err, answer.GetStatus() == runtimev1.TopicEventResponse_DROP) {
+	if sessionLacksTopic(ctx, s, err, response.GetStatus() == runtimev1.TopicEventResponse_DROP) {
 		return sessiondelivery.ErrNoRoute
 	}
 	if err != nil {
 		return classifyCallError(ctx, err)
 	}
-	return statusToError(answer.GetStatus().String())
+	return statusToError(response.GetStatus().String())
 }
 
-// statusToError converts the status in the app's answer to the error of a sender.
+// statusToError converts the status in the app's response to the error of a sender.
 func statusToError(status string) error {
 	switch status {
 	case "", runtimev1.TopicEventResponse_SUCCESS.String():
@@ -148,7 +148,7 @@ func statusToError(status string) error {
 	return fmt.Errorf("the app responded with the status %.50q: use SUCCESS, RETRY or DROP", status)
 }
 
-// classifyCallError wraps the error of a call that the app has not answered, so that appUnavailable recognizes it.
+// classifyCallError wraps the error of a call that got no response from the app, so that appUnavailable recognizes it.
 // For a message that is too large, it adds what to change.
 func classifyCallError(ctx context.Context, err error) error {
 	if status.Code(err) == codes.ResourceExhausted {

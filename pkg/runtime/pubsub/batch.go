@@ -24,9 +24,9 @@ import (
 const (
 	defaultBatch = 100
 	defaultWait  = time.Second
-	// orderedWait is short, because the next event with the same key comes only after the answer.
+	// orderedWait is short, because the next event with the same key comes only after the app's response.
 	orderedWait = 5 * time.Millisecond
-	// maxBatch limits what a subscription can ask for.
+	// maxBatch limits the batch size that a subscription can request.
 	maxBatch = 10_000
 )
 
@@ -53,7 +53,8 @@ type batchKey struct {
 type driverBatch struct {
 	// missing has the messages whose first attempt has neither reached the batcher nor ended without it.
 	missing map[*contrib.NewMessage]bool
-	// lastDone is the channel done of its latest request, or nil. If routes or retries make several requests, they do not overlap.
+	// lastDone is the done channel of the batch's latest request, or nil. If routes or retries make several requests, they
+	// do not overlap.
 	lastDone <-chan struct{}
 }
 
@@ -104,7 +105,7 @@ func (b *Block) newBatcher(br *broker, s *subscription) *batcher {
 	return q
 }
 
-// send is a sender. The first event of a batch waits for others, then it calls the app for
+// send implements sender. The first event of a batch waits for others, then it calls the app for
 // all of them.
 func (q *batcher) send(ctx context.Context, s *subscription, path string, e *cloudEvent) error {
 	item := &entry{id: uuid.NewString(), event: e}
@@ -255,15 +256,15 @@ func (b *Block) callHTTP(ctx context.Context, s *subscription, path string, entr
 	if err != nil {
 		return err
 	}
-	answer, err := b.post(ctx, path, entries[0].event.batchHeader(s), "application/json", data)
+	response, err := b.post(ctx, path, entries[0].event.batchHeader(s), "application/json", data)
 	if err != nil {
 		return err
 	}
 	var result struct {
 		Statuses []struct{ EntryID, Status string }
 	}
-	if err := json.Unmarshal(answer, &result); err != nil {
-		return withAnswer(fmt.Errorf("POST %s did not answer with the statuses of the events: %w", path, err), answer)
+	if err := json.Unmarshal(response, &result); err != nil {
+		return withResponse(fmt.Errorf("POST %s did not answer with the statuses of the events: %w", path, err), response)
 	}
 	statuses := make(map[string]string, len(entries))
 	for _, s := range result.Statuses {
@@ -271,7 +272,7 @@ func (b *Block) callHTTP(ctx context.Context, s *subscription, path string, entr
 	}
 	setResults(entries, statuses)
 	for _, e := range entries {
-		e.result = withAnswer(e.result, answer)
+		e.result = withResponse(e.result, response)
 	}
 	return nil
 }
@@ -285,29 +286,29 @@ func (b *Block) callGRPC(ctx context.Context, s *subscription, path string, entr
 	for _, e := range entries {
 		request.Entries = append(request.Entries, e.message(s))
 	}
-	answer, err := b.onBulkTopicEvent.Call(withHeader(ctx, entries[0].event.batchHeader(s)), sessiondelivery.App(ctx, b.o.App), request)
+	response, err := b.onBulkTopicEvent.Call(withHeader(ctx, entries[0].event.batchHeader(s)), sessiondelivery.App(ctx, b.o.App), request)
 	if status.Code(err) == codes.Unimplemented {
 		return fmt.Errorf("%w OnBulkTopicEvent or OnBulkTopicEventAlpha1: %w", errUnimplemented, sessiondelivery.Explain(ctx, err))
 	}
-	if sessionLacksTopic(ctx, s, err, dropsAll(answer)) {
+	if sessionLacksTopic(ctx, s, err, dropsAll(response)) {
 		return sessiondelivery.ErrNoRoute
 	}
 	if err != nil {
 		return classifyCallError(ctx, err)
 	}
 	statuses := make(map[string]string, len(entries))
-	for _, s := range answer.GetStatuses() {
+	for _, s := range response.GetStatuses() {
 		statuses[s.GetEntryId()] = s.GetStatus().String()
 	}
 	setResults(entries, statuses)
 	return nil
 }
 
-func dropsAll(answer *runtimev1.TopicEventBulkResponse) bool {
+func dropsAll(response *runtimev1.TopicEventBulkResponse) bool {
 	kept := func(e *runtimev1.TopicEventBulkResponseEntry) bool {
 		return e.GetStatus() != runtimev1.TopicEventResponse_DROP
 	}
-	return len(answer.GetStatuses()) > 0 && !slices.ContainsFunc(answer.GetStatuses(), kept)
+	return len(response.GetStatuses()) > 0 && !slices.ContainsFunc(response.GetStatuses(), kept)
 }
 
 func (e *entry) message(s *subscription) *runtimev1.TopicEventBulkRequestEntry {

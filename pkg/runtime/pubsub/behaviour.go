@@ -31,8 +31,8 @@ type Behaviour struct {
 	// KeepsOrder says that the driver returns the events of an ordered subscription in their order.
 	KeepsOrder bool
 
-	// NoReadAhead says that the broker gives an event up after a number of deliveries, and that the driver fetches one
-	// only when it is asked for it. The block then asks when the app has room for the event.
+	// NoReadAhead says that the broker stops redelivering an event after a number of deliveries, and that the driver fetches one
+	// only on request. The block then requests an event when the app has room for the event.
 	NoReadAhead bool
 
 	// Parallel is how many events of a topic the app gets at the same time. 0 means as many as the driver
@@ -44,7 +44,7 @@ type Behaviour struct {
 	// SerialInternal says that the messages of other blocks, such as an outbox, are processed one after the other
 	// while they are quick, so that they stay in order.
 	SerialInternal bool
-	// TimeLimit is how long the app has for an event of a subscription without order. 0 means no limit.
+	// TimeLimit is the timeout for the app to process an event of an unordered subscription. 0 means no timeout.
 	TimeLimit time.Duration
 
 	// Window is the number of unacknowledged events after which the broker stops sending, or 0.
@@ -84,10 +84,10 @@ type Redelivery int
 const (
 	// Never means that the driver would lose the event, or deliver it again only after a restart.
 	Never Redelivery = iota
-	// Uncounted means that Delivery.Postpone works, but that the broker may choose the pause, and may give
+	// Uncounted means that Delivery.Postpone works, but that the broker may choose the delay, and may give
 	// up after a number of deliveries.
 	Uncounted
-	// Counted means that Delivery.Postpone keeps the pause, and that Delivery.Failures is set.
+	// Counted means that Delivery.Postpone honours the delay, and that Delivery.Failures is set.
 	Counted
 )
 
@@ -117,9 +117,9 @@ type Delivery struct {
 	*contrib.NewMessage
 	// Acknowledge tells the broker that the event is done.
 	Acknowledge func() error
-	// Postpone hands the event back to the broker, which delivers it again after the pause. After an
+	// Postpone hands the event back to the broker, which delivers it again after the delay. After an
 	// error, the block still has the event. It is nil if the driver's Redelivery is Never.
-	Postpone func(pause time.Duration) error
+	Postpone func(delay time.Duration) error
 	// Reject is not nil if the user wants the broker to give an event up after its declared retries. The block then calls
 	// it instead of Acknowledge. The broker moves the event to a dead-letter queue of its own, or drops it.
 	Reject func() error

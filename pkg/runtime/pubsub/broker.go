@@ -38,7 +38,7 @@ type broker struct {
 	internalTopics sync.Map
 	// hooks is nil outside "dapr test".
 	hooks testhooks.Hooks
-	// natsURL tells the broker of a test run from others. It may be empty.
+	// natsURL distinguishes the broker of a test run from others. It may be empty.
 	natsURL string
 	// virtualTime says that this is the broker of a test run, whose retries follow the clock of the test.
 	virtualTime bool
@@ -137,7 +137,7 @@ func (br *broker) declaredRetries() *resiliency.Policy {
 	return nil
 }
 
-// deliveryTarget returns the target for one attempt to send an event to the app. It has the declared time-out
+// deliveryTarget returns the target for one attempt to send an event to the app. It has the declared timeout
 // and circuit breaker, but no retries: decide is in charge of those.
 func (br *broker) deliveryTarget(s *subscription) *outbound.Target {
 	target := &outbound.Target{Final: concernsOnlyTheEvent}

@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
-// maxPublishBatch and maxPublishBytes limit a batch for a driver, so that a time limit that suits one event also suits it.
+// maxPublishBatch and maxPublishBytes limit a batch for a driver, so that a timeout that suits one event also suits it.
 const (
 	maxPublishBatch = 1000
 	maxPublishBytes = 1 << 20
@@ -35,7 +35,7 @@ type Failure struct {
 // BulkPublish sends several events to a topic, in order. The error means that none was sent. Delayed events go to the
 // scheduler, after the others. An invalid delay fails only its entry, unless all entries have one.
 //
-// A driver that is a contrib.BulkPublisher gets them in batches, one after the other, and the component's time limit is
+// A driver that is a contrib.BulkPublisher gets them in batches, one after the other, and the component's timeout is
 // for each batch. All metadata is in the entries. The driver sends them in their order, and names those that the broker
 // may not have. An error without such names fails the whole batch. A declared retry has only the failed entries.
 func (b *Block) BulkPublish(ctx context.Context, pubsub, topic string, entries []Entry) ([]Failure, error) {
@@ -85,7 +85,7 @@ func (b *Block) sendInBatches(ctx context.Context, br *broker, topic string, mes
 		failures := b.sendBatch(ctx, br, topic, messages[:n])
 		failed = append(failed, failures...)
 		messages = messages[n:]
-		// After a time-out, the remaining events fail with the same error, because each batch would take as long.
+		// After a timeout, the remaining events fail with the same error, because each batch would take as long.
 		timedOut := slices.IndexFunc(failures, func(f Failure) bool { return errors.Is(f.Err, outbound.ErrTimeout) })
 		if timedOut >= 0 {
 			for _, m := range messages {
@@ -148,7 +148,7 @@ type outgoingBatch struct {
 	broker   *broker
 	topic    string
 	messages []contrib.BulkMessageEntry
-	// published is atomic, because an attempt can go on after its time limit.
+	// published is atomic, because an attempt can go on after its timeout.
 	published []atomic.Bool
 }
 

@@ -32,12 +32,12 @@ type cloudEvent struct {
 	fields     map[string]any // nil until decoded is called
 	// number counts the events of a consumer in the order in which the driver has delivered them.
 	number uint64
-	// source is that of the Delivery.
+	// source is the driver's batch in which the event arrived, or nil.
 	source *driverBatch
-	// messageID is Delivery.ID. inventedID says that the event's own ID does not come from its publisher.
-	messageID  string
-	inventedID bool
-	withData   *cloudEvent // nil until forTargets is called
+	// messageID is Delivery.ID. generatedID says that the event's own ID does not come from its publisher.
+	messageID   string
+	generatedID bool
+	withData    *cloudEvent // nil until forTargets is called
 }
 
 // toCloudEvent returns the message as a CloudEvent. A message that is not a JSON object comes
@@ -48,7 +48,7 @@ func toCloudEvent(d *Delivery, pubsub, topic string, raw bool) (*cloudEvent, err
 	e := &cloudEvent{message: m, body: m.Data, topic: strings.ToValidUTF8(topic, "\uFFFD"), source: d.source, messageID: d.ID}
 	isObject := !raw && objectOf(m.Data) != nil
 	if !isObject || e.isBinaryMode() {
-		e.inventedID = raw || m.Metadata["ce_id"] == ""
+		e.generatedID = raw || m.Metadata["ce_id"] == ""
 		var err error
 		e.body, err = wrap(d, pubsub, topic, raw)
 		if err != nil {

@@ -27,11 +27,11 @@ const (
 	// slow, wait for a retry that the broker cannot make, or wait for an earlier one with their key.
 	maxHeld      = 1000
 	maxHeldBytes = 64 << 20
-	// blockedAfter is how long good events wait before the log says why.
+	// blockedAfter is how long a topic may be blocked before the sidecar logs the reason.
 	blockedAfter = 5 * time.Second
 )
 
-// consumer receives the events of one topic and passes them on.
+// consumer receives the events of one topic and delivers them.
 type consumer struct {
 	block  *Block
 	broker *broker
@@ -43,7 +43,7 @@ type consumer struct {
 	current atomic.Pointer[subscription]
 
 	slots *slots
-	// limits are those of the subscription, for all replicas. A change of them replaces the consumer.
+	// limits are the subscription's limits, which all replicas share. When they change, the consumer is replaced.
 	limits []limiter.Limit
 	// sessionSlots is nil unless sessions of "dapr run --join" can get the events.
 	sessionSlots *sessionSlots
@@ -66,13 +66,13 @@ type consumer struct {
 	// lastCount is the last count of dead letters, or nil.
 	lastCount atomic.Pointer[deadLetterCount]
 
-	// These keep a flood of failures out of the log.
+	// These fields rate-limit the log messages about failures.
 	warnLimit  *rate.Limiter
 	blockedLog rate.Sometimes
 	noIDLog    rate.Sometimes
 
 	progress progress
-	// reception is nil until the consumer runs.
+	// reception reports whether the consumer is subscribed. It is nil until the consumer runs.
 	reception atomic.Pointer[receiving.Status]
 }
 
@@ -89,8 +89,8 @@ func (b *Block) newConsumer(br *broker, s *subscription, send sender) *consumer 
 	return c
 }
 
-// run subscribes to the topic and tries again until that works. It calls tried with the result of each attempt. If
-// the connection to the broker fails, it begins again with the events that are not acknowledged.
+// run subscribes to the topic and retries until that succeeds. It calls tried with the result of each attempt. If
+// the connection to the broker fails, it resubscribes, starting with the unacknowledged events.
 // It returns when the context has ended and the running events are processed.
 func (c *consumer) run(ctx context.Context, tried func(error)) {
 	removeSubscriber := c.block.watchers.addSubscriber(topicName{c.broker.name, c.topic})
@@ -111,7 +111,8 @@ func (c *consumer) run(ctx context.Context, tried func(error)) {
 	}
 }
 
-// consume subscribes and processes events until that subscription ends. Then it waits until another one makes sense.
+// consume subscribes and processes events until that subscription ends. After a failure, it backs off or waits for the
+// app.
 func (c *consumer) consume(ctx context.Context, status *receiving.Status, tried func(error)) {
 	subscriptionCtx, cancel := status.Begin(ctx)
 	c.unsubscribe.Store(&cancel)
@@ -144,7 +145,7 @@ func (c *consumer) consume(ctx context.Context, status *receiving.Status, tried 
 		_ = c.block.o.App.WaitListening(ctx) // it fails only if ctx ends
 		return
 	}
-	if !errors.Is(cause, context.Canceled) { // the driver has asked for a restart
+	if !errors.Is(cause, context.Canceled) { // the driver has requested a restart
 		err = cause
 	}
 	err = c.broker.secrets.Err(err)
@@ -154,7 +155,7 @@ func (c *consumer) consume(ctx context.Context, status *receiving.Status, tried 
 }
 
 // dispatch sends events to the app until there are no more, or until an error. It returns when no event is
-// processed any more. Those that the app does not have by then are not acknowledged.
+// processed any more. Events that have not reached the app by then stay unacknowledged.
 func (c *consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc, events iter.Seq2[*Delivery, error]) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -267,7 +268,7 @@ func (c *consumer) window(d *Delivery) (size int, reason string) {
 	if c.broker.OrderedReason != "" && s.orderedBy != nil {
 		return 1, c.broker.OrderedReason
 	}
-	if d.source != nil && c.broker.Window > 0 { // one event holds the place of its whole batch
+	if d.source != nil && c.broker.Window > 0 { // one unacknowledged event keeps its whole batch in the window
 		return max(c.broker.Window/s.batchSize(), 1), c.broker.WindowReason
 	}
 	return c.broker.windowOf(c.current.Load()), c.broker.WindowReason
@@ -282,7 +283,7 @@ func (c *consumer) logBlocked(reason string) {
 	})
 }
 
-// openSubscription subscribes to a topic in the best way that the driver has.
+// openSubscription subscribes to a topic through the most capable interface that the driver implements.
 func (br *broker) openSubscription(ctx context.Context, s *subscription) (events iter.Seq2[*Delivery, error], end func(), err error) {
 	req := contrib.SubscribeRequest{Topic: br.prefix + s.Topic, Metadata: s.Metadata}
 	if s.BulkSubscribe.Enabled {

@@ -45,7 +45,8 @@ func (e *event) deadLetter(ctx context.Context, s *subscription, reason error) e
 	}
 	data := e.deadLetterData(s)
 	err := outbound.Do(retrying, &outbound.Target{Retry: policy}, 0, func(context.Context) error {
-		// The attempt outlasts retrying, because the app would otherwise get the event again after each rebalance.
+		// A running attempt is not canceled with the retries, because the app would otherwise get the event again after each
+		// rebalance.
 		return c.block.sendDeadLetter(ctx, c.broker, &contrib.PublishRequest{
 			Data: data, Topic: s.DeadLetterTopic, Metadata: e.withOrigin(reason), ContentType: e.message.ContentType,
 		})
@@ -62,7 +63,7 @@ func (e *event) deadLetter(ctx context.Context, s *subscription, reason error) e
 	return err
 }
 
-// sendDeadLetter is send for a dead letter. A declared policy does not repeat one that the broker will never accept.
+// sendDeadLetter publishes a dead letter. A declared policy does not retry one that the broker will never accept.
 func (b *Block) sendDeadLetter(ctx context.Context, br *broker, req *contrib.PublishRequest) error {
 	p := b.newPublication(br, req.Topic)
 	target := *p.target

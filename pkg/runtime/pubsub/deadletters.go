@@ -26,7 +26,7 @@ const (
 	slotTimeout = time.Minute
 )
 
-// deadLetters are those of a running subscription, for one request.
+// deadLetters gives one request access to the dead letters of a running subscription.
 type deadLetters struct {
 	*consumer
 	inspector Inspector
@@ -39,7 +39,7 @@ type deadLetterEvent struct {
 	*cloudEvent
 	stored *Stored
 	origin topicapi.Origin
-	// traceParent is that of the failure.
+	// traceParent identifies the span of the failure.
 	traceParent string
 }
 
@@ -216,7 +216,7 @@ func selects(req *topicapi.Replay, id, position string) bool {
 // replay sends dead letters to the app. Each is recorded only after the app has processed it, so that an
 // interruption can repeat one, but not lose it.
 func (d *deadLetters) replay(ctx context.Context, req *topicapi.Replay, after Position) (topicapi.Replayed, error) {
-	answer := topicapi.Replayed{Results: []topicapi.Result{}}
+	response := topicapi.Replayed{Results: []topicapi.Result{}}
 	lastKept := after // is the last event that remains a dead letter, so a span of replayed ones begins behind it
 	reached, more, err := d.scan(ctx, after, func(l *deadLetterEvent) bool {
 		at := l.stored.Position
@@ -230,27 +230,27 @@ func (d *deadLetters) replay(ctx context.Context, req *topicapi.Replay, after Po
 			failure = d.resend(ctx, l)
 		}
 		if appUnavailable(failure) {
-			answer.Stopped = failure.Error()
+			response.Stopped = failure.Error()
 			return false
 		}
 		if failure != nil {
 			lastKept = at
 			result.Error = failure.Error()
 		} else if err := d.markReplayed(ctx, lastKept, at); err != nil {
-			answer.Stopped = fmt.Sprintf("the event %s is done, but stays a dead letter: %v", result.ID, d.broker.secrets.Err(err))
+			response.Stopped = fmt.Sprintf("the event %s is done, but stays a dead letter: %v", result.ID, d.broker.secrets.Err(err))
 			return false
 		}
-		answer.Results = append(answer.Results, result)
-		return len(answer.Results) < maxReplayed && ctx.Err() == nil
+		response.Results = append(response.Results, result)
+		return len(response.Results) < maxReplayed && ctx.Err() == nil
 	})
 	if more {
-		answer.Next = reached.String()
+		response.Next = reached.String()
 	}
-	if err != nil && len(answer.Results) > 0 {
-		answer.Stopped = d.broker.secrets.Text(err.Error())
+	if err != nil && len(response.Results) > 0 {
+		response.Stopped = d.broker.secrets.Text(err.Error())
 		err = nil // the client needs the results so far
 	}
-	return answer, err
+	return response, err
 }
 
 // resend makes one attempt, through the routes and within the limits of the subscription.
@@ -264,7 +264,7 @@ func (d *deadLetters) resend(ctx context.Context, l *deadLetterEvent) error {
 		return fmt.Errorf("%w: it has not finished its other events, or the subscription's limits have had no room, within %s", errAppUnavailable, slotTimeout)
 	}
 	s := *d.s
-	s.BulkSubscribe.MaxAwaitDurationMs = 1 // the next dead letter comes only after the answer
+	s.BulkSubscribe.MaxAwaitDurationMs = 1 // the next dead letter comes only after the app's response
 	return e.attempt(ctx, &s)
 }
 

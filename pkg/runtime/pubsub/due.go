@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	// A failed event is retried here quickRetries times, with pauses that double from firstPause. Then the scheduler
-	// retries it.
+	// A failed event is retried here quickRetries times, with backoff delays that double from firstBackoff. Then the
+	// scheduler retries it.
 	quickRetries = 3
-	firstPause   = 250 * time.Millisecond
+	firstBackoff = 250 * time.Millisecond
 	// confirmTimeout limits how long a retry waits for the scheduler to confirm its event.
 	confirmTimeout = 2 * time.Second
 )
@@ -42,7 +42,7 @@ func (b *Block) Work(ctx context.Context) {
 	})
 }
 
-// fire publishes a delayed event. The end of working ends the pauses, but not an attempt.
+// fire publishes a delayed event. Canceling the context working ends the backoff delays, but not an attempt.
 func (b *Block) fire(ctx, working context.Context, firing *schedulerv1.WatchJobsResponse) error {
 	var name topicName
 	name.pubsub, name.topic = delayedevent.TopicOf(firing.GetMetadata().GetTarget().GetActor().GetId())
@@ -82,11 +82,11 @@ func (b *Block) fire(ctx, working context.Context, firing *schedulerv1.WatchJobs
 		if err == nil || failures == quickRetries || wasFailing && failures == 0 {
 			return err
 		}
-		pause := firstPause << failures
+		delay := firstBackoff << failures
 		if b.o.Hooks != nil {
-			pause = testhooks.Shorten(1, pause)
+			delay = testhooks.Shorten(1, delay)
 		}
-		if !backoff.Sleep(waiting, pause) {
+		if !backoff.Sleep(waiting, delay) {
 			return schedulerclient.ErrNotDelivered
 		}
 	}
@@ -100,7 +100,7 @@ func (b *Block) awaitDue(ctx context.Context, due time.Time) (waited bool, err e
 	switch {
 	case left <= 0:
 		return false, nil
-	case b.o.Hooks != nil: // a jump has reached the scheduler first
+	case b.o.Hooks != nil: // the scheduler's virtual clock was advanced first
 		waited = b.o.Hooks.SleepUntil(ctx, due)
 	case left > delayedevent.RetryInterval:
 		b.log.Warn("a delayed event waits, because "+errEarly.Error()+": synchronize the clocks", "by", left.Round(time.Second))
@@ -114,7 +114,7 @@ func (b *Block) awaitDue(ctx context.Context, due time.Time) (waited bool, err e
 	return true, nil
 }
 
-// withdrawn reports whether the event was canceled or replaced since its firing. In doubt, it is false.
+// withdrawn reports whether the event was canceled or replaced since its firing. If that is unknown, it returns false.
 func (b *Block) withdrawn(ctx context.Context, firing *schedulerv1.WatchJobsResponse) bool {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
@@ -142,7 +142,7 @@ func (b *Block) publishDue(ctx context.Context, e *delayedevent.Event) error {
 	return p.send(ctx, &contrib.PublishRequest{Data: e.Data, Topic: e.Topic, Metadata: maps.Clone(e.Metadata), ContentType: &e.ContentType})
 }
 
-// withoutRetries keeps the declared time-out and circuit breaker. Declared retries can go on without end, and the event
+// withoutRetries keeps the declared timeout and circuit breaker. Declared retries can go on without end, and the event
 // would meanwhile hold up others, miss its cancellation, and keep the sidecar from stopping.
 func withoutRetries(t outbound.Target) *outbound.Target {
 	if declared := t.Declared(); declared != nil {
@@ -153,7 +153,7 @@ func withoutRetries(t outbound.Target) *outbound.Target {
 	return &t
 }
 
-// noteDue takes the result of an attempt, and logs it if the topic's last one was different.
+// noteDue records the result of an attempt, and logs it if the topic's last one was different.
 func (b *Block) noteDue(name topicName, err error) {
 	switch changed := b.failing.set(name, err); {
 	case changed && err != nil:

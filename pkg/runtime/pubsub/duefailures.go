@@ -11,14 +11,14 @@ const (
 	// maxProbes is how many events of a failing topic wait for its broker at a time. The others go back to the scheduler
 	// at once, so they do not hold up the events of other topics.
 	maxProbes = 4
-	// maxSilentProbes is the same for all topics of a silent broker.
+	// maxSilentProbes is the same for all topics of an unresponsive broker.
 	maxSilentProbes = 16
 	// maxFailing is for how many topics the last error is kept.
 	maxFailing = 1000
 )
 
 // failingTopics has the topics whose last delayed event could not be published. A name without a topic stands for the
-// whole broker, which is silent from a time-out until the next success.
+// whole broker, which counts as unresponsive from a timeout until the next success.
 type failingTopics struct {
 	mu      sync.Mutex
 	errs    map[topicName]error
@@ -77,7 +77,7 @@ func (f *failingTopics) set(name topicName, err error) (changed bool) {
 	return !failed
 }
 
-// problem returns the last error of a topic or of its silent broker, or "".
+// problem returns the last error of a topic or of its unresponsive broker, or "".
 func (f *failingTopics) problem(name topicName) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -28,7 +28,7 @@ type event struct {
 	recipient recipient
 	// release frees the slot of the event. It is nil while the event has none.
 	release func(failed bool)
-	// permits are those of the subscription's limits for the next attempt. An event has them only with a slot.
+	// permits admit the next attempt under the subscription's limits. An event holds them only while it has a slot.
 	permits limiter.Permits
 	// unsubscribe hands all events of the subscription back to the broker.
 	unsubscribe context.CancelCauseFunc
@@ -42,8 +42,8 @@ type event struct {
 	leftToPod bool
 }
 
-// slowAnswer is when the log mentions that the app does not answer.
-const slowAnswer = 30 * time.Second
+// slowResponse is how long the app may take to respond before the sidecar logs a warning.
+const slowResponse = 30 * time.Second
 
 var errExpired = eventdrop.New(eventdrop.Expired, "the event has expired")
 
@@ -58,7 +58,7 @@ func (e *event) process(ctx context.Context) {
 		defer cancel()
 		stopWatching := context.AfterFunc(h.ctx, cancel)
 		defer stopWatching()
-		defer h.answerIfCanceled()
+		defer h.finishIfCanceled()
 		if h.ctx.Err() != nil { // AfterFunc cancels too late to keep this event from overtaking one that was taken back
 			return
 		}
@@ -118,10 +118,10 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) out
 		}
 		f := c.broker.newFailure(s, err, failures+1)
 		f.rejectable = e.delivery.Reject != nil
-		f.circles = e.topic == s.DeadLetterTopic
+		f.fromDeadLetterTopic = e.topic == s.DeadLetterTopic
 		next, declared := decide(f)
-		answered := next == drop && droppedByApp(err)
-		if ctx.Err() != nil && !answered {
+		responded := next == drop && droppedByApp(err)
+		if ctx.Err() != nil && !responded {
 			return outcome{} // the end of the subscription may have caused the failure
 		}
 		if next == drop || next == deadLetter || next == reject {
@@ -136,16 +136,16 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) out
 		failures++
 		e.outage = appOutage{}
 		c.tracker.setOutage(e, nil)
-		pause := e.retryDelay(f, declared, time.Since(start))
+		delay := e.retryDelay(f, declared, time.Since(start))
 		e.releaseSlot(true)
 		if next == postpone {
-			err = e.delivery.Postpone(pause)
+			err = e.delivery.Postpone(delay)
 			if err == nil {
 				return outcome{}
 			}
 			e.warn("the broker cannot take a failed event back, so the sidecar keeps it", "error", c.broker.secrets.Err(err))
 		}
-		c.hooks.sleep(eventCtx, e, failures, pause, err)
+		c.hooks.sleep(eventCtx, e, failures, delay, err)
 	}
 }
 
@@ -165,10 +165,10 @@ func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
 	if err := e.beginPermits(ctx); err != nil {
 		return err
 	}
-	// An app that never answers must not block the next subscription.
+	// An app that never responds must not block the next subscription.
 	stopWatching := context.AfterFunc(ctx, func() { c.block.o.AfterGrace(r.grace(c.block.o.Grace), cancel) })
 	defer stopWatching()
-	slowWarning := time.AfterFunc(slowAnswer, func() { e.warn(fmt.Sprintf("the app has not responded to an event for %s", slowAnswer)) })
+	slowWarning := time.AfterFunc(slowResponse, func() { e.warn(fmt.Sprintf("the app has not responded to an event for %s", slowResponse)) })
 	defer slowWarning.Stop()
 
 	sent := *e.cloudEvent // each attempt has its own trace context
@@ -220,14 +220,15 @@ func (e *event) retryDelay(f failure, declared bool, took time.Duration) time.Du
 		policy = f.declared
 	}
 	slots := e.recipient.slots(e.consumer)
-	pause := slots.retries.book(e.retryID(slots.retries, f.count), policy.Wait(f.count), slots.share(took))
+	delay := slots.retries.reserve(e.retryID(slots.retries, f.count), policy.Wait(f.count), slots.share(took))
 	if policy.OnRetry != nil {
-		policy.OnRetry(f.err, pause)
+		policy.OnRetry(f.err, delay)
 	}
-	return pause
+	return delay
 }
 
-// retryID returns the name of the attempt after so many failures. Pauses on virtual time say nothing about its cost.
+// retryID identifies the attempt that follows the given number of failures. Retries on virtual time get the zero ID,
+// because their delays say nothing about their cost.
 func (e *event) retryID(r *retrySchedule, failures int) retryID {
 	if failures == 0 || e.consumer.broker.virtualTime {
 		return retryID{}
@@ -269,7 +270,7 @@ func (e *event) releaseSlot(failed bool) {
 	}
 }
 
-// logRetry says in the log why an event is sent again.
+// logRetry logs why an event is redelivered.
 func (e *event) logRetry(f failure) {
 	err := f.err
 	switch {

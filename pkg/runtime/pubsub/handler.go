@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
-// handlerCall is a call of the handler of a subscription.
+// handlerCall is one call that a push-based driver makes to the subscription's handler. It blocks until it has a result.
 type handlerCall struct {
 	ctx    context.Context //nolint:containedctx // the driver ends it when it wants the event back
 	result chan error
@@ -27,29 +27,29 @@ func (h *handlerCall) delivery(m *contrib.NewMessage, acknowledged *component.Ev
 		handler:    h,
 		Acknowledge: func() error {
 			return acknowledged.Process(func() error {
-				h.answer(nil)
+				h.finish(nil)
 				return nil
 			})
 		},
 		Postpone: func(time.Duration) error {
-			h.answer(ErrPostponed)
+			h.finish(ErrPostponed)
 			return nil
 		},
 	}
 }
 
-// answer lets the handler return. Only the first answer counts.
-func (h *handlerCall) answer(err error) {
+// finish lets the handler return err. Only the first result counts.
+func (h *handlerCall) finish(err error) {
 	select {
 	case h.result <- err:
 	default:
 	}
 }
 
-// answerIfCanceled lets the handler return if the driver has taken the event back.
-func (h *handlerCall) answerIfCanceled() {
+// finishIfCanceled lets the handler return if the driver has taken the event back.
+func (h *handlerCall) finishIfCanceled() {
 	if err := h.ctx.Err(); err != nil {
-		h.answer(err)
+		h.finish(err)
 	}
 }
 
@@ -57,7 +57,7 @@ func (h *handlerCall) answerIfCanceled() {
 var ErrPostponed = errors.New("the event has failed")
 
 // Pull implements Receiver.Receive with a function such as contrib.PubSub.Subscribe. Each call of the
-// handler lasts until its event is settled. The context of subscribe ends only with end, because many
+// handler lasts until its event is settled. The context of subscribe is canceled only when end is called, because many
 // drivers cannot acknowledge an event after that.
 func Pull(ctx context.Context, subscribe func(context.Context, contrib.Handler) error) (events iter.Seq2[*Delivery, error], end func(), err error) {
 	return pull(ctx, func(p *puller) error { return subscribe(p.subscribed, p.handle) })
@@ -120,7 +120,8 @@ func (p *puller) handleBatch(driver context.Context, bulk *contrib.BulkMessage) 
 	return results, err
 }
 
-// offer waits until the block takes the message. If the driver or the subscription ends first, the call has that answer.
+// offer waits until the block takes the message. If the driver or the subscription ends first, that error is the call's
+// result.
 func (p *puller) offer(driver context.Context, m *contrib.NewMessage, source *driverBatch) *handlerCall {
 	call := &handlerCall{ctx: driver, result: make(chan error, 1)}
 	d := call.delivery(m, &p.acknowledged)
@@ -128,20 +129,20 @@ func (p *puller) offer(driver context.Context, m *contrib.NewMessage, source *dr
 	select {
 	case p.deliveries <- d:
 	case <-driver.Done():
-		call.answer(driver.Err())
+		call.finish(driver.Err())
 	case <-p.subscribed.Done():
-		call.answer(p.subscribed.Err())
+		call.finish(p.subscribed.Err())
 	}
 	return call
 }
 
-// await returns the answer to a call.
+// await waits for the result of a call.
 func (p *puller) await(call *handlerCall) error {
 	select {
 	case err := <-call.result:
 		return err
 	case <-p.subscribed.Done():
-		call.answer(p.subscribed.Err()) // an earlier answer wins
+		call.finish(p.subscribed.Err()) // an earlier result wins
 		return <-call.result
 	}
 }

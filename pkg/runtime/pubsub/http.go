@@ -106,14 +106,14 @@ func (b *Block) publishBulk(w http.ResponseWriter, r *http.Request) error {
 		EntryID string `json:"entryId"`
 		Error   string `json:"error"`
 	}
-	answer := struct {
+	response := struct {
 		FailedEntries []failure `json:"failedEntries"`
 		ErrorCode     string    `json:"errorCode"`
 	}{ErrorCode: codePublish}
 	for _, f := range failed {
-		answer.FailedEntries = append(answer.FailedEntries, failure{f.ID, f.Err.Error()})
+		response.FailedEntries = append(response.FailedEntries, failure{f.ID, f.Err.Error()})
 	}
-	return httpapi.WriteJSON(w, http.StatusInternalServerError, answer)
+	return httpapi.WriteJSON(w, http.StatusInternalServerError, response)
 }
 
 // data returns the event's data. In JSON, text is a string and binary data is base64.

@@ -74,7 +74,7 @@ func sessionLacksTopic(ctx context.Context, s *subscription, err error, dropped 
 }
 
 // baggageInPayload returns the baggage of a CloudEvent that a raw subscription gets as its data. It returns "" for
-// data that cannot have the mark of a session.
+// data that cannot contain a session's baggage key.
 func baggageInPayload(data []byte) string {
 	if !bytes.Contains(data, []byte(joinapi.BaggageKey)) || objectOf(data) == nil {
 		return ""
@@ -90,7 +90,7 @@ func (a sessionApp) slots(c *consumer) *slots { return c.sessionSlots.of(a.sessi
 // logSaturated logs nothing, because the other events of the topic still reach the pod's app.
 func (sessionApp) logSaturated(*consumer) {}
 
-// prepareCall drops the policies, because a breakpoint must not run into a time-out or open the pod's circuit breaker.
+// prepareCall drops the policies, because a breakpoint must not run into a timeout or open the pod's circuit breaker.
 func (a sessionApp) prepareCall(ctx context.Context, _ *outbound.Target) (context.Context, *outbound.Target) {
 	return sessiondelivery.With(ctx, a.session), new(outbound.Target)
 }
@@ -102,7 +102,7 @@ func (a sessionApp) waitInOutage(ctx context.Context, _ *event, _ error) {
 // holderApp is the recipient of a sidecar whose own app is a session.
 type holderApp struct{ ownApp }
 
-// prepareCall marks the call, so that it counts as a failure only if the developer's app has answered it.
+// prepareCall marks the call, so that it counts as a failure only if the developer's app has responded to it.
 func (holderApp) prepareCall(ctx context.Context, target *outbound.Target) (context.Context, *outbound.Target) {
 	return sessiondelivery.With(ctx, nil), target
 }

@@ -43,9 +43,9 @@ type Scheduler interface {
 type later struct {
 	delayedevent.Event
 	cancel bool
-	// optional is that of schedulerext.SetOptional.
+	// optional makes the scheduler reject the event once half of the namespace's quota is used.
 	optional bool
-	// entryID is that of a bulk request.
+	// entryID is the ID of the entry in a bulk request.
 	entryID string
 }
 
@@ -148,7 +148,7 @@ func (b *Block) PublishEventually(ctx context.Context, pubsub, topic, key string
 	}})
 }
 
-// storeAll stores the entries of a bulk request, whose keys differ. When the scheduler does not answer, the remaining
+// storeAll stores the entries of a bulk request, whose keys differ. When the scheduler does not respond, the remaining
 // entries fail with the same error, because each would take as long.
 func (b *Block) storeAll(ctx context.Context, br *broker, all []*later) (failed []Failure) {
 	unanswered, giveUp := context.WithCancelCause(ctx)

@@ -22,20 +22,20 @@ import (
 // listTimeout is how long the app has to list its subscriptions.
 const listTimeout = 10 * time.Second
 
-// list asks the app for its subscriptions, and tries again until it answers. It calls tried
+// list queries the app for its subscriptions, and retries until it responds. It calls tried
 // after the first attempt, so that declared subscriptions do not wait longer.
 func (b *Block) list(ctx context.Context, tried func()) {
 	defer tried()
 	if b.o.OnlyDeclared || b.o.App == nil {
 		return
 	}
-	ask := b.listHTTP
+	query := b.listHTTP
 	if !b.o.App.Protocol().IsHTTP() {
-		ask = b.listGRPC
+		query = b.listGRPC
 	}
 	target := &outbound.Target{Timeout: listTimeout, Retry: resiliency.Persistent}
 	_ = outbound.Do(ctx, target, 0, func(ctx context.Context) error { // it fails only if ctx ends
-		specs, err := ask(ctx)
+		specs, err := query(ctx)
 		if err == nil {
 			valid := b.validSubscriptions(specs)
 			b.subscriptions.setProgrammatic(valid)

@@ -111,7 +111,7 @@ func (m *metrics) receive(component, topic, status string, start time.Time) {
 	s.add(start)
 }
 
-// deadLetter counts an event of the topic that the app has failed for good.
+// deadLetter counts an event of the topic that has failed permanently.
 func (m *metrics) deadLetter(component, topic string) {
 	m.deadLetters.WithLabelValues(component, m.namespace, m.deadLetterTopics.Limit(strings.ToValidUTF8(topic, "\uFFFD"))).Inc()
 }

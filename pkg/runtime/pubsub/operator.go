@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
-// inspectTimeout is how long the broker has for a request that only reads.
+// inspectTimeout is the timeout for a read-only request to the broker.
 const inspectTimeout = 50 * time.Second
 
 const cannotInspect = "this broker cannot show, replay or purge its events; the local broker, NATS JetStream and Redis can"
@@ -39,11 +39,11 @@ func (b *Block) operatorRoutes() []httpapi.Route {
 					timeout := time.AfterFunc(inspectTimeout, cancel)
 					defer timeout.Stop()
 				}
-				answer, err := h(r.WithContext(ctx))
+				response, err := h(r.WithContext(ctx))
 				if err != nil {
 					return err
 				}
-				return httpapi.WriteJSON(w, http.StatusOK, answer)
+				return httpapi.WriteJSON(w, http.StatusOK, response)
 			},
 		}
 	}
@@ -77,12 +77,12 @@ func (b *Block) inspecting(h func(*http.Request, *broker, Inspector) (any, error
 		if !ok {
 			return nil, errOperator(http.StatusNotImplemented, "pubsub %s: %s", name, cannotInspect)
 		}
-		answer, err := h(r, open.Component, in)
+		response, err := h(r, open.Component, in)
 		_, isAPIError := errors.AsType[*apierror.Error](err)
 		if err != nil && !isAPIError {
 			err = errOperator(http.StatusInternalServerError, "pubsub %s: %w", name, open.Component.secrets.Err(err))
 		}
-		return answer, err
+		return response, err
 	}
 }
 

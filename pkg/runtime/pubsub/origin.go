@@ -29,9 +29,9 @@ type origin struct {
 	Reason     string `json:"reason"`
 	// Answer is the start of an HTTP app's response. As base64, any bytes fit into a header.
 	Answer []byte `json:"answer,omitempty"`
-	// TraceParent is that of the last attempt, also if the publisher had no trace.
+	// TraceParent identifies the span of the last attempt, even if the publisher had no trace.
 	TraceParent string `json:"traceparent,omitempty"`
-	// Delivery is Delivery.ID, from which a raw payload gets its id.
+	// Delivery is the broker's ID of the message, from which a raw payload gets its id.
 	Delivery string `json:"delivery,omitempty"`
 }
 
@@ -71,7 +71,7 @@ func (e *event) withOrigin(reason error) map[string]string {
 	}
 	text, _ := json.Marshal(origin{ // it has only strings, bytes and a number
 		Version: originVersion, AppID: c.block.o.AppID, Consumer: c.broker.consumerID, Subscribed: c.topic, Topic: e.topic,
-		Reason: fmt.Sprintf("%.*s", maxReason, reason), Answer: answerOf(reason), TraceParent: e.lastTraceParent, Delivery: e.delivery.ID,
+		Reason: fmt.Sprintf("%.*s", maxReason, reason), Answer: responseOf(reason), TraceParent: e.lastTraceParent, Delivery: e.delivery.ID,
 	})
 	metadata := make(map[string]string)
 	maps.Copy(metadata, e.message.Metadata)

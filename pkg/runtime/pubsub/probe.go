@@ -48,14 +48,15 @@ type trackedEvent struct {
 	key      string
 	ordered  bool
 	failures int
-	err      error       // is that of the last attempt
-	outage   error       // is set while the event waits for its target
-	pause    *retryPause // is nil unless the event waits for a retry
-	admitted bool        // is set while the event does not need the subscription's limits to go on
+	err      error         // is the error of the last attempt
+	outage   error         // is set while the event waits for its target
+	pause    *retryBackoff // is nil unless the event waits for a retry
+	admitted bool          // is set while the event does not need the subscription's limits to go on
 }
 
-// retryPause is the pause of a failed event, during which a test run counts as idle. Its fields are set only on virtual time.
-type retryPause struct {
+// retryBackoff is the backoff delay of a failed event, during which a test run counts as idle. Its fields are set only
+// on virtual time.
+type retryBackoff struct {
 	until time.Time
 	end   context.CancelFunc
 }
@@ -114,15 +115,15 @@ func (t *tracker) add(e *event) {
 	})
 }
 
-// sleepReal waits before the next attempt of an event, in real time. Nothing that a test does ends the pause.
-func (t *tracker) sleepReal(ctx context.Context, e *event, failures int, pause time.Duration, err error) {
+// sleepReal waits before the next attempt of an event, in real time. Nothing that a test does ends the delay.
+func (t *tracker) sleepReal(ctx context.Context, e *event, failures int, delay time.Duration, err error) {
 	t.change(func() {
 		held := t.events[e]
 		held.failures = failures
 		held.err = err
-		held.pause = new(retryPause)
+		held.pause = new(retryBackoff)
 	})
-	backoff.Sleep(ctx, pause)
+	backoff.Sleep(ctx, delay)
 	t.change(func() { t.events[e].pause = nil })
 }
 
@@ -140,7 +141,7 @@ func (t *tracker) sleepVirtual(ctx context.Context, e *event, failures int, usua
 	}
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	p := &retryPause{until: hooks.Now().Add(usual), end: end}
+	p := &retryBackoff{until: hooks.Now().Add(usual), end: end}
 	t.change(func() { t.events[e].pause = p })
 	hooks.SleepUntil(ctx, p.until)
 	t.change(func() { t.events[e].pause = nil })
@@ -189,7 +190,7 @@ func (t *tracker) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Sta
 	case unsettled > len(t.events):
 		s.Add(testhooks.Running, "events of "+topic+" wait at the broker")
 	}
-	pausedKeys, active := t.endPauses(p.Retry)
+	pausedKeys, active := t.endBackoffs(p.Retry)
 	kind := testhooks.Running
 	noneFollows := unsettled <= len(t.events) || t.awaitingRate > 0
 	if noneFollows && c.batcher != nil {
@@ -220,15 +221,15 @@ func (e *trackedEvent) failure() string {
 	return fmt.Sprintf(" has failed %d times: %v", e.failures, e.err)
 }
 
-// endPause ends a pause on virtual time. The caller holds the lock of the tracker.
-func (e *trackedEvent) endPause() {
+// endBackoff ends a backoff delay on virtual time. The caller holds the lock of the tracker.
+func (e *trackedEvent) endBackoff() {
 	e.pause.end()
 	e.pause = nil
 }
 
-// endPauses ends the virtual pauses that are over, or all. It returns the keys of the ordered events that still pause,
-// and counts the events that neither pause nor wait for such an event. The caller holds the lock.
-func (t *tracker) endPauses(all bool) (pausedKeys map[string]bool, active int) {
+// endBackoffs ends the virtual backoff delays that are over, or all. It returns the keys of the ordered events that
+// still back off, and counts the events that neither back off nor wait for such an event. The caller holds the lock.
+func (t *tracker) endBackoffs(all bool) (pausedKeys map[string]bool, active int) {
 	now := t.consumer.block.o.Hooks.Now()
 	pausedKeys = make(map[string]bool)
 	for _, held := range t.events {
@@ -237,7 +238,7 @@ func (t *tracker) endPauses(all bool) (pausedKeys map[string]bool, active int) {
 		}
 		due := all || !held.pause.until.After(now)
 		if due && t.consumer.broker.virtualTime {
-			held.endPause()
+			held.endBackoff()
 		} else if held.ordered {
 			pausedKeys[held.key] = true
 		}

@@ -19,7 +19,7 @@ import (
 // Event is what an app publishes.
 type Event struct {
 	Data []byte
-	// ContentType is that of Data. A CloudEvent has its own type. Empty means text.
+	// ContentType is the media type of Data. A CloudEvent has its own type. Empty means text.
 	ContentType string
 	// Metadata has options, such as rawPayload and ttlInSeconds. It is also passed to the
 	// driver.
@@ -137,7 +137,7 @@ func (p *publication) address(req *contrib.PublishRequest) {
 	req.Topic = p.broker.prefix + p.topic
 }
 
-// call applies the time limit and the policies of the component to attempt, which calls the driver.
+// call applies the timeout and the policies of the component to attempt, which calls the driver.
 func (p *publication) call(ctx context.Context, attempt func(context.Context) error) error {
 	tracing.Describe(ctx, "", attribute.String("messaging.destination.name", p.topic))
 	if p.broker.hooks != nil {

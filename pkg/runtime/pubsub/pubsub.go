@@ -52,7 +52,7 @@ type Options struct {
 	Sessions *sessions.Registry
 	// MaxBodySize limits the app's list of subscriptions, in bytes.
 	MaxBodySize int
-	// OnlyDeclared says not to ask the app for its subscriptions.
+	// OnlyDeclared says not to query the app for its subscriptions.
 	OnlyDeclared bool
 	// SetReady is called with the reason why the app does not receive events yet, and
 	// with "" when it does.

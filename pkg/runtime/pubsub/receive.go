@@ -30,7 +30,7 @@ func (b *Block) Receive(ctx context.Context) {
 	startup := b.newStartup(subscribed)
 	b.brokers.Follow(ctx, func(ctx context.Context, name string, br *broker) {
 		defer startup.done(name)
-		list() // only apps with a broker are asked
+		list() // only apps with a broker are queried
 		select {
 		case <-listed:
 			b.reconcile(ctx, br, func() { startup.done(name) })

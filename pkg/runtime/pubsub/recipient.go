@@ -14,10 +14,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
-// recipient is the process that gets an event: the sidecar's own app, or one of those in join.go. The goroutine of an
-// event calls its methods, and only waitInOutage blocks. Two values are equal if they stand for the same process.
+// recipient is the process that gets an event: the sidecar's own app, or a session of "dapr run --join". The goroutine
+// of an event calls its methods, and only waitInOutage blocks. Two values are equal if they stand for the same process.
 type recipient interface {
-	// slots returns the limit of the consumer's events that the process has at the same time.
+	// slots returns the concurrency limit for the consumer's events in this process.
 	slots(c *consumer) *slots
 	// logSaturated is called from time to time while all those slots are taken and none is released.
 	logSaturated(c *consumer)

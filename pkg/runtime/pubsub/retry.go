@@ -9,21 +9,21 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
-// failure is an attempt that the app has not answered with success, and all that decides what follows.
+// failure describes a failed delivery attempt. It holds everything that decide needs to choose the next action.
 type failure struct {
 	err error
-	// count is how often the event has failed, with this attempt.
+	// count is how often the event has failed, including this attempt.
 	count int
 	// declared is the user's retry policy, or nil.
 	declared *resiliency.Policy
-	// deadLetters and ordered describe the subscription.
+	// deadLetters says that the subscription has a dead-letter topic, and ordered that it keeps events in order.
 	deadLetters, ordered bool
 	// redelivery and volatile are from the driver's Behaviour.
 	redelivery Redelivery
 	volatile   bool
-	// circles says that the event has come from the dead-letter topic.
-	circles bool
-	// rejectable says that the event has Delivery.Reject.
+	// fromDeadLetterTopic says that the event has come from the dead-letter topic.
+	fromDeadLetterTopic bool
+	// rejectable says that the driver has set Delivery.Reject, so that the broker can dead-letter or drop the event.
 	rejectable bool
 }
 
@@ -42,30 +42,30 @@ type action int
 const (
 	// accept acknowledges an event that was handled.
 	accept action = iota + 1
-	// discard acknowledges it, because the user has reset a test.
+	// discard acknowledges the event without delivering it, because the user has reset a test.
 	discard
-	// drop reports it as lost, and then acknowledges it.
+	// drop reports the event as lost, and then acknowledges it.
 	drop
-	// deadLetter publishes it to the dead-letter topic, and then acknowledges it.
+	// deadLetter publishes the event to the dead-letter topic, and then acknowledges it.
 	deadLetter
-	// reject lets the broker give it up.
+	// reject lets the broker move the event to its own dead-letter queue, or drop it.
 	reject
-	// waitForApp keeps it in the sidecar until the app is back. No other event could be delivered either.
+	// waitForApp keeps the event in the sidecar until the app is back. No other event could be delivered either.
 	waitForApp
-	// keep keeps it in the sidecar, which sends it again after a pause.
+	// keep keeps the event in the sidecar, which redelivers it after a backoff delay.
 	keep
-	// postpone hands it to the broker, which delivers it again after a pause.
+	// postpone returns the event to the broker, which redelivers it after a backoff delay.
 	postpone
 )
 
-// decide returns what happens to the event, and so who sends it again. declared says that the pause is that
-// of the declared policy, or of awaitInstance.
+// decide returns what happens to the event, and so who redelivers it. declared says that the backoff delay comes
+// from the user's retry policy, or from awaitInstance.
 func decide(f failure) (next action, declared bool) {
 	unwanted := eventdrop.ReasonOf(f.err) != ""
 	switch {
 	case appUnavailable(f.err):
 		return waitForApp, false
-	case unwanted && f.circles, errors.Is(f.err, eventtarget.ErrRunning): // a rule names an id so that it starts only once
+	case unwanted && f.fromDeadLetterTopic, errors.Is(f.err, eventtarget.ErrRunning): // a rule names an id so that it starts only once
 		return drop, false
 	case (unwanted || unusable(f.err)) && f.deadLetters:
 		return deadLetter, false
@@ -92,13 +92,16 @@ func decide(f failure) (next action, declared bool) {
 	return postpone, declared
 }
 
-// awaitInstance has the retries of an event whose workflow instance does not exist yet. Its pauses add up to 5 minutes.
-// They are counted, because the event's own time says nothing about how long it has waited in a backlog.
+// awaitInstance is the retry policy for an event whose workflow instance does not exist yet. Its delays add up to 5
+// minutes.
+// It limits the number of retries, because the event's timestamp says nothing about how long it has waited in a
+// backlog.
 var awaitInstance = resiliency.Policy{MaxRetries: 36, Wait: func(retry int) time.Duration {
 	return min(100*time.Millisecond<<min(retry-1, 10), 10*time.Second)
 }}
 
-// quietAwaits is the failure from which the log warns of such an event. It comes after about 13 seconds.
+// quietAwaits is the number of failures from which the sidecar warns of a missing instance. That takes about 13
+// seconds.
 const quietAwaits = 8
 
 // awaitsInstance reports whether awaitInstance allows another attempt.

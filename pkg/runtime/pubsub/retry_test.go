@@ -44,7 +44,7 @@ func TestDecide(t *testing.T) {
 		"expired, with dead letters":            {failure{err: errExpired, count: 1, deadLetters: true}, deadLetter, false},
 		"no rule matches":                       {failure{err: errNoRoute, count: 1}, drop, false},
 		"no rule matches, with dead letters":    {failure{err: errNoRoute, count: 1, declared: always, deadLetters: true}, deadLetter, false},
-		"no rule matches a dead letter":         {failure{err: errNoRoute, count: 1, deadLetters: true, circles: true}, drop, false},
+		"no rule matches a dead letter":         {failure{err: errNoRoute, count: 1, deadLetters: true, fromDeadLetterTopic: true}, drop, false},
 		"the app is away":                       {failure{err: errAppUnavailable, count: 3, declared: twice, deadLetters: true, volatile: true}, waitForApp, false},
 		"the circuit breaker is open":           {failure{err: resiliency.ErrRefused, count: 1, deadLetters: true}, waitForApp, false},
 		"no callback is no dead letter":         {failure{err: errUnimplemented, count: 1, deadLetters: true, redelivery: Counted}, postpone, false},

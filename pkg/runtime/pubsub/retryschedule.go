@@ -27,8 +27,8 @@ type retrySchedule struct {
 	seed    maphash.Seed
 
 	mu sync.Mutex
-	// booked is when the failed events will have had their next attempt, counted from created.
-	booked time.Duration
+	// scheduledUntil is when the failed events will have had their next attempt, counted from created.
+	scheduledUntil time.Duration
 	// due has the times from which the retries may begin.
 	due         map[retryID]time.Time
 	lastAttempt time.Time
@@ -38,7 +38,7 @@ type retrySchedule struct {
 	gap time.Duration
 }
 
-// retryID names the attempt that follows so many failures of an event. The zero value is an attempt that is not measured.
+// retryID identifies the attempt that follows a given number of failures of an event. The zero value is an attempt that is not measured.
 type retryID struct {
 	event    uint64 // a hash, because a publisher chooses the length of an ID
 	failures int
@@ -72,23 +72,23 @@ func average(old, sample time.Duration) time.Duration {
 	return old + (sample-old)/averageOf
 }
 
-// book returns the pause before a retry, which is at least that of the policy. appCost is the share of the app's time
+// reserve schedules a retry and returns its backoff delay, which is at least the policy's. appCost is the share of the app's time
 // that the last attempt took.
-func (r *retrySchedule) book(id retryID, policyPause, appCost time.Duration) (pause time.Duration) {
+func (r *retrySchedule) reserve(id retryID, policyDelay, appCost time.Duration) (delay time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
 	age := now.Sub(r.created)
-	start := max(r.booked, age)
+	start := max(r.scheduledUntil, age)
 	measured := min(r.cost, r.gap, maxRetryCost)
-	r.booked = start + 2*max(appCost, measured, minRetryCost)
-	pause = max(policyPause, start.Truncate(retryInterval)-age, 0)
+	r.scheduledUntil = start + 2*max(appCost, measured, minRetryCost)
+	delay = max(policyDelay, start.Truncate(retryInterval)-age, 0)
 	if id == (retryID{}) {
-		return pause
+		return delay
 	}
 	if len(r.due) >= maxTimedRetries {
 		clear(r.due)
 	}
-	r.due[id] = now.Add(pause)
-	return pause
+	r.due[id] = now.Add(delay)
+	return delay
 }

@@ -21,15 +21,15 @@ import (
 func TestRetriesTakeHalfOfTheSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newSlots(10, 100)
-		book := func() time.Duration { return p.retries.book(retryID{}, 0, p.share(time.Second)) }
-		require.Zero(t, book())
+		reserve := func() time.Duration { return p.retries.reserve(retryID{}, 0, p.share(time.Second)) }
+		require.Zero(t, reserve())
 		time.Sleep(time.Second)
-		require.Zero(t, book(), "one event keeps its pause")
+		require.Zero(t, reserve(), "one event keeps its pause")
 		time.Sleep(time.Second)
 		for range 1000 {
-			book()
+			reserve()
 		}
-		require.Equal(t, 1000*200*time.Millisecond, book())
+		require.Equal(t, 1000*200*time.Millisecond, reserve())
 	})
 }
 

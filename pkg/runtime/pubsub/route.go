@@ -79,13 +79,13 @@ func (e *event) route(ctx context.Context, s *subscription) (*route, error) {
 }
 
 // takesUnwanted reports whether an event of the topic can become a dead letter without an attempt. One that has come
-// from the dead-letter topic through a wildcard would go round for ever.
+// from the dead-letter topic through a wildcard would loop forever.
 func (s *subscription) takesUnwanted(topic string) bool {
 	return s.DeadLetterTopic != "" && s.DeadLetterTopic != topic
 }
 
 // grace returns how long an attempt may go on after its subscription has ended. period is Options.Grace, after which
-// a sidecar that ends reports an app that has not answered. An attempt that only waits for its target must end before.
+// a sidecar that ends reports an app that has not responded. An attempt that only waits for its target must end before.
 func (r *route) grace(period time.Duration) time.Duration {
 	switch {
 	case r.Target == nil:
@@ -93,7 +93,7 @@ func (r *route) grace(period time.Duration) time.Duration {
 	case r.Target.Kind == eventrule.InvokeActor:
 		return period * 3 / 4
 	}
-	return min(time.Second, period/2) // a workflow recognizes the repetition
+	return min(time.Second, period/2) // a workflow recognizes the redelivery
 }
 
 // hasTargets reports whether an event can go to an actor or a workflow.

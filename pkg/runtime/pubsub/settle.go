@@ -31,7 +31,7 @@ const (
 	statusDrop    = "drop"
 )
 
-// settle is the only function that acknowledges an event. It first accounts for one that was not handled. start is
+// settle is the only function that acknowledges an event. It first reports or dead-letters an unhandled event. start is
 // when the delivery began.
 func (e *event) settle(ctx context.Context, o outcome, start time.Time) {
 	c := e.consumer
@@ -71,8 +71,8 @@ func (e *event) reportDrop(ctx context.Context, cause error) {
 	c.block.reportDrop(ctx, topicName{c.broker.name, c.topic}, e.id(), parent, cause)
 }
 
-// reportDrop writes the log line, the span and the count of an event that is gone. A cause without a reason is the
-// failure of its last attempt.
+// reportDrop writes the log line, the span and the metric for a dropped event. A cause without a drop reason is the
+// error of the last attempt, after the retries were exhausted.
 func (b *Block) reportDrop(ctx context.Context, name topicName, id string, parent Trace, cause error) {
 	message := "event dropped"
 	reason := eventdrop.ReasonOf(cause)

@@ -10,13 +10,13 @@ import (
 const (
 	// maxSlots is how many events of a topic the app gets at the same time if all of them are slow.
 	maxSlots = 100
-	// stallPerSlot and longestStall say after how long without an answer all running events count as
-	// slow. An app that works on one event after the other must not get ever more of them.
+	// stallPerSlot and longestStall set how long the app may go without a response before all running events count as
+	// slow. The timeout grows so that an app that processes events serially does not get ever more of them.
 	stallPerSlot = 500 * time.Millisecond
 	longestStall = 5 * time.Second
 )
 
-// slots limits how many events of a topic the app has at the same time. The limit doubles while all of
+// slots limits how many events of a topic the app processes concurrently. The limit doubles while all of
 // them are slow, so that they do not hold up quick ones.
 type slots struct {
 	// taken is a semaphore. It holds a token for each running event, and one for each slot above the current limit.
@@ -66,7 +66,7 @@ func (s *slots) acquire(ctx context.Context, saturated func()) (release func(fai
 	return func(failed bool) { s.release(time.Since(start), failed) }
 }
 
-// running returns the number of slots that events have. The caller holds the lock.
+// running returns the number of slots in use. The caller holds the lock.
 func (s *slots) running() int { return len(s.taken) - (s.maxLimit - s.limit) }
 
 func (s *slots) wait(ctx context.Context, saturated func()) error {
@@ -127,7 +127,7 @@ func (s *slots) release(took time.Duration, failed bool) {
 	<-s.taken
 }
 
-// share returns the time for which an attempt that took so long has cost all slots together.
+// share returns the duration of an attempt divided by the number of slots, which is its share of the app's capacity.
 func (s *slots) share(took time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -23,14 +23,14 @@ type eventStream struct {
 	sending sync.Mutex
 
 	mu sync.Mutex
-	// waiting has the events that the client has not answered, by ID.
+	// waiting has the events that the client has not acknowledged, by ID.
 	waiting map[string]*pendingAck
 }
 
 // pendingAck is an event that was sent to the client.
 type pendingAck struct {
-	answer chan error
-	done   chan struct{}
+	response chan error
+	done     chan struct{}
 }
 
 // SubscribeTopicEventsAlpha1 implements the Dapr service.
@@ -110,7 +110,7 @@ func (b *Block) serve(stream *eventStream, s *subscription) error {
 		stop(err)
 	}()
 
-	// A shutdown ends only the subscription, so that the client can still answer the events that it has.
+	// A shutdown ends only the subscription, so that the client can still acknowledge the events that it has.
 	receiving, stopReceiving := context.WithCancel(ctx)
 	defer stopReceiving()
 	stopWatching := context.AfterFunc(b.shutdown, stopReceiving)
@@ -181,10 +181,10 @@ func (s *eventStream) start() error {
 	})
 }
 
-// errStreamEnded means that the client left without an answer.
+// errStreamEnded means that the client left without a response.
 var errStreamEnded = fmt.Errorf("%w: the stream has ended", errAppUnavailable)
 
-// send is a sender.
+// send implements sender.
 func (s *eventStream) send(ctx context.Context, sub *subscription, path string, e *cloudEvent) error {
 	event := e.request(sub, path)
 	sent, err := s.register(ctx, event.GetId())
@@ -206,7 +206,7 @@ func (s *eventStream) send(ctx context.Context, sub *subscription, path string, 
 		return fmt.Errorf("%w: %w", errStreamEnded, err) // gRPC ends it after any error of Send
 	}
 	select {
-	case err := <-sent.answer:
+	case err := <-sent.response:
 		return err
 	case <-s.ended:
 		return errStreamEnded
@@ -216,9 +216,9 @@ func (s *eventStream) send(ctx context.Context, sub *subscription, path string, 
 }
 
 // register waits until the client has no other event with the ID. Events from different sources can share it,
-// but an answer has only the ID.
+// but a response has only the ID.
 func (s *eventStream) register(ctx context.Context, id string) (*pendingAck, error) {
-	sent := &pendingAck{answer: make(chan error, 1), done: make(chan struct{})}
+	sent := &pendingAck{response: make(chan error, 1), done: make(chan struct{})}
 	for {
 		s.mu.Lock()
 		other := s.waiting[id]
@@ -244,7 +244,7 @@ func (s *eventStream) unregister(id string, sent *pendingAck) {
 	close(sent.done)
 }
 
-// read receives the answers. It returns io.EOF when the client has finished.
+// read receives the client's responses. It returns io.EOF when the client has finished.
 func (s *eventStream) read() error {
 	for {
 		in, err := s.Recv()
@@ -258,8 +258,8 @@ func (s *eventStream) read() error {
 		s.mu.Lock()
 		if sent := s.waiting[processed.GetId()]; sent != nil {
 			select {
-			case sent.answer <- statusToError(processed.GetStatus().GetStatus().String()):
-			default: // already answered
+			case sent.response <- statusToError(processed.GetStatus().GetStatus().String()):
+			default: // the client has responded already
 			}
 		}
 		s.mu.Unlock()

@@ -38,7 +38,7 @@ func (c *consumer) subject() symptom.Subject {
 	return symptom.Subject{Kind: symptom.Events, Name: c.broker.name, Topic: c.topic}
 }
 
-// recordedAttempt is attempt for the sidecar's symptoms.
+// recordedAttempt calls attempt and records the result in the sidecar's symptoms.
 func (e *event) recordedAttempt(ctx context.Context, s *subscription) error {
 	c := e.consumer
 	if c.progress.running.Add(1) == 1 {

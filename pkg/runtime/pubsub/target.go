@@ -32,7 +32,7 @@ func concernsOnlyTheEvent(err error) bool {
 	return eventdrop.ReasonOf(err) != "" || errors.Is(err, eventtarget.ErrNoInstance) || errors.Is(err, eventtarget.ErrBacklog) || unusable(err)
 }
 
-// sendToTarget passes the event to the actor or workflow of its route. trace is that of the attempt.
+// sendToTarget passes the event to the actor or workflow of its route. trace is the trace context of the attempt.
 func (e *event) sendToTarget(ctx context.Context, r *route, trace Trace) error {
 	id, input, err := e.arguments(ctx, r)
 	if err == nil {
@@ -95,7 +95,7 @@ func (e *event) key() string {
 	// Some publishers give all events of an order the order's id, so that only their types differ.
 	origin, id := fmt.Sprintf("event %q %q", e.text(contrib.SourceField), e.text(contrib.TypeField)), e.id()
 	// In a JSON object that is no CloudEvent, "id" may name an order that has many events.
-	if e.inventedID || id == "" || e.text(contrib.SpecVersionField) == "" {
+	if e.generatedID || id == "" || e.text(contrib.SpecVersionField) == "" {
 		origin, id = "message", e.stableMessageID()
 	}
 	var name []byte
@@ -105,8 +105,8 @@ func (e *event) key() string {
 	return uuid.NewSHA1(uuid.Nil, name).String()
 }
 
-// stableMessageID returns the broker's ID of the message. Without one it invents an ID that lasts while the sidecar has
-// the event: a hash of the content would make one event of two equal ones.
+// stableMessageID returns the broker's ID of the message. Without one it generates an ID that lasts while the sidecar
+// has the event: a hash of the content would deduplicate two distinct events with equal content.
 func (e *event) stableMessageID() string {
 	if find := e.consumer.broker.MessageID; e.messageID == "" && find != nil {
 		e.messageID = find(e.message)

@@ -13,20 +13,20 @@ import (
 )
 
 // deliveryHooks are the points at which "dapr test" changes the delivery of a consumer's events. The goroutine of each
-// event calls them, so they are safe for concurrent use. Only the methods with a context block.
+// event calls them, so they are safe for concurrent use. Only the methods that take a context may block.
 type deliveryHooks interface {
 	// now returns the time by which events expire.
 	now() time.Time
 	// discardsEvents reports whether events are acknowledged without a further attempt.
 	discardsEvents() bool
-	// beforeCall returns the outbound.Target.Fault for one attempt, or nil.
+	// beforeCall returns the function that injects faults into one attempt (outbound.Target.Fault), or nil.
 	beforeCall(e *event) func(context.Context) error
 	// afterSuccess is called once, when the app has processed the event, with the contexts of event.deliver. It may
 	// send the event again, and returns its outcome.
 	afterSuccess(ctx, eventCtx context.Context, e *event) outcome
-	// sleep waits before the next attempt of an event that the sidecar keeps, or until ctx ends. The event has
-	// failed so many times, and err is the last error.
-	sleep(ctx context.Context, e *event, failures int, pause time.Duration, err error)
+	// sleep waits before the next attempt of an event that the sidecar keeps, or until ctx ends. failures is how
+	// often the event has failed, and err is the last error.
+	sleep(ctx context.Context, e *event, failures int, delay time.Duration, err error)
 }
 
 func newDeliveryHooks(c *consumer) deliveryHooks {
@@ -44,11 +44,11 @@ func (noHooks) discardsEvents() bool                                { return fal
 func (noHooks) beforeCall(*event) func(context.Context) error       { return nil }
 func (noHooks) afterSuccess(_, _ context.Context, _ *event) outcome { return outcome{action: accept} }
 
-func (noHooks) sleep(ctx context.Context, _ *event, _ int, pause time.Duration, _ error) {
-	backoff.Sleep(ctx, pause)
+func (noHooks) sleep(ctx context.Context, _ *event, _ int, delay time.Duration, _ error) {
+	backoff.Sleep(ctx, delay)
 }
 
-// testHooks are the deliveryHooks under "dapr test". Faults do not hit the messages of other blocks.
+// testHooks are the deliveryHooks under "dapr test". Faults are not injected into the messages of other blocks.
 type testHooks struct{ *consumer }
 
 func (h testHooks) now() time.Time { return h.broker.hooks.Now() }
@@ -63,7 +63,7 @@ func (h testHooks) beforeCall(e *event) func(context.Context) error {
 	return outbound.Inject(h.broker.hooks, testhooks.Site{Name: e.topic})
 }
 
-// afterSuccess sends the event a second time if a fault asks for a duplicate. The duplicate has its own retries.
+// afterSuccess sends the event a second time if an injected fault requests a duplicate. The duplicate has its own retries.
 func (h testHooks) afterSuccess(ctx, eventCtx context.Context, e *event) outcome {
 	if h.current.Load().internal {
 		return outcome{action: accept}
@@ -75,15 +75,15 @@ func (h testHooks) afterSuccess(ctx, eventCtx context.Context, e *event) outcome
 	return e.sendWithRetries(ctx, eventCtx, 0)
 }
 
-func (h testHooks) sleep(ctx context.Context, e *event, failures int, pause time.Duration, err error) {
+func (h testHooks) sleep(ctx context.Context, e *event, failures int, delay time.Duration, err error) {
 	if h.broker.virtualTime {
-		h.tracker.sleepVirtual(ctx, e, failures, pause, err)
+		h.tracker.sleepVirtual(ctx, e, failures, delay, err)
 		return
 	}
-	h.tracker.sleepReal(ctx, e, failures, pause, err)
+	h.tracker.sleepReal(ctx, e, failures, delay, err)
 }
 
-// chooseClock puts the broker of a test run on virtual time. One that --real keeps is retried as it is outside a test,
+// chooseClock puts the broker of a test run on virtual time. A broker that --real keeps has its normal retries,
 // because that is what the user wants to test. The caller has set the broker's Behaviour.
 func (br *broker) chooseClock() {
 	br.virtualTime = br.hooks.OwnsBroker(br.natsURL)
@@ -98,7 +98,7 @@ func (br *broker) chooseClock() {
 	}
 }
 
-// callUnderTest is call under "dapr test": it also applies the faults.
+// callUnderTest replaces publication.call under "dapr test". It also injects faults.
 func (p *publication) callUnderTest(ctx context.Context, attempt func(context.Context) error) error {
 	br := p.broker
 	target := *p.target
@@ -122,8 +122,9 @@ func (p *publication) recordUnderTest(req *contrib.PublishRequest) {
 
 var _ testhooks.Drainer = (*Block)(nil)
 
-// Drain implements testhooks.Drainer. It forgets the counts of dead letters and of rates, and ends the pauses of the failed events
-// of the run's own broker, so that their next attempt drops them. The events of other brokers go on to the app.
+// Drain implements testhooks.Drainer. It resets the dead-letter counts and the rate limits, and ends the backoff delays
+// of the failed events of the run's own broker, so that their next attempt drops them. The events of other brokers go
+// on to the app.
 func (b *Block) Drain(context.Context) (found int, err error) {
 	b.o.Limiter.Forget()
 	ts := &b.trackers
@@ -136,7 +137,7 @@ func (b *Block) Drain(context.Context) (found int, err error) {
 		t.consumer.lastCount.Store(nil)
 		for _, held := range t.events {
 			if held.pause != nil && t.consumer.broker.virtualTime {
-				held.endPause()
+				held.endBackoff()
 			}
 		}
 	}

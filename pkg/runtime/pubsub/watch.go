@@ -136,7 +136,7 @@ func (w *watcher) offer(line []byte) {
 	w.missed.Add(1)
 }
 
-// watch answers with the events of a topic, one CloudEvent in a line, until the client or the
+// watch responds with the events of a topic, one CloudEvent per line, until the client or the
 // sidecar ends. A line with only a number counts events for which the client was too slow.
 func (b *Block) watch(w http.ResponseWriter, r *http.Request) error {
 	name := topicName{httpapi.Param(r, "pubsub"), httpapi.Param(r, "topic")}

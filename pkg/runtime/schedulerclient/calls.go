@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
-// callTimeout limits a call, with its repetitions.
+// callTimeout is the timeout of a call, including its retries.
 const callTimeout = time.Minute
 
 var errNoAnswer = errors.New("it has not responded yet")
@@ -36,7 +36,7 @@ func (c *Client) Schedule(ctx context.Context, req *schedulerv1.ScheduleJobReque
 		return err
 	})
 	if sent > 1 && status.Code(err) == codes.AlreadyExists {
-		// The job may be that of an attempt whose answer was lost.
+		// An earlier attempt whose response was lost may have stored the job.
 		stored, getErr := c.Get(ctx, &schedulerv1.GetJobRequest{Name: req.GetName(), Metadata: req.GetMetadata()})
 		if stored != nil && req.GetJob().GetFailurePolicy() == nil {
 			stored.FailurePolicy = nil // the scheduler has added its default
@@ -60,15 +60,15 @@ func (c *Client) Get(ctx context.Context, req *schedulerv1.GetJobRequest) (job *
 
 // Outdated reports whether a job or reminder was deleted or replaced after it had a stamp of schedulerext.StampOf. If the
 // scheduler does not say so before ctx ends, it is false. Callers hold up an actor, so it does not wait at all
-// without a connection, or while an earlier caller's answer is overdue.
+// without a connection, or while an earlier caller's response is overdue.
 func (c *Client) Outdated(ctx context.Context, req *schedulerv1.GetJobRequest, stamp uint64) bool {
 	if c.overdue.Load() > 0 || len(c.Connected()) == 0 {
 		return false
 	}
-	answered := make(chan struct{})
+	responded := make(chan struct{})
 	var outdated bool
-	go func() { // it outlives ctx, to find out when the scheduler answers again
-		defer close(answered)
+	go func() { // it outlives ctx, to find out when the scheduler responds again
+		defer close(responded)
 		var current uint64
 		err := c.call(context.WithoutCancel(ctx), func(ctx context.Context, s schedulerv1.SchedulerClient) error {
 			res, err := s.GetJob(ctx, req, schedulerapi.LargeAnswers())
@@ -79,14 +79,14 @@ func (c *Client) Outdated(ctx context.Context, req *schedulerv1.GetJobRequest, s
 		outdated = replaced || status.Code(err) == codes.NotFound
 	}()
 	select {
-	case <-answered:
+	case <-responded:
 		return outdated
 	case <-ctx.Done():
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		c.overdue.Add(1)
 		go func() {
-			<-answered
+			<-responded
 			c.overdue.Add(-1)
 		}()
 	}
@@ -127,13 +127,13 @@ func (c *Client) DeleteByMetadata(ctx context.Context, req *schedulerv1.DeleteBy
 	})
 }
 
-// call repeats a call while no scheduler serves, as during a restart or the election of a leader.
+// call retries a call while no scheduler is available, as during a restart or the election of a leader.
 func (c *Client) call(ctx context.Context, attempt func(context.Context, schedulerv1.SchedulerClient) error) error {
 	c.want()
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	var giveUp time.Time
-	pauses := backoff.Doubling{First: 2 * time.Millisecond, Longest: 200 * time.Millisecond, Jitter: true}
+	delays := backoff.Doubling{First: 2 * time.Millisecond, Longest: 200 * time.Millisecond, Jitter: true}
 	for {
 		h, err := c.pick()
 		if err == nil {
@@ -144,7 +144,7 @@ func (c *Client) call(ctx context.Context, attempt func(context.Context, schedul
 				return err
 			}
 		}
-		c.noteUnanswered(ctx)
+		c.noteNoResponse(ctx)
 		select {
 		case c.callWaits <- struct{}{}:
 		default:
@@ -152,13 +152,13 @@ func (c *Client) call(ctx context.Context, attempt func(context.Context, schedul
 		if giveUp.IsZero() {
 			giveUp = time.Now().Add(c.o.Patience)
 		}
-		if time.Now().After(giveUp) || pauses.Wait(ctx) != nil {
+		if time.Now().After(giveUp) || delays.Wait(ctx) != nil {
 			return status.Error(codes.Unavailable, c.unavailable(err))
 		}
 	}
 }
 
-// pick returns the hosts in turn.
+// pick selects a host in round-robin order.
 func (c *Client) pick() (*host, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

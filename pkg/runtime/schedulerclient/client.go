@@ -1,7 +1,7 @@
 // Package schedulerclient is a sidecar's connection to the scheduler, for jobs and reminders.
 //
-// It asks one of the given addresses which hosts serve, and follows their changes. Our scheduler names it only
-// the leader, and Dapr's names all members. A call goes to any of these hosts, and firings come from each.
+// It discovers the hosts through one of the given addresses, and watches for changes. Our scheduler lists only
+// the leader, and Dapr's lists all members. A call goes to any of these hosts, and firings come from each.
 package schedulerclient
 
 import (
@@ -32,7 +32,7 @@ const (
 // Options configure a Client. The fields up to Dial are required.
 type Options struct {
 	Namespace, AppID string
-	// Addresses are where the client asks for the hosts.
+	// Addresses are the addresses through which the client discovers the hosts.
 	Addresses []string
 	// Dial returns a new connection to one of Addresses or to a host. It must not block. The client closes the
 	// connection.
@@ -48,7 +48,7 @@ type Options struct {
 	Sidecar string
 	// Streams is the number of streams on which each host sends firings.
 	Streams int
-	// Patience is how long a call waits while no scheduler serves.
+	// Patience is how long a call waits while no scheduler is available.
 	Patience time.Duration
 	// Log may be nil.
 	Log *slog.Logger
@@ -67,18 +67,18 @@ type Client struct {
 	opened chan struct{}
 	// reconnected has a value after a connection has become ready.
 	reconnected chan struct{}
-	// callWaits gets a value, if somebody listens, whenever a call has found no scheduler.
+	// callWaits gets a value, if a goroutine is receiving, whenever a call has found no scheduler.
 	callWaits chan struct{}
 	// started is the time of New, and reached that of the first connection, or nil.
 	started time.Time
 	reached atomic.Pointer[time.Time]
 	// open counts the open streams of firings.
 	open atomic.Int32
-	// startsUptime follows those that take the jobs that start workflows.
+	// startsUptime measures the uptime of the streams that receive the jobs that start workflows.
 	startsUptime uptime
-	// overdue counts the questions of Outdated that are still open after their deadline.
+	// overdue counts the requests of Outdated that are still pending after their deadline.
 	overdue atomic.Int32
-	// warned is set while the log has the current outage.
+	// warned is set once the current outage has been logged.
 	warned atomic.Bool
 	// onTrouble is the argument of OnTrouble, or nil.
 	onTrouble atomic.Pointer[func()]
@@ -115,7 +115,7 @@ func New(o Options) *Client {
 	return c
 }
 
-// Run keeps the connections until ctx ends. Then the scheduler has a moment to read the last answers, and Run
+// Run keeps the connections until ctx ends. Then the scheduler has a moment to read the last results, and Run
 // cancels the handlers that still run and waits for them.
 func (c *Client) Run(ctx context.Context) {
 	if c.o.Needed != nil && !c.waitNeed(ctx) {
@@ -175,7 +175,7 @@ func (c *Client) Connected() []string {
 	return addresses
 }
 
-// Conn returns an open connection to a host, for our additions to the protocol. It returns nil if there is none, and
+// Conn returns an open connection to a host, for our extensions to the protocol. It returns nil if there is none, and
 // does not make the client connect.
 func (c *Client) Conn() grpc.ClientConnInterface {
 	c.mu.Lock()

@@ -16,15 +16,15 @@ const maxDelayed = 64
 func (c *Client) ReceiveDelayed(ctx context.Context, h Handler) { c.receive(ctx, &c.delayed, h) }
 
 // InUse reports whether the scheduler may have something of the app. It is false as long as Options.Needed is, and
-// without Needed until a scheduler has answered. It does not make the client connect.
+// without Needed until a scheduler has responded. It does not make the client connect.
 func (c *Client) InUse() bool {
 	return c.reached.Load() != nil || c.o.Needed != nil && c.o.Needed()
 }
 
 func (c *Client) delayedType() string { return delayedevent.ActorType(c.o.Namespace, c.o.AppID) }
 
-// askForDelayed adds the delayed events to the first message of a stream.
-func (c *Client) askForDelayed(initial *schedulerv1.WatchJobsRequestInitial) {
+// requestDelayed adds the delayed events to the first message of a stream.
+func (c *Client) requestDelayed(initial *schedulerv1.WatchJobsRequestInitial) {
 	initial.ActorTypes = append(initial.ActorTypes, c.delayedType())
 	initial.ConcurrencyLimits = append(initial.ConcurrencyLimits, &schedulerv1.ConcurrencyLimit{
 		MaxConcurrent: maxDelayed, Target: &schedulerv1.ConcurrencyLimit_Actor{Actor: &schedulerv1.ConcurrencyLimitActor{Type: c.delayedType()}},

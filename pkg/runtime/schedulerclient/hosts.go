@@ -20,14 +20,14 @@ import (
 const (
 	// maxHosts limits how many hosts of a list the client uses.
 	maxHosts = 32
-	// After absentAfter without an answer, attempts are absentPause apart, unless a call waits. In a cluster
-	// without a scheduler, each pod would otherwise ask the DNS every second.
-	absentAfter, absentPause = time.Minute, 10 * time.Second
+	// After absentAfter without a response, attempts are absentBackoff apart, unless a call waits. In a cluster
+	// without a scheduler, each pod would otherwise query DNS every second.
+	absentAfter, absentBackoff = time.Minute, 10 * time.Second
 )
 
 var errNoHosts = errors.New("it has no leader")
 
-// host is a scheduler that serves.
+// host is a scheduler replica that serves requests.
 type host struct {
 	address string
 	conn    *grpc.ClientConn
@@ -36,28 +36,28 @@ type host struct {
 	drop context.CancelFunc
 }
 
-// retryPauses are the pauses between attempts to open a stream.
-func retryPauses() backoff.Doubling {
+// retryDelays returns the backoff delays between attempts to open a stream.
+func retryDelays() backoff.Doubling {
 	return backoff.Doubling{First: 40 * time.Millisecond, Longest: 1280 * time.Millisecond, Jitter: true}
 }
 
-// followHosts asks the addresses in turn for the hosts, until ctx ends. Meanwhile the known hosts stay in use.
+// followHosts queries the addresses in turn for the hosts, until ctx ends. Meanwhile the known hosts stay in use.
 func (c *Client) followHosts(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	pauses := retryPauses()
-	var failing time.Time // since when
-	var answered bool     // at the last address
+	delays := retryDelays()
+	var failing time.Time // when the current outage began
+	var responded bool    // whether the last address has responded
 	for i := rand.N(len(c.o.Addresses)); ; i++ {
 		addresses := c.o.Addresses
-		if !answered { // a known host is the last resort, because a leader cannot name its successor
+		if !responded { // a known host is the last resort, because a leader cannot name its successor
 			addresses = slices.Concat(addresses, c.Connected())
 		}
-		answered = false
+		responded = false
 		err := c.watchHosts(ctx, addresses[i%len(addresses)], func(hosts []string) {
-			pauses.Reset()
+			delays.Reset()
 			failing = time.Time{}
-			answered = true
+			responded = true
 			c.setHosts(ctx, &running, hosts)
 		})
 		if capability.HostWatch.Missing(err) {
@@ -77,12 +77,12 @@ func (c *Client) followHosts(ctx context.Context) {
 			failing = time.Now()
 		} else if time.Since(failing) > absentAfter {
 			select {
-			case <-time.After(absentPause):
+			case <-time.After(absentBackoff):
 			case <-c.callWaits:
 			case <-ctx.Done():
 			}
 		}
-		if pauses.Wait(ctx) != nil {
+		if delays.Wait(ctx) != nil {
 			return
 		}
 	}

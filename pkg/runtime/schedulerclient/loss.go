@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// checkEvery is how often AfterLoss asks a scheduler to which it stays connected. So it learns of an import, and the
+	// checkEvery is how often AfterLoss polls a scheduler to which it stays connected. So it learns of an import, and the
 	// scheduler learns that the app must stay awake.
 	checkEvery = time.Minute
 	// warnAfter is the number of failures in a row at which AfterLoss warns.
@@ -27,18 +27,18 @@ type loss struct {
 }
 
 // AfterLoss calls begin once when the scheduler may lack the reminders of an actor type from before some time, and then
-// its result until one sidecar of the app has succeeded with that. It looks whenever the client begins to receive the
+// its result until one sidecar of the app has succeeded with that. It checks whenever the client begins to receive the
 // type from a scheduler, and then every minute. It returns when ctx ends. Call it once.
 func (c *Client) AfterLoss(ctx context.Context, actorType string, begin func(before time.Time) (restore func(context.Context) error)) {
 	var last loss
 	var again <-chan time.Time
-	pauses := backoff.Doubling{First: 500 * time.Millisecond, Longest: 30 * time.Second, Jitter: true}
+	delays := backoff.Doubling{First: 500 * time.Millisecond, Longest: 30 * time.Second, Jitter: true}
 	for failures := 0; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-c.opened:
-			pauses.Reset()
+			delays.Reset()
 		case <-again:
 		}
 		if !c.receives(actorType) {
@@ -47,10 +47,10 @@ func (c *Client) AfterLoss(ctx context.Context, actorType string, begin func(bef
 		err := c.restoreIfLost(ctx, &last, begin)
 		if err == nil {
 			failures, again = 0, time.After(checkEvery)
-			pauses.Reset()
+			delays.Reset()
 			continue
 		}
-		failures, again = failures+1, time.After(pauses.Next())
+		failures, again = failures+1, time.After(delays.Next())
 		if failures == warnAfter {
 			c.o.Log.Warn("workflows may lack their timers, if the scheduler has lost data; the sidecar keeps trying to restore them", "error", err)
 		}
@@ -75,7 +75,7 @@ func (c *Client) restoreIfLost(ctx context.Context, last *loss, begin func(time.
 	if s != "" { // its earlier reminders were stored without the scope
 		before = time.Now()
 	}
-	// On one machine, the first call creates the data. What has begun since the client's start has waited for that.
+	// In self-hosted mode, the first call creates the data. What has begun since the client's start has waited for that.
 	if reached := c.reached.Load(); before.After(c.started) && (reached == nil || state.Created.Before(*reached)) {
 		before = c.started
 	}
@@ -89,7 +89,7 @@ func (c *Client) restoreIfLost(ctx context.Context, last *loss, begin func(time.
 	defer done()
 	go func() {
 		for backoff.Sleep(restoring, checkEvery) {
-			_, _ = schedulerext.CheckRecovery(restoring, h.conn, app) // the question itself keeps the app awake
+			_, _ = schedulerext.CheckRecovery(restoring, h.conn, app) // the request itself keeps the app awake
 		}
 	}()
 	if err := last.restore(ctx); err != nil {

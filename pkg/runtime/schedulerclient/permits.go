@@ -14,7 +14,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
-// Acquire waits until fewer than limit callers hold a key on all replicas of the app, also while no scheduler serves.
+// Acquire waits until fewer than limit callers hold a key on all replicas of the app, even while no scheduler is
+// available.
 // The caller then holds it until it calls release, which does not block, or until the sidecar ends. The error is
 // errors.ErrUnsupported with Dapr's scheduler.
 func (c *Client) Acquire(ctx context.Context, key string, limit int) (release func(), err error) {
@@ -42,11 +43,12 @@ func (c *Client) AcquirePermit(ctx context.Context, p schedulerapi.Permit) (rele
 	return release, nil
 }
 
-// Hold repeats schedulerapi.Hold for a permit of this app while no scheduler serves. Its errors are those of Acquire.
+// Hold retries schedulerapi.Hold for a permit of this app while no scheduler is available. Its errors are those of
+// Acquire.
 func (c *Client) Hold(ctx context.Context, p schedulerapi.Permit) (lost func(), err error) {
 	p.Namespace, p.AppID = c.o.Namespace, c.o.AppID
 	c.want()
-	pauses := backoff.Doubling{First: 10 * time.Millisecond, Longest: 200 * time.Millisecond, Jitter: true}
+	delays := backoff.Doubling{First: 10 * time.Millisecond, Longest: 200 * time.Millisecond, Jitter: true}
 	for ctx.Err() == nil {
 		if h, err := c.pick(); err == nil {
 			lost, err = schedulerapi.Hold(ctx, h.conn, p)
@@ -61,7 +63,7 @@ func (c *Client) Hold(ctx context.Context, p schedulerapi.Permit) (lost func(), 
 		case c.callWaits <- struct{}{}:
 		default:
 		}
-		_ = pauses.Wait(ctx) // the loop checks ctx
+		_ = delays.Wait(ctx) // the loop checks ctx
 	}
 	return nil, ctx.Err()
 }

@@ -8,15 +8,15 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// probeJob is the name of the job that Reach asks for. It need not exist.
+// probeJob is the name of the job that Reach requests. It need not exist.
 const probeJob = "dapr-reach-probe"
 
 type probeKey struct{}
 
-// OnTrouble makes the client call f when a call gets no answer, or when it has lost its connection. f must not block.
+// OnTrouble makes the client call f when a call gets no response, or when it has lost its connection. f must not block.
 func (c *Client) OnTrouble(f func()) { c.onTrouble.Store(&f) }
 
-// Reach returns nil if the scheduler answers a call, with whatever result.
+// Reach returns nil if the scheduler responds to a call, with whatever result.
 func (c *Client) Reach(ctx context.Context) error {
 	_, err := c.Get(context.WithValue(ctx, probeKey{}, true), &schedulerv1.GetJobRequest{Name: probeJob, Metadata: c.JobMetadata()})
 	if unanswered(err) {
@@ -30,15 +30,15 @@ func unanswered(err error) bool {
 	return code == codes.Unavailable || code == codes.DeadlineExceeded || code == codes.Canceled
 }
 
-// noteResult gets the result of each attempt of a call.
+// noteResult records the result of each attempt of a call.
 func (c *Client) noteResult(ctx context.Context, err error) {
 	if unanswered(err) {
-		c.noteUnanswered(ctx)
+		c.noteNoResponse(ctx)
 	}
 }
 
-// noteUnanswered is called for a call that has found no scheduler. A failed probe must not cause the next one.
-func (c *Client) noteUnanswered(ctx context.Context) {
+// noteNoResponse is called for a call that has found no scheduler. A failed probe must not cause the next one.
+func (c *Client) noteNoResponse(ctx context.Context) {
 	if ctx.Value(probeKey{}) == nil {
 		c.troubled()
 	}

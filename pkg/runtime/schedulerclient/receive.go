@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
-// closeTimeout is how long a host has to read the last answers of a stream and end it.
+// closeTimeout is how long a host has to read the last results of a stream and end it.
 const closeTimeout = 2 * time.Second
 
 // A Handler delivers one firing, in a goroutine of its own. With nil the firing is done, and with an error
@@ -25,8 +25,8 @@ const closeTimeout = 2 * time.Second
 type Handler func(ctx context.Context, firing *schedulerv1.WatchJobsResponse) error
 
 // ErrNotDelivered in the error of a Handler gives the firing back without counting a failure. The client
-// replaces the stream, and ends it once its other firings are answered. Our scheduler takes the firing back at once, and
-// Dapr's only then.
+// replaces the stream, and ends it once it has sent the results of its other firings. Our scheduler takes the firing
+// back at once, and Dapr's only then.
 var ErrNotDelivered = errors.New("the firing was not delivered")
 
 // receiver is a handler with its running calls.
@@ -58,7 +58,7 @@ func (c *Client) receive(ctx context.Context, field **receiver, h Handler) {
 }
 
 // HandleReminders replaces the actor types whose reminders this sidecar receives, and their handler. Without
-// types it receives none. It does not wait: running firings go on, and are answered.
+// types it receives none. It does not wait: running firings continue, and their results are sent.
 func (c *Client) HandleReminders(types []string, h Handler) {
 	types = slices.Compact(slices.Sorted(slices.Values(types)))
 	c.change(func() { c.types, c.reminders = types, &receiver{handle: h} })
@@ -145,7 +145,7 @@ func (c *Client) admit(firing *schedulerv1.WatchJobsResponse) *receiver {
 func (c *Client) receiveFrom(ctx context.Context, h *host) {
 	var streams sync.WaitGroup
 	defer streams.Wait()
-	pauses := retryPauses()
+	delays := retryDelays()
 	for ctx.Err() == nil {
 		offer, changed := c.offer()
 		s, opened := &stream{client: c, spent: make(chan struct{})}, time.Now()
@@ -157,16 +157,16 @@ func (c *Client) receiveFrom(ctx context.Context, h *host) {
 		case <-changed:
 			s.update(func() { s.replaced = true })
 		case <-s.spent:
-			if time.Since(opened) > pauses.Longest {
-				pauses.Reset()
+			if time.Since(opened) > delays.Longest {
+				delays.Reset()
 			}
-			_ = pauses.Wait(ctx) // the loop checks ctx
+			_ = delays.Wait(ctx) // the loop checks ctx
 		}
 	}
 }
 
-// stream is one call of WatchJobs. The scheduler sends again what has no answer when the call ends, so a stream that
-// is no longer needed stays open until its running firings are answered.
+// stream is one call of WatchJobs. The scheduler redelivers the firings that have no result when the call ends, so a
+// stream that is no longer needed stays open until it has sent the results of its running firings.
 type stream struct {
 	client *Client
 	// spent is closed when the stream takes no more firings.
@@ -202,7 +202,7 @@ func (s *stream) run(ctx context.Context, h *host, o offer) {
 		initial.AcceptJobTypes = append(initial.AcceptJobTypes, schedulerv1.JobTargetType_JOB_TARGET_TYPE_JOB)
 	}
 	if o.delayed {
-		c.askForDelayed(initial)
+		c.requestDelayed(initial)
 	}
 	if len(initial.GetActorTypes()) > 0 {
 		initial.AcceptJobTypes = append(initial.AcceptJobTypes, schedulerv1.JobTargetType_JOB_TARGET_TYPE_ACTOR_REMINDER)
@@ -212,7 +212,7 @@ func (s *stream) run(ctx context.Context, h *host, o offer) {
 	}
 	call, err := h.api.WatchJobs(ctx, schedulerapi.LargeAnswers())
 	if err != nil {
-		return // keep logs a lost connection
+		return // Client.keep logs a lost connection
 	}
 	c.open.Add(1)
 	defer c.open.Add(-1)
@@ -243,7 +243,7 @@ func (s *stream) run(ctx context.Context, h *host, o offer) {
 			handlers.Go(func() {
 				defer r.running.Done()
 				err := r.handle(ctx, firing)
-				s.update(func() { s.answer(firing.GetId(), err) })
+				s.update(func() { s.sendResult(firing.GetId(), err) })
 			})
 		}
 	}
@@ -264,7 +264,7 @@ func (s *stream) take(firing *schedulerv1.WatchJobsResponse) (r *receiver) {
 	return r
 }
 
-func (s *stream) answer(id uint64, err error) {
+func (s *stream) sendResult(id uint64, err error) {
 	s.running--
 	if errors.Is(err, ErrNotDelivered) {
 		s.giveBack(id)
@@ -304,7 +304,7 @@ func (s *stream) update(edit func()) {
 	if s.call != nil && !s.closed && s.running == 0 && (s.replaced || s.refusing) {
 		s.closed = true
 		s.refuse()
-		// A cancellation could overtake the last answers.
+		// A cancellation could overtake the last results.
 		_ = s.call.CloseSend() // it never fails
 		time.AfterFunc(closeTimeout, s.cancel)
 	}

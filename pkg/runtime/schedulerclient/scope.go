@@ -43,7 +43,7 @@ func (c *Client) findScope(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	pauses := backoff.Doubling{First: 10 * time.Millisecond, Longest: time.Second, Jitter: true}
+	delays := backoff.Doubling{First: 10 * time.Millisecond, Longest: time.Second, Jitter: true}
 	for {
 		name, err := c.o.Scope(ctx)
 		c.change(func() { c.scope, c.noScope = scope(name), err })
@@ -51,7 +51,7 @@ func (c *Client) findScope(ctx context.Context) {
 			c.o.Log.Error("reminders and workflows do not work", "error", status.Convert(err).Message())
 			return
 		}
-		if err == nil || pauses.Wait(ctx) != nil {
+		if err == nil || delays.Wait(ctx) != nil {
 			return
 		}
 	}
@@ -84,7 +84,7 @@ func (c scopedConn) hasScope(actor *schedulerv1.TargetActorReminder) bool {
 }
 
 // Invoke implements grpc.ClientConnInterface.
-func (c scopedConn) Invoke(ctx context.Context, method string, message, answer any, options ...grpc.CallOption) error {
+func (c scopedConn) Invoke(ctx context.Context, method string, message, response any, options ...grpc.CallOption) error {
 	if req, ok := message.(request); ok && c.hasScope(req.GetMetadata().GetTarget().GetActor()) {
 		s, err := c.client.currentScope()
 		if err != nil {
@@ -96,5 +96,5 @@ func (c scopedConn) Invoke(ctx context.Context, method string, message, answer a
 			actor.Type, message = s.add(actor.GetType()), req
 		}
 	}
-	return c.ClientConnInterface.Invoke(ctx, method, message, answer, options...)
+	return c.ClientConnInterface.Invoke(ctx, method, message, response, options...)
 }

@@ -1,4 +1,4 @@
-// Package eventtarget is how events and jobs reach other building blocks, without importing them.
+// Package eventtarget has the interfaces through which events and jobs reach actors and workflows, without importing them.
 package eventtarget
 
 import (
@@ -13,13 +13,13 @@ import (
 // caller's retry policy applies to.
 var (
 	// ErrUnavailable means that the target cannot be reached at the moment, for example without placement, the store, the
-	// scheduler or a worker. The call may have taken effect. Repeat it after a pause, without using up retries.
+	// scheduler or a worker. The call may have taken effect. Retry it after a backoff delay, without using up retries.
 	ErrUnavailable = errors.New("the target is unavailable")
 	// ErrNoInstance means that the workflow instance does not exist yet, or was purged.
 	ErrNoInstance = errors.New("the workflow instance does not exist")
-	// ErrRefused means that a repetition would fail in the same way.
+	// ErrRefused means that a retry would fail in the same way.
 	ErrRefused = errors.New("the target refuses it")
-	// ErrEnded means that the event is no repetition, and has no effect because its instance has ended.
+	// ErrEnded means that the event is not a duplicate, and has no effect because its instance has ended.
 	ErrEnded = eventdrop.New(eventdrop.WorkflowEnded, "the workflow instance has ended")
 	// ErrRunning means that another event or a call has started the instance, which has not ended.
 	ErrRunning = eventdrop.New(eventdrop.WorkflowRunning, "the workflow instance was started before")
@@ -39,19 +39,21 @@ type Workflows interface {
 	// Raise raises an event, unless the instance has had one with its key. Otherwise it returns ErrEnded if the
 	// instance has ended, unless the event may start it.
 	Raise(ctx context.Context, e Event) error
-	// Check returns an error for the app if the sidecar cannot start workflows as it is set up. It does not block.
+	// Check returns an error for the app if the sidecar is not configured to start workflows. It does not block.
 	Check() error
 }
 
-// Start asks for a workflow instance.
+// Start is a request to start a workflow instance.
 type Start struct {
 	// Workflow is the name of the workflow, and InstanceID the id of the instance.
 	Workflow, InstanceID string
-	// Key is as that of an Event. It is empty if the id itself shows a repetition.
+	// Key is the same for each delivery of an event, and differs between events. It is empty if the instance's id itself
+	// identifies a duplicate.
 	Key string
 	// Series names the instances that must not overlap with this one, or is empty. It is valid as an instance's id.
 	Series string
-	// Sender tells the senders in a series apart, unless it is 0. Each asks for an instance only when it is done with its last.
+	// Sender tells the senders in a series apart, unless it is 0. A sender requests an instance only when it is done with
+	// its previous one.
 	Sender uint64
 	// Input is JSON, or empty for none.
 	Input []byte

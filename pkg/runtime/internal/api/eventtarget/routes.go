@@ -5,10 +5,10 @@ import (
 	"net/http"
 )
 
-// Routes reaches all that a rule of a Subscription can name. It is safe for concurrent use.
+// Routes reaches every target that a rule of a Subscription can name. It is safe for concurrent use.
 type Routes interface {
 	Workflows
-	// Invoke calls a method of an actor of any app, as the app's own call would. It blocks until the actor has answered
+	// Invoke calls a method of an actor of any app, as the app's own call would. It blocks until the actor has responded
 	// or ctx ends, and returns nil if the method has succeeded.
 	Invoke(ctx context.Context, c Call) error
 }
