@@ -19,6 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
 	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
@@ -254,8 +255,5 @@ func (l natsLog) Fatalf(format string, v ...any) { l.Errorf(format, v...) }
 
 func (l natsLog) Errorf(format string, v ...any) {
 	l.log.Error("broker: " + fmt.Sprintf(format, v...))
-	select {
-	case l.failed <- struct{}{}:
-	default:
-	}
+	notify.Send(l.failed)
 }

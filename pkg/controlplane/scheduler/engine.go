@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/clock"
 	"k8s.io/utils/third_party/forked/golang/btree"
 
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/semaphores"
@@ -45,7 +46,7 @@ type engine struct {
 	// permitsResume is the real time until which a permit has last had to wait for reclaimTime, in Unix nanoseconds.
 	permitsResume atomic.Int64
 	// These wake the timer and the writers.
-	hasEarlierJob, hasWrites, hasProgress, hasNewHost signal
+	hasEarlierJob, hasWrites, hasProgress, hasNewHost chan struct{}
 
 	mu     sync.Mutex
 	jobs   *btree.BTree[*entry]
@@ -73,24 +74,13 @@ type engine struct {
 	storing    int                 // such keys in the running batch
 }
 
-// A signal wakes one goroutine, and never blocks the sender.
-type signal chan struct{}
-
-func newSignal() signal { return make(signal, 1) }
-
-func (s signal) send() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
-
 func newEngine(store Store, o Options, m *metrics) *engine {
 	e := &engine{
 		store: store, clock: o.Clock, log: o.Log, metrics: m, notes: o.Notes, hasScaler: o.HasScaler,
 		space:  space{maxTotal: o.MaxMemory, maxNamespace: o.MaxNamespaceMemory},
 		loaded: make(chan struct{}), stopped: make(chan struct{}), joined: make(chan struct{}),
-		hasEarlierJob: newSignal(), hasWrites: newSignal(), hasProgress: newSignal(), hasNewHost: newSignal(),
+		hasEarlierJob: make(chan struct{}, 1), hasWrites: make(chan struct{}, 1),
+		hasProgress: make(chan struct{}, 1), hasNewHost: make(chan struct{}, 1),
 		jobs:   btree.New(32, func(a, b *entry) bool { return a.key < b.key }),
 		routes: map[string]*route{}, schedules: map[string]schedule.Schedule{}, unstored: map[string]struct{}{},
 		apps: map[appKey]*app{}, queried: map[appKey]time.Time{},
@@ -337,7 +327,7 @@ func (e *engine) enqueue(job *entry, now time.Time) {
 		r.app.notify()
 	}
 	if e.future.first() == job {
-		e.hasEarlierJob.send()
+		notify.Send(e.hasEarlierJob)
 	}
 }
 
@@ -390,7 +380,7 @@ func (e *engine) finish(job *entry) {
 
 func (e *engine) markUnstored(key string) {
 	e.unstored[key] = struct{}{}
-	e.hasProgress.send()
+	notify.Send(e.hasProgress)
 }
 
 // schedule avoids reading the file of a time zone for each firing.

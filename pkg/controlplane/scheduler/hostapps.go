@@ -7,6 +7,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -73,7 +74,7 @@ func (e *engine) noteHost(r *route) {
 	canHaveReminders := len(r.actorType) <= 4*schedulerapi.MaxKeyLength && len(a.id) <= schedulerapi.MaxKeyLength
 	if canHaveReminders && e.hostApps.set(a.namespace, r.key, a.id) && e.notes != nil {
 		e.hostApps.unstored[r.key] = a.id
-		e.hasNewHost.send()
+		notify.Send(e.hasNewHost)
 	}
 }
 
@@ -101,7 +102,7 @@ func (e *engine) keepStoringHosts(ctx context.Context) {
 		}
 		if err := e.storeHosts(ctx); err != nil && backoff.Sleep(ctx, fullDelay) {
 			e.log.Debug("The app of an actor type is not stored yet; trying again", "error", err)
-			e.hasNewHost.send()
+			notify.Send(e.hasNewHost)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -45,7 +46,7 @@ type stream struct {
 	members    []*member
 	unanswered map[uint64]*firing
 	unsent     []*firing
-	hasUnsent  signal
+	hasUnsent  chan struct{}
 	retired    bool // it has given a firing back, and stays open only for those that it still runs
 }
 
@@ -219,7 +220,7 @@ func (e *engine) dispatch(r *route) {
 		e.lastFiring++
 		f := &firing{id: e.lastFiring, job: job, member: m, concurrencyKey: key, sent: e.clock.Now()}
 		m.stream.unanswered[f.id], m.stream.unsent = f, append(m.stream.unsent, f)
-		m.stream.hasUnsent.send()
+		notify.Send(m.stream.hasUnsent)
 		m.stream.app.notify() // several apps can host one actor type
 	}
 }
@@ -251,7 +252,7 @@ func (f *firing) putBack() *route {
 func (e *engine) join(of appKey, sidecar string, routes map[string]map[string]int) *stream {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	s := &stream{app: e.app(of), sidecar: sidecar, unanswered: map[uint64]*firing{}, hasUnsent: newSignal()}
+	s := &stream{app: e.app(of), sidecar: sidecar, unanswered: map[uint64]*firing{}, hasUnsent: make(chan struct{}, 1)}
 	s.app.streams[s] = struct{}{}
 	s.app.notify()
 	e.streams++

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 )
 
 const (
@@ -80,9 +81,9 @@ func (e *engine) commit(ctx context.Context, writes ...*write) error {
 	}
 	e.mu.Unlock()
 	if writes[0].unhurried {
-		e.hasProgress.send()
+		notify.Send(e.hasProgress)
 	} else {
-		e.hasWrites.send()
+		notify.Send(e.hasWrites)
 	}
 	select {
 	case <-r.done:
@@ -233,7 +234,7 @@ func (e *engine) nextBatch(withProgress, progressFirst bool) *batch {
 		e.takeProgress(b)
 	}
 	if len(e.writes) > 0 || withProgress && len(e.unstored) > 0 {
-		e.hasWrites.send()
+		notify.Send(e.hasWrites)
 	}
 	return b
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/credential"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/svid"
 )
@@ -104,10 +105,7 @@ func (o *Instance[T]) WhileOpen(parent context.Context) (ctx context.Context, ca
 // Release ends the use of the component.
 func (o *Instance[T]) Release() {
 	if o.users.Add(-1) == closing {
-		select {
-		case o.unused <- struct{}{}:
-		default: // use has turned another caller away before
-		}
+		notify.Send(o.unused) // use may have turned another caller away before
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 )
 
 const (
@@ -93,7 +95,7 @@ func (p *partition) receive(fetch kgo.FetchPartition) {
 		}
 		p.logStart = fetch.LogStartOffset
 		p.fetchErr = nil
-		signal(p.arrived)
+		notify.Send(p.arrived)
 	}
 	// After lost data, the client continues where the logs have diverged, and the goroutine notices the lower offsets.
 	if _, truncated := errors.AsType[*kgo.ErrDataLoss](fetch.Err); fetch.Err != nil && !truncated {
@@ -140,7 +142,7 @@ func (p *partition) setLogStart(offset int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.logStart = offset
-	signal(p.arrived)
+	notify.Send(p.arrived)
 }
 
 // peek is take without the removal.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 )
 
 const (
@@ -104,15 +105,7 @@ func (r *receiver) subscribe(ctx context.Context, s *subscription, topics ...str
 }
 
 // checkSoon does not block.
-func (r *receiver) checkSoon() { signal(r.wake) }
-
-// signal wakes the goroutine that receives from a channel with room for one value, now or at its next wait.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (r *receiver) checkSoon() { notify.Send(r.wake) }
 
 func (r *receiver) run(ctx context.Context) {
 	defer r.leave()

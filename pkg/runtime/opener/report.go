@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 )
 
 // SetIgnored replaces the list of components that have mistakes in their files.
@@ -28,10 +29,7 @@ func (o *Opener) SetIgnored(all []instances.Component) {
 // markChanged lets Run report the components. A report has all of them, so one for
 // each change would take quadratic time.
 func (o *Opener) markChanged() {
-	select {
-	case o.changed <- struct{}{}:
-	default: // a report is waiting already
-	}
+	notify.Send(o.changed)
 }
 
 // setOutdated records why an old version of the resource is in use, or with an empty

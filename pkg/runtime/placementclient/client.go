@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/selfcheck"
 )
 
@@ -125,10 +126,7 @@ func (c *Client) SetTypes(types []string) {
 			v.types = types
 		}
 	})
-	select {
-	case c.newTypes <- struct{}{}:
-	default:
-	}
+	notify.Send(c.newTypes)
 	if len(types) > 0 {
 		c.Connect()
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -145,10 +146,7 @@ func (c *Client) call(ctx context.Context, attempt func(context.Context, schedul
 			}
 		}
 		c.noteNoResponse(ctx)
-		select {
-		case c.callWaits <- struct{}{}:
-		default:
-		}
+		notify.Send(c.callWaits)
 		if giveUp.IsZero() {
 			giveUp = time.Now().Add(c.o.Patience)
 		}

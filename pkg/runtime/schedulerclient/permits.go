@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -59,10 +60,7 @@ func (c *Client) Hold(ctx context.Context, p schedulerapi.Permit) (lost func(), 
 				return lost, err
 			}
 		}
-		select {
-		case c.callWaits <- struct{}{}:
-		default:
-		}
+		notify.Send(c.callWaits)
 		_ = delays.Wait(ctx) // the loop checks ctx
 	}
 	return nil, ctx.Err()

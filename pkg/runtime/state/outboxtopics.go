@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 )
 
 // Only a sidecar with the same database can find the marker of a transaction. But two projects can have the same app ID
@@ -69,10 +70,7 @@ func (s *store) databaseID(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("the key %s does not have the ID of the database for the outbox: delete it", databaseKey)
 	}
 	if old := s.outbox.database.Swap(&database{id, time.Now()}); old == nil || old.id != id {
-		select {
-		case s.outbox.newID <- struct{}{}:
-		default: // Work has a signal pending already
-		}
+		notify.Send(s.outbox.newID)
 	}
 	return id, nil
 }

@@ -2,6 +2,8 @@ package host
 
 import (
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 )
 
 // idleList has the idle actors of a type. They share a timeout, so the first one is the next to be deactivated.
@@ -58,10 +60,7 @@ func (h *Host) longestIdle() *mailbox {
 }
 
 func (h *Host) wakeSweeper() {
-	select {
-	case h.wake <- struct{}{}:
-	default:
-	}
+	notify.Send(h.wake)
 }
 
 // sweep starts a worker whenever an idle actor is due. A worker that ends wakes it.

@@ -7,6 +7,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 )
 
 // Queue keeps values until they are due. Any goroutine may add values, and one takes them.
@@ -33,10 +35,7 @@ func (q *Queue[T]) Add(value T, pause time.Duration) {
 	defer q.mu.Unlock()
 	q.count++
 	heap.Push(&q.items, item[T]{value, time.Now().Add(pause), q.count})
-	select {
-	case q.added <- struct{}{}:
-	default:
-	}
+	notify.Send(q.added)
 }
 
 // Len returns the number of values.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 )
 
@@ -43,10 +44,7 @@ func newUpkeep() upkeep {
 }
 
 func (u *upkeep) request() {
-	select {
-	case u.wanted <- struct{}{}:
-	default:
-	}
+	notify.Send(u.wanted)
 }
 
 // noteWrite requests the upkeep for the first entry that this sidecar has written, and then regularly.

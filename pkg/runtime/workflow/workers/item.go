@@ -7,6 +7,8 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 )
 
 const (
@@ -119,10 +121,7 @@ func (p *Pool) postEncoded(it *item, encoded []byte, err error) {
 		w.noteSent(it)
 	}
 	w.unsent = append(w.unsent, encoded)
-	select {
-	case w.hasUnsent <- struct{}{}:
-	default:
-	}
+	notify.Send(w.hasUnsent)
 }
 
 func (it *item) finished() bool { return it.answer != nil || it.err != nil }

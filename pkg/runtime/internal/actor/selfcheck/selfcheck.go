@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 )
 
 const (
@@ -75,10 +76,7 @@ func (c *Checker) SuspectPeer(p reachability.Peer) {
 }
 
 func (c *Checker) wakeUp() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	notify.Send(c.wake)
 }
 
 // Aside returns the parts for which placement leaves this sidecar out of the tables.

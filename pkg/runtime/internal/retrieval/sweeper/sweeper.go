@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 )
 
 const (
@@ -79,10 +80,7 @@ func sweep(ctx context.Context, log *slog.Logger, work string, step Step) {
 
 // Wake says that there is new work. It does not block.
 func (s *Sweeper) Wake() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	notify.Send(s.wake)
 }
 
 // Check looks for work that another sidecar has left, unless it has done so recently. Call it when the store is used,

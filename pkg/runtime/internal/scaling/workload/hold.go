@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 )
 
 const (
@@ -156,7 +157,7 @@ func (t *Tracker) admit(app schedulerext.App) bool {
 	if len(t.held)+len(t.missed) >= maxApps {
 		return false
 	}
-	signal(t.urgent)
+	notify.Send(t.urgent)
 	return true
 }
 

@@ -3,6 +3,8 @@ package workload
 import (
 	"context"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 )
 
 // quota is what the scheduler has said about the namespace at some time.
@@ -27,7 +29,7 @@ func (t *Tracker) Full(ctx context.Context) string {
 	if time.Since(last.at) < interval {
 		return last.full
 	}
-	signal(t.asked)
+	notify.Send(t.asked)
 	select {
 	case <-last.replaced:
 	case <-ctx.Done():

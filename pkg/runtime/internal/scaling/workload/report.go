@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 )
 
 const (
@@ -147,7 +148,7 @@ func (t *Tracker) AddActorTypes(types []string) {
 	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.actorTypes, types))))
 	if len(all) > len(t.actorTypes) {
 		t.actorTypes, t.announced = all, false
-		signal(t.urgent)
+		notify.Send(t.urgent)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/lru"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 )
 
 // Scheduler is the connection to the scheduler. *schedulerclient.Client implements it. The Tracker calls it from many
@@ -115,7 +116,7 @@ func (t *Tracker) End() {
 func (t *Tracker) Touch() {
 	if t != nil && !t.touched.Load() {
 		t.touched.Store(true)
-		signal(t.began)
+		notify.Send(t.began)
 	}
 }
 
@@ -132,12 +133,5 @@ func (t *Tracker) AddSource(load func() (queued, running int)) {
 func (t *Tracker) AddBacklog(backlog func() map[string]int) {
 	if t != nil {
 		t.backlogs = append(t.backlogs, backlog)
-	}
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

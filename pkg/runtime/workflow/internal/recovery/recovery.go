@@ -19,6 +19,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reminders"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
@@ -141,10 +142,7 @@ func (c *Controller) start() {
 
 func (c *Controller) wakeLoop() {
 	c.start()
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	notify.Send(c.wake)
 }
 
 // runLoop keeps the sidecar's reminder, and resyncs the protected instances. It sleeps while there is no work.
