@@ -63,6 +63,11 @@ func (p Progress) Start(inbox []*protos.HistoryEvent) *protos.HistoryEvent {
 	return ProgressOf(inbox).Started
 }
 
+// ExecutionID returns the ID of the execution that an ExecutionStarted begins. It is "" for nil and for other events.
+func ExecutionID(started *protos.HistoryEvent) string {
+	return started.GetExecutionStarted().GetWorkflowInstance().GetExecutionId().GetValue()
+}
+
 // Status returns the status of an instance with this history. The inbox matters only before the first turn, when a
 // suspension waits there.
 //

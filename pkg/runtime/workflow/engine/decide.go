@@ -252,9 +252,7 @@ func newExecution(id string) *protos.WorkflowInstance {
 	return &protos.WorkflowInstance{InstanceId: id, ExecutionId: wrapperspb.String(uuid.NewString())}
 }
 
-func executionOf(started *event) string {
-	return started.GetExecutionStarted().GetWorkflowInstance().GetExecutionId().GetValue()
-}
+func executionOf(started *event) string { return workflowhistory.ExecutionID(started) }
 
 func nameOf(started *event) string { return started.GetExecutionStarted().GetName() }
 

@@ -24,6 +24,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reminders"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
@@ -220,10 +221,6 @@ func ParseShared(name string) (due time.Time, ok bool) {
 
 func nextFiringAfter(t time.Time) time.Time { return t.Truncate(fireEvery).Add(fireEvery) }
 
-func executionOf(s record.Summary) string {
-	return s.Start.GetExecutionStarted().GetWorkflowInstance().GetExecutionId().GetValue()
-}
-
 // HandleShared handles the firing of a shared reminder. After an error, that fires again.
 func (p *Purger) HandleShared(ctx context.Context, due time.Time) error {
 	if err := p.firing.Acquire(ctx, 1); err != nil {
@@ -281,7 +278,7 @@ func (p *Purger) purgeIfExpired(ctx context.Context, id string, now time.Time) e
 	if err != nil || s.Expires.IsZero() || s.Expires.After(now) {
 		return err
 	}
-	return p.o.Purge(ctx, id, executionOf(s))
+	return p.o.Purge(ctx, id, workflowhistory.ExecutionID(s.Start))
 }
 
 // HandleOwn handles the firing of an instance's own reminder. After an error, that fires again.
@@ -293,15 +290,16 @@ func (p *Purger) HandleOwn(ctx context.Context, id string, data *anypb.Any) erro
 	if err != nil && !errors.Is(err, record.ErrNotFound) {
 		return err
 	}
+	stored := workflowhistory.ExecutionID(s.Start)
 	// All executions share the reminder's name, so a commit that has failed can replace that of the stored one.
 	early := s.Expires.Sub(p.o.Clock.Now())
-	replaced := early > fireEvery || execution.GetValue() != "" && execution.GetValue() != executionOf(s)
+	replaced := early > fireEvery || execution.GetValue() != "" && execution.GetValue() != stored
 	if early > 0 {
 		// The scheduler's clock may only be ahead.
 		backoff.Sleep(ctx, min(early, fireEvery))
 	}
 	if replaced && !s.Expires.IsZero() {
-		return p.Reschedule(ctx, id, executionOf(s), s.Expires, false)
+		return p.Reschedule(ctx, id, stored, s.Expires, false)
 	}
 	return p.o.Purge(ctx, id, execution.GetValue())
 }
