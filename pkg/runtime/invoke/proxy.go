@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 )
@@ -22,7 +23,6 @@ const (
 	callerMD          = "dapr-caller-app-id"
 	callerNamespaceMD = "dapr-caller-namespace"
 	apiTokenMD        = "dapr-api-token"
-	failoverMD        = "dapr-failover"
 	lastResortMD      = "dapr-last-resort"
 )
 
@@ -63,7 +63,7 @@ func (b *Block) ProxyFromApp(_ any, in grpc.ServerStream) error {
 	if b.servesItself(in.Context(), c) {
 		return withoutRefusal(p.forward(b.target(&b.once, c.appID, p.attempts, p.replayable), b.recordedProxy(c.appID, b.callApp)))
 	}
-	md.Set(failoverMD, "true")
+	md.Set(capability.Failover.Key, "true")
 	metrics := b.metrics.callee(c.appID)
 	metrics.sent(streamType)
 	err = p.forward(b.target(&b.toSidecar, c.appID, p.attempts, p.replayable), b.recordedProxy(c.appID, func(ctx context.Context, p *proxied) (resp *proxyResponse, err error) {
@@ -125,7 +125,7 @@ func (b *Block) ProxyFromPeer(_ any, in grpc.ServerStream) error {
 			return status.Errorf(codes.PermissionDenied, "this is the sidecar of %s in the namespace %s, not of %.200q", b.o.AppID, b.o.Namespace, target)
 		}
 	}
-	if err := b.refuseIfStopping(md, failoverMD, lastResortMD); err != nil {
+	if err := b.refuseIfStopping(md, capability.Failover.Key, lastResortMD); err != nil {
 		return err
 	}
 	md.Set(calleeMD, b.o.AppID)

@@ -2,12 +2,14 @@ package invoke
 
 import (
 	"context"
+	"net/http"
 	"slices"
 
 	contrib "github.com/dapr/components-contrib/nameresolution"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 )
@@ -16,10 +18,13 @@ const (
 	// maxReplicas is how many unreachable sidecars of an app one attempt tries. Sidecars that refuse a call respond
 	// immediately, and a rolling update stops many together, so an attempt tries up to maxRefusals of those.
 	maxReplicas, maxRefusals = 3, 16
-	// failoverHeader signals that the caller tries other replicas after a refusal, and retries with lastResortHeader if
-	// none accepts the call. DNS may list a replacement pod only some seconds after it is ready.
-	failoverHeader, lastResortHeader = "Dapr-Failover", "Dapr-Last-Resort"
+	// lastResortHeader marks the retry of a call that no replica has accepted. DNS may list a replacement pod only some
+	// seconds after it is ready.
+	lastResortHeader = "Dapr-Last-Resort"
 )
+
+// failoverHeader signals that the caller tries other replicas after a refusal, and then retries with lastResortHeader.
+var failoverHeader = http.CanonicalHeaderKey(capability.Failover.Key)
 
 // yes is the value of the headers that are flags.
 var yes = []string{"true"}

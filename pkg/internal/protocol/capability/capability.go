@@ -19,6 +19,7 @@ const (
 	TakesBackKey    = "dapr-scheduler-takes-back"
 	DirectCallsKey  = "dapr-direct"
 	DirectActorsKey = "dapr-direct-actors"
+	failoverKey     = "dapr-failover"
 	leasesKey       = "dapr-placement-leases-v1"
 	reachabilityKey = "dapr-placement-reach-v1"
 )
@@ -83,6 +84,9 @@ var (
 	Leases = Metadata{Origin{placement, release2}, leasesKey}
 	// Reachability is the protocol of package reachability. Sidecars offer it too.
 	Reachability = Metadata{Origin{placement, release4}, reachabilityKey}
+	// Failover tries other replicas when a stopping one refuses a service invocation. A caller without it would fail the
+	// call, so it is never refused. An HTTP request has the key as a header.
+	Failover = Metadata{Origin{sidecar, unreleased}, failoverKey}
 
 	// OperatorRoutes are the HTTP routes for operators, to which later releases have added. API lists can deny them too.
 	OperatorRoutes = Route{Origin{sidecar, release2}, noRoute}
@@ -94,6 +98,13 @@ var (
 
 	// Sweeping recovers all workflow instances of a lost sidecar with one reminder.
 	Sweeping = HostedType{Origin{sidecar, release4}, reservedactor.Sweeper}
+
+	// Handover consults an actor's previous host before it activates the actor. For a sidecar without it, the previous
+	// host deactivates the actor within the round of placement.
+	Handover = Method{Origin{sidecar, release4}, "ask"}
+	// RunningTurns confirms that a turn of an actor that has moved still runs. Callers cancel their calls to a sidecar
+	// without it.
+	RunningTurns = Method{Origin{sidecar, unreleased}, "runs"}
 
 	// SubscriptionTargets sends events to actors and workflows. A sidecar without it would send them to an empty path.
 	SubscriptionTargets = Guard{Origin{sidecar, release4}, "this_Subscription_needs_a_newer_sidecar"}

@@ -22,6 +22,7 @@ func TestMetadataKeysNeverChange(t *testing.T) {
 		"dapr-scheduler-takes-back":  capability.TakesBack,
 		"dapr-placement-leases-v1":   capability.Leases,
 		"dapr-placement-reach-v1":    capability.Reachability,
+		"dapr-failover":              capability.Failover,
 	} {
 		offer := metadata.MD{key: {"1"}}
 		assert.Equal(t, offer, c.Offer("1"))
@@ -53,5 +54,7 @@ func TestOtherSignalsNeverChange(t *testing.T) {
 	assert.True(t, capability.DelayedEvents.Offered(topicapi.Listing{CanDelay: true}))
 	assert.False(t, capability.DelayedEvents.Offered(topicapi.Listing{}))
 	assert.Equal(t, "dapr.internal.prod.shop.sweeper", capability.Sweeping.ActorType("prod", "shop"))
+	assert.Equal(t, "ask", capability.Handover.Name)
+	assert.Equal(t, "runs", capability.RunningTurns.Name)
 	assert.Equal(t, "this_Subscription_needs_a_newer_sidecar", capability.SubscriptionTargets.Match)
 }

@@ -70,6 +70,14 @@ func (h HostedType) ActorType(namespace, appID string) string {
 	return reservedactor.Type(namespace, appID, h.kind)
 }
 
+// A Method is a capability that is a method of the actor type reservedactor.HandoverType. An older sidecar responds with
+// an error, which the caller treats like any other failure.
+type Method struct {
+	Origin
+	// Name is the method's name on the wire.
+	Name string
+}
+
 // A Guard is a capability that a Subscription needs, where the operator cannot ask its receiver. The operator appends a
 // rule, which a sidecar with the capability removes. An older one cannot compile it, and ignores the Subscription.
 type Guard struct {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/internal/placementext"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -28,18 +29,19 @@ import (
 const handoverType = reservedactor.HandoverType
 
 // The methods of handoverType.
-const (
+var (
 	// These go to the successor. Their actor id names the handover, and their data is the predecessor's address.
-	// beginMethod begins or renews a handover. Its response is the constant renewed if the successor already knows the
-	// handover.
-	beginMethod, endMethod = "ask", "end"
-	renewed                = "renewed"
+	// beginMethod begins or renews a handover. Its response is renewed if the successor already knows the handover.
+	beginMethod, endMethod = capability.Handover.Name, "end"
 	// releaseMethod goes to the predecessor. Its data is the type, and its actor id that of the actor to deactivate.
 	releaseMethod = "release"
-	// runsMethod has the same form, and comes from the sidecar of a caller. Its response is the constant running while a
-	// turn of the actor runs.
-	runsMethod, running = "runs", "running"
+	// runsMethod has the same form, and comes from the sidecar of a caller. Its response is running while a turn of the
+	// actor runs.
+	runsMethod = capability.RunningTurns.Name
 )
+
+// The responses of beginMethod and runsMethod.
+const renewed, running = "renewed", "running"
 
 const (
 	// handoverAfter is how long a round waits for deactivations before they are handed over.
