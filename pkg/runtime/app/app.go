@@ -296,7 +296,7 @@ func (c *Channel) admit(ctx context.Context) (release func(), err error) {
 
 // explain adds advice for the user to the error of an app that is not listening.
 func (c *Channel) explain(err error) error {
-	if !errors.Is(err, connectionRefused) && !errors.Is(err, ErrNotListening) {
+	if !isRefused(err) {
 		return err
 	}
 	return fmt.Errorf("%w on %s: start it, or give the port it listens on with --app-port", ErrNotListening, c.address)

@@ -2,7 +2,6 @@ package app
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -69,7 +68,9 @@ func (c *client) RoundTrip(req *http.Request) (*http.Response, error) {
 		conn, resp, err = c.try(nil, req)
 	}
 	if err != nil && conn != nil && conn.resetUnread(err) {
-		err = cmp.Or(refusal(req), err)
+		if dialErr := dialer(dial).probe(req.Context(), req.URL.Host); isRefused(dialErr) {
+			err = dialErr
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -81,18 +82,6 @@ func (c *client) RoundTrip(req *http.Request) (*http.Response, error) {
 		resp.Body = &clientBody{ReadCloser: resp.Body, conn: conn, reusable: reusable}
 	}
 	return resp, nil
-}
-
-// refusal tries a new connection, and returns the error if the app has closed its port. Otherwise it returns nil.
-func refusal(req *http.Request) error {
-	conn, err := dial(req.Context(), "tcp", req.URL.Host)
-	if err == nil {
-		conn.Close()
-	}
-	if errors.Is(err, connectionRefused) {
-		return err
-	}
-	return nil
 }
 
 // harmless reports whether the request may be sent again although the app may have got it.

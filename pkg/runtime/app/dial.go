@@ -61,10 +61,19 @@ func (o *Options) dialer() dialer {
 
 // listening reports whether the address accepts connections.
 func (d dialer) listening(ctx context.Context, address string) bool {
+	return d.probe(ctx, address) == nil
+}
+
+// probe opens a connection and closes it. It returns nil if the address accepts connections.
+func (d dialer) probe(ctx context.Context, address string) error {
 	conn, err := d(ctx, "tcp", address)
-	if err != nil {
-		return false
+	if err == nil {
+		conn.Close()
 	}
-	conn.Close()
-	return true
+	return err
+}
+
+// isRefused reports whether the error means that nothing listens on the app's port.
+func isRefused(err error) bool {
+	return errors.Is(err, connectionRefused) || errors.Is(err, ErrNotListening)
 }

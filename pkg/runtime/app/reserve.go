@@ -1,9 +1,6 @@
 package app
 
-import (
-	"context"
-	"errors"
-)
+import "context"
 
 // Reserve waits and fails as Invoke does before it sends a call. Send the call with InvokeAnyway, and call release
 // when it should no longer count towards MaxConcurrency.
@@ -26,9 +23,5 @@ func afterWait(ctx context.Context) error {
 
 // Refuses reports whether nothing listens on the app's port. An app that is only slow to accept does not count.
 func (c *Channel) Refuses(ctx context.Context) bool {
-	conn, err := c.options.dialer()(ctx, "tcp", c.address)
-	if err == nil {
-		conn.Close()
-	}
-	return errors.Is(err, connectionRefused) || errors.Is(err, ErrNotListening)
+	return isRefused(c.options.dialer().probe(ctx, c.address))
 }
