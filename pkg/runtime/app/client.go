@@ -20,7 +20,7 @@ import (
 
 // client calls an app that speaks HTTP/1.1 without TLS. The goroutine of the caller itself
 // writes the request and reads the response. http.Transport hands both to other goroutines,
-// which takes about twice as much CPU.
+// which takes more CPU time. BenchmarkLibraries in test/bench compares the two.
 type client struct {
 	other *http.Transport // for requests that are not simple
 	idle  idleconn.Pool[*clientConn]

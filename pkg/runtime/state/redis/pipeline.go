@@ -20,6 +20,7 @@ import (
 
 // pipeline sends the commands of all callers over one connection and does not wait for an answer before it
 // sends the next command. A busy sidecar then needs a fraction of the system calls of a pool of connections.
+// It uses rueidis, because go-redis 9.21 has no automatic pipelining. BenchmarkLibraries in test/bench compares the two.
 type pipeline struct {
 	client rueidis.Client
 	// once runs the script for writes with an etag. After a lost connection they are not repeated, because
