@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/daprtest/mockapi"
 	"github.com/hyperdapr/dapr/pkg/internal/encoding/canonicaljson"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 )
 
 const (
@@ -23,7 +24,7 @@ const (
 // normal is canonical without the credentials and generated ids that have a name.
 func normal(q mockapi.Question) mockapi.Question {
 	q = canonical(q)
-	eachText(&q, func(_ string, text *string) { *text = hideNamed(*text, field.differsBetweenRuns) })
+	eachText(&q, func(_ string, text *string) { *text = secrettext.ReplaceFields(*text, wildcard, differsBetweenRuns) })
 	return q
 }
 

@@ -1,7 +1,6 @@
 package recording
 
 import (
-	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"maps"
@@ -13,10 +12,9 @@ import (
 	"sync"
 	"unicode"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/redact"
 	"github.com/hyperdapr/dapr/pkg/internal/daprtest/mockapi"
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/canonicaljson"
 	"github.com/hyperdapr/dapr/pkg/internal/security/secretname"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 )
 
 // wildcard takes the place of a credential. In a recorded request, it matches any text within a line.
@@ -35,11 +33,6 @@ type patterns struct {
 	ambiguous, cursor, id *regexp.Regexp
 	// word and fileName match values that are usually data.
 	word, fileName *regexp.Regexp
-	// query and named have a name and a value as their groups.
-	query *regexp.Regexp
-	named []*regexp.Regexp
-	// token finds a credential by its form, as its only group that is set.
-	token *regexp.Regexp
 	// volatile matches the headers that differ between equal answers, or describe the connection.
 	volatile *regexp.Regexp
 }
@@ -51,18 +44,6 @@ var compiled = sync.OnceValue(func() patterns {
 		id:        regexp.MustCompile(`((request|trace|span|correlation)id|traceparent|idempotencykey|nonce)$`),
 		word:      regexp.MustCompile(`^(\w{1,5}|[A-Za-z][a-z]{5,14})$`),
 		fileName:  regexp.MustCompile(`\.[a-z][a-z\d]{1,3}$`),
-		query:     regexp.MustCompile(`(?:^|[?&]|\\u0026|&amp;)([\w.-]+)=([^&\s"'<>\\#]+)`), // also a form
-		named: []*regexp.Regexp{
-			regexp.MustCompile(`"([\w.-]+)"\s*:\s*\[?\s*"((?:[^"\\\n]|\\.)+)"`),           // JSON
-			regexp.MustCompile(`\\"([\w.-]+)\\"\s*:\s*\[?\s*\\"([^"\\\n]+)\\"`),           // JSON within a string of JSON
-			regexp.MustCompile(`<([\w.:-]+)>([^<\n]+)</`),                                 // XML
-			regexp.MustCompile(`; name="([\w.-]+)"\r\n\r\n([^\r\n]+)`),                    // a multipart form
-			regexp.MustCompile(`'([\w.-]+)': '([^'"\\\n]+)'`),                             // a dict of Python
-			regexp.MustCompile(`(?:\b|\\n)([A-Z]\w+)=(?:\\?["'])?([\w+/][^\s;&"'<>\\]*)`), // a variable, or a connection string
-		},
-		token: regexp.MustCompile(redact.Keys + `|\b(?:Bearer|Basic) ([\w.~+/=-]{20,})|://[^\s/:"@]*:([^\s/"@]+)@` +
-			`|-----BEGIN [A-Z ]*PRIVATE KEY-----([\w\s+/=\\]+)` + // it ends within a string of JSON, which must stay valid
-			`|\b(?:Get|Post) \\?"(https?://[^"\\]+)`), // the errors of net/http have the base URL
 		volatile: regexp.MustCompile(`^(date|age|expires|server|via|connection|keep-alive|content-length|transfer-encoding|trailer|alt-svc|nel|report-to|cf-.*|x-amz-(cf|id).*|` +
 			`x-cache.*|x-served-by|x-timer|x-runtime)$|(request|correlation)-?id|trace|rate-?limit|timing|(-time|-ms)$`),
 	}
@@ -82,51 +63,21 @@ func kindOf(name, value string) secretname.Kind {
 // hasCredential reports whether a setting, a header or a variable has a credential.
 func hasCredential(name, value string) bool { return kindOf(name, value) != secretname.None }
 
-// field is a named value in a body or a query.
-type field struct {
-	name, value string
-	inQuery     bool
-}
-
 // isCredential is stricter than hasCredential: a short "session" is usually data, and so is any "key" outside a query.
 // A "token" that is a word is a currency or a part of a text.
-func (f field) isCredential() bool {
-	name := secretname.Plain(f.name)
-	if compiled().ambiguous.MatchString(name) && compiled().word.MatchString(f.value) {
+func isCredential(f secrettext.Field) bool {
+	name := secretname.Plain(f.Name)
+	if compiled().ambiguous.MatchString(name) && compiled().word.MatchString(f.Value) {
 		return false
 	}
-	looksRandom := len(f.value) >= minGenerated && !compiled().fileName.MatchString(f.value) && (f.inQuery || !strings.HasSuffix(name, "key"))
-	kind := kindOf(f.name, f.value)
+	looksRandom := len(f.Value) >= minGenerated && !compiled().fileName.MatchString(f.Value) && (f.InQuery || !strings.HasSuffix(name, "key"))
+	kind := kindOf(f.Name, f.Value)
 	return kind != secretname.None && (looksRandom || kind != secretname.Ambiguous)
 }
 
 // differsBetweenRuns reports whether a field of a request is a credential or a generated id.
-func (f field) differsBetweenRuns() bool {
-	return f.isCredential() || len(f.value) >= minGenerated && compiled().id.MatchString(secretname.Plain(f.name))
-}
-
-// hideNamed replaces the values of the fields that hides selects, and what has the form of a credential. Those have the
-// name "secret".
-func hideNamed(text string, hides func(field) bool) string {
-	replace := func(pattern *regexp.Regexp, find func(at []int) (name string, from, to int)) {
-		var b strings.Builder
-		end := 0
-		for _, at := range pattern.FindAllStringSubmatchIndex(text, -1) {
-			if name, from, to := find(at); hides(field{name, text[from:to], pattern == compiled().query}) {
-				b.WriteString(text[end:from] + wildcard)
-				end = to
-			}
-		}
-		text = b.String() + text[end:]
-	}
-	for _, pattern := range append([]*regexp.Regexp{compiled().query}, compiled().named...) {
-		replace(pattern, func(at []int) (string, int, int) { return text[at[2]:at[3]], at[4], at[5] })
-	}
-	replace(compiled().token, func(at []int) (string, int, int) {
-		group := 2 + slices.IndexFunc(at[2:], func(i int) bool { return i >= 0 })
-		return "secret", at[group], at[group+1]
-	})
-	return text
+func differsBetweenRuns(f secrettext.Field) bool {
+	return isCredential(f) || len(f.Value) >= minGenerated && compiled().id.MatchString(secretname.Plain(f.Name))
 }
 
 // secrets is a set of values that no file may have, wherever they occur.
@@ -165,12 +116,12 @@ func (s secrets) addSetting(name, value string) {
 	s.addNamed(value)
 }
 
-// addNamed adds the credentials that hideNamed finds in a text.
+// addNamed adds the credentials among the fields of a text.
 func (s secrets) addNamed(text string) {
-	hideNamed(text, func(f field) bool {
-		if f.isCredential() {
-			unescaped, _ := url.QueryUnescape(f.value) // it is empty after an error
-			s.add(f.value)
+	secrettext.ReplaceFields(text, wildcard, func(f secrettext.Field) bool {
+		if isCredential(f) {
+			unescaped, _ := url.QueryUnescape(f.Value) // it is empty after an error
+			s.add(f.Value)
 			s.add(unescaped)
 		}
 		return false
@@ -206,28 +157,12 @@ func (s secrets) addExchange(x mockapi.Exchange) {
 
 // replacer returns what replaces the secrets in their usual spellings.
 func (s secrets) replacer() *strings.Replacer {
-	all := make(map[string]bool)
-	for value := range s {
-		quoted, _ := json.Marshal(value) // every string has a JSON form
-		inJSON, plainJSON := string(quoted[1:len(quoted)-1]), canonicaljson.Format(string(quoted), "")
-		for _, spelling := range []string{
-			value, inJSON, plainJSON[1 : len(plainJSON)-1], strings.ReplaceAll(inJSON, "/", `\/`), url.QueryEscape(value), url.PathEscape(value),
-			base64.StdEncoding.EncodeToString([]byte(value)),
-		} {
-			all[spelling] = true
-		}
-	}
-	var pairs []string
-	longestFirst := func(a, b string) int { return cmp.Or(len(b)-len(a), strings.Compare(a, b)) }
-	for _, spelling := range slices.SortedFunc(maps.Keys(all), longestFirst) {
-		pairs = append(pairs, spelling, wildcard)
-	}
-	return strings.NewReplacer(pairs...)
+	return secrettext.NewReplacer(slices.Collect(maps.Keys(s)), wildcard)
 }
 
 // cleanResponse returns a copy of a response without credentials, ids of tool calls and volatile headers.
 func cleanResponse(r mockapi.Response, known *strings.Replacer) mockapi.Response {
-	clean := func(text string) string { return hideNamed(known.Replace(text), field.isCredential) }
+	clean := func(text string) string { return secrettext.ReplaceFields(known.Replace(text), wildcard, isCredential) }
 	headers := r.Headers
 	r.Headers = nil
 	for name, value := range headers {

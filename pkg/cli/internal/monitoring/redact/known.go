@@ -12,8 +12,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/envfile"
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
-	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/internal/security/secretname"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/secretsfile"
@@ -51,7 +51,7 @@ func New(env []string, folders ...string) Redactor {
 	k.readStores(queue[:min(len(queue), maxFolders)])
 	// To mask a password such as "postgres" would garble every answer, and the gaps would give it away.
 	public := strings.ToLower(strings.Join(k.public, " "))
-	return Redactor{valuesOf(slices.DeleteFunc(k.secrets, func(secret string) bool { return strings.Contains(public, secret) }))}
+	return Redactor{secrettext.InAnyEncoding(slices.DeleteFunc(k.secrets, func(secret string) bool { return strings.Contains(public, secret) }))}
 }
 
 // known collects secrets.
@@ -67,12 +67,12 @@ type known struct {
 // setting adds what a sidecar would hide of a component's setting.
 func (k *known) setting(name, value string) {
 	k.public = append(k.public, name)
-	masked := credential.NewHider(map[string]string{name: value}, nil).Text(value)
+	masked := secrettext.InSettings(map[string]string{name: value}, nil).Hide(value)
 	if masked == value {
 		return
 	}
 	// It fails for text that is not UTF-8, which is then hidden as a whole.
-	pattern, err := regexp.Compile("(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(masked), regexp.QuoteMeta(hidden), "(.+?)") + "$")
+	pattern, err := regexp.Compile("(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(masked), regexp.QuoteMeta(secrettext.Placeholder), "(.+?)") + "$")
 	if err != nil {
 		k.secrets = append(k.secrets, value)
 	} else if match := pattern.FindStringSubmatch(value); match != nil {

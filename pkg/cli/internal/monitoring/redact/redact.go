@@ -1,5 +1,5 @@
-// Package redact removes secrets from the data of apps: values that it knows, values with the name of a secret, and
-// text in the form of a credential.
+// Package redact removes secrets from the JSON and the text that "dapr mcp" shows. It collects the secrets of a project
+// from its files and variables, and package secrettext replaces them.
 package redact
 
 import (
@@ -7,52 +7,21 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"unicode"
 	"unicode/utf16"
 
-	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/internal/security/secretname"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 )
 
-const (
-	// hidden stands for a secret.
-	hidden = "***"
-	// minCut is the size of the shortest text that counts as truncated if it has an ellipsis, and maxStump how much
-	// is dropped before that, in bytes.
-	minCut, maxStump = 100, 256
-)
-
-// Keys is a regular expression for JWTs and for keys that show their kind, also after an escaped line break. The key is
-// its only group.
-const Keys = `(?:\b|\\n)(eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*|(?:sk-|[sr]k_(?:live|test)_|gh[pousr]_|github_pat_|glpat-|xox[abprs]-|AKIA|AIza|hf_)[\w-]{16,})`
+// minCut is the size of the shortest text that counts as truncated if it has an ellipsis, and maxStump how much
+// is dropped before that, in bytes.
+const minCut, maxStump = 100, 256
 
 // Redactor hides secrets. Its zero value knows no values, and goroutines may share it.
-type Redactor struct{ known values }
-
-var (
-	// longForms are secrets of several words. They come before credential.Mask, which would hide one word as the value of a
-	// name, and so leave the others unrecognized.
-	longForms = sync.OnceValue(func() []*regexp.Regexp {
-		return []*regexp.Regexp{
-			regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----(.+?)(?:-----END|$)`),
-			regexp.MustCompile(`(?i)cookie: +((?:[^\s;]+; *)+[^\s;]+)`),
-		}
-	})
-	// forms adds to credential.Mask what apps print, and keys that show their kind. The secret is the group.
-	forms = sync.OnceValue(func() []*regexp.Regexp {
-		return []*regexp.Regexp{
-			regexp.MustCompile(`^\s*([A-Za-z0-9+/]*[G-Zg-z+/][A-Za-z0-9+/]{55,}={0,2})\s*$`), // a line of a private key in a log
-			regexp.MustCompile(Keys),
-			regexp.MustCompile(`(?i)` + secretname.InProse + `'?: +('[^']*'|"[^"]*"|\S+)`),
-			regexp.MustCompile(`(?i)(?:authorization|cookie)\\?["']?: ?\[?(\\?"[^"]*"|'[^']*'|(?:token|api-?key|bearer|basic) \S+)`),
-			regexp.MustCompile(`(?i)cookie: +((?:[^\s;]+; *)*\S+)`),
-		}
-	})
-)
+type Redactor struct{ known *secrettext.Values }
 
 // Text returns the text without secrets. It hides what Object hides in a string, so a search of it finds no more than is shown.
 func (r Redactor) Text(text string) string {
@@ -62,23 +31,9 @@ func (r Redactor) Text(text string) string {
 // plain is Text for what is not JSON.
 func (r Redactor) plain(text string) string {
 	mayBeCut := len(text) >= minCut
-	text = hideGroups(forms(), credential.Mask(hideGroups(longForms(), r.known.hide(text))))
+	text = secrettext.MaskOutput(r.known.Hide(text))
 	if mayBeCut {
 		return withoutStumps(text)
-	}
-	return text
-}
-
-// hideGroups replaces the group of each match, for one pattern after the other.
-func hideGroups(patterns []*regexp.Regexp, text string) string {
-	for _, pattern := range patterns {
-		var b strings.Builder
-		end := 0
-		for _, at := range pattern.FindAllStringSubmatchIndex(text, -1) {
-			b.WriteString(text[end:at[2]] + hidden)
-			end = at[3]
-		}
-		text = b.String() + text[end:]
 	}
 	return text
 }
@@ -145,7 +100,7 @@ func (c copier) value(name string) string {
 		_, err := strconv.ParseUint(strings.Trim(string(raw), `"`), 10, 32)
 		isCount := err == nil && strings.Contains(strings.ToLower(name), "tokens")
 		if !isCount && !bytes.Equal(raw, []byte("true")) && !bytes.Equal(raw, []byte("false")) && !bytes.Equal(raw, []byte("null")) {
-			raw = []byte(quote(hidden))
+			raw = []byte(quote(secrettext.Placeholder))
 		}
 		c.out.Write(raw)
 		return ""
@@ -160,10 +115,10 @@ func (c copier) value(name string) string {
 	case nil:
 		c.out.WriteString("null")
 	default:
-		if literal := fmt.Sprint(token); c.known.hide(literal) == literal {
+		if literal := fmt.Sprint(token); c.known.Hide(literal) == literal {
 			c.out.WriteString(literal)
 		} else {
-			c.out.WriteString(quote(hidden))
+			c.out.WriteString(quote(secrettext.Placeholder))
 		}
 	}
 	return ""
@@ -211,7 +166,7 @@ func nameOf(field, given string) string {
 func (c copier) text(text string) string {
 	trimmed := strings.TrimSpace(text)
 	if (strings.HasPrefix(trimmed, "{") || strings.HasPrefix(trimmed, "[")) && json.Valid([]byte(trimmed)) {
-		if copied := c.all("", []byte(trimmed)); len(copied) > c.limit || strings.Contains(copied, hidden) || strings.Contains(copied, "…") {
+		if copied := c.all("", []byte(trimmed)); len(copied) > c.limit || strings.Contains(copied, secrettext.Placeholder) || strings.Contains(copied, "…") {
 			return copied
 		}
 		return text // with its spaces, so that a search finds what is shown
