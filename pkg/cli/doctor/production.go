@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podphase"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
 )
@@ -75,15 +76,11 @@ func (s *snapshot) installed() (all []installed) {
 // podsOf returns the pods of a service that have not ended.
 func (s *snapshot) podsOf(service string) (pods []*corev1.Pod) {
 	for i := range s.pods {
-		if pod := &s.pods[i]; pod.Namespace == s.namespace && pod.Labels["app"] == service && alive(pod) {
+		if pod := &s.pods[i]; pod.Namespace == s.namespace && pod.Labels["app"] == service && podphase.Active(pod) {
 			pods = append(pods, pod)
 		}
 	}
 	return pods
-}
-
-func alive(pod *corev1.Pod) bool {
-	return pod.DeletionTimestamp == nil && pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded
 }
 
 // containerOf returns nil if the pod has no container with the name.
@@ -120,7 +117,7 @@ func checkSidecarSizes(_ context.Context, s *snapshot) ([]Finding, error) {
 	var apps []string
 	for i := range s.pods {
 		pod := &s.pods[i]
-		if c := containerOf(pod, inject.ContainerName); c != nil && alive(pod) && c.Resources.Requests.Memory().IsZero() {
+		if c := containerOf(pod, inject.ContainerName); c != nil && podphase.Active(pod) && c.Resources.Requests.Memory().IsZero() {
 			apps = append(apps, pod.Namespace+"/"+inject.AppID(pod.Annotations))
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podphase"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagetag"
 	build "github.com/hyperdapr/dapr/pkg/version"
 )
@@ -56,7 +57,7 @@ func (c *Client) ControlPlane(ctx context.Context) ([]Service, error) {
 	var all []Service
 	for i := range pods.Items {
 		pod := &pods.Items[i]
-		if pod.DeletionTimestamp != nil || ended(pod) {
+		if !podphase.Active(pod) {
 			continue // its replacement counts
 		}
 		at := slices.IndexFunc(all, func(s Service) bool { return s.Name == pod.Labels["app"] && s.Namespace == pod.Namespace })
@@ -151,12 +152,6 @@ func (s *Service) add(pod *corev1.Pod) {
 	if t, ok := podProblem(pod); ok {
 		s.Problems = append(s.Problems, t)
 	}
-}
-
-// ended reports whether no container of a pod will run again, such as after an eviction.
-// Such a pod stays until somebody deletes it.
-func ended(pod *corev1.Pod) bool {
-	return pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded
 }
 
 // podStatus returns the state of the pod's worst container.

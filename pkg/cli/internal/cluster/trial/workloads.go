@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podphase"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
 )
@@ -117,8 +118,7 @@ func (w Workload) podsAmong(pods []corev1.Pod) (own []*corev1.Pod) {
 	}
 	for i := range pods {
 		pod := &pods[i]
-		ended := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
-		if !ended && selector.Matches(labels.Set(pod.Labels)) {
+		if !podphase.Ended(pod) && selector.Matches(labels.Set(pod.Labels)) {
 			own = append(own, pod)
 		}
 	}

@@ -1,0 +1,13 @@
+// Package podphase tells the pods that are meant to run from those that have ended or are terminating.
+package podphase
+
+import corev1 "k8s.io/api/core/v1"
+
+// Ended reports whether no container of a pod will run again, such as after an eviction or the completion of a Job.
+// Such a pod stays until somebody deletes it.
+func Ended(pod *corev1.Pod) bool {
+	return pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded
+}
+
+// Active reports whether a pod has not ended and is not terminating. It may still be pending.
+func Active(pod *corev1.Pod) bool { return pod.DeletionTimestamp == nil && !Ended(pod) }
