@@ -19,10 +19,12 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/stores"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/unknownfield"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
 	"github.com/hyperdapr/dapr/pkg/system/sameuser"
 )
@@ -66,20 +68,11 @@ func (r *reads) beforeGRPC(ctx context.Context, method string, message []byte) {
 }
 
 // stringField returns a field of an encoded message. The CLI has no types for the methods of Dapr 1.19.
-func stringField(message []byte, wanted protowire.Number) string {
-	for len(message) > 0 {
-		number, kind, length := protowire.ConsumeField(message)
-		if length < 0 {
-			break
-		}
-		if number == wanted && kind == protowire.BytesType {
-			_, _, tagLength := protowire.ConsumeTag(message)
-			value, _ := protowire.ConsumeString(message[tagLength:])
-			return value
-		}
-		message = message[length:]
-	}
-	return ""
+func stringField(message []byte, number protowire.Number) string {
+	var untyped emptypb.Empty
+	untyped.ProtoReflect().SetUnknown(message)
+	value, _ := protowire.ConsumeString(unknownfield.Find(&untyped, number, protowire.BytesType)) // "" if the field is missing
+	return value
 }
 
 func (r *reads) beforeHTTP(req *http.Request) {
