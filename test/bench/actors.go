@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -39,10 +40,45 @@ func actorApp(w http.ResponseWriter, r *http.Request) {
 		answer(w, `{"entities":["Order"]}`)
 		return
 	}
+	if actor, ok := strings.CutSuffix(r.URL.Path, "/method/save"); ok {
+		if err := saveActorState(r, actor); err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
+		}
+	}
 	app(w, r)
 }
 
-func (b *bench) controlplane() string { return filepath.Join(filepath.Dir(b.daprd), "controlplane") }
+// toSidecar keeps a connection for each actor that saves its state.
+var toSidecar = &http.Transport{MaxIdleConnsPerHost: 1024}
+
+// saveActorState saves one key of the actor with this path. The body of the call is the address of the app's sidecar.
+func saveActorState(call *http.Request, actor string) error {
+	sidecar, err := io.ReadAll(call.Body)
+	if err != nil {
+		return err
+	}
+	const transaction = `[{"operation":"upsert","request":{"key":"order","value":` + value + `}}]`
+	req, err := http.NewRequestWithContext(call.Context(), http.MethodPost, "http://"+strings.Trim(string(sidecar), `"`)+"/v1.0"+actor+"/state", strings.NewReader(transaction))
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Content-Type", "application/json")
+	res, err := toSidecar.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusNoContent {
+		return fmt.Errorf("save the actor's state: %s", res.Status)
+	}
+	return nil
+}
+
+// beside returns the path of a program in the sidecar's folder.
+func (b *bench) beside(program string) string { return filepath.Join(filepath.Dir(b.daprd), program) }
+
+func (b *bench) controlplane() string { return b.beside("controlplane") }
 
 // localService starts placement and the scheduler in a folder with the name. It returns the variable with which
 // sidecars find them.
@@ -67,19 +103,19 @@ func (b *bench) measureActors(ctx context.Context, r *report, others []group) er
 	if !slices.ContainsFunc([]string{actorCallTitle, reminderTitle, activeTitle}, b.only.MatchString) {
 		return nil
 	}
-	service, env, err := b.localService(ctx, "actors")
+	s, err := b.startServices(ctx, "actors")
 	if err != nil {
 		return err
 	}
-	if r.unused, err = b.unusedActors(ctx, env); err != nil {
+	if r.unused, err = b.unusedActors(ctx, s.env); err != nil {
 		return err
 	}
 	if b.only.MatchString(activeTitle) {
-		if r.active, err = b.activate(ctx, env); err != nil {
+		if r.active, err = b.activate(ctx, s); err != nil {
 			return err
 		}
 	}
-	groups, err := b.actorGroups(ctx, service, env, others)
+	groups, err := b.actorGroups(ctx, s, others)
 	for _, g := range groups {
 		if err == nil && b.only.MatchString(g.title) {
 			var rows []row
@@ -91,18 +127,14 @@ func (b *bench) measureActors(ctx context.Context, r *report, others []group) er
 }
 
 // actorHost starts the app with actors and its sidecar, and waits until an actor answers.
-func (b *bench) actorHost(ctx context.Context, env string) (*process, error) {
+func (b *bench) actorHost(ctx context.Context, s services, store string) (*process, error) {
 	appServer, err := b.keep(startRole(ctx, "actors"))
 	if err != nil {
 		return nil, err
 	}
 	_, appPort, _ := strings.Cut(appServer.addr, ":")
-	store, err := b.component("statestore", "state.in-memory", map[string]string{"actorStateStore": "true"})
+	host, err := b.sidecarWith(ctx, s, "bench-host", "--resources-path", store, "--app-port", appPort)
 	if err != nil {
-		return nil, err
-	}
-	host, _, err := b.sidecarOf(ctx, b.daprd, env, "bench-host", "--resources-path", store, "--app-port", appPort)
-	if _, err = b.keep(host, err); err != nil {
 		return nil, err
 	}
 	return host, host.waitForActor(ctx)
@@ -123,9 +155,13 @@ func (p *process) waitForActor(ctx context.Context) error {
 }
 
 // activate returns the most private memory that a new sidecar gains while each of activeActors is called once.
-func (b *bench) activate(ctx context.Context, env string) (memory, error) {
+func (b *bench) activate(ctx context.Context, s services) (memory, error) {
 	fmt.Fprintln(b.progress, activeTitle)
-	host, err := b.actorHost(ctx, env)
+	store, err := b.component("statestore", "state.in-memory", map[string]string{"actorStateStore": "true"})
+	if err != nil {
+		return 0, err
+	}
+	host, err := b.actorHost(ctx, s, store)
 	if err != nil {
 		return 0, err
 	}
@@ -150,17 +186,28 @@ func (b *bench) activate(ctx context.Context, env string) (memory, error) {
 	return peak - before, nil
 }
 
-func (b *bench) actorGroups(ctx context.Context, service *process, env string, others []group) ([]group, error) {
-	host, err := b.actorHost(ctx, env)
+func (b *bench) actorGroups(ctx context.Context, s services, others []group) ([]group, error) {
+	redis, err := b.keep(startRedis(ctx, b.home))
 	if err != nil {
 		return nil, err
 	}
-	caller, _, err := b.sidecarOf(ctx, b.daprd, env, "bench-host-caller", "--resources-path", b.emptyFolder())
-	if _, err = b.keep(caller, err); err != nil {
+	store, err := b.component("statestore", "state.redis", map[string]string{"redisHost": redis.addr, "actorStateStore": "true"})
+	if err != nil {
+		return nil, err
+	}
+	host, err := b.actorHost(ctx, s, store)
+	if err != nil {
+		return nil, err
+	}
+	caller, err := b.sidecarWith(ctx, s, "bench-host-caller", "--resources-path", b.emptyFolder())
+	if err != nil {
 		return nil, err
 	}
 	if err := caller.waitForActor(ctx); err != nil {
 		return nil, err
+	}
+	callAndSave := func(ctx context.Context, id int) (func() error, error) {
+		return post(caller.addr, fmt.Sprintf("/v1.0/actors/Order/%d/method/save", id), `"`+host.addr+`"`, 200)(ctx, id)
 	}
 	const reminder = `{"dueTime":"24h","data":` + order + `}`
 	var reminders atomic.Int64
@@ -171,10 +218,12 @@ func (b *bench) actorGroups(ctx context.Context, service *process, env string, o
 	invoke, save := borrow(others, "invoke an app", "two sidecars", "service invocation"), borrow(others, "save state", "sidecar, Redis", "a save to Redis")
 	return []group{
 		{actorCallTitle, []subject{
-			invoke, {title: "two sidecars", connect: caller.callActor, measured: []*process{caller, host, service}, baseline: invoke.title, goal: actorCallGoal},
+			invoke,
+			{title: "two sidecars", connect: caller.callActor, measured: s.and(caller, host), baseline: invoke.title, goal: actorCallGoal},
+			{title: "the same, saving to Redis", connect: callAndSave, measured: s.and(caller, host), baseline: "two sidecars"},
 		}},
 		{reminderTitle, []subject{
-			save, {title: "sidecar and scheduler", connect: register, measured: []*process{host, service}, baseline: save.title, goal: reminderGoal},
+			save, {title: "sidecar and scheduler", connect: register, measured: s.and(host), baseline: save.title, goal: reminderGoal},
 		}},
 	}, nil
 }

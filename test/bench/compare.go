@@ -24,14 +24,16 @@ func (b *bench) compare(ctx context.Context, other *bench, out io.Writer) error 
 	}
 	rows := [][]string{{"", "connections", "CPU µs/request", "the other", "difference", "requests/s", "the other", "difference"}}
 	for i, g := range ours.groups {
-		for j, s := range g.subjects {
+		others := theirs.groups[i].subjects
+		for _, s := range g.subjects {
+			j := slices.IndexFunc(others, func(other subject) bool { return other.title == s.title })
 			title := g.title + ": " + s.title
-			if s.baseline == "" || !b.only.MatchString(title) { // only sidecars have a baseline
+			if j < 0 || s.baseline == "" || !b.only.MatchString(title) { // only sidecars have a baseline
 				continue
 			}
 			for _, connections := range b.connections {
 				fmt.Fprintf(b.progress, "%s, %d connections\n", title, connections)
-				cpu, rate, err := b.inTurns(ctx, [2]subject{s, theirs.groups[i].subjects[j]}, connections)
+				cpu, rate, err := b.inTurns(ctx, [2]subject{s, others[j]}, connections)
 				if err != nil {
 					return fmt.Errorf("%s, %d connections: %w", title, connections, err)
 				}
@@ -68,6 +70,17 @@ func (b *bench) startSide(ctx context.Context) (side, error) {
 	groups, sidecars, err := b.groups(ctx)
 	if err != nil {
 		return side{}, err
+	}
+	if slices.ContainsFunc([]string{actorCallTitle, reminderTitle}, b.only.MatchString) {
+		s, err := b.startServices(ctx, "actors")
+		if err != nil {
+			return side{}, err
+		}
+		actors, err := b.actorGroups(ctx, s, groups)
+		if err != nil {
+			return side{}, err
+		}
+		groups = append(groups, actors...)
 	}
 	steps, err := b.stepGroups(ctx, groups)
 	return side{ready: median(ready), idle: idle, groups: append(groups, steps...), sidecars: sidecars}, err

@@ -3,7 +3,7 @@
 //
 //	go run ./test/bench [-daprd bin/daprd] [-duration 3s] [-connections 1,32] [-only state]
 //
-// With -against PROGRAM, it measures two builds of the sidecar in turns instead.
+// With -against PROGRAM, it measures two builds of the sidecar in turns instead. The other one can be Dapr's.
 //
 // With -soak 30m, it calls two sidecars for this time instead, and fails if one of them
 // needs more and more memory.

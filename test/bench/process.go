@@ -129,11 +129,12 @@ func (b *bench) sidecarOf(ctx context.Context, program, env, appID string, args 
 	}
 	cmd := command(ctx, program, append([]string{
 		"--app-id", appID, "--dapr-listen-addresses", "127.0.0.1",
+		"--dapr-internal-grpc-listen-address", "127.0.0.1", "--metrics-listen-address", "127.0.0.1",
 		"--dapr-http-port", ports[0], "--dapr-grpc-port", ports[1], "--metrics-port", ports[2],
 	}, args...)...)
-	cmd.Env = append(os.Environ(), "HOME="+b.home, b.authority.Env)
-	if env != "" { // as under "dapr run", the sidecar stays on this machine
-		cmd.Env = append(cmd.Env, env, "DAPR_HOST_IP=127.0.0.1")
+	cmd.Env = append(os.Environ(), "HOME="+b.home, b.authority.Env, "DAPR_HOST_IP=127.0.0.1") // as under "dapr run", the sidecar stays on this machine
+	if env != "" {
+		cmd.Env = append(cmd.Env, env)
 	}
 	p, err := start(cmd, net.JoinHostPort("127.0.0.1", ports[0]))
 	if err != nil {

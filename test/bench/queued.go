@@ -82,7 +82,7 @@ func (h *workflowHost) startMany(ctx context.Context, n int, plan flows.Plan) er
 
 // idleShare returns the share of a core that the sidecar and the local service use in queuedWait.
 func (h *workflowHost) idleShare() (float64, error) {
-	measured := []*process{h.sidecar, h.service}
+	measured := h.services.and(h.sidecar)
 	before, err := totalCPU(measured)
 	if err != nil {
 		return 0, err

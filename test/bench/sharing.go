@@ -266,7 +266,7 @@ func (b *bench) measureManyKeys(ctx context.Context) ([]string, error) {
 			return errors.Join(err, t.await(ctx, func(all []activityStart) bool { return len(all) >= backlog }))
 		})
 		if err == nil {
-			cpu[i], err = totalCPU([]*process{t.sidecar, t.service})
+			cpu[i], err = totalCPU(t.services.and(t.sidecar))
 		}
 		if err != nil {
 			return nil, err

@@ -158,7 +158,7 @@ func (b *bench) startsHost(ctx context.Context) (*startsHost, error) {
 // returns the CPU time for one event of the sidecar with the local service, and of the worker with the subscriber.
 func (h *startsHost) turn(ctx context.Context, topic string, every time.Duration) (ofRuntime, ofApp time.Duration, err error) {
 	spent := func() (ofRuntime, ofApp time.Duration, err error) {
-		if ofRuntime, err = totalCPU([]*process{h.sidecar, h.service}); err == nil {
+		if ofRuntime, err = totalCPU(h.services.and(h.sidecar)); err == nil {
 			ofApp, err = totalCPU([]*process{h.worker, h.subscriber})
 		}
 		return ofRuntime, ofApp, err

@@ -42,14 +42,15 @@ const shortChain, longChain = 10, 1000
 
 // workflowHost is a sidecar with a worker, a local service and a store of its own.
 type workflowHost struct {
-	appID            string
-	sidecar, service *process
-	worker           *process
-	redis            *process // nil with another database
-	file             string   // of SQLite
-	postgres         string   // the URL
-	hub              protos.TaskHubSidecarServiceClient
-	started          atomic.Int64
+	appID    string
+	sidecar  *process
+	services services
+	worker   *process
+	redis    *process // nil with another database
+	file     string   // of SQLite
+	postgres string   // the URL
+	hub      protos.TaskHubSidecarServiceClient
+	started  atomic.Int64
 	// addSidecar starts another replica, without a worker.
 	addSidecar func() (*process, error)
 }
@@ -113,28 +114,31 @@ func (b *bench) stepGroups(ctx context.Context, others []group) ([]group, error)
 	if err != nil {
 		return nil, err
 	}
+	save := borrow(others, "save state", redisTitle, "a save to Redis")
+	subjects := []subject{save, {
+		title: redisTitle, connect: h.chain(shortChain), steps: shortChain, measured: h.services.and(h.sidecar),
+		baseline: save.title, goal: stepGoal, loneGoal: loneStepGoal, loneTime: true,
+	}, {
+		title: sqliteTitle, connect: local.chain(shortChain), steps: shortChain, measured: local.services.and(local.sidecar),
+		baseline: redisTitle, rateGoal: sqliteGoal,
+	}}
+	if b.isDapr() { // it has no encryptActorState
+		return []group{{stepTitle, subjects}}, nil
+	}
 	encrypted, err := b.workflowHost(ctx, stepTitle, encryptedStore)
 	if err != nil {
 		return nil, err
 	}
-	save := borrow(others, "save state", redisTitle, "a save to Redis")
-	return []group{{stepTitle, []subject{save, {
-		title: redisTitle, connect: h.chain(shortChain), steps: shortChain, measured: []*process{h.sidecar, h.service},
-		baseline: save.title, goal: stepGoal, loneGoal: loneStepGoal, loneTime: true,
-	}, {
-		title: redisTitle + ", encrypted", connect: encrypted.chain(shortChain), steps: shortChain, measured: []*process{encrypted.sidecar, encrypted.service},
+	return []group{{stepTitle, append(subjects, subject{
+		title: redisTitle + ", encrypted", connect: encrypted.chain(shortChain), steps: shortChain, measured: encrypted.services.and(encrypted.sidecar),
 		baseline: redisTitle, goal: encryptedStepGoal, loneGoal: encryptedStepGoal,
-	}, {
-		title: sqliteTitle, connect: local.chain(shortChain), steps: shortChain, measured: []*process{local.sidecar, local.service},
-		baseline: redisTitle, rateGoal: sqliteGoal,
-	}}}}, nil
+	})}}, nil
 }
 
 func (b *bench) workflowHost(ctx context.Context, title, database string, flags ...string) (h *workflowHost, err error) {
 	appID := strings.ToLower("bench-" + strings.ReplaceAll(title, " ", "-") + "-" + database)
 	h = &workflowHost{appID: appID}
-	var env string
-	if h.service, env, err = b.localService(ctx, appID); err != nil {
+	if h.services, err = b.startServices(ctx, appID); err != nil {
 		return nil, err
 	}
 	var metadata map[string]string
@@ -164,8 +168,7 @@ func (b *bench) workflowHost(ctx context.Context, title, database string, flags 
 		return nil, err
 	}
 	h.addSidecar = func() (*process, error) {
-		sidecar, _, err := b.sidecarOf(ctx, b.daprd, env, appID, append(flags, "--resources-path", store)...)
-		return b.keep(sidecar, err)
+		return b.sidecarWith(ctx, h.services, appID, append(flags, "--resources-path", store)...)
 	}
 	if h.sidecar, err = h.addSidecar(); err != nil {
 		return nil, err
