@@ -42,6 +42,7 @@ func Start(ctx context.Context, folder, mtls string) (a Authority, wait func() e
 	go func() {
 		ended <- sentry.Main(ctx, []string{
 			"--issuer-credentials", credentials, "--config", config, "--port", "0", "--healthz-port", "0", "--metrics-port", "0", "--listen-address", "127.0.0.1",
+			"--healthz-listen-address", "127.0.0.1", "--metrics-listen-address", "127.0.0.1",
 		}, func(string) (string, bool) { return "", false }, &log, &log)
 		cancel()
 	}()
