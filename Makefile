@@ -89,7 +89,7 @@ check: ## test and lint what depends on the changes since BASE (main); SLOW=1 ad
 	@.ci/deps lint
 	@$(CHECK) -base '$(BASE)' -linter $(LINT) $(if $(SLOW),-slow)
 
-# The core of each program, after the main job. A package belongs here only if it needs no server and no fake
+# The main packages of each program, after the main job. A package belongs here only if it needs no server and no fake
 # of Kubernetes' clientset, which takes a minute to compile. The slowest packages start first.
 QUICK := ./test/portable ./pkg/cli/standalone/runner \
 	$(addprefix ./pkg/controlplane/,placement scheduler sentry injector operator local) \
@@ -97,11 +97,11 @@ QUICK := ./test/portable ./pkg/cli/standalone/runner \
 	$(addprefix ./pkg/cli/,cmd/run runfile lint standalone/install standalone/process) ./pkg/resource ./pkg/security
 
 # In the default folder of macOS, the paths of unix domain sockets would be too long.
-test-quick: ## test the core of all programs, and the main job with real processes (needs only Go)
+test-quick: ## test the main packages of all programs, and the main job with real processes (needs only Go)
 	$(if $(filter darwin_%,$(HOST)),TMPDIR=/private/tmp) $(SETTINGS) $(TEST) $(PARALLEL) $(QUICK)
 
-test: ## run the first tier: the unit tests, and the main stories with real processes
-	@$(CHECK) -tier first
+test: ## run the unit tests and the main stories with the build of the demo; FULL=1 adds the race detector and daprd-all
+	@$(CHECK) -tier $(if $(FULL),first,core)
 
 test-all: ## run both tiers, the linters, the clusters, and the tests of the release and the website (root)
 	@.ci/run all
@@ -210,6 +210,7 @@ bench: build ## measure latency, throughput, CPU time and memory; PEERS=FOLDER i
 	@.ci/deps test servers bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Files -benchtime 5x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Batches -benchtime 9x ./test/bench
+	$(SETTINGS) $(TEST) -run '^$$' -bench Libraries -benchtime 60x -timeout 30m ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Operator -benchtime 3x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Search -benchtime 200x -timeout 1h ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Vectors -benchtime 200x -timeout 2h ./test/bench $(if $(VECTORS),-vectors $(VECTORS))

@@ -16,8 +16,8 @@ import (
 )
 
 func main() {
-	tiers := flag.String("tier", "", `run the "first" tier of tests or "both", whatever has changed`)
-	compileOnly := flag.Bool("compile", false, "with -tier, only compile the tests")
+	tiers := flag.String("tier", "", `run the "core" of the first tier, the "first" tier or "both" tiers, whatever has changed`)
+	compileOnly := flag.Bool("compile", false, "with -tier first or both, only compile the tests")
 	base := flag.String("base", "main", "compare the files with the merge base of HEAD and this commit")
 	slow := flag.Bool("slow", false, "also run the slow tests that depend on the changes")
 	linter := flag.String("linter", "golangci-lint", "path of golangci-lint")
@@ -30,10 +30,12 @@ func main() {
 	case err != nil:
 	case *tiers == "":
 		err = checkChanges(tree, *base, *slow, *linter)
+	case *tiers == "core":
+		err = runCore(tree)
 	case *tiers == "first" || *tiers == "both":
 		err = runTiers(tree, *tiers == "first", *compileOnly)
 	default:
-		err = fmt.Errorf(`-tier is %q: use "first" or "both"`, *tiers)
+		err = fmt.Errorf(`-tier is %q: use "core", "first" or "both"`, *tiers)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "check:", err)
@@ -82,7 +84,7 @@ func checkChanges(tree *tree, base string, slow bool, linter string) error {
 	} else if left := slices.Concat(p.left, p.targets); len(left) > 0 {
 		fmt.Println(`Left to "make check SLOW=1" or "make test-all":`, strings.Join(left, " "))
 	}
-	fmt.Println(`Only "make test" has the race detector, and only "make lint" checks other platforms.`)
+	fmt.Println(`Only "make test FULL=1" has the race detector, and only "make lint" checks other platforms.`)
 	return err
 }
 

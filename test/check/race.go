@@ -1,12 +1,7 @@
 package main
 
 import (
-	"fmt"
-	"os"
-	"os/exec"
 	"runtime"
-	"slices"
-	"strings"
 
 	"github.com/hyperdapr/dapr/test/programs"
 )
@@ -16,31 +11,16 @@ import (
 var costlyLibraries = []string{"helm.sh/", "github.com/aws/", "cloud.google.com/"}
 
 // splitByRace returns the packages whose tests have the race detector and the others, both in the order of dirs.
-func splitByRace(root, module string, dirs []string) (raced, plain []string, err error) {
-	list := exec.Command("go", append([]string{"list", "-buildvcs=false", "-test", "-f", "{{.ImportPath}}{{range .Deps}} {{.}}{{end}}"}, relative(dirs)...)...)
-	list.Dir, list.Stderr = root, os.Stderr
-	out, err := list.Output()
-	if err != nil {
-		return nil, nil, fmt.Errorf("list the imports of the tests: %w", err)
-	}
-	costly := make(map[string]bool)
-	for line := range strings.Lines(string(out)) {
-		importPath, deps, _ := strings.Cut(line, " ")
-		costly[importPath] = slices.ContainsFunc(strings.Fields(deps), isCostly)
-	}
+func splitByRace(imported imports, dirs []string) (raced, plain []string) {
 	for _, dir := range dirs {
 		rule := suites[suiteOf(dir)].race
-		if rule == always || rule == unlessCostly && !costly[module+"/"+dir+".test"] {
+		if rule == always || rule == unlessCostly && !imported.library(dir, costlyLibraries) {
 			raced = append(raced, dir)
 		} else {
 			plain = append(plain, dir)
 		}
 	}
-	return raced, plain, nil
-}
-
-func isCostly(importPath string) bool {
-	return slices.ContainsFunc(costlyLibraries, func(prefix string) bool { return strings.HasPrefix(importPath, prefix) })
+	return raced, plain
 }
 
 // raceSettings returns the variables and the flags of the go command for the cheapest build with the race detector.

@@ -5,13 +5,16 @@ import (
 	"strings"
 )
 
-// A suite is a package with tests, or with "/..." all packages below a folder. "make test" runs the first tier, and
-// "make test-all" runs everything.
+// A suite is a package with tests, or with "/..." all packages below a folder. "make test" runs the core of the
+// first tier, "make test FULL=1" all of that tier, and "make test-all" everything.
 type suite struct {
 	dir string
 	// second puts the whole suite into the second tier. A single test goes there with package tier.
 	second bool
-	// left says what "make test" leaves out of the suite.
+	// full says why the suite is not in the core. A single test leaves the core with package tier, and a package whose
+	// tests import a driver of daprd-all needs no reason.
+	full string
+	// left says what the first tier leaves out of the suite.
 	left string
 	// needs are the groups of .ci/deps, besides "test", without which the tests of the second tier fail.
 	needs string
@@ -39,20 +42,20 @@ var suites = []suite{
 	// With the detector, its minute would have only a few histories.
 	{dir: "test/simulation", race: never, left: "the broker's model in the shared suite"},
 	{dir: "test/sdks", needs: "sdks", left: "all SDKs but Python's 1.19"},
-	{dir: "test/released", needs: "servers", left: "the released data of pgvector"},
+	{dir: "test/released", full: "needs daprd-all", needs: "servers", left: "the released data of pgvector"},
 	{dir: "test/install", second: true, needs: "installers", target: "test-release", left: "the install scripts"},
-	{dir: "test/clock"},
+	{dir: "test/clock", full: "repeats the main stories in virtual time"},
 	{dir: "test/brokers/raced", second: true, needs: "servers", left: "MQTT and RabbitMQ"},
 	// The drivers for PostgreSQL and MySQL import a part of the SDK of AWS.
 	{dir: "test/stores/raced", second: true, needs: "servers", race: always, left: "etcd and MySQL, and the rows of actors and workflows in each store"},
 	// These two start programs without the detector.
 	{dir: "test/dashboard", second: true, needs: "browser", race: never, left: "the dashboard in a browser"},
 	{dir: "test/faults", second: true, needs: "faults", race: never, left: "network partitions"},
-	{dir: "test/docs", needs: "pages", left: "the examples in the manual, except the workflow patterns"},
+	{dir: "test/docs", full: "needs daprd-all", needs: "pages", left: "the examples in the manual, except the workflow patterns"},
 	{dir: "test/alerts", second: true, needs: "alerts", left: "the alert rules and the Grafana dashboards"},
 	{dir: "test/kubernetes", second: true, target: "test-kubernetes", left: "everything in a cluster"},
 	{dir: "test/site", second: true, target: "test-site", left: "the website"},
-	{dir: "test/placement"},
+	{dir: "test/placement", full: "has many hosts"},
 	{dir: "test/portable"},
 	{dir: "test/rediscompat"},
 
@@ -67,8 +70,8 @@ var suites = []suite{
 	{dir: "pkg/runtime/pubsub/mqtt", needs: "servers", left: "Mosquitto"},
 	{dir: "pkg/system/socket", race: never}, // with the detector, the package does nothing
 
-	{dir: "test/bench"},
-	{dir: "test/mutations", race: never},
+	{dir: "test/bench", full: "tests a tool"},
+	{dir: "test/mutations", full: "tests a tool", race: never},
 	{dir: "test/flows"},
 	{dir: "test/programs"},
 	{dir: "test/servers", needs: "servers", left: "MariaDB"},
@@ -76,11 +79,11 @@ var suites = []suite{
 	// These tools run none of the product's goroutines.
 	{dir: "embed/pack", race: never},
 	{dir: "embed/packlicenses", race: never},
-	{dir: "test/check", race: never},
+	{dir: "test/check", full: "tests a tool", race: never},
 	{dir: "test/counters", race: never},
 	{dir: "test/house", race: never},
-	{dir: "test/platforms", race: never},
-	{dir: "test/released/goapi", race: never},
+	{dir: "test/platforms", full: "tests a tool", race: never},
+	{dir: "test/released/goapi", full: "compiles the libraries of daprd-all", race: never},
 	{dir: "test/release", second: true, needs: "sbom", race: never, left: "the bill of materials of a release"},
 
 	{dir: "test/components", second: true, needs: "servers", left: "the components of clouds and other products"},

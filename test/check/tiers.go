@@ -19,9 +19,8 @@ import (
 
 // The programs that tests start. They are linked before the tests run, and test/programs looks for them in .cache/programs.
 var (
-	plainPrograms = []string{
-		"./cmd/dapr", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane", "./test/e2e/testapp", "./test/sdks/orders", "./test/flows/worker",
-	}
+	corePrograms  = []string{"./cmd/dapr", "./cmd/daprd", "./cmd/controlplane", "./test/e2e/testapp", "./test/sdks/orders", "./test/flows/worker"}
+	plainPrograms = append([]string{"./cmd/daprd-all"}, corePrograms...)
 	racedPrograms = []string{"./cmd/daprd", "./cmd/controlplane"}
 )
 
@@ -51,27 +50,60 @@ func (t *tree) testsOf(firstOnly bool) []string {
 	return dirs
 }
 
-// runTiers installs what the tests of the first tier need, or those of both, and compiles and runs them.
-func runTiers(t *tree, firstOnly, compileOnly bool) error {
-	dirs := t.testsOf(firstOnly)
-	env, needs := []string{"PREBUILT_PROGRAMS=" + strings.Join(plainPrograms, " ")}, needsOf(dirs)
-	if firstOnly {
-		env, needs = append(env, tier.FirstOnly), needsOf(nil)
+// splitByCore returns the packages of the first tier that are in its core and the others, both in the order of dirs.
+func splitByCore(imported imports, dirs []string) (core, others []string) {
+	for _, dir := range dirs {
+		if suites[suiteOf(dir)].full == "" && !imported.daprdAll(dir) {
+			core = append(core, dir)
+		} else {
+			others = append(others, dir)
+		}
 	}
-	if err := command(nil, ".ci/deps", needs...); err != nil {
-		return err
-	}
-	raced, plain, err := splitByRace(".", t.module, dirs)
+	return core, others
+}
+
+// runCore runs the core of the first tier, which needs little more than the packages that "make demo" compiles.
+func runCore(t *tree) error {
+	dirs := t.testsOf(true)
+	imported, err := listImports(".", t.module, dirs)
 	if err != nil {
 		return err
 	}
+	core, others := splitByCore(imported, dirs)
+	fmt.Printf("compiling the tests of %d packages\n", len(core))
+	err = run(needsOf(nil), false, withoutRace(core, corePrograms, []string{prebuilt(corePrograms), tier.CoreOnly}))
+	return errors.Join(err, printFull(os.Stdout, others))
+}
+
+// runTiers runs the whole first tier, or both tiers, with the race detector.
+func runTiers(t *tree, firstOnly, compileOnly bool) error {
+	dirs := t.testsOf(firstOnly)
+	env, needs := []string{prebuilt(plainPrograms)}, needsOf(dirs)
+	if firstOnly {
+		env, needs = append(env, tier.FirstOnly), needsOf(nil)
+	}
+	imported, err := listImports(".", t.module, dirs)
+	if err != nil {
+		return err
+	}
+	raced, plain := splitByRace(imported, dirs)
 	raceEnv, raceFlags := raceSettings()
 	withRace := variant{kind: "race", env: append(raceEnv, env...), flags: raceFlags, programs: racedPrograms, tests: raced}
-	withoutRace := variant{kind: "plain", env: env, flags: []string{"-ldflags=-s -w"}, programs: plainPrograms, tests: plain}
-
-	// Everything is compiled first, so that no test shares the cores with a compiler.
 	fmt.Printf("compiling the tests of %d packages with the race detector, and of %d without it\n", len(raced), len(plain))
-	for _, v := range []variant{withoutRace, withRace} {
+	err = run(needs, compileOnly, withRace, withoutRace(plain, plainPrograms, env))
+	if firstOnly && !compileOnly {
+		err = errors.Join(err, printLeft(os.Stdout))
+	}
+	return err
+}
+
+// run installs the groups of .ci/deps, and compiles and runs the tests.
+func run(needs []string, compileOnly bool, variants ...variant) error {
+	if err := command(nil, ".ci/deps", needs...); err != nil {
+		return err
+	}
+	// Everything is compiled first, so that no test shares the cores with a compiler.
+	for _, v := range variants {
 		if err := v.compile(); err != nil {
 			return err
 		}
@@ -79,11 +111,20 @@ func runTiers(t *tree, firstOnly, compileOnly bool) error {
 	if compileOnly {
 		return nil
 	}
-	err = errors.Join(withRace.test(), withoutRace.test())
-	if firstOnly {
-		err = errors.Join(err, printLeft(os.Stdout))
+	var all []error
+	for _, v := range variants {
+		all = append(all, v.test())
 	}
-	return err
+	return errors.Join(all...)
+}
+
+// prebuilt returns the variable that tells test/programs which programs are up to date.
+func prebuilt(programs []string) string {
+	return "PREBUILT_PROGRAMS=" + strings.Join(programs, " ")
+}
+
+func withoutRace(tests, programs, env []string) variant {
+	return variant{kind: "plain", env: env, flags: []string{"-ldflags=-s -w"}, programs: programs, tests: tests}
 }
 
 // variant is a set of programs and tests that have the same settings.
@@ -122,6 +163,16 @@ func command(env []string, program string, args ...string) error {
 		return fmt.Errorf("%s %s: %w", program, strings.Join(args, " "), err)
 	}
 	return nil
+}
+
+// printFull lists what the core leaves to the rest of the first tier.
+func printFull(out io.Writer, dirs []string) error {
+	fmt.Fprintln(out, `Left to "make test FULL=1": the race detector, more stories of test/e2e, the tests that start daprd-all, and these packages:`)
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	for _, dir := range slices.Sorted(slices.Values(dirs)) {
+		fmt.Fprintf(table, "  %s\t%s\n", dir, cmp.Or(suites[suiteOf(dir)].full, "has drivers of daprd-all"))
+	}
+	return table.Flush()
 }
 
 // printLeft lists what the first tier leaves to the second.

@@ -61,10 +61,24 @@ func TestSuitesAreTrue(t *testing.T) {
 func TestTheRaceDetectorFollowsTheImports(t *testing.T) {
 	tree, err := readRepository(repository)
 	require.NoError(t, err)
-	raced, plain, err := splitByRace(repository, tree.module, []string{
+	dirs := []string{
 		"pkg/runtime/sidecar", "cmd/controlplane", "pkg/cli/internal/migration", "pkg/runtime/secret/library", "pkg/system/socket", "test/stores/raced",
-	})
+	}
+	imported, err := listImports(repository, tree.module, dirs)
 	require.NoError(t, err)
+	raced, plain := splitByRace(imported, dirs)
 	require.Equal(t, []string{"pkg/runtime/sidecar", "cmd/controlplane", "test/stores/raced"}, raced)
 	require.Equal(t, []string{"pkg/cli/internal/migration", "pkg/runtime/secret/library", "pkg/system/socket"}, plain)
+}
+
+func TestTheCoreNeedsNothingOfDaprdAll(t *testing.T) {
+	tree, err := readRepository(repository)
+	require.NoError(t, err)
+	dirs := []string{"pkg/runtime/sidecar", "pkg/cli/internal/migration", "test/daprd", "test/e2e", "pkg/runtime/secret/library", "test/stores", "test/released"}
+	imported, err := listImports(repository, tree.module, dirs)
+	require.NoError(t, err)
+	core, others := splitByCore(imported, dirs)
+	require.Equal(t, dirs[:4], core)
+	require.Equal(t, dirs[4:], others)
+	require.NotContains(t, corePrograms, "./cmd/daprd-all")
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/test/programs"
 	"github.com/hyperdapr/dapr/test/signals"
@@ -48,10 +49,35 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
+// mainStories are the scripts that "make test" runs without FULL=1: one for each thing that most users do.
+var mainStories = []string{
+	"run", "run-file", "stop", "ctrl-c", "kill-daprd", "logs", "doctor", "lint",
+	"state", "invoke", "publish", "events", "actor", "jobs", "workflow", "trace", "test-commands",
+}
+
+func stories(t *testing.T) (files []string) {
+	t.Helper()
+	if !tier.Core() {
+		files, err := filepath.Glob(filepath.Join("testdata", "*.txtar"))
+		require.NoError(t, err)
+		return files
+	}
+	for _, name := range mainStories {
+		files = append(files, filepath.Join("testdata", name+".txtar"))
+	}
+	return files
+}
+
+func TestMainStoriesExist(t *testing.T) {
+	for _, name := range mainStories {
+		require.FileExists(t, filepath.Join("testdata", name+".txtar"))
+	}
+}
+
 func TestStories(t *testing.T) {
 	races := programs.WatchRaces(t)
 	testscript.Run(t, testscript.Params{
-		Dir: "testdata",
+		Files: stories(t),
 		Setup: func(env *testscript.Env) error {
 			env.Vars = append(env.Vars, races, lessGC)
 			return emptyHome(env)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/programs"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // Deadline is how long a test waits for something.
@@ -53,13 +54,17 @@ func moduleRoot() string {
 	return folder
 }
 
-// Program returns the path of daprd, daprd-all or controlplane. An absolute path stands for itself.
+// Program returns the path of daprd, daprd-all or controlplane. An absolute path stands for itself. A test that
+// needs daprd-all is skipped in a run that does not build it.
 func Program(t *testing.T, name string) string {
 	t.Helper()
 	if filepath.IsAbs(name) {
 		return name
 	}
 	require.Contains(t, builds, name)
+	if name == "daprd-all" || name == DaprdWithAll {
+		tier.Full(t, "needs daprd-all")
+	}
 	path, err := builds[name]()
 	require.NoError(t, err)
 	return path

@@ -18,12 +18,14 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the seed of the first history")
 	histories = flag.Int("histories", 0, "the number of histories; without it, -duration limits the run")
-	duration  = flag.Duration("duration", 0, "begin no history after this time; without it and -histories, a minute")
+	duration  = flag.Duration("duration", 0, "begin no history after this time; without it and -histories, a minute, or 10 s in the core of the first tier")
 	replay    = flag.Uint64("replay", 0, "run only this seed, -histories times or once, and print its history")
 	keep      = flag.String("keep", "", "write each failed history into this directory, in place of printing the first of each kind")
 	stopEarly = flag.Bool("stop-early", false, "begin no history after one has failed")
@@ -48,7 +50,10 @@ func TestSimulation(t *testing.T) {
 	switch {
 	case *replay != 0:
 		r.limit = max(r.limit, 1)
-	case r.limit == 0 && r.duration == 0:
+	case r.limit != 0 || r.duration != 0:
+	case tier.Core():
+		r.duration = 10 * time.Second
+	default:
 		r.duration = time.Minute
 	}
 	t.Logf("the first seed is %d", cmp.Or(*replay, *firstSeed))

@@ -1,5 +1,6 @@
-// Package tier lets a test of a package in the first tier leave itself to the second. "make test" runs the first
-// tier. "make test-all" and a plain "go test" run both. test/check/suites.go has the tier of each package.
+// Package tier lets a test leave itself to a longer run. "make test" runs the core of the first tier, and
+// "make test FULL=1" all of it. "make test-all" and a plain "go test" also run the second tier. test/check/suites.go
+// has the tier of each package.
 package tier
 
 import (
@@ -7,14 +8,36 @@ import (
 	"testing"
 )
 
-// FirstOnly is the variable, as "NAME=value", with which "make test" runs the tests.
-const FirstOnly = variable + "=first"
+// These are the variables, as "NAME=value", with which make runs the tests.
+const (
+	// CoreOnly is that of "make test".
+	CoreOnly = variable + "=core"
+	// FirstOnly is that of "make test FULL=1".
+	FirstOnly = variable + "=first"
+)
 
 const variable = "TEST_TIER"
 
-// SecondSkipped reports whether this run leaves out the second tier, as "make test" and "go test -short" do.
+func setting() string {
+	return variable + "=" + os.Getenv(variable) //nolint:forbidigo // make sets it for all tests
+}
+
+// Core reports whether this run has only the core of the first tier, as "make test" and "go test -short" have.
+func Core() bool {
+	return testing.Short() || setting() == CoreOnly
+}
+
+// Full skips the test if this run has only the core. The reason is a clause, such as "needs daprd-all".
+func Full(tb testing.TB, reason string) {
+	tb.Helper()
+	if Core() {
+		tb.Skipf("make test FULL=1 runs this test, because it %s", reason)
+	}
+}
+
+// SecondSkipped reports whether this run leaves out the second tier, as both forms of "make test" and "go test -short" do.
 func SecondSkipped() bool {
-	return testing.Short() || variable+"="+os.Getenv(variable) == FirstOnly //nolint:forbidigo // make sets it for all tests
+	return Core() || setting() == FirstOnly
 }
 
 // Second skips the test unless this run includes the second tier. The reason is a clause, such as "needs RabbitMQ".

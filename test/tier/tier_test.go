@@ -9,15 +9,20 @@ import (
 	"github.com/hyperdapr/dapr/test/tier"
 )
 
-func TestOnlyTheFirstTierSkips(t *testing.T) {
-	name, first, _ := strings.Cut(tier.FirstOnly, "=")
-	for value, want := range map[string]bool{first: false, "": !testing.Short()} {
+func TestEachRunSkipsOnlyTheLongerOnes(t *testing.T) {
+	for setting, want := range map[string][]string{tier.CoreOnly: nil, tier.FirstOnly: {"full"}, "TEST_TIER=": {"full", "second"}} {
+		name, value, _ := strings.Cut(setting, "=")
 		t.Setenv(name, value)
-		ran := false
-		t.Run(value, func(t *testing.T) {
-			tier.Second(t, "is slow")
-			ran = true
-		})
-		require.Equal(t, want, ran, "%s=%s", name, value)
+		var ran []string
+		for name, leave := range map[string]func(testing.TB, string){"full": tier.Full, "second": tier.Second} {
+			t.Run(name, func(t *testing.T) {
+				leave(t, "is slow")
+				ran = append(ran, name)
+			})
+		}
+		if testing.Short() {
+			want = nil
+		}
+		require.ElementsMatch(t, want, ran, setting)
 	}
 }
