@@ -35,15 +35,23 @@ type Result = testworld.Result
 // Section is a part of the report of a run.
 type Section = testworld.Section
 
-// The requests and responses of the test API.
-type (
-	Wait         = testworld.Wait
-	Time         = testworld.Time
-	Jump         = testworld.Jump
-	Advanced     = testworld.Advanced
-	ResetRequest = testworld.ResetRequest
-	ResetAnswer  = testworld.ResetAnswer
-)
+// Wait is the body of POST /quiet.
+type Wait = testworld.Wait
+
+// Time is the response of the routes of the clock.
+type Time = testworld.Time
+
+// Jump is the body of POST /advance.
+type Jump = testworld.Jump
+
+// Advanced is the response to POST /advance.
+type Advanced = testworld.Advanced
+
+// ResetRequest is the body of POST /reset.
+type ResetRequest = testworld.ResetRequest
+
+// ResetAnswer is the response to POST /reset.
+type ResetAnswer = testworld.ResetAnswer
 
 // Run starts the apps, runs the test command, and stops the apps.
 func Run(ctx context.Context, o *Options) (Result, error) { return testworld.Run(ctx, o) }
