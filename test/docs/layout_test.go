@@ -59,7 +59,7 @@ func TestAllPagesAreListed(t *testing.T) {
 			item := regexp.MustCompile(`(?m)^- \[[^]]+\]\(` + regexp.QuoteMeta(name) + `\)`)
 			assert.True(t, item.MatchString(index), "%s has no list item that begins with a link to %s", indexPage, name)
 		} else {
-			assert.True(t, strings.Contains(index, "("+name+")"), "%s has no link to %s", indexPage, name)
+			assert.Contains(t, index, "("+name+")", "%s has no link to %s", indexPage, name)
 		}
 	}
 }
@@ -98,7 +98,7 @@ func TestOnlyOnePageNamesCommitsOfReleases(t *testing.T) {
 	var hashes []string
 	for _, directory := range recorded {
 		hash := filepath.Base(directory)
-		assert.True(t, strings.Contains(textOf(t, releasesPage), hash), "%s lacks the release %s", releasesPage, hash)
+		assert.Contains(t, textOf(t, releasesPage), hash, "%s lacks the release %s", releasesPage, hash)
 		hashes = append(hashes, hash[:7])
 	}
 	anyHash := regexp.MustCompile(strings.Join(hashes, "|"))
