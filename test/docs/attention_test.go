@@ -240,7 +240,8 @@ func startCheckout(t *testing.T, starting *sync.Mutex, edits []edit, meanwhile f
 	t.Helper()
 	starting.Lock()
 	defer starting.Unlock()
-	c := &checkout{newPage(t, "testdata/checkout-trace.md"), t}
+	// A page with "dapr init" would get the real programs, which each of the many runs of "dapr doctor" hashes for seconds.
+	c := &checkout{newPageFor(t, nil), t}
 	c.folder = filepath.Join(c.home, "dapr", "samples", "checkout")
 	c.addSDKs(t)
 	for _, e := range edits {

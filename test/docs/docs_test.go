@@ -70,6 +70,12 @@ func newPage(t *testing.T, path string) *page {
 	t.Helper()
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
+	return newPageFor(t, text)
+}
+
+// newPageFor returns the environment for a page with the text, which may be empty.
+func newPageFor(t *testing.T, text []byte) *page {
+	t.Helper()
 	bin, err := programsFor(text)
 	require.NoError(t, err)
 	home := t.TempDir()
