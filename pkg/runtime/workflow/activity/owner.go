@@ -108,7 +108,8 @@ func (r *Runner) attempt(ctx context.Context, s *start, k key, offered *slot) (*
 			return nil, err
 		}
 	}
-	if !r.noteSent(s, to, begun) {
+	suspended := r.noteSent(s, to, begun)
+	if suspended && !begun {
 		return nil, errNoSlot
 	}
 	slotID := anySlot
@@ -129,6 +130,10 @@ func (r *Runner) attempt(ctx context.Context, s *start, k key, offered *slot) (*
 	call := callOf(actor, k, executeMethod, body)
 	call.Request.Header.Set(slotHeader, slotID)
 	setKey(call, s.task.Key)
+	if suspended {
+		// The withdrawal may arrive first and end the run that this call is to join.
+		call.Request.Header.Set(withdrawHeader, yes)
+	}
 	answer, err := r.o.Peers.CallAt(ctx, to, call)
 	if err == nil && answer.Status == int(codes.PermissionDenied) {
 		return nil, status.Error(codes.PermissionDenied, answer.Message)
@@ -173,20 +178,20 @@ func (r *Runner) locate(ctx context.Context, s *start, actor host.Actor, offered
 	return placed, false, nil
 }
 
-// noteSent records that an attempt goes to a replica, and reports whether it may. During a suspension, it may only join
-// a run that has begun there.
-func (r *Runner) noteSent(s *start, to placementclient.Host, begun bool) bool {
+// noteSent records that an attempt goes to a replica, and reports whether the instance is suspended. In that case, the
+// attempt may only join a run that has begun there, and no other attempt is recorded.
+func (r *Runner) noteSent(s *start, to placementclient.Host, begun bool) (suspended bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s.group.suspended && !begun {
-		return false
+		return true
 	}
 	s.tries.replica = to
 	s.tries.sent = r.o.Clock.Now()
 	if s.group.suspended {
 		r.withdraw(s)
 	}
-	return true
+	return s.group.suspended
 }
 
 // find looks for a task that may have been started before. Any replica may have had a slot for it, so all must say no.

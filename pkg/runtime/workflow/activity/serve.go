@@ -43,7 +43,8 @@ const (
 	// slotHeader has the ID that the caller gives a reservation, or anySlot. With it, executeMethod may decline the task
 	// with the status ResourceExhausted. Older sidecars neither send nor read it.
 	slotHeader, anySlot = "Dapr-Workflow-Slot", "any"
-	// withdrawHeader makes findMethod also decline the task if that waits for a slot. Older sidecars ignore it.
+	// withdrawHeader makes findMethod also decline the task if that waits for a slot. With it, executeMethod only joins a
+	// run, and declines a task that has none. Older sidecars ignore it.
 	withdrawHeader = "Dapr-Workflow-Withdraw"
 )
 
@@ -165,9 +166,15 @@ func (r *Runner) serveExecute(ctx context.Context, c *host.Call) (*app.Response,
 		}
 		return nil, err
 	}
-	finished, err := r.execute(ctx, k, &Task{
-		InstanceID: k.instanceID, ExecutionID: k.executionID, Generation: k.generation, Event: event, PropagatedHistory: invocation.GetPropagatedHistory(),
-	}, entry)
+	var finished *run
+	if c.Request.Header.Get(withdrawHeader) != "" {
+		entry.waive()
+		finished, err = r.awaitKnown(ctx, k)
+	} else {
+		finished, err = r.execute(ctx, k, &Task{
+			InstanceID: k.instanceID, ExecutionID: k.executionID, Generation: k.generation, Event: event, PropagatedHistory: invocation.GetPropagatedHistory(),
+		}, entry)
+	}
 	if errors.Is(err, errNoSlot) && entry.mayDecline {
 		return &app.Response{Status: int(codes.ResourceExhausted), Message: err.Error()}, nil
 	}

@@ -87,6 +87,15 @@ func (r *Runner) withdraw(s *start) {
 	})
 }
 
+// awaitKnown waits for the run of a task, but never begins one. The error is errNoSlot if there is none.
+func (r *Runner) awaitKnown(ctx context.Context, k key) (*run, error) {
+	known := r.join(k)
+	if known == nil {
+		return nil, errNoSlot
+	}
+	return r.await(ctx, k, known)
+}
+
 // stopWaiting ends a run unless a worker has it, and reports whether this sidecar knows the task.
 func (r *Runner) stopWaiting(k key) bool {
 	r.mu.Lock()
