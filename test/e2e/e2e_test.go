@@ -51,7 +51,7 @@ func run(m *testing.M) int {
 
 // mainStories are the scripts that "make test" runs without FULL=1: one for each thing that most users do.
 var mainStories = []string{
-	"run", "run-file", "stop", "ctrl-c", "kill-daprd", "logs", "doctor", "lint",
+	"run", "run-file", "stop", "ctrl-c", "kill-daprd", "logs", "lint",
 	"state", "invoke", "publish", "events", "actor", "jobs", "workflow", "trace", "test-commands",
 }
 
