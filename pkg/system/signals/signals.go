@@ -8,6 +8,8 @@ import (
 	"os/signal"
 	"slices"
 	"syscall"
+
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 )
 
 // ErrForced is the cause of Forced after a second signal.
@@ -46,10 +48,7 @@ func Notify(ctx context.Context) (s Signals, stop func()) {
 			case sig := <-in:
 				switch {
 				case slices.Contains(reloadSignals, sig):
-					select {
-					case reload <- struct{}{}:
-					default:
-					}
+					notify.Send(reload)
 				case stopCtx.Err() == nil:
 					cancelStop()
 				default:
