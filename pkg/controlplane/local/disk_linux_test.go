@@ -52,7 +52,7 @@ func TestBrokerOnAFullDisk(t *testing.T) {
 				published++
 				return true
 			default:
-				full = b.server.Healthz(nil).Error != ""
+				full = storageProblem(b.server.Healthz) != ""
 				return full
 			}
 		}, "the message is stored, or the disk is full")

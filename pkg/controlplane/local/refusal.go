@@ -21,6 +21,8 @@ const (
 	refusedPrefix = "refused."
 	// repairInterval is how often the service looks whether the broker can store messages.
 	repairInterval = 5 * time.Second
+	// maxHealthChecks limits the attempts to learn the state of the server's storage.
+	maxHealthChecks = 10
 )
 
 // checkFiles returns an error if the files were deleted or replaced, and makes the broker refuse messages from then on.
@@ -46,7 +48,7 @@ func (b *broker) check() (problem string) {
 	if b.files.Check() != nil {
 		return ""
 	}
-	problem = b.server.Healthz(nil).Error
+	problem = storageProblem(b.server.Healthz)
 	full := problem != "" && (fulldisk.IsText(problem) || fulldisk.Check(b.storage.StoreDir, fulldisk.Room) != nil)
 	var err error
 	switch refusing := b.refuses(); {
@@ -59,6 +61,18 @@ func (b *broker) check() (problem string) {
 		b.log.Error("the broker cannot tell its clients about its disk", "error", err)
 	}
 	return problem
+}
+
+// storageProblem returns why a running server cannot store messages, or "". The server's health check gives itself one
+// millisecond to see that the server has started, and fails with status 500 on a busy machine. It has not looked at the
+// storage then, so it is repeated.
+func storageProblem(healthz func(*natsserver.HealthzOptions) *natsserver.HealthStatus) string {
+	for range maxHealthChecks {
+		if health := healthz(nil); health.StatusCode != http.StatusInternalServerError {
+			return health.Error
+		}
+	}
+	return ""
 }
 
 // repair opens the files of the broker again if it could not write to them. It waits for room, because the server
