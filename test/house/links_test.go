@@ -15,7 +15,7 @@ var neverLinks = []struct {
 	{"daprd", "helm.sh/helm", "every pod has a sidecar, which must be small; only the CLI installs charts"},
 	{"daprd", "github.com/spf13/cobra", "the sidecar has no commands"},
 	{"daprd", "github.com/spf13/viper", "the sidecar has no configuration file of this kind"},
-	{"daprd", "k8s.io/client-go/kubernetes", "it needs several megabytes; the sidecar asks the operator instead"},
+	{"daprd", "k8s.io/client-go", "its clients need several megabytes, and scanners report the vulnerabilities of the whole module; the sidecar asks the operator instead"},
 	{"daprd", "github.com/aws/aws-sdk-go-v2", "it costs memory and makes the start longer; register the driver that needs it in pkg/runtime/components/all"},
 	{"daprd-all", "helm.sh/helm", "only the CLI installs charts"},
 	{"daprd-all", "go.etcd.io/etcd/server", "only the scheduler runs etcd"},

@@ -159,7 +159,7 @@ func (c *Controller) Moved(gone func(id string) bool, handOver bool) (drained fu
 }
 
 // Forget drops all tasks. It is for a test that resets the store and the scheduler.
-func (c *Controller) Forget() { c.queue.cancel(anyTask) }
+func (c *Controller) Forget() { c.queue.cancel(func(task) bool { return true }) }
 
 // update changes the protection of an instance, if it has any.
 func (c *Controller) update(id string, change func(*protection)) {

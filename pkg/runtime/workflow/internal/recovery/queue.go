@@ -2,15 +2,15 @@ package recovery
 
 import (
 	"context"
-	"maps"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"k8s.io/client-go/util/workqueue"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 )
 
@@ -41,83 +41,142 @@ type task struct {
 	kind, id, reminder string
 }
 
-// queue runs tasks until they succeed or fail permanently. It adds to client-go's queue the knowledge of which tasks
-// are pending, including those that run or wait for a retry. It is safe for concurrent use.
+// entry is the state of a task. The queue's lock guards all fields but task.
+type entry struct {
+	task task
+	// next is the earliest time for which a run was requested, or zero. timer waits for it unless the entry is active.
+	next  time.Time
+	timer *time.Timer
+	// last is the latest time for which a run was requested. It is zero after a cancellation.
+	last time.Time
+	// active is true while the task waits for a worker or runs. failed is true if its last run has failed.
+	active, failed bool
+	retry          backoff.Doubling
+}
+
+// queue runs tasks until they succeed or fail permanently, and never runs equal tasks at once. It is safe for
+// concurrent use. The sidecar must not link client-go, whose work queue does the same.
 type queue struct {
 	o   *Options
 	run func(context.Context, task) error
+	// wake has an element after ready has grown.
+	wake chan struct{}
 
-	// ready is nil before start, because it has a goroutine.
-	ready workqueue.TypedRateLimitingInterface[task]
-
-	mu sync.Mutex
-	// pending has for each task the earliest start of a run that completes it. Each request has a new pointer.
-	pending map[task]*time.Time
+	mu      sync.Mutex
+	entries map[task]*entry
+	// ready has the entries that wait for a worker, the oldest first.
+	ready []*entry
 }
 
 // start must run before add. The workers run in a group until ctx ends.
 func (q *queue) start(ctx context.Context, group *sync.WaitGroup) {
-	q.ready = workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[task](minRetryDelay, maxRetryDelay))
-	context.AfterFunc(ctx, q.ready.ShutDown)
+	q.wake = make(chan struct{}, 1)
 	group.Go(func() {
 		var workers errgroup.Group
 		workers.SetLimit(maxWorkers)
-		for t, closed := q.ready.Get(); !closed && ctx.Err() == nil; t, closed = q.ready.Get() {
-			workers.Go(func() error {
-				defer q.ready.Done(t)
-				q.process(ctx, t)
-				return nil
-			})
+		for ctx.Err() == nil {
+			select {
+			case <-ctx.Done():
+			case <-q.wake:
+				for _, e := range q.takeReady() {
+					workers.Go(func() error {
+						q.process(ctx, e)
+						return nil
+					})
+				}
+			}
 		}
 		_ = workers.Wait() // No worker returns an error.
 	})
 }
 
-// add makes sure that a run of a task begins after a delay.
+func (q *queue) takeReady() []*entry {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	ready := q.ready
+	q.ready = nil
+	return ready
+}
+
+// add makes sure that a run of a task begins after a delay. Of several waiting requests, the earliest and the latest cause a run.
 func (q *queue) add(t task, delay time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.pending) == 0 {
+	if len(q.entries) == 0 {
 		// A map keeps the memory of its largest size.
-		q.pending = make(map[task]*time.Time)
+		q.entries = make(map[task]*entry)
+	}
+	e := q.entries[t]
+	if e == nil {
+		e = &entry{task: t, retry: backoff.Doubling{First: minRetryDelay, Longest: maxRetryDelay}}
+		q.entries[t] = e
 	}
 	due := time.Now().Add(delay)
-	if last := q.pending[t]; last != nil && last.After(due) {
-		due = *last
+	if due.After(e.last) {
+		e.last = due
 	}
-	q.pending[t] = &due
-	q.ready.AddAfter(t, delay)
+	q.schedule(e, due)
 }
 
-// process runs a task once, unless it has been cancelled.
-func (q *queue) process(ctx context.Context, t task) {
-	began := time.Now()
+// schedule makes an entry ready no later than at a time, or after its current run. The caller holds mu.
+func (q *queue) schedule(e *entry, due time.Time) {
+	if e.next.IsZero() || due.Before(e.next) {
+		e.next = due
+	}
+	if e.active {
+		return
+	}
+	if e.timer != nil {
+		e.timer.Stop()
+	}
+	if wait := time.Until(e.next); wait > 0 {
+		e.timer = time.AfterFunc(wait, func() {
+			q.mu.Lock()
+			defer q.mu.Unlock()
+			if !e.next.IsZero() { // Otherwise the timer was stopped too late.
+				q.schedule(e, e.next)
+			}
+		})
+		return
+	}
+	e.active, e.next, e.timer = true, time.Time{}, nil
+	q.ready = append(q.ready, e)
+	notify.Send(q.wake)
+}
+
+// process runs a task once. A cancelled task counts as a success, so that the report of its last failure is withdrawn.
+func (q *queue) process(ctx context.Context, e *entry) {
 	q.mu.Lock()
-	requested := q.pending[t]
+	began, cancelled := time.Now(), e.last.IsZero()
+	if !e.next.After(began) {
+		e.next = time.Time{}
+	}
 	q.mu.Unlock()
 	var err error
-	if requested != nil {
-		err = q.run(ctx, t)
+	if !cancelled && ctx.Err() == nil {
+		err = q.run(ctx, e.task)
 	}
 	if ctx.Err() != nil {
 		return
 	}
-	if isPermanent(t, err) {
-		q.o.Log.Error("a workflow instance cannot be recovered, and may lack its timers and activities", "instance", t.id, "error", err)
+	if isPermanent(e.task, err) {
+		q.o.Log.Error("a workflow instance cannot be recovered, and may lack its timers and activities", "instance", e.task.id, "error", err)
 		err = nil
 	}
-	q.o.Engine.Report(t.kind, t.id, err)
-	if err != nil {
-		q.ready.AddRateLimited(t)
-		return
-	}
-	q.ready.Forget(t)
+	q.o.Engine.Report(e.task.kind, e.task.id, err)
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if due := q.pending[t]; due != nil && (due != requested || due.After(began)) {
-		q.ready.AddAfter(t, time.Until(*due))
-	} else {
-		delete(q.pending, t)
+	e.active, e.failed = false, err != nil
+	switch {
+	case e.failed:
+		q.schedule(e, time.Now().Add(e.retry.Next()))
+	case !e.last.IsZero() && (!e.next.IsZero() || e.last.After(began)):
+		e.retry.Reset()
+		q.schedule(e, e.last)
+	default:
+		e.next = time.Time{}
+		delete(q.entries, e.task)
 	}
 }
 
@@ -132,22 +191,24 @@ func isPermanent(t task, err error) bool {
 func (q *queue) cancel(matches func(task) bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	maps.DeleteFunc(q.pending, func(t task, _ *time.Time) bool { return matches(t) })
+	for t, e := range q.entries {
+		if matches(t) {
+			e.last = time.Time{}
+		}
+	}
 }
 
-// has reports whether a pending task matches.
-func (q *queue) has(matches func(task) bool) bool {
+// has reports whether a task that waits or runs matches. It tells matches whether the task's last run has failed.
+func (q *queue) has(matches func(t task, failed bool) bool) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for t := range q.pending {
-		if matches(t) {
+	for t, e := range q.entries {
+		if !e.last.IsZero() && matches(t, e.failed) {
 			return true
 		}
 	}
 	return false
 }
 
-func anyTask(task) bool { return true }
-
-// hasFailed reports whether the last run of a pending task has failed.
-func (q *queue) hasFailed(t task) bool { return q.ready.NumRequeues(t) > 0 }
+// isEmpty reports whether no task waits or runs.
+func (q *queue) isEmpty() bool { return !q.has(func(task, bool) bool { return true }) }

@@ -92,7 +92,7 @@ func (c *Controller) hold() (release func()) {
 
 // keepReminder creates the sidecar's reminder if something needs it and it is not known to exist.
 func (c *Controller) keepReminder() {
-	needed := c.queue.has(anyTask)
+	needed := !c.queue.isEmpty()
 	c.mu.Lock()
 	for _, p := range c.protected {
 		if needed = needed || p.name == ""; needed {
@@ -115,7 +115,7 @@ func (c *Controller) keepReminder() {
 // protected for some time and the queue is empty. It reports whether that is so.
 func (c *Controller) deleteReminderIfIdle(since time.Duration) bool {
 	c.mu.Lock()
-	idle := len(c.protected)+c.holds == 0 && time.Since(c.lastUsed) >= since && !c.queue.has(anyTask)
+	idle := len(c.protected)+c.holds == 0 && time.Since(c.lastUsed) >= since && c.queue.isEmpty()
 	var unused reminderID
 	if idle {
 		c.o.Engine.Report("reminder", "", nil)

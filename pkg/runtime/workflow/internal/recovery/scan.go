@@ -167,7 +167,7 @@ func (c *Controller) Restore(ctx context.Context, q *record.Query) error {
 		}
 		// Adding one page at a time leaves room for other tasks. Instances that fail do not hold up the next page.
 		isLast := page.Token == ""
-		for c.queue.has(func(t task) bool { return t.kind == reconcileFully && (isLast || !c.queue.hasFailed(t)) }) {
+		for c.queue.has(func(t task, failed bool) bool { return t.kind == reconcileFully && (isLast || !failed) }) {
 			if !backoff.Sleep(ctx, restorePoll) {
 				return ctx.Err()
 			}
