@@ -22,6 +22,7 @@ const (
 	pulsarSend            = 6
 	pulsarReceipt         = 7
 	pulsarMessage         = 9
+	pulsarFlow            = 11
 	pulsarSuccess         = 13
 	pulsarCloseProducer   = 15
 	pulsarCloseConsumer   = 16
@@ -36,7 +37,7 @@ const (
 )
 
 // servePulsar returns a cable to a mock broker. It calls sent with each message, and passes the events of a connection
-// to the last consumer of the same connection.
+// to the last consumer of the same connection, once that has asked for messages: the client drops those that come earlier.
 func servePulsar(t *testing.T, sent func(payload []byte)) *servers.Cable {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -55,6 +56,8 @@ func speakPulsar(conn net.Conn, address string, sent func([]byte)) {
 	defer conn.Close()
 	var consumer, entry uint64
 	var last []byte
+	var flowing bool
+	var waiting [][2][]byte // the command and the payload of each message for the consumer
 	write := func(kind protowire.Number, body, payload []byte) {
 		command := slices.Concat(number(1, uint64(kind)), field(kind, body))
 		sizes := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, uint32(4+len(command)+len(payload))), uint32(len(command)))
@@ -85,8 +88,10 @@ func speakPulsar(conn net.Conn, address string, sent func([]byte)) {
 		case pulsarProducer:
 			write(pulsarProducerSuccess, slices.Concat(number(1, in[3]), field(2, []byte("producer"))), nil)
 		case pulsarSubscribe:
-			consumer = in[4]
+			consumer, flowing, waiting = in[4], false, nil
 			write(pulsarSuccess, number(1, in[5]), nil)
+		case pulsarFlow:
+			flowing = true
 		case pulsarCloseProducer, pulsarCloseConsumer:
 			write(pulsarSuccess, number(1, in[2]), nil)
 		case pulsarSend:
@@ -96,8 +101,11 @@ func speakPulsar(conn net.Conn, address string, sent func([]byte)) {
 			fallthrough
 		case pulsarRedeliver:
 			if consumer != 0 {
-				write(pulsarMessage, slices.Concat(number(1, consumer), field(2, id())), last)
+				waiting = append(waiting, [2][]byte{slices.Concat(number(1, consumer), field(2, id())), last})
 			}
+		}
+		for ; flowing && len(waiting) > 0; waiting = waiting[1:] {
+			write(pulsarMessage, waiting[0][0], waiting[0][1])
 		}
 	}
 }
