@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/anypb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/actorexception"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -18,7 +19,7 @@ import (
 // Headers of Dapr's protocol between the sidecar and an actor.
 const (
 	// errorHeader marks a response whose body is an exception of the actor. The caller gets it like any other.
-	errorHeader = "X-Daprerrorresponseheader"
+	errorHeader = actorexception.Header
 	// cancelHeader requests that a reminder or timer does not fire again.
 	cancelHeader = "X-Daprremindercancel"
 	// apiCallHeader marks the call of a method through the API, and remoteHeader one that another sidecar has passed on.
@@ -139,7 +140,7 @@ func (h httpCallbacks) fire(ctx context.Context, actor Ref, f firing, header htt
 	case err != nil:
 		return false, err
 	case resp.Header[errorHeader] != nil:
-		return false, newAppError(resp.Status, false, f.method(), string(resp.Data))
+		return false, newAppError(resp.Status, false, f.method(), actorexception.Text(resp.Data))
 	}
 	switch strings.ToLower(resp.Header.Get(cancelHeader)) {
 	case "true", "t", "yes", "y", "on", "1":

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/actorexception"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
@@ -17,7 +18,7 @@ func (b *Block) recordedCall(ctx context.Context, c host.Call) (*app.Response, e
 	resp, err := b.host.Call(ctx, c)
 	failure := err
 	if err == nil && resp != nil && resp.Header[errorHeader] != nil { // some SDKs return 200 with an exception
-		failure = errors.New(string(resp.Data))
+		failure = errors.New(actorexception.Text(resp.Data))
 	}
 	nothingToRecord := failure == nil && !b.o.Symptoms.Failing()
 	if nothingToRecord || errors.Is(ctx.Err(), context.Canceled) || reservedactor.Is(c.Type) {

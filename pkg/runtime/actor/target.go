@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/actorexception"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
@@ -25,7 +26,7 @@ func (b *Block) InvokeForEvent(ctx context.Context, c eventtarget.Call) error {
 	resp, err := b.Invoke(ctx, actor, &app.Request{Verb: http.MethodPut, Path: c.Method, Header: c.Header, Data: c.Input, ContentLength: int64(len(c.Input))})
 	switch {
 	case err == nil && resp.Header[errorHeader] != nil: // some SDKs return 200 with an exception
-		return newAppError(http.StatusInternalServerError, false, c.Method, string(resp.Data))
+		return newAppError(http.StatusInternalServerError, false, c.Method, actorexception.Text(resp.Data))
 	case hasNotRun(err):
 		return fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)
 	}

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/actorexception"
 )
 
 // Actors is what one sidecar hosts.
@@ -92,8 +94,8 @@ func (c Client) Deactivate(ctx context.Context, actorType, id string) (bool, err
 // InvokeActor calls an actor on whichever sidecar hosts it, and waits as long as ctx allows.
 func (c Client) InvokeActor(ctx context.Context, actorType, id, method string, data []byte) ([]byte, error) {
 	res, err := c.call(ctx, request{method: http.MethodPut, path: "/v1.0/actors" + segments(actorType, id, "method", method), body: data, patient: true}, nil)
-	if res.header.Get("X-Daprerrorresponseheader") != "" { // how the SDK for .NET reports an exception
-		return nil, fmt.Errorf("the actor has failed: %s", res.body)
+	if res.header.Get(actorexception.Header) != "" {
+		return nil, fmt.Errorf("the actor has failed: %s", actorexception.Text(res.body))
 	}
 	return res.body, err
 }
