@@ -8,6 +8,7 @@ import (
 	contrib "github.com/dapr/components-contrib/bindings"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
@@ -111,7 +112,11 @@ const maxHeaderValue = 4 << 10
 // pass them on.
 func withTrace(metadata map[string]string, get func(string) string) map[string]string {
 	for _, name := range []string{"traceparent", "tracestate", "baggage"} {
-		if value := get(name); value != "" {
+		value := get(name)
+		if name == "tracestate" {
+			value = turntrace.Without(value)
+		}
+		if value != "" {
 			if metadata == nil {
 				metadata = make(map[string]string)
 			}

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventmetadata"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
@@ -84,7 +85,8 @@ func (e *cloudEvent) readFields() {
 	if e.trace.Parent == "" {
 		e.trace.Parent = cmp.Or(text(traceID), m.Metadata[traceParent])
 	}
-	e.trace.State = cmp.Or(e.trace.State, m.Metadata[traceState])
+	// An event from an older sidecar, or with an envelope of the app, can still name the turn that has published it.
+	e.trace.State = turntrace.Without(cmp.Or(e.trace.State, m.Metadata[traceState]))
 	e.baggage = joinapi.Carry(m.Metadata[baggage], cmp.Or(e.baggage, m.Metadata[baggage]))
 }
 

@@ -172,3 +172,17 @@ func TestWhatHTTPAppsGetInABatch(t *testing.T) {
 	q := blockFor(t, app.HTTP, server.Listener).newBatcher(plain(), onBus)
 	require.NoError(t, q.send(t.Context(), onBus, "/", arrived(t, `{"traceparent":"`+someTrace+`"}`, nil)))
 }
+
+func TestAnEventDoesNotBelongToTheTurnThatPublishesIt(t *testing.T) {
+	const state = "dapr-turn=7,a=b"
+	for _, raw := range []string{"true", "false"} {
+		e := &Event{Trace: Trace{someTrace, state}, Metadata: map[string]string{"rawPayload": raw}}
+		message, err := new(Block).encode(new(broker), "placed", e)
+		require.NoError(t, err)
+		stored := string(message) + e.Metadata["tracestate"]
+		assert.Contains(t, stored, "a=b")
+		assert.NotContains(t, stored, "dapr-turn")
+	}
+	fromOlderSidecar := arrived(t, `{"traceparent":"`+someTrace+`","tracestate":"`+state+`"}`, nil)
+	assert.Equal(t, "a=b", grpcHeader(fromOlderSidecar, onBus).Get("tracestate"))
+}

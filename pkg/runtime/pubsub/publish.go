@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
@@ -103,6 +104,7 @@ func (b *Block) encode(br *broker, topic string, e *Event) ([]byte, error) {
 	if err != nil {
 		return nil, errMetadata(br.name, e.Metadata[contribmetadata.RawPayloadKey], err)
 	}
+	e.Trace.State = turntrace.Without(e.Trace.State)
 	if raw {
 		e.Metadata = e.withContext()
 		return e.Data, nil

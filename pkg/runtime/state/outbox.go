@@ -24,6 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
@@ -240,7 +241,7 @@ var notFields = []string{
 func (b *Block) event(o *Operation, link tracing.Link) map[string]any {
 	event := map[string]any{"source": b.appID, "time": testhooks.Now(b.hooks).Format(time.RFC3339)}
 	if link.Parent != "" {
-		event["traceid"], event["traceparent"], event["tracestate"] = link.Parent, link.Parent, link.State
+		event["traceid"], event["traceparent"], event["tracestate"] = link.Parent, link.Parent, turntrace.Without(link.State)
 	}
 	for name, value := range o.Metadata {
 		if field, override := strings.CutPrefix(name, "cloudevent."); override {

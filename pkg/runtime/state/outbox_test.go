@@ -103,7 +103,7 @@ func TestOutboxKeepsTheTrace(t *testing.T) {
 	const parent, own = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	transact := func(more string) {
 		body := `{"operations":[{"operation":"upsert","request":{"key":"k","value":1,"metadata":` + more + `}}]}`
-		require.Equal(t, http.StatusNoContent, call(t, b, http.MethodPost, "/v1.0/state/s/transaction", body, "Traceparent: "+parent, "Tracestate: a=b").Code)
+		require.Equal(t, http.StatusNoContent, call(t, b, http.MethodPost, "/v1.0/state/s/transaction", body, "Traceparent: "+parent, "Tracestate: dapr-turn=7,a=b").Code)
 	}
 	transact(`{}`)
 	ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs("traceparent", parent, "tracestate", "a=b"))

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
 )
 
 // The app gets the name of each turn. If it passes that on to a call which it makes, its sidecar sends the chain
@@ -17,10 +19,7 @@ import (
 const TurnHeader = "Dapr-Actor-Turn"
 
 const (
-	// turnMember carries the turn's name in the header tracestate, which tracing libraries pass on by themselves. They
-	// also pass it on to work for which the turn does not wait, such as an event. So such a call gets cycleGracePeriod, in
-	// which the turn may end.
-	turnMember       = "dapr-turn="
+	// cycleGracePeriod is how long a call waits if only its trace shows a cycle.
 	cycleGracePeriod = 2 * time.Second
 
 	// chainHeader has a chain between sidecars.
@@ -51,7 +50,7 @@ func (h *Host) setChain(header http.Header) {
 	name, mark := get(header, TurnHeader), ""
 	delete(header, TurnHeader)
 	if name == "" {
-		name, mark = member(header[traceState]), traced
+		name, mark = turntrace.Name(header[traceState]), traced
 	}
 	if name == "" || len(name) > maxTurnName {
 		return
@@ -67,35 +66,13 @@ func (h *Host) setChain(header http.Header) {
 	header[chainHeader] = append(slices.Clip(before), mark+name+" "+url.PathEscape(t.in.actor().String()))
 }
 
-// member returns the name of a turn in the values of tracestate, or "".
-func member(values []string) string {
-	for _, list := range values {
-		for m := range strings.SplitSeq(list, ",") {
-			if name, ok := strings.CutPrefix(strings.TrimSpace(m), turnMember); ok {
-				return name
-			}
-		}
-	}
-	return ""
-}
-
 // announce writes the name of a turn into the header for the app.
 func announce(header http.Header, name string) {
 	delete(header, chainHeader)
 	header[TurnHeader] = []string{name}
-	if get(header, "Traceparent") == "" {
-		return
+	if get(header, "Traceparent") != "" {
+		header[traceState] = []string{turntrace.With(strings.Join(header[traceState], ","), name)}
 	}
-	const maxMembers = 32 // of the W3C's format
-	members := []string{turnMember + name}
-	for _, list := range header[traceState] {
-		for m := range strings.SplitSeq(list, ",") {
-			if m = strings.TrimSpace(m); m != "" && !strings.HasPrefix(m, turnMember) && len(members) < maxMembers {
-				members = append(members, m)
-			}
-		}
-	}
-	header[traceState] = []string{strings.Join(members, ",")}
 }
 
 // cycle returns an error if a turn that has led to t runs in t's mailbox.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
@@ -53,7 +54,7 @@ type turnKey struct{}
 // InTurn returns the context for TransactState of a request with these values of TurnHeader and tracestate. If they
 // name a turn that has ended without the app's response, the transaction fails with fenced.ErrLost.
 func InTurn(ctx context.Context, turn, tracestate []string) context.Context {
-	name := member(tracestate)
+	name := turntrace.Name(tracestate)
 	if len(turn) > 0 {
 		name = turn[0]
 	}

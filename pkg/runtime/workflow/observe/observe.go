@@ -20,6 +20,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -69,9 +70,13 @@ func (o *Observer) Operation(name string, began time.Time, err error) {
 
 // Creating begins the span that creates an instance, and puts it into the request. Call end with the result.
 func (o *Observer) Creating(ctx context.Context, req *protos.CreateInstanceRequest) (end func(error)) {
+	if state := req.GetParentTraceContext().GetTraceState(); state != nil {
+		state.Value = turntrace.Without(state.GetValue())
+	}
 	caller := linkOf(req.GetParentTraceContext())
 	if caller.Parent == "" {
 		caller = tracing.FromContext(ctx)
+		caller.State = turntrace.Without(caller.State)
 	}
 	if o == nil || !o.o.Tracer.On() {
 		if strings.HasSuffix(caller.Parent, "-01") { // the app traces by itself; the sidecar's own IDs are not sampled

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/timestamppb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -80,5 +81,18 @@ func TestTheSamplingRateDecidesAboutAStartThatIsNotSampled(t *testing.T) {
 		parts := strings.Split(activity.GetTraceParent(), "-")
 		assert.Equal(t, []string{c.trace, c.flags}, []string{parts[1], parts[3]}, "at the rate %s", c.rate)
 		require.NoError(t, tracer.Close(t.Context()))
+	}
+}
+
+func TestAnInstanceDoesNotBelongToTheTurnThatStartsIt(t *testing.T) {
+	for _, flags := range []string{"00", "01"} {
+		link := tracing.Link{Parent: "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-" + flags, State: "dapr-turn=7,a=b"}
+		inRequest := &protos.CreateInstanceRequest{ParentTraceContext: &protos.TraceContext{TraceParent: link.Parent, TraceState: wrapperspb.String(link.State)}}
+		observe.New(observe.Options{}).Creating(t.Context(), inRequest)(nil)
+		assert.Equal(t, "a=b", inRequest.GetParentTraceContext().GetTraceState().GetValue())
+
+		inHeader := new(protos.CreateInstanceRequest)
+		observe.New(observe.Options{}).Creating(tracing.NewContext(t.Context(), link), inHeader)(nil)
+		assert.NotContains(t, inHeader.GetParentTraceContext().GetTraceState().GetValue(), "dapr-turn")
 	}
 }
