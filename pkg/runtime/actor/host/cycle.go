@@ -26,8 +26,6 @@ const (
 	chainHeader = "Dapr-Actor-Chain"
 	// maxChain is the number of turns that a chain keeps, and so the length of the longest cycle that is found.
 	maxChain = 64
-	// maxTurnName limits what is taken for the name of a turn, in bytes.
-	maxTurnName = 32
 
 	// traced begins a link that is known from a trace.
 	traced = "~"

@@ -17,7 +17,6 @@ import (
 
 	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
 	"k8s.io/utils/clock"
-	"k8s.io/utils/lru"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -151,9 +150,8 @@ type Host struct {
 	o                       Options
 	peers                   *peer.Client
 	secrets                 secrets
-	caller, callerNamespace []string   // the values of headers
-	turnPrefix              string     // makes the names of turns unique among sidecars
-	unconfirmedTurns        *lru.Cache // has the names of ended turns that the app may still run
+	caller, callerNamespace []string // the values of headers
+	turnPrefix              string   // makes the names of turns unique among sidecars
 
 	background context.Context //nolint:containedctx // of deactivations; ends with Close
 	stop       context.CancelFunc
@@ -204,9 +202,9 @@ func New(o Options) *Host {
 	}
 	h := &Host{
 		o: o, peers: peer.NewClient(o.Peers), secrets: secrets{dir: o.Registry},
-		caller: []string{o.AppID}, callerNamespace: []string{o.Namespace}, turnPrefix: rand.Text()[:10],
+		caller: []string{o.AppID}, callerNamespace: []string{o.Namespace}, turnPrefix: rand.Text()[:hostPrefixLength],
 		wake: make(chan struct{}, 1), types: make(map[string]*actorType), turns: make(map[string]*turn),
-		unconfirmedTurns: lru.New(maxUnconfirmedTurns), overruns: make(map[Actor][]*overrun), predecessors: make(map[string]*predecessor),
+		overruns: make(map[Actor][]*overrun), predecessors: make(map[string]*predecessor),
 	}
 	h.background, h.stop = context.WithCancel(context.Background())
 	return h

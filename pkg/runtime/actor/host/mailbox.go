@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -31,12 +30,13 @@ type mailbox struct {
 	ending  *ending // set from the decision to deactivate until that is done; no waiting turn begins then
 
 	active bool
-	// activation is the name of the turn that has activated the actor. It does not change while that or a later turn runs.
-	activation string
+	// instance is replaced only while no turn has reached the app, so a running turn reads instance.first without the lock.
+	instance instance
 	// known says that a turn of the activation may have reached the app. Otherwise the app gets no deactivation, because
 	// an SDK may crash on the deactivation of an actor which it does not have.
 	known bool
-	// remembered says that the actor is not active, but the app may still have it in memory.
+	// remembered says that the app may have an instance in memory that the next turn must not use: the actor is not
+	// active, or an aborted turn may still be changing that instance.
 	remembered bool
 	state      *fenced.State // nil until the activation uses it
 
@@ -57,6 +57,7 @@ type turn struct {
 	admitted chan error
 
 	// These are set when the turn may begin.
+	number  uint64
 	name    string
 	handler Handler
 	nested  bool // it has entered reentrantly, beside a running turn
@@ -173,7 +174,9 @@ func (h *Host) begin(t *turn) {
 		t.reentrancy = uuid.NewString()
 	}
 	h.lastTurn++
-	t.name, t.handler = h.turnPrefix+strconv.FormatUint(h.lastTurn, 36), m.of.handler
+	t.number = h.lastTurn
+	t.name = h.turnName(m.actor(), t.number)
+	t.handler = m.of.handler
 	h.turns[t.name] = t
 	m.running = append(m.running, t)
 }

@@ -94,7 +94,7 @@ func TestTheTimeOutBeginsWithTheTurn(t *testing.T) {
 	})
 }
 
-func TestATurnWhoseConnectionBrokeCannotWrite(t *testing.T) {
+func TestATurnWhoseConnectionBrokeCanWriteUntilTheNext(t *testing.T) {
 	for name, c := range map[string]struct{ end, want error }{
 		"a broken connection": {io.ErrUnexpectedEOF, fenced.ErrLost},
 		"an answer":           {resiliency.StatusError(http.StatusInternalServerError), nil},
@@ -107,7 +107,10 @@ func TestATurnWhoseConnectionBrokeCannotWrite(t *testing.T) {
 				return nil, c.end
 			}
 			require.ErrorIs(t, s.call(t.Context(), "1", "m"), c.end)
-			require.ErrorIs(t, s.TransactState(host.InTurn(t.Context(), turn, nil), cart("1"), save("1")), c.want)
+			first := host.InTurn(t.Context(), turn, nil)
+			require.NoError(t, s.TransactState(first, cart("1"), save("1")))
+			require.ErrorIs(t, s.call(t.Context(), "1", "next"), c.end)
+			require.ErrorIs(t, s.TransactState(first, cart("1"), save("1")), c.want)
 		})
 	}
 }

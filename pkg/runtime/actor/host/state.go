@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
@@ -25,7 +24,8 @@ func (h *Host) GetState(ctx context.Context, a Actor, key string) (state.Item, e
 }
 
 // TransactState executes all operations on the state of an actor, or none. It returns ErrNotActive unless the
-// actor is active on this sidecar. After fenced.ErrLost, the actor is deactivated before its next turn.
+// actor is active on this sidecar. After fenced.ErrLost, the actor is deactivated before its next turn, unless the
+// write came from an earlier activation.
 func (h *Host) TransactState(ctx context.Context, a Actor, operations []state.Operation) error {
 	if err := CheckActor(a); err != nil {
 		return err
@@ -34,34 +34,13 @@ func (h *Host) TransactState(ctx context.Context, a Actor, operations []state.Op
 	if s == nil {
 		return ErrNotActive
 	}
-	return h.checkLoss(a, s, s.TransactIf(ctx, operations, func() error {
-		if name, ok := ctx.Value(turnKey{}).(string); ok {
-			if _, found := h.unconfirmedTurns.Get(name); found {
-				return errUnconfirmedTurn
-			}
-		}
-		return nil
-	}))
-}
-
-// maxUnconfirmedTurns is how many turns that have ended without a response are remembered.
-const maxUnconfirmedTurns = 10_000
-
-var errUnconfirmedTurn = errors.New("the write comes from a turn that was canceled or lost its connection, and later turns may have run")
-
-type turnKey struct{}
-
-// InTurn returns the context for TransactState of a request with these values of TurnHeader and tracestate. If they
-// name a turn that has ended without the app's response, the transaction fails with fenced.ErrLost.
-func InTurn(ctx context.Context, turn, tracestate []string) context.Context {
-	name := turntrace.Name(tracestate)
-	if len(turn) > 0 {
-		name = turn[0]
+	name := turnIn(ctx, a)
+	current := func() error { return h.checkCurrent(a, name) }
+	if err := current(); errors.Is(err, errFormerInstance) { // TransactIf would also end the current activation
+		h.o.Log.Warn("a transaction of an actor is rejected", "actor", a.String(), "error", err)
+		return marked{err, fenced.ErrLost}
 	}
-	if name == "" {
-		return ctx
-	}
-	return context.WithValue(ctx, turnKey{}, name)
+	return h.checkLoss(a, s, s.TransactIf(ctx, operations, current))
 }
 
 // stateOf returns the state of an actor's activation, or nil if it has none.

@@ -60,7 +60,7 @@ func (h *Host) run(ctx context.Context, c *Call) (*app.Response, error) {
 	if t.reentrancy != "" {
 		header[ReentrancyHeader] = []string{t.reentrancy}
 	}
-	header[ActivationHeader] = []string{t.in.activation}
+	header[ActivationHeader] = []string{h.turnName(c.Actor, t.in.instance.first)}
 	announce(header, t.name)
 	t.sent = true
 	resp, err := h.perform(own, t.handler, c)
@@ -75,7 +75,7 @@ func (h *Host) run(ctx context.Context, c *Call) (*app.Response, error) {
 		return nil, marked{err, ErrNotRun}
 	}
 	if !errors.As(err, new(resiliency.StatusError)) { // only a response shows that the app has ended the turn
-		h.unconfirmedTurns.Add(t.name, nil)
+		h.noteUnconfirmed(t)
 	}
 	if errors.Is(context.Cause(own), ErrCutOff) {
 		return nil, fmt.Errorf("%w: %s may have run it", ErrCutOff, c.Actor)
@@ -121,6 +121,9 @@ func (h *Host) activate(caller, ctx context.Context, a Actor, t *turn) error {
 	}
 	h.mu.Lock()
 	remembered := m.remembered
+	if remembered || !m.active {
+		m.instance = instance{first: t.number}
+	}
 	h.mu.Unlock()
 	if remembered && !h.makeForget(ctx, t.handler, a, Stopped) {
 		return fmt.Errorf("%w: the app has not responded to the deactivation of the last instance of %s", ErrNotRun, a)
@@ -130,9 +133,10 @@ func (h *Host) activate(caller, ctx context.Context, a Actor, t *turn) error {
 	if ctx.Err() != nil { // with the lock, because evict cancels the turn of an actor that is not active
 		return ErrMoved
 	}
+	m.remembered = false
+	m.instance.latest = t.number
 	if !m.active {
-		m.active, m.remembered = true, false
-		m.activation = t.name
+		m.active = true
 		m.of.active++
 	}
 	return nil

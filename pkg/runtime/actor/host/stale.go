@@ -1,0 +1,87 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
+)
+
+// Package fenced rejects the writes of a former host. On the current host, the app can still be running an earlier
+// turn, and only the name of the turn in a request tells its writes from those of the current turn.
+
+// maxUnconfirmed is the number of turns without a response after which an actor gets a new instance in the app.
+const maxUnconfirmed = 1000
+
+var (
+	errStale = errors.New("the write comes from a turn that was aborted or lost its connection, and a later turn has begun")
+	// errFormerInstance is for a writer that shares no memory with the current instance, which can therefore stay.
+	errFormerInstance = errors.New("the write comes from a turn whose actor has been activated again, so it could overwrite later state")
+)
+
+// instance describes the turns of the object that the app has in memory for an actor. Turns are given by their numbers.
+type instance struct {
+	first uint64
+	// latest is the last turn that has begun, other than reentrant ones. It is 0 once the app is told to deactivate
+	// the actor, because an SDK then discards the changes that the turn has not saved.
+	latest uint64
+	// unconfirmed has the turns that have ended without a response, and that the app may therefore still run.
+	unconfirmed []uint64
+}
+
+type turnKey struct{}
+
+// InTurn returns the context for GetState and TransactState of a request with these values of TurnHeader and
+// tracestate. A transaction fails with fenced.ErrLost if they name a turn of an earlier activation, or a turn without a
+// response that a later one has followed.
+func InTurn(ctx context.Context, turn, tracestate []string) context.Context {
+	name := turntrace.Name(tracestate)
+	if len(turn) > 0 {
+		name = turn[0]
+	}
+	if name == "" {
+		return ctx
+	}
+	return context.WithValue(ctx, turnKey{}, name)
+}
+
+// turnIn returns the name that InTurn has put into the context, or "" unless it is that of a turn of the actor.
+func turnIn(ctx context.Context, a Actor) string {
+	if name, ok := ctx.Value(turnKey{}).(string); ok && isTurnOf(a, name) {
+		return name
+	}
+	return ""
+}
+
+// noteUnconfirmed records that a turn ends without the app's response.
+func (h *Host) noteUnconfirmed(t *turn) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	m := t.in
+	m.instance.unconfirmed = append(m.instance.unconfirmed, t.number)
+	if len(m.instance.unconfirmed) >= maxUnconfirmed {
+		m.remembered = true
+	}
+}
+
+// checkCurrent returns an error if a write of the named turn could overwrite later state. A turn that has responded
+// may leave work behind, such as a timer in the app, so its writes are accepted as long as its instance lives.
+func (h *Host) checkCurrent(a Actor, name string) error {
+	if name == "" {
+		return nil
+	}
+	number, isOwn := h.turnNumber(name)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	m := h.find(a)
+	switch {
+	case !isOwn: // the app has outlived its sidecar, with the instance in memory
+		return errStale
+	case m == nil || number < m.instance.first:
+		return errFormerInstance
+	case number != m.instance.latest && slices.Contains(m.instance.unconfirmed, number):
+		return errStale
+	}
+	return nil
+}
