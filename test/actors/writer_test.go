@@ -29,7 +29,7 @@ func TestATurnThatWasCutOffCannotSaveState(t *testing.T) {
 	slow := rig.Next(t, turns)
 	s.Call("DELETE", "/v1.0-alpha1/actors/Cart/a", "").Is(t, 204, "")
 
-	const refusal, remove = "a turn that was canceled", `[{"operation":"delete","request":{"key":"items"}}]`
+	const refusal, remove = "it could overwrite later state", `[{"operation":"delete","request":{"key":"items"}}]`
 	next := callCartLater(s, "add", "")
 	s.WaitMetric(`dapr_runtime_actor_pending_actor_calls{actor_type="Cart",app_id="shop"} 1`)
 	s.Call("POST", carts+"a/state", remove).IsError(t, 400, "ERR_ACTOR_INSTANCE_MISSING", "")
@@ -52,4 +52,20 @@ func TestATurnThatWasCutOffCannotSaveState(t *testing.T) {
 	}
 	s.Call("POST", carts+"a/method/add", "").Is(t, 200, "")
 	s.Call("POST", carts+"a/state", remove).Is(t, 204, "")
+}
+
+// An app ignores the tracestate beside an invalid traceparent, which an event without a trace has.
+func TestEveryTurnHasItsNameInAValidTraceContext(t *testing.T) {
+	t.Parallel()
+	turns := make(chan http.Header, 1)
+	app := &cartApp{config: `{"entities":["Cart"]}`, handle: func(_ http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/add") {
+			turns <- r.Header
+		}
+	}}
+	s := hostCarts(rig.NewMachine(t), app, rig.Given{})
+	s.Call("POST", carts+"a/method/add", "", "traceparent: 00-00000000000000000000000000000000-0000000000000000-00").Is(t, 200, "")
+	header := rig.Next(t, turns)
+	require.Regexp(t, `^00-0*[1-9a-f]`, header.Get("traceparent"))
+	require.Equal(t, "dapr-turn="+header.Get("dapr-actor-turn"), header.Get("tracestate"))
 }

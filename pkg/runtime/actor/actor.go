@@ -107,6 +107,8 @@ type Block struct {
 	timers    *timers
 	// turns counts the turns that the app is running.
 	turns atomic.Int64
+	// cancelsMethods is set if the server that has declared the types tells a method when its request is closed.
+	cancelsMethods atomic.Bool
 
 	// declared has the types that the app has declared most recently, also while they are not hosted.
 	declared atomic.Pointer[map[string]*declaration]

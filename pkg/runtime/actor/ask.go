@@ -118,6 +118,7 @@ func (b *Block) getConfig(ctx context.Context, header http.Header) ([]byte, erro
 	case resp.Status != http.StatusOK:
 		return nil, discovery.RefusalOf(resp.Status)
 	}
+	b.cancelsMethods.Store(serverCancelsMethods(resp.Header))
 	// The first byte identifies a web page or an endless stream, which some apps send for every path.
 	body := bufio.NewReader(io.LimitReader(resp.Reader(), maxConfigSize))
 	if first, _ := body.Peek(1); len(first) == 1 && !strings.ContainsRune("{ \t\r\n", rune(first[0])) {
@@ -168,7 +169,7 @@ func (b *Block) declarationsOf(types map[string]settings) (all []*declaration) {
 	for name, s := range types {
 		d := (*b.declared.Load())[name]
 		if d == nil || b.outdated || d.types[name] != s {
-			d = &declaration{map[string]settings{name: s}, httpCallbacks{b.o.App, b.o.MaxBodySize, b.host}}
+			d = &declaration{map[string]settings{name: s}, httpCallbacks{b.o.App, b.o.MaxBodySize, b.host, &b.cancelsMethods}}
 		}
 		all = append(all, d)
 	}

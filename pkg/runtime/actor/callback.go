@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -102,9 +103,20 @@ type httpCallbacks struct {
 	app     *app.Channel
 	maxBody int
 	host    *host.Host
+	// cancelsMethods says that the app's server tells a method when its request is closed.
+	cancelsMethods *atomic.Bool
 }
 
+// serverCancelsMethods reports whether the header of a response is from ASP.NET Core's server, whose cancellation the
+// .NET SDK passes to methods as their CancellationToken.
+func serverCancelsMethods(header http.Header) bool { return header.Get("Server") == "Kestrel" }
+
 func (h httpCallbacks) invoke(ctx context.Context, actor Ref, req *app.Request) (*app.Response, error) {
+	return h.turn(ctx, actor, req, h.cancelsMethods.Load())
+}
+
+// turn sends the request of a method, a reminder or a timer.
+func (h httpCallbacks) turn(ctx context.Context, actor Ref, req *app.Request, cancellable bool) (*app.Response, error) {
 	release, err := h.app.Reserve(ctx)
 	if err != nil {
 		return nil, err
@@ -117,7 +129,7 @@ func (h httpCallbacks) invoke(ctx context.Context, actor Ref, req *app.Request) 
 		Verb: http.MethodPut, Path: "/actors/" + actor.Type + "/" + actor.ID + "/method/" + req.Path, Query: req.Query,
 		Header: req.Header, Data: req.Data, ContentLength: int64(len(req.Data)),
 	}
-	return host.Outlast(ctx, h.host, actor, func(ctx context.Context) (*app.Response, error) {
+	return host.CancelOrOutlast(ctx, h.host, actor, cancellable, func(ctx context.Context) (*app.Response, error) {
 		resp, err := h.app.InvokeAnyway(ctx, out)
 		if err != nil {
 			return nil, err
@@ -135,7 +147,8 @@ func (h httpCallbacks) fire(ctx context.Context, actor Ref, f firing, header htt
 		return false, err
 	}
 	header["Content-Type"] = []string{"application/json"}
-	resp, err := h.invoke(ctx, actor, &app.Request{Path: f.method(), Header: header, Data: body})
+	// The .NET SDK gives a firing no CancellationToken, so closing its request would only hide its end.
+	resp, err := h.turn(ctx, actor, &app.Request{Path: f.method(), Header: header, Data: body}, false)
 	switch {
 	case err != nil:
 		return false, err

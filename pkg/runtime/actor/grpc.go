@@ -68,9 +68,14 @@ func (r rpc) InvokeActor(ctx context.Context, in *runtimev1.InvokeActorRequest) 
 	return &runtimev1.InvokeActorResponse{Data: resp.Data}, nil
 }
 
+// callInTurn returns the context of a call, with the turn that its metadata names.
+func callInTurn(ctx context.Context) context.Context {
+	return host.InTurn(ctx, metadata.ValueFromIncomingContext(ctx, host.TurnHeader), metadata.ValueFromIncomingContext(ctx, "tracestate"))
+}
+
 // GetActorState implements runtimev1.DaprServer.
 func (r rpc) GetActorState(ctx context.Context, in *runtimev1.GetActorStateRequest) (*runtimev1.GetActorStateResponse, error) {
-	item, err := r.block.GetState(ctx, refIn(in), in.GetKey())
+	item, err := r.block.GetState(callInTurn(ctx), refIn(in), in.GetKey())
 	if err != nil {
 		return nil, err
 	}
@@ -85,8 +90,7 @@ func (r rpc) ExecuteActorStateTransaction(ctx context.Context, in *runtimev1.Exe
 			Key: o.GetKey(), Value: o.GetValue().GetValue(), Condition: state.Condition{Metadata: o.GetMetadata()},
 		}}
 	}
-	ctx = host.InTurn(ctx, metadata.ValueFromIncomingContext(ctx, host.TurnHeader), metadata.ValueFromIncomingContext(ctx, "tracestate"))
-	err := r.block.SaveState(ctx, refIn(in), operations)
+	err := r.block.SaveState(callInTurn(ctx), refIn(in), operations)
 	unknown := func(o state.Operation) bool { return o.Type != "upsert" && o.Type != "delete" }
 	if e, ok := errors.AsType[*apierror.Error](err); ok && e.Code == codeMalformed && slices.ContainsFunc(operations, unknown) {
 		err = e.WithReason("ERR_NOT_SUPPORTED_STATE_OPERATION", nil)

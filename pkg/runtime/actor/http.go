@@ -2,6 +2,7 @@ package actor
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"net/http"
 	"strconv"
@@ -103,12 +104,16 @@ func (b *Block) saveState(w http.ResponseWriter, r *http.Request) error {
 			Key: string(o.Request.Key), Value: o.Request.Value, JSON: true, Condition: state.Condition{Metadata: o.Request.Metadata},
 		}}
 	}
-	ctx := host.InTurn(r.Context(), r.Header[host.TurnHeader], r.Header["Tracestate"])
-	return emptyUnless(w, b.SaveState(ctx, refOf(r), operations))
+	return emptyUnless(w, b.SaveState(requestInTurn(r), refOf(r), operations))
+}
+
+// requestInTurn returns the context of a request, with the turn that its header names.
+func requestInTurn(r *http.Request) context.Context {
+	return host.InTurn(r.Context(), r.Header[host.TurnHeader], r.Header["Tracestate"])
 }
 
 func (b *Block) getState(w http.ResponseWriter, r *http.Request) error {
-	item, err := b.GetState(r.Context(), refOf(r), httpapi.Param(r, "key"))
+	item, err := b.GetState(requestInTurn(r), refOf(r), httpapi.Param(r, "key"))
 	if err != nil || len(item.Data) == 0 {
 		return emptyUnless(w, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -142,8 +143,15 @@ func (h handler) Turn(ctx context.Context, c *host.Call) (resp *app.Response, er
 	if err != nil {
 		return nil, host.Permanent(err)
 	}
-	if c.Caller.Remote && h.o.Tracer.On() {
-		_, link, span := h.o.Tracer.Start(ctx, trace.SpanKindServer, spanName(c.Actor, spanMethod(c)), tracing.FromHeader(c.Request.Header), spanAttributes(c.Actor)...)
+	// An app forwards the turn's name only in a valid trace context, which a reminder from another sidecar lacks.
+	caller := tracing.FromHeader(c.Request.Header)
+	if !caller.Valid() {
+		caller = tracing.Link{}
+	}
+	needsSpan := c.Caller.Remote && h.o.Tracer.On()
+	if needsSpan || caller.Parent == "" {
+		_, link, span := h.o.Tracer.Start(ctx, trace.SpanKindServer, spanName(c.Actor, spanMethod(c)), caller, spanAttributes(c.Actor)...)
+		link.State = turntrace.With(link.State, c.Request.Header.Get(host.TurnHeader))
 		link.WriteHeader(c.Request.Header)
 		defer func() {
 			if errors.Is(err, host.ErrSkipped) {

@@ -47,6 +47,9 @@ func (l *Link) Set(name, value string) {
 // Keys returns the names of the headers.
 func (l *Link) Keys() []string { return []string{parentKey, stateKey} }
 
+// Valid reports whether Parent is well-formed, and has the IDs of a trace and a span.
+func (l Link) Valid() bool { return Link{Parent: l.Parent}.context().IsValid() }
+
 // context returns the IDs of the caller's span, or none if the Link is not valid.
 func (l Link) context() trace.SpanContext {
 	if l.Parent == "" {

@@ -188,6 +188,7 @@ func (h *Host) Deactivate(ctx context.Context, a Actor) (wasActive bool, err err
 func (h *Host) Restarted(down time.Time, of func(actorType string) bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.naming = namingUnknown // the app may have other code
 	for name, t := range h.types {
 		for m := t.idle.first; m != nil && of(name) && !m.idleSince.After(down); m = t.idle.first {
 			m.known, m.remembered = false, false
@@ -356,6 +357,11 @@ func (h *Host) nextDue() *mailbox {
 			c.due = nil
 			m := h.longestIdle()
 			if m == nil || m.due().After(h.o.Clock.Now()) {
+				return nil
+			}
+			if m.active && m.instance.overrun.mayRun() { // the method can save only while its actor is active
+				m.of.idle.remove(m)
+				h.rest(m)
 				return nil
 			}
 			h.end(m, Idle)

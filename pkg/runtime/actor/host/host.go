@@ -167,6 +167,7 @@ type Host struct {
 	turns     map[string]*turn // the running ones, by name
 	overruns  map[Actor][]*overrun
 	lastTurn  uint64
+	naming    naming
 	cleanup   cleanupQueue
 	handover  handover
 	// predecessors has the handovers to this sidecar, by their ids.

@@ -28,6 +28,8 @@ type instance struct {
 	latest uint64
 	// unconfirmed has the turns that have ended without a response, and that the app may therefore still run.
 	unconfirmed []uint64
+	// overrun belongs to the last turn that was cut off, or is nil.
+	overrun *overrun
 }
 
 type turnKey struct{}
@@ -84,4 +86,31 @@ func (h *Host) checkCurrent(a Actor, name string) error {
 		return errStale
 	}
 	return nil
+}
+
+// naming is what the app has shown since its start. A value is replaced only by a greater one.
+type naming uint8
+
+const (
+	namingUnknown naming = iota
+	// namesTurns means that a read or write of state has named its turn.
+	namesTurns
+	// omitsTurns means that a write during a turn has named none, so a late write cannot be recognized.
+	omitsTurns
+)
+
+// noteNaming learns from a request for an actor's state whether the app names its turns. name is that of turnIn. A read
+// without a name shows nothing, because tools send such reads too.
+func (h *Host) noteNaming(a Actor, name string, isWrite bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	m := h.find(a)
+	// The deactivation of a remembered instance has no name, and may save state.
+	duringTurn := m != nil && len(m.running) > 0 && !m.remembered
+	switch {
+	case name != "":
+		h.naming = max(h.naming, namesTurns)
+	case isWrite && duringTurn:
+		h.naming = omitsTurns
+	}
 }

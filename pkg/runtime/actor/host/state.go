@@ -19,6 +19,7 @@ func (h *Host) GetState(ctx context.Context, a Actor, key string) (state.Item, e
 	if s == nil {
 		return h.o.State.Get(ctx, a.Type, a.ID, key)
 	}
+	h.noteNaming(a, turnIn(ctx, a), false)
 	item, err := s.Get(ctx, key)
 	return item, h.checkLoss(a, s, err)
 }
@@ -35,6 +36,7 @@ func (h *Host) TransactState(ctx context.Context, a Actor, operations []state.Op
 		return ErrNotActive
 	}
 	name := turnIn(ctx, a)
+	h.noteNaming(a, name, true)
 	current := func() error { return h.checkCurrent(a, name) }
 	if err := current(); errors.Is(err, errFormerInstance) { // TransactIf would also end the current activation
 		h.o.Log.Warn("a transaction of an actor is rejected", "actor", a.String(), "error", err)
