@@ -168,6 +168,7 @@ func New(o Options) *Block {
 		Authorize: b.authorize, Unanswered: b.suspectPeer, Rules: o.Rules, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,
 	})
 	o.Work.AddSource(b.load)
+	o.Symptoms.AddSource(b.host.Symptoms)
 	b.timers = newTimers(o.Clock, b.fireTimer)
 	b.metrics = newMetrics(o.Metrics, b.host, b.timers)
 	if b.starting = b.queriesApp(); !b.starting {

@@ -61,6 +61,8 @@ const (
 	// Queue stands for the activities or the turns with a Name that wait for a concurrency limit whose slots do not become
 	// free. Its Reason is "activity" or "workflow".
 	Queue Kind = "queue"
+	// Mailbox stands for the calls of the actor type with the Name that wait for a turn which does not end.
+	Mailbox Kind = "mailbox"
 	// Unconsumed is an event of workflows that no step has taken.
 	Unconsumed Kind = "unconsumed"
 	// Discovery is a request for the app's subscriptions, input bindings or actor types that the app redirects or does not

@@ -19,8 +19,9 @@ import (
 const TurnHeader = "Dapr-Actor-Turn"
 
 const (
-	// cycleGracePeriod is how long a call waits if only its trace shows a cycle.
-	cycleGracePeriod = 2 * time.Second
+	// cycleGracePeriod is how long a call waits if only its trace shows a cycle. An app also forwards the trace from a
+	// background task for which the turn does not wait, so that turn may still end.
+	cycleGracePeriod = time.Minute
 
 	// chainHeader has a chain between sidecars.
 	chainHeader = "Dapr-Actor-Chain"
@@ -73,26 +74,67 @@ func announce(header http.Header, name string) {
 	}
 }
 
-// cycle returns an error if a turn that has led to t runs in t's mailbox.
-func (h *Host) cycle(t *turn) error {
-	for i, link := range t.chain {
-		name, _, _ := strings.Cut(strings.TrimPrefix(link, traced), " ")
-		if first := h.turns[name]; first == nil || first.in != t.in {
-			continue
+// cycle is a chain that has begun in the mailbox in which its call waits.
+type cycle struct {
+	// path names the actors, such as "Cart/1 -> Stock/7 -> Cart/1".
+	path    string
+	fix     string
+	certain bool
+}
+
+func (c *cycle) err() error { return fmt.Errorf("%w: %s: %s", ErrCycle, c.path, c.fix) }
+
+// suspicion describes a cycle that is not certain.
+func (c *cycle) suspicion() string {
+	return "the actors may call each other in a cycle: " + c.path + ": if each turn waits for its call, " + c.fix
+}
+
+// cycle returns nil unless a turn that has led to t runs in t's mailbox. The caller holds mu.
+func (h *Host) cycle(t *turn) *cycle {
+	between := "" // the actors of the later links
+	for i, link := range slices.Backward(t.chain) {
+		name, escaped, _ := strings.Cut(strings.TrimPrefix(link, traced), " ")
+		caller := h.turns[name]
+		if _, isOwn := h.turnNumber(name); isOwn && caller == nil {
+			return nil // that turn has ended without the response, so the turns before it do not wait either
 		}
-		actor := t.in.actor()
-		path := []string{actor.String()}
-		for _, link := range t.chain[i+1:] {
-			_, escaped, _ := strings.Cut(link, " ")
-			if other, err := url.PathUnescape(escaped); err == nil && other != "" {
-				path = append(path, other)
-			}
+		if caller != nil && caller.in == t.in {
+			actor := t.in.actor().String()
+			return &cycle{path: actor + " -> " + between + actor, fix: t.in.of.cycleFix(), certain: t.chain[i:].certain()}
 		}
-		fix := "enable reentrancy for the type " + actor.Type
-		if t.in.of.settings.Reentrant {
-			fix = "pass on the header " + ReentrancyHeader
+		if other, err := url.PathUnescape(escaped); err == nil && other != "" {
+			between = other + " -> " + between
 		}
-		return fmt.Errorf("%w: %s -> %s: %s, or call back with a reminder or a timer", ErrCycle, strings.Join(path, " -> "), actor, fix)
 	}
 	return nil
+}
+
+func (t *actorType) cycleFix() string {
+	const alternative = ", or call back with a reminder or a timer"
+	if t.settings.Reentrant {
+		return "pass on the header " + ReentrancyHeader + alternative
+	}
+	return "enable reentrancy for the type " + t.name + alternative
+}
+
+// suspect returns the oldest call in a mailbox that may be part of a cycle, and that cycle. Both are nil if there is
+// none. The caller holds mu.
+func (h *Host) suspect(m *mailbox) (*turn, *cycle) {
+	for _, t := range m.waiting {
+		if c := h.cycle(t); c != nil {
+			return t, c
+		}
+	}
+	return nil, nil
+}
+
+// withSuspicion adds a suspected cycle to the error of a running turn, because a timeout ends many cycles before
+// cycleGracePeriod does.
+func (h *Host) withSuspicion(t *turn, err error) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if _, c := h.suspect(t.in); c != nil {
+		return fmt.Errorf("%w; %s", err, c.suspicion())
+	}
+	return err
 }

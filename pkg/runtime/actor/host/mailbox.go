@@ -55,6 +55,8 @@ type turn struct {
 	cancel     context.CancelCauseFunc
 	// admitted gets nil when a waiting turn may begin, or why it has left the mailbox.
 	admitted chan error
+	// since is when the turn began to wait, and later when it began to run.
+	since time.Time
 
 	// These are set when the turn may begin.
 	number  uint64
@@ -89,13 +91,13 @@ func (m *mailbox) admits(id string) bool {
 // call leave.
 func (h *Host) enter(ctx context.Context, a Actor, t *turn) error {
 	h.mu.Lock()
-	cycle, err := h.queue(a, t)
+	suspected, err := h.queue(a, t)
 	h.mu.Unlock()
 	if err != nil || t.admitted == nil {
 		return err
 	}
 	var suspicion <-chan time.Time
-	if cycle != nil {
+	if suspected {
 		timer := time.NewTimer(cycleGracePeriod)
 		defer timer.Stop()
 		suspicion = timer.C
@@ -108,26 +110,26 @@ func (h *Host) enter(ctx context.Context, a Actor, t *turn) error {
 			return h.withdraw(t, ctx.Err())
 		case <-suspicion:
 			h.mu.Lock()
-			cycle = h.cycle(t)
+			c := h.cycle(t)
 			h.mu.Unlock()
-			if cycle != nil {
-				return h.withdraw(t, cycle)
+			if c != nil {
+				return h.withdraw(t, c.err())
 			}
 		}
 	}
 }
 
-// queue begins a turn, or makes it wait. cycle is the error for a waiting turn that may be part of a cycle.
-func (h *Host) queue(a Actor, t *turn) (cycle, err error) {
+// queue begins a turn, or makes it wait. suspected says that the waiting turn may be part of a cycle.
+func (h *Host) queue(a Actor, t *turn) (suspected bool, err error) {
 	m, err := h.open(a, t.reentrancy)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
 	t.in = m
 	switch s := m.of.settings; {
 	case m.admits(t.reentrancy):
 		if len(m.running) >= s.MaxDepth {
-			return nil, fmt.Errorf("%w: the actor %s has %d reentrant calls: raise maxStackDepth, or end the recursion", ErrDepth, a, s.MaxDepth)
+			return false, fmt.Errorf("%w: the actor %s has %d reentrant calls: raise maxStackDepth, or end the recursion", ErrDepth, a, s.MaxDepth)
 		}
 		t.nested = true
 		h.begin(t)
@@ -135,11 +137,14 @@ func (h *Host) queue(a Actor, t *turn) (cycle, err error) {
 		m.of.idle.remove(m)
 		h.begin(t)
 	case len(m.waiting) >= h.o.MaxWaiting:
-		return nil, fmt.Errorf("%w: %d calls wait for %s already: make its methods faster, or spread the work over more actors", ErrFull, h.o.MaxWaiting, a)
+		return false, fmt.Errorf("%w: %d calls wait for %s already: make its methods faster, or spread the work over more actors", ErrFull, h.o.MaxWaiting, a)
 	default:
-		if cycle = h.cycle(t); cycle != nil && t.chain.certain() {
-			return nil, cycle
+		c := h.cycle(t)
+		if c != nil && c.certain {
+			return false, c.err()
 		}
+		suspected = c != nil
+		t.since = time.Now()
 		t.admitted = make(chan error, 1)
 		m.waiting = append(m.waiting, t)
 		if m.ending != nil {
@@ -147,7 +152,7 @@ func (h *Host) queue(a Actor, t *turn) (cycle, err error) {
 		}
 	}
 	m.of.pending++
-	return cycle, nil
+	return suspected, nil
 }
 
 // open returns the mailbox for a call with the reentrancy id, which may be a new one.
@@ -177,6 +182,7 @@ func (h *Host) begin(t *turn) {
 	t.number = h.lastTurn
 	t.name = h.turnName(m.actor(), t.number)
 	t.handler = m.of.handler
+	t.since = time.Now()
 	h.turns[t.name] = t
 	m.running = append(m.running, t)
 }

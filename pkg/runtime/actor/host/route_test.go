@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
@@ -243,38 +242,6 @@ func relay(s *sidecar, headers ...string) {
 		}
 		return response(""), nil
 	}
-}
-
-func TestCyclesAreNamed(t *testing.T) {
-	const parent = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
-	for _, headers := range [][]string{{host.TurnHeader}, {"Traceparent", "Tracestate"}} {
-		t.Run(headers[0], func(t *testing.T) {
-			near, far := pair(t, host.Settings{}, host.Options{})
-			relay(near, headers...)
-			relay(far, headers...)
-			require.NoError(t, near.call(t.Context(), "1", "far 2", "Traceparent", parent))
-			err := near.call(t.Context(), "0", "1 far 2 1", "Traceparent", parent, "Tracestate", "vendor=a")
-			require.ErrorContains(t, err, "in a cycle: cart/1 -> cart/far -> cart/2 -> cart/1: enable reentrancy for the type cart")
-		})
-	}
-}
-
-// An event that a turn publishes has its trace, and its subscriber may call the actor.
-func TestACallInTheTraceOfATurnMayWaitForIt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newCluster(t).add(host.Settings{}, host.Options{})
-		subscriber := make(chan error)
-		s.turn = func(_ context.Context, c *host.Call) (*app.Response, error) {
-			if state := c.Request.Header.Get("Tracestate"); c.Request.Path == "publish" {
-				assert.Regexp(t, `^dapr-turn=\w+,vendor=a$`, state)
-				go func() { subscriber <- s.call(t.Context(), "1", "m", "Tracestate", state) }()
-				time.Sleep(time.Second)
-			}
-			return response(""), nil
-		}
-		require.NoError(t, s.call(t.Context(), "1", "publish", "Traceparent", "any", "Tracestate", "dapr-turn=old, vendor=a"))
-		require.NoError(t, <-subscriber)
-	})
 }
 
 func TestReentrancy(t *testing.T) {

@@ -80,6 +80,9 @@ func (h *Host) run(ctx context.Context, c *Call) (*app.Response, error) {
 	if errors.Is(context.Cause(own), ErrCutOff) {
 		return nil, fmt.Errorf("%w: %s may have run it", ErrCutOff, c.Actor)
 	}
+	if errors.Is(err, outbound.ErrTimeout) {
+		err = h.withSuspicion(t, err)
+	}
 	return nil, err
 }
 

@@ -107,6 +107,9 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 		item.Icon, item.Title = "actors", "Calls from "+app+" to the actor type "+s.Name+" are failing"
 	case symptom.Reminders:
 		item.Icon, item.Title = "actors", "Reminders or timers of the actor type "+s.Name+" are failing in "+app
+	case symptom.Mailbox:
+		item.Tone, item.Icon, item.Text = "warn", "actors", lastError(s)
+		item.Title = "The actor type " + s.Name + " of " + app + " keeps " + quantity.Count(s.Count, "call") + " waiting for a turn"
 	case symptom.Activity:
 		item.Icon, item.Title = "workflows", "The activity "+s.Name+" of "+app+" is failing"
 	case symptom.Logged:
