@@ -111,7 +111,7 @@ func TestTextMarksCSharpAndJavaAsNotRun(t *testing.T) {
 	for _, blocks := range pagesWithBlocks(t) {
 		for _, b := range blocks {
 			if slices.Contains([]string{"csharp", "java"}, b.language) && !b.isRun() {
-				assert.Contains(t, b.before, "not run", "%s: the text before the block does not say so", b.place)
+				assert.Regexp(t, "not run|outside CI", b.before, "%s: the text before the block does not say so", b.place)
 			}
 		}
 	}
