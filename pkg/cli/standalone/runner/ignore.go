@@ -22,6 +22,8 @@ type ignoreRules struct {
 	// base is the absolute path of the directory that the patterns are relative to.
 	base  string
 	rules []ignoreRule
+	// command starts the app, in base.
+	command []string
 }
 
 type ignoreRule struct {
@@ -82,20 +84,34 @@ func (all ignoreRules) ignores(root, name string, isDir bool) bool {
 		if last := filepath.Base(relative); last == "." || last == ".." {
 			return false
 		}
-		if all.matches(strings.Split(filepath.ToSlash(relative), "/"), isDir) {
+		if all.matches(name, relative, isDir) {
 			return true
 		}
 	}
 	return false
 }
 
-func (all ignoreRules) matches(names []string, isDir bool) bool {
+// matches applies the patterns to one path, which is also given relative to base. If none matches, it ignores the output of
+// build tools, because a command that builds the app would restart itself.
+func (all ignoreRules) matches(name, relative string, isDir bool) bool {
+	names := strings.Split(filepath.ToSlash(relative), "/")
 	for _, r := range slices.Backward(all.rules) {
 		if (isDir || !r.onlyDir) && matchParts(r.parts, names) {
 			return !r.negated
 		}
 	}
-	return false
+	return isBuildOutput(name) && !all.runsFrom(name)
+}
+
+// runsFrom reports whether the command names a path in a directory, as "java -jar target/app.jar" does. Such an app is built
+// by another command, and must restart after that build.
+func (all ignoreRules) runsFrom(dir string) bool {
+	return slices.ContainsFunc(all.command, func(arg string) bool {
+		if !filepath.IsAbs(arg) {
+			arg = filepath.Join(all.base, arg)
+		}
+		return strings.HasPrefix(filepath.Clean(arg), dir+string(filepath.Separator))
+	})
 }
 
 // matchParts reports whether the names of a path match the parts of a pattern. It backtracks only to the last "**", so

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -52,6 +53,42 @@ func TestAWatchedParentIncludesTheWorkingDirectory(t *testing.T) {
 	require.NoError(t, err)
 	for name, ignored := range map[string]bool{"apps/shop/app.py": false, "apps/lib/a.py": false, "a.py": false, "apps/shop/.env": true, "apps/.git/HEAD": true} {
 		require.Equal(t, ignored, rules.ignores(root, filepath.Join(root, name), false), name)
+	}
+}
+
+func TestTheOutputOfBuildToolsIsIgnored(t *testing.T) {
+	for name, c := range map[string]struct{ files, root, patterns, command, ignored, watched string }{
+		".NET": {
+			files: "Directory.Build.props a/a.csproj lib/b/b.fsproj", command: "dotnet run --project a/a.csproj",
+			ignored: "a/bin a/obj/Debug/a.cs lib/b/bin/b.dll artifacts/obj/a", watched: "a/a.csproj a/Pages/bin/a.cs bin/run a/build/a.props",
+		},
+		"Maven": {files: "pom.xml a/pom.xml", ignored: "target a/target/classes/A.class dependency-reduced-pom.xml", watched: "a/src/main/java/target/A.java"},
+		"Gradle": {
+			files:   "settings.gradle a/build.gradle.kts libs/b/src/main/B.java",
+			ignored: "build/x a/build/x libs/b/build/x", watched: "libs/b/src/main/build/B.java web/build/x.js",
+		},
+		"Cargo": {
+			files:   "Cargo.toml targetAb12Cd/CACHEDIR.TAG targetserver/Cargo.toml",
+			ignored: "target/debug/a Cargo.lock targetAb12Cd targetG0ne00", watched: "src/bin/a.rs src/target/a.rs targetserver/src/a.rs",
+		},
+		"Node":             {files: "package.json src/main/a.js .gradle/x", watched: "bin/www build/a.js obj/a target/a artifacts/a"},
+		"a watched output": {files: "a.csproj", root: "bin", watched: "bin bin/Debug/a.dll"},
+		"a negation":       {files: "a.csproj", patterns: "!bin/", ignored: "obj/a", watched: "bin/a.dll"},
+		"a built program":  {files: "a.csproj", command: "dotnet ./bin/Debug/a.dll", ignored: "obj/a", watched: "bin/Debug/b.dll"},
+	} {
+		base := t.TempDir()
+		for file := range strings.FieldsSeq(c.files) {
+			require.NoError(t, os.MkdirAll(filepath.Join(base, filepath.Dir(file)), 0o700))
+			require.NoError(t, os.WriteFile(filepath.Join(base, file), nil, 0o600))
+		}
+		rules, err := newIgnoreRules(base, strings.Fields(c.patterns))
+		require.NoError(t, err)
+		rules.command = strings.Fields(c.command)
+		for ignored, files := range map[bool]string{true: c.ignored, false: c.watched} {
+			for file := range strings.FieldsSeq(files) {
+				require.Equal(t, ignored, rules.ignores(filepath.Join(base, c.root), filepath.Join(base, file), false), "%s: %s", name, file)
+			}
+		}
 	}
 }
 

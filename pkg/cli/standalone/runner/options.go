@@ -244,6 +244,7 @@ func (o *RunOptions) completeWatch() error {
 	if o.ignore, err = newIgnoreRules(base, o.WatchIgnore); err != nil {
 		return fmt.Errorf("%s %w", o.option("watch-ignore"), err)
 	}
+	o.ignore.command = o.Command
 	return nil
 }
 
