@@ -110,7 +110,7 @@ func (o *RunOptions) sidecarEnv() []string {
 
 // appEnv returns the app's environment.
 func (o *RunOptions) appEnv(p ports) []string {
-	env := append(o.Env[:len(o.Env):len(o.Env)],
+	env := append(WithoutPortURLs(o.Env),
 		"APP_ID="+o.AppID,
 		"APP_PROTOCOL="+o.AppProtocol,
 	)
@@ -120,7 +120,9 @@ func (o *RunOptions) appEnv(p ports) []string {
 	if o.AppChannelAddress != "" {
 		env = append(env, "APP_CHANNEL_ADDRESS="+o.AppChannelAddress)
 	}
-	if o.AppPort > 0 {
+	if o.FreeAppPort || o.Isolation.AssignedPort {
+		env = append(env, o.PortEnv()...)
+	} else if o.AppPort > 0 {
 		env = append(env, "APP_PORT="+strconv.Itoa(o.AppPort))
 	}
 	if p.http > 0 {

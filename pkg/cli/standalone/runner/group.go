@@ -29,6 +29,8 @@ type Isolation struct {
 	Env []string
 	// Args are added to the arguments of the sidecar.
 	Args []string
+	// AssignedPort says that the caller has chosen the app's port, so the app gets all variables of RunOptions.PortEnv.
+	AssignedPort bool
 	// FormerPort is the port that the user has configured for the app, if the caller has replaced it. PortAdvice is
 	// appended to the warning about an app that listens on FormerPort. An app that is only slow causes no warning.
 	FormerPort int

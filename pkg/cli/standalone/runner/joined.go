@@ -123,7 +123,9 @@ func (joinedAnnouncer) sidecarStarted(r *run, _ bool) {
 		return
 	}
 	variables := []string{"APP_ID=" + r.AppID, fmt.Sprint("DAPR_HTTP_PORT=", r.ports.http), fmt.Sprint("DAPR_GRPC_PORT=", r.ports.grpc)}
-	if r.AppPort > 0 {
+	if r.FreeAppPort {
+		variables = append(variables, r.PortEnv()...)
+	} else if r.AppPort > 0 {
 		variables = append(variables, fmt.Sprint("APP_PORT=", r.AppPort))
 	}
 	r.say(r.Report.Info, "Start the app with these variables: %s", strings.Join(append(variables, tokens(r.joined.App())...), " "))

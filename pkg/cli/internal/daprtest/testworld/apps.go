@@ -42,7 +42,11 @@ spec:
     configuration: {folder: %q, multicast: false}
 `
 
-const portAdvice = "If the app does not read its port from APP_PORT, use --fixed-app-ports"
+// ASPNETAdvice says why an ASP.NET Core app may not listen on the port that it gets.
+const ASPNETAdvice = "ASP.NET Core gets the port in DOTNET_URLS: remove any address from --urls, appsettings.json and the code, " +
+	"and use --no-launch-profile for an app with a Startup class"
+
+const portAdvice = "If the app does not read its port from APP_PORT, use --fixed-app-ports, with its port as appPort. " + ASPNETAdvice
 
 // startApps starts the test API and the apps, and waits until they are ready.
 func (e *environment) startApps(ctx context.Context, clock *testclock.Clock) error {
@@ -194,8 +198,10 @@ func (e *environment) assignAppPort(app *runner.RunOptions) (err error) {
 	switch {
 	case app.FreeAppPort:
 		app.FreeAppPort = false
+		app.Isolation.AssignedPort = true
 		app.AppPort, err = e.reservePort()
 	case app.AppPort > 0 && e.opts.canChangePort(app):
+		app.Isolation.AssignedPort = true
 		app.Isolation.FormerPort = app.AppPort
 		app.Isolation.PortAdvice = portAdvice
 		app.AppPort, err = e.reservePort()

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os/exec"
 	"slices"
-	"strconv"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
@@ -61,6 +60,7 @@ func (e *environment) driveCommand(ctx context.Context) error {
 	members := e.apps.Members()
 	i := slices.IndexFunc(members, func(m runner.Member) bool { return m.AppID == e.opts.AppID })
 	app := members[i]
+	portEnv := (&runner.RunOptions{AppPort: port}).PortEnv()
 
 	launch := func(env []string, output io.Writer) (*process.Process, func() error, error) {
 		supervisor, err := process.NewSupervisor(e.newFootprint(), e.run.session)
@@ -68,7 +68,7 @@ func (e *environment) driveCommand(ctx context.Context) error {
 			return nil, nil, err
 		}
 		cmd := exec.Command(e.opts.Command[0], e.opts.Command[1:]...)
-		cmd.Env = slices.Concat(app.Env, []string{"APP_PORT=" + strconv.Itoa(port)}, env)
+		cmd.Env = slices.Concat(app.Env, portEnv, env)
 		p, err := process.Launch(supervisor, process.AppPart, cmd, output, nil)
 		if err != nil {
 			closeErr := supervisor.Close()

@@ -47,7 +47,7 @@ func isOuter(name string) bool {
 
 // withoutOuter returns a copy of env without the variables that would lead out of the environment.
 func withoutOuter(env []string) []string {
-	return slices.DeleteFunc(slices.Clone(env), func(entry string) bool {
+	return slices.DeleteFunc(runner.WithoutPortURLs(env), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "=")
 		return isOuter(name)
 	})
@@ -140,8 +140,8 @@ func Leave(env []string) map[string]string {
 	if outer == "" {
 		return changed
 	}
-	// Without a difference, changedVariables returns only the variables that describe the environment.
-	for name := range changedVariables(env, env) {
+	// Apart from the difference, changedVariables returns only the variables that describe the environment.
+	for name := range changedVariables(env, runner.WithoutPortURLs(env)) {
 		changed[name] = ""
 	}
 	changed["DAPR_RUNTIME_PATH"] = outer

@@ -76,7 +76,11 @@ func startWorker(ctx context.Context, sidecar grpc.ClientConnInterface, r *reads
 		err = fmt.Errorf("the command has connected no workflow worker within %s (--start-timeout): it must take the sidecar's port from DAPR_GRPC_PORT", timeout)
 	}
 	stopErr := w.stop()
-	if lines := w.output.lines(); len(lines) > 0 {
+	lines := w.output.lines()
+	if strings.Contains(strings.Join(lines, "\n"), "already in use") {
+		err = fmt.Errorf("%w. To run beside the app, it must listen on the port in APP_PORT. %s", err, testworld.ASPNETAdvice)
+	}
+	if len(lines) > 0 {
 		err = printable.KeepLines(fmt.Errorf("%w. Its last output:\n  %s", err, strings.Join(lines, "\n  ")))
 	}
 	return nil, errors.Join(err, stopErr)
