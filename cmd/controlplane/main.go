@@ -8,9 +8,13 @@ import (
 	"os"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
+	"github.com/hyperdapr/dapr/pkg/localservice"
 )
 
 func main() {
+	if os.Getenv(localservice.DetachEnv) != "" {
+		os.Exit(service.ExitCode(detach()))
+	}
 	err := run(context.Background(), os.Args, os.LookupEnv, os.Stdout, os.Stderr)
 	os.Exit(service.ExitCode(err))
 }

@@ -20,6 +20,10 @@ const (
 	ProviderEnv = "DAPR_LOCAL_PROVIDER"
 )
 
+// DetachEnv makes "controlplane" start itself again and exit, if it is not empty. It is a variable and not a flag, because
+// an installed runtime of an earlier version must ignore it.
+const DetachEnv = "DAPR_LOCAL_DETACH"
+
 // ServeStarts answers AskToStart until the listener is closed. A connection is a request, and the answer is
 // the text of the error of start.
 func ServeStarts(l net.Listener, start func() error) {

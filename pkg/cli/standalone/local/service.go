@@ -75,7 +75,8 @@ func startOrReplace(ctx context.Context, l layout.Layout, program string, env []
 	return s, wait, err
 }
 
-// launchLocal starts the local service as a process that belongs to no run.
+// launchLocal starts the local service as a process that belongs to no run. The service also leaves the process tree,
+// because tools such as Aspire end all descendants of a "dapr run" that they stop.
 func launchLocal(program, folder string, env []string) (ended <-chan struct{}, err error) {
 	if err := fulldisk.Check(folder, fulldisk.Room); err != nil { // the service could not even log that
 		return nil, err
@@ -85,12 +86,24 @@ func launchLocal(program, folder string, env []string) (ended <-chan struct{}, e
 		return nil, err
 	}
 	defer log.Close() // the service has its own copy
-	cmd := exec.Command(program, "local", "--folder", folder)
-	_, cmd.Env = process.TakeMarker(env)
-	cmd.Dir = folder
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = process.OwnSession()
-	if err := cmd.Start(); err != nil {
+	// Only a parent can wait for a process. So the service holds a pipe open, as the one standard stream that it does not
+	// use, and the end of the pipe shows its exit.
+	alive, held, err := os.Pipe()
+	if err != nil {
+		return nil, fmt.Errorf("make a pipe: %w", err)
+	}
+	defer held.Close()
+	cmd, err := startOutsideJob(func() *exec.Cmd {
+		cmd := exec.Command(program, "local", "--folder", folder)
+		_, cmd.Env = process.TakeMarker(env)
+		cmd.Env = append(cmd.Environ(), localservice.DetachEnv+"=true")
+		cmd.Dir = folder
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = held, log, log
+		cmd.SysProcAttr = process.OwnSession()
+		return cmd
+	})
+	if err != nil {
+		alive.Close()
 		if !layout.Exists(program) {
 			return nil, fmt.Errorf("the runtime is not installed: %s is missing; run \"dapr init\"", program)
 		}
@@ -99,6 +112,8 @@ func launchLocal(program, folder string, env []string) (ended <-chan struct{}, e
 	done := make(chan struct{})
 	go func() { // ends with the service or with this process
 		_ = cmd.Wait() // the log has the reason
+		_, _ = io.Copy(io.Discard, alive)
+		alive.Close()
 		close(done)
 	}()
 	return done, nil
