@@ -12,9 +12,11 @@ import (
 	"testing"
 	"time"
 
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/dapr/durabletask-go/task"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/rig"
@@ -197,4 +199,33 @@ func TestAnErrorWithoutAMessageShowsItsType(t *testing.T) {
 	defer sink.mu.Unlock()
 	span := sink.spans[slices.IndexFunc(sink.spans, func(s zipkinSpan) bool { return s.Name == "activity||charge" })]
 	require.Equal(t, "*errors.errorString", span.Tags["error"])
+}
+
+func TestTheLocalStoreGetsAWholeTraceThatIsNotSampled(t *testing.T) {
+	t.Parallel()
+	const trace, caller = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
+	const parent = "00-" + trace + "-" + caller + "-02"
+	m, sink, forwarded := rig.NewMachine(t), new(spanSink), make(chan string, 10)
+	store := rig.ServeApp(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Dapr-Local-Traces", "true")
+		sink.ServeHTTP(w, r)
+	}))
+	config := configuration(fmt.Sprintf(`{tracing: {samplingRate: "1", zipkin: {endpointAddress: "http://127.0.0.1:%d/api/v2/spans"}}}`, store))
+	carts := http.NewServeMux()
+	carts.HandleFunc("GET /dapr/config", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"entities":["Cart"]}`) })
+	carts.HandleFunc("PUT /", func(_ http.ResponseWriter, r *http.Request) { forwarded <- r.Header.Get("Traceparent") })
+	carts.HandleFunc("GET /dapr/subscribe", http.NotFound)
+	startApp(m, "carts", rig.Given{Config: config, AppPort: rig.ServeApp(t, carts)})
+	shop := startApp(m, "shop", rig.Given{Config: config, Resources: sqliteStore(m) + routes})
+	shop.WaitLog("subscriptions: pubsub/shop")
+
+	_, err := shop.PublishEvent(metadata.AppendToOutgoingContext(shop.ctx(), "traceparent", parent), &runtimev1.PublishEventRequest{
+		PubsubName: "pubsub", Topic: "shop", Data: []byte(`{"user":"ann","item":1}`), DataContentType: "application/json", Metadata: map[string]string{"cloudevent.type": "added"},
+	})
+	require.NoError(t, err)
+	assert.Regexp(t, trace+"-.*-02$", rig.Next(t, forwarded))
+	shop.Call(http.MethodPut, "/v1.0/invoke/carts/method/prices", "", "traceparent: "+parent).Is(t, http.StatusOK, "")
+	assert.Regexp(t, trace+"-.*-02$", rig.Next(t, forwarded))
+	sink.await(t, trace, caller, " > shop CallLocal/carts/prices > carts CallLocal/carts/prices",
+		" > shop /dapr.proto.runtime.v1.Dapr/PublishEvent > shop CallActor/Cart/add > carts CallActor/Cart/add")
 }

@@ -27,16 +27,24 @@ const (
 type batch struct {
 	sdktrace.SpanProcessor
 	exporter *reportingExporter
+	// unsampled says that the batch takes the spans that are not sampled, instead of the sampled ones.
+	unsampled bool
 }
 
 // newBatch starts a batch. to names the exporter's server in the log.
 func newBatch(e sdktrace.SpanExporter, to string, log *slog.Logger) *batch {
 	r := &reportingExporter{SpanExporter: e, to: to, log: log}
-	return &batch{sdktrace.NewBatchSpanProcessor(r, sdktrace.WithBatchTimeout(sendEvery), sdktrace.WithMaxQueueSize(mostWaiting)), r}
+	return &batch{SpanProcessor: sdktrace.NewBatchSpanProcessor(r, sdktrace.WithBatchTimeout(sendEvery), sdktrace.WithMaxQueueSize(mostWaiting)), exporter: r}
 }
 
 // OnEnd implements sdktrace.SpanProcessor. It drops a span before the SDK's queue is full, so that it can count it.
 func (b *batch) OnEnd(s sdktrace.ReadOnlySpan) {
+	if s.SpanContext().IsSampled() == b.unsampled {
+		return
+	}
+	if b.unsampled {
+		s = asSampled{s}
+	}
 	if n := weight(s); b.exporter.waiting.Add(n) > mostWaiting {
 		b.exporter.waiting.Add(-n)
 		b.exporter.lost.Add(1)

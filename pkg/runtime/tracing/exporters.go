@@ -34,6 +34,12 @@ func (t *Tracer) batches(ctx context.Context, spec resource.Tracing, app *sdkres
 	if address := spec.Zipkin.EndpointAddress; address != "" {
 		all = append(all, newBatch(&zipkinExporter{app: endpoint, post: toServer(address), localContent: spec.RecordMessages == nil}, address, t.o.Log))
 	}
+	if address := spec.Zipkin.EndpointAddress; t.mayUseLocalStore(spec) {
+		// In a queue of their own, these spans cannot displace those that a user's Zipkin is to get.
+		local := newBatch(localStoreExporter{&zipkinExporter{app: endpoint, post: toServer(address)}}, address, t.o.Log)
+		local.unsampled = true
+		all = append(all, local)
+	}
 	collector, err := t.collector(ctx, spec.Otel)
 	if err != nil {
 		t.o.Log.Error("traces are not sent to the collector", "error", err)

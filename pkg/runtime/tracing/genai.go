@@ -3,7 +3,6 @@ package tracing
 import (
 	"context"
 	"maps"
-	"net/url"
 	"slices"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -11,12 +10,11 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 
 // StartGenAI starts the span of a call of a model or a tool. Its parent is the trace context of NewContext, or else the
-// span of ctx. Unless that is sampled, there is no span. The returned context has the new span in both forms.
+// span of ctx. Unless its trace is recorded, there is no span. The returned context has the new span in both forms.
 //
 // contentLimit is the number of bytes that each attribute with messages, arguments or results may have. It is 0 if they
 // must not be recorded. Set them on the span itself, because Describe cuts them.
@@ -28,7 +26,7 @@ func (t *Tracer) StartGenAI(ctx context.Context, name string, attributes ...attr
 	if !parent.IsValid() {
 		parent = trace.SpanContextFromContext(ctx)
 	}
-	if p == nil || !parent.IsSampled() {
+	if p == nil || !p.records(parent) {
 		return ctx, noSpan, 0
 	}
 	ctx, span := p.genAI.Start(trace.ContextWithSpanContext(ctx, parent), shorten(name), trace.WithSpanKind(trace.SpanKindClient))
@@ -42,21 +40,18 @@ func (t *Tracer) recordsMessages(spec resource.Tracing) bool {
 	if spec.RecordMessages != nil {
 		return *spec.RecordMessages
 	}
-	inCluster := t.o.InCluster || t.variable("KUBERNETES_SERVICE_HOST") != ""
 	exported := spec.Stdout || spec.Otel.EndpointAddress != "" || t.endpointOfVariables() != ""
-	server, err := url.Parse(spec.Zipkin.EndpointAddress)
-	return !inCluster && !exported && err == nil && freeport.IsLoopback(server.Hostname())
+	return !exported && t.mayUseLocalStore(spec)
 }
 
-// keepContentLocal removes the content from spans unless the server is the local trace store: collectors and tunnels
-// listen on Zipkin's port too. It asks with an empty request each time, because the port can get another owner.
+// keepContentLocal removes the content from spans unless the server is the local trace store.
 func (e *zipkinExporter) keepContentLocal(ctx context.Context, spans []zipkin.Span) {
 	if !slices.ContainsFunc(spans, func(s zipkin.Span) bool {
 		return genai.HasContent(s.Tags) || s.Tags[genai.ErrorType] == genai.ToolError
 	}) {
 		return
 	}
-	if header, _ := e.post(ctx, []byte("[]")); header.Get(genai.LocalStoreHeader) != "" { // A server may refuse an empty list.
+	if local, _ := e.isLocalStore(ctx); local { // The export reports a server that cannot be reached.
 		return
 	}
 	for _, s := range spans {

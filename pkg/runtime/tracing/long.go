@@ -6,14 +6,13 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
-	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 )
 
 // Long is a span that may outlive the process, such as that of a workflow. Its ID follows from Caller and Key, so
 // every sidecar can give it children, and nothing needs to be stored.
 type Long struct {
-	// Caller is the parent. Without a valid and sampled one, there is no span.
+	// Caller is the parent. Unless its trace is recorded, there is no span.
 	Caller Link
 	// Key tells the span from the other children of its parent.
 	Key string
@@ -36,7 +35,7 @@ func (t *Tracer) Resample(caller Link) Link {
 	if p == nil || !parent.IsValid() || parent.IsSampled() {
 		return caller
 	}
-	if sdktrace.TraceIDRatioBased(p.share).ShouldSample(sdktrace.SamplingParameters{TraceID: parent.TraceID()}).Decision != sdktrace.RecordAndSample {
+	if !p.selects(parent.TraceID()) {
 		return caller
 	}
 	return newLink(parent.WithTraceFlags(parent.TraceFlags().WithSampled(true)))
@@ -71,8 +70,8 @@ func (t *Tracer) Within(l Long) Link {
 	if !t.On() {
 		return l.Caller
 	}
-	parent := l.Caller.context()
-	if !parent.IsSampled() {
+	p, parent := t.current.Load(), l.Caller.context()
+	if p == nil || !p.records(parent) {
 		return l.Caller
 	}
 	return newLink(parent.WithSpanID(l.id(parent)))
@@ -84,7 +83,7 @@ func (t *Tracer) Finish(ctx context.Context, l Long, name string, start, end tim
 		return
 	}
 	p, parent := t.current.Load(), l.Caller.context()
-	if p == nil || !parent.IsSampled() {
+	if p == nil || !p.records(parent) {
 		return
 	}
 	ctx = context.WithValue(trace.ContextWithRemoteSpanContext(ctx, parent), idKey{}, l.id(parent))

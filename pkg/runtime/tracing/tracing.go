@@ -45,12 +45,14 @@ type Tracer struct {
 // provider makes the spans for one version of the settings.
 type provider struct {
 	spec    resource.Tracing
-	share   float64 // of the traces that begin here
+	byRate  sdktrace.Sampler
 	tracer  trace.Tracer
 	batches []*batch // one for each exporter; without any, spans only give their IDs to the called side
 	// genAI makes the spans of StartGenAI. contentLimit is the size of their attributes with content, or 0 for none.
 	genAI        trace.Tracer
 	contentLimit int
+	// keepsUnsampled says that one of the batches takes the spans that are not sampled.
+	keepsUnsampled bool
 }
 
 // New returns a Tracer. It makes spans after Apply.
@@ -78,18 +80,18 @@ func (t *Tracer) Apply(ctx context.Context, s *resource.Settings) error {
 	return old.close(ctx)
 }
 
-// newProvider records a share of the traces that begin here. For a trace that the caller has begun, the
+// newProvider samples a share of the traces that begin here. For a trace that the caller has begun, the
 // caller has decided that.
 func (t *Tracer) newProvider(ctx context.Context, spec resource.Tracing, share float64) *provider {
 	app := t.app()
-	p := &provider{spec: spec, share: share, batches: t.batches(ctx, spec, app)}
+	p := &provider{spec: spec, byRate: sdktrace.TraceIDRatioBased(share), batches: t.batches(ctx, spec, app), keepsUnsampled: t.mayUseLocalStore(spec)}
 	newTracer := func(longest int) (_ trace.Tracer, limit int) {
 		limits := sdktrace.NewSpanLimits()
 		if limits.AttributeValueLengthLimit < 0 {
 			limits.AttributeValueLengthLimit = longest
 		}
 		sdk := sdktrace.NewTracerProvider(
-			sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.TraceIDRatioBased(share))), sdktrace.WithResource(app), sdktrace.WithRawSpanLimits(limits),
+			sdktrace.WithSampler(p), sdktrace.WithResource(app), sdktrace.WithRawSpanLimits(limits),
 			sdktrace.WithIDGenerator(ids{}),
 		)
 		for _, b := range p.batches {

@@ -78,7 +78,7 @@ func (c Client) send(ctx context.Context, r request) (*http.Response, error) {
 	}
 	if introspection.Marked(ctx) {
 		req.Header.Set(introspection.Header, "1")
-		req.Header.Set("Traceparent", notSampled)
+		req.Header.Set("Traceparent", "00-"+introspection.TraceID+"-0000000000000001-00")
 	}
 	if len(r.body) > 0 {
 		req.Header.Set("Content-Type", "application/json")

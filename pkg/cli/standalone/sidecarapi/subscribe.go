@@ -9,9 +9,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
-// notSampled is a trace context for which a sidecar records no span. Watching is not the work of an app.
-const notSampled = "00-00000000000000000000000000000001-0000000000000001-00"
-
 // Subscribe returns the events of a topic as they pass through the sidecar, whose app
 // still gets every event. Each line is a CloudEvent as JSON, or the number of events that came
 // too fast. The caller closes the lines. They end with ctx or with the sidecar.

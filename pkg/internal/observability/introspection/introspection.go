@@ -7,6 +7,9 @@ import "context"
 // Header marks a request to the HTTP API, with any value.
 const Header = "Dapr-Introspection"
 
+// TraceID is the trace of these requests. It is not sampled, and even the local trace store gets none of its spans.
+const TraceID = "00000000000000000000000000000001"
+
 type key struct{}
 
 // Mark returns a context whose calls only look at data.

@@ -79,7 +79,7 @@ func (o *Observer) Creating(ctx context.Context, req *protos.CreateInstanceReque
 		caller.State = turntrace.Without(caller.State)
 	}
 	if o == nil || !o.o.Tracer.On() {
-		if strings.HasSuffix(caller.Parent, "-01") { // the app traces by itself; the sidecar's own IDs are not sampled
+		if caller.Sampled() { // the app traces by itself; the sidecar's own IDs are not sampled
 			req.ParentTraceContext = contextOf(caller)
 		}
 		return func(error) {}

@@ -51,6 +51,16 @@ func TestTheTraceOfTheGoSDKGoesOnWhileTracingIsOff(t *testing.T) {
 	assert.Equal(t, "00-"+trace+"-"+span+"-01", req.GetParentTraceContext().GetTraceParent())
 }
 
+// The flag 02, which .NET 10 sets, says that the trace ID is random.
+func TestOnlyTheSampledFlagKeepsATraceWhileTracingIsOff(t *testing.T) {
+	for flags, kept := range map[string]bool{"00": false, "01": true, "02": false, "03": true} {
+		req := new(protos.CreateInstanceRequest)
+		ctx := tracing.NewContext(t.Context(), tracing.Link{Parent: "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-" + flags})
+		observe.New(observe.Options{}).Creating(ctx, req)(nil)
+		assert.Equal(t, kept, req.GetParentTraceContext() != nil, flags)
+	}
+}
+
 func TestAnAppThatTracesByItselfGetsANewTraceAfterContinueAsNew(t *testing.T) {
 	const trace = "4bf92f3577b34da6a3ce929d0e0e4736"
 	continuing := func(parent *protos.TraceContext) *protos.TraceContext {
