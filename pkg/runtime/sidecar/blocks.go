@@ -84,7 +84,8 @@ func (s *Sidecar) newBlocks() []block.Block {
 	cryptography := crypto.New(crypto.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics})
 	s.actors = s.newActors(states, rules)
 	s.mcp = mcpworkflow.New(s.o.AppID, s.tracer)
-	policies, signer, workflows := s.newWorkflows(states, events)
+	files := binarystore.New(binarystore.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks})
+	policies, signer, workflows := s.newWorkflows(states, events, files)
 	s.workflows = workflows
 	s.events = events
 	s.ready.SetNotReceiving(s.notReceiving)
@@ -122,7 +123,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 			Symptoms: s.symptoms, Names: workflows,
 			Workflows: &s.targets, Sessions: s.sessions, Tracer: s.tracer, Log: s.base, Metrics: s.metrics, Hooks: hooks,
 		}),
-		binarystore.New(binarystore.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks}),
+		files,
 		search.New(search.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks}),
 		vector.New(vector.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks}),
 		s.ready,

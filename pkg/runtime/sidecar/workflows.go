@@ -2,8 +2,10 @@ package sidecar
 
 import (
 	"context"
+	"io"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/binarystore"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
@@ -14,7 +16,7 @@ import (
 )
 
 // newWorkflows returns the block for workflows, and before it those that it asks whom to trust.
-func (s *Sidecar) newWorkflows(states *state.Block, events *pubsub.Block) (*access.Policies, *signing.Signer, *workflow.Block) {
+func (s *Sidecar) newWorkflows(states *state.Block, events *pubsub.Block, files *binarystore.Block) (*access.Policies, *signing.Signer, *workflow.Block) {
 	log := telemetry.Scope(s.base, "dapr.runtime.wfengine")
 	var own signing.Identity
 	if s.identity != nil && s.identity.mtls {
@@ -27,6 +29,9 @@ func (s *Sidecar) newWorkflows(states *state.Block, events *pubsub.Block) (*acce
 		WhyNoPlacement: s.o.whyNoPlacement(), WhyNoScheduler: s.o.whyNoScheduler(), MaxBodySize: s.o.messageLimit(), Broker: lifecycleBroker{events},
 		Access: policies, Signer: signer, MCP: s.mcp, Clock: s.test.Clock(), Hooks: testhooks.Of(s.test), Tracer: s.tracer, Log: s.base, Metrics: s.metrics,
 		Symptoms: s.symptoms, PingInterval: s.o.workerPings,
+		OpenFile: func(ctx context.Context, store, name string) (io.ReadCloser, error) {
+			return files.Get(ctx, store, name)
+		},
 	})
 }
 

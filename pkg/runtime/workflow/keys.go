@@ -32,14 +32,15 @@ func compileKeys(items []resource.WorkflowKey) *keyRules {
 	return rules
 }
 
-// assignKey gives a start its key. If that fails, the instance starts without one.
+// assignKey gives a start its key. If that fails, the instance starts without one. It blocks while it reads an input
+// from a binary store.
 func (b *Block) assignKey(ctx context.Context, start *protos.HistoryEvent) {
 	started := start.GetExecutionStarted()
 	key := started.GetTags()[workflowkey.Tag]
 	err := workflowkey.Check(key)
 	if expression, ok := b.keys.Load().byWorkflow[started.GetName()]; ok && key == "" {
 		// The start may be committed although its caller has given up.
-		key, err = expression.Key(context.WithoutCancel(ctx), started.GetInput().GetValue())
+		key, err = b.deriver.Key(context.WithoutCancel(ctx), expression, started.GetInput().GetValue())
 	}
 	if err != nil {
 		key = ""

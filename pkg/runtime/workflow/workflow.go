@@ -19,6 +19,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/longlock"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -75,6 +76,8 @@ type Options struct {
 	Signer *signing.Signer
 	// Broker gets the lifecycle events. Without it, there are none.
 	Broker lifecycle.Broker
+	// OpenFile reads the inputs that an SDK keeps in a binary store. Without it, such instances get no key.
+	OpenFile workflowkey.Open
 	// MCP has the built-in workflows, or is nil. It is a block of its own.
 	MCP *mcpworkflow.Servers
 	// Clock gives the times of workflows. Nil means the real one.
@@ -100,6 +103,7 @@ type Block struct {
 	spelling   *nearmiss.Checker
 	config     atomic.Pointer[resource.Configuration]
 	keys       atomic.Pointer[keyRules]
+	deriver    *workflowkey.Deriver
 	observer   *observe.Observer
 	publisher  *lifecycle.Publisher
 	records    *record.Store
@@ -146,7 +150,7 @@ func New(o Options) *Block {
 		Namespace: o.Namespace, MaxPayload: o.MaxBodySize, Metrics: o.Metrics, Tracer: o.Tracer, Log: log, Symptoms: o.Symptoms,
 	})
 	o.Namespace = cmp.Or(o.Namespace, "default")
-	b := &Block{o: o, log: log, observer: observer}
+	b := &Block{o: o, log: log, observer: observer, deriver: workflowkey.NewDeriver(o.OpenFile)}
 	b.spelling = nearmiss.New(log, nearmiss.Names{Of: "the start of a workflow", Exact: []string{startTimeOption}})
 	b.serving, b.stop = context.WithCancel(context.Background())
 	b.config.Store(resource.NewConfiguration())
