@@ -41,9 +41,9 @@ func explain(m replay.Mismatch, sdk string, versioned bool) (message, fix string
 	case replay.WorkflowMissing, replay.VersionMissing:
 		return message, "Keep it registered until these instances have ended."
 	case replay.PatchChanged:
-		return message, "Keep each patch, with its name and in its order, until these instances have ended."
+		return message, "Keep each patch, with its name and in its order, until these instances have ended." + newClass(sdk)
 	case replay.Throws:
-		return message, "Let the code accept the inputs and results that these instances have recorded."
+		return message, "Let the code accept the inputs and results that these instances have recorded." + newClass(sdk)
 	case replay.StepChanged, replay.InputMoved:
 	}
 	fix = keepOldCode(sdk, versioned)
@@ -68,11 +68,20 @@ func keepOldCode(sdk string, versioned bool) string {
 	case "java":
 		patch = `if (ctx.isPatched("NAME"))`
 	case "dotnet":
-		patch = `if (context.IsPatched("NAME"))`
+		return `Put the change behind if (context.IsPatched("NAME")), with the old code in the else branch.` + newClass(sdk)
 	}
 	fix := fmt.Sprintf("Put the change behind %s, with the old code in the else branch.", patch)
 	if versioned {
 		return fix + fmt.Sprintf(" Or leave their version as it was, and add a new one%s.", with)
 	}
 	return fix + " A new version does not help: an instance that began without one would run the latest."
+}
+
+// newClass returns the advice for a cause that only .NET has, or "". That SDK records a version together with patches, but
+// selects the class by the instance's workflow name alone.
+func newClass(sdk string) string {
+	if sdk != "dotnet" {
+		return ""
+	}
+	return " In .NET, an instance that was started under a name without a version runs the latest class, so deploy no new version while such instances run."
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
 )
 
 func TestTheAdviceFitsTheEngineOfJavaScript(t *testing.T) {
@@ -11,5 +13,15 @@ func TestTheAdviceFitsTheEngineOfJavaScript(t *testing.T) {
 		sdk := sdkOf(agent)
 		assert.Equal(t, "javascript", newReport(Source{}, nil, sdk, false).SDK)
 		assert.Contains(t, keepOldCode(sdk, false), want)
+	}
+}
+
+func TestTheAdviceForDotNETWarnsOfANewVersion(t *testing.T) {
+	for _, cause := range []replay.Cause{replay.StepChanged, replay.InputMoved, replay.PatchChanged, replay.Throws, inputChanged} {
+		for _, versioned := range []bool{true, false} {
+			_, fix := explain(replay.Mismatch{Cause: cause}, sdkOf("grpc-dotnet/2.80.0 dapr-sdk-dotnet/v1.19.1"), versioned)
+			assert.Contains(t, fix, "deploy no new version")
+			assert.NotContains(t, fix, "add a new one")
+		}
 	}
 }

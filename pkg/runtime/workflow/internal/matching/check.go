@@ -161,6 +161,7 @@ func reusesID(a answer) bool {
 
 // isDeadEnd reports whether an answer leaves an instance with nothing to wait for. The Python SDK answers so if the code
 // returns before a recorded step. With an SDK that records no waits for events, it is the normal answer before a wait.
+// The .NET SDK records only waits with a timeout, so this is a reason for replays, and never a mismatch by itself.
 func isDeadEnd(a answer) bool {
 	isWait := func(e *protos.HistoryEvent) bool { return e.GetTimerCreated().GetExternalEvent() != nil }
 	if len(a.res.GetActions()) > 0 || !slices.ContainsFunc(a.req.GetPastEvents(), isWait) {
