@@ -21,6 +21,7 @@ var seed = maphash.MakeSeed()
 // for the other. That cannot be seen in one turn: call Add for the checkpoints in their order, and then Moved.
 type Comparison struct {
 	history history
+	copied  copiedPart
 	// same has the steps that get what they have got, and changed the others, whose calls are canonical.
 	same, changed []recorded
 }
@@ -41,11 +42,17 @@ type Change struct {
 	Difference string
 	// Stamp says that only times and UUIDs differ.
 	Stamp bool
+
+	// now is the hash of the whole new call.
+	now uint64
 }
 
 // Add returns what Checkpoint.Compare does, and notes the inputs of the checkpoint's steps.
 func (c *Comparison) Add(point Checkpoint, answer *protos.WorkflowResponse) *Mismatch {
-	c.history = point.history
+	if c.history == nil {
+		c.history = point.history
+		c.copied = point.history.copiedPart()
+	}
 	return point.compare(answer, func(at int, a *protos.WorkflowAction) {
 		e := c.history[at]
 		was, ok := callOfEvent(e)
@@ -65,14 +72,33 @@ func (c *Comparison) Add(point Checkpoint, answer *protos.WorkflowResponse) *Mis
 }
 
 // Changes returns, for each name, the first step that differs only in times and UUIDs, and the first that differs in more.
+// It leaves out the steps of Copied.
 func (c *Comparison) Changes() (all []Change) {
 	for _, r := range c.changed {
-		stamp := r.was.masked() == r.now.masked()
+		if c.copied.explains(r) {
+			continue
+		}
+		stamp := r.was.masked() == r.now.masked() && !isStored(r.now.input)
 		if !slices.ContainsFunc(all, func(other Change) bool { return other.Step == r.Step && other.Stamp == stamp }) {
-			all = append(all, Change{r.Step, r.position, difference(r.was, r.now), stamp})
+			all = append(all, r.change(stamp))
 		}
 	}
 	return all
+}
+
+// Copied returns the steps that a rerun has copied, and whose changes its new IDs can explain. A random UUID looks the
+// same, but only deterministic code gets equal values in every replay.
+func (c *Comparison) Copied() (all []Change) {
+	for _, r := range c.changed {
+		if c.copied.explains(r) {
+			all = append(all, r.change(true))
+		}
+	}
+	return all
+}
+
+func (r recorded) change(stamp bool) Change {
+	return Change{r.Step, r.position, difference(r.was, r.now), stamp, maphash.Comparable(seed, r.now)}
 }
 
 // Loops reports whether two steps of one name have got different calls, as they do in a loop over a collection.
@@ -161,7 +187,7 @@ func (c *Comparison) Lost() Lost {
 	l := Lost{c.history.workflow(), c.history[c.changed[0].at].GetRouter().GetSourceAppID(), make(map[uint64]int)}
 	names := make(map[Step]bool)
 	for _, r := range c.changed[max(0, len(c.changed)-maxLost):] {
-		if r.onlyLater() || r.now.extends(r.was) {
+		if r.onlyLater() || r.now.extends(r.was) || c.copied.explains(r) {
 			continue
 		}
 		names[r.Step] = true

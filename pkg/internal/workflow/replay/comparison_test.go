@@ -46,13 +46,14 @@ func compareInputs(t *testing.T, history []*event, plan string) string {
 	return strings.Join(changes, "; ")
 }
 
+var ids = strings.NewReplacer("U1", "11111111-7dd1-4e5c-9d6b-0c1f2a3b4c5d", "U2", "22222222-7dd1-4e5c-9d6b-0c1f2a3b4c5d", "U3", "33333333-7dd1-4e5c-9d6b-0c1f2a3b4c5d")
+
 func TestChangedInputs(t *testing.T) {
 	const (
 		all     = 100
 		swapped = "step 1 of order (q) now has the recorded input of step 2"
 		later   = "step 1 of order (q) has another input, and a later step now has the recorded one"
 	)
-	ids := strings.NewReplacer("U1", "11111111-7dd1-4e5c-9d6b-0c1f2a3b4c5d", "U2", "22222222-7dd1-4e5c-9d6b-0c1f2a3b4c5d", "U3", "33333333-7dd1-4e5c-9d6b-0c1f2a3b4c5d")
 	for name, c := range map[string]struct {
 		old       string
 		turns     int
@@ -100,6 +101,55 @@ func TestChangedInputs(t *testing.T) {
 func TestARerunMayHaveReplacedAnInput(t *testing.T) {
 	history := events(t, turn, start, `taskScheduled {name: "q" input {value: "2"} rerunParentInstanceInfo {instanceID: "old"}}`)
 	assert.Empty(t, compareInputs(t, history, "q/1 q/2"))
+}
+
+// stored returns the reference to a payload in a binary store.
+func stored(digit string, size int) string {
+	return fmt.Sprintf(`{"$daprRef":{"v":1,"store":"files","key":"p/o/%s","size":%d,"sha256":"%[1]s"}}`, strings.Repeat(digit, 64), size)
+}
+
+func TestTheStepsThatARerunHasCopied(t *testing.T) {
+	const swapped = "step 1 of order (q) now has the recorded input of step 2"
+	// The rerun has the ID o3. It, or an earlier rerun, has repeated each timer and each step that is named again.
+	for name, c := range map[string]struct{ old, now, want string }{
+		"a derived UUID":             {"q/U1 again", "q/U2 again", ""},
+		"from a timer":               {"q/U1 sleep", "q/U2 sleep", ""},
+		"children":                   {"child=c/U1 child=again", "child=c/U2 child=again", ""},
+		"the instance's ID":          {`q/["a-o1-b-o1","U1"] again`, `q/["a-o3-b-o3","U2"] again`, ""},
+		"a rerun of a rerun":         {"q/o1 again q/U1 again", "q/o3 again q/o3 again", ""},
+		"in a binary store":          {"q/" + stored("a", 9) + " again", "q/" + stored("b", 8) + " again", ""},
+		"a result has the old UUID":  {"q/U1 again", "q/U2 again q/U1", ""},
+		"after the copied steps":     {"again q/U1", "again q/U2", "2 stamp U1 → U2"},
+		"a time":                     {"q/1798510000 again", "q/1798510001 again", "1 stamp 1798510000 → 1798510001"},
+		"another value":              {"q/5-U1 again", "q/7-U2 again", "1 5-U1 → 7-U2"},
+		"another text beside the ID": {"q/o1-a again", "q/o3-b again", "1 o1-a → o3-b"},
+		"an item less":               {`q/["o1","a"] again`, `q/["o3"] again`, `1 ["o1","a"] → ["o3"]`},
+		"another target":             {"q/1 again", "q@bank/1 again", "1 the target (this app) → bank"},
+		"swapped":                    {"q/U1 q/U2 again", "q/U2 q/U1 again", swapped},
+	} {
+		history := record(t, ids.Replace(c.old), 100)
+		source := &protos.RerunParentInstanceInfo{InstanceID: "o2"}
+		for _, e := range history {
+			switch {
+			case e.GetExecutionStarted() != nil:
+				e.GetExecutionStarted().WorkflowInstance = &protos.WorkflowInstance{InstanceId: "o3"}
+			case e.GetTimerCreated() != nil:
+				e.GetTimerCreated().RerunParentInstanceInfo = source
+			case e.GetTaskScheduled().GetName() == "again":
+				e.GetTaskScheduled().RerunParentInstanceInfo = source
+			case e.GetChildWorkflowInstanceCreated().GetName() == "again":
+				e.GetChildWorkflowInstanceCreated().RerunParentInstanceInfo = source
+			}
+		}
+		assert.Equal(t, ids.Replace(c.want), compareInputs(t, history, ids.Replace(c.now)), name)
+	}
+}
+
+func TestInputsInABinaryStore(t *testing.T) {
+	assert.False(t, changesOf(t, stored("a", 9), stored("b", 9))[0].Stamp, "a hash is no UUID")
+	history := record(t, "q/"+stored("a", 8)+" q/"+stored("b", 9), 100)
+	assert.Contains(t, compareInputs(t, history, "q/"+stored("b", 9)+" q/"+stored("a", 8)), "now has the recorded input")
+	assert.NotContains(t, compareInputs(t, history, "q/"+stored("c", 9)+" q/"+stored("d", 8)), "now has the recorded input", "an equal size is no move")
 }
 
 func changesOf(t *testing.T, was, now string) []replay.Change {

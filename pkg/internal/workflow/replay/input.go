@@ -11,6 +11,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/internal/encoding/canonicaljson"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
 // A difference shows at most maxShown characters of each input, of which sharedShown precede the first that differs.
@@ -35,9 +36,8 @@ type call struct {
 // callOfEvent returns the call that an event records. A rerun may have replaced the input, so its steps have none.
 func callOfEvent(e *protos.HistoryEvent) (c call, ok bool) {
 	task, child := e.GetTaskScheduled(), e.GetChildWorkflowInstanceCreated()
-	rerun := cmp.Or(task.GetRerunParentInstanceInfo(), child.GetRerunParentInstanceInfo())
 	c = call{target(e.GetRouter(), e.GetRouter().GetSourceAppID()), cmp.Or(task.GetInput(), child.GetInput()).GetValue()}
-	return c, (task != nil || child != nil) && rerun == nil
+	return c, (task != nil || child != nil) && !isRepeatedByRerun(e)
 }
 
 func callOfAction(a *protos.WorkflowAction, ownApp string) call {
@@ -63,8 +63,22 @@ func (c call) canonical() call {
 
 // masked returns a call without its UUIDs and times.
 func (c call) masked() call {
-	c.input = times.ReplaceAllLiteralString(uuids.ReplaceAllLiteralString(c.input, "UUID"), "TIME")
+	c.input = times.ReplaceAllLiteralString(withoutUUIDs(c.input), "TIME")
 	return c
+}
+
+// withoutUUIDs returns an input without its UUIDs. Nothing remains of an input in a binary store, because a UUID or a time
+// in the payload changes the hash and the size in its reference.
+func withoutUUIDs(input string) string {
+	if isStored(input) {
+		return "STORED"
+	}
+	return uuids.ReplaceAllLiteralString(input, "UUID")
+}
+
+func isStored(input string) bool {
+	_, stored := workflowhistory.ReferenceIn(input)
+	return stored
 }
 
 // withoutTimes returns a call without its times.

@@ -46,6 +46,7 @@ type outcome struct {
 	execution      string
 	events         int
 	digest         replay.Digest
+	copied         []replay.Change
 	mayLoopOverSet bool
 }
 
@@ -122,10 +123,21 @@ func (c *checker) replay(ctx context.Context, n int) (lost, err error) {
 		*earlier = o
 	case o.digest != earlier.digest || o.mismatch.Cause != earlier.mismatch.Cause:
 		*earlier = notDeterministic(i.Name, *earlier, o)
-	case len(o.changes) > len(earlier.changes): // a clock has advanced
-		earlier.changes = o.changes
+	default:
+		earlier.addChanges(o)
 	}
 	return nil, nil
+}
+
+// addChanges adds what only a later process reveals: that a clock has advanced, or that a UUID in a step which a rerun
+// has copied is random.
+func (o *outcome) addChanges(later outcome) {
+	random := slices.DeleteFunc(later.copied, func(c replay.Change) bool { return slices.Contains(o.copied, c) })
+	for _, c := range slices.Concat(later.changes, random) {
+		if !slices.ContainsFunc(o.changes, func(known replay.Change) bool { return known.Step == c.Step && known.Stamp == c.Stamp }) {
+			o.changes = append(o.changes, c)
+		}
+	}
 }
 
 // read returns the history of an instance, and keeps it for the next process if there is room.
@@ -181,6 +193,7 @@ func (c *checker) compare(workflow string, events []*protos.HistoryEvent, ask fu
 		o.mismatch = *mismatch
 	}
 	o.changes = comparison.Changes()
+	o.copied = comparison.Copied()
 	changed := slices.ContainsFunc(o.changes, func(c replay.Change) bool { return !c.Stamp })
 	if mismatch == nil && changed && c.round == 0 && !c.needsResults.Load() {
 		var err error
