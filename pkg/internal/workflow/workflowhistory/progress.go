@@ -1,5 +1,5 @@
 // Package workflowhistory derives the status and the open steps of a workflow instance from its history. The engine,
-// the stored summary, "explain", the CLI and the dashboard all use it, so they agree. Both of its types take one event
+// the stored summary, "explain", the CLI and the dashboard all use it, so they agree. Its types take one event
 // at a time, so that the cost of a turn does not grow with the history.
 package workflowhistory
 

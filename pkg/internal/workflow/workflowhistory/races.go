@@ -13,16 +13,15 @@ import (
 // the answer is a likely one: show it to people, and never delete a timer because of it. The zero value is that of an
 // empty history. It is not safe for concurrent use.
 type Races struct {
-	steps Steps
+	waits   Waits
+	retries Retries
 	// turn numbers the current turn, and moved the last one that has begun a step other than a retry.
 	turn, moved int
 	// racers has the open steps, and began the steps of the turn moved.
 	racers map[int32]*racer
 	began  []*racer
-	// byOrigin has the tasks by the ID with which a retry policy marks its timers.
-	byOrigin map[string]*racer
-	// retried has the tasks whose retry timer has fired, by their key.
-	retried map[string][]*racer
+	// byCall has the race of each call's first attempt.
+	byCall map[*Call]*race
 	// winners has the last timer or wait that has ended before a rival, by its key.
 	winners map[string]*racer
 	// latest has the last race with a timer, by the timer's key.
@@ -56,7 +55,7 @@ type racer struct {
 	race *race
 	// key is the same for a step and its repetition.
 	key string
-	// marked says that the SDK records the origins of timers, and so its waits for events too.
+	// marked says that the SDK records the origins of timers, and at least its waits with a timeout.
 	marked bool
 	// late says that a timer has begun a turn when an event was already there.
 	late bool
@@ -67,14 +66,20 @@ type racer struct {
 // Add takes the next event.
 func (r *Races) Add(e *protos.HistoryEvent) {
 	if r.racers == nil {
-		r.racers, r.byOrigin, r.retried, r.winners = map[int32]*racer{}, map[string]*racer{}, map[string][]*racer{}, map[string]*racer{}
+		r.racers, r.byCall, r.winners = map[int32]*racer{}, map[*Call]*race{}, map[string]*racer{}
 		r.latest, r.turn = map[string]*race{}, 1
 	}
-	timer, cancelled := r.steps.Add(e)
+	r.retries.Add(e)
+	timer, cancelled := r.waits.Add(e)
 	_, id, isResult := dedup.Of(e)
 	switch kind, _ := KindOf(e); {
 	case kind != dedup.KindNone:
-		r.begin(e)
+		// A wait that is over when it is recorded is no rival of the steps that follow it.
+		if step, _ := r.waits.Get(e.GetEventId()); !step.Done {
+			r.begin(e)
+		} else if r.moved < r.turn {
+			r.moved, r.began, r.unclaimed = r.turn, nil, 0
+		}
 	case isResult:
 		r.end(id)
 	case cancelled:
@@ -89,21 +94,19 @@ func (r *Races) Add(e *protos.HistoryEvent) {
 func (r *Races) begin(e *protos.HistoryEvent) {
 	s := racerOf(e)
 	r.racers[e.GetEventId()] = s
-	timer := e.GetTimerCreated()
-	switch retried := r.retried[s.key]; {
+	call := r.retries.Of(e.GetEventId())
+	switch {
+	case r.byCall[call] != nil:
+		s.race = r.byCall[call]
 	case s.kind == retryPause:
 		s.race = &race{turn: r.turn}
-		if failed := r.byOrigin[cmp.Or(timer.GetActivityRetry().GetTaskExecutionId(), timer.GetChildWorkflowRetry().GetInstanceId())]; failed != nil {
-			s.race, s.key = failed.race, failed.key
-		}
-	case s.kind == task && len(retried) > 0:
-		s.race, r.retried[s.key] = retried[0].race, retried[1:]
-	case r.moved == r.turn:
+	case r.moved == r.turn && len(r.began) > 0:
 		s.race, r.began = r.began[0].race, append(r.began, s)
 		s.race.size++
 	default:
-		// Without recorded waits, an event of this turn is what has woken the workflow.
-		s.late = s.kind == sleep && r.unclaimed > 0 && (s.marked || r.unclaimed < r.turn)
+		// An event of this turn has woken the workflow if it came alone, or if the SDK records no waits.
+		woken := r.unclaimed == r.turn && (!s.marked || r.waits.Cause() != nil)
+		s.late = s.kind == sleep && r.unclaimed > 0 && !woken
 		s.race, r.began = &race{turn: r.turn, size: 1}, []*racer{s}
 		r.moved, r.unclaimed = r.turn, 0
 	}
@@ -117,8 +120,8 @@ func (r *Races) begin(e *protos.HistoryEvent) {
 		r.latest[s.key] = s.race
 	default:
 	}
-	if origin := cmp.Or(e.GetTaskScheduled().GetTaskExecutionId(), e.GetChildWorkflowInstanceCreated().GetInstanceId()); origin != "" {
-		r.byOrigin[origin] = s
+	if call != nil {
+		r.byCall[call] = s.race
 	}
 }
 
@@ -128,7 +131,7 @@ func racerOf(e *protos.HistoryEvent) *racer {
 		return &racer{kind: task, key: "task " + e.GetTaskScheduled().GetName() + e.GetChildWorkflowInstanceCreated().GetName()}
 	case timer.GetExternalEvent() != nil:
 		return &racer{kind: eventWait, marked: true, key: "event " + strings.ToUpper(timer.GetExternalEvent().GetName())}
-	case timer.GetActivityRetry() != nil || timer.GetChildWorkflowRetry() != nil:
+	case IsPause(e):
 		return &racer{kind: retryPause, marked: true}
 	default:
 		length := timer.GetFireAt().AsTime().Sub(e.GetTimestamp().AsTime()).Round(time.Second)
@@ -140,12 +143,10 @@ func (r *Races) end(id int32) {
 	s := r.racers[id]
 	delete(r.racers, id)
 	switch {
-	case s == nil:
+	case s == nil, s.kind == retryPause:
 	case s.kind == task:
 		s.race.answered = cmp.Or(s.race.answered, r.turn)
 		s.race.running--
-	case s.kind == retryPause:
-		r.retried[s.key] = append(r.retried[s.key], s)
 	default:
 		s.race.decided = cmp.Or(s.race.decided, r.turn)
 		s.race.raised = s.race.raised || s.kind == eventWait

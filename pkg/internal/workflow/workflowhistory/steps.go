@@ -19,6 +19,12 @@ type Step struct {
 	Done bool
 	// Endless says that it is a timer which never fires, and which another step may replace.
 	Endless bool
+	// StillFires says that it is the timeout of a wait which only seems to be Done. The SDK may have given the event to
+	// a wait that it has not recorded, so the timer must fire.
+	StillFires bool
+
+	// named says that it is a timer with a name.
+	named bool
 }
 
 // KindOf returns the kind of the step that an event begins.
@@ -50,26 +56,27 @@ type Steps struct {
 	byID map[int32]Step
 	// timeouts has the ids of the timers of waits for events, the oldest first, by the event's name in upper case.
 	timeouts map[string][]int32
+	// extended has the event names of the open timers that continue a long timeout, by their ids.
+	extended map[int32]string
 	length   int
 	nextID   int32
 }
 
-// Add takes the next event. It returns the open timer that the event cancels, if there is one: the time-out of the wait
-// that a raised event ends, or an endless timer that a step replaces.
-func (s *Steps) Add(e *protos.HistoryEvent) (cancelled Step, ok bool) {
+// Add takes the next event. It returns the open timer that the event ends without a result, if there is one: the timeout
+// of the oldest recorded wait for a raised event, or an endless timer that a step replaces.
+func (s *Steps) Add(e *protos.HistoryEvent) (ended Step, ok bool) {
 	if s.byID == nil {
-		s.byID, s.timeouts = make(map[int32]Step), make(map[string][]int32)
+		s.byID, s.timeouts, s.extended = make(map[int32]Step), make(map[string][]int32), make(map[int32]string)
 	}
 	if kind, begins := KindOf(e); begins {
-		cancelled, ok = s.begin(kind, e)
+		ended, ok = s.begin(kind, e)
 	} else if kind, id, isResult := dedup.Of(e); isResult {
 		s.finish(kind, id)
 	} else if id, endsWait := s.TimeoutOf(e, nil); endsWait {
-		cancelled, ok = s.byID[id], true
-		s.finish(dedup.KindTimer, id)
+		ended, ok = s.endWait(id, e.GetEventRaised().GetName()), true
 	}
 	s.length++
-	return cancelled, ok
+	return ended, ok
 }
 
 func (s *Steps) begin(kind dedup.Kind, e *protos.HistoryEvent) (replaced Step, ok bool) {
@@ -80,11 +87,15 @@ func (s *Steps) begin(kind dedup.Kind, e *protos.HistoryEvent) (replaced Step, o
 			s.timeouts[name] = slices.DeleteFunc(ids, func(other int32) bool { return other == id })
 		}
 	}
-	s.byID[id] = Step{ID: id, Kind: kind, At: s.length, Done: old.Done && !old.Endless, Endless: Endless(e)}
+	timerName := e.GetTimerCreated().GetName()
+	s.byID[id] = Step{ID: id, Kind: kind, At: s.length, Done: old.Done && !old.Endless, Endless: Endless(e), named: timerName != ""}
 	s.nextID = max(s.nextID, id+1)
 	if wait := e.GetTimerCreated().GetExternalEvent(); wait != nil {
 		name := strings.ToUpper(wait.GetName())
 		s.timeouts[name] = append(s.timeouts[name], id)
+		if timerName != "" && timerName != wait.GetName() {
+			s.extended[id] = name
+		}
 	}
 	return old, old.Endless && !old.Done
 }
@@ -94,11 +105,35 @@ func (s *Steps) finish(kind dedup.Kind, id int32) {
 	if !ok {
 		step = Step{ID: id, Kind: kind, At: -1}
 	}
-	step.Done = true
+	step.Done, step.StillFires = true, false
 	s.byID[id] = step
+	delete(s.extended, id)
 }
 
-// TimeoutOf returns the timer that a raised event would cancel: that of the oldest open wait for its name, whose case
+func (s *Steps) endWait(id int32, event string) Step {
+	s.finish(dedup.KindTimer, id)
+	step := s.byID[id]
+	step.StillFires = !step.Endless && !s.Cancels(event, id)
+	s.byID[id] = step
+	return step
+}
+
+// Cancels reports whether an event with some name cancels the timer that TimeoutOf has returned for it.
+//
+// Workers do not report which wait gets an event, so a timeout normally fires, and the SDK ignores it if it is late. The
+// exception is a timer with a name, as the Go and Java SDKs create. They record every wait, so the match is certain. The
+// Go SDK also depends on the cancellation: after a late timeout, it fails the finished wait and forgets the next one.
+func (s *Steps) Cancels(event string, id int32) bool {
+	for other, name := range s.extended {
+		// The Java SDK splits a long timeout into a chain of timers, so a newer timer may belong to an older wait.
+		if other != id && strings.EqualFold(name, event) {
+			return false
+		}
+	}
+	return s.byID[id].named
+}
+
+// TimeoutOf returns the timer of the oldest open wait that the SDK has recorded for a raised event. The case of the name
 // does not matter. It passes over the timers in skip, which may be nil.
 func (s *Steps) TimeoutOf(e *protos.HistoryEvent, skip map[int32]bool) (id int32, ok bool) {
 	raised := e.GetEventRaised()
@@ -123,17 +158,24 @@ func (s *Steps) Get(id int32) (step Step, ok bool) {
 	return step, ok
 }
 
-// Awaits reports whether a step has begun and has no result.
+// Awaits reports whether a step has begun, and the history still accepts its result.
 func (s *Steps) Awaits(kind dedup.Kind, id int32) bool {
 	step, ok := s.byID[id]
-	return ok && step.Kind == kind && !step.Done
+	return ok && step.Kind == kind && (!step.Done || step.StillFires)
 }
 
-// Open returns the indexes of the events that have begun a step without a result, in ascending order.
-func (s *Steps) Open() []int {
+// Open returns the indexes of the events that have begun a step which is not Done, in ascending order.
+func (s *Steps) Open() []int { return s.indexes(func(step Step) bool { return !step.Done }) }
+
+// Timers returns the indexes of the events that have created a timer which has yet to fire, in ascending order.
+func (s *Steps) Timers() []int {
+	return s.indexes(func(step Step) bool { return !step.Endless && s.Awaits(dedup.KindTimer, step.ID) })
+}
+
+func (s *Steps) indexes(matches func(Step) bool) []int {
 	var all []int
 	for _, step := range s.byID {
-		if !step.Done {
+		if matches(step) {
 			all = append(all, step.At)
 		}
 	}

@@ -33,7 +33,7 @@ type Unconsumed struct {
 // workflow has a recorded wait for its name.
 func UnconsumedEvents(history []*protos.HistoryEvent) []Unconsumed {
 	var (
-		steps   Steps
+		waits   Waits
 		found   []Unconsumed
 		awaited []string
 		// The events of the current turn begin at found[turn]. The turn is mixed if something else has woken the workflow too.
@@ -43,7 +43,7 @@ func UnconsumedEvents(history []*protos.HistoryEvent) []Unconsumed {
 		timers, tasks int
 	)
 	for _, e := range history {
-		_, endsWait := steps.Add(e)
+		_, endsWait := waits.Add(e)
 		_, begins := KindOf(e)
 		_, _, isResult := dedup.Of(e)
 		end := e.GetExecutionCompleted()

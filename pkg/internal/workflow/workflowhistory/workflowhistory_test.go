@@ -64,7 +64,7 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-func TestAnEventCancelsTheOldestTimeoutAndAStepAnEndlessTimer(t *testing.T) {
+func TestAnEventEndsTheOldestWaitAndAStepAnEndlessTimer(t *testing.T) {
 	var s workflowhistory.Steps
 	cancelled := make(map[int]int32)
 	for i, e := range events(t,
@@ -80,4 +80,59 @@ func TestAnEventCancelsTheOldestTimeoutAndAStepAnEndlessTimer(t *testing.T) {
 	assert.Equal(t, []int{2, 6, 8}, s.Open())
 	assert.True(t, s.Awaits(dedup.KindTask, 3))
 	assert.EqualValues(t, 5, s.NextID())
+}
+
+func TestAnEventCancelsATimeoutOnlyIfItsWaitIsCertain(t *testing.T) {
+	const unnamed, named = `timerCreated{externalEvent{name:"go"}}`, `timerCreated{name:"go" externalEvent{name:"go"}}`
+	const extended, raised = `eventId:2 timerCreated{name:"go-next" externalEvent{name:"go"}}`, `eventRaised{name:"go"}`
+	for name, c := range map[string]struct {
+		history []string
+		timers  []int
+	}{
+		".NET and Python":             {[]string{unnamed, raised}, []int{0}},
+		"it fires once":               {[]string{unnamed, raised, `timerFired{}`}, nil},
+		"an endless wait":             {[]string{`timerCreated{fireAt{seconds:253402300799} externalEvent{name:"go"}}`, raised}, nil},
+		"Go and Java":                 {[]string{named, "eventId:1 " + named, raised}, []int{1}},
+		"Java: a long timeout":        {[]string{named, `timerFired{}`, extended, raised}, nil},
+		"Java: and a newer short one": {[]string{named, "eventId:1 " + named, `timerFired{}`, extended, raised}, []int{1, 3}},
+	} {
+		var s workflowhistory.Steps
+		for _, e := range events(t, c.history...) {
+			s.Add(e)
+		}
+		assert.Equal(t, c.timers, s.Timers(), name)
+	}
+}
+
+func TestAnEarlyEventEndsARecordedWait(t *testing.T) {
+	for name, c := range map[string]struct {
+		history string
+		open    []int32
+	}{
+		"from the buffer":                {"task:a | raise:GO | end:0 wait:go", nil},
+		"only one wait":                  {"task:a | raise:go | end:0 wait:go wait:go", []int32{2}},
+		"the next event ends the next":   {"task:a | raise:go | end:0 wait:go wait:go | raise:go", nil},
+		"another name":                   {"task:a | raise:go | end:0 wait:stop", []int32{1}},
+		"an unrecorded wait has got it":  {"| raise:go wait:go", []int32{0}},
+		"Go: an earlier wait has got it": {"task:a | raise:go end:0 named:go", []int32{1}},
+		"Go: in the turn of the wait":    {"task:a | end:0 raise:go named:go named:go", []int32{2}},
+	} {
+		var w workflowhistory.Waits
+		history := events(t, turns(c.history)...)
+		for _, e := range history {
+			w.Add(e)
+		}
+		var open []int32
+		for _, at := range w.Open() {
+			open = append(open, history[at].GetEventId())
+		}
+		assert.Equal(t, c.open, open, name)
+	}
+}
+
+func TestAWaitThatHasGotAnEarlyEventConsumesNoOther(t *testing.T) {
+	history := events(t, turns("task:a | raise:go | end:0 wait:go | raise:go")...)
+	unconsumed := workflowhistory.UnconsumedEvents(history)
+	require.Len(t, unconsumed, 1)
+	assert.Same(t, history[len(history)-1], unconsumed[0].Event)
 }

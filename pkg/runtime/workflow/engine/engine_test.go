@@ -293,7 +293,11 @@ func TestAStalledInstanceGoesOnWithTheRightCode(t *testing.T) {
 		"Patch mismatch. History patches: [first], current patches: []. ": {{"w": patched}, {"w": await}},
 		"Version not available: v1":                                       {{"w@v1": await}, {"w@v2": await}},
 	} {
-		withEachSDK(t, code[0], func(t *testing.T, env *environment) {
+		chosen := sdks
+		if strings.Contains(why, "v1") {
+			chosen = versioningSDKs
+		}
+		withSDKs(t, chosen, code[0], func(t *testing.T, env *environment) {
 			require.NoError(t, env.create("w", "a"))
 			assert.Equal(t, strings.Contains(why, "v1"), env.get("a").GetVersion().GetValue() == "v1")
 			env.deploy(code[1])
@@ -324,7 +328,7 @@ func stallOne(t *testing.T, env *environment) {
 }
 
 func TestAStalledInstanceIsEvictedUntilTheWorkersChange(t *testing.T) {
-	withEachSDK(t, nil, func(t *testing.T, env *environment) {
+	withSDKs(t, versioningSDKs, nil, func(t *testing.T, env *environment) {
 		stallOne(t, env)
 		turns, reads := env.turns.Load(), env.reads.Load()
 		time.Sleep(5 * time.Minute)
@@ -341,7 +345,7 @@ func TestAStalledInstanceIsEvictedUntilTheWorkersChange(t *testing.T) {
 }
 
 func TestOnlyForceTerminatesAnInstanceThatLacksItsVersion(t *testing.T) {
-	withEachSDK(t, nil, func(t *testing.T, env *environment) {
+	withSDKs(t, versioningSDKs, nil, func(t *testing.T, env *environment) {
 		stallOne(t, env)
 		req := &protos.TerminateRequest{InstanceId: "a", Output: text("why")}
 		require.ErrorContains(t, env.engine().Terminate(t.Context(), req), "workflow is stalled: remove the cause, or end it with `dapr workflow terminate a`")

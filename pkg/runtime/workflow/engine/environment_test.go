@@ -147,7 +147,12 @@ type sidecar struct {
 // withEachSDK runs a test with workflows and the activities "echo" and "fill", once with the worker of each SDK.
 func withEachSDK(t *testing.T, workflows map[string]task.Workflow, test func(t *testing.T, env *environment)) {
 	t.Helper()
-	for name, worker := range sdks {
+	withSDKs(t, sdks, workflows, test)
+}
+
+func withSDKs(t *testing.T, chosen map[string]sdk, workflows map[string]task.Workflow, test func(t *testing.T, env *environment)) {
+	t.Helper()
+	for name, worker := range chosen {
 		t.Run(name, func(t *testing.T) {
 			withSDK(t, worker, workflows, func(t *testing.T, env *environment) {
 				// The store makes no difference to an SDK, so one of them also covers a store without an index.

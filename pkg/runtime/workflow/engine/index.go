@@ -20,7 +20,7 @@ type event = protos.HistoryEvent
 type historyIndex struct {
 	workflowhistory.Progress
 	steps workflowhistory.Steps
-	// timers has the events of the open timers, by their ids.
+	// timers has the events of the timers that have neither fired nor been canceled, by their ids.
 	timers  map[int32]*event
 	version string
 	patches []string
@@ -89,8 +89,8 @@ func (x *historyIndex) extend(events []*event) {
 }
 
 func (x *historyIndex) addStep(e *event) {
-	if cancelled, ok := x.steps.Add(e); ok {
-		delete(x.timers, cancelled.ID)
+	if ended, ok := x.steps.Add(e); ok && !ended.StillFires {
+		delete(x.timers, ended.ID)
 	}
 	if _, id, ok := dedup.Of(e); ok {
 		delete(x.timers, id)
@@ -118,9 +118,9 @@ func (x *historyIndex) newEvents(waiting []*event) []*event {
 			}
 			continue
 		}
-		timeoutID, cancelsTimeout := x.steps.TimeoutOf(e, done)
+		timeoutID, endsWait := x.steps.TimeoutOf(e, done)
 		switch {
-		case cancelsTimeout:
+		case endsWait && x.steps.Cancels(e.GetEventRaised().GetName(), timeoutID):
 			done[timeoutID] = true
 			others = append(others, e)
 		case e.GetExecutionStarted() != nil:

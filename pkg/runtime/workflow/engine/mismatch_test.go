@@ -118,7 +118,7 @@ func TestARollbackHealsAfterAFaultAtEveryWrite(t *testing.T) {
 
 func TestTheSettingKeepsTheEventsOfAnInstanceThatLacksItsVersion(t *testing.T) {
 	good := map[string]task.Workflow{"w@v1": following(goodPlan)["w"]}
-	withEachSDK(t, good, func(t *testing.T, env *environment) {
+	withSDKs(t, versioningSDKs, good, func(t *testing.T, env *environment) {
 		deployBadCode(t, env, map[string]task.Workflow{"w@v2": await})
 		assert.Equal(t, "VERSION_NOT_AVAILABLE Code mismatch: the version v1 of w is not registered", env.stallOf("i"))
 		require.NoError(t, env.raise("i", "go", `"2"`))

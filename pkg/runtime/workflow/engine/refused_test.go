@@ -141,13 +141,13 @@ func TestARowThatIsMissingForAMomentIsNotLost(t *testing.T) {
 
 func TestUnscheduledNamesWhatRecoverCreatesAgain(t *testing.T) {
 	withEachSDK(t, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
-		return sum(c.WaitForSingleEvent("go", -1), c.CreateTimer(time.Hour))
+		return sum(c.CreateTimer(time.Hour), c.WaitForSingleEvent("go", -1))
 	}}, func(t *testing.T, env *environment) {
 		require.NoError(t, env.create("w", "timer"))
 		require.NoError(t, env.engine().Create(t.Context(), &protos.CreateInstanceRequest{
 			Name: "w", InstanceId: "start", ScheduledStartTimestamp: timestamppb.New(time.Now().Add(time.Hour)),
 		}))
-		for id, want := range map[string][]int32{"timer": {1}, "start": {-1}} {
+		for id, want := range map[string][]int32{"timer": {0}, "start": {-1}} {
 			unscheduled := func() []int32 {
 				rec, err := env.engine().Load(t.Context(), id)
 				require.NoError(t, err)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps/stepstest"
+	"github.com/hyperdapr/dapr/test/sdkmock"
 )
 
 // sdk is a mock of the worker of an SDK. It answers a turn with the help of replay, which is the Go SDK.
@@ -26,6 +27,9 @@ type sdk func(past, news []*protos.HistoryEvent, replay replay) *protos.Workflow
 type replay func(past, news []*protos.HistoryEvent) *protos.WorkflowResponse
 
 var sdks = map[string]sdk{"Go": goSDK, "Python": pythonSDK, "Java": javaSDK, ".NET": dotnetSDK}
+
+// versioningSDKs select a workflow's code by the version in its history, which the .NET SDK does not.
+var versioningSDKs = map[string]sdk{"Go": goSDK, "Python": pythonSDK, "Java": javaSDK}
 
 func goSDK(past, news []*protos.HistoryEvent, replay replay) *protos.WorkflowResponse {
 	return replay(past, news)
@@ -60,13 +64,16 @@ func javaSDK(past, news []*protos.HistoryEvent, replay replay) *protos.WorkflowR
 	return res
 }
 
-// dotnetSDK answers a suspension without running the code if that is the newest event, and otherwise ignores it.
+// dotnetSDK is sdkmock.DotNet. It also answers a suspension without running the code if that is the newest event, and
+// otherwise ignores it.
 func dotnetSDK(past, news []*protos.HistoryEvent, replay replay) *protos.WorkflowResponse {
 	suspends := func(e *protos.HistoryEvent) bool { return e.GetExecutionSuspended() != nil }
 	if suspends(news[len(news)-1]) {
 		return new(protos.WorkflowResponse)
 	}
-	return withoutEmptyStatus(replay(slices.DeleteFunc(slices.Clone(past), suspends), slices.DeleteFunc(slices.Clone(news), suspends)))
+	res := replay(slices.DeleteFunc(slices.Clone(past), suspends), slices.DeleteFunc(slices.Clone(news), suspends))
+	sdkmock.DotNet(res)
+	return withoutEmptyStatus(res)
 }
 
 func withoutEmptyStatus(res *protos.WorkflowResponse) *protos.WorkflowResponse {
@@ -94,7 +101,8 @@ var suspendable = map[string]task.Workflow{
 	"w": func(c *task.WorkflowContext) (any, error) {
 		c.IsPatched("first")
 		c.SetCustomStatus("waits")
-		n, err := sum(echo(c, 1), c.CallChildWorkflow("child"), c.CreateTimer(time.Minute), c.WaitForSingleEvent("go", 10*time.Minute))
+		// The wait comes first, because the mock of the .NET SDK does not ignore a late timeout until it is awaited.
+		n, err := sum(c.WaitForSingleEvent("go", 10*time.Minute), echo(c, 1), c.CallChildWorkflow("child"), c.CreateTimer(time.Minute))
 		if err != nil {
 			return nil, err
 		}

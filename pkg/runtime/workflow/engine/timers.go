@@ -48,10 +48,8 @@ func timersAfter(open map[int32]*event, more []*event) []*event {
 		steps.Add(e)
 	}
 	var timers []*event
-	for _, i := range steps.Open() {
-		if e := events[i]; isTimerCreated(e) && !workflowhistory.Endless(e) {
-			timers = append(timers, e)
-		}
+	for _, i := range steps.Timers() {
+		timers = append(timers, events[i])
 	}
 	slices.SortStableFunc(timers, func(a, b *event) int { return fireAt(a).Compare(fireAt(b)) })
 	return timers

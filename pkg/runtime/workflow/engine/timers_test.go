@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/test/sdkmock"
 )
 
 // timers has workflows that wait for timers. Those of "many" are due in another order than that of their creation.
@@ -120,5 +121,88 @@ func TestAnAlarmDoesNotOutliveItsInstanceAfterAFault(t *testing.T) {
 			assert.Equal(t, "COMPLETED", env.status("a", 5*time.Minute))
 			assert.Empty(t, env.jobNames())
 		})
+	})
+}
+
+// twoWaits has a workflow whose older wait gets the only event. The other wait times out after a minute.
+var twoWaits = map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
+	first := c.WaitForSingleEvent("go", -1)
+	_ = c.WaitForSingleEvent("go", time.Minute).Await(nil)
+	return sum(first)
+}}
+
+func TestTheTimeoutOfASecondWaitFires(t *testing.T) {
+	withEachSDK(t, twoWaits, func(t *testing.T, env *environment) {
+		ids := []string{"running", "suspended"}
+		for _, id := range ids {
+			require.NoError(t, env.create("w", id))
+		}
+		require.NoError(t, env.suspend("suspended")) // Its event and its timeout reach the worker in one turn.
+		for _, id := range ids {
+			require.NoError(t, env.raise(id, "go", 5))
+		}
+		env.restart()
+		time.Sleep(2 * time.Minute)
+		require.NoError(t, env.resume("suspended"))
+		for _, id := range ids {
+			assert.Equal(t, "COMPLETED", env.status(id, time.Second), id)
+			env.requireTimersInOrder(id, 1)
+		}
+	})
+}
+
+func TestATimeoutThatAnOlderSidecarHasCanceledIsReportedAndRecovered(t *testing.T) {
+	withSDK(t, dotnetSDK, twoWaits, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("w", "a"))
+		require.NoError(t, env.raise("a", "go", 5))
+		env.restart()
+		records := record.New(env.current.Load(), workflowType, record.Options{})
+		rec, err := records.Load(t.Context(), "a")
+		require.NoError(t, err)
+		require.NoError(t, records.Commit(t.Context(), rec, record.Change{}))
+		env.mu.Lock()
+		env.dropJobs(func(k schedulerapi.Key) bool { return strings.HasPrefix(k.Name, "timer-") })
+		env.mu.Unlock()
+		time.Sleep(time.Hour)
+
+		lost, err := env.engine().Unscheduled(t.Context(), "a", rec.History, nil)
+		require.NoError(t, err)
+		assert.Equal(t, []int32{0}, lost)
+		require.NoError(t, env.engine().Recover(t.Context(), "a"))
+		assert.Equal(t, "COMPLETED", env.status("a", time.Second))
+	})
+}
+
+// If the first timeout fired, the Go SDK would forget the second wait.
+func TestAnEventCancelsATimeoutOfTheGoSDK(t *testing.T) {
+	withSDK(t, goSDK, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
+		_, _ = sum(c.WaitForSingleEvent("go", time.Minute))
+		return await(c)
+	}}, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("w", "a"))
+		require.NoError(t, env.raise("a", "go", 1))
+		time.Sleep(time.Hour)
+		require.NoError(t, env.raise("a", "go", 2))
+		assert.Equal(t, "COMPLETED", env.status("a", time.Second))
+	})
+}
+
+func TestTheTimeoutsOfALoopShareOneReminderAndEndWithTheInstance(t *testing.T) {
+	const rounds = 5
+	withSDK(t, dotnetSDK, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
+		for range rounds {
+			_, _ = sum(sdkmock.DotNetWait(c, "go", time.Hour))
+			_, _ = sum(echo(c, 1))
+		}
+		return sum(c.CreateTimer(time.Minute))
+	}}, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("w", "a"))
+		for i := range rounds { // All but the first arrive during an activity.
+			require.NoError(t, env.raise("a", "go", i))
+		}
+		time.Sleep(30 * time.Second)
+		assert.Equal(t, []string{"a timer"}, env.reminders())
+		assert.Equal(t, "COMPLETED", env.status("a", time.Minute))
+		assert.Empty(t, env.jobNames())
 	})
 }

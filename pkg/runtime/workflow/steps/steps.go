@@ -24,7 +24,7 @@ func Suspension(lists ...[]*protos.HistoryEvent) (suspension *protos.HistoryEven
 }
 
 // Open returns the events that have begun a step without a result, in their order. The timer of a wait for an event
-// also ends with that event. If several wait for the same name, the oldest gets it.
+// also ends with that event, although it may still fire. If several wait for the same name, the oldest gets it.
 func Open(events []*protos.HistoryEvent) []*protos.HistoryEvent {
 	var all workflowhistory.Steps
 	for _, e := range events {
