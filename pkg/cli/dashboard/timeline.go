@@ -153,6 +153,12 @@ func (w workflowCourse) row(s *workflows.Step) step {
 	case workflows.EventStep:
 		row.Icon, row.Tone, row.Label = "events", "hue1", "Received"
 		return row
+	case workflows.SentStep:
+		row.Icon, row.Tone, row.Label = "events", "hue1", "Sent"
+		return row
+	case workflows.DetachedStep:
+		row.Icon, row.Tone, row.Label = "workflows", "hue1", "Detached"
+		return row
 	case workflows.ControlStep:
 		row.Icon, row.Tone = "info", "warn"
 		return row

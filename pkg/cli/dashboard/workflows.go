@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -141,7 +142,7 @@ func loadWorkflow(ctx context.Context, r *request) (any, error) {
 		w.Axis.cover(w.Created)
 		w.Axis.cover(w.Created.Add(w.Took()))
 		for _, s := range course.Steps {
-			if w.FirstTask == "" && s.Kind != workflows.EventStep && s.Kind != workflows.ControlStep {
+			if w.FirstTask == "" && slices.Contains([]string{workflows.ActivityStep, workflows.ChildStep, workflows.TimerStep}, s.Kind) {
 				w.FirstTask = fmt.Sprint(s.Attempts[0].EventID)
 			}
 			w.Axis.cover(s.Attempts[0].Begin)

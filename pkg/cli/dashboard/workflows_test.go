@@ -161,6 +161,18 @@ func TestTheTimelineNamesTheLimitOfAQueuedActivity(t *testing.T) {
 	assert.Len(t, regexp.MustCompile(`(?i)queued.{1,150}ago.{1,40}for .{0,40}a rate for &lt;b&gt;`).FindAllString(fmt.Sprint(page), -1), 2, "in the fan-out and in its task")
 }
 
+func TestTheTimelineLinksToADetachedWorkflow(t *testing.T) {
+	now := time.Now()
+	w := workflowCourse{instance: instance{Instance: workflowapi.Instance{Status: "FAILED"}}, App: "shop", Axis: axis{now.Add(-time.Hour), now}}
+	w.Steps, _ = w.timeline([]*workflows.Step{
+		{Kind: workflows.DetachedStep, Name: "<a>", AppID: "audit", Attempts: []*workflows.Attempt{{Instance: "<a>", Begin: now, End: now}}},
+	}, "", false)
+	s := newTestServer(t, Options{})
+	page := fmt.Sprint(s.render("workflow-course", loaded{s.newRequest(httptest.NewRequest(http.MethodGet, "/workflow", nil)), w}))
+	assert.Contains(t, page, `workflow?app=audit&amp;id=%3Ca%3E">&lt;a&gt;</a>`)
+	assert.NotContains(t, page, "Rerun from here")
+}
+
 func TestBulkActionByKey(t *testing.T) {
 	const key = `<b>&"%ü`
 	s, sidecar := newTestServer(t, Options{}), new(olderSidecar)

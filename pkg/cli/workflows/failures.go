@@ -81,9 +81,10 @@ func (c Course) failedSteps() (failed []workflowapi.FailedStep) {
 	return failed
 }
 
-// fatal returns the index of the step that has made the instance fail, or -1. No SDK records that, but all put the
+// fatal returns the index of the step that has made the instance fail, or -1. No SDK records that, but they put the
 // step's message into the error that they raise in the workflow. Some add the step's number, which tells apart the
-// tasks of a fan-out. Otherwise the longest message wins, since it may contain a shorter one.
+// tasks of a fan-out. Otherwise the longest message wins, since it may contain a shorter one. For a child, the
+// .NET SDK gives only the name.
 func (c Course) fatal(failed []workflowapi.FailedStep) int {
 	best, message := -1, c.failure.GetErrorMessage()
 	for i, s := range failed {
@@ -94,5 +95,10 @@ func (c Course) fatal(failed []workflowapi.FailedStep) int {
 			best = i
 		}
 	}
-	return best
+	if best >= 0 {
+		return best
+	}
+	return slices.IndexFunc(failed, func(s workflowapi.FailedStep) bool {
+		return s.Kind == ChildStep && strings.Contains(message, "Child workflow '"+s.Name+"' failed")
+	})
 }

@@ -23,6 +23,7 @@ func TestFailedSteps(t *testing.T) {
 		"a retry runs":           {fails(0, "pay", "busy") + `eventId:1 taskScheduled{name:"pay"}`, "pay 1"},
 		"the workflow's own bug": {fails(0, "pay", "") + ends("no such key"), "pay 1"},
 		"a failed compensation":  {fails(0, "undo", "no") + fails(1, "pay", "no money") + ends("order: no money"), "pay 1 fatal, undo 1"},
+		"a child in .NET":        {`childWorkflowInstanceCreated{name:"pack"}; childWorkflowInstanceFailed{}; ` + ends("Child workflow 'pack' failed"), "pack 1 fatal"},
 		"the same message":       {fails(0, "a", "busy") + fails(1, "b", "busy") + ends("Activity task #1 failed: busy"), "b 1 fatal, a 1"},
 	} {
 		b := newCourseBuilder()

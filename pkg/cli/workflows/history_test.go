@@ -27,7 +27,7 @@ func TestASuspensionOutlastsAStallInTheHistory(t *testing.T) {
 }
 
 func TestAnEventEndsTheStepOfItsTimeout(t *testing.T) {
-	b := courseBuilder{open: map[int32]*Step{}}
+	b := newCourseBuilder()
 	eachOf(t, b.add, `eventId:0 timerCreated{externalEvent{name:"go"}}`, `eventId:1 timerCreated{externalEvent{name:"go"}}`, `eventRaised{name:"Go"}`)
 	first, second := b.Steps[0].Last(), b.Steps[1].Last()
 	assert.True(t, first.Cancelled)

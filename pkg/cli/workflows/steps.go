@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -12,14 +13,17 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
-// The kinds of steps. The last two take no time.
+// The kinds of steps. Only the first three take time.
 const (
 	ActivityStep = "activity"
 	ChildStep    = "child"
 	TimerStep    = "timer"
-	// EventStep is an event that was raised, and ControlStep a suspension or its end.
+	// EventStep is an event that was raised, and ControlStep a suspension, a resumption, a stall or a termination.
 	EventStep   = "event"
 	ControlStep = "control"
+	// DetachedStep is the start of a detached workflow, and SentStep an event for another instance.
+	DetachedStep = "detached workflow"
+	SentStep     = "sent event"
 )
 
 // Course is a history as people read it: each task with its result.
@@ -51,11 +55,11 @@ type Attempt struct {
 	EventID int32
 	// End is zero while there is no result.
 	Begin, End time.Time
-	// Instance is the id of a child.
+	// Instance is the id of a child, of a detached workflow, or of the receiver of an event.
 	Instance string
 	Output   string
 	Failed   bool
-	// Cancelled says that a timer has ended without firing, as the time-out of a wait does when its event arrives.
+	// Cancelled says that a timer has ended before its due time, as the timeout of a wait does when its event arrives.
 	Cancelled bool
 	// Lost says that a timer is open, but that the workflow has gone on without it.
 	Lost bool
@@ -80,21 +84,24 @@ type task struct{ kind, name, app, input string }
 
 type courseBuilder struct {
 	Course
-	steps workflowhistory.Steps
-	races workflowhistory.Races
-	open  map[int32]*Step
+	waits   workflowhistory.Waits
+	retries workflowhistory.Retries
+	races   workflowhistory.Races
+	open    map[int32]*Step
+	// cancelled has the timeouts whose waits seem to be over, by their IDs.
+	cancelled map[int32]*Attempt
 	// pauses has the attempts by the ID of the retry timer that follows them.
 	pauses map[int32]*Attempt
 	failed map[task][]*Step
-	// byOrigin has the steps by the ID with which a retry policy marks its timers: that of an activity's execution, or
-	// of the first child.
-	byOrigin map[string]*Step
+	byCall map[*workflowhistory.Call]*Step
 	// fired has the timers that have fired in the current turn.
 	fired []*Step
 }
 
 func newCourseBuilder() *courseBuilder {
-	return &courseBuilder{open: map[int32]*Step{}, pauses: map[int32]*Attempt{}, failed: map[task][]*Step{}, byOrigin: map[string]*Step{}}
+	return &courseBuilder{
+		open: map[int32]*Step{}, cancelled: map[int32]*Attempt{}, pauses: map[int32]*Attempt{}, failed: map[task][]*Step{}, byCall: map[*workflowhistory.Call]*Step{},
+	}
 }
 
 // finish marks the timers that have lost their race, and returns the course.
@@ -111,18 +118,41 @@ func (b *courseBuilder) finish() Course {
 
 func (b *courseBuilder) add(e *protos.HistoryEvent) {
 	b.races.Add(e)
-	if timer, cancelled := b.steps.Add(e); cancelled {
-		if s := b.end(e, timer.ID, ""); s != nil {
-			s.Last().Cancelled = true
-		}
+	b.retries.Add(e)
+	timer, ended := b.waits.Add(e)
+	if ended {
+		b.cancel(e, timer.ID)
 	}
+	b.restoreTimeout(e)
+	b.addStep(e)
+}
+
+func (b *courseBuilder) cancel(e *protos.HistoryEvent, id int32) {
+	if s := b.end(e, id, ""); s != nil {
+		s.Last().Cancelled = true
+		b.cancelled[id] = s.Last()
+	}
+}
+
+// restoreTimeout shows a canceled timeout as fired if e is the workflow's reaction to it. Another wait has then got the event.
+func (b *courseBuilder) restoreTimeout(e *protos.HistoryEvent) {
+	_, begins := workflowhistory.KindOf(e)
+	reacts := begins || e.GetExecutionCompleted() != nil
+	cause := b.waits.Cause()
+	if !reacts || cause.GetTimerFired() == nil {
+		return
+	}
+	if a := b.cancelled[cause.GetTimerFired().GetTimerId()]; a != nil {
+		a.Cancelled, a.End = false, cause.GetTimestamp().AsTime()
+	}
+}
+
+func (b *courseBuilder) addStep(e *protos.HistoryEvent) {
 	switch event := e.GetEventType().(type) {
 	case *protos.HistoryEvent_WorkflowStarted:
 		b.fired = nil
 	case *protos.HistoryEvent_ExecutionStarted:
-		if fields := strings.Split(event.ExecutionStarted.GetParentTraceContext().GetTraceParent(), "-"); len(fields) == 4 && fields[3] != "00" {
-			b.TraceID = fields[1]
-		}
+		b.TraceID = sampledTrace(event.ExecutionStarted.GetParentTraceContext().GetTraceParent())
 	case *protos.HistoryEvent_ExecutionCompleted:
 		b.failure = event.ExecutionCompleted.GetFailureDetails()
 	case *protos.HistoryEvent_TaskScheduled:
@@ -150,23 +180,45 @@ func (b *courseBuilder) add(e *protos.HistoryEvent) {
 		b.moment(e, ControlStep, "Suspended", event.ExecutionSuspended.GetInput().GetValue())
 	case *protos.HistoryEvent_ExecutionResumed:
 		b.moment(e, ControlStep, "Resumed", event.ExecutionResumed.GetInput().GetValue())
+	case *protos.HistoryEvent_ExecutionStalled:
+		b.moment(e, ControlStep, "Stalled", cmp.Or(event.ExecutionStalled.GetDescription(), event.ExecutionStalled.GetReason().String()))
+	case *protos.HistoryEvent_ExecutionTerminated:
+		b.moment(e, ControlStep, "Terminated", event.ExecutionTerminated.GetInput().GetValue())
+	case *protos.HistoryEvent_EventSent:
+		b.message(e, SentStep, event.EventSent.GetName(), event.EventSent.GetInput().GetValue(), event.EventSent.GetInstanceId())
+	case *protos.HistoryEvent_DetachedWorkflowInstanceCreated:
+		// The history has neither the name nor the input of the workflow.
+		id := event.DetachedWorkflowInstanceCreated.GetInstanceId()
+		b.message(e, DetachedStep, id, "", id)
 	}
+}
+
+// sampledTrace returns the trace ID of a traceparent, or "" unless the lowest bit of its flags marks it as sampled.
+func sampledTrace(traceparent string) string {
+	fields := strings.Split(traceparent, "-")
+	if len(fields) != 4 {
+		return ""
+	}
+	if flags, err := strconv.ParseUint(fields[3], 16, 8); err != nil || flags&1 == 0 {
+		return ""
+	}
+	return fields[1]
 }
 
 func (b *courseBuilder) begin(e *protos.HistoryEvent, kind, name, input string) *Step {
 	t := task{kind, name, e.GetRouter().GetTargetAppID(), input}
-	origin := cmp.Or(e.GetTaskScheduled().GetTaskExecutionId(), e.GetChildWorkflowInstanceCreated().GetInstanceId())
+	call := b.retries.Of(e.GetEventId())
 	s := &Step{Kind: kind, Name: name, AppID: t.app, Input: input}
 	if failed := b.failed[t]; len(failed) > 0 {
-		i := max(slices.Index(failed, b.byOrigin[origin]), 0) // the tasks of a fan-out can have the same input
+		i := max(slices.Index(failed, b.byCall[call]), 0) // the tasks of a fan-out can have the same input
 		s = failed[i]
 		b.failed[t] = slices.Delete(failed, i, i+1)
 		b.adoptPause(s.Last())
 	} else {
 		b.Steps = append(b.Steps, s)
 	}
-	if origin != "" {
-		b.byOrigin[origin] = s
+	if call != nil {
+		b.byCall[call] = s
 	}
 	s.Attempts = append(s.Attempts, &Attempt{EventID: e.GetEventId(), Begin: e.GetTimestamp().AsTime()})
 	b.open[e.GetEventId()] = s
@@ -176,9 +228,12 @@ func (b *courseBuilder) begin(e *protos.HistoryEvent, kind, name, input string) 
 // beginTimer adds a step, unless a retry policy has marked the timer as the pause of a task.
 func (b *courseBuilder) beginTimer(e *protos.HistoryEvent, timer *protos.TimerCreatedEvent) {
 	due := timer.GetFireAt().AsTime()
-	if timer.GetActivityRetry() == nil && timer.GetChildWorkflowRetry() == nil {
+	if !workflowhistory.IsPause(e) {
 		b.begin(e, TimerStep, cmp.Or(timer.GetExternalEvent().GetName(), timer.GetName()), "").Due = due
-	} else if s := b.byOrigin[cmp.Or(timer.GetActivityRetry().GetTaskExecutionId(), timer.GetChildWorkflowRetry().GetInstanceId())]; s != nil {
+		if step, _ := b.waits.Get(e.GetEventId()); step.Done {
+			b.cancel(e, step.ID)
+		}
+	} else if s := b.byCall[b.retries.Of(e.GetEventId())]; s != nil {
 		s.Last().RetryAt, b.pauses[e.GetEventId()] = due, s.Last()
 	}
 }
@@ -224,4 +279,12 @@ func (b *courseBuilder) fail(e *protos.HistoryEvent, id int32, f *protos.TaskFai
 func (b *courseBuilder) moment(e *protos.HistoryEvent, kind, name, input string) {
 	at := e.GetTimestamp().AsTime()
 	b.Steps = append(b.Steps, &Step{Kind: kind, Name: name, Input: input, Attempts: []*Attempt{{Begin: at, End: at}}})
+}
+
+// message adds a step that reaches another instance, and has no result.
+func (b *courseBuilder) message(e *protos.HistoryEvent, kind, name, input, instance string) {
+	b.moment(e, kind, name, input)
+	s := b.Steps[len(b.Steps)-1]
+	s.AppID = e.GetRouter().GetTargetAppID()
+	s.Last().Instance = instance
 }

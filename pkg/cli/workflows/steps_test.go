@@ -69,3 +69,48 @@ func TestWhichUnmarkedTimerIsAPause(t *testing.T) {
 		assert.Equal(t, want, outline(b.Steps), history)
 	}
 }
+
+func courseOf(t *testing.T, history string) Course {
+	t.Helper()
+	b := newCourseBuilder()
+	eachOf(t, b.add, strings.Split(history, "; ")...)
+	return b.finish()
+}
+
+// The .NET SDK gives each attempt a new ID. Here the second of two equal calls is retried first.
+func TestAnAttemptWithANewIDFollowsItsPause(t *testing.T) {
+	course := courseOf(t, `eventId:0 taskScheduled{taskExecutionId:"a"}; eventId:1 taskScheduled{taskExecutionId:"b"}; taskFailed{}; taskFailed{taskScheduledId:1}; `+
+		`eventId:2 timerCreated{activityRetry{taskExecutionId:"b"}}; timerFired{timerId:2}; eventId:3 taskScheduled{taskExecutionId:"c"}; `+
+		`eventId:4 childWorkflowInstanceCreated{instanceId:"d"}; childWorkflowInstanceFailed{taskScheduledId:4}; eventId:5 timerCreated{childWorkflowRetry{instanceId:"e"}}`)
+	assert.Equal(t, []string{"activity x", "activity x-o", "child x-"}, outline(course.Steps))
+}
+
+func TestATimeoutIsCanceledUnlessTheWorkflowReactsToIt(t *testing.T) {
+	const wait, raised, fired = `timerCreated{externalEvent{name:"go"}}; `, `eventRaised{name:"go"}; `, `workflowStarted{}; timerFired{}`
+	for history, want := range map[string]bool{
+		wait + raised + fired:                            true,
+		`executionStarted{}; ` + raised + wait + fired:   true,
+		wait + raised + fired + `; executionCompleted{}`: false,
+	} {
+		steps := slices.DeleteFunc(courseOf(t, history).Steps, func(s *Step) bool { return s.Kind != TimerStep })
+		assert.Equal(t, want, steps[0].Last().Cancelled, history)
+	}
+}
+
+func TestEveryKindOfEventIsInTheCourse(t *testing.T) {
+	// These events enclose a turn or an execution, or end a step that another event has begun.
+	withoutStep := strings.Fields(`workflowStarted workflowCompleted executionStarted executionCompleted continueAsNew
+		taskCompleted taskFailed timerFired childWorkflowInstanceCompleted childWorkflowInstanceFailed`)
+	kinds := new(protos.HistoryEvent).ProtoReflect().Descriptor().Oneofs().ByName("eventType").Fields()
+	for i := range kinds.Len() {
+		if kind := kinds.Get(i).TextName(); !slices.Contains(withoutStep, kind) {
+			assert.Len(t, courseOf(t, kind+"{}").Steps, 1, kind)
+		}
+	}
+}
+
+func TestOnlyASampledTraceIsLinked(t *testing.T) {
+	for flags, want := range map[string]string{"00": "", "01": "abc", "02": "", "03": "abc", "x": ""} {
+		assert.Equal(t, want, courseOf(t, `executionStarted{parentTraceContext{traceParent:"00-abc-def-`+flags+`"}}`).TraceID, flags)
+	}
+}

@@ -27,6 +27,7 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 	var summary record.Summary
 	var undecryptable bool
 	facts := explain.Facts{AppID: b.o.AppID, ID: id, Now: b.o.Clock.Now(), OnlyAwaited: r.URL.Query().Get("awaited") == "true"}
+	facts.OmitsWaits = b.pool.HasDotNet()
 	facts.TimeLimit = func(activity string) time.Duration { return b.timeLimit(activity).Duration }
 	err := b.on(ctx, id, "", storeOnly, func(ctx context.Context) (err error) {
 		if summary, err = b.records.Get(ctx, id); errors.Is(err, record.ErrNotFound) {

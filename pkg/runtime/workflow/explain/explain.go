@@ -29,7 +29,10 @@ const MaxWaits = 100
 // overdueAfter is how long an activity may take before it is worth a remark.
 const overdueAfter = time.Minute
 
-const triesAgain = "the sidecar tries again by itself: remove the cause"
+const (
+	triesAgain    = "the sidecar tries again by itself: remove the cause"
+	firesByItself = "it fires by itself"
+)
 
 // Facts is what is known of an instance.
 type Facts struct {
@@ -50,7 +53,10 @@ type Facts struct {
 	Troubles []Trouble
 	// Queued has the turn and the activities that have not started, because of a limit or a suspension.
 	Queued []slots.Wait
-	// OnlyAwaited leaves out the timers that seem to have lost their race. That is a guess, so it is only for people.
+	// OmitsWaits says that the app's SDK records no wait without a timeout, although it gives its timers an origin.
+	OmitsWaits bool
+	// OnlyAwaited leaves out the timers that seem to have lost their race, and the waits that an early event seems to have
+	// ended. That is a guess, so it is only for people.
 	OnlyAwaited bool
 	// TimeLimit returns the time limit of an activity of the instance's app, or 0. Nil means that this is not known.
 	TimeLimit func(activity string) time.Duration
@@ -92,12 +98,14 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 	var others []wait
 	races := f.races()
 	lost := races.Lost()
-	open := slices.DeleteFunc(steps.Open(slices.Concat(f.History, f.Inbox)), func(e *event) bool {
+	retries := f.retries()
+	open, timeouts := f.openSteps()
+	open = slices.DeleteFunc(open, func(e *event) bool {
 		_, troubled := troubles[e.GetEventId()] // A wrong guess must not hide why an instance hangs.
 		return lost[e.GetEventId()] && !troubled && !slices.Contains(f.Unscheduled, e.GetEventId())
 	})
 	for _, e := range open {
-		w := f.ofStep(e)
+		w := f.ofStep(e, retries.Of(e.GetEventId()))
 		t, troubled := troubles[e.GetEventId()]
 		// An activity is also queued while its app has no replica, which is no matter of slots.
 		if q, ok := f.queued(false, e.GetEventId()); ok && (!troubled || q.Cause.Limit.Size > 0) {
@@ -118,7 +126,7 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 			others = append(others, w)
 		}
 	}
-	waits = append(waits, others...)
+	waits = slices.Concat(waits, others, f.ofTimeouts(timeouts, open))
 	if progress.Stall == nil && f.mayWaitUnrecorded(open) {
 		waits = append(waits, wait{
 			Kind: "event", What: "perhaps an event whose name the SDK does not record", Since: timeOf(f.History[len(f.History)-1]),
@@ -127,6 +135,56 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 	}
 	kept := min(len(waits), MaxWaits)
 	return waits[:kept], len(waits) - kept
+}
+
+// openSteps returns the events that have begun the open steps, and those of the timeouts that will fire although their
+// waits seem to be over.
+func (f *Facts) openSteps() (open, timeouts []*event) {
+	var all workflowhistory.Waits
+	add := all.Steps.Add
+	if f.OnlyAwaited {
+		add = all.Add
+	}
+	events := slices.Concat(f.History, f.Inbox)
+	for _, e := range events {
+		add(e)
+	}
+	for _, at := range all.Open() {
+		if steps.Begins(events[at]) {
+			open = append(open, events[at])
+		}
+	}
+	for _, at := range all.Timers() {
+		if step, _ := all.Get(events[at].GetEventId()); step.StillFires {
+			timeouts = append(timeouts, events[at])
+		}
+	}
+	return open, timeouts
+}
+
+// ofTimeouts returns at most one wait for the timeouts whose waits seem to be over, because a loop leaves one in each
+// round. Such a timeout matters if it is overdue, or if the history shows nothing else to wait for.
+func (f *Facts) ofTimeouts(timeouts, open []*event) []wait {
+	for _, e := range slices.Backward(timeouts) {
+		timer := e.GetTimerCreated()
+		w := wait{Kind: "timer", Since: timeOf(e), Until: timer.GetFireAt().AsTime(), EventID: new(e.GetEventId()), Remedy: firesByItself}
+		overdue := f.OnlyAwaited && w.Until.Before(f.Now)
+		if overdue || len(open)+len(f.Inbox) == 0 {
+			w.What = "the timeout of a wait" + suffix(" for the event ", timer.GetExternalEvent().GetName())
+			w = f.checkReminder(w)
+			w.What += " (such an event has arrived, and has ended that wait unless another one took it)"
+			return []wait{w}
+		}
+	}
+	return nil
+}
+
+func (f *Facts) retries() *workflowhistory.Retries {
+	retries := new(workflowhistory.Retries)
+	for _, e := range f.History {
+		retries.Add(e)
+	}
+	return retries
 }
 
 // races is empty without OnlyAwaited.
@@ -247,10 +305,11 @@ func (f *Facts) ofInbox() wait {
 	return w
 }
 
-func (f *Facts) ofStep(e *event) wait {
+// ofStep returns the wait for a step. call is the one to which the step belongs, or nil.
+func (f *Facts) ofStep(e *event, call *workflowhistory.Call) wait {
 	w := wait{Since: timeOf(e), EventID: new(e.GetEventId())}
 	if e.GetTimerCreated() != nil {
-		return f.ofTimer(w, e)
+		return f.ofTimer(w, e, cmp.Or(call, new(workflowhistory.Call)))
 	}
 	if target := e.GetRouter().GetTargetAppID(); target != f.AppID {
 		w.AppID = target
@@ -312,32 +371,38 @@ func (f *Facts) timeLimit(activity wait) string {
 	return ". To give it a timeout, set " + setting + " in the Configuration"
 }
 
-func (f *Facts) ofTimer(w wait, e *event) wait {
+func (f *Facts) ofTimer(w wait, e *event, call *workflowhistory.Call) wait {
 	timer := e.GetTimerCreated()
 	if !steps.Endless(e) {
 		w.Until = timer.GetFireAt().AsTime()
 	}
-	w.Kind, w.Name, w.Remedy = "timer", timer.GetName(), "it fires by itself"
+	w.Kind, w.Name, w.Remedy = "timer", timer.GetName(), firesByItself
+	lastError := workflowhistory.FailureText(call.Failure)
 	switch origin := timer.GetOrigin().(type) {
 	case *protos.TimerCreatedEvent_ExternalEvent:
 		w.Kind, w.Name = "event", origin.ExternalEvent.GetName()
 		w.What, w.Remedy = "the event "+w.Name, command("raise-event", f.ID+"/"+w.Name)
 	case *protos.TimerCreatedEvent_ActivityRetry:
-		w.What = "the next attempt of an activity" + f.lastFailure(origin.ActivityRetry.GetTaskExecutionId())
+		w.What = "the next attempt of an activity" + suffix(": ", call.Attempt.GetTaskScheduled().GetName()) + suffix(" has failed with ", lastError)
 	case *protos.TimerCreatedEvent_ChildWorkflowRetry:
-		w.InstanceID = origin.ChildWorkflowRetry.GetInstanceId()
-		w.What = "the next attempt of the child workflow " + w.InstanceID
+		w.InstanceID = cmp.Or(call.Attempt.GetChildWorkflowInstanceCreated().GetInstanceId(), origin.ChildWorkflowRetry.GetInstanceId())
+		w.What = "the next attempt of the child workflow " + w.InstanceID + suffix(", which has failed with ", lastError)
 	default:
 		w.What = "a timer" + suffix(" with the name ", w.Name)
-		if name := f.eventAfter(e); origin == nil && name != "" {
+		if name := f.eventAfter(e); f.mayRaceUnrecorded(e) && name != "" {
 			w.What += suffix(", unless the event ", name) + " has ended that wait"
 		}
 	}
+	return f.checkReminder(w)
+}
+
+// checkReminder changes the wait for a timer that is overdue, or that the scheduler lacks.
+func (f *Facts) checkReminder(w wait) wait {
 	switch {
 	case w.Until.IsZero():
 	case w.Until.Before(f.Now):
 		w.What, w.Remedy = w.What+", whose time is over", f.recovery()
-	case slices.Contains(f.Unscheduled, e.GetEventId()):
+	case slices.Contains(f.Unscheduled, *w.EventID):
 		w.What, w.Remedy = w.What+notScheduled, f.recovery()
 	}
 	return w
@@ -359,27 +424,22 @@ func (f *Facts) recovery() string {
 	return "check that a worker is connected and the scheduler runs, then: " + command("recover", f.ID)
 }
 
-// lastFailure names the activity with an execution ID, and its last error.
-func (f *Facts) lastFailure(executionID string) string {
-	var attempt *event
-	message := ""
-	for _, e := range f.History {
-		if task := e.GetTaskScheduled(); task != nil && executionID != "" && task.GetTaskExecutionId() == executionID {
-			attempt = e
-		} else if failed := e.GetTaskFailed(); failed != nil && attempt != nil && failed.GetTaskScheduledId() == attempt.GetEventId() {
-			message = workflowhistory.FailureText(failed.GetFailureDetails())
-		}
+// mayRaceUnrecorded reports whether a step is a timer that may be the deadline of an unrecorded wait. Node's SDK records
+// no waits, and gives its timers no origin.
+func (f *Facts) mayRaceUnrecorded(step *event) bool {
+	timer := step.GetTimerCreated()
+	if timer.GetCreateTimer() != nil {
+		return f.OmitsWaits
 	}
-	return suffix(": ", attempt.GetTaskScheduled().GetName()) + suffix(" has failed with ", message)
+	return timer != nil && timer.GetOrigin() == nil
 }
 
-// mayWaitUnrecorded reports whether the instance may wait for an event of which the history shows nothing. Node's SDK
-// records no such wait, and gives its timers no origin.
+// mayWaitUnrecorded reports whether the instance may wait for an event of which the history shows nothing.
 func (f *Facts) mayWaitUnrecorded(open []*event) bool {
 	if len(f.History) == 0 || len(f.Inbox)+len(f.Queued) > 0 {
 		return false
 	}
-	return !slices.ContainsFunc(open, func(e *event) bool { return e.GetTimerCreated() == nil || e.GetTimerCreated().GetOrigin() != nil })
+	return !slices.ContainsFunc(open, func(e *event) bool { return !f.mayRaceUnrecorded(e) })
 }
 
 func timeOf(e *event) time.Time {

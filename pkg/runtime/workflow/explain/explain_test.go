@@ -22,6 +22,11 @@ func TestWaits(t *testing.T) {
 	const recovery = "check that a worker is connected and the scheduler runs, then: dapr workflow recover a"
 	const terminate = ", or end the instance: dapr workflow terminate a"
 	const waitsForEvent = "event since 00:03 until 02:00: the event go -> dapr workflow raise-event a/go"
+	const unrecorded = ": perhaps an event whose name the SDK does not record -> look up the name in the workflow's code, then: dapr workflow raise-event a/NAME"
+	const timeout, arrived = ": the timeout of a wait for the event go", " (such an event has arrived, and has ended that wait unless another one took it) -> "
+	const turn, raised, wait = `workflowStarted{}`, `eventRaised{name:"go"}`, ` timerCreated{fireAt{seconds:3600} externalEvent{name:"go"}}`
+	const pause = ` timerCreated{fireAt{seconds:3600} activityRetry{taskExecutionId:"x"}}`
+	forPeople := explain.Facts{OnlyAwaited: true}
 	queued, full := slots.Task{Since: stepstest.Minute(2)}, slots.Cause{Limit: slots.Limit{Size: 100}}
 	lostRace := []string{start, `eventId:0 timerCreated{fireAt{seconds:3600} createTimer{}}`, `workflowStarted{}`, `eventId:1 timerCreated{fireAt{seconds:7200} externalEvent{name:"go"}}`}
 	for name, c := range map[string]struct {
@@ -109,6 +114,36 @@ func TestWaits(t *testing.T) {
 		"a retry": {
 			history: []string{start, task, `taskFailed{failureDetails{errorMessage:"declined"}}`, `eventId:1 timerCreated{fireAt{seconds:3600} activityRetry{taskExecutionId:"x"}}`},
 			want:    []string{"timer since 00:03 until 01:00: the next attempt of an activity: pay has failed with declined -> it fires by itself"},
+		},
+		".NET: a second retry, beside that of another call": {
+			history: []string{
+				start, task, `eventId:1 taskScheduled{name:"pay" taskExecutionId:"other"}`, `taskFailed{failureDetails{errorMessage:"busy"}}`, "eventId:2" + pause,
+				turn, `timerFired{timerId:2}`, `eventId:3 taskScheduled{name:"pay" taskExecutionId:"y"}`,
+				turn, `taskFailed{taskScheduledId:1 failureDetails{errorMessage:"expired"}}`, `taskFailed{taskScheduledId:3 failureDetails{errorMessage:"declined"}}`, "eventId:4" + pause,
+			},
+			want: []string{"timer since 00:11 until 01:00: the next attempt of an activity: pay has failed with declined -> it fires by itself"},
+		},
+		".NET: the retry of a child": {
+			history: []string{
+				start, `eventId:0 childWorkflowInstanceCreated{instanceId:"kid"}`, `childWorkflowInstanceFailed{failureDetails{errorMessage:"busy"}}`,
+				`eventId:1 timerCreated{fireAt{seconds:3600} childWorkflowRetry{instanceId:"unused"}}`,
+			},
+			want: []string{"timer since 00:03 until 01:00: the next attempt of the child workflow kid, which has failed with busy -> it fires by itself"},
+		},
+		".NET: an event from the buffer": {history: []string{start, task, turn, raised, turn, `taskCompleted{}`, "eventId:1" + wait}, facts: forPeople, want: []string{
+			"timer since 00:06 until 01:00" + timeout + arrived + "it fires by itself", "event since 00:06" + unrecorded,
+		}},
+		"Python: a wait after an event from the buffer": {
+			history: []string{start, `eventId:1 taskScheduled{}`, turn, raised, turn, `taskCompleted{taskScheduledId:1}`, "eventId:2" + wait}, facts: forPeople,
+			want: []string{"event since 00:06 until 01:00: the event go -> dapr workflow raise-event a/go"},
+		},
+		".NET: a timer": {history: lostRace[:2], facts: explain.Facts{OmitsWaits: true}, want: []string{
+			"timer since 00:01 until 01:00: a timer -> it fires by itself", "event since 00:01" + unrecorded,
+		}},
+		"the timeout of a wait that is over": {history: []string{start, task, "eventId:1" + wait, raised}, facts: forPeople, want: []string{waitsForTask}},
+		"a timeout that an older sidecar has canceled": {
+			history: []string{start, task, `eventId:1 timerCreated{fireAt{seconds:300} externalEvent{name:"go"}}`, raised}, facts: forPeople,
+			want: []string{waitsForTask, "timer since 00:02 until 00:05" + timeout + ", whose time is over" + arrived + recovery},
 		},
 		"a child": {history: []string{start, `eventId:0 childWorkflowInstanceCreated{name:"pack" instanceId:"a:0000"} router{targetAppID:"depot"}`}, want: []string{
 			"child since 00:01: the child workflow pack in the app depot -> see what the child waits for: dapr workflow explain a:0000 --app-id depot",

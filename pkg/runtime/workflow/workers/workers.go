@@ -140,7 +140,8 @@ type worker struct {
 	unsent        [][]byte
 	hasUnsent     chan struct{}
 
-	runsAtOnce int     // it may queue the items beyond these
+	runsAtOnce int // it may queue the items beyond these
+	isDotNet   bool
 	mayWait    []*item // the activities that may be in that queue, the oldest first
 	assigned   uint64  // how many items it has got
 	activities uint64  // how many of those were activities
@@ -179,6 +180,13 @@ func (p *Pool) Count() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.workers)
+}
+
+// HasDotNet reports whether a worker of the .NET SDK is connected.
+func (p *Pool) HasDotNet() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.workers, func(w *worker) bool { return w.isDotNet })
 }
 
 // Changes returns a number that grows whenever a worker connects or disconnects.
@@ -228,6 +236,8 @@ func (p *Pool) Serve(req *protos.GetWorkItemsRequest, stream Stream) error {
 		w.maxItems, w.runsAtOnce = nodeItems, nodeRuns
 	case strings.Contains(agent, "grpc-python"):
 		w.runsAtOnce = 1 // it does not announce the size of its thread pool
+	case strings.Contains(agent, "grpc-dotnet"):
+		w.isDotNet = true
 	}
 	if err := p.add(w); err != nil {
 		return err

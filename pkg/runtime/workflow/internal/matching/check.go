@@ -160,16 +160,15 @@ func reusesID(a answer) bool {
 }
 
 // isDeadEnd reports whether an answer leaves an instance with nothing to wait for. The Python SDK answers so if the code
-// returns before a recorded step. With an SDK that records no waits for events, it is the normal answer before a wait.
-// The .NET SDK records only waits with a timeout, so this is a reason for replays, and never a mismatch by itself.
+// returns before a recorded step. With an SDK that does not record every wait, it is the normal answer before a wait.
 func isDeadEnd(a answer) bool {
 	isWait := func(e *protos.HistoryEvent) bool { return e.GetTimerCreated().GetExternalEvent() != nil }
 	if len(a.res.GetActions()) > 0 || !slices.ContainsFunc(a.req.GetPastEvents(), isWait) {
 		return false
 	}
-	var steps workflowhistory.Steps
+	var waits workflowhistory.Waits
 	for _, e := range slices.Concat(a.req.GetPastEvents(), a.req.GetNewEvents()) {
-		steps.Add(e)
+		waits.Add(e)
 	}
-	return len(steps.Open()) == 0
+	return len(waits.Open()) == 0 && !waits.SeemsDotNet()
 }
