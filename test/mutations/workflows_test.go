@@ -27,6 +27,10 @@ var workflowBugs = []bug{
 		old: "		due = fireAt(timers[0])\n", new: "		due = fireAt(timers[0])\nif BUG {\ndue = fireAt(timers[len(timers)-1])\n}\n",
 	},
 	{
+		name: "an event cancels the timeout of another wait", file: "internal/workflow/workflowhistory/steps.go",
+		old: "return s.byID[id].named", new: "return BUG || s.byID[id].named",
+	},
+	{
 		name: "alarms are late", file: "runtime/workflow/engine/timers.go",
 		old: "Due: a.Due})", new: "Due: a.Due.Add(map[bool]time.Duration{true: 20 * time.Second}[BUG])})",
 	},

@@ -28,7 +28,7 @@ func (s *story) accompany(p program) {
 			})
 		}
 	}
-	add((*story).raise, p.has(opWait))
+	add((*story).raise, p.has(opWait) || p.has(opWaitTwice))
 	add((*story).remark, s.has(raisedEvents) && !s.inBurst && s.chance(40))
 	add((*story).inspect, s.chance(30))
 	add((*story).terminate, s.has(termination) && s.chance(50))
@@ -80,7 +80,7 @@ func (s *story) raise() {
 		attempt++
 		return fmt.Sprint(signal, attempt)
 	}
-	if s.has(targets) && s.world.ledger.get(s.id) != nil && s.chance(60) {
+	if s.has(targets) && s.has(raisedEvents) && s.world.ledger.get(s.id) != nil && s.chance(60) {
 		s.changeTree(func(t *tree) { t.raisedByEvent = true })
 		if p := s.publish(s.app, raiseTopic, map[string]any{"id": s.id, "input": payload()}); p.acknowledged() {
 			<-s.world.healed

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	sdk "github.com/dapr/durabletask-go/task"
+
+	"github.com/hyperdapr/dapr/test/sdkmock"
 )
 
 // registry has the code of an app's worker: the workflow "run" and the activities "work" and "metered".
@@ -51,7 +53,9 @@ func (k worker) begin(ctx *sdk.WorkflowContext, s step) (await func() string) {
 	case opSleep:
 		t, result = ctx.CreateTimer(s.Time), string(opSleep)
 	case opWait:
-		t = ctx.WaitForSingleEvent(signal, s.Time)
+		t = k.waitForSignal(ctx, s.Time)
+	case opWaitTwice:
+		return k.waitTwice(ctx, s.Time)
 	case opExpire:
 		t = ctx.WaitForSingleEvent("nothing", s.Time)
 	case opActivity:
@@ -87,6 +91,29 @@ func (k worker) begin(ctx *sdk.WorkflowContext, s step) (await func() string) {
 			return strings.TrimRight(result, "0123456789")
 		}
 		return strings.TrimSuffix(result, tooLate) // checkTimeouts knows whether a fault explains that
+	}
+}
+
+func (k worker) waitForSignal(ctx *sdk.WorkflowContext, timeout time.Duration) sdk.Task {
+	if k.app.world.settings.has(dotnetWorker) {
+		return sdkmock.DotNetWait(ctx, signal, timeout)
+	}
+	return ctx.WaitForSingleEvent(signal, timeout)
+}
+
+// waitTwice gives the event to a wait that the history lacks. The recorded wait needs its timeout, unless a fault has
+// made the client send the event again.
+func (k worker) waitTwice(ctx *sdk.WorkflowContext, timeout time.Duration) (await func() string) {
+	unrecorded := k.waitForSignal(ctx, -1)
+	recorded := k.waitForSignal(ctx, timeout)
+	return func() string {
+		if err := recorded.Await(nil); err != nil && !errors.Is(err, sdk.ErrTaskCanceled) {
+			return "error: " + err.Error()
+		}
+		if err := unrecorded.Await(nil); err != nil {
+			return "error: " + err.Error()
+		}
+		return string(opWaitTwice)
 	}
 }
 

@@ -21,15 +21,16 @@ type program struct {
 type operation string
 
 const (
-	opSleep    operation = "sleep"
-	opActivity operation = "activity"
-	opWait     operation = "wait"     // for an event that a client sends
-	opExpire   operation = "expire"   // a wait for an event that nobody sends
-	opChild    operation = "child"    // runs Steps
-	opSpawn    operation = "spawn"    // a child that is not awaited
-	opAll      operation = "all"      // runs Steps at once
-	opContinue operation = "continue" // as new
-	opCrash    operation = "crash"    // a turn that kills its worker
+	opSleep     operation = "sleep"
+	opActivity  operation = "activity"
+	opWait      operation = "wait"       // for an event that a client sends
+	opWaitTwice operation = "wait twice" // for one event: without a timeout, and at the same time with one
+	opExpire    operation = "expire"     // a wait for an event that nobody sends
+	opChild     operation = "child"      // runs Steps
+	opSpawn     operation = "spawn"      // a child that is not awaited
+	opAll       operation = "all"        // runs Steps at once
+	opContinue  operation = "continue"   // as new
+	opCrash     operation = "crash"      // a turn that kills its worker
 )
 
 type step struct {
@@ -157,6 +158,7 @@ func (g *generator) operations(depth int) (all []operation) {
 	add(opSleep, g.has(timers) || g.has(longTimers))
 	add(opExpire, g.has(timeouts))
 	add(opWait, g.has(raisedEvents) && g.mayWait && depth == 0)
+	add(opWaitTwice, g.has(dotnetWorker) && g.mayWait && depth == 0)
 	add(opChild, g.has(children) && depth < maxDepth)
 	add(opSpawn, g.has(unawaited) && depth < maxDepth)
 	add(opAll, g.has(fanOuts))
@@ -181,6 +183,9 @@ func (g *generator) step(op operation, owner *app, depth int) step {
 	case opWait:
 		g.mayWait = false
 		s.Time = pick(g.dice, never, -1)
+	case opWaitTwice:
+		g.mayWait = false
+		s.Time = time.Duration(g.number(5, 20)) * time.Second
 	case opActivity:
 		s.App, s.Time = target.id, pick(g.dice, 0, 100*time.Millisecond, 3*time.Second)
 		s.Retried = g.has(retries) || g.has(timeouts) // a fault can make any activity time out

@@ -39,6 +39,7 @@ const (
 	delayedEvents   feature = "delayed events"
 	targets         feature = "subscription targets"
 	unrecordedWaits feature = "a worker that records no waits"
+	dotnetWorker    feature = "a worker of the .NET SDK"
 	actorState      feature = "actor state"
 	actorCalls      feature = "actors that call actors"
 	invocation      feature = "service invocation"
@@ -52,7 +53,7 @@ const (
 var allFeatures = []feature{
 	timers, longTimers, fanOuts, activities, retries, timeouts, raisedEvents, children, unawaited, continueAsNew, otherApps, limits, startTimes,
 	termination, suspension, purges, retention, lifecycle, lists, jobs, reminders, scheduledFlows, events, delayedEvents, targets,
-	unrecordedWaits, actorState, actorCalls, invocation, keys, rates, limitedTopics, raiseOrStart, encryption,
+	unrecordedWaits, actorState, actorCalls, invocation, keys, rates, limitedTopics, raiseOrStart, encryption, dotnetWorker,
 }
 
 // activityTimeout applies with the feature timeouts.
@@ -98,6 +99,7 @@ func drawSettings(d *dice) settings {
 	for _, f := range allFeatures {
 		s.features[f] = d.chance(share) || forcedFeatures.MatchString(string(f))
 	}
+	s.features[unrecordedWaits] = s.has(unrecordedWaits) && !s.has(dotnetWorker)
 	if s.has(termination) && d.chance(50) { // it has little to reach without descendants
 		s.features[children], s.features[unawaited], s.features[longTimers] = true, true, true
 	}

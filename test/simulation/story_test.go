@@ -66,7 +66,7 @@ func (w *world) drawWorkload(d *dice) {
 		if has(continueAsNew) || has(unawaited) {
 			begin((*story).lateResult, main, d.between(0, busyTime/4), false)
 		}
-		if has(unrecordedWaits) {
+		if has(unrecordedWaits) || has(dotnetWorker) {
 			begin((*story).largeEvent, main, d.between(0, busyTime/4), false)
 		}
 	}

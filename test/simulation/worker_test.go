@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -10,6 +9,8 @@ import (
 	"github.com/dapr/durabletask-go/client"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/hyperdapr/dapr/test/sdkmock"
 )
 
 // worker is that of one process of a pod's app.
@@ -42,31 +43,16 @@ func (k worker) intercept(ctx context.Context, method string, request, response 
 		sleep(ctx, w.settings.turnTime)
 		end()
 		if w.settings.has(unrecordedWaits) {
-			omitWaits(turn)
+			sdkmock.JavaScript(turn)
+		}
+		if w.settings.has(dotnetWorker) {
+			sdkmock.DotNet(turn)
 		}
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	return call(ctx, method, request, response, conn, options...)
-}
-
-// omitWaits does as the JavaScript SDK: a wait without a timeout has no timer, and no timer says what it is for. The Go
-// SDK replays such a history, because its own earlier versions wrote it.
-func omitWaits(turn *protos.WorkflowResponse) {
-	slices.SortFunc(turn.Actions, func(a, b *protos.WorkflowAction) int { return int(a.GetId() - b.GetId()) })
-	var kept []*protos.WorkflowAction
-	for i, action := range turn.Actions {
-		if timer := action.GetCreateTimer(); timer != nil {
-			if time.Until(timer.GetFireAt().AsTime()) > 2*never {
-				continue
-			}
-			timer.Origin, timer.Name = nil, nil
-		}
-		action.Id -= int32(i - len(kept))
-		kept = append(kept, action)
-	}
-	turn.Actions = kept
 }
 
 // silentLog has the methods that the SDK's worker calls.
