@@ -359,7 +359,7 @@ func (h *Host) nextDue() *mailbox {
 			if m == nil || m.due().After(h.o.Clock.Now()) {
 				return nil
 			}
-			if m.active && m.instance.overrun.mayRun() { // the method can save only while its actor is active
+			if m.active && m.instance.hasOverrun() { // only an active actor can accept its save, or recognize it as stale
 				m.of.idle.remove(m)
 				h.rest(m)
 				return nil

@@ -76,6 +76,10 @@ func CancelOrOutlast[R any](ctx context.Context, h *Host, a Actor, cancellable b
 		m.instance.overrun = o
 	}
 	h.mu.Unlock()
+	if cancellable && !o.cancelled {
+		h.o.Log.Warn("an aborted method is not canceled, so its actor waits for it: since the app's start, no actor has used its state with the header tracestate, or one has saved without it",
+			"actor", a.String())
+	}
 	go h.limit(a, o)
 	var none R
 	return none, ctx.Err()

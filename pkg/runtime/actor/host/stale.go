@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
@@ -15,9 +16,10 @@ import (
 const maxUnconfirmed = 1000
 
 var (
-	errStale = errors.New("the write comes from a turn that was aborted or lost its connection, and a later turn has begun")
+	errStale = errors.New("the write comes from a turn that was aborted or lost its connection, and another turn has run since")
 	// errFormerInstance is for a writer that shares no memory with the current instance, which can therefore stay.
 	errFormerInstance = errors.New("the write comes from a turn whose actor has been activated again, so it could overwrite later state")
+	errUnnamed        = fmt.Errorf("%w; that is assumed, because the write names no turn while a canceled method may still run: forward the header tracestate or %s", errFormerInstance, TurnHeader)
 )
 
 // instance describes the turns of the object that the app has in memory for an actor. Turns are given by their numbers.
@@ -28,9 +30,21 @@ type instance struct {
 	latest uint64
 	// unconfirmed has the turns that have ended without a response, and that the app may therefore still run.
 	unconfirmed []uint64
-	// overrun belongs to the last turn that was cut off, or is nil.
-	overrun *overrun
+	// overrun belongs to the last turn of this instance that was cut off, and formerOverrun to the last one of the
+	// instances before it. Each may be nil.
+	overrun, formerOverrun *overrun
 }
+
+// successor returns the instance that replaces i, from a turn on.
+func (i *instance) successor(first uint64) instance {
+	if i.overrun.mayRun() {
+		return instance{first: first, formerOverrun: i.overrun}
+	}
+	return instance{first: first, formerOverrun: i.formerOverrun}
+}
+
+// hasOverrun reports whether the app may still run a turn of the actor that was cut off.
+func (i *instance) hasOverrun() bool { return i.overrun.mayRun() || i.formerOverrun.mayRun() }
 
 type turnKey struct{}
 
@@ -70,14 +84,16 @@ func (h *Host) noteUnconfirmed(t *turn) {
 // checkCurrent returns an error if a write of the named turn could overwrite later state. A turn that has responded
 // may leave work behind, such as a timer in the app, so its writes are accepted as long as its instance lives.
 func (h *Host) checkCurrent(a Actor, name string) error {
-	if name == "" {
-		return nil
-	}
 	number, isOwn := h.turnNumber(name)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	m := h.find(a)
 	switch {
+	case name == "":
+		// A method can lose its trace context. A deactivation, during which latest is 0, never has a name.
+		if m != nil && m.instance.latest != 0 && m.instance.formerOverrun.mayRun() {
+			return errUnnamed
+		}
 	case !isOwn: // the app has outlived its sidecar, with the instance in memory
 		return errStale
 	case m == nil || number < m.instance.first:
@@ -105,8 +121,7 @@ func (h *Host) noteNaming(a Actor, name string, isWrite bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	m := h.find(a)
-	// The deactivation of a remembered instance has no name, and may save state.
-	duringTurn := m != nil && len(m.running) > 0 && !m.remembered
+	duringTurn := m != nil && m.instance.latest != 0 && (len(m.running) > 0 || m.instance.hasOverrun())
 	switch {
 	case name != "":
 		h.naming = max(h.naming, namesTurns)

@@ -131,3 +131,17 @@ func TestATurnOfAFormerSidecarCannotWrite(t *testing.T) {
 		require.ErrorIs(t, current.write("1", "first"), fenced.ErrLost)
 	})
 }
+
+func TestACancelledMethodThatLosesItsNameCannotOverwrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSlowApp(t, newCluster(t), true, "read")
+		unnamed := func() error { return s.TransactState(t.Context(), cart("1"), save("1")) }
+		s.abort()
+		require.NoError(t, unnamed(), "no turn has followed")
+		require.NoError(t, s.call(t.Context(), "1", "next"))
+		require.ErrorContains(t, unnamed(), "names no turn")
+		require.NoError(t, s.write("1", "next"))
+		time.Sleep(5 * time.Minute)
+		require.NoError(t, s.call(t.Context(), "1", "anonymous"))
+	})
+}

@@ -125,7 +125,7 @@ func (h *Host) activate(caller, ctx context.Context, a Actor, t *turn) error {
 	h.mu.Lock()
 	remembered := m.remembered
 	if remembered || !m.active {
-		m.instance = instance{first: t.number}
+		m.instance = m.instance.successor(t.number)
 	}
 	h.mu.Unlock()
 	if remembered && !h.makeForget(ctx, t.handler, a, Stopped) {

@@ -34,6 +34,9 @@ func isTurnOf(a Actor, name string) bool { return strings.HasPrefix(name, actorT
 // turnNumber returns the number in the name of a turn. isOwn is false if this Host has not begun the turn.
 func (h *Host) turnNumber(name string) (number uint64, isOwn bool) {
 	digits, isOwn := strings.CutPrefix(name[min(actorTagLength, len(name)):], h.turnPrefix)
+	if !isOwn {
+		return 0, false
+	}
 	number, err := strconv.ParseUint(digits, 36, 64)
-	return number, isOwn && err == nil
+	return number, err == nil
 }
