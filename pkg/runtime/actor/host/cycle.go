@@ -82,11 +82,16 @@ type cycle struct {
 	certain bool
 }
 
-func (c *cycle) err() error { return fmt.Errorf("%w: %s: %s", ErrCycle, c.path, c.fix) }
+func (c *cycle) err() error {
+	if c.certain {
+		return fmt.Errorf("%w: %s: %s", ErrCycle, c.path, c.fix)
+	}
+	return fmt.Errorf("%w: %s: %s; if the call is from a background task instead, let the turn end within %s", ErrCycle, c.path, c.fix, cycleGracePeriod)
+}
 
 // suspicion describes a cycle that is not certain.
 func (c *cycle) suspicion() string {
-	return "the actors may call each other in a cycle: " + c.path + ": if each turn waits for its call, " + c.fix
+	return "the actors may call each other in a cycle: " + c.path + ": unless a background task has made the call, " + c.fix
 }
 
 // cycle returns nil unless a turn that has led to t runs in t's mailbox. The caller holds mu.

@@ -39,7 +39,7 @@ func TestACycleInATraceIsASymptomAndEndsAfterAMinute(t *testing.T) {
 		require.ErrorContains(t, <-done, path+"enable reentrancy")
 		require.Equal(t, time.Minute, time.Since(began))
 		require.Len(t, symptoms, 1)
-		require.Contains(t, symptoms[0].Error, path+"if each turn waits for its call, enable reentrancy")
+		require.Contains(t, symptoms[0].Error, path+"unless a background task has made the call, enable reentrancy")
 		require.Empty(t, s.Symptoms(t.Context()))
 	})
 }
