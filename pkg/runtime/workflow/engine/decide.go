@@ -158,7 +158,7 @@ func (input turnInput) apply(events []*event, actions []*protos.WorkflowAction, 
 		repeatsID := i > 0 && actions[i-1].GetId() == a.GetId()
 		if changesKind || repeatsID {
 			return nil, fmt.Errorf("the worker has used the number %d for two different steps, so the workflow's code does not fit its history: "+
-				"keep the code deterministic, and change it only with a patch or a new version. %s", a.GetId(), matching.Hint)
+				"keep the code deterministic, and put each change behind a patch or under another workflow name. %s", a.GetId(), matching.Hint)
 		}
 		inHistory := known && step.At >= 0
 		if !inHistory {
