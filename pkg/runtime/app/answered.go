@@ -18,14 +18,14 @@ func (e responseError) Unwrap() error              { return e.error }
 func (e responseError) GRPCStatus() *status.Status { return status.Convert(e.error) }
 
 // callbackError returns the error of a gRPC callback, marked for Answered or for NotSent where either applies.
-func (c *Channel) callbackError(ctx context.Context, call *trackedCall, err error) error {
+func (a attempt) callbackError(ctx context.Context, call *trackedCall, err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case call.responded.Load():
 		return responseError{err}
 	}
-	if err = c.explain(c.grpc.markUnsent(ctx, call, err)); errors.Is(err, ErrUnreachable) {
+	if err = a.explain(ctx, call.markUnsent(err)); errors.Is(err, ErrUnreachable) {
 		return unavailableError{err}
 	}
 	return err

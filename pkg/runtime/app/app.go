@@ -3,6 +3,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,9 +17,11 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -141,14 +144,15 @@ type transport interface {
 // Channel calls the app. It is safe for concurrent use and stays valid when the
 // app restarts.
 type Channel struct {
-	options Options
-	address string
-	app     transport
-	grpc    *grpcApp      // nil for an HTTP app
-	slots   chan struct{} // one value for each running call; nil without a limit
-	health  *Health       // nil without health checks
-	endWork func()        // Options.Work.End, which would be allocated for each call
-	restart restartSignal
+	options  Options
+	address  string
+	app      transport
+	grpc     *grpcApp      // nil for an HTTP app
+	slots    chan struct{} // one value for each running call; nil without a limit
+	health   *Health       // nil without health checks
+	endWork  func()        // Options.Work.End, which would be allocated for each call
+	restart  restartSignal
+	protocol protocolState
 	// awayBehindProxy is set while the port closes each connection at once.
 	awayBehindProxy atomic.Bool
 	// discovered is set once WaitListening has logged that the app listens.
@@ -164,10 +168,11 @@ func New(o Options) (*Channel, error) {
 	}
 	c := &Channel{options: o, address: net.JoinHostPort(o.Host, strconv.Itoa(o.Port)), endWork: o.Work.End}
 	c.unreachableLog.Interval = time.Minute
+	c.protocol.probing = make(chan struct{}, 1)
 	if o.Protocol.IsHTTP() {
 		c.app = newHTTPApp(o, c.address)
 	} else {
-		a, err := newGRPCApp(o, c.address)
+		a, err := newGRPCApp(o, c.address, c.confirmProtocol)
 		if err != nil {
 			return nil, err
 		}
@@ -185,8 +190,13 @@ func New(o Options) (*Channel, error) {
 // probeHealth is one health check. A few failures do not make the app unhealthy, but a closed port shows a restart.
 func (c *Channel) probeHealth(ctx context.Context) (string, error) {
 	status, err := c.app.probe(ctx)
-	if isRefused(err) {
+	// The check of a gRPC app also times out if the port rejects its connection.
+	onlySlow := ctx.Err() != nil && (c.grpc == nil || c.grpc.firstConn().GetState() != connectivity.TransientFailure)
+	switch {
+	case isRefused(err):
 		c.NoteRestart()
+	case err != nil && !onlySlow && !c.protocol.confirmed.Load(): // an unhealthy app gets no call that would show a mismatch
+		err = cmp.Or(c.findMismatch(context.WithoutCancel(ctx)), err)
 	}
 	return status, err
 }
@@ -214,7 +224,7 @@ func (c *Channel) Invoke(ctx context.Context, req *Request) (*Response, error) {
 	resp, err := c.send(ctx, req)
 	if err != nil {
 		release()
-		return nil, c.explain(err)
+		return nil, err
 	}
 	if resp.Body == nil {
 		release()
@@ -226,11 +236,7 @@ func (c *Channel) Invoke(ctx context.Context, req *Request) (*Response, error) {
 
 // InvokeAnyway is Invoke for a call that must reach the app also while it is unhealthy or busy.
 func (c *Channel) InvokeAnyway(ctx context.Context, req *Request) (*Response, error) {
-	resp, err := c.send(ctx, req)
-	if err != nil {
-		return nil, c.explain(err)
-	}
-	return resp, nil
+	return c.send(ctx, req)
 }
 
 // Conn returns a connection to a gRPC app for a proxied call. The call counts
@@ -249,9 +255,13 @@ func (c *Channel) Conn(ctx context.Context) (conn *grpc.ClientConn, release func
 		return nil, nil, err
 	}
 	release = func() { releaseConn(); releaseSlot() }
-	if err := c.grpc.ready(ctx, conn); err != nil {
+	err = c.grpc.ready(ctx, conn)
+	if err == nil && conn.GetState() == connectivity.TransientFailure {
+		err = c.findMismatch(ctx)
+	}
+	if err != nil {
 		release()
-		return nil, nil, unavailableError{c.explain(err)}
+		return nil, nil, unavailableError{c.notSent(err)}
 	}
 	return conn, release, nil
 }
@@ -292,6 +302,9 @@ func (c *Channel) acquire(ctx context.Context) (release func(), err error) {
 func (c *Channel) admit(ctx context.Context) (release func(), err error) {
 	if c.health != nil && !c.health.Healthy() {
 		if c.health.waitChecked(ctx); !c.health.Healthy() {
+			if mismatch := c.knownMismatch(); mismatch != nil {
+				return nil, unavailableError{c.unreachable(mismatch)}
+			}
 			return nil, ErrUnhealthy
 		}
 	}
@@ -310,20 +323,25 @@ func (c *Channel) admit(ctx context.Context) (release func(), err error) {
 	}
 }
 
-// WaitListening waits until the app accepts connections on its port. The error is
-// that of ctx.
+// WaitListening waits until the app accepts connections on its port. After its first return, it also waits for the end
+// of a ProtocolMismatch. The error is that of ctx.
 func (c *Channel) WaitListening(ctx context.Context) error {
+	for c.discovered.Load() && c.ProtocolMismatch(ctx) != nil {
+		if !backoff.Sleep(ctx, mismatchPoll) {
+			return ctx.Err()
+		}
+	}
 	poll := 20 * time.Millisecond
 	if c.options.Dial != nil {
 		poll = remotePoll
 	}
 	l := c.options.Logger
-	waits := !c.options.dialer().listening(ctx, c.address)
+	waits := c.probe(ctx, nil) != nil
 	if waits {
 		l.Info(fmt.Sprintf("application protocol: %s. waiting on port %d.  This will block until the app is listening on that port.", c.options.Protocol, c.options.Port))
 		tick := time.NewTicker(poll)
 		defer tick.Stop()
-		for !c.options.dialer().listening(ctx, c.address) {
+		for c.probe(ctx, nil) != nil {
 			select {
 			case <-ctx.Done():
 				return ctx.Err()

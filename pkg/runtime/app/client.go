@@ -60,18 +60,17 @@ func (c *client) RoundTrip(req *http.Request) (*http.Response, error) {
 	if !simple(req) {
 		return transportRoundTrip(c.other, req)
 	}
-	idle, _ := c.idle.Get()
+	idle, usedBefore := c.idle.Get()
 	conn, resp, err := c.try(idle, req)
 	if err != nil && conn != nil && conn.closedByApp() && req.Context().Err() == nil && harmless(req) {
 		req.Header[RepeatedHeader] = []string{"true"}
 		conn, resp, err = c.try(nil, req)
 	}
 	if err != nil && conn != nil && conn.resetUnread(err) {
-		if dialErr := dialer(dial).probe(req.Context(), req.URL.Host); isRefused(dialErr) {
-			err = dialErr
-		} else if dialer(dial).hangsUp(req.Context(), req.URL.Host) {
-			err = errHangsUp
-		}
+		err = unreadError{err}
+	}
+	if err != nil && usedBefore {
+		err = reusedError{err}
 	}
 	if err != nil {
 		return nil, err

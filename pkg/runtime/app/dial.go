@@ -59,20 +59,6 @@ func (o *Options) dialer() dialer {
 	return func(ctx context.Context, _, _ string) (net.Conn, error) { return remote(ctx) }
 }
 
-// listening reports whether the address accepts connections.
-func (d dialer) listening(ctx context.Context, address string) bool {
-	return d.probe(ctx, address) == nil
-}
-
-// probe opens a connection and closes it. It returns nil if the address accepts connections.
-func (d dialer) probe(ctx context.Context, address string) error {
-	conn, err := d(ctx, "tcp", address)
-	if err == nil {
-		conn.Close()
-	}
-	return err
-}
-
 // isRefused reports whether the error means that nothing listens on the app's port.
 func isRefused(err error) bool {
 	return errors.Is(err, connectionRefused) || errors.Is(err, ErrNotListening)

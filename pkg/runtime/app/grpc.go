@@ -57,12 +57,14 @@ const handshakeTimeout = 2 * dialTimeout
 // slows down large bodies.
 const window = 1 << 20
 
-func newGRPCApp(o Options, address string) (*grpcApp, error) {
+// newGRPCApp returns the transport of a gRPC app. It calls responded for each status that the app sends.
+func newGRPCApp(o Options, address string, responded func()) (*grpcApp, error) {
 	creds := insecure.NewCredentials()
 	if o.Protocol.secure() {
 		creds = credentials.NewTLS(insecureTLS())
 	}
 	a := &grpcApp{address: address, dial: o.dialer(), token: o.Token, maxBody: o.MaxBodySize, options: append(WithSendTracking(creds),
+		grpc.WithStatsHandler(statusWatcher{responded: responded}),
 		grpc.WithContextDialer(func(ctx context.Context, a string) (net.Conn, error) { return o.dialer()(ctx, "tcp", a) }),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(o.MaxBodySize), grpc.MaxCallSendMsgSize(o.MaxBodySize)),
 		grpc.WithInitialWindowSize(window), grpc.WithInitialConnWindowSize(window),
@@ -164,7 +166,7 @@ func (a *grpcApp) invoke(ctx context.Context, req *Request) (*Response, error) {
 			if call.sent() {
 				return nil, AfterSending(err)
 			}
-			return nil, a.markUnsent(ctx, call, err)
+			return nil, call.markUnsent(err)
 		}
 		resp.Status, resp.Message, resp.Details = int(s.Code()), s.Message(), s.Proto().GetDetails()
 		return resp, nil
@@ -226,7 +228,7 @@ func (a *grpcApp) ready(ctx context.Context, conn *grpc.ClientConn) error {
 	if state == connectivity.Ready {
 		return nil
 	}
-	if err := a.dial.probe(ctx, a.address); err != nil {
+	if err := a.dial.probe(ctx, a.address, nil); err != nil {
 		return connectError{err}
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -64,10 +65,10 @@ func newTransport(p Protocol) *http.Transport {
 		Protocols:           new(http.Protocols),
 	}
 	switch p {
-	case H2C:
+	case H2C, GRPC:
 		t.Protocols.SetUnencryptedHTTP2(true)
 		t.IdleConnTimeout = idleconn.Timeout // an HTTP/2 server says which requests it has not read
-	case HTTPS:
+	case HTTPS, GRPCS:
 		t.Protocols.SetHTTP1(true)
 		t.Protocols.SetHTTP2(true)
 		t.TLSClientConfig = insecureTLS()
@@ -163,8 +164,9 @@ func send(rt http.RoundTripper, req *http.Request) (resp *http.Response, err err
 	} else {
 		resp, err = rt.RoundTrip(req)
 	}
-	if err != nil && !marked && req.Header[RepeatedHeader] != nil && DialFailed(err) {
-		return nil, interrupted(err.Error()) // only the second attempt failed to connect
+	repeatFailed := err != nil && !marked && req.Header[RepeatedHeader] != nil
+	if repeatFailed && (DialFailed(err) || errors.As(err, new(unreadError))) {
+		return nil, interrupted(err.Error()) // only the second attempt has missed the app
 	}
 	return resp, err
 }

@@ -28,13 +28,14 @@ func (r *Renamed[Q, R]) Call(ctx context.Context, c *Channel, in Q) (*R, error) 
 		return nil, err
 	}
 	defer release()
+	a := c.newAttempt()
 	ctx, call := track(c.authorized(ctx))
 	first, out := r.first.Load(), new(R)
 	if err = conn.Invoke(ctx, r.names[first], in, out); status.Code(err) != codes.Unimplemented {
-		return out, c.callbackError(ctx, call, err)
+		return out, a.callbackError(ctx, call, err)
 	}
 	if err = conn.Invoke(ctx, r.names[1-first], in, out); status.Code(err) != codes.Unimplemented {
 		r.first.Store(1 - first)
 	}
-	return out, c.callbackError(ctx, call, err)
+	return out, a.callbackError(ctx, call, err)
 }

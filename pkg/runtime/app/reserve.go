@@ -23,7 +23,7 @@ func afterWait(ctx context.Context) error {
 
 // Refuses reports whether nothing listens on the app's port. An app that is only slow to accept does not count.
 func (c *Channel) Refuses(ctx context.Context) bool {
-	refused := isRefused(c.options.dialer().probe(ctx, c.address))
+	refused := isRefused(c.probe(ctx, nil))
 	if refused {
 		c.NoteRestart()
 	}

@@ -2,8 +2,8 @@ package app
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
 	"sync"
 	"time"
 
@@ -66,6 +66,7 @@ func (c *Channel) Restarted() <-chan struct{} {
 
 // NoteRestart closes the channel of Restarted, for a caller that has seen a sign of a restart.
 func (c *Channel) NoteRestart() {
+	c.protocol.confirmed.Store(false)
 	s := &c.restart
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,23 +117,8 @@ func (c *Channel) watchConnection(ctx context.Context) {
 	}
 }
 
-// wasAway reports whether the app's port is closed, or has kept a connection waiting. A running server closes a
-// connection as soon as the client has closed its side. A reloader such as that of uvicorn keeps the port open during a
-// restart, and the connection waits until the new process accepts it.
+// wasAway reports whether the app's port is closed, or has kept a connection waiting.
 func (c *Channel) wasAway(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	conn, err := dial(ctx, "tcp", c.address)
-	if err != nil {
-		return isRefused(err)
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	halves, ok := conn.(interface{ CloseWrite() error })
-	if !ok || halves.CloseWrite() != nil {
-		return false
-	}
-	began := time.Now()
-	_, _ = io.CopyN(io.Discard, conn, 1) // a reset or an error page shows a running server too
-	return time.Since(began) >= probeInterval
+	err := c.probe(ctx, closesPromptly)
+	return isRefused(err) || errors.Is(err, errKeptWaiting)
 }

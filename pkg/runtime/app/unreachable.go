@@ -13,7 +13,7 @@ import (
 
 var (
 	// ErrUnreachable is wrapped by the error of a call that has not reached the app, because the sidecar could not
-	// connect to it. The app may be running: the sidecar may lack a file descriptor, or the TLS handshake may have failed.
+	// connect to it. The app may be running: the sidecar may lack a file descriptor, or the port may speak another protocol.
 	ErrUnreachable = errors.New("the sidecar cannot connect to the app")
 	// ErrNotListening is the case of ErrUnreachable in which nothing listens on the app's port. errors.Is matches both.
 	ErrNotListening error = notListeningError{}
@@ -35,21 +35,32 @@ type connectError struct{ error }
 
 func (e connectError) Unwrap() error { return e.error }
 
-// explain turns each failure to connect into ErrNotListening or ErrUnreachable, with advice for the user. It returns
-// other errors unchanged.
-func (c *Channel) explain(err error) error {
-	switch {
-	case isRefused(err):
+// unreadError marks the error of a call whose connection was reset as if the server had not read the request.
+type unreadError struct{ error }
+
+func (e unreadError) Unwrap() error { return e.error }
+
+// reusedError marks the error of a call that was sent over a connection on which the app had responded before. The
+// protocol cannot be its cause.
+type reusedError struct{ error }
+
+func (e reusedError) Unwrap() error { return e.error }
+
+// notSent returns ErrNotListening or ErrUnreachable, with advice for the user, for a call that has not reached the app.
+func (c *Channel) notSent(cause error) error {
+	if isRefused(cause) {
 		c.NoteRestart()
 		return fmt.Errorf("%w on %s: start it, or give the port it listens on with --app-port", ErrNotListening, c.address)
-	case !DialFailed(err) && !errors.As(err, new(connectError)):
-		return err
 	}
-	explained := fmt.Errorf("%w on %s: %w", ErrUnreachable, c.address, err)
-	if canceled := errors.Is(err, context.Canceled); !canceled {
-		c.unreachableLog.Do(func() { c.options.Logger.Warn(explained.Error()) })
+	err := c.unreachable(cause)
+	if !errors.Is(cause, context.Canceled) && !isMismatch(cause) { // findMismatch logs a mismatch
+		c.unreachableLog.Do(func() { c.options.Logger.Warn(err.Error()) })
 	}
-	return explained
+	return err
+}
+
+func (c *Channel) unreachable(cause error) error {
+	return fmt.Errorf("%w on %s: %w", ErrUnreachable, c.address, cause)
 }
 
 // traceConnecting returns the context for a request of an http.Transport. After the request has failed, mark wraps its
@@ -69,18 +80,12 @@ func traceConnecting(ctx context.Context) (_ context.Context, mark func(error) e
 }
 
 // markUnsent wraps the error of a gRPC call in a connectError if a connection was missing or has ended before the call.
-// The status does not tell why, so markUnsent connects once more to learn whether the app listens.
-func (a *grpcApp) markUnsent(ctx context.Context, call *trackedCall, err error) error {
+func (c *trackedCall) markUnsent(err error) error {
 	code := status.Code(err)
-	waitedInVain := code == codes.DeadlineExceeded && call.conn.Load() == nil
-	if waitedInVain {
+	waitedInVain := code == codes.DeadlineExceeded && c.conn.Load() == nil
+	lostConnection := code == codes.Unavailable && !c.responded.Load() && !c.sent()
+	if waitedInVain || lostConnection {
 		return connectError{err}
 	}
-	if code != codes.Unavailable || call.responded.Load() || call.sent() || isRefused(err) {
-		return err
-	}
-	if dialErr := a.dial.probe(ctx, a.address); dialErr != nil {
-		return connectError{dialErr}
-	}
-	return connectError{err}
+	return err
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
@@ -41,7 +42,18 @@ func (s *Sidecar) newApp() (*app.Channel, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.symptoms.AddSource(s.wrongAppProtocol)
 	return channel, s.drain.gate.Guard(channel)
+}
+
+// wrongAppProtocol reports an app port that speaks another protocol than --app-protocol says.
+func (s *Sidecar) wrongAppProtocol(ctx context.Context) []symptom.Symptom {
+	err := s.app.ProtocolMismatch(ctx)
+	if err == nil {
+		return nil
+	}
+	subject := symptom.Subject{Kind: symptom.Discovery, Name: "over " + string(s.app.Protocol())}
+	return []symptom.Symptom{{Subject: subject, Error: err.Error(), Last: time.Now()}}
 }
 
 // appOptions describes the app, without its health checks.
