@@ -189,7 +189,7 @@ func (s *story) terminate() {
 		}
 		all := s.instances()
 		missed := slices.DeleteFunc(slices.Clone(all), func(in *instance) bool {
-			if isBelowPurged(in, all) {
+			if isBelowPurged(in, all) || w.mayRestartAfter(in, root.ended) {
 				return true
 			}
 			if in.end == nil {
@@ -204,6 +204,12 @@ func (s *story) terminate() {
 		})
 		return unless(len(missed) == 0, "%s is terminated, but not %s", root, missed)
 	})
+}
+
+// mayRestartAfter reports whether a start that a fault has held explains why an instance has started after some time.
+// A termination cannot reach an instance that starts later.
+func (w *world) mayRestartAfter(in *instance, t time.Time) bool {
+	return in.started.After(t) && w.mayRestartLate(in)
 }
 
 func (w *world) appsOf(instances []*instance) (apps []*app) {

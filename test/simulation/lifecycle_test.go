@@ -129,7 +129,7 @@ func (w *world) checkRetention() {
 		// The purge waits for the instance's last messages to its relatives.
 		relatives := slices.DeleteFunc(slices.Clone(all), func(other *instance) bool { return other.root() != in.root() })
 		d := delay{span: span{in.ended.Add(keep), in.deleted}, what: "the purge of " + in.String(), apps: w.appsOf(relatives)}
-		if !w.settings.indexed && w.wasCrowded(d.apps[0].namespace, span{in.started, in.deleted}) { // it may share its reminder
+		if !w.settings.indexed && w.mayShareRetention(in) {
 			d.from = d.from.Add(max(10*time.Second, max(keep, redeliveryWindow)/16))
 		}
 		if isRoot && (t.delivered || t.raisedByEvent) {

@@ -4,8 +4,14 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -26,6 +32,8 @@ type usage struct {
 	latest, lifecycleEvents int64
 	// crowded is when it has exceeded its fair share, and full when it has lacked leastRoom.
 	crowded, full periods
+	// refused has the instances whose retention reminder would have taken it over its fair share.
+	refused []string
 }
 
 // usageOf needs mu.
@@ -71,6 +79,32 @@ func (w *world) measureNamespaces() {
 			w.violate(quotaExceeded, "%s has %d bytes, of which %d are not for workflows", a.namespace, size, withoutWorkflows[a.namespace])
 		}
 	}
+}
+
+// noteRefusedRetention intercepts the scheduler's calls. A refused reminder is never stored, so measureNamespaces does not
+// see that it has crowded its namespace.
+func (w *world) noteRefusedRetention(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+	response, err := handle(ctx, request)
+	job, _ := request.(*schedulerv1.ScheduleJobRequest)
+	if job.GetName() != "retention" || status.Code(err) != codes.ResourceExhausted {
+		return response, err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	// The margin is for this reminder, and for the few that the scheduler has admitted but not stored yet.
+	if u := w.usageOf(job.GetMetadata().GetNamespace()); u.latest+2*leastRoom > w.settings.fairShare() {
+		u.refused = append(u.refused, job.GetMetadata().GetTarget().GetActor().GetId())
+	}
+	return response, err
+}
+
+// mayShareRetention reports whether a crowded namespace may have kept an instance from getting its own retention reminder.
+func (w *world) mayShareRetention(in *instance) bool {
+	namespace := w.app(in.app).namespace
+	w.mu.Lock()
+	refused := slices.Contains(w.usageOf(namespace).refused, in.id)
+	w.mu.Unlock()
+	return refused || w.wasCrowded(namespace, span{in.started, in.deleted})
 }
 
 // checkQuotaRefusal runs after a request with a body of some size has got the status 429.

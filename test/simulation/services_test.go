@@ -87,7 +87,7 @@ func (w *world) openScheduler(ctx context.Context, process *host) *grpc.Server {
 		Log: w.logOf(process), Address: w.scheduler.address(), Notes: disk, HasScaler: true, WakeAfterRestore: 5 * time.Minute,
 		MaxMemory: w.settings.totalQuota, MaxNamespaceMemory: w.settings.namespaceQuota,
 	})
-	server := grpc.NewServer(append(scheduler.ServerOptions(), grpc.NumStreamWorkers(0))...)
+	server := grpc.NewServer(append(scheduler.ServerOptions(), grpc.NumStreamWorkers(0), grpc.ChainUnaryInterceptor(w.noteRefusedRetention))...)
 	s.Register(server, disk)
 	w.processes.Go(func() { _ = s.Run(ctx) })
 	w.leader.Store(s)
