@@ -71,12 +71,12 @@ func TestOnALaptop(t *testing.T) {
 	}
 
 	t.Run("only a change of the source restarts the app", func(t *testing.T) {
-		require.Empty(t, shop.Lines("estarting"))
+		require.Empty(t, shop.Lines("the app starts again"))
 		m.edit(t, "Program.cs", `"hello"`, `"welcome"`)
 		eventually.Within(t, buildTimeout, func() bool {
 			return request(http.MethodGet, shop.api+"invoke/shop/method/greeting", "").Body == "welcome"
 		}, "the app has its new code")
-		require.Len(t, shop.Lines("estarting"), 1)
+		require.Len(t, shop.Lines("the app starts again"), 1)
 	})
 }
 
