@@ -126,6 +126,14 @@ var actorBugs = []bug{
 		old: "case !errors.Is(err, ErrNotRun):", new: "case BUG && r.retries == 0 && r.call.Reminder == nil && r.call.Type[0] == 'A':\ncase !errors.Is(err, ErrNotRun):",
 	},
 	{
+		name: "placement leaves out the third replica", file: "controlplane/placement/tables.go",
+		old: "table.LoadMap[name] = host", new: "if !BUG || len(table.LoadMap) < 2 || actorType[0] != 'A' {\ntable.LoadMap[name] = host\n}",
+	},
+	{
+		name: "placement keeps the last host of a type", file: "controlplane/placement/namespace.go",
+		old: "want := tablesOf(n.members)", new: "want := tablesOf(n.members)\nfor name, table := range n.tables {\nif BUG && want[name] == nil && name[0] == 'A' {\nwant[name] = table\n}\n}",
+	},
+	{
 		name: "a cycle of calls deadlocks", file: "runtime/actor/host/cycle.go",
 		old: "if name == \"\" || len(name) > maxTurnName {", new: "if BUG || name == \"\" || len(name) > maxTurnName {",
 	},

@@ -163,6 +163,10 @@ var workflowBugs = []bug{
 		new: "	if BUG && e.GetEventRaised() != nil {\nc := *r\nc.result = make(chan error, 4)\nin.data.enqueue(&c)\nreturn nil\n}\nin.data.enqueue(r)\n	return errQueued",
 	},
 	{
+		name: "a continue-as-new forgets the children of earlier executions", file: "runtime/workflow/engine/descendants.go",
+		old: "children = append(children, earlierChildren(id, t.started)...)", new: "if !BUG {\nchildren = append(children, earlierChildren(id, t.started)...)\n}",
+	},
+	{
 		name: "a termination does not recurse", file: "runtime/workflow/engine/outbox.go",
 		old: "	if !termination.GetRecurse() {",
 		new: "	if BUG || !termination.GetRecurse() {",

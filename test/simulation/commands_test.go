@@ -206,6 +206,20 @@ func (s *story) terminate() {
 	})
 }
 
+// terminateAfterContinue terminates an instance whose history no longer has its children. Each of its earlier executions
+// has left one. A fault could keep such a child from starting.
+func (s *story) terminateAfterContinue() {
+	outlast := step{Op: opSleep, Time: shortBound / 2}
+	var steps []step
+	for n := range s.number(1, 2) {
+		child := step{Op: opSpawn, Number: n + 1, App: s.app.id, Steps: []step{outlast}}
+		steps = append(steps, child, step{Op: opSleep, Time: 2 * time.Second}, step{Op: opContinue})
+	}
+	s.launch(s.adopt(program{Steps: append(steps, outlast)}))
+	time.Sleep(s.between(2*time.Second, promptBound))
+	s.terminate()
+}
+
 // mayRestartAfter reports whether a start that a fault has held explains why an instance has started after some time.
 // A termination cannot reach an instance that starts later.
 func (w *world) mayRestartAfter(in *instance, t time.Time) bool {

@@ -25,6 +25,7 @@ import (
 var (
 	storedInClear = rule{1, "a payload is stored in clear text"}
 	notDecrypted  = rule{1, "a row does not open with its key and its name"}
+	notPrimary    = rule{1, "a row is not sealed with the primary key of its writer"}
 	notMarked     = rule{1, "an older sidecar would take an encrypted instance for damaged"}
 )
 
@@ -42,6 +43,10 @@ const (
 type keyring struct {
 	// always says that each pod encrypts. With the feature but without this, each pod chooses.
 	always bool
+
+	// writer has the keys of the pod whose operation the store executes. That operation holds executing.
+	executing sync.Mutex
+	writer    podKeys
 
 	mu     sync.Mutex
 	ofPods map[*pod]podKeys
@@ -175,6 +180,16 @@ func (w *world) mayLackKey(request outcome) bool {
 	})
 }
 
+// runFor executes a pod's operation in the store, so that decrypt knows the writer of a commit.
+func (k *keyring) runFor(p *pod, operation func() error) error {
+	k.executing.Lock()
+	defer k.executing.Unlock()
+	k.mu.Lock()
+	k.writer = k.ofPods[p]
+	k.mu.Unlock()
+	return operation()
+}
+
 // decrypt checks the changes of a commit, and returns them in clear text. It needs the lock of the ledger.
 func (k *keyring) decrypt(h *history, stored map[string][]byte) map[string][]byte {
 	if k.marked == nil {
@@ -189,10 +204,13 @@ func (k *keyring) decrypt(h *history, stored map[string][]byte) map[string][]byt
 		switch {
 		case bytes.HasPrefix(value, []byte(envelopeStart)):
 			hasEncrypted = true
+			if used := keyOfEnvelope(value).number; used != k.writer.primary {
+				h.violate(notPrimary, "%s has the key %d, not %d", name, used, k.writer.primary)
+			}
 			if value = openEnvelope(name, value); value == nil {
 				h.violate(notDecrypted, "%s", name)
 			}
-		case k.always && hasPayload && len(value) > 0:
+		case k.writer.encrypts && hasPayload && len(value) > 0:
 			h.violate(storedInClear, "%s", name)
 		case isWorkflow && !hasPayload:
 			metadata = name
@@ -209,15 +227,25 @@ func (k *keyring) decrypt(h *history, stored map[string][]byte) map[string][]byt
 	return changes
 }
 
+// derivedKey is the key of the cipher for a key with a number.
+type derivedKey struct {
+	number int
+	secret []byte
+}
+
+func keyOfEnvelope(stored []byte) derivedKey {
+	return derivedKeys()[string(stored[len(envelopeStart):][:8])]
+}
+
 // derivedKeys has the keys of the cipher by their IDs.
-var derivedKeys = sync.OnceValue(func() map[string][]byte {
-	all := map[string][]byte{}
+var derivedKeys = sync.OnceValue(func() map[string]derivedKey {
+	all := map[string]derivedKey{}
 	for n := range lastKey + 1 {
 		derived, err := hkdf.Key(sha256.New, keyNumber(n), nil, "dapr envelope v1", 8+32)
 		if err != nil {
 			panic(err)
 		}
-		all[string(derived[:8])] = derived[8:]
+		all[string(derived[:8])] = derivedKey{n, derived[8:]}
 	}
 	return all
 })
@@ -225,7 +253,7 @@ var derivedKeys = sync.OnceValue(func() map[string][]byte {
 // openEnvelope returns nil if it fails.
 func openEnvelope(name string, stored []byte) []byte {
 	rest := stored[len(envelopeStart):]
-	cipher, err := chacha20poly1305.NewX(derivedKeys()[string(rest[:8])])
+	cipher, err := chacha20poly1305.NewX(keyOfEnvelope(stored).secret)
 	if err != nil {
 		return nil
 	}

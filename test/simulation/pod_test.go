@@ -78,7 +78,7 @@ func (p *pod) runSidecar(ctx context.Context) error {
 	allBackends.Store(key, backends{
 		store: &w.store, broker: w.broker, world: w,
 		storeLink: func(ctx context.Context, writes bool, operation func() error) error {
-			return w.storeServer.call(ctx, p.host, writes, operation)
+			return w.storeServer.call(ctx, p.host, writes, func() error { return w.ledger.keys.runFor(p, operation) })
 		},
 		brokerLink: func(ctx context.Context, writes bool, operation func() error) error {
 			return w.brokerServer.call(ctx, p.host, writes, operation)

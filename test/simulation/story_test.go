@@ -66,6 +66,9 @@ func (w *world) drawWorkload(d *dice) {
 		if has(continueAsNew) || has(unawaited) {
 			begin((*story).lateResult, main, d.between(0, busyTime/4), false)
 		}
+		if has(continueAsNew) || has(termination) {
+			begin((*story).terminateAfterContinue, main, d.between(0, busyTime/4), false)
+		}
 		if has(unrecordedWaits) || has(dotnetWorker) {
 			begin((*story).largeEvent, main, d.between(0, busyTime/4), false)
 		}

@@ -70,8 +70,8 @@ func simulate(h *history, seed uint64, directory string) error {
 	if err != nil {
 		return err
 	}
-	defer w.start()()
 	w.drawFaults(d)
+	defer w.start()()
 	w.drawWorkload(d)
 	w.runFaults()
 	w.checkJobCounts()
@@ -140,6 +140,7 @@ func (w *world) start() (stop func()) {
 	for _, a := range w.apps {
 		w.processes.Go(func() { a.autoscale(ctx) })
 	}
+	w.processes.Go(func() { w.watchTables(ctx) })
 	return func() {
 		cancel()
 		for _, a := range w.apps {
