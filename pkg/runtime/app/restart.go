@@ -110,7 +110,12 @@ func (c *Channel) WatchRestarts(ctx context.Context, check RestartCheck) {
 // watchConnection notes a restart whenever the first connection to a gRPC app ends.
 func (c *Channel) watchConnection(ctx context.Context) {
 	conn := c.grpc.firstConn()
-	for state := conn.GetState(); conn.WaitForStateChange(ctx, state); state = conn.GetState() {
+	hasResponded := c.protocol.confirmed.Load()
+	state := conn.GetState()
+	if hasResponded && state != connectivity.Ready { // the connection has ended before this function began
+		c.NoteRestart()
+	}
+	for ; conn.WaitForStateChange(ctx, state); state = conn.GetState() {
 		if state == connectivity.Ready {
 			c.NoteRestart()
 		}
