@@ -67,6 +67,9 @@ func TestOnALaptop(t *testing.T) {
 			r := m.run(t, flag, "--app-protocol", flag, "--app-port", port, "--",
 				"dotnet", "bin/Debug/net10.0/shop.dll", "--urls", "http://127.0.0.1:"+port, "--Kestrel:EndpointDefaults:Protocols", kestrel)
 			assert.Contains(t, request(http.MethodGet, r.api+"invoke/"+flag+"/method/greeting", "").Body, "--app-protocol")
+			if flag == "http" {
+				assert.Contains(t, request(http.MethodPut, r.api+"actors/Wishlist/7/method/List", "").Body, "--app-protocol")
+			}
 		})
 	}
 

@@ -52,7 +52,7 @@ func (s *Sidecar) wrongAppProtocol(ctx context.Context) []symptom.Symptom {
 	if err == nil {
 		return nil
 	}
-	subject := symptom.Subject{Kind: symptom.Discovery, Name: "over " + string(s.app.Protocol())}
+	subject := symptom.Subject{Kind: symptom.Protocol, Name: string(s.app.Protocol())}
 	return []symptom.Symptom{{Subject: subject, Error: err.Error(), Last: time.Now()}}
 }
 

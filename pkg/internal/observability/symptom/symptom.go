@@ -68,6 +68,8 @@ const (
 	// Discovery is a request for the app's subscriptions, input bindings or actor types that the app redirects or does not
 	// authorize. Its Name is the request, such as "GET /dapr/subscribe".
 	Discovery Kind = "discovery"
+	// Protocol stands for an app port that speaks another protocol than --app-protocol, whose value is its Name.
+	Protocol Kind = "protocol"
 	// Setting has no effect. Its Name describes it.
 	Setting Kind = "setting"
 )

@@ -139,6 +139,8 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 		item.Title = "The event " + s.Name + " is unconsumed in " + quantity.Count(s.Count, "workflow") + " of " + app
 	case symptom.Discovery:
 		item.Tone, item.Title, item.Text = "warn", app+" refuses its sidecar's request "+s.Name, lastError(s)
+	case symptom.Protocol:
+		item.Title, item.Text = "The port of "+app+" does not speak "+s.Name, s.Error
 	case symptom.Setting:
 		item.Tone, item.Title, item.Text = "warn", app+": "+s.Name+" has no effect", s.Error
 	default: // of a later release
