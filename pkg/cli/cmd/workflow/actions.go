@@ -132,7 +132,8 @@ func newCmdRerun(opts *options) *cobra.Command {
 		Short: "Run workflow instances again, from one of their tasks",
 		Long: `Start a new instance with the history of one that has ended, up to the activity, timer or
 child that --event-id names. This task and all after it run again. "dapr workflow history"
-shows the IDs. A child cannot be rerun alone.`,
+shows the IDs. A timer keeps its due time, so an expired one fires at once. A child cannot
+be rerun alone.`,
 		Example: `  dapr workflow rerun a1
   dapr workflow rerun a1 --event-id 2 --new-instance-id a1-again
   dapr workflow rerun --filter-status FAILED --filter-max-age 1h --dry-run`,
