@@ -116,6 +116,12 @@ type Explanation struct {
 	More int `json:"more,omitempty"`
 	// Unconsumed has the events that have arrived, and that no step is known to have taken, the oldest first.
 	Unconsumed []UnconsumedEvent `json:"unconsumedEvents,omitempty"`
+	// LastFailedRun is the ID to which raise-or-start has moved the last failed instance before this one. It may be purged.
+	LastFailedRun string `json:"lastFailedRun,omitempty"`
+	// RunOf is the former ID of such a failed instance.
+	RunOf string `json:"runOf,omitempty"`
+	// EventsOf is the ID of the instance whose undecided events this one keeps. Rerun delivers them.
+	EventsOf string `json:"eventsOf,omitempty"`
 
 	// The sidecar leaves the remaining fields empty: the CLI takes them from the history.
 

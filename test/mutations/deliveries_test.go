@@ -3,12 +3,20 @@ package mutations
 // deliveryBugs are in the events that start their instance, and in the limits of subscriptions.
 var deliveryBugs = []bug{
 	{
-		name: "an event in the history counts as consumed", file: "runtime/workflow/engine/orstart.go",
-		old: "	if !ends {", new: "	if BUG || !ends {",
+		name: "an event in the history counts as consumed", file: "runtime/workflow/engine/transaction.go",
+		old: "		tx.addLeftovers(d)\n", new: "if !BUG {\ntx.addLeftovers(d)\n}\n",
+	},
+	{
+		name: "a successor erases a failed instance", file: "runtime/workflow/engine/runs.go",
+		old: "if d.status() != failed {", new: "if BUG || d.status() != failed {",
+	},
+	{
+		name: "a replay lacks an event that a recorded step has needed", file: "runtime/workflow/engine/receipts.go",
+		old: "	if len(queues) == 0 {", new: "if at := slices.IndexFunc(events, isStarting); BUG && at >= 0 {\nqueues = append(queues, []int{at})\n}\nif len(queues) == 0 {",
 	},
 	{
 		name: "an event that only changes an input counts as unconsumed", file: "internal/workflow/replay/unconsumed.go",
-		old: "return changed != original &&", new: "return !BUG && changed != original &&",
+		old: "if changed == original {", new: "if changed == original || BUG && changed.steps == original.steps {",
 	},
 	{
 		name: "a successor forgets the delivery keys", file: "runtime/workflow/engine/orstart.go",
@@ -16,7 +24,7 @@ var deliveryBugs = []bug{
 	},
 	{
 		name: "an event that waits during the last turn is dropped", file: "runtime/workflow/engine/transaction.go",
-		old: "if mayStart(l.event) {", new: "if mayStart(l.event) && !(BUG && !slices.Contains(c.unconsumed, l.event)) {",
+		old: "if mayStart(l.event) {", new: "if mayStart(l.event) && !BUG {",
 	},
 	{
 		name: "each replica has its own limit of a subscription", file: "runtime/pubsub/limits.go",

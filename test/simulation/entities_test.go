@@ -20,6 +20,8 @@ import (
 var (
 	notConsumed   = rule{1, "an acknowledged event was consumed by no instance"}
 	consumedTwice = rule{2, "an event was consumed twice"}
+	failureErased = rule{1, "a successor has erased a failed instance"}
+	replayFailed  = rule{3, "a replay has failed a healthy workflow in its worker"}
 )
 
 const (
@@ -31,6 +33,34 @@ const (
 )
 
 func isEntity(id string) bool { return strings.HasSuffix(id, entitySuffix) }
+
+// isFailedRun reports whether an ID is that of a copy of an entity's failed instance.
+func isFailedRun(id string) bool { return strings.Contains(id, entitySuffix+"-failed-") }
+
+// checkFailedRun runs after each commit, and needs mu. A restore may lose the copy just before the successor's commit.
+func (l *ledger) checkFailedRun(before, in *instance) {
+	replaced := isEntity(in.id) && len(before.history) > 0 && in.starts > before.starts
+	if !replaced || before.status() != "FAILED" || l.lost[storyOf(in.id)] {
+		return
+	}
+	for _, other := range l.instances {
+		if isFailedRun(other.id) && other.execution() == before.execution() && other.status() == "FAILED" {
+			return
+		}
+	}
+	l.history.violate(failureErased, "%s", in)
+}
+
+// checkReplay runs for each response of a worker, which would log a failure even if no sidecar commits it.
+func (w *world) checkReplay(turn *protos.WorkflowResponse) {
+	for _, a := range turn.GetActions() {
+		failure := a.GetCompleteWorkflow().GetFailureDetails()
+		unplanned := failure != nil && !strings.HasPrefix(failure.GetErrorMessage(), plannedFailure)
+		if unplanned && isEntity(turn.GetInstanceId()) && w.isFaultless(time.Now()) {
+			w.violate(replayFailed, "%s: %s", turn.GetInstanceId(), failure.GetErrorMessage())
+		}
+	}
+}
 
 // collect passes its first event, and those that follow it closely, to an activity. Only the input of that shows which
 // events it has consumed. Those that arrive during the activity enter the history too, but belong to the next instance.
@@ -62,7 +92,7 @@ func (s *story) entity() {
 	if !s.inBurst && s.chance(50) {
 		s.world.awaitFault()
 	}
-	p := s.adopt(program{})
+	p := s.adopt(program{Fails: s.chance(40)})
 	s.changeTree(func(t *tree) { t.delivered = true })
 	var clients sync.WaitGroup
 	defer clients.Wait()

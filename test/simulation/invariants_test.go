@@ -281,7 +281,7 @@ func (w *world) checkLeftovers() {
 
 // checkList compares the list of an app with the rows, when nothing changes any more.
 func (w *world) checkList(a *app) {
-	instances := w.ledger.find(func(in *instance) bool { return in.app == a.name() })
+	instances := w.ledger.findStored(func(in *instance) bool { return in.app == a.name() })
 	if len(instances) == 0 {
 		return
 	}

@@ -152,6 +152,10 @@ func (l *ledger) Committed(changes map[string][]byte) {
 	l.history.note("store", "%s: %s", in, summary)
 	checkChange(l.history, &before, in)
 	checkHistory(l.history, in)
+	if isFailedRun(in.id) {
+		return
+	}
+	l.checkFailedRun(&before, in)
 	l.followSteps(in)
 	if slices.ContainsFunc(in.addedTo(&before), beginsWork) {
 		l.beganWork(in)
@@ -308,8 +312,13 @@ func (in *instance) countTurn(before *instance, at time.Time) {
 	}
 }
 
-// find returns copies of the matching instances, in the order of their IDs.
-func (l *ledger) find(matches func(*instance) bool) (found []*instance) {
+// find is findStored without the failed runs of entities, which never ran under their IDs.
+func (l *ledger) find(matches func(*instance) bool) []*instance {
+	return l.findStored(func(in *instance) bool { return !isFailedRun(in.id) && matches(in) })
+}
+
+// findStored returns copies of the matching instances, in the order of their IDs.
+func (l *ledger) findStored(matches func(*instance) bool) (found []*instance) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, in := range l.instances {
@@ -327,7 +336,7 @@ func (l *ledger) all() []*instance { return l.find(func(*instance) bool { return
 
 // get returns nil if the store has never had the instance.
 func (l *ledger) get(id string) *instance {
-	if found := l.find(func(in *instance) bool { return in.id == id }); len(found) > 0 {
+	if found := l.findStored(func(in *instance) bool { return in.id == id }); len(found) > 0 {
 		return found[0]
 	}
 	return nil

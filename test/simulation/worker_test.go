@@ -42,6 +42,7 @@ func (k worker) intercept(ctx context.Context, method string, request, response 
 		end := w.beginRun(&workerRun{kind: turnRun, pod: k.pod, instance: turn.GetInstanceId()}, w.settings.turnTime)
 		sleep(ctx, w.settings.turnTime)
 		end()
+		w.checkReplay(turn)
 		if w.settings.has(unrecordedWaits) {
 			sdkmock.JavaScript(turn)
 		}

@@ -94,6 +94,8 @@ type workflowCourse struct {
 	Waits        []wait
 	MoreWaits    int
 	Unconsumed   []workflowapi.UnconsumedEvent
+	// LastFailedRun, RunOf and EventsOf link the instances that raise-or-start has made of one ID. Each may be "".
+	LastFailedRun, RunOf, EventsOf string
 	// Cause is the step that has made the instance fail, or nil. StackTrace is that of the workflow's own error.
 	Cause      *workflowapi.FailedStep
 	StackTrace string
@@ -129,6 +131,7 @@ func loadWorkflow(ctx context.Context, r *request) (any, error) {
 			w.Cause = &e.FailedSteps[0]
 		}
 		w.StackTrace = e.StackTrace
+		w.LastFailedRun, w.RunOf, w.EventsOf = e.LastFailedRun, e.RunOf, e.EventsOf
 		for _, explained := range e.Waits {
 			one := wait{Wait: explained}
 			if text, rest, ok := strings.Cut(one.Remedy, "dapr workflow "); ok {
@@ -219,6 +222,10 @@ func planChange(r *request, action string) (p plan, err error) {
 		}
 		c.EventID, flags = uint32(from), append(flags, "--event-id", r.Get("from"))
 		p.Title, p.Warning = "Rerun "+id, fmt.Sprintf("A new instance repeats task %d and all later tasks, including their side effects.", from)
+		if to := r.Get("to"); to != "" {
+			p.Title, p.Warning = "Deliver the events of "+id, to+" gets these events, although an earlier run may have handled them."
+			done.Message = "The events were sent to " + to + "."
+		}
 	}
 	p.Command = r.Command(arguments("workflow "+action, []string{operand}, flags...)...)
 	p.run = func(ctx context.Context) (outcome, error) {
@@ -227,7 +234,7 @@ func planChange(r *request, action string) (p plan, err error) {
 			if result.Skipped != "" {
 				return outcome{Message: "There was nothing to do: " + result.Skipped + "."}, nil
 			} else if result.NewID != "" {
-				return outcome{Message: "The instance " + result.NewID + " started.", Next: link("workflow", "app", app.ID, "id", result.NewID)}, nil
+				return outcome{Message: cmp.Or(done.Message, "The instance "+result.NewID+" started."), Next: link("workflow", "app", app.ID, "id", result.NewID)}, nil
 			}
 			return done, result.Err
 		})

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
@@ -61,6 +62,9 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 		b.askScheduler(ctx, &facts)
 	}
 	e := workflowapi.Explanation{Instance: listed(summary)}
+	e.LastFailedRun = workflowhistory.LastFailedRun(summary.Start)
+	e.RunOf = workflowhistory.OriginOf(id, summary.Start, workflowhistory.FailedRun)
+	e.EventsOf = workflowhistory.OriginOf(id, summary.Start, workflowhistory.KeptEvents)
 	e.Waits, e.More = explain.Waits(facts)
 	if undecryptable {
 		e.Waits[0].Remedy = "the instance goes on once its rows can be decrypted. If the key is lost, purge it by force"

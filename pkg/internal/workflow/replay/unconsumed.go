@@ -1,154 +1,158 @@
 package replay
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
 	"slices"
 	"sort"
-	"strings"
 
 	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
-// A worker buffers the raised events that its workflow has not asked for, and does not say which those are when the
-// workflow ends. But it passes on the events of one name in order, so the unconsumed ones are the last of their name. They
-// are those without which a replay begins the same steps with the same inputs, and ends in the same way.
+// A worker buffers the raised events that its workflow has not asked for, and does not say which those are. So each turn
+// is repeated without the events that have had no effect so far. The earlier turns did not need them, and the steps of
+// this turn are not recorded yet, so the worker finds no mismatch with the history. A worker passes on the events of one
+// name in order, so only the last ones of a name are left out.
 
-// maxComparedTurns limits the turns after an event whose steps are compared. The end of the history always is.
-const maxComparedTurns = 20
+const (
+	// maxProbes limits the replays for one turn. The events that need more are undecided.
+	maxProbes = 200
+	// maxCuts limits the points within one turn at which its events are compared.
+	maxCuts = 20
+	// samples is how often a value must be the same with an event, and the same without it, to count as its effect.
+	samples = 5
+)
 
 // Run gives events to a worker, and returns its answer.
 type Run func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error)
 
-// Unconsumed returns those of the wanted raised events of a request, the oldest first, that have had no effect on the
-// workflow which the answer ends. It calls run only if an event is wanted, and twice if the workflow needed the last one
-// to end. Its error is that of run, or says that the worker does not repeat the answer.
-func Unconsumed(req *protos.WorkflowRequest, answer *protos.WorkflowResponse, wanted func(*protos.HistoryEvent) bool, run Run) ([]*protos.HistoryEvent, error) {
-	isWanted := func(e *protos.HistoryEvent) bool { return e.GetEventRaised() != nil && wanted(e) }
-	if !slices.ContainsFunc(req.GetPastEvents(), isWanted) && !slices.ContainsFunc(req.GetNewEvents(), isWanted) {
-		return nil, nil
+// Consumed returns what an answered turn has done with some raised events. Each queue has the ascending indexes of
+// events with one name, among the past and the new events of the request. The error is that of run.
+func Consumed(req *protos.WorkflowRequest, answer *protos.WorkflowResponse, queues [][]int, run Run) ([]workflowhistory.Receipt, error) {
+	x := experiment{run: run}
+	x.events, x.begin = Again(req, answer)
+	first := len(req.GetPastEvents())
+	actual := behaviorOf(answer)
+	if actual.fails && first > 0 && x.replay(first, nil).fails {
+		// The code does not fit the history, and so has not come to this turn.
+		return nil, x.err
 	}
-	events, _ := Again(req, answer)
-	x := experiment{run: run, checkpoints: Checkpoints(events), originals: map[int]behavior{}, completed: behaviorOf(answer).completes}
-	var absent []int
-	for _, positions := range positionsByName(events, isWanted) {
-		isNeeded := func(i int) bool { return x.needs(slices.Concat(positions[i:], absent)) }
-		if last := len(positions) - 1; !isNeeded(last) {
-			first := sort.Search(last, func(i int) bool { return !isNeeded(i) })
-			absent = append(absent, positions[first:]...)
+	x.originals = map[int]behavior{len(x.events): actual}
+	cuts := x.cuts(first + 1)
+	var receipts []workflowhistory.Receipt
+	for _, queue := range queues {
+		for _, end := range cuts {
+			arrived := queue[:sort.SearchInts(queue, end)]
+			if len(arrived) == 0 {
+				continue
+			}
+			x.doubt = workflowhistory.Buffered
+			n := x.countConsumed(end, arrived)
+			if n > 0 {
+				receipts = append(receipts, workflowhistory.Receipt{At: arrived[n-1], Fate: workflowhistory.Consumed})
+			}
+			if n < len(arrived) && x.doubt != workflowhistory.Buffered {
+				receipts = append(receipts, workflowhistory.Receipt{At: arrived[len(arrived)-1], Fate: x.doubt})
+			}
+			queue = queue[n:]
 		}
 	}
-	var unconsumed []*protos.HistoryEvent
-	for _, at := range slices.Sorted(slices.Values(absent)) {
-		if isWanted(events[at]) {
-			unconsumed = append(unconsumed, events[at])
-		}
-	}
-	return unconsumed, x.err
+	return receipts, x.err
 }
 
-// positionsByName returns the indexes of the raised events of each name, from the first that is wanted. The name of the
-// latest event comes first, because a workflow that waits for any of several names has taken the earliest.
-func positionsByName(events []*protos.HistoryEvent, isWanted func(*protos.HistoryEvent) bool) (all [][]int) {
-	byName := map[string][]int{}
-	for at, e := range events {
-		name := strings.ToUpper(e.GetEventRaised().GetName())
-		if isWanted(e) || e.GetEventRaised() != nil && byName[name] != nil {
-			byName[name] = append(byName[name], at)
-		}
-	}
-	for _, positions := range byName {
-		all = append(all, positions)
-	}
-	slices.SortFunc(all, func(a, b []int) int { return b[len(b)-1] - a[len(a)-1] })
-	return all
-}
-
-// experiment replays a history without some of its events. After an error, its results mean nothing.
+// experiment replays a turn without some events. After an error, its results mean nothing.
 type experiment struct {
-	run         Run
-	checkpoints []Checkpoint
-	// originals has the behavior with all events, by the index of the checkpoint.
+	run           Run
+	events, begin []*protos.HistoryEvent
+	// originals has the behavior with all events before an index.
 	originals map[int]behavior
-	// completed says that the workflow has not failed.
-	completed bool
-	err       error
+	probes    int
+	// doubt is set by a comparison that is not conclusive.
+	doubt workflowhistory.Fate
+	err   error
 }
 
-// needs reports whether the workflow behaves differently without the events at some indexes. Only the turns from that
-// of the first index on are compared.
-func (x *experiment) needs(absent []int) bool {
-	end := len(x.checkpoints) - 1
-	if x.differs(end, absent) {
-		return true
-	}
-	next := slices.IndexFunc(x.checkpoints, func(c Checkpoint) bool { return len(c.Past) > absent[0] })
-	for i := next; i < min(end, next+maxComparedTurns); i++ {
-		if x.differs(i, absent) {
-			return true
+// cuts returns the indexes at which the name of the new events changes, and their end. A later event of the turn may
+// overwrite the effect of an earlier one, or may be the timeout that fails the workflow without it.
+func (x *experiment) cuts(from int) (cuts []int) {
+	for at := from + 1; at < len(x.events); at++ {
+		if workflowhistory.EventName(x.events[at]) != workflowhistory.EventName(x.events[at-1]) {
+			cuts = append(cuts, at)
 		}
 	}
-	return false
+	cuts = append(cuts, len(x.events))
+	return cuts[max(len(cuts)-maxCuts, 0):]
 }
 
-func (x *experiment) differs(checkpoint int, absent []int) bool {
-	original, known := x.originals[checkpoint]
+// countConsumed returns how many events of a queue have had an effect before the index end. It tries the usual counts
+// first: all, none and one.
+func (x *experiment) countConsumed(end int, queue []int) int {
+	last := len(queue) - 1
+	if x.needs(end, queue[last:]) {
+		return len(queue)
+	}
+	for n := range 2 {
+		if n == last || !x.needs(end, queue[n:]) {
+			return n
+		}
+	}
+	return 2 + sort.Search(last-2, func(i int) bool { return !x.needs(end, queue[2+i:]) })
+}
+
+// needs reports whether the workflow is shown to behave differently without the events at some indexes.
+func (x *experiment) needs(end int, absent []int) bool {
+	if x.probes+2*samples > maxProbes {
+		x.doubt = workflowhistory.Unexamined
+		return false
+	}
+	original, known := x.originals[end]
 	if !known {
-		original = x.replay(checkpoint, nil)
-		x.originals[checkpoint] = original
+		original = x.replay(end, nil)
+		x.originals[end] = original
 	}
-	isEnd := checkpoint == len(x.checkpoints)-1
-	switch {
-	case isEnd && x.completed && !original.completes:
-		x.err = cmp.Or(x.err, errors.New("a replay does not complete the workflow again, so its unconsumed events are unknown: keep the code deterministic"))
-		return true
-	case !isEnd && original.ends:
-		// The code no longer fits the history, and would fail in the same way without the events that it has consumed.
-		return true
+	changed := x.replay(end, absent)
+	if changed.fails && x.hasOtherCode() {
+		x.doubt = workflowhistory.Unexamined
+		return false
 	}
-	changed := x.replay(checkpoint, absent)
-	if changed.steps != original.steps {
+	if changed == original {
+		return false
+	}
+	if changed.steps != original.steps || quotes(original.values, changed.values, x.events[absent[0]].GetEventRaised().GetInput().GetValue()) {
 		return true
 	}
-	// Values that differ between two replays of the same events, such as random ones, prove nothing.
-	return changed != original && x.replay(checkpoint, nil) == original
+	// The replays alternate, so that a clock which ticks between two of them does not look like an effect.
+	with, without := []string{original.values}, []string{changed.values}
+	for range samples - 1 {
+		with = append(with, x.replay(end, nil).values)
+		without = append(without, x.replay(end, absent).values)
+		if differSteadily(with, without) {
+			continue
+		}
+		if !differOnlyInStamps(slices.Concat(with, without)) {
+			x.doubt = workflowhistory.Unclear
+		}
+		return false
+	}
+	return true
 }
 
-func (x *experiment) replay(checkpoint int, absent []int) behavior {
+// hasOtherCode reports whether a replay with all events contradicts the turn, which another worker may have run.
+func (x *experiment) hasOtherCode() bool {
+	actual := x.originals[len(x.events)]
+	return !actual.fails && x.replay(len(x.events), nil).steps != actual.steps
+}
+
+func (x *experiment) replay(end int, absent []int) behavior {
 	if x.err != nil {
 		return behavior{}
 	}
-	c := x.checkpoints[checkpoint]
-	past := slices.Clone(c.Past)
+	past := slices.Clone(x.events[:end])
 	for _, at := range absent {
-		if at < len(past) {
-			past[at] = nil
-		}
+		past[at] = nil
 	}
-	answer, err := x.run(slices.DeleteFunc(past, func(e *protos.HistoryEvent) bool { return e == nil }), c.New)
+	x.probes++
+	answer, err := x.run(slices.DeleteFunc(past, func(e *protos.HistoryEvent) bool { return e == nil }), x.begin)
 	x.err = err
 	return behaviorOf(answer)
-}
-
-// behavior is what an answer shows of a workflow.
-type behavior struct {
-	// steps has the numbers, kinds and names of the actions, and values their payloads and the custom status.
-	steps, values   string
-	ends, completes bool
-}
-
-func behaviorOf(answer *protos.WorkflowResponse) (b behavior) {
-	var steps, values strings.Builder
-	for _, a := range sorted(answer) {
-		end := a.GetCompleteWorkflow()
-		fmt.Fprintln(&steps, a.GetId(), stepOfAction(a), end.GetWorkflowStatus(), end.GetFailureDetails().GetErrorType())
-		fmt.Fprintln(&values, callOfAction(a, ""), a.GetSendEvent().GetData().GetValue(), a.GetCreateDetachedWorkflow().GetInput().GetValue(),
-			end.GetResult().GetValue(), end.GetFailureDetails().GetErrorMessage())
-		b.ends = b.ends || end != nil
-		b.completes = b.completes || end.GetWorkflowStatus() == protos.OrchestrationStatus_ORCHESTRATION_STATUS_COMPLETED
-	}
-	b.steps = steps.String()
-	b.values = values.String() + answer.GetCustomStatus().GetValue()
-	return b
 }

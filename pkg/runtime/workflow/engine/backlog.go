@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"strings"
 	"time"
 
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
@@ -64,7 +63,7 @@ type backlogTurn struct {
 	mixed bool
 }
 
-func backlogName(e *event) string { return strings.ToUpper(e.GetEventRaised().GetName()) }
+func backlogName(e *event) string { return workflowhistory.EventName(e) }
 
 // add takes the next event of the history. endsWait says that the SDK has recorded a wait for it.
 func (b *backlog) add(e *event, size int, endsWait bool) {

@@ -29,7 +29,7 @@ type committer struct {
 	retryDelays backoff.Doubling
 }
 
-// commit is the only function that writes a record. It first creates the reminders that the new record depends on.
+// commit is the only function that writes the instance's record. It first creates the reminders that the new record depends on.
 // After the write, it sends what the new events ask for, and acknowledges the requests whose events are stored.
 func (c *committer) commit(next change) error {
 	d := c.data
@@ -121,8 +121,8 @@ func (c *committer) flush() error { return c.commit(change{saveRest: true}) }
 // protectWork marks a transaction that leaves unfinished work as working, and makes sure that a recovery reminder protects it.
 func (c *committer) protectWork(tx *transaction) error {
 	needsTurnNow := tx.needsTurn && !c.data.startsLater(tx.started, c.engine.opts.Clock)
-	needsSuccessor := tx.ended && slices.ContainsFunc(slices.Concat(tx.keptInbox, tx.Inbox), mayStart)
-	tx.Working = needsSuccessor || needsTurnNow || tx.addsWork() || c.outboxOutlasts(tx)
+	leavesEvents := tx.ended && slices.ContainsFunc(slices.Concat(tx.keptInbox, tx.Inbox), func(e *event) bool { return mayStart(e) || isKept(e) })
+	tx.Working = leavesEvents || needsTurnNow || tx.addsWork() || c.outboxOutlasts(tx)
 	if !tx.Working {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,6 +88,8 @@ type environment struct {
 	// maxRow is the store's limit for a value in bytes, or 0. lagging hides the rows of histories from reads.
 	maxRow  atomic.Int64
 	lagging atomic.Bool
+	// maxOperations is the store's limit for a transaction, or 0 for 100.
+	maxOperations atomic.Int64
 	// storeFull makes the store refuse all writes.
 	storeFull atomic.Bool
 	// keepsJobs makes the scheduler refuse to delete a job.
@@ -358,7 +361,7 @@ func (s *sidecar) write(change func() error) error {
 }
 
 func (s *sidecar) ActorStore() (state.ActorStore, error) {
-	return state.ActorStore{Name: "memory", MaxOperations: 100, Scannable: !s.env.cannotList.Load()}, nil
+	return state.ActorStore{Name: "memory", MaxOperations: cmp.Or(int(s.env.maxOperations.Load()), 100), Scannable: !s.env.cannotList.Load()}, nil
 }
 
 func (s *sidecar) GetActorKey(ctx context.Context, actorType, id, key string) (state.Item, error) {

@@ -28,6 +28,8 @@ type historyIndex struct {
 	signals map[signal]bool
 	// deliveries has the keys of the events that came from subscriptions and jobs.
 	deliveries deliveries
+	// hasStarting says that the history has a starting event.
+	hasStarting bool
 	// bytes is the encoded size of the history.
 	bytes int
 	// backlog measures the raised events that the worker may still buffer.
@@ -77,6 +79,7 @@ func (x *historyIndex) extend(events []*event) {
 		if s, ok := signalOf(e); ok {
 			x.signals[s] = true
 		}
+		x.hasStarting = x.hasStarting || isStarting(e)
 		x.deliveries.add(deliveryKeysOf(e))
 		if version := e.GetWorkflowStarted().GetVersion(); version != nil {
 			x.version = cmp.Or(x.version, version.GetName())

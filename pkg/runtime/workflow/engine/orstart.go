@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
@@ -37,9 +37,11 @@ func isStarting(e *event) bool { return startBytes(e) != nil }
 func mayStart(e *event) bool { return len(startBytes(e)) > 0 }
 
 // startOf returns the request of an event that may start an instance. It has no name if the event has no valid one.
-func startOf(e *event) *protos.CreateInstanceRequest {
+func startOf(e *event) *protos.CreateInstanceRequest { return decodeStart(startBytes(e)) }
+
+func decodeStart(value []byte) *protos.CreateInstanceRequest {
 	start := new(protos.CreateInstanceRequest)
-	if proto.Unmarshal(startBytes(e), start) != nil {
+	if proto.Unmarshal(value, start) != nil {
 		start.Reset()
 	}
 	return start
@@ -99,6 +101,10 @@ func (d *mutableState) needsSuccessor() bool {
 // startWith commits the start that the first of some events asks for, with all of them in the inbox. It replaces the
 // record, and takes its waiting events.
 func (in *instance) startWith(events []*event) error {
+	failedRun, err := in.saveFailedRun()
+	if err != nil {
+		return err
+	}
 	opts := &in.engine.opts
 	req := startOf(events[0])
 	req.InstanceId = in.id
@@ -109,30 +115,21 @@ func (in *instance) startWith(events []*event) error {
 	start.Router = &protos.TaskRouter{SourceAppID: opts.AppID}
 	in.engine.assignKey(in.ctx, start)
 	in.data.index.deliveries.carry(start, nil)
+	workflowhistory.SetLastFailedRun(start, failedRun)
 
-	first := &event{EventId: -1, Timestamp: events[0].GetTimestamp(), EventType: events[0].GetEventType()}
-	addDeliveryKeys(first, deliveryKeysOf(events[0])...)
+	first := ordinary(events[0])
 	addField(first, startField, []byte{startVersion})
 	inbox := slices.Concat([]*event{start, first}, events[1:])
-	err := in.committer.commit(change{Change: record.Change{Reset: true, Inbox: inbox}, taken: in.data.countWaiting()})
+	err = in.committer.commit(change{Change: record.Change{Reset: true, Inbox: inbox}, taken: in.data.countWaiting()})
 	endSpan(err)
 	return err
 }
 
-// findUnconsumed returns the starting events that a workflow has not consumed, if a response ends it. Any goroutine may call it.
-func (e *Engine) findUnconsumed(ctx context.Context, req *protos.WorkflowRequest, response *protos.WorkflowResponse) ([]*event, error) {
-	ends := slices.ContainsFunc(response.GetActions(), func(a *protos.WorkflowAction) bool {
-		status := a.GetCompleteWorkflow().GetWorkflowStatus()
-		return status != continued && hasEnded(status)
-	})
-	if !ends {
-		return nil, nil
-	}
-	return replay.Unconsumed(req, response, isStarting, func(past, events []*event) (*protos.WorkflowResponse, error) {
-		return e.opts.Replay(ctx, &protos.WorkflowRequest{
-			InstanceId: req.GetInstanceId(), ExecutionId: req.GetExecutionId(), PropagatedHistory: req.GetPropagatedHistory(), PastEvents: past, NewEvents: events,
-		})
-	})
+// ordinary returns a copy of a starting event that lacks the mark.
+func ordinary(e *event) *event {
+	plain := &event{EventId: -1, Timestamp: e.GetTimestamp(), EventType: e.GetEventType()}
+	addDeliveryKeys(plain, deliveryKeysOf(e)...)
+	return plain
 }
 
 // markCarried marks the starting events among those that a turn carries over to the next execution. Most SDKs return

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
@@ -146,7 +147,7 @@ func (in *instance) awaitOutbox() error {
 			return refuse(codes.Aborted, "the workflow instance %s has ended, but cannot tell its parent or a child, or publish its events: try again later, or purge it by force: %s", in.id, why)
 		}
 	}
-	if len(in.outbox.messages) > 0 || in.data.needsSuccessor() {
+	if len(in.outbox.messages) > 0 || in.data.needsSuccessor() || len(in.data.keptEvents()) > 0 {
 		return errParked
 	}
 	return nil
@@ -273,7 +274,7 @@ func (e *Engine) purgeExpired(ctx context.Context, id, execution string) error {
 func (in *instance) applyRetention() error {
 	d := in.data
 	expires := in.engine.retention.Expiry(d.index.Ended, in.leastRetention())
-	if expires.IsZero() {
+	if expires.IsZero() || workflowhistory.OriginOf(in.id, d.start, workflowhistory.KeptEvents) != "" {
 		return nil
 	}
 	changed := !expires.Equal(d.rec.Summary().Expires)

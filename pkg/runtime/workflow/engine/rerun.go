@@ -8,13 +8,15 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/rerun"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
-// Rerun creates an instance that goes on from an event of one that has ended, and returns its id.
+// Rerun creates an instance that goes on from an event of one that has ended, and returns its id. If the source
+// only keeps undecided events, Rerun delivers those, and returns the id of their instance.
 func (e *Engine) Rerun(ctx context.Context, req *protos.RerunWorkflowFromEventRequest) (string, error) {
 	id, err := rerun.NewID(req)
 	if err != nil {
@@ -26,6 +28,15 @@ func (e *Engine) Rerun(ctx context.Context, req *protos.RerunWorkflowFromEventRe
 	to, err := e.addressOf(req, id)
 	if err != nil {
 		return "", err
+	}
+	if source := req.GetSourceInstanceID(); to.appID == "" && e.canExist(source) {
+		s, err := e.opts.Records.Get(ctx, source)
+		if err != nil && !errors.Is(err, record.ErrNotFound) {
+			return "", err
+		}
+		if origin := workflowhistory.OriginOf(source, s.Start, workflowhistory.KeptEvents); origin != "" {
+			return origin, e.deliverKept(ctx, source, origin)
+		}
 	}
 	err = e.call(ctx, to, methodRerun, req, nil)
 	return id, err
@@ -50,7 +61,7 @@ func (e *Engine) serveRerun(ctx context.Context, id, caller string, req *protos.
 	if signing.Condemned(source.History) {
 		return errUnverified(source.ID, signing.ErrTampered)
 	}
-	history, err := rerun.History(source.History, req, id, e.opts.Clock.Now())
+	history, err := rerun.History(forRerun(source.History), req, id, e.opts.Clock.Now())
 	if err != nil {
 		return refusal{status.Convert(err)}
 	}

@@ -83,6 +83,8 @@ func (in *instance) transition() error {
 	switch {
 	case state.active() && d.terminating:
 		return in.turns.terminate()
+	case state == stateEnded && len(d.keptEvents()) > 0:
+		return in.saveKeptEvents()
 	case state == stateEnded && d.needsSuccessor() && in.outbox.hasSentAll():
 		return in.startWith(slices.DeleteFunc(d.waiting(), func(e *event) bool { return !mayStart(e) }))
 	case state == stateSuspended:

@@ -19,8 +19,6 @@ type change struct {
 	taken int
 	// saveRest writes those others to the inbox.
 	saveRest bool
-	// unconsumed are the starting events of the history that the workflow has ended without.
-	unconsumed []*event
 }
 
 // transaction is a change with all that follows from it for the waiting events.
@@ -54,6 +52,7 @@ func plan(d *mutableState, c change) transaction {
 
 	ends := tx.end() != nil
 	if ends {
+		tx.addLeftovers(d)
 		for _, l := range lateEvents(d, c) {
 			if mayStart(l.event) {
 				tx.Inbox = append(tx.Inbox, l.event)
@@ -90,6 +89,25 @@ func plan(d *mutableState, c change) transaction {
 	return tx
 }
 
+// addLeftovers takes care of the starting events of the history that the instance ends without.
+func (tx *transaction) addLeftovers(d *mutableState) {
+	if !d.index.hasStarting && !slices.ContainsFunc(tx.History, isStarting) {
+		return
+	}
+	history := tx.History
+	if !tx.Reset {
+		history = slices.Concat(d.rec.History, history)
+	}
+	left := leftoversOf(history)
+	for _, e := range left.kept {
+		tx.Inbox = append(tx.Inbox, asKept(e))
+	}
+	tx.Inbox = append(tx.Inbox, left.passed...)
+	for _, e := range left.dropped {
+		tx.late = append(tx.late, lateEvent{event: e})
+	}
+}
+
 // survives reports whether a waiting event goes on waiting when its execution is over. After continue-as-new, only the
 // results are obsolete.
 func survives(e *event, ends bool) bool { return !ends && !isResult(e) }
@@ -118,11 +136,8 @@ type lateEvent struct {
 	request *request
 }
 
-// lateEvents returns the unconsumed events of a change that ends the instance, and the waiting ones that it does not record.
+// lateEvents returns the waiting events that a change which ends the instance does not record.
 func lateEvents(d *mutableState, c change) (late []lateEvent) {
-	for _, e := range c.unconsumed {
-		late = append(late, lateEvent{event: e})
-	}
 	recorded := make(map[*event]bool, len(c.History))
 	for _, e := range c.History {
 		recorded[e] = true

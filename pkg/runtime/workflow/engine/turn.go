@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/stack"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/propagation"
@@ -41,8 +42,11 @@ type turn struct {
 	ready, detachedStarted bool
 	response               *protos.WorkflowResponse
 	err                    error
-	// unconsumed are the starting events that the workflow has not consumed, if the response ends it.
-	unconsumed []*event
+	// hasStarting says that the request has starting events, and receipts which of them the response has consumed.
+	hasStarting bool
+	receipts    []workflowhistory.Receipt
+	// discarded are the starting events that the executions in continued have neither consumed nor carried over.
+	discarded []*event
 }
 
 // turnRunner makes the events of an instance's history, in at most one turn at a time. A turn with a worker is begin,
@@ -95,17 +99,18 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 	if !r.data.rec.BegunByDapr() || len(t.continued) > 0 {
 		t.request.ExecutionId = t.started.GetExecutionStarted().GetWorkflowInstance().GetExecutionId()
 	}
+	t.hasStarting = t.past.hasStarting || slices.ContainsFunc(events, isStarting)
 	r.engine.goroutines.Go(func() {
 		stack.Grow()
 		response, err := r.engine.opts.Workers.RunWorkflow(t.ctx, t.request)
-		var unconsumed []*event
-		if err == nil {
-			unconsumed, err = r.engine.findUnconsumed(t.ctx, t.request, response)
+		var receipts []workflowhistory.Receipt
+		if err == nil && t.hasStarting {
+			receipts, err = r.engine.findReceipts(t.ctx, t.request, response)
 		}
 		r.mailbox.post(func() {
 			t.ready = true
 			t.response = response
-			t.unconsumed = unconsumed
+			t.receipts = receipts
 			t.err = err
 		})
 	})
@@ -162,7 +167,7 @@ func (r *turnRunner) handleResponse() error {
 	}
 	// Each turn replays the code that sets the custom status, so a response without one clears it.
 	customStatus := wrapperspb.String(t.response.GetCustomStatus().GetValue())
-	return r.commit(t, record.Change{History: d.events, CustomStatus: customStatus}, t.request.GetPropagatedHistory())
+	return r.commit(t, record.Change{History: t.withReceipts(d.events), CustomStatus: customStatus}, t.request.GetPropagatedHistory())
 }
 
 func (r *turnRunner) inputOf(t *turn) turnInput {
@@ -189,7 +194,9 @@ func (r *turnRunner) restart(t *turn, events []*event) error {
 	start.GetExecutionStarted().ParentTraceContext = r.engine.opts.Observer.Continuing(r.ctx, t.started)
 	t.past.deliveries.carry(start, t.request.GetNewEvents())
 	carryChildren(start, t)
+	workflowhistory.SetLastFailedRun(start, workflowhistory.LastFailedRun(t.started))
 	markCarried(events[1:], t.request)
+	t.discarded = append(t.discarded, t.notCarried(events[1:])...)
 	t.continued = append(t.continued, t.started)
 	t.started = start
 	t.past = newHistoryIndex(nil)
@@ -222,7 +229,7 @@ func (r *turnRunner) commit(t *turn, c record.Change, received *protos.Propagate
 		c.Generation = max(r.data.rec.Generation, 1) + 1
 		c.Propagated = received
 	}
-	err := r.committer.commit(change{Change: c, taken: t.taken, unconsumed: t.unconsumed})
+	err := r.committer.commit(change{Change: c, taken: t.taken})
 	if permanent.FromStore(err) && len(r.data.unsaved) == 0 {
 		// All events from outside are stored already, so the worker's response is what the store refuses.
 		if errors.Is(err, record.ErrInvalid) {
@@ -234,6 +241,11 @@ func (r *turnRunner) commit(t *turn, c record.Change, received *protos.Propagate
 		return err
 	}
 	r.report(ownWork, nil)
+	for _, e := range t.discarded {
+		name := e.GetEventRaised().GetName()
+		r.engine.opts.Log.Warn("event dropped, because its workflow has continued as new without it: keep the unprocessed events in that call", "instance", r.id, "event", name)
+		r.engine.opts.Observer.EventDropped(t.started, name)
+	}
 	for _, started := range t.continued {
 		r.engine.opts.Observer.Ended(started, continued, nil, r.engine.opts.Clock.Now())
 	}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
@@ -95,7 +96,9 @@ type expectation struct {
 // matches reports whether an ExecutionStarted, which may be nil, is that of the expected instance.
 func (x expectation) matches(started *event) bool {
 	executionMatches := x.execution == "" || x.execution == executionOf(started)
-	parentMatches := x.parent == "" || x.parent == parentOf(started).GetWorkflowInstance().GetInstanceId()
+	parent := parentOf(started).GetWorkflowInstance()
+	// A failed run that has moved reaches its own children, but not those of its successor, which may have the same ids.
+	parentMatches := x.parent == "" || x.parent == parent.GetInstanceId() || x.parent == workflowhistory.RunID(parent, workflowhistory.FailedRun)
 	return executionMatches && parentMatches
 }
 

@@ -1,0 +1,103 @@
+package engine
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
+)
+
+// Each turn records which starting events it has consumed, while the code that has run it is still deployed.
+
+// findReceipts returns those of an answered turn. Any goroutine may call it.
+func (e *Engine) findReceipts(ctx context.Context, req *protos.WorkflowRequest, response *protos.WorkflowResponse) ([]workflowhistory.Receipt, error) {
+	events := slices.Concat(req.GetPastEvents(), req.GetNewEvents())
+	queues := workflowhistory.BufferOf(events, isStarting).Queues()
+	for _, a := range response.GetActions() {
+		carried := a.GetCompleteWorkflow().GetCarryoverEvents()
+		queues = slices.DeleteFunc(queues, func(queue []int) bool { return hasNameOf(carried, events[queue[0]]) })
+	}
+	if len(queues) == 0 {
+		return nil, nil
+	}
+	return replay.Consumed(req, response, queues, func(past, events []*event) (*protos.WorkflowResponse, error) {
+		return e.opts.Replay(ctx, &protos.WorkflowRequest{
+			InstanceId: req.GetInstanceId(), ExecutionId: req.GetExecutionId(), PropagatedHistory: req.GetPropagatedHistory(), PastEvents: past, NewEvents: events,
+		})
+	})
+}
+
+func hasNameOf(events []*event, raised *event) bool {
+	name := backlogName(raised)
+	return slices.ContainsFunc(events, func(e *event) bool { return backlogName(e) == name })
+}
+
+// withReceipts returns the events of a turn as the history gets them.
+func (t *turn) withReceipts(events []*event) []*event {
+	if !t.hasStarting {
+		return events
+	}
+	return slices.Concat([]*event{workflowhistory.WithReceipts(events[0], t.receipts)}, events[1:])
+}
+
+// notCarried returns the starting events that a turn discards by continuing as new. A worker that carries over any event
+// of a name carries over all that it has buffered.
+func (t *turn) notCarried(carried []*event) []*event {
+	if !t.hasStarting {
+		return nil
+	}
+	history := slices.Concat(t.request.GetPastEvents(), t.withReceipts(t.request.GetNewEvents()))
+	unconsumed, undecided := workflowhistory.BufferOf(history, isStarting).Left()
+	return slices.DeleteFunc(append(undecided, unconsumed...), func(e *event) bool { return hasNameOf(carried, e) })
+}
+
+// leftovers says what becomes of the starting events of an ended history that are not known to be consumed.
+type leftovers struct {
+	// passed go to a successor, and kept wait for the user's decision.
+	passed, kept, dropped []*event
+}
+
+func leftoversOf(history []*event) (l leftovers) {
+	if signing.Condemned(history) {
+		return l
+	}
+	unconsumed, undecided := workflowhistory.BufferOf(history, isStarting).Left()
+	progress := workflowhistory.ProgressOf(history)
+	switch {
+	case progress.Terminated != nil:
+		return leftovers{dropped: append(undecided, unconsumed...)}
+	case progress.Ended.GetExecutionCompleted().GetFailureDetails().GetErrorType() == FailureHistoryLost:
+		// The lost rows may have had receipts.
+		return leftovers{kept: append(undecided, unconsumed...)}
+	}
+	l.kept = undecided
+	for _, e := range unconsumed {
+		if mayStart(e) {
+			l.passed = append(l.passed, e)
+		} else {
+			l.dropped = append(l.dropped, e)
+		}
+	}
+	return l
+}
+
+// forRerun returns an ended history without the events that a successor has got. The other starting events become
+// ordinary ones, because the indexes in the receipts do not hold for a rerun.
+func forRerun(history []*event) (source []*event) {
+	passed := leftoversOf(history).passed
+	for _, e := range history {
+		switch {
+		case len(passed) > 0 && e == passed[0]:
+			passed = passed[1:]
+		case isStarting(e):
+			source = append(source, ordinary(e))
+		default:
+			source = append(source, e)
+		}
+	}
+	return source
+}
