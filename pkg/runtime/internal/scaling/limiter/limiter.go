@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -115,6 +116,25 @@ func (l *Limiter) Try(ctx context.Context, limit Limit) (p *Permit, until time.T
 	return p, until, err
 }
 
+// Force returns a permit of a concurrency limit at once, even if the limit is full. It is for work that was running when
+// the limit was added. The scheduler learns of the permit in the background.
+func (l *Limiter) Force(limit Limit) *Permit {
+	p := &Permit{limiter: l, limit: limit}
+	p.releaseLocal, _ = l.local.Try(limit.key(), 0)
+	if !limit.Shared || l.scheduler == nil {
+		return p
+	}
+	held, cancel := context.WithCancel(l.starts.life)
+	p.releaseShared = cancel
+	go func() {
+		// After an error, only this sidecar counts the work. The next Acquire reports the same error.
+		if release, err := l.scheduler.AcquirePermit(held, schedulerext.Permit{Key: limit.key()}); err == nil {
+			context.AfterFunc(held, release)
+		}
+	}()
+	return p
+}
+
 // share adds the scheduler's permit to the local one, which it releases after an error.
 func (l *Limiter) share(ctx context.Context, limit Limit, releaseLocal func(), try bool) (*Permit, error) {
 	p := &Permit{limiter: l, limit: limit, releaseLocal: releaseLocal}
@@ -160,6 +180,11 @@ func (p *Permit) Release() {
 
 // Permits are those of one piece of work.
 type Permits []*Permit
+
+// Has reports whether one of the permits belongs to a limit, whatever size that had.
+func (all Permits) Has(limit Limit) bool {
+	return slices.ContainsFunc(all, func(p *Permit) bool { return p.limit.key() == limit.key() })
+}
 
 // Begin counts a start for each rate whose permit is held, and releases that. Call it immediately before the work. It
 // blocks while no scheduler serves. After an error, the work must not begin.
