@@ -11,6 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/timeouts"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/unmatched"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
@@ -118,6 +119,9 @@ func (b *Block) runActivity(ctx context.Context, req *protos.ActivityRequest) (*
 	if instance, err := b.engine.Load(ctx, req.GetWorkflowInstance().GetInstanceId()); err == nil {
 		history = instance.History
 	} else if !isNotFound(err) {
+		return nil, err
+	}
+	if err := slots.ClaimOf(ctx).Begin(); err != nil {
 		return nil, err
 	}
 	// The call goes on if its instance moves, so that the new owner finds it and does not repeat it.

@@ -3,7 +3,6 @@ package workflow
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -17,13 +16,15 @@ func (b *Block) reserveSlot(ctx context.Context, name string) (release func(), e
 	if b.stopping() {
 		return nil, workers.ErrNoWorker
 	}
-	for {
-		unchanged := b.limitsUnchanged.Load()
-		release, err = b.reserveUnder(ctx, unchanged.Context, name)
-		if err == nil || unchanged.Err() == nil || b.serving.Err() != nil || ctx.Err() != nil {
-			break
-		}
+	// The wait must not hold up the end of the server.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(b.serving, cancel)()
+	reserve := b.pool.Reserve
+	if b.o.MCP != nil && mcpworkflow.Reserved(name) {
+		reserve = b.pool.Admit
 	}
+	release, err = reserve(ctx, name)
 	if err == nil && b.stopping() {
 		release()
 		return nil, workers.ErrNoWorker
@@ -31,36 +32,10 @@ func (b *Block) reserveSlot(ctx context.Context, name string) (release func(), e
 	return release, err
 }
 
-// reserveUnder waits for a slot until the limits change.
-func (b *Block) reserveUnder(ctx, unchanged context.Context, name string) (release func(), err error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(unchanged, cancel)()
-	if b.o.MCP != nil && mcpworkflow.Reserved(name) {
-		return b.pool.Admit(ctx, name)
-	}
-	return b.pool.Reserve(ctx, name)
-}
-
-// signal is a context that only says when something has happened.
-type signal struct {
-	context.Context //nolint:containedctx // of no single call
-	cancel          context.CancelFunc
-}
-
-// renewLimits ends the waits under the former limits. These also end with serving, so that they do not hold up the end
-// of the server.
-func (b *Block) renewLimits() {
-	ctx, cancel := context.WithCancel(b.serving)
-	if former := b.limitsUnchanged.Swap(&signal{ctx, cancel}); former != nil {
-		former.cancel()
-	}
-}
-
-// followLimits applies new limits to the activities that wait, which a former rate could hold back for a day.
+// followLimits applies new limits to the work that waits or runs.
 func (b *Block) followLimits(former *resource.Configuration) {
-	if !slices.Equal(former.Spec.Workflow.ActivityConcurrencyLimits, b.config.Load().Spec.Workflow.ActivityConcurrencyLimits) {
-		b.renewLimits()
+	if !slots.SameLimits(&former.Spec.Workflow, &b.config.Load().Spec.Workflow) {
+		b.pool.LimitsChanged()
 		b.activities.LimitsChanged()
 	}
 }

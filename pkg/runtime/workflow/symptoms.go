@@ -95,3 +95,15 @@ func (b *Block) crashingTasks(context.Context) (found []symptom.Symptom) {
 	}
 	return found
 }
+
+// hangingActivities returns one symptom for each activity that runs for much longer than usual, with its oldest instance.
+func (b *Block) hangingActivities(context.Context) (found []symptom.Symptom) {
+	for _, h := range b.pool.Hangs() {
+		s := symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Hang, Name: h.Name}, Error: h.Why, Count: h.Count, Since: h.Since}
+		if h.AppID == "" {
+			s.Instance = h.Instance
+		}
+		found = append(found, s)
+	}
+	return found
+}

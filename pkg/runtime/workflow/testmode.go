@@ -7,6 +7,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/timeouts"
 )
 
@@ -24,7 +25,10 @@ func (b *Block) Drain(ctx context.Context) (int, error) {
 // run gives an activity to a worker, unless a fault of the app makes it fail.
 func (w activityWorkers) run(ctx context.Context, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
 	if hooks := w.block.o.Hooks; hooks != nil {
-		// An injected delay stands for slow code, so it counts towards the time limit.
+		// An injected fault stands for the app's code, so it counts towards the rates and the time limit.
+		if err := slots.ClaimOf(ctx).Begin(); err != nil {
+			return nil, err
+		}
 		err := timeouts.Of(ctx).Do(ctx, func(ctx context.Context) error { return hooks.Disturb(ctx, testhooks.Site{Name: req.GetName()}) })
 		if errors.As(err, new(testhooks.Injected)) {
 			return &protos.ActivityResponse{

@@ -119,8 +119,6 @@ type Block struct {
 	// serving ends in Leave, and with it the calls that may wait for a worker.
 	serving context.Context //nolint:containedctx // of no single call
 	stop    context.CancelFunc
-	// limitsUnchanged ends when a reload changes the limits of activities by name, and with serving.
-	limitsUnchanged atomic.Pointer[signal]
 	// leaving is set when the workers get no more activities.
 	leaving atomic.Bool
 
@@ -155,7 +153,6 @@ func New(o Options) *Block {
 	b.serving, b.stop = context.WithCancel(context.Background())
 	b.config.Store(resource.NewConfiguration())
 	b.keys.Store(new(keyRules))
-	b.renewLimits()
 	b.records = record.New(o.Store, engine.WorkflowType(o.Namespace, o.AppID), record.Options{KeepRaw: o.Signer.Able()})
 	b.unmatched = unmatched.New(b.records.Load)
 	b.limiter = limiter.New(o.Scheduler, o.Clock, b.log)
@@ -191,6 +188,7 @@ func New(o Options) *Block {
 	o.Symptoms.AddSettings(b.misspelledSettings)
 	o.Symptoms.AddSource(b.stuckInstances)
 	o.Symptoms.AddSource(b.crashingTasks)
+	o.Symptoms.AddSource(b.hangingActivities)
 	o.Symptoms.AddSource(b.stuckQueues)
 	o.Symptoms.AddSource(b.unmatched.Events)
 	o.Work.AddSource(b.activities.Load)
@@ -198,7 +196,7 @@ func New(o Options) *Block {
 	return b
 }
 
-// Apply implements block.Applier. New limits apply to later turns and to the activities that wait, new time limits also to running
+// Apply implements block.Applier. New limits apply to the turns and activities that wait, new time limits also to running
 // activities, and a new retention to the instances that end later.
 func (b *Block) Apply(ctx context.Context, s *resource.Settings) error {
 	b.keys.Store(compileKeys(s.Configuration.Spec.Workflow.Keys))

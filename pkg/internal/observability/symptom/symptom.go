@@ -58,6 +58,8 @@ const (
 	Stuck Kind = "stuck"
 	// Crash is an activity or a workflow whose code probably crashes the app's workers. Its Reason is "activity" or "workflow".
 	Crash Kind = "crash"
+	// Hang is an activity that has been running for much longer than its recent predecessors.
+	Hang Kind = "hang"
 	// Queue stands for the activities or the turns with a Name that wait for a concurrency limit whose slots do not become
 	// free. Its Reason is "activity" or "workflow".
 	Queue Kind = "queue"

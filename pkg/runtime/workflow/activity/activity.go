@@ -167,6 +167,8 @@ type Runner struct {
 	queues    map[queueKey]*queue
 	runs      map[key]*run
 	reserved  map[ticket]*reservation
+	// ended has the starts of ended executions that may be waiting. It is nil unless a goroutine reviews them.
+	ended map[*start]struct{}
 	// waiting counts the starts without a goroutine, by the app that is to run them and their name.
 	waiting map[queueKey]int
 	// running counts the starts with a goroutine.

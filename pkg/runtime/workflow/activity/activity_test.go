@@ -21,6 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/semaphores"
 )
@@ -53,6 +54,8 @@ type cluster struct {
 	slots    semaphores.Set
 	calls    atomic.Int64
 	disowned atomic.Bool
+	// reportsFull makes the replicas report that activities wait for their only slot.
+	reportsFull atomic.Bool
 }
 
 // attempt is an activity in a worker. It ends with what is sent to end.
@@ -124,7 +127,10 @@ func (r replica) reserve(ctx context.Context, name string) (func(), error) {
 	return r.slots.Acquire(ctx, r.name+"/"+name, limit)
 }
 
-func (r replica) RunActivity(_ context.Context, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
+func (r replica) RunActivity(ctx context.Context, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
+	if err := slots.ClaimOf(ctx).Begin(); err != nil {
+		return nil, err
+	}
 	end := make(chan error)
 	r.started <- attempt{r.name, end, req.GetWorkflowInstance().GetInstanceId()}
 	select {

@@ -84,6 +84,7 @@ func (r *Runner) followHeadroom(ctx context.Context, q *queue) {
 			atRate = time.Now()
 		}
 		r.mu.Lock()
+		q.wakeOutdated(reports)
 		q.headroom = slots.Headroom(q.name, len(q.lanes)-q.refused, reports)
 		if time.Since(atRate) < rateMemory {
 			q.headroom = 0

@@ -75,6 +75,7 @@ func (r *Runner) reserveKey(ctx context.Context, t ticket, key string) (*refusal
 		permits.Release()
 		return nil, errExpired
 	}
-	kept.permits, kept.keyAdmitted = append(kept.permits, permits...), true
+	kept.permits.AddKey(key, permits)
+	kept.keyAdmitted = true
 	return nil, nil
 }

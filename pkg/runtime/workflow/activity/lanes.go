@@ -3,17 +3,15 @@ package activity
 import (
 	"container/list"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 )
 
-const (
-	// restJitter spreads the owners that wait for the same rate of a key, so that none is always the first.
-	restJitter = 5 * time.Millisecond
-	// longestRest applies to the keys at a limit of another app, of whose reloads this sidecar does not learn.
-	longestRest = time.Minute
-)
+// restJitter spreads the owners that wait for the same rate of a key, so that none is always the first.
+const restJitter = 5 * time.Millisecond
 
 // lane has the tasks of one key in a queue. It exists only while it has some, and has no goroutine. The instances
 // without a key share one lane. Runner.mu protects all lanes.
@@ -130,7 +128,7 @@ func (r *Runner) rest(l *lane, why refusal) {
 	l.leaveRing()
 	now := r.o.Clock.Now()
 	if l.refusal == nil {
-		l.refusal = &lastRefusal{moved: now, pauses: newPauses(), timer: time.AfterFunc(longestRest, func() {
+		l.refusal = &lastRefusal{moved: now, pauses: newPauses(), timer: time.AfterFunc(longestPause, func() {
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			l.wake()
@@ -150,10 +148,18 @@ func (r *Runner) rest(l *lane, why refusal) {
 // awaitRate sets the timer of a lane that rests until its rate has room.
 func (r *Runner) awaitRate(l *lane) {
 	wait := l.refusal.until.Sub(r.o.Clock.Now()) + rand.N(restJitter)
-	if l.queue.appID != r.o.AppID {
-		wait = min(wait, longestRest)
-	}
 	l.refusal.timer.Reset(wait)
+}
+
+// wakeOutdated wakes the lanes that rest because of a limit that no replica reports any more. This sidecar does not
+// learn of the reloads of other sidecars in any other way.
+func (q *queue) wakeOutdated(reports []slots.Report) {
+	for _, l := range q.lanes {
+		hasLimit := func(r slots.Report) bool { return slices.Contains(r.Shared, l.refusal.Limit) }
+		if l.rests() && !slices.ContainsFunc(reports, hasLimit) {
+			l.wake()
+		}
+	}
 }
 
 // LimitsChanged lets all keys that are at a limit try again.

@@ -29,7 +29,13 @@ func (c *cluster) limits(name string) []slots.Limit {
 }
 
 func (c *cluster) reports(context.Context, string) []slots.Report {
-	return []slots.Report{{Shared: slots.Shared(c.settings())}}
+	report := slots.Report{Shared: slots.Shared(c.settings())}
+	if c.reportsFull.Load() {
+		pay := slots.Task{Work: slots.Work{Name: "pay"}, Instance: "x::1"}
+		report.Running = []slots.Group{slots.GroupOf(pay, slots.Limit{})}
+		report.Waiting = []slots.Group{slots.GroupOf(pay, slots.Limit{Size: 1})}
+	}
+	return []slots.Report{report}
 }
 
 // startTenant starts instances whose IDs begin with their key.
@@ -160,4 +166,23 @@ func TestAnOlderOwnerHasNoLimitsForEachKey(t *testing.T) {
 		startTenant(c.runners["a"], "x", 3)
 		assert.Equal(t, map[string]int{"x": 3}, counts(c.begun()))
 	})
+}
+
+func TestAKeyFollowsTheReloadOfAnotherSidecar(t *testing.T) {
+	for _, limitOf := range []func(size int) resource.KeyLimit{
+		func(size int) resource.KeyLimit { return resource.KeyLimit{MaxConcurrent: size} },
+		func(size int) resource.KeyLimit {
+			return resource.KeyLimit{Rate: resource.Rate{Count: size, Period: time.Hour}}
+		},
+	} {
+		withCluster(t, func(t *testing.T, c *cluster) {
+			c.change(func() { c.placed, c.perKey = "b", limitOf(1) })
+			startTenant(c.runners["a"], "acme", 10)
+			for _, step := range []struct{ size, started int }{{1, 1}, {3, 3}, {2, 3}, {0, 10}} {
+				c.change(func() { c.perKey = limitOf(step.size) })
+				time.Sleep(3 * time.Second)
+				assert.Len(t, c.started, step.started, "%+v", limitOf(step.size))
+			}
+		})
+	}
 }

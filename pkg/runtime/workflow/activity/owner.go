@@ -66,6 +66,11 @@ func (r *Runner) runUntilDelivered(ctx context.Context, s *start, offered *slot)
 
 		r.mu.Lock()
 		over := err == nil || s.released || ctx.Err() != nil
+		if !over && s.isDroppedAfter(err) {
+			r.reportDropped(s)
+			over = true
+		}
+		s.tries.atLimit = false
 		if over || mustWait {
 			s.tries.cancel()
 			s.tries.cancel = nil
@@ -108,8 +113,8 @@ func (r *Runner) attempt(ctx context.Context, s *start, k key, offered *slot) (*
 			return nil, err
 		}
 	}
-	suspended := r.noteSent(s, to, begun)
-	if suspended && !begun {
+	onlyJoins := r.noteSent(s, to, begun)
+	if onlyJoins && !begun {
 		return nil, errNoSlot
 	}
 	slotID := anySlot
@@ -130,7 +135,7 @@ func (r *Runner) attempt(ctx context.Context, s *start, k key, offered *slot) (*
 	call := callOf(actor, k, executeMethod, body)
 	call.Request.Header.Set(slotHeader, slotID)
 	setKey(call, s.task.Key)
-	if suspended {
+	if onlyJoins {
 		// The withdrawal may arrive first and end the run that this call is to join.
 		call.Request.Header.Set(withdrawHeader, yes)
 	}
@@ -178,20 +183,22 @@ func (r *Runner) locate(ctx context.Context, s *start, actor host.Actor, offered
 	return placed, false, nil
 }
 
-// noteSent records that an attempt goes to a replica, and reports whether the instance is suspended. In that case, the
+// noteSent records that an attempt goes to a replica, and reports whether the task must not start. In that case, the
 // attempt may only join a run that has begun there, and no other attempt is recorded.
-func (r *Runner) noteSent(s *start, to placementclient.Host, begun bool) (suspended bool) {
+func (r *Runner) noteSent(s *start, to placementclient.Host, begun bool) (onlyJoins bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s.group.suspended && !begun {
+	onlyJoins = s.mustNotStart()
+	if onlyJoins && !begun {
 		return true
 	}
 	s.tries.replica = to
 	s.tries.sent = r.o.Clock.Now()
-	if s.group.suspended {
+	r.watchEnded(s)
+	if onlyJoins {
 		r.withdraw(s)
 	}
-	return s.group.suspended
+	return onlyJoins
 }
 
 // find looks for a task that may have been started before. Any replica may have had a slot for it, so all must say no.

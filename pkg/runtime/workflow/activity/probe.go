@@ -25,7 +25,8 @@ func (r *Runner) Probe(ctx context.Context, _ testhooks.Probe, s *testhooks.Stat
 			if start.held && g.suspended {
 				continue
 			}
-			if l := r.laneOf(start); l != nil && r.probeLane(l, atRate[l.queue], s) {
+			// A task of an ended execution is about to be dropped, so the clock must not jump to its turn.
+			if l := r.laneOf(start); l != nil && start.end == nil && r.probeLane(l, atRate[l.queue], s) {
 				continue
 			}
 			what := fmt.Sprintf(runs, r.targetOf(start).name, id)

@@ -54,6 +54,7 @@ func (t *Task) encode() ([]byte, error) {
 
 // enqueue makes a task wait for a slot, or for the end of a suspension. The caller holds mu, and the Runner is open.
 func (r *Runner) enqueue(s *start) {
+	r.watchEnded(s)
 	if s.group.suspended {
 		r.hold(s)
 		return

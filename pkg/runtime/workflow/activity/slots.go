@@ -9,7 +9,6 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
@@ -34,15 +33,15 @@ type ticket struct{ appID, name, id string }
 type share struct {
 	// release frees the slot.
 	release func()
-	// permits are those of the name's rate, and with keyAdmitted also those of the key.
-	permits     limiter.Permits
+	// permits are those of the slot, and with keyAdmitted also those of the key.
+	permits     *slots.Share
 	keyAdmitted bool
 }
 
 // waive frees a share.
 func (s share) waive() {
-	s.permits.Release()
 	if s.release != nil {
+		s.permits.Release()
 		s.release()
 	}
 }
@@ -72,7 +71,8 @@ func (r *Runner) hashed(name string) bool { return r.o.Hashed != nil && r.o.Hash
 // takeSlot waits for Options.Reserve.
 func (r *Runner) takeSlot(ctx context.Context, name string) (taken share, err error) {
 	claim := slots.ClaimOf(ctx)
-	claim.Rates = &taken.permits
+	taken.permits = new(slots.Share)
+	claim.Share = taken.permits
 	release, err := r.o.Reserve(slots.WithClaim(ctx, &claim), name)
 	if err != nil {
 		return share{}, err
@@ -130,26 +130,28 @@ func (r *Runner) claim(t ticket) admission {
 // if its key is at a limit.
 func (r *Runner) runInSlot(ctx context.Context, appID string, entry admission, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
 	if r.o.Reserve != nil {
-		err := r.enterSlot(slots.ClaimOf(ctx).Wait, req.GetName(), &entry)
+		claim := slots.ClaimOf(ctx)
+		err := r.enterSlot(claim.Wait, req.GetName(), &entry)
 		defer entry.waive()
 		if err != nil {
 			return nil, err
 		}
-		ctx = workers.Admitted(ctx)
+		claim.Share = entry.permits
+		ctx = workers.Admitted(slots.WithClaim(ctx, &claim))
 	}
 	r.executing.Add(1)
 	defer r.executing.Add(-1)
 	return r.runFor(ctx, appID, req)
 }
 
-// enterSlot waits for a slot, unless the task has reserved one, and then begins it.
+// enterSlot waits for a slot, unless the task has reserved one, and then admits its key.
 func (r *Runner) enterSlot(ctx context.Context, name string, entry *admission) (err error) {
 	if entry.release == nil {
 		if entry.share, err = r.awaitSlot(ctx, name, entry.mayDecline); err != nil {
 			return err
 		}
 	}
-	err = r.begin(ctx, name, entry)
+	err = r.admitKey(ctx, name, entry)
 	withdrawn := errors.Is(context.Cause(ctx), errNoSlot)
 	if err != nil && withdrawn {
 		return errNoSlot
@@ -157,8 +159,8 @@ func (r *Runner) enterSlot(ctx context.Context, name string, entry *admission) (
 	return err
 }
 
-// begin takes the permits of a task's key, unless its reservation has them, and counts its start for its rates.
-func (r *Runner) begin(ctx context.Context, name string, entry *admission) error {
+// admitKey takes the permits of a task's key, unless its reservation has them.
+func (r *Runner) admitKey(ctx context.Context, name string, entry *admission) error {
 	if entry.hasKey && !entry.keyAdmitted {
 		ofKey, refused, err := r.tryKey(ctx, name, entry.key)
 		if err != nil {
@@ -167,9 +169,9 @@ func (r *Runner) begin(ctx context.Context, name string, entry *admission) error
 		if refused != nil {
 			return errNoSlot
 		}
-		entry.permits = append(entry.permits, ofKey...)
+		entry.permits.AddKey(entry.key, ofKey)
 	}
-	return entry.permits.Begin(ctx)
+	return nil
 }
 
 func (r *Runner) awaitSlot(ctx context.Context, name string, mayDecline bool) (share, error) {

@@ -41,6 +41,8 @@ type start struct {
 	released, forgotten bool
 	// held says that it is in group.held.
 	held bool
+	// end is nil until its execution has ended.
+	end *ending
 	// since is when it began to wait or to fail.
 	since time.Time
 
@@ -62,6 +64,10 @@ type tries struct {
 	replica  placementclient.Host
 	failures int
 	err      error
+	// atLimit says that the current attempt is withdrawn, because its execution has ended and its activity is at a limit.
+	atLimit bool
+	// reviews counts the times that reviewEnded has found no such limit.
+	reviews int
 
 	// The remaining fields belong to the goroutine.
 
@@ -117,6 +123,8 @@ func (r *Runner) Start(t Task) {
 	i, found := slices.BinarySearchFunc(g.starts, k, (*start).compare)
 	if found {
 		g.starts[i].released = false
+		g.starts[i].end = nil // A restore of the store can undo an end.
+		delete(r.ended, g.starts[i])
 		return
 	}
 	t.Key = boundedKey(t.Key)
@@ -224,6 +232,7 @@ func (r *Runner) forget(s *start) {
 // giveUp takes a start out of its queue, or ends its goroutine. The caller holds mu, and removes it from its group.
 func (r *Runner) giveUp(s *start) {
 	s.forgotten = true
+	delete(r.ended, s)
 	if s.held {
 		r.countWaiting(s, -1)
 	}
@@ -260,7 +269,12 @@ func (r *Runner) Moved(gone func(instanceID string) bool) {
 		}
 		r.prune(g, false)
 		for _, s := range g.starts {
+			wasWithdrawn := s.mustNotStart()
 			s.released = true
+			// The next owner could not cancel a task that waits at a replica for this sidecar's call.
+			if !wasWithdrawn && !s.tries.sent.IsZero() {
+				r.withdraw(s)
+			}
 		}
 	}
 }

@@ -49,6 +49,12 @@ func (r *Runner) setSuspended(g *group, suspended bool) {
 	}
 }
 
+// mustNotStart reports whether the current attempt at a task may only go on if a worker has it. The next owner may not
+// know the tasks of an ended execution, so a move does not stop those. The caller holds mu.
+func (s *start) mustNotStart() bool {
+	return s.group.suspended || s.tries.atLimit || s.released && s.end == nil
+}
+
 // withdraw makes the current attempt at a task end with errNoSlot, unless a worker has the task. It does not cancel the
 // attempt's call, which could lose a result that is on its way. The caller holds mu.
 func (r *Runner) withdraw(s *start) {
@@ -61,7 +67,7 @@ func (r *Runner) withdraw(s *start) {
 	// The request can overtake the task, so it is repeated until the replica knows the task.
 	done := func() bool {
 		r.mu.Lock()
-		obsolete := !s.group.suspended || t.cancel == nil || !t.sent.Equal(sent)
+		obsolete := t.cancel == nil || !s.mustNotStart() || !t.sent.Equal(sent)
 		r.mu.Unlock()
 		if obsolete {
 			return true
@@ -80,7 +86,7 @@ func (r *Runner) withdraw(s *start) {
 		pauses := newPauses()
 		for tries := 1; !done() && pauses.Wait(r.life) == nil; tries++ {
 			if tries == warnAfter {
-				r.o.Log.Warn("an activity may start although its instance is suspended, because the replica that it was sent to does not confirm its withdrawal",
+				r.o.Log.Warn("an activity may start although its instance is suspended, has ended or has moved, because the replica that it was sent to does not confirm its withdrawal",
 					"app", k.appID, "instance", k.instanceID, "task", k.taskID)
 			}
 		}

@@ -173,6 +173,7 @@ func (c *committer) dispatch(from int) {
 			c.outbox.cancel(workKey{executionOf(d.start), id, workCreateChild})
 		}
 		if e.GetExecutionStarted() != nil {
+			c.outbox.endEarlierActivities()
 			observer.Began(e, history[from].GetTimestamp().AsTime())
 		}
 		if end := e.GetExecutionCompleted(); end != nil {

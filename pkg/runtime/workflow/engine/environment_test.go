@@ -42,6 +42,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -197,6 +198,7 @@ func (env *environment) start() {
 	s.matcher = matching.New(matching.Options{AppID: "shop", Stalls: env.stalls.Load, Workers: s, Placement: placement{s}})
 	s.runner = activity.New(activity.Options{
 		AppID: "shop", Workers: s, Placement: placement{s}, Reserve: env.reserve,
+		Limits: func(string) []slots.Limit { return nil }, Reports: env.slotReports,
 		Deliver: func(ctx context.Context, appID, id, execution string, result *protos.HistoryEvent) error {
 			return s.Deliver(ctx, appID, id, execution, result)
 		},

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -64,6 +65,8 @@ type activityQueues interface {
 	Settled(instanceID, executionID string, generation uint64, taskID int32)
 	// SetSuspended holds back the activities of an instance that no worker has yet, or releases them.
 	SetSuspended(instanceID string, suspended bool)
+	// End drops the queued activities of executions that have ended.
+	End(instanceID string, e activity.Ending)
 }
 
 var _ activityQueues = (*activity.Runner)(nil)
@@ -211,6 +214,42 @@ func (o *outbox) followSuspension() {
 	}
 }
 
+func (o *outbox) hasFailed() bool {
+	return o.data.index.Ended.GetExecutionCompleted().GetWorkflowStatus() == protos.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED
+}
+
+// endActivities drops the queued activities of an instance that has completed or failed.
+func (o *outbox) endActivities() {
+	queues, ok := o.engine.opts.Activities.(activityQueues)
+	if !ok {
+		return
+	}
+	current := executionOf(o.data.start)
+	queues.End(o.id, activity.Ending{
+		Includes: func(execution string) bool { return execution == current },
+		Failed:   o.hasFailed(),
+		Dropped: func(ids []int32) {
+			o.mailbox.post(func() {
+				for _, id := range ids {
+					delete(o.activities, workKey{current, id, workRunActivity})
+				}
+			})
+		},
+	})
+}
+
+// endEarlierActivities drops the queued activities from before a continue-as-new. The instance does not wait for the
+// others, because the history from which it could send them again is gone.
+func (o *outbox) endEarlierActivities() {
+	queues, ok := o.engine.opts.Activities.(activityQueues)
+	if !ok {
+		return
+	}
+	current := executionOf(o.data.start)
+	queues.End(o.id, activity.Ending{Includes: func(execution string) bool { return execution != current }})
+	maps.DeleteFunc(o.activities, func(key workKey, _ bool) bool { return key.execution != current })
+}
+
 // afterLoad runs after each load. The open activities of an evicted instance whose record has not changed have been
 // sent. A resync finds those that were lost meanwhile.
 func (o *outbox) afterLoad(changed bool) {
@@ -266,7 +305,7 @@ func (o *outbox) reset() {
 		o.cancel(key)
 	}
 	if o.data.index.Ended == nil {
-		// After a regular end, the activities that the workflow has not awaited keep running.
+		// After a regular end, endActivities has decided which unawaited activities still run.
 		o.engine.opts.Activities.Cancel(o.id)
 	}
 	clear(o.activities)
@@ -276,6 +315,7 @@ func (o *outbox) reset() {
 func (o *outbox) sendUnfinished() {
 	d := o.data
 	o.followSuspension()
+	o.endEarlierActivities()
 	if d.index.Terminated == nil && !d.failedAsTampered() {
 		for _, i := range o.pendingSteps() {
 			o.send(i, true)
@@ -309,7 +349,7 @@ func (o *outbox) keyOf(step *event, kind workKind) workKey {
 
 func (o *outbox) sendActivity(step *event, history []*event, recovered bool) {
 	key := o.keyOf(step, workRunActivity)
-	if o.activities[key] {
+	if o.activities[key] || recovered && o.hasFailed() {
 		return
 	}
 	o.activities[key] = true
@@ -365,12 +405,13 @@ func (o *outbox) historyToPropagate(step *event, history []*event, received *pro
 	return propagated, o.engine.opts.Signer.SignPropagated(propagated)
 }
 
-// sendEnd tells the parent of an instance that it has ended. After a termination, it also cancels the activities, and
-// terminates the children if the caller has asked for that.
+// sendEnd tells the parent of an instance that it has ended, and drops its queued activities. After a termination, it
+// cancels all activities, and terminates the children if the caller has asked for that.
 func (o *outbox) sendEnd() {
 	o.reportToParent()
 	termination := o.data.index.Terminated
 	if termination == nil {
+		o.endActivities()
 		return
 	}
 	o.engine.opts.Activities.Cancel(o.id)

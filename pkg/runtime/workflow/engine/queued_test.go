@@ -1,12 +1,17 @@
 package engine_test
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/dapr/durabletask-go/task"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 )
 
 func TestAnInstanceWithQueuedActivitiesLeavesTheMemory(t *testing.T) {
@@ -42,5 +47,52 @@ func TestAnInstanceWithQueuedActivitiesLeavesTheMemory(t *testing.T) {
 				assert.Empty(t, env.reminders())
 			})
 		})
+	}
+}
+
+// slotReports says that all activities wait for a rate while there is no slot.
+func (env *environment) slotReports(context.Context, string) []slots.Report {
+	if !env.noSlot.Load() {
+		return nil
+	}
+	return []slots.Report{{Waiting: []slots.Group{{Limit: slots.Limit{Size: 1, Period: time.Hour}}}}}
+}
+
+func TestQueuedActivitiesEndWithTheirInstance(t *testing.T) {
+	for _, end := range []string{"completes", "fails", "continues"} {
+		workflows := map[string]task.Workflow{"leave": func(c *task.WorkflowContext) (any, error) {
+			var input any
+			if err := c.GetInput(&input); err != nil || input == "again" {
+				return nil, err
+			}
+			echo(c, 1)
+			err := c.CreateTimer(time.Minute).Await(nil)
+			echo(c, 2)
+			switch end {
+			case "fails":
+				err = errors.New("as planned")
+			case "continues":
+				c.ContinueAsNew("again")
+			}
+			return nil, err
+		}}
+		for _, moves := range []bool{false, true} {
+			t.Run(fmt.Sprint(end, ", moves: ", moves), func(t *testing.T) {
+				withSDK(t, goSDK, workflows, func(t *testing.T, env *environment) {
+					env.noSlot.Store(true)
+					require.NoError(t, env.create("leave", "a"))
+					require.NotContains(t, env.status("a", time.Minute+50*time.Millisecond), "RUNNING")
+					if moves {
+						env.restart()
+					}
+					time.Sleep(3 * time.Minute)
+					assert.Empty(t, env.reminders())
+					assert.Zero(t, env.engine().Count(workflowType))
+					env.noSlot.Store(false)
+					time.Sleep(20 * time.Minute)
+					assert.Empty(t, env.runsByInput())
+				})
+			})
+		}
 	}
 }

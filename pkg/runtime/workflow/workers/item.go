@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 )
 
 const (
@@ -35,7 +36,10 @@ type item struct {
 	size    int // in bytes, once it is posted
 	token   string
 	worker  *worker
-	release func() // frees its share of the limits
+	share   *slots.Share
+	release func() // frees its share, under Pool.mu
+	// inSidecar says that no worker will run it, and reservesRoom that it is a reservation at the workers.
+	inSidecar, reservesRoom bool
 	// abandoned says that nobody waits for its answer any more.
 	abandoned bool
 	// order is its place among all items of its worker.
@@ -61,6 +65,7 @@ func (p *Pool) newItem(a address, name string) (*item, error) {
 		return nil, ErrNoWorker
 	}
 	it := &item{address: a, taskID: a.task, name: name, since: p.o.Clock.Now(), token: p.newToken(), done: make(chan struct{}), release: func() {}}
+	it.share = new(slots.Share)
 	p.pending[it] = struct{}{}
 	return it, nil
 }
@@ -200,6 +205,9 @@ func (p *Pool) complete(a address, token string, answer proto.Message, err error
 	}
 	it.worker.lastSeen = p.o.Clock.Now()
 	p.noteReceived(it)
+	if res, ok := answer.(*protos.ActivityResponse); ok && res.GetFailureDetails() == nil && !it.overdue {
+		p.noteDuration(it)
+	}
 	if !it.turn {
 		it.worker.noteResult(it, it.worker.lastSeen)
 	}

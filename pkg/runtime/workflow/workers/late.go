@@ -52,8 +52,8 @@ type Delay struct {
 
 // delay describes an item without an answer. The caller holds mu.
 func (p *Pool) delay(it *item) Delay {
-	switch limit, waits := p.listed[it]; {
-	case waits:
+	switch limit := p.waitsFor(it); {
+	case limit.Size > 0:
 		return Delay{Why: slots.TurnWaits + limit.String(), Remedy: limit.Remedy(), Since: it.since}
 	case it.worker == nil:
 		return Delay{

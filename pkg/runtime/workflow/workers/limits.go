@@ -1,11 +1,11 @@
 package workers
 
 import (
+	"cmp"
 	"context"
 	"math"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 )
 
@@ -18,54 +18,90 @@ type Scheduler interface {
 	Acquire(ctx context.Context, key string, limit int) (release func(), err error)
 }
 
-// admit waits for the limits of an item.
-func (p *Pool) admit(ctx context.Context, it *item) error {
-	if err := ctx.Err(); err != nil || p.o.Limits == nil || ctx.Value(admittedKey{}) != nil {
-		return err
+// LimitsChanged applies Options.Limits to the items that wait, and counts those that run toward limits that are new.
+func (p *Pool) LimitsChanged() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.followLimits()
+}
+
+// followLimits is LimitsChanged for a caller that holds mu.
+func (p *Pool) followLimits() {
+	if p.o.Limits == nil {
+		return
 	}
-	settings := p.o.Limits()
-	for _, limit := range slots.Limits(&settings, it.work()) {
-		if limit.PerKey { // package activity takes it, once it knows the key
-			continue
-		}
-		if err := p.take(ctx, it, limit); err != nil {
-			return err
-		}
+	current := p.o.Limits()
+	if slots.SameLimits(&p.limits, &current) {
+		return
 	}
-	return nil
+	p.limits = current
+	for it := range p.admitted {
+		it.share.Cover(p.o.Limiter, slots.Limits(&p.limits, it.work()))
+	}
+	p.restartWaits()
 }
 
 // newClaim returns an item that takes the slots of an activity, and is never sent.
 func (p *Pool) newClaim(ctx context.Context, activity string) *item {
 	c := slots.ClaimOf(ctx)
-	return &item{address: address{instance: c.Instance}, appID: c.AppID, taskID: c.TaskID, name: activity, since: p.o.Clock.Now(), release: func() {}}
+	return &item{
+		address: address{instance: c.Instance}, appID: c.AppID, taskID: c.TaskID, name: activity, since: p.o.Clock.Now(),
+		share: cmp.Or(c.Share, new(slots.Share)), release: func() {},
+	}
+}
+
+// admitClaim is admit for an item from newClaim.
+func (p *Pool) admitClaim(ctx context.Context, it *item) (release func(), err error) {
+	if err = p.admit(ctx, it); err == nil && slots.ClaimOf(ctx).Share == nil {
+		err = it.share.Begin(ctx)
+	}
+	if err != nil {
+		return nil, p.drop(it, err)
+	}
+	return func() { _ = p.drop(it, nil) }, nil
 }
 
 // Admit waits until the concurrency limits allow an activity that no worker runs. Call release at its end.
 func (p *Pool) Admit(ctx context.Context, activity string) (release func(), err error) {
 	it := p.newClaim(ctx, activity)
-	if err := p.admit(ctx, it); err != nil {
-		it.release()
+	it.inSidecar = true
+	if ctx.Value(admittedKey{}) == nil {
+		return p.admitClaim(ctx, it)
+	}
+	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if ctx.Value(admittedKey{}) != nil { // it begins to run
-		it.keep(p.list(it, slots.Limit{}))
-	}
-	return it.release, nil
+	// The activity has its permits, and begins to run.
+	unlist := p.list(it, slots.Limit{})
+	return func() {
+		unlist()
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.noteDuration(it)
+	}, nil
 }
 
 // Reserve is Admit for an activity that a worker is to run, and also waits until one has room. Pass the activity to
 // RunActivity with a context from Admitted. The errors are ErrNoWorker, that of ctx, and that of the scheduler.
 func (p *Pool) Reserve(ctx context.Context, activity string) (release func(), err error) {
 	it := p.newClaim(ctx, activity)
-	if err = p.admit(ctx, it); err == nil {
-		err = p.takeRoom(ctx, it)
+	it.reservesRoom = true
+	return p.admitClaim(ctx, it)
+}
+
+// countStart counts an assigned item toward its rates, or else fails it. Its worker is known, so the item will reach the app.
+func (p *Pool) countStart(ctx context.Context, it *item) error {
+	err := it.share.Begin(ctx)
+	if err == nil && !it.turn {
+		err = slots.ClaimOf(ctx).Begin()
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	if err != nil {
-		it.release()
-		return nil, err
+		p.resolve(it, nil, err)
 	}
-	return it.release, nil
+	it.since = p.o.Clock.Now() // A wait for the scheduler is no part of the item's timeout.
+	return err
 }
 
 // capacity returns how many items the workers can have at once. The caller holds mu.
@@ -76,34 +112,19 @@ func (p *Pool) capacity() (room slots.Limit) {
 	return room
 }
 
-// takeRoom waits until fewer activities are reserved than the workers can have at once.
-func (p *Pool) takeRoom(ctx context.Context, it *item) error {
-	for {
-		p.mu.Lock()
-		room, unchanged := p.capacity(), p.unchanged
-		p.mu.Unlock()
-		switch room.Size {
-		case 0:
-			return ErrNoWorker
-		case math.MaxInt:
-			return nil
-		}
-		waiting, cancel := context.WithCancel(ctx)
-		stop := context.AfterFunc(unchanged, cancel)
-		err := p.take(waiting, it, room)
-		stop()
-		cancel()
-		if err == nil || ctx.Err() != nil {
-			return err
-		}
+// noteChange counts a worker that has connected or disconnected, and returns the count. before is the former capacity.
+// The caller holds mu.
+func (p *Pool) noteChange(before slots.Limit) uint64 {
+	if p.capacity() != before {
+		p.restartWaits()
 	}
+	return p.changes.Add(1)
 }
 
-// noteChange counts a worker that has connected or disconnected, and returns the count. The caller holds mu.
-func (p *Pool) noteChange() uint64 {
+// restartWaits makes all items that wait for permits read their limits again. The caller holds mu.
+func (p *Pool) restartWaits() {
 	p.endUnchanged()
 	p.unchanged, p.endUnchanged = context.WithCancel(context.Background())
-	return p.changes.Add(1)
 }
 
 type admittedKey struct{}
@@ -111,33 +132,6 @@ type admittedKey struct{}
 // Admitted returns a context for an activity that has its share of the limits already, from Reserve or Admit.
 func Admitted(ctx context.Context) context.Context {
 	return context.WithValue(ctx, admittedKey{}, true)
-}
-
-// take waits for a permit of a limit.
-func (p *Pool) take(ctx context.Context, it *item, limit slots.Limit) error {
-	defer p.list(it, limit)()
-	permit, err := p.o.Limiter.Acquire(ctx, limit.Semaphore(""))
-	if err != nil {
-		return err
-	}
-	it.keep(permit.Release)
-	if limit.Period == 0 {
-		return nil
-	}
-	if rates := slots.ClaimOf(ctx).Rates; rates != nil {
-		*rates = append(*rates, permit)
-		return nil
-	}
-	return limiter.Permits{permit}.Begin(ctx)
-}
-
-// keep adds a share of a limit to those that the item releases.
-func (it *item) keep(release func()) {
-	earlier := it.release
-	it.release = func() {
-		release()
-		earlier()
-	}
 }
 
 // heldPermits makes a limiter.Scheduler of any Scheduler. A start counts for as long as the limiter holds it.

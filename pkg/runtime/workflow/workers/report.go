@@ -28,8 +28,8 @@ func (p *Pool) list(it *item, limit slots.Limit) (unlist func()) {
 func (p *Pool) Slots(appID, instanceID string) (r slots.Report) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	add := func(it *item, limit slots.Limit) {
-		g := slots.GroupOf(slots.Task{Work: it.work(), AppID: it.appID, Instance: it.instance, TaskID: it.taskID, Since: it.since}, limit)
+	p.eachItem(func(it *item, limit slots.Limit) {
+		g := it.asGroup(limit)
 		waits := limit.Size > 0
 		if !waits {
 			g.Last = it.began()
@@ -43,19 +43,36 @@ func (p *Pool) Slots(appID, instanceID string) (r slots.Report) {
 		if waits && it.instance == instanceID && it.appID == appID && g.Count > 0 {
 			r.Tasks = append(r.Tasks, g)
 		}
+	})
+	return r
+}
+
+func (it *item) asGroup(waitsFor slots.Limit) slots.Group {
+	return slots.GroupOf(slots.Task{Work: it.work(), AppID: it.appID, Instance: it.instance, TaskID: it.taskID, Since: it.since}, waitsFor)
+}
+
+// waitsFor returns the limit that holds back an item, or the leader of its line. It is zero if none does. The caller holds mu.
+func (p *Pool) waitsFor(it *item) slots.Limit {
+	own, ofLeader := p.listed[it], p.listed[p.leaders[it.work()]]
+	if own.Shared && ofLeader.Size > 0 {
+		return ofLeader
 	}
-	for it, limit := range p.listed {
-		add(it, limit)
+	return own
+}
+
+// eachItem visits the items that wait for a limit, and with a zero limit those that run. The caller holds mu.
+func (p *Pool) eachItem(visit func(it *item, waitsFor slots.Limit)) {
+	for it := range p.listed {
+		visit(it, p.waitsFor(it))
 	}
 	for _, w := range p.workers {
 		// Only the pool of the JavaScript SDK has a known size. It takes its items in order.
 		for i, it := range slices.SortedFunc(maps.Keys(w.items), func(a, b *item) int { return cmp.Compare(a.order, b.order) }) {
 			if w.runsAtOnce == nodeRuns && i >= nodeRuns {
-				add(it, slots.Limit{Size: nodeRuns, InWorker: true})
+				visit(it, slots.Limit{Size: nodeRuns, InWorker: true})
 			} else {
-				add(it, slots.Limit{})
+				visit(it, slots.Limit{})
 			}
 		}
 	}
-	return r
 }

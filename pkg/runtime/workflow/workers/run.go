@@ -75,6 +75,9 @@ func (p *Pool) RunWorkflowOn(ctx context.Context, req *protos.WorkflowRequest, w
 	if err := p.assignTurn(ctx, it, old.worker, worker, only); err != nil {
 		return nil, 0, p.drop(it, err)
 	}
+	if err := p.countStart(ctx, it); err != nil {
+		return nil, 0, err
+	}
 	switch {
 	case it.worker == old.worker && !only:
 		p.post(it, &protos.WorkItem{Request: &protos.WorkItem_WorkflowRequest{WorkflowRequest: delta(req, old.count)}})
@@ -146,6 +149,9 @@ func (p *Pool) RunActivity(ctx context.Context, req *protos.ActivityRequest) (*p
 	if err := p.assignActivity(ctx, it); err != nil {
 		return nil, p.drop(it, err)
 	}
+	if err := p.countStart(ctx, it); err != nil {
+		return nil, err
+	}
 	if it.task != it.taskID {
 		req = proto.CloneOf(req)
 		req.TaskId = it.task
@@ -167,7 +173,7 @@ func (p *Pool) RunActivity(ctx context.Context, req *protos.ActivityRequest) (*p
 func (p *Pool) assignActivity(ctx context.Context, it *item) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !slices.ContainsFunc(p.workers, func(w *worker) bool { return len(w.items) < w.maxItems }) {
+	if !slices.ContainsFunc(p.workers, (*worker).hasRoom) {
 		ctx = slots.ClaimOf(ctx).Wait
 	}
 	w, err := p.await(ctx, it, nil, false)

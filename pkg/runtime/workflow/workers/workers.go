@@ -33,6 +33,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
+	"github.com/hyperdapr/dapr/pkg/semaphores"
 )
 
 const (
@@ -67,7 +68,7 @@ type Options struct {
 	// Connected is called with true when the first worker has come, and with false when the last one has gone and
 	// its items have failed. Calls alternate and do not overlap. It may block. Its context does not end.
 	Connected func(ctx context.Context, connected bool)
-	// Limits returns the current concurrency limits. It is called for each item.
+	// Limits returns the current concurrency limits. It is called for each item, and must not block or call the Pool.
 	Limits func() resource.Workflow
 	// Scheduler counts for the limits of all replicas. Without it, each sidecar has these limits for itself.
 	Scheduler Scheduler
@@ -105,7 +106,14 @@ type Pool struct {
 	waiters   []waiter              // of the items that wait, because all workers are full
 	overdue   []*item               // the last activities that have timed out, the oldest first
 	suspects  suspects
-	// unchanged ends when a worker connects or disconnects.
+	timed     *lru.Cache // of *predecessors, by the name of the activity
+	// limits is the last result of Options.Limits, and admitted has the items that count toward them.
+	limits   resource.Workflow
+	admitted map[*item]struct{}
+	// lines and leaders let one item of each name compete for permits. See lead.
+	lines   semaphores.Set
+	leaders map[slots.Work]*item
+	// unchanged ends when the limits or the capacity of the workers change.
 	unchanged    context.Context //nolint:containedctx // only a signal
 	endUnchanged context.CancelFunc
 	// connected is when the first of the workers came. Answers to turns from before that are expected until graceUntil.
@@ -164,6 +172,7 @@ func New(o Options) *Pool {
 	p := &Pool{
 		o: o, tokenPrefix: rand.Text()[:10], kept: lru.New(maxKept), closed: make(chan struct{}),
 		sent: make(map[address]*item), pending: make(map[*item]struct{}), listed: make(map[*item]slots.Limit),
+		admitted: make(map[*item]struct{}), leaders: make(map[slots.Work]*item), timed: lru.New(maxTimed),
 		warnings: rate.NewLimiter(1, maxWarnings),
 		suspects: suspects{lost: make(map[task]*losses), running: make(map[task]*item)},
 	}
@@ -211,6 +220,8 @@ func (p *Pool) find(id uint64) *worker {
 	}
 	return nil
 }
+
+func (w *worker) hasRoom() bool { return len(w.items) < w.maxItems }
 
 func (w *worker) stuck(now time.Time) bool { return w.turns > 0 && now.Sub(w.lastSeen) > stuckAfter }
 
@@ -273,7 +284,9 @@ func (p *Pool) add(w *worker) error {
 		p.connected = p.o.Clock.Now()
 		p.graceUntil = p.connected.Add(lateAnswers)
 	}
-	p.workers, w.id = append(p.workers, w), p.noteChange()
+	before := p.capacity()
+	p.workers = append(p.workers, w)
+	w.id = p.noteChange(before)
 	p.wakeAll()
 	return nil
 }
@@ -282,8 +295,9 @@ func (p *Pool) add(w *worker) error {
 func (p *Pool) remove(w *worker) (unanswered, suspected []task) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	before := p.capacity()
 	p.workers = slices.DeleteFunc(p.workers, func(other *worker) bool { return other == w })
-	p.noteChange()
+	p.noteChange(before)
 	p.noteBreak(w)
 	var lost []*item
 	for it := range w.items {

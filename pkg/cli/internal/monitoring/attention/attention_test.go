@@ -76,6 +76,12 @@ func TestATaskThatCrashesWorkersLeadsToItsInstance(t *testing.T) {
 	assert.Contains(t, item.Command(cluster), "dapr workflow explain r1")
 }
 
+func TestAnActivityThatHangsLeadsToItsInstance(t *testing.T) {
+	item := ofSymptom("shop", symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Hang, Name: "merge"}, Count: 2, Instance: "r1"})
+	assert.Equal(t, "The activity merge of shop seems to hang, in 2 tasks", item.Title)
+	assert.Contains(t, item.Command(cluster), "dapr workflow explain r1")
+}
+
 func TestAQueueThatDoesNotMoveCountsTheTasksOfAllReplicas(t *testing.T) {
 	queue := symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Queue, Name: "embed", Reason: "activity"}, Error: "held by", Count: 6, Since: longAgo, Instance: "r1"}
 	report := &symptom.Report{Symptoms: []symptom.Symptom{queue}}

@@ -131,6 +131,9 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 		item.Icon, item.Title, item.Text = "workflows", app+" has "+quantity.Count(s.Count, "workflow")+" that cannot go on", lastError(s)
 	case symptom.Crash:
 		item.Icon, item.Title, item.Text = "workflows", "The "+s.Reason+" "+s.Name+" keeps crashing the workers of "+app, lastError(s)
+	case symptom.Hang:
+		item.Tone, item.Icon, item.Text = "warn", "workflows", lastError(s)
+		item.Title = "The activity " + s.Name + " of " + app + " seems to hang, in " + quantity.Count(s.Count, "task")
 	case symptom.Queue:
 		item.Icon, item.Text = "workflows", lastError(s)
 		item.Title = "The queue of the " + s.Reason + " " + s.Name + " does not move in " + app + ", with " + quantity.Count(s.Count, "task")

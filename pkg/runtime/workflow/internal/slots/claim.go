@@ -1,9 +1,8 @@
 package slots
 
 import (
+	"cmp"
 	"context"
-
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
 )
 
 // Claim identifies the activity for which a sidecar waits for a slot. A reservation has none, because its activity is
@@ -16,8 +15,19 @@ type Claim struct {
 	Key string
 	// Wait ends when the activity must stop waiting. Its cause is the error to return.
 	Wait context.Context //nolint:containedctx // it ends the waits of a run, but not the run
-	// Rates gets the permits of the activity's rates, which the claimant must begin. If it is nil, they begin at once.
-	Rates *limiter.Permits
+	// Share gets the permits of the activity, whose rates count from Begin. If it is nil, they count from its admission.
+	Share *Share
+}
+
+// Begin counts the start of the activity for its rates. Call it when nothing else can keep the activity from running.
+func (c Claim) Begin() error {
+	if c.Share == nil {
+		return nil
+	}
+	if err := c.Share.Begin(c.Wait); err != nil {
+		return cmp.Or(context.Cause(c.Wait), err)
+	}
+	return nil
 }
 
 type claimKey struct{}

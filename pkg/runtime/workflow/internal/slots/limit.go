@@ -42,8 +42,8 @@ type Limit struct {
 	InWorker bool `json:"inWorker,omitempty"`
 }
 
-// Limits returns the limits of some work. All work takes them in this order, so it cannot deadlock. The narrowest comes
-// first, so work that waits for its name holds up no other names. No work waits for those with PerKey, which are last:
+// Limits returns the limits of some work. All work takes the shared ones in this order, so it cannot deadlock. The narrowest
+// comes first, so work that waits for its name holds up no other names. No work waits for those with PerKey, which are last:
 // it takes them only if they are free.
 func Limits(c *resource.Workflow, w Work) (all []Limit) {
 	kind := Work{Turn: w.Turn}
@@ -72,6 +72,16 @@ func Limits(c *resource.Workflow, w Work) (all []Limit) {
 		}
 	}
 	return all
+}
+
+// SameLimits reports whether two settings give all work the same limits.
+func SameLimits(a, b *resource.Workflow) bool {
+	return a.MaxConcurrentActivityInvocations == b.MaxConcurrentActivityInvocations &&
+		a.MaxConcurrentWorkflowInvocations == b.MaxConcurrentWorkflowInvocations &&
+		a.GlobalMaxConcurrentActivityInvocations == b.GlobalMaxConcurrentActivityInvocations &&
+		a.GlobalMaxConcurrentWorkflowInvocations == b.GlobalMaxConcurrentWorkflowInvocations &&
+		slices.Equal(a.ActivityConcurrencyLimits, b.ActivityConcurrencyLimits) &&
+		slices.Equal(a.WorkflowConcurrencyLimits, b.WorkflowConcurrencyLimits)
 }
 
 // Semaphore returns the limit for a limiter. key is that of the instance, and matters only with PerKey.

@@ -1,0 +1,104 @@
+package activity_test
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
+)
+
+// endExecution ends the execution "e", and returns the count of its dropped activities.
+func endExecution(r *activity.Runner, failed bool) *atomic.Int64 {
+	dropped := new(atomic.Int64)
+	r.End("x::1", activity.Ending{
+		Includes: func(execution string) bool { return execution == "e" }, Failed: failed,
+		Dropped: func(ids []int32) { dropped.Add(int64(len(ids))) },
+	})
+	return dropped
+}
+
+func TestQueuedActivitiesEndWithTheirExecution(t *testing.T) {
+	for name, tc := range map[string]struct {
+		replica, app   string
+		hashed, perKey bool
+		tasks          int32
+	}{
+		"in the queue":              {replica: "b", tasks: 5},
+		"of another app":            {replica: "b", app: "other", tasks: 5},
+		"hashed to the owner":       {replica: "a", hashed: true, tasks: 5},
+		"hashed to another replica": {replica: "b", hashed: true, tasks: 5},
+		"at the limit of their key": {replica: "b", perKey: true, tasks: 5},
+		"beyond the window":         {replica: "a", tasks: 1010},
+	} {
+		for _, failed := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", failed: ", failed), func(t *testing.T) {
+				withCluster(t, func(t *testing.T, c *cluster) {
+					owner := c.runners["a"]
+					c.limitTo(tc.replica)
+					c.change(func() { c.hashed = tc.hashed })
+					c.reportsFull.Store(!tc.perKey)
+					if tc.perKey {
+						c.change(func() { c.limit, c.perKey = 0, resource.KeyLimit{MaxConcurrent: 1} })
+					}
+					for id := range tc.tasks {
+						next := task("e", id, false)
+						next.Event.Router = &protos.TaskRouter{TargetAppID: &tc.app}
+						owner.Start(next)
+					}
+					first := c.running(t)
+					owner.Start(task("next", 0, false))
+					dropped := endExecution(owner, failed)
+					time.Sleep(time.Millisecond)
+					assert.EqualValues(t, tc.tasks-1, dropped.Load())
+					assert.Equal(t, 2, c.finish(t, first)[tc.replica], "the running one, and that of the next execution")
+					assert.Zero(t, c.waiting())
+					c.assertIdle(t)
+				})
+			})
+		}
+	}
+}
+
+func TestOnlyAFailureDropsActivitiesThatNoLimitHoldsBack(t *testing.T) {
+	for failed, attempts := range map[bool]int{false: 2, true: 0} {
+		withCluster(t, func(t *testing.T, c *cluster) {
+			owner := c.runners["a"]
+			c.set("b", nil)
+			owner.Start(task("e", 0, false))
+			first := c.running(t)
+			c.change(func() { c.placed, c.hosts = "", nil })
+			owner.Start(task("e", 1, false))
+			dropped := endExecution(owner, failed)
+			first["b"].end <- workers.ErrWorkerGone
+			require.Zero(t, c.waiting())
+			c.set("b", nil)
+			assert.Equal(t, attempts, c.waiting())
+			assert.EqualValues(t, 2-attempts, dropped.Load())
+		})
+	}
+}
+
+func TestTheNextOwnerCancelsWhatWaitedAtAReplica(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		c.limitTo("b")
+		c.change(func() { c.hashed = true })
+		c.runners["a"].Start(task("e", 0, false))
+		first := c.running(t)
+		c.runners["a"].Start(task("e", 1, false))
+		require.Empty(t, c.running(t))
+		c.runners["a"].Moved(func(string) bool { return true })
+		c.runners["c"].Start(task("e", 1, true))
+		require.Empty(t, c.running(t))
+		c.runners["c"].Cancel("x::1")
+		require.Empty(t, c.running(t))
+		assert.Equal(t, 1, c.finish(t, first)["b"])
+	})
+}
