@@ -12,14 +12,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 )
 
-// An item needs two sets of permits: the shared ones of all replicas, and the local ones of this sidecar. It never
-// waits for one set while it holds the other, because an idle replica could use the shared permits, and work with
+// An item needs two sets of permits: the shared ones of all replicas, and the local ones of this sidecar. It does not
+// wait for one set while it holds the other, because an idle replica could use the shared permits, and work with
 // another name the local ones. So it waits for one set, and takes the other only if that is free. Otherwise it releases
 // the first set, and waits for the second.
 
-// starvedAfter is the number of such rounds after which an item that cannot go to another replica keeps one set for a
-// while. Two limits that are always full would otherwise never be free for it at the same time.
-const starvedAfter = 6
+// starvedAfter is the number of such rounds after which an item that cannot go to another replica keeps its local
+// permits, for as long again as it has waited. Two limits that are always full would otherwise never admit it.
+const starvedAfter = 5
 
 // errTaken means that a set of permits is not free.
 var errTaken = errors.New("a limit is full")
@@ -117,18 +117,17 @@ func (p *Pool) takeBoth(ctx, unchanged context.Context, it *item, shared, local 
 	}
 	defer leave()
 	awaited, other := shared, local
-	var longestWait time.Duration
+	began := time.Now()
 	for round := 0; ; round++ {
-		began := time.Now()
 		first, err := p.take(ctx, it, awaited)
 		if err != nil {
 			return nil, err
 		}
-		longestWait = max(longestWait, time.Since(began))
 		second, err := p.try(ctx, other)
-		starves := round >= starvedAfter && it.instance != ""
-		if starves && errors.Is(err, errTaken) {
-			second, err = p.takeWithin(ctx, it, other, longestWait)
+		holdsLocal, isReservation := round%2 == 1, it.instance == ""
+		keepsSlot := round >= starvedAfter && holdsLocal && !isReservation
+		if keepsSlot && errors.Is(err, errTaken) {
+			second, err = p.takeWithin(ctx, it, other, time.Since(began))
 		}
 		if err == nil {
 			return append(first, second...), nil
