@@ -15,6 +15,19 @@ var sharingBugs = []bug{
 		old: "if entry.hasKey && !entry.keyAdmitted {", new: "if !BUG && entry.hasKey && !entry.keyAdmitted {",
 	},
 	{
+		name: "queued activities outlive their execution", file: "runtime/workflow/activity/ended.go",
+		old: "if s.end == nil && e.Includes(", new: "if !BUG && s.end == nil && e.Includes(",
+	},
+	{
+		name: "a busy replica holds the shared permits", file: "runtime/workflow/workers/admission.go",
+		old: "		if err == nil {\n			return append(first",
+		new: "		if BUG && err != nil {\nsecond, err = p.take(ctx, it, other)\n}\nif err == nil {\n			return append(first",
+	},
+	{
+		name: "a raised limit does not reach waiting work", file: "runtime/workflow/workers/limits.go",
+		old: "	}\n	p.restartWaits()\n", new: "	}\nif !BUG {\np.restartWaits()\n}\n",
+	},
+	{
 		name: "the scheduler counts no starts", file: "controlplane/scheduler/permits.go",
 		old: "		e.permits.Keep(key, min(p.Lasts, maxStartTime))\n", new: "		if !BUG {\ne.permits.Keep(key, min(p.Lasts, maxStartTime))\n}\n",
 	},

@@ -117,6 +117,8 @@ func (in *instance) openSteps() map[openStep]time.Time {
 		switch {
 		case e.GetTimerCreated() != nil:
 			s.name, due = fmt.Sprint("the timer ", s.number), e.GetTimerCreated().GetFireAt().AsTime()
+		case e.GetTaskScheduled().GetName() == paced: // Its story checks how long it waits.
+			continue
 		case e.GetTaskScheduled() != nil:
 			s.name, s.isActivity = fmt.Sprint("the activity ", s.number), true
 			s.isMetered = e.GetTaskScheduled().GetName() == metered

@@ -11,10 +11,10 @@ import (
 	"github.com/hyperdapr/dapr/test/sdkmock"
 )
 
-// registry has the code of an app's worker: the workflow "run" and the activities "work" and "metered".
+// registry has the code of an app's worker: the workflow "run" and the activities "work", "metered" and "paced".
 func (k worker) registry() *sdk.TaskRegistry {
 	r := sdk.NewTaskRegistry()
-	if err := errors.Join(r.AddWorkflowN("run", k.interpret), r.AddActivityN("work", k.work), r.AddActivityN(metered, k.work)); err != nil {
+	if err := errors.Join(r.AddWorkflowN("run", k.interpret), r.AddActivityN("work", k.work), r.AddActivityN(metered, k.work), r.AddActivityN(paced, k.work)); err != nil {
 		panic(err)
 	}
 	return r
@@ -68,6 +68,9 @@ func (k worker) begin(ctx *sdk.WorkflowContext, s step) (await func() string) {
 		t = ctx.CallChildWorkflow("run", options...)
 	case opCrash:
 		k.crash(string(ctx.ID))
+	case opAbandon:
+		k.beginAll(ctx, s.Steps)
+		return s.result
 	case opAll:
 		return k.beginAll(ctx, s.Steps)
 	}

@@ -39,6 +39,8 @@ type pod struct {
 
 	stopSidecar  context.CancelFunc
 	sidecarEnded chan struct{}
+	// reload stands for SIGHUP.
+	reload chan struct{}
 
 	mu sync.Mutex
 	// endApp is nil while the app does not run.
@@ -55,6 +57,7 @@ func (a *app) startPod() *pod {
 	number := w.podCount.Add(1)
 	ip := netip.AddrFrom4([4]byte{10, 1, byte(number >> 8), byte(number)})
 	p := &pod{host: w.net.add(fmt.Sprint(a.name(), "-", number), ip), app: a, started: time.Now(), sidecarEnded: make(chan struct{})}
+	p.reload = make(chan struct{}, 1)
 	p.client = &http.Client{Timeout: requestTimeout, Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return p.Dial(ctx, address) },
 	}}
@@ -108,7 +111,7 @@ func (p *pod) runSidecar(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(s.Run(ctx, nil), s.Close())
+	return errors.Join(s.Run(ctx, p.reload), s.Close())
 }
 
 // ListenUnix gives the sidecar the socket of its preStop hook.

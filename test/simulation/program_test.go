@@ -29,6 +29,7 @@ const (
 	opChild     operation = "child"      // runs Steps
 	opSpawn     operation = "spawn"      // a child that is not awaited
 	opAll       operation = "all"        // runs Steps at once
+	opAbandon   operation = "abandon"    // begins Steps, and awaits none
 	opContinue  operation = "continue"   // as new
 	opCrash     operation = "crash"      // a turn that kills its worker
 )
@@ -48,6 +49,7 @@ type step struct {
 	Crashes  bool   `json:"crashes,omitempty"`
 	Retried  bool   `json:"retried,omitempty"`
 	Metered  bool   `json:"metered,omitempty"`
+	Paced    bool   `json:"paced,omitempty"`
 	Steps    []step `json:"steps,omitempty"`
 }
 
@@ -78,8 +80,11 @@ func (p program) result() string {
 }
 
 func (s step) activity() string {
-	if s.Metered {
+	switch {
+	case s.Metered:
 		return metered
+	case s.Paced:
+		return paced
 	}
 	return "work"
 }

@@ -119,7 +119,7 @@ func freesSharedSlots(o outage) bool {
 }
 
 func (l limit) covers(kind runKind, r *workerRun) bool {
-	return r.kind == kind && (!l.byName || r.name != metered)
+	return r.kind == kind && (!l.byName || r.name != metered && r.name != paced)
 }
 
 // checkRepetitions requires that only a fault repeats an attempt of an activity.

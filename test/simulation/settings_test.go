@@ -45,6 +45,7 @@ const (
 	invocation      feature = "service invocation"
 	keys            feature = "keys"
 	rates           feature = "rates and limits for each key"
+	queues          feature = "queues of a rate"
 	limitedTopics   feature = "limits of subscriptions"
 	raiseOrStart    feature = "events that start their instance"
 	encryption      feature = "encryption"
@@ -53,7 +54,7 @@ const (
 var allFeatures = []feature{
 	timers, longTimers, fanOuts, activities, retries, timeouts, raisedEvents, children, unawaited, continueAsNew, otherApps, limits, startTimes,
 	termination, suspension, purges, retention, lifecycle, lists, jobs, reminders, scheduledFlows, events, delayedEvents, targets,
-	unrecordedWaits, actorState, actorCalls, invocation, keys, rates, limitedTopics, raiseOrStart, encryption, dotnetWorker,
+	unrecordedWaits, actorState, actorCalls, invocation, keys, rates, queues, limitedTopics, raiseOrStart, encryption, dotnetWorker,
 }
 
 // activityTimeout applies with the feature timeouts.
@@ -74,6 +75,8 @@ type settings struct {
 	limits   map[runKind]limit
 	// meters are the limits of the activity "metered".
 	meters []meter
+	// queueStory is the only story that calls the activity "paced", or nil.
+	queueStory func(*story)
 	// retention is by the fields of stateRetentionPolicy.
 	retention map[string]time.Duration
 	// workflow is that section of the Configuration.
@@ -86,7 +89,7 @@ type settings struct {
 type limit struct {
 	most     int
 	isGlobal bool
-	// byName says that it does not apply to the activity "metered".
+	// byName says that it does not apply to the activities "metered" and "paced".
 	byName bool
 }
 
@@ -123,12 +126,16 @@ func drawSettings(d *dice) settings {
 		others, _ := s.workflow["activityConcurrencyLimits"].([]any)
 		s.workflow["activityConcurrencyLimits"] = append(others, s.drawMeters(d))
 	}
+	if s.has(queues) {
+		s.drawQueues(d)
+	}
 	if s.has(timeouts) {
 		s.workflow["activityTimeout"] = activityTimeout.String()
 		if d.chance(30) { // a timeout by name takes precedence
 			s.workflow["activityTimeout"] = "1s"
 			s.workflow["activityTimeouts"] = []any{
 				map[string]string{"name": "work", "timeout": activityTimeout.String()}, map[string]string{"name": metered, "timeout": activityTimeout.String()},
+				map[string]string{"name": paced, "timeout": activityTimeout.String()},
 			}
 		}
 	}

@@ -79,6 +79,9 @@ func (w *world) drawWorkload(d *dice) {
 	if has(rates) {
 		w.beginTenants(d, main, begin)
 	}
+	if has(queues) {
+		begin((*story).useQueue, main, d.between(0, busyTime/4), false)
+	}
 	if has(lists) {
 		begin((*story).list, main, d.between(0, busyTime), false)
 	}
