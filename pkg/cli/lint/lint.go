@@ -169,6 +169,7 @@ func (c *checker) checkResource(r resource.Resource) {
 		c.checkResolverPaths(r)
 		c.checkLifecycleEvents(r)
 		c.checkKeys(r)
+		c.checkRates(r)
 	}
 }
 
