@@ -58,7 +58,7 @@ func TestKeysOfInstances(t *testing.T) {
 	}
 
 	report := fmt.Sprintf("%+v", getJSON[map[string]any](a, "/v1.0-alpha1/symptoms"))
-	assert.Contains(t, report, `count:2 error:instance "missing": the input lacks a field`)
+	assert.Contains(t, report, `count:2 error:instance "missing": key "input.tenant": the input lacks the field "tenant"`)
 	assert.Contains(t, report, "did you mean ingest?")
 	assert.Contains(t, report, "write input.tenant for a field")
 	assert.NotContains(t, report, "secret")

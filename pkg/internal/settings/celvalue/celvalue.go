@@ -108,6 +108,24 @@ func (v *Value) JSON(ctx context.Context, d Document) (json.RawMessage, error) {
 	return data, nil
 }
 
+// MissingField returns the name of the field for an ErrNoField of JSON. It returns "" unless the expression has that
+// name, because a computed one can be a value of the document.
+func (v *Value) MissingField(d Document, err error) string {
+	for i := range v.path {
+		if d(v.path[:i+1]...) == nil {
+			return strings.Join(v.path[:i+1], ".")
+		}
+	}
+	text, _ := errors.AsType[evalError](err)
+	name := strings.TrimPrefix(string(text), "no such key: ")
+	for _, spelled := range []string{"." + name, `"` + name + `"`, "'" + name + "'"} {
+		if strings.Contains(v.text, spelled) {
+			return name
+		}
+	}
+	return ""
+}
+
 // evalError is the text of an error of CEL.
 type evalError string
 

@@ -22,8 +22,11 @@ func TestKeys(t *testing.T) {
 		{"input.tenant", `{"tenant": null}`, "", ""},
 		{`has(input.tenant) ? input.tenant : ""`, `{}`, "", ""},
 		{"input.tenant", `{"tenant": "secret` + longest + `"}`, "", "262 bytes, and the limit is 256"},
-		{"input.tenant", `{"Tenant": "secret"}`, "", "lacks a field"},
-		{"input.tenant", `"secret"`, "", "lacks a field"},
+		{"input.tenant", `{"Tenant": "secret"}`, "", `lacks the field "tenant"`},
+		{"input.tenant", `"secret"`, "", `lacks the field "tenant"`},
+		{"input.user.org.id", `{"user": {"id": "secret"}}`, "", `lacks the field "user.org"`},
+		{"input.region + input.tenant", `{"region": "secret"}`, "", `lacks the field "tenant"`},
+		{"input['tenant-id']", `{}`, "", `lacks the field "tenant-id"`},
 		{"input[input.field]", `{"field": "secret"}`, "", "lacks a field"},
 		{"string(timestamp(input.day))", `{"day": "secret"}`, "", "fails on the input"},
 		{"input.tenant", `{"tenant": ["secret"]}`, "", "neither a string"},
@@ -38,6 +41,7 @@ func TestKeys(t *testing.T) {
 		if c.failure == "" {
 			assert.NoError(t, err, c)
 		} else if assert.ErrorContains(t, err, c.failure, c) {
+			assert.ErrorContains(t, err, c.expression)
 			assert.NotContains(t, err.Error(), "secret")
 		}
 	}
