@@ -10,7 +10,11 @@ import (
 const lanesPerPage = 200
 
 // axis is the time that a waterfall or a timeline shows.
-type axis struct{ Begin, End time.Time }
+type axis struct {
+	Begin, End time.Time
+	// gaps are compressed, and do not overlap.
+	gaps []gap
+}
 
 // cover widens the axis to include t.
 func (a *axis) cover(t time.Time) {
@@ -32,7 +36,7 @@ func (a axis) Length() time.Duration { return max(a.End.Sub(a.Begin), time.Micro
 func (a axis) Ticks() []string {
 	ticks := []string{"0"}
 	for i := range 4 {
-		ticks = append(ticks, duration(a.Length()/4*time.Duration(i+1)))
+		ticks = append(ticks, duration(a.elapsedAt(25*float64(i+1))))
 	}
 	return ticks
 }
@@ -45,9 +49,8 @@ type stretch struct {
 
 func (a axis) stretch(begin, end time.Time, class string) stretch {
 	const least = 0.5 // so that it can be seen
-	share := func(t time.Time) float64 { return 100 * float64(t.Sub(a.Begin)) / float64(a.Length()) }
-	from := min(share(begin), 100-least)
-	return stretch{from, min(max(share(end), from+least), 100), class}
+	from := min(a.position(begin), 100-least)
+	return stretch{from, min(max(a.position(end), from+least), 100), class}
 }
 
 // X returns the attribute of SVG.

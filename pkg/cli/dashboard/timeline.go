@@ -195,8 +195,8 @@ func (w workflowCourse) outcomeOf(s *workflows.Step, a *workflows.Attempt) (tone
 	switch timer := s.Kind == workflows.TimerStep; {
 	case a.Failed:
 		return "bad", "Failed"
-	case a.Cancelled:
-		return "idle", "Canceled"
+	case a.Cancelled: // the event of the wait has canceled its timeout
+		return "ok", "Received"
 	case a.Lost || a.End.IsZero() && w.Ended():
 		return "idle", "Not awaited"
 	case a.End.IsZero() && timer:

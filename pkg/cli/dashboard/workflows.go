@@ -151,6 +151,7 @@ func loadWorkflow(ctx context.Context, r *request) (any, error) {
 			w.Axis.cover(s.Attempts[0].Begin)
 			w.Axis.cover(cmp.Or(s.Last().End, s.Last().Begin))
 		}
+		w.Axis.compressIdleTime(course.Steps)
 		w.Command = r.Command(arguments("workflow history", []string{w.ID}, "--app-id", w.App)...)
 		rows, chosen := w.timeline(course.Steps, r.Get("fanout"), r.Get("only") == "failed")
 		w.Steps, w.Pages = lanesOf(r, rows, chosen)

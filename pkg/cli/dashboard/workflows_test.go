@@ -123,7 +123,7 @@ func TestAFanOutIsOneRow(t *testing.T) {
 	add("resize", workflows.Attempt{Begin: at(10), End: at(12), Failed: true, RetryAt: at(99)})
 	add("notify", workflows.Attempt{Begin: at(10)})
 	add("resize", workflows.Attempt{Begin: at(11)})
-	w := workflowCourse{instance: instance{Instance: workflowapi.Instance{Status: "RUNNING"}}, Axis: axis{at(0), at(20)}}
+	w := workflowCourse{instance: instance{Instance: workflowapi.Instance{Status: "RUNNING"}}, Axis: axis{Begin: at(0), End: at(20)}}
 
 	rows, _ := w.timeline(steps, "", false)
 	require.Len(t, rows, minFanOut+2, "tasks that follow each other keep their rows")
@@ -150,7 +150,7 @@ func TestTheTimelineNamesTheLimitOfAQueuedActivity(t *testing.T) {
 	for id := range int32(minFanOut) {
 		steps = append(steps, &workflows.Step{Kind: workflows.ActivityStep, Name: "embed", Attempts: []*workflows.Attempt{{EventID: id, Begin: begin}}})
 	}
-	w := workflowCourse{instance: instance{Instance: workflowapi.Instance{Status: "RUNNING"}}, Axis: axis{begin, time.Now()}, MoreWaits: 3, Waits: []wait{
+	w := workflowCourse{instance: instance{Instance: workflowapi.Instance{Status: "RUNNING"}}, Axis: axis{Begin: begin, End: time.Now()}, MoreWaits: 3, Waits: []wait{
 		{Wait: workflowapi.Wait{EventID: new(int32(0))}},
 		{Wait: workflowapi.Wait{EventID: new(int32(1)), Queued: begin, Limit: "a rate for <b>"}},
 	}}
@@ -163,7 +163,7 @@ func TestTheTimelineNamesTheLimitOfAQueuedActivity(t *testing.T) {
 
 func TestTheTimelineLinksToADetachedWorkflow(t *testing.T) {
 	now := time.Now()
-	w := workflowCourse{instance: instance{Instance: workflowapi.Instance{Status: "FAILED"}}, App: "shop", Axis: axis{now.Add(-time.Hour), now}}
+	w := workflowCourse{instance: instance{Instance: workflowapi.Instance{Status: "FAILED"}}, App: "shop", Axis: axis{Begin: now.Add(-time.Hour), End: now}}
 	w.Steps, _ = w.timeline([]*workflows.Step{
 		{Kind: workflows.DetachedStep, Name: "<a>", AppID: "audit", Attempts: []*workflows.Attempt{{Instance: "<a>", Begin: now, End: now}}},
 	}, "", false)

@@ -99,7 +99,7 @@ export default async ({ page, home, open, follow, close, done, check, dapr, star
   await status("Running");
   await page.getByLabel("Event", { exact: true }).fill(hostile);
   await act("Raise", "The event was sent to");
-  await page.locator(".lane", { hasText: "Received" }).waitFor();
+  await page.locator(".lane", { hasText: "Received" }).last().waitFor();
   await check("workflow-hostile");
   await act("Terminate", "The instance was terminated", { asks: true });
   await status("Terminated");
