@@ -41,6 +41,10 @@ func (s *Scheduler) Hold(ctx context.Context, p schedulerapi.Permit, granted fun
 		p.Key = string(hash[:])
 	}
 	app := schedulerapi.Prefix(schedulerapi.Job, p.Namespace, p.AppID)
+	if p.Lasts < 0 {
+		e.refundStart(app, p)
+		return granted()
+	}
 	if p.Lasts > 0 {
 		if err := e.countStart(app, p); err != nil {
 			return err

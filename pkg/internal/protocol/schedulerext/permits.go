@@ -27,6 +27,7 @@ type Permit struct {
 	Try bool
 	// Lasts makes the scheduler count the permit at once and for this time, and end the call. Such a permit is a start
 	// under a rate. Releases up to cf984108 count it until the caller ends the call.
+	// A negative value takes back a start that has so much time left.
 	Lasts time.Duration
 }
 
@@ -81,7 +82,7 @@ func HoldPermit(ctx context.Context, conn grpc.ClientConnInterface, p Permit) (l
 	if p.Try {
 		ctx = metadata.AppendToOutgoingContext(ctx, tryKey, "true")
 	}
-	if p.Lasts > 0 {
+	if p.Lasts != 0 {
 		// Metadata must be ASCII, which the unit of microseconds is not.
 		ctx = metadata.AppendToOutgoingContext(ctx, lastsKey, strconv.FormatInt(p.Lasts.Nanoseconds(), 10)+"ns")
 	}
