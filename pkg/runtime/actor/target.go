@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/internal/encoding/actorexception"
@@ -27,21 +28,22 @@ func (b *Block) InvokeForEvent(ctx context.Context, c eventtarget.Call) error {
 	switch {
 	case err == nil && resp.Header[errorHeader] != nil: // some SDKs return 200 with an exception
 		return newAppError(http.StatusInternalServerError, false, c.Method, actorexception.Text(resp.Data))
-	case hasNotRun(err):
+	case reachesNoActor(err):
 		return fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)
+	case isAny(err, host.ErrNotRun, host.ErrMoved, host.ErrFull, app.ErrBusy, resiliency.ErrRefused, placementclient.ErrMoving):
+		return fmt.Errorf("%w: %w", eventtarget.ErrBlocked, err)
 	}
 	return err
 }
 
-// hasNotRun reports whether a call has failed because nobody can run it at the moment.
-func hasNotRun(err error) bool {
-	for _, cause := range []error{
-		host.ErrNotRun, host.ErrMoved, host.ErrFull, app.ErrBusy, resiliency.ErrRefused,
-		placementclient.ErrNoPlacement, placementclient.ErrMoving, placementclient.ErrNoHost,
-	} {
-		if errors.Is(err, cause) {
-			return true
-		}
+func isAny(err error, causes ...error) bool {
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}
+
+// reachesNoActor reports whether a call has failed because nobody can run any actor of its type at the moment.
+func reachesNoActor(err error) bool {
+	if isAny(err, placementclient.ErrNoPlacement, placementclient.ErrNoHost) {
+		return true
 	}
 	e, ok := errors.AsType[*apierror.Error](err)
 	return ok && e.Code == codeNoRuntime || errors.As(err, new(*workload.AsleepError))

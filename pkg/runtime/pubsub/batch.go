@@ -34,7 +34,7 @@ const (
 type batcher struct {
 	call func(ctx context.Context, s *subscription, path string, entries []*entry) error
 	// maxSize is how many events a batch can have. It is no more than the sidecar gets before it acknowledges one.
-	// It does not limit a driverBatch.
+	// It does not limit a driverBatch. mu guards it.
 	maxSize int
 
 	mu      sync.Mutex
@@ -96,13 +96,20 @@ type entry struct {
 }
 
 func (b *Block) newBatcher(br *broker, s *subscription) *batcher {
-	parallel, _ := br.parallel(s)
-	maxSize := min(s.batchSize(), parallel, cmp.Or(br.windowOf(s), maxBatch))
-	q := &batcher{call: b.callHTTP, maxSize: maxSize, pending: make(map[batchKey]*batch)}
+	q := &batcher{call: b.callHTTP, pending: make(map[batchKey]*batch)}
+	q.resize(br, s)
 	if !b.o.App.Protocol().IsHTTP() {
 		q.call = b.callGRPC
 	}
 	return q
+}
+
+// resize follows the concurrency limit of the subscription.
+func (q *batcher) resize(br *broker, s *subscription) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	parallel, _ := br.parallel(s)
+	q.maxSize = min(s.batchSize(), parallel, cmp.Or(br.windowOf(s), maxBatch))
 }
 
 // send implements sender. The first event of a batch waits for others, then it calls the app for

@@ -17,7 +17,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
@@ -43,13 +42,15 @@ type consumer struct {
 	current atomic.Pointer[subscription]
 
 	slots *slots
-	// limits are the subscription's limits, which all replicas share. When they change, the consumer is replaced.
-	limits []limiter.Limit
+	// limits are the subscription's limits, which all replicas share.
+	limits atomic.Pointer[limitSet]
+	queues targetQueues
 	// sessionSlots is nil unless sessions of "dapr run --join" can get the events.
 	sessionSlots *sessionSlots
-	// memory limits the size of the events in memory, in bytes. Each event counts as at least minSize.
-	memory  *semaphore.Weighted
-	minSize int
+	// memory limits the size of the events in memory, in bytes. Each event counts as at least limitSet.minSize.
+	memory *semaphore.Weighted
+	// reserved is how much of memory is taken.
+	reserved atomic.Int64
 	// delivered counts the events that the driver has delivered.
 	delivered atomic.Uint64
 	// overdue counts the events that the sidecar has had for longer than blockedAfter.
@@ -78,13 +79,12 @@ type consumer struct {
 
 func (b *Block) newConsumer(br *broker, s *subscription, send sender) *consumer {
 	b.subscriptionSpelling.Check(s.Metadata)
-	minLimit, maxLimit := br.parallel(s)
 	c := &consumer{
-		block: b, broker: br, topic: s.Topic, send: send, slots: newSlots(minLimit, maxLimit), limits: limitsOf(s),
-		memory: semaphore.NewWeighted(maxHeldBytes), minSize: maxHeldBytes / max(maxHeld, maxLimit),
+		block: b, broker: br, topic: s.Topic, send: send, slots: newSlots(1, 1),
+		memory:    semaphore.NewWeighted(maxHeldBytes),
 		warnLimit: rate.NewLimiter(1, 100), blockedLog: rate.Sometimes{Interval: time.Minute}, replaying: semaphore.NewWeighted(1),
 	}
-	c.current.Store(s)
+	c.switchTo(s)
 	c.hooks = newDeliveryHooks(c)
 	return c
 }
@@ -187,6 +187,7 @@ func (c *consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc,
 		}
 		start := func() {
 			_ = e.acquireSlot(ctx) // process notices that ctx has ended
+			e.joinQueue(ctx)       // here, so that the queue has the order of the broker
 			running.Go(process)
 		}
 		if session := e.pickSession(); session != nil {
@@ -206,8 +207,12 @@ func (c *consumer) awaitFreeSlot(ctx context.Context) {
 	if release := c.slots.acquire(ctx, func() { ownApp{}.logSaturated(c) }); release != nil {
 		release(false)
 	}
-	if len(c.limits) > 0 {
-		c.acquirePermits(ctx).Release()
+	for ctx.Err() == nil {
+		limits := c.limits.Load()
+		c.acquirePermits(ctx, limits, false).Release()
+		if limits == c.limits.Load() {
+			return
+		}
 	}
 }
 
@@ -238,7 +243,7 @@ func (c *consumer) reportedWildcard(topic string) string {
 // reserveMemory waits until the sidecar has memory for an event. It returns nil if ctx ends first.
 // Until release is called, the event also counts for the warning that slow events fill the broker's window.
 func (c *consumer) reserveMemory(ctx context.Context, d *Delivery) (release func()) {
-	weight := int64(min(max(len(d.Data), c.minSize), maxHeldBytes))
+	weight := int64(min(max(len(d.Data), c.limits.Load().minSize), maxHeldBytes))
 	acquired := c.memory.TryAcquire(weight)
 	if !acquired {
 		// The warning is delayed, because a sidecar that is only busy has memory again soon.
@@ -251,9 +256,14 @@ func (c *consumer) reserveMemory(ctx context.Context, d *Delivery) (release func
 			return nil
 		}
 	}
+	c.reserved.Add(weight)
+	free := func() {
+		c.reserved.Add(-weight)
+		c.memory.Release(weight)
+	}
 	window, reason := c.window(d)
 	if window == 0 {
-		return func() { c.memory.Release(weight) }
+		return free
 	}
 	late := time.AfterFunc(blockedAfter, func() {
 		overdue := c.overdue.Add(1)
@@ -266,7 +276,7 @@ func (c *consumer) reserveMemory(ctx context.Context, d *Delivery) (release func
 		if !inTime {
 			c.overdue.Add(-1)
 		}
-		c.memory.Release(weight)
+		free()
 	}
 }
 

@@ -30,6 +30,10 @@ type event struct {
 	release func(failed bool)
 	// permits admit the next attempt under the subscription's limits. An event holds them only while it has a slot.
 	permits limiter.Permits
+	// permitsOf are the limits that have given the permits, or nil.
+	permitsOf *limitSet
+	// ticket is nil unless the event is in the queue of its actor or instance.
+	ticket *ticket
 	// unsubscribe hands all events of the subscription back to the broker.
 	unsubscribe context.CancelCauseFunc
 	// lastTraceParent is the traceparent of the last attempt, if that had a span.
@@ -50,6 +54,7 @@ var errExpired = eventdrop.New(eventdrop.Expired, "the event has expired")
 // process delivers the event and settles it. ctx ends with the subscription.
 func (e *event) process(ctx context.Context) {
 	defer e.releaseSlot(false)
+	defer e.leaveQueue()
 	// A driver that waits in a handler can take its event back before the subscription ends.
 	eventCtx := ctx
 	if h := e.delivery.handler; h != nil {
@@ -68,6 +73,7 @@ func (e *event) process(ctx context.Context) {
 	}
 	start := time.Now()
 	o := e.deliver(ctx, eventCtx)
+	e.leaveQueue()
 	e.releaseSlot(false)
 	e.settle(ctx, o, start)
 }
@@ -94,6 +100,9 @@ func (e *event) deliver(ctx, eventCtx context.Context) outcome {
 func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) outcome {
 	c := e.consumer
 	for {
+		if !e.awaitTarget(eventCtx) {
+			return outcome{}
+		}
 		if err := e.acquireSlot(eventCtx); err != nil {
 			return outcome{}
 		}
@@ -120,6 +129,9 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) out
 		f.rejectable = e.delivery.Reject != nil
 		f.fromDeadLetterTopic = e.topic == s.DeadLetterTopic
 		next, declared := decide(f)
+		if next != waitForApp {
+			e.leaveQueue()
+		}
 		responded := next == drop && droppedByApp(err)
 		if ctx.Err() != nil && !responded {
 			return outcome{} // the end of the subscription may have caused the failure
@@ -162,9 +174,15 @@ func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := e.beginPermits(ctx); err != nil {
+	refund, err := e.beginPermits(ctx)
+	if err != nil {
 		return err
 	}
+	defer func() {
+		if !hasReached(r, err) {
+			refund()
+		}
+	}()
 	// An app that never responds must not block the next subscription.
 	stopWatching := context.AfterFunc(ctx, func() { c.block.o.AfterGrace(r.grace(c.block.o.Grace), cancel) })
 	defer stopWatching()
@@ -198,9 +216,12 @@ func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
 func (e *event) waitForApp(ctx context.Context, err error) {
 	if errors.Is(err, eventtarget.ErrUnavailable) {
 		e.consumer.tracker.setOutage(e, err)
-		if len(e.consumer.current.Load().routes) > 1 || errors.Is(err, eventtarget.ErrBacklog) {
+		if len(e.consumer.current.Load().routes) > 1 || errors.Is(err, eventtarget.ErrBlocked) {
 			e.releaseSlot(true)
-			e.recipient.waitInOutage(ctx, e, err)
+			queued := e.consumer.queues.stepBack(e.ticket)
+			if !queued {
+				e.recipient.waitInOutage(ctx, e, err)
+			}
 			return
 		}
 	}
@@ -254,7 +275,7 @@ func (e *event) acquireSlot(ctx context.Context) error {
 		case e.release == nil:
 			e.release = e.recipient.slots(c).acquire(ctx, func() { e.recipient.logSaturated(c) })
 		case e.lacksPermits():
-			e.permits = c.acquirePermits(ctx)
+			e.renewPermits(ctx)
 		default:
 			return nil
 		}

@@ -41,7 +41,7 @@ func (e *event) pickSession() *sessions.Session {
 		values = baggageInPayload(e.message.Data)
 	}
 	session := c.block.o.Sessions.Pick(values)
-	if session == nil || e.goesToTarget() {
+	if session == nil || e.targetRoute() != nil {
 		return nil
 	}
 	return session
@@ -119,7 +119,7 @@ func (s *sessionSlots) of(session *sessions.Session, pod *slots) *slots {
 	defer s.mu.Unlock()
 	if s.all[session] == nil {
 		maps.DeleteFunc(s.all, func(old *sessions.Session, _ *slots) bool { return isClosed(old.Done()) })
-		s.all[session] = newSlots(pod.minLimit, pod.maxLimit)
+		s.all[session] = newSlots(pod.bounds())
 	}
 	return s.all[session]
 }

@@ -2,11 +2,14 @@ package pubsub
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/deliverylimit"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
 )
@@ -32,19 +35,79 @@ func limitsOf(s *subscription) (limits []limiter.Limit) {
 	return limits
 }
 
+// limitSet is the limits of a subscription until they change.
+type limitSet struct {
+	all []limiter.Limit
+	// minSize is how many bytes of the consumer's memory an event takes at least.
+	minSize int
+	valid   context.Context //nolint:containedctx // it ends the waits for these limits when they change
+	expire  context.CancelFunc
+}
+
+// switchTo applies a subscription to the events that wait, and leaves the running ones alone. Its calls must not overlap.
+func (c *consumer) switchTo(s *subscription) {
+	c.current.Store(s)
+	limits := &limitSet{all: limitsOf(s)}
+	minLimit, maxLimit := c.broker.parallel(s)
+	callsForEach := c.callsApp() && !s.hasTargets() && !s.BulkSubscribe.Enabled
+	if most := c.block.o.AppConcurrency; most > 0 && callsForEach && len(limits.all) > 0 {
+		// Further events would hold their permits while they wait for the app.
+		minLimit, maxLimit = min(minLimit, most), min(maxLimit, most)
+	}
+	if old := c.limits.Load(); old == nil || !slices.Equal(old.all, limits.all) {
+		limits.minSize = maxHeldBytes / max(maxHeld, maxLimit)
+		limits.valid, limits.expire = context.WithCancel(context.Background())
+		c.limits.Store(limits)
+		if old != nil {
+			old.expire()
+		}
+	}
+	if c.batcher != nil {
+		c.batcher.resize(c.broker, s)
+	}
+	c.slots.resize(minLimit, maxLimit)
+}
+
+// callsApp reports whether the paths of the subscription are reached through the app's port.
+func (c *consumer) callsApp() bool {
+	return c.block.o.App != nil && c.current.Load().typ != streamingType
+}
+
 // lacksPermits reports whether the event must wait for the subscription's limits. Those do not apply to a session,
 // whose breakpoint would hold up all replicas.
 func (e *event) lacksPermits() bool {
-	return len(e.permits) < len(e.consumer.limits) && e.recipient == ownApp{}
+	limits := e.consumer.limits.Load()
+	return len(limits.all) > 0 && e.permitsOf != limits && e.recipient == ownApp{}
 }
 
-// acquirePermits returns a permit of each limit, or nil if ctx ends first.
-func (c *consumer) acquirePermits(ctx context.Context) (permits limiter.Permits) {
+// renewPermits waits for the permits of the current limits. The event has none if ctx ends or the limits change first.
+func (e *event) renewPermits(ctx context.Context) {
+	c := e.consumer
+	e.releasePermits()
+	limits := c.limits.Load()
+	e.permits = c.acquirePermits(ctx, limits, c.callsApp() && e.targetRoute() == nil)
+	if e.permits != nil {
+		e.permitsOf = limits
+	}
+}
+
+// acquirePermits returns a permit of each limit, or nil if ctx ends or the limits change first. With forApp, it leaves
+// the permits to other replicas until the app has room for a call.
+func (c *consumer) acquirePermits(ctx context.Context, limits *limitSet, forApp bool) (permits limiter.Permits) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stopWatching := context.AfterFunc(limits.valid, cancel)
+	defer stopWatching()
 	c.slots.waitingForApp.Add(1) // more slots would not help
 	defer c.slots.waitingForApp.Add(-1)
 	defer c.progress.awaitLimits()()
-	for len(permits) < len(c.limits) {
-		permit, err := c.acquirePermit(ctx, c.limits[len(permits)])
+	if forApp {
+		if release, err := c.block.o.App.Reserve(ctx); err == nil { // the attempt reports an unhealthy app
+			release()
+		}
+	}
+	for len(permits) < len(limits.all) {
+		permit, err := c.acquirePermit(ctx, limits.all[len(permits)])
 		switch {
 		case err == nil:
 			permits = append(permits, permit)
@@ -81,17 +144,30 @@ func (c *consumer) acquirePermit(ctx context.Context, limit limiter.Limit) (*lim
 	return c.block.o.Limiter.Acquire(ctx, limit)
 }
 
-// beginPermits counts the attempt for the rate. After an error, the event has not failed, but waits.
-func (e *event) beginPermits(ctx context.Context) error {
-	if err := e.permits.Begin(ctx); err != nil {
-		return fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)
+// beginPermits counts the attempt for the rate, until refund is called. After an error, the event has not failed, but waits.
+func (e *event) beginPermits(ctx context.Context) (refund func(), err error) {
+	refund, err = e.permits.BeginRefundable(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)
 	}
-	return nil
+	return refund, nil
+}
+
+// hasReached reports whether an attempt with this result may have given the app work, and so counts for the rate.
+func hasReached(r *route, err error) bool {
+	switch {
+	case err == nil, errors.Is(err, errUnanswered):
+		return true
+	case r.Target != nil && r.Target.Kind != eventrule.InvokeActor:
+		return false // if the event was stored all the same, its redelivery succeeds and counts
+	}
+	return !appUnavailable(err) && !unusable(err)
 }
 
 func (e *event) releasePermits() {
 	e.permits.Release()
 	e.permits = nil
+	e.permitsOf = nil
 }
 
 // awaitLimits notes a wait for the subscription's limits, until end is called.

@@ -15,7 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -86,7 +88,7 @@ func TestABacklogThatWaitsForItsRateCountsAsMoving(t *testing.T) {
 		time.Sleep(50 * time.Minute)
 		require.True(t, b.listProgress()[0].Moving)
 
-		elsewhere, err := b.o.Limiter.Acquire(t.Context(), consumer.limits[1])
+		elsewhere, err := b.o.Limiter.Acquire(t.Context(), consumer.limits.Load().all[1])
 		require.NoError(t, err)
 		defer elsewhere.Release()
 		time.Sleep(2 * time.Hour)
@@ -139,4 +141,85 @@ func consumeBacklog(t *testing.T, b *Block, br *broker, metadata map[string]stri
 		cancel()
 		running.Wait()
 	}
+}
+
+func TestOnlyCallsThatReachTheAppCountForTheRate(t *testing.T) {
+	for failure, want := range map[error]int64{errAppUnavailable: 20, errStreamEnded: 20, resiliency.ErrRefused: 20, errUnanswered: 0, errRetry: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			b := New(Options{AppID: "app1", Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app1")})
+			back := time.Now().Add(4 * time.Second)
+			var handled atomic.Int64
+			_, stop := consumeBacklog(t, b, tenAtATime(), map[string]string{"rate": "20/1h"}, func(context.Context) error {
+				if time.Now().Before(back) {
+					return failure
+				}
+				handled.Add(1)
+				return nil
+			})
+			defer stop()
+			time.Sleep(time.Minute)
+			require.Equal(t, want, handled.Load(), failure)
+		})
+	}
+}
+
+func tenAtATime() *broker {
+	br := plain()
+	br.Parallel = 10
+	return br
+}
+
+func TestLimitsChangeWhileEventsWaitAndRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(Options{AppID: "app1", Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app1")})
+		var running atomic.Int64
+		finish := make(chan struct{})
+		c, stop := consumeBacklog(t, b, tenAtATime(), nil, func(ctx context.Context) error {
+			running.Add(1)
+			defer running.Add(-1)
+			select {
+			case <-finish:
+			case <-ctx.Done():
+			}
+			return ctx.Err()
+		})
+		defer stop()
+		synctest.Wait()
+		for _, step := range []struct {
+			maxConcurrent, rate string
+			finished, want      int64
+		}{{"3", "", 8, 3}, {"200", "", 0, 200}, {"2", "", 199, 2}, {"", "1/1h", 0, 3}, {"", "4/1h", 0, 6}, {"", "2/1h", 6, 0}, {"", "", 0, 10}} {
+			spec := c.current.Load().SubscriptionSpec
+			spec.Metadata = map[string]string{"maxConcurrent": step.maxConcurrent, "rate": step.rate}
+			s, err := newSubscription(spec, declaredType)
+			require.NoError(t, err)
+			require.False(t, c.current.Load().needsRestart(s))
+			c.switchTo(s)
+			for range step.finished {
+				finish <- struct{}{}
+			}
+			synctest.Wait()
+			require.Equal(t, step.want, running.Load(), step)
+		}
+	})
+}
+
+func TestAnEventHoldsNoPermitWhileTheAppIsBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		channel, err := app.New(app.Options{Port: 1, MaxConcurrency: 1}) // the test's sender never connects to it
+		require.NoError(t, err)
+		release, err := channel.Reserve(t.Context())
+		require.NoError(t, err)
+		defer release()
+		b := New(Options{AppID: "app1", Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app1"), App: channel, AppConcurrency: 1})
+		c, stop := consumeBacklog(t, b, plain(), map[string]string{"maxConcurrent": "1"}, func(ctx context.Context) error {
+			_, err := channel.Reserve(ctx)
+			return err
+		})
+		defer stop()
+		synctest.Wait()
+		permit, _, err := b.o.Limiter.Try(t.Context(), c.limits.Load().all[0])
+		require.NoError(t, err)
+		require.NotNil(t, permit)
+	})
 }

@@ -47,6 +47,8 @@ type Options struct {
 	// App receives the events. Nil means that the app can only publish, subscribe
 	// with a stream, and have subscriptions whose routes are all targets.
 	App *app.Channel
+	// AppConcurrency is the MaxConcurrency of App. Below 1, there is no limit.
+	AppConcurrency int
 	// Targets reaches the actors and workflows that rules name. It may be nil.
 	Targets eventtarget.Routes
 	// Sessions are those of "dapr run --join". It is nil unless the sidecar has opted in.

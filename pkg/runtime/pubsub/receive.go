@@ -94,7 +94,7 @@ func (r *reconciler) apply(ctx context.Context, wanted map[string]*subscription)
 			delete(r.tasks, topic)
 			topicsChanged = true
 		case t.canSwitchTo(s):
-			t.current.Store(s)
+			t.switchTo(s)
 			delete(wanted, topic)
 		default:
 			t.cancel() // the next loop replaces it

@@ -36,10 +36,11 @@ func (ownApp) slots(c *consumer) *slots { return c.slots }
 
 func (ownApp) logSaturated(c *consumer) {
 	setting := cmp.Or(c.broker.ParallelSetting, "the sidecar")
-	if c.current.Load().limits.MaxConcurrent == c.slots.maxLimit {
+	_, most := c.slots.bounds()
+	if c.current.Load().limits.MaxConcurrent == most {
 		setting = deliverylimit.MaxConcurrentKey
 	}
-	c.logBlocked(fmt.Sprintf("the app has processed none of its %d events for %s; that is the limit of %s", c.slots.maxLimit, longestStall, setting))
+	c.logBlocked(fmt.Sprintf("the app has processed none of its %d events for %s; that is the limit of %s", most, longestStall, setting))
 }
 
 func (ownApp) prepareCall(ctx context.Context, target *outbound.Target) (context.Context, *outbound.Target) {

@@ -232,8 +232,14 @@ func TestAnEventWaitsForABacklogWithoutASlot(t *testing.T) {
 		time.Sleep(59 * time.Minute)
 		synctest.Wait()
 		require.Empty(t, acknowledged)
-		require.Empty(t, c.slots.taken, "the events of other instances go on")
+		require.Zero(t, usedSlots(c), "the events of other instances go on")
 		require.True(t, <-acknowledged)
 		require.Empty(t, l.driver.published)
 	})
+}
+
+func usedSlots(c *consumer) int {
+	c.slots.mu.Lock()
+	defer c.slots.mu.Unlock()
+	return c.slots.running
 }

@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,28 +20,38 @@ const (
 // slots limits how many events of a topic the app processes concurrently. The limit doubles while all of
 // them are slow, so that they do not hold up quick ones.
 type slots struct {
-	// taken is a semaphore. It holds a token for each running event, and one for each slot above the current limit.
-	taken              chan struct{}
-	minLimit, maxLimit int
-
 	// waitingForApp counts the events that keep their slot while they wait for the app. More slots would not help.
 	waitingForApp atomic.Int64
 
 	// retries keeps failed events from taking more than half of the slots, or of the broker's time.
 	retries *retrySchedule
 
-	mu           sync.Mutex
-	limit        int
+	mu                        sync.Mutex
+	minLimit, limit, maxLimit int
+	// running counts the slots in use. It exceeds limit for a while after that was lowered.
+	running int
+	// waiting has a channel for each waiting event, which is closed when the event has its slot.
+	waiting      []chan struct{}
 	stalledSince time.Time // is reset when the app makes progress or has been idle, and when the limit grows
 }
 
 func newSlots(minLimit, maxLimit int) *slots {
-	s := &slots{taken: make(chan struct{}, maxLimit), minLimit: minLimit, maxLimit: maxLimit, limit: minLimit, stalledSince: time.Now()}
-	s.retries = newRetrySchedule()
-	for range maxLimit - minLimit {
-		s.taken <- struct{}{}
-	}
-	return s
+	return &slots{minLimit: minLimit, maxLimit: maxLimit, limit: minLimit, stalledSince: time.Now(), retries: newRetrySchedule()}
+}
+
+func (s *slots) bounds() (minLimit, maxLimit int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.minLimit, s.maxLimit
+}
+
+// resize applies other bounds to the waiting events. The running ones keep their slots.
+func (s *slots) resize(minLimit, maxLimit int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.minLimit, s.maxLimit = minLimit, maxLimit
+	s.limit = min(max(s.limit, minLimit), maxLimit)
+	s.grant()
 }
 
 func stallTimeout(limit int) time.Duration {
@@ -50,31 +61,64 @@ func stallTimeout(limit int) time.Duration {
 // acquire waits for a slot, and returns the function that releases it, once. It returns nil if ctx ends first. It calls
 // saturated from time to time while the app makes no progress and there cannot be more slots.
 func (s *slots) acquire(ctx context.Context, saturated func()) (release func(failed bool)) {
-	select {
-	case s.taken <- struct{}{}:
-	default:
-		if err := s.wait(ctx, saturated); err != nil {
+	if granted := s.request(); granted != nil {
+		if err := s.wait(ctx, granted, saturated); err != nil {
+			s.withdraw(granted)
 			return nil
 		}
 	}
 	start := time.Now()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.running() == 1 {
-		s.stalledSince = start
-	}
 	return func(failed bool) { s.release(time.Since(start), failed) }
 }
 
-// running returns the number of slots in use. The caller holds the lock.
-func (s *slots) running() int { return len(s.taken) - (s.maxLimit - s.limit) }
+// request takes a free slot and returns nil, or joins the waiting events.
+func (s *slots) request() (granted chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.running < s.limit {
+		s.take()
+		return nil
+	}
+	granted = make(chan struct{})
+	s.waiting = append(s.waiting, granted)
+	return granted
+}
 
-func (s *slots) wait(ctx context.Context, saturated func()) error {
+// withdraw undoes a request, which may have been granted meanwhile.
+func (s *slots) withdraw(granted chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if i := slices.Index(s.waiting, granted); i >= 0 {
+		s.waiting = slices.Delete(s.waiting, i, i+1)
+		return
+	}
+	s.running--
+	s.grant()
+}
+
+// take counts a slot as used. The caller holds the lock.
+func (s *slots) take() {
+	s.running++
+	if s.running == 1 {
+		s.stalledSince = time.Now()
+	}
+}
+
+// grant gives the free slots to the first waiting events. The caller holds the lock.
+func (s *slots) grant() {
+	for s.running < s.limit && len(s.waiting) > 0 {
+		s.take()
+		close(s.waiting[0])
+		s.waiting = s.waiting[1:]
+	}
+}
+
+func (s *slots) wait(ctx context.Context, granted <-chan struct{}, saturated func()) error {
 	check := time.NewTicker(stallPerSlot / 2)
 	defer check.Stop()
 	for {
 		select {
-		case s.taken <- struct{}{}:
+		case <-granted:
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()
@@ -99,10 +143,8 @@ func (s *slots) grow() (atMaximum bool) {
 		return time.Since(s.stalledSince) >= longestStall
 	}
 	if time.Since(s.stalledSince) >= stallTimeout(s.limit) {
-		for range min(s.limit, s.maxLimit-s.limit) {
-			<-s.taken
-			s.limit++
-		}
+		s.limit = min(2*s.limit, s.maxLimit)
+		s.grant()
 		s.stalledSince = time.Now()
 	}
 	return false
@@ -118,13 +160,13 @@ func (s *slots) release(took time.Duration, failed bool) {
 	}
 	// The limit shrinks when one of the slow events that raised it is done, or when most slots are unused.
 	slowEventDone := progress && took >= stallTimeout(s.minLimit)
-	mostlyUnused := 2*s.running() < s.limit
+	mostlyUnused := 2*s.running < s.limit
 	shrink := slowEventDone || mostlyUnused
 	if shrink && s.limit > s.minLimit {
-		s.limit-- // the event's token stays in the channel, and blocks the slot
-		return
+		s.limit--
 	}
-	<-s.taken
+	s.running--
+	s.grant()
 }
 
 // share returns the duration of an attempt divided by the number of slots, which is its share of the app's capacity.

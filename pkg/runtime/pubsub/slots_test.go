@@ -32,7 +32,7 @@ func TestSlowEventsAddSlots(t *testing.T) {
 			release(false)
 		}
 		require.Equal(t, 10, p.limit)
-		require.Len(t, p.taken, 30)
+		require.Zero(t, p.running)
 	})
 }
 

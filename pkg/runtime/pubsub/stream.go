@@ -184,6 +184,9 @@ func (s *eventStream) start() error {
 // errStreamEnded means that the client left without a response.
 var errStreamEnded = fmt.Errorf("%w: the stream has ended", errAppUnavailable)
 
+// errUnanswered is an errStreamEnded after the event was sent.
+var errUnanswered = fmt.Errorf("%w", errStreamEnded)
+
 // send implements sender.
 func (s *eventStream) send(ctx context.Context, sub *subscription, path string, e *cloudEvent) error {
 	event := e.streamedRequest(sub, path)
@@ -209,7 +212,7 @@ func (s *eventStream) send(ctx context.Context, sub *subscription, path string, 
 	case err := <-sent.response:
 		return err
 	case <-s.ended:
-		return errStreamEnded
+		return errUnanswered
 	case <-ctx.Done():
 		return ctx.Err()
 	}

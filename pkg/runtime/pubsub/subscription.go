@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -93,7 +94,15 @@ func (s *subscription) topicName() topicName { return topicName{s.PubsubName, s.
 
 // needsRestart reports whether the broker must know about the change from s to other.
 func (s *subscription) needsRestart(other *subscription) bool {
-	return !reflect.DeepEqual(s.Metadata, other.Metadata) || s.BulkSubscribe != other.BulkSubscribe
+	return !maps.Equal(s.brokerMetadata(), other.brokerMetadata()) || s.BulkSubscribe != other.BulkSubscribe
+}
+
+// brokerMetadata returns the metadata without the limits, which only the sidecar applies.
+func (s *subscription) brokerMetadata() map[string]string {
+	metadata := maps.Clone(s.Metadata)
+	delete(metadata, deliverylimit.MaxConcurrentKey)
+	delete(metadata, deliverylimit.RateKey)
+	return metadata
 }
 
 // describe returns the subscription for the metadata API.

@@ -57,7 +57,8 @@ func (e *event) recordedAttempt(ctx context.Context, s *subscription) error {
 func (e *event) recordFailure(err error) {
 	c := e.consumer
 	c.progress.failure.Store(&err)
-	if !errors.Is(err, eventtarget.ErrBacklog) { // back-pressure is a symptom only if the backlog stops
+	backPressure := errors.Is(err, eventtarget.ErrBacklog) && c.queues.stoppedFor(e.ticket) < symptom.Patience
+	if !backPressure {
 		c.block.o.Symptoms.Record(c.subject(), e.id(), err)
 	}
 }

@@ -29,7 +29,8 @@ func unusable(err error) bool {
 
 // concernsOnlyTheEvent reports whether an error must not open a circuit breaker, which would also stop good events.
 func concernsOnlyTheEvent(err error) bool {
-	return eventdrop.ReasonOf(err) != "" || errors.Is(err, eventtarget.ErrNoInstance) || errors.Is(err, eventtarget.ErrBacklog) || unusable(err)
+	return eventdrop.ReasonOf(err) != "" || errors.Is(err, eventtarget.ErrNoInstance) || errors.Is(err, eventtarget.ErrBlocked) ||
+		errors.Is(err, eventtarget.ErrInstance) || unusable(err)
 }
 
 // sendToTarget passes the event to the actor or workflow of its route. trace is the trace context of the attempt.
@@ -157,12 +158,15 @@ func (e *cloudEvent) hiddenData() json.RawMessage {
 	return data
 }
 
-// goesToTarget reports whether the event's route has a target at this moment.
-func (e *event) goesToTarget() bool {
+// targetRoute returns the event's route if that has a target at this moment, and otherwise nil.
+func (e *event) targetRoute() *route {
 	s := e.consumer.current.Load()
 	if !s.hasTargets() {
-		return false
+		return nil
 	}
 	r, err := s.route(context.Background(), e.cloudEvent, func(*route, error) error { return nil })
-	return err == nil && r.Target != nil
+	if err != nil || r.Target == nil {
+		return nil
+	}
+	return r
 }

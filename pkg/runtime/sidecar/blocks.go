@@ -75,8 +75,8 @@ func (s *Sidecar) newBlocks() []block.Block {
 	}
 	events := pubsub.New(pubsub.Options{
 		Scheduler: delays, WhyNoScheduler: s.o.whyNoScheduler(), AfterGrace: s.afterGrace, WaitPaused: s.ready.WaitPaused, Symptoms: s.symptoms,
-		Limiter: limiter.New(permits, s.test.Clock(), telemetry.Scope(s.base, "dapr.runtime.pubsub")),
-		AppID:   s.o.AppID, Namespace: s.o.Namespace, App: s.app, Targets: &s.targets, MaxBodySize: s.o.messageLimit(), OnlyDeclared: slices.Contains(s.o.DisableInitEndpoints, "subscribe"),
+		Limiter: limiter.New(permits, s.test.Clock(), telemetry.Scope(s.base, "dapr.runtime.pubsub")), AppConcurrency: s.o.AppMaxConcurrency,
+		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, Targets: &s.targets, MaxBodySize: s.o.messageLimit(), OnlyDeclared: slices.Contains(s.o.DisableInitEndpoints, "subscribe"),
 		SetReady: func(reason string) { s.ready.Set(health.TargetSubscriptions, reason) }, Grace: eventGrace, Sessions: s.sessions, Kept: s.kept,
 		WhyAbsent: func(name string) string { return s.whyAbsent("pubsub", name) }, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks,
 	})

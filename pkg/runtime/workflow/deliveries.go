@@ -14,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
@@ -132,10 +133,14 @@ func (d deliveries) deliver(ctx context.Context, metric string, operation func(c
 		return fmt.Errorf("%w: %s", eventtarget.ErrRefused, status.Convert(cause).Message())
 	case code == codes.ResourceExhausted, code == codes.FailedPrecondition:
 		// Only this instance has the problem, so it must not hold up the events of others for ever.
-		return errors.New(status.Convert(cause).Message())
+		return fmt.Errorf("%w: %s", eventtarget.ErrInstance, status.Convert(cause).Message())
 	case capability.DeliveryKeys.Missing(cause), capability.RaiseOrStart.Missing(cause):
-		return fmt.Errorf("%w: the instance belongs to a sidecar of an earlier release: upgrade all replicas of the app", eventtarget.ErrUnavailable)
+		return fmt.Errorf("%w: the instance belongs to a sidecar of an earlier release: upgrade all replicas of the app", eventtarget.ErrBlocked)
 	}
 	d.block.outages.noteFailure()
-	return fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)
+	if cause == nil || errors.Is(cause, engine.ErrNoWorker) || errors.Is(cause, placementclient.ErrNoPlacement) {
+		return fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)
+	}
+	// A failure of the store or of the owner does not say how many instances it concerns.
+	return fmt.Errorf("%w: %w", eventtarget.ErrBlocked, err)
 }

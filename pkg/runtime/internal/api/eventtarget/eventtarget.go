@@ -23,8 +23,12 @@ var (
 	ErrEnded = eventdrop.New(eventdrop.WorkflowEnded, "the workflow instance has ended")
 	// ErrRunning means that another event or a call has started the instance, which has not ended.
 	ErrRunning = eventdrop.New(eventdrop.WorkflowRunning, "the workflow instance was started before")
-	// ErrBacklog is an ErrUnavailable of one instance, which has to work through the events that it has.
-	ErrBacklog = fmt.Errorf("%w", ErrUnavailable)
+	// ErrBlocked is an ErrUnavailable that may concern only this actor or instance, so that others are worth trying.
+	ErrBlocked = fmt.Errorf("%w", ErrUnavailable)
+	// ErrBacklog is an ErrBlocked of an instance that has to work through the events that it has.
+	ErrBacklog = fmt.Errorf("%w", ErrBlocked)
+	// ErrInstance is a failed attempt whose cause is the state of one instance, such as a stall or a bad signature.
+	ErrInstance = errors.New("the workflow instance cannot take it")
 	// ErrOverlap means that an earlier instance of the series has not ended, so that none was started.
 	ErrOverlap = errors.New("the previous instance has not ended")
 )
