@@ -32,7 +32,15 @@ var deliveryBugs = []bug{
 	},
 	{
 		name: "an attempt does not count for the rate of its subscription", file: "runtime/pubsub/limits.go",
-		old: "	if err := e.permits.Begin(ctx); err != nil {", new: "if BUG {\nreturn nil\n}\nif err := e.permits.Begin(ctx); err != nil {",
+		old: "	refund, err = e.permits.", new: "if BUG {\nreturn func() {}, nil\n}\nrefund, err = e.permits.",
+	},
+	{
+		name: "the events of one target take all slots", file: "runtime/pubsub/targetqueue.go",
+		old: "if r == nil || r.ID == nil {", new: "if BUG || r == nil || r.ID == nil {",
+	},
+	{
+		name: "an attempt that reaches nobody uses up the rate", file: "controlplane/scheduler/refund.go",
+		old: "e.permits.Refund(key,", new: "if BUG {\nreturn\n}\ne.permits.Refund(key,",
 	},
 	{
 		name: "an event keeps the permit of its subscription", file: "runtime/pubsub/limits.go",

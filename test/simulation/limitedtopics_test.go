@@ -23,10 +23,13 @@ const (
 
 // metadataOf returns that of the subscription to a kind of topic.
 func metadataOf(kind string) string {
-	if kind != limitedTopic {
-		return "{}"
+	switch kind {
+	case limitedTopic:
+		return fmt.Sprintf("{maxConcurrent: %d, rate: %d/%s}", topicMaxConcurrent, topicRate, topicPeriod)
+	case sharedTopic:
+		return fmt.Sprintf("{maxConcurrent: %d, rate: %d/1m}", sharedMaxConcurrent, sharedRate)
 	}
-	return fmt.Sprintf("{maxConcurrent: %d, rate: %d/%s}", topicMaxConcurrent, topicRate, topicPeriod)
+	return "{}"
 }
 
 // flood publishes more events at once than the limits allow. Quick ones meet the rate, and slow ones the concurrency limit.

@@ -22,6 +22,9 @@ func (s settings) routes() map[string]string {
 	if s.has(targets) && s.has(raisedEvents) {
 		routes[raiseTopic] = `{rules: [{raiseEvent: {name: signal, id: event.data.id, input: event.data.input}}]}`
 	}
+	if s.hasActors() {
+		routes[sharedTopic] = sharedRoute
+	}
 	if s.has(limitedTopics) {
 		routes[limitedTopic] = `{default: /event/limited}`
 	}

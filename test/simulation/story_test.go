@@ -69,6 +69,9 @@ func (w *world) drawWorkload(d *dice) {
 		if has(continueAsNew) || has(termination) {
 			begin((*story).terminateAfterContinue, main, d.between(0, busyTime/4), false)
 		}
+		if w.settings.hasActors() {
+			begin((*story).overtake, main, d.between(0, busyTime/4), false)
+		}
 		if has(unrecordedWaits) || has(dotnetWorker) {
 			begin((*story).largeEvent, main, d.between(0, busyTime/4), false)
 		}
