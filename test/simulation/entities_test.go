@@ -64,9 +64,11 @@ func (w *world) checkReplay(turn *protos.WorkflowResponse) {
 
 // collect passes its first event, and those that follow it closely, to an activity. Only the input of that shows which
 // events it has consumed. Those that arrive during the activity enter the history too, but belong to the next instance.
-func (k worker) collect(ctx *sdk.WorkflowContext) {
+func (k worker) collect(ctx *sdk.WorkflowContext) error {
 	var event string
-	_ = ctx.WaitForSingleEvent(signal, -1).Await(&event)
+	if err := ctx.WaitForSingleEvent(signal, -1).Await(&event); err != nil {
+		return err // The Go SDK reports a mismatch with the history here.
+	}
 	batch := []string{string(ctx.ID), event}
 	_ = ctx.CreateTimer(collectTime).Await(nil)
 	for ctx.WaitForSingleEvent(signal, 0).Await(&event) == nil {
@@ -74,6 +76,7 @@ func (k worker) collect(ctx *sdk.WorkflowContext) {
 	}
 	input := activityInput{Instance: strings.Join(batch, " "), Step: step{Op: opActivity, Time: collectTime}}
 	_ = ctx.CallActivity("work", sdk.WithActivityInput(input)).Await(nil)
+	return nil
 }
 
 // consumedIn returns the events that an entity has passed to its activity in some events of its history.

@@ -27,7 +27,9 @@ func (k worker) interpret(ctx *sdk.WorkflowContext) (any, error) {
 	}
 	ctx.SetCustomStatus("begun")
 	if isEntity(string(ctx.ID)) {
-		k.collect(ctx)
+		if err := k.collect(ctx); err != nil {
+			return nil, err
+		}
 	}
 	for i, s := range p.Steps {
 		p.Results = append(p.Results, k.begin(ctx, s)())

@@ -28,7 +28,11 @@ var bufferingSDKs = map[string]sdk{"Go": goSDK, "Python": pythonSDK, "JavaScript
 func commands(count int) task.Workflow {
 	return func(c *task.WorkflowContext) (any, error) {
 		for range count {
-			_, _ = one(c)
+			var n int
+			if err := c.WaitForSingleEvent("go", -1).Await(&n); err != nil {
+				return nil, err
+			}
+			_ = echo(c, n).Await(nil)
 			_ = c.CreateTimer(time.Minute).Await(nil)
 		}
 		return uuid.NewString(), nil
