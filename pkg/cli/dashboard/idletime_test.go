@@ -27,7 +27,7 @@ func TestTheTimelineCompressesIdleTime(t *testing.T) {
 	assert.Equal(t, "Received", w.Steps[1].Label)
 	assert.Equal(t, time.Hour, w.Steps[1].Took)
 	assert.Equal(t, []string{"54.00%", "46.00%"}, []string{w.Steps[2].Whole.X(), w.Steps[2].Whole.Width()})
-	assert.Equal(t, []string{"0", "25 s", "30 min 46 s", "1 h 1 min", "1 h 1 min"}, w.Axis.Ticks())
+	assert.Equal(t, []string{"0", "25 s", "30 min 46 s", "1 h 1 min", "+25 s"}, w.Axis.Ticks())
 	s := newTestServer(t, Options{})
 	page := fmt.Sprint(s.render("workflow-course", loaded{s.newRequest(httptest.NewRequest(http.MethodGet, "/workflow", nil)), w}))
 	assert.Contains(t, page, "1 h 0 min idle, compressed")

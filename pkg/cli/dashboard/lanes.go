@@ -35,8 +35,15 @@ func (a axis) Length() time.Duration { return max(a.End.Sub(a.Begin), time.Micro
 // Ticks returns the labels of the lines that divide the axis into quarters.
 func (a axis) Ticks() []string {
 	ticks := []string{"0"}
+	var previous time.Duration
 	for i := range 4 {
-		ticks = append(ticks, duration(a.elapsedAt(25*float64(i+1))))
+		elapsed := a.elapsedAt(25 * float64(i+1))
+		label := duration(elapsed)
+		if len(a.gaps) > 0 && label == duration(previous) { // after an idle hour, seconds vanish in the rounding
+			label = "+" + duration(elapsed-previous)
+		}
+		ticks = append(ticks, label)
+		previous = elapsed
 	}
 	return ticks
 }
