@@ -183,6 +183,8 @@ func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
 			refund()
 		}
 	}()
+	stopFollowing := e.followLimits(callCtx)
+	defer stopFollowing()
 	// An app that never responds must not block the next subscription.
 	stopWatching := context.AfterFunc(ctx, func() { c.block.o.AfterGrace(r.grace(c.block.o.Grace), cancel) })
 	defer stopWatching()

@@ -153,6 +153,27 @@ func (e *event) beginPermits(ctx context.Context) (refund func(), err error) {
 	return refund, nil
 }
 
+// followLimits makes a concurrency limit that is added during a call count that call, until ctx ends. Otherwise the other
+// replicas would not know of it. Call stop after the call.
+func (e *event) followLimits(ctx context.Context) (stop func() bool) {
+	c, held, isLimited := e.consumer, e.permits, e.recipient == ownApp{}
+	return context.AfterFunc(c.limits.Load().valid, func() {
+		for isLimited && ctx.Err() == nil {
+			limits := c.limits.Load()
+			for _, limit := range limits.all {
+				if limit.Period == 0 && !held.Has(limit) {
+					context.AfterFunc(ctx, c.block.o.Limiter.Force(limit).Release)
+					return
+				}
+			}
+			select {
+			case <-limits.valid.Done():
+			case <-ctx.Done():
+			}
+		}
+	})
+}
+
 // hasReached reports whether an attempt with this result may have given the app work, and so counts for the rate.
 func hasReached(r *route, err error) bool {
 	switch {

@@ -200,6 +200,10 @@ func TestLimitsChangeWhileEventsWaitAndRun(t *testing.T) {
 			}
 			synctest.Wait()
 			require.Equal(t, step.want, running.Load(), step)
+			if step.maxConcurrent != "" {
+				permit, _, _ := b.o.Limiter.Try(t.Context(), c.limits.Load().all[0])
+				require.Nil(t, permit, "other replicas must count all running events")
+			}
 		}
 	})
 }
