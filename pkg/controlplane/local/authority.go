@@ -7,12 +7,17 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/sentry"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
+
+// virtualTimeSpan exceeds the distance between the real time and any virtual time of "dapr test". An event of a signed
+// history must lie within the validity of its certificate, or else the sidecar changes the event's time.
+const virtualTimeSpan = 101 * 365 * 24 * time.Hour
 
 // authority starts the certificate authority when the first sidecar needs it.
 type authority struct {
@@ -22,6 +27,8 @@ type authority struct {
 	// description has the address of the last authority. Running sidecars renew their
 	// certificates there.
 	description localservice.Service
+	// virtualTime is true under "dapr test".
+	virtualTime bool
 
 	mu      sync.Mutex
 	user    *sentry.User
@@ -46,6 +53,9 @@ func (a *authority) launch() error {
 		var err error
 		if a.user, err = sentry.NewUser(a.p, filepath.Join(a.folder, "authority")); err != nil {
 			return err
+		}
+		if a.virtualTime {
+			a.user.SetValidity(virtualTimeSpan)
 		}
 	}
 	anchors, err := a.user.Anchors(a.ctx)

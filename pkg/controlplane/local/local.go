@@ -128,7 +128,7 @@ func run(ctx context.Context, p *service.Process, folder string, idle, placement
 		return startRedis(localservice.RedisData(folder, port), port, p.Log, l.test.Now)
 	})))
 	p.Handle("PUT /traces/{port}", l.authorized(now.Secret, l.serve(func(port int) (portServer, error) { return startCollector(store, port, p.Log) })))
-	ca := authority{ctx: ctx, p: p, folder: folder, description: now}
+	ca := authority{ctx: ctx, p: p, folder: folder, description: now, virtualTime: l.test != nil}
 	defer func() {
 		stop()
 		ca.ended.Wait()

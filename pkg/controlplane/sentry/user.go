@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	sentryv1 "github.com/dapr/dapr/pkg/proto/sentry/v1"
 
@@ -50,6 +51,13 @@ func NewUser(p *service.Process, folder string) (*User, error) {
 	}, filesInterval)
 	u.sentry.server.validators = map[sentryv1.SignCertificateRequest_TokenValidator]validator{sentryv1.SignCertificateRequest_JWKS: shared(secret)}
 	return u, nil
+}
+
+// SetValidity makes new certificates, including the root, valid from span before their creation until span after it.
+// Call it before Anchors.
+func (u *User) SetValidity(span time.Duration) {
+	u.sentry.ca.generator.options.Lifetime = span
+	u.sentry.ca.settings = func(context.Context) (settings, error) { return settings{ttl: span, clockSkew: span}, nil }
 }
 
 // Anchors reads or creates the keys, and returns the root certificates as PEM.

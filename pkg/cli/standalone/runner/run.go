@@ -281,7 +281,7 @@ func (r *run) checkPort() {
 
 func (r *run) startSidecar() error {
 	cmd := exec.Command(r.Daprd, slices.Concat(r.sidecarArgs(r.ports), r.services.SidecarArgs, r.Isolation.Args)...)
-	cmd.Env = slices.Concat(r.sidecarEnv(), r.services.SidecarEnv, r.hostingEnv, r.Isolation.Env)
+	cmd.Env = slices.Concat(r.sidecarEnv(), r.hostingEnv, r.Isolation.Env, r.services.SidecarEnv)
 	cmd.Dir = r.Dir
 	release, err := r.ports.give(cmd)
 	if err != nil {

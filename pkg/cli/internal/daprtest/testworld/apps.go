@@ -158,6 +158,7 @@ func (e *environment) isolateApp(app *runner.RunOptions, res *resources) error {
 		return stage == runner.Completed && e.opts.isMocked(id)
 	})
 	e.overrideRunOptions(app)
+	res.chooseAuthority(app)
 	portErr := e.assignAppPort(app)
 	mockErr := e.mockResources(app, res)
 	if err := errors.Join(portErr, mockErr); err != nil {
@@ -191,6 +192,17 @@ func (e *environment) overrideRunOptions(app *runner.RunOptions) {
 	app.Env = append(app.Env, "DAPR_RUNTIME_PATH="+e.folder)
 	app.Isolation.Session = e.run.session
 	app.Isolation.Env = append(withoutOuter(app.Isolation.Env), e.testMode.Env(), "OTEL_EXPORTER_OTLP_ENDPOINT=", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=")
+}
+
+// chooseAuthority decides whether a sidecar keeps the user's own sentry, which real components may need for a cloud.
+// A signature needs a certificate that is valid at the virtual time, and only the environment's authority issues those.
+func (r *resources) chooseAuthority(app *runner.RunOptions) {
+	const anchors = "DAPR_TRUST_ANCHORS"
+	if r.signsHistories {
+		app.Isolation.Env = append(app.Isolation.Env, anchors+"=", "DAPR_CONTROLPLANE_TRUST_DOMAIN=localhost", "DAPR_CONTROLPLANE_NAMESPACE=default")
+	} else if app.Config != "" && sidecarVariable(app, anchors) != "" {
+		r.otherReal = append(r.otherReal, anchors+" (certificate authority)")
+	}
 }
 
 // assignAppPort gives an app a port of the environment. If the app must keep its port, it checks that the port is free.
@@ -243,7 +255,7 @@ func (e *environment) configureSidecars(apps []runner.RunOptions, res *resources
 	if !e.opts.Keep {
 		return nil
 	}
-	return writeResources(e.layout.Components(), res.forDashboard())
+	return writeResources(e.layout.Components(), res.forDashboard(apps))
 }
 
 // addBrokerVariables gives a sidecar the address and the key of the broker, and lets its components read them.

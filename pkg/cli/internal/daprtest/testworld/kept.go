@@ -2,12 +2,13 @@ package testworld
 
 import (
 	"context"
-	"maps"
+	"path/filepath"
 	"reflect"
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/internal/daprtest/keptapp"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -77,15 +78,11 @@ func describeApp(ctx context.Context, c sidecarapi.Client) (keptapp.App, error) 
 
 // forDashboard returns the components with which the dashboard opens the data of all apps from one folder: the
 // replacements, and the secret stores that have their keys. Apps with equal components share one, through its scopes.
-func (r *resources) forDashboard() []resource.Resource {
+func (r *resources) forDashboard(apps []runner.RunOptions) []resource.Resource {
 	var all []resource.Resource
-	for _, id := range slices.Sorted(maps.Keys(r.byApp)) {
-		ofApp := resource.Select[*resource.Component](r.byApp[id])
-		for _, c := range ofApp {
-			needed := r.holdsKeys(c, ofApp) || slices.Contains(r.replaced, c)
-			if !needed {
-				continue
-			}
+	for _, app := range apps {
+		for _, c := range r.withSecretStores(app.AppID) {
+			c = withAbsolutePath(&app, c)
 			i := slices.IndexFunc(all, func(known resource.Resource) bool { return sameComponent(known.(*resource.Component), c) })
 			if i < 0 {
 				shared := *c
@@ -94,17 +91,39 @@ func (r *resources) forDashboard() []resource.Resource {
 				i = len(all)
 				all = append(all, &shared)
 			}
-			all[i].Head().Scopes = append(all[i].Head().Scopes, id)
+			all[i].Head().Scopes = append(all[i].Head().Scopes, app.AppID)
 		}
 	}
 	return all
 }
 
-// holdsKeys reports whether c is the secret store of a replaced component of the same app.
-func (r *resources) holdsKeys(c *resource.Component, ofApp []*resource.Component) bool {
-	return slices.ContainsFunc(ofApp, func(other *resource.Component) bool {
-		return slices.Contains(r.replaced, other) && other.SecretStore("") == c.Name()
-	})
+// withSecretStores returns the replaced components of an app, their secret stores, and the secret stores of those.
+func (r *resources) withSecretStores(appID string) []*resource.Component {
+	ofApp := resource.Select[*resource.Component](r.byApp[appID])
+	needed := slices.DeleteFunc(slices.Clone(ofApp), func(c *resource.Component) bool { return !slices.Contains(r.replaced, c) })
+	for next := 0; next < len(needed); next++ { // The list grows in the loop.
+		for _, c := range ofApp {
+			if c.Name() == needed[next].SecretStore("") && !slices.Contains(needed, c) {
+				needed = append(needed, c)
+			}
+		}
+	}
+	return needed
+}
+
+// withAbsolutePath returns a copy of a component that finds its secretsFile without the app's directory and variables.
+func withAbsolutePath(app *runner.RunOptions, c *resource.Component) *resource.Component {
+	moved := *c
+	moved.Spec.Metadata = slices.Clone(c.Spec.Metadata)
+	for i, p := range c.Spec.Metadata {
+		if !hasName(p, "secretsFile") || p.SecretKeyRef != nil {
+			continue
+		}
+		if path, err := filepath.Abs(secretsPath(app, p)); err == nil {
+			moved.Spec.Metadata[i] = setting(p.Name, path)
+		}
+	}
+	return &moved
 }
 
 func sameComponent(a, b *resource.Component) bool {

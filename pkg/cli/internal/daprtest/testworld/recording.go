@@ -107,17 +107,21 @@ func (r *resources) hideSecretsOf(app *runner.RunOptions, folder *recording.Fold
 			if !hasName(p, "secretsFile") {
 				continue
 			}
-			path := sidecarVariable(app, p.EnvRef)
-			if p.Value != nil {
-				path = string(*p.Value)
-			}
-			path = pathsetting.Base{Home: sidecarVariable(app, home.Variable(runtime.GOOS)), Dir: app.Dir}.SecretsFile(path)
-			secrets, _ := secretsfile.Read(secretsfile.Settings{SecretsFile: path}) // the sidecar reports the error
+			secrets, _ := secretsfile.Read(secretsfile.Settings{SecretsFile: secretsPath(app, p)}) // the sidecar reports the error
 			for name, values := range secrets {
 				folder.Hide(name, values[name], len(values[name]) >= minStoredSecret)
 			}
 		}
 	}
+}
+
+// secretsPath returns the path by which this process opens the file in an app's setting secretsFile.
+func secretsPath(app *runner.RunOptions, p resource.NameValuePair) string {
+	path := sidecarVariable(app, p.EnvRef)
+	if p.Value != nil {
+		path = string(*p.Value)
+	}
+	return pathsetting.Base{Home: sidecarVariable(app, home.Variable(runtime.GOOS)), Dir: app.Dir}.SecretsFile(path)
 }
 
 // finishRecording adds what the environment could not record or replay to the answer for its owner, and fails a replay

@@ -11,13 +11,16 @@ import (
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
+// encryptionSettings are those settings of a state store, in lower case, that work only with a key from a secret store.
+var encryptionSettings = []string{"primaryencryptionkey", "secondaryencryptionkey", "oldencryptionkeys", "encryptactorstate"}
+
 // keptSettings has a key for each category whose components are replaced. The value has the settings, in lower case,
 // that a replacement keeps, because they say how the sidecar uses the component. All other settings describe a server.
 var keptSettings = map[string][]string{
-	"state": {
-		"actorstatestore", "keyprefix", "primaryencryptionkey", "secondaryencryptionkey", "oldencryptionkeys", "encryptactorstate", "ttlinseconds",
+	"state": append([]string{
+		"actorstatestore", "keyprefix", "ttlinseconds",
 		"outboxdiscardwhenmissingstate", "outboxinternaltopic", "outboxpublishpubsub", "outboxpublishtopic", "outboxpubsub",
-	},
+	}, encryptionSettings...),
 	"pubsub":        {"concurrencymode", "consumerid", "allowedtopics", "protectedtopics", "publishingscopes", "subscriptionscopes"},
 	"lock":          {"keyprefix"},
 	"configuration": nil,

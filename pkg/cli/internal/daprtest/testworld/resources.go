@@ -30,6 +30,9 @@ type resources struct {
 	// omitted has the components that seal has left out.
 	omitted []*resource.Component
 
+	// signsHistories is true if the Configuration of any app turns on signed histories.
+	signsHistories bool
+
 	// replacedDefaults says which files have won over the default components.
 	replacedDefaults []string
 
@@ -125,6 +128,7 @@ func (r *resources) applyConfiguration(app *runner.RunOptions, all []resource.Re
 			return nil, err
 		}
 	}
+	r.signsHistories = r.signsHistories || config.FeatureEnabled("WorkflowHistorySigning")
 	var effective []resource.Resource
 	for _, one := range all {
 		c, isComponent := one.(*resource.Component)
@@ -174,9 +178,11 @@ func (r *resources) seal(realNames []string) error {
 		}
 	}
 	r.realComponents = slices.DeleteFunc(r.realComponents, func(c *resource.Component) bool { return slices.Contains(r.omitted, c) })
-	// The secret stores may be left out, and an empty store needs no encryption key.
+	// The secret stores may be left out, and an empty store needs no encryption.
 	for _, c := range r.replaced {
-		c.Spec.Metadata = slices.DeleteFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.SecretKeyRef != nil })
+		c.Spec.Metadata = slices.DeleteFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool {
+			return p.SecretKeyRef != nil || slices.Contains(encryptionSettings, strings.ToLower(p.Name))
+		})
 	}
 	for id, all := range r.byApp {
 		r.byApp[id] = slices.DeleteFunc(all, func(one resource.Resource) bool {
