@@ -284,7 +284,11 @@ func (c *checker) secretsOf(store *resource.Component, dir string) func(name str
 	moved := *store
 	moved.Spec.Metadata = slices.Clone(store.Spec.Metadata)
 	for i, p := range moved.Spec.Metadata {
-		if strings.EqualFold(p.Name, "secretsFile") && p.Value != nil {
+		switch {
+		case !strings.EqualFold(p.Name, "secretsFile"):
+		case p.Value == nil && (p.EnvRef != "" || p.SecretKeyRef != nil):
+			return nil // Only the sidecar knows the path.
+		case p.Value != nil:
 			moved.Spec.Metadata[i].Value = new(resource.Value(pathsetting.Base{Home: c.home, Dir: dir}.SecretsFile(string(*p.Value))))
 		}
 	}

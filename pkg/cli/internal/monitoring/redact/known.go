@@ -139,16 +139,17 @@ func (k *known) readYAML(path string) {
 	for _, c := range resource.Select[*resource.Component](found) {
 		k.public = append(k.public, c.Metadata.Name, c.Spec.Type)
 		for _, p := range c.Spec.Metadata {
-			switch {
-			case p.Value == nil:
-				k.setting(p.Name, k.env[p.EnvRef])
-			case strings.EqualFold(p.Name, "secretsFile"):
-				k.stores = append(k.stores, string(*p.Value))
-				if !filepath.IsAbs(string(*p.Value)) { // the folder of the resources may be the only one that New has
-					k.stores = append(k.stores, filepath.Join(path, "..", "..", string(*p.Value)), filepath.Join(path, "..", "..", "..", string(*p.Value)))
-				}
-			default:
-				k.setting(p.Name, string(*p.Value))
+			value := k.env[p.EnvRef]
+			if p.Value != nil {
+				value = string(*p.Value)
+			}
+			if value == "" || !strings.EqualFold(p.Name, "secretsFile") {
+				k.setting(p.Name, value)
+				continue
+			}
+			k.stores = append(k.stores, value)
+			if !filepath.IsAbs(value) { // the folder of the resources may be the only one that New has
+				k.stores = append(k.stores, filepath.Join(path, "..", "..", value), filepath.Join(path, "..", "..", "..", value))
 			}
 		}
 	}
