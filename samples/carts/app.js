@@ -57,6 +57,7 @@ await server.start();
 
 const answer = await fetch(`http://127.0.0.1:${process.env.DAPR_HTTP_PORT}/v1.0/jobs/report`, {
   method: "POST",
+  headers: { "dapr-api-token": process.env.DAPR_API_TOKEN ?? "" },
   body: JSON.stringify({ dueTime: "0s", schedule: "@daily", overwrite: true }),
 });
 if (!answer.ok) throw new Error(await answer.text());

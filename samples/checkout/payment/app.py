@@ -58,6 +58,7 @@ class Handler(BaseHTTPRequestHandler):
         """Calls the sidecar within the trace of this request: with POST if there is data, else with GET."""
         body = None if data is None else json.dumps(data).encode()
         headers = {"Content-Type": "application/json", "traceparent": self.headers.get("traceparent", "")}
+        headers["dapr-api-token"] = os.environ.get("DAPR_API_TOKEN", "")
         with urllib.request.urlopen(urllib.request.Request(SIDECAR + path, body, headers), timeout=10) as answer:
             text = answer.read()
         return json.loads(text) if text else None

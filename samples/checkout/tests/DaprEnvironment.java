@@ -105,12 +105,13 @@ public final class DaprEnvironment implements BeforeEachCallback, AfterEachCallb
   public Object request(String app, String path, Object data) {
     var suffix = app.toUpperCase(Locale.ROOT).replaceAll("[^A-Z0-9]", "_");
     var url = app.isEmpty() ? "http://127.0.0.1:" + env("DAPR_HTTP_PORT") : env("DAPR_TEST_HTTP_" + suffix);
-    return send(data == null ? "GET" : "POST", url + path, null, data);
+    var token = env.containsKey("DAPR_API_TOKEN") ? env("DAPR_API_TOKEN") : System.getenv("DAPR_API_TOKEN");
+    return send(data == null ? "GET" : "POST", url + path, token == null ? Map.of() : Map.of("dapr-api-token", token), data);
   }
 
   /** Calls any route of the test API. */
   public Map<?, ?> api(String verb, String path, Map<String, ?> fields) {
-    return (Map<?, ?>) send(verb, env("DAPR_TEST_URL") + path, env("DAPR_TEST_TOKEN"), fields);
+    return (Map<?, ?>) send(verb, env("DAPR_TEST_URL") + path, bearer(env("DAPR_TEST_TOKEN")), fields);
   }
 
   @Override
@@ -138,7 +139,7 @@ public final class DaprEnvironment implements BeforeEachCallback, AfterEachCallb
     var api = System.getenv().getOrDefault("DAPR_TEST_URL", "");
     if (!api.isEmpty()) {
       var fields = Map.of("name", name, "mock", mocks, "pid", ProcessHandle.current().pid());
-      return send("POST", api + "/environments", System.getenv("DAPR_TEST_TOKEN"), fields);
+      return send("POST", api + "/environments", bearer(System.getenv("DAPR_TEST_TOKEN")), fields);
     }
     var dir = new File("").getAbsoluteFile();
     while (dir != null && !new File(dir, "dapr.yaml").exists() && !new File(dir, "dapr.yml").exists()) dir = dir.getParentFile();
@@ -174,15 +175,19 @@ public final class DaprEnvironment implements BeforeEachCallback, AfterEachCallb
     return fields;
   }
 
-  private static Object send(String verb, String url, String token, Object data) {
+  private static Map<String, String> bearer(String token) {
+    return Map.of("Authorization", "Bearer " + token);
+  }
+
+  private static Object send(String verb, String url, Map<String, String> headers, Object data) {
     var request = HttpRequest.newBuilder(URI.create(url)).timeout(Duration.ofMinutes(10)).header("Content-Type", "application/json");
     request.method(verb, HttpRequest.BodyPublishers.ofString(data == null ? "" : json(data)));
-    if (token != null) request.header("Authorization", "Bearer " + token);
+    headers.forEach(request::header);
     var answer = CLIENT.sendAsync(request.build(), HttpResponse.BodyHandlers.ofString()).join();
     var isJson = !answer.body().isEmpty() && answer.headers().firstValue("Content-Type").orElse("").contains("json");
     var value = isJson ? parse(answer.body()) : answer.body();
     if (answer.statusCode() < 300) return value;
-    var text = token != null && value instanceof Map<?, ?> failure ? failure.get("error") : answer.body();
+    var text = headers.containsKey("Authorization") && value instanceof Map<?, ?> failure ? failure.get("error") : answer.body();
     throw new IllegalStateException(verb + " " + url + ": " + answer.statusCode() + " " + text);
   }
 

@@ -44,7 +44,8 @@ export class Dapr {
   async request(path, { app, data } = {}) {
     const url = app ? this.env["DAPR_TEST_HTTP_" + app.toUpperCase().replace(/[^A-Z0-9]/g, "_")] : `http://127.0.0.1:${this.env.DAPR_HTTP_PORT}`;
     if (!url) throw new Error(`the environment has no app ${app}`);
-    return send(data === undefined ? "GET" : "POST", url + path, data, {});
+    const token = this.env.DAPR_API_TOKEN ?? process.env.DAPR_API_TOKEN;
+    return send(data === undefined ? "GET" : "POST", url + path, data, token ? { "dapr-api-token": token } : {});
   }
 
   /** Calls any route of the test API. @param {string} verb @param {string} path @param {Fields} [fields] */

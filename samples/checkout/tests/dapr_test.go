@@ -144,7 +144,11 @@ func (d daprTest) Request(app, route string, data any) string {
 	if base == "" {
 		d.t.Fatalf("the environment has no app %s", app)
 	}
-	answer, err := sendToDapr(verb, base+route, "", data)
+	header := http.Header{}
+	if token := cmp.Or(d.Env["DAPR_API_TOKEN"], os.Getenv("DAPR_API_TOKEN")); token != "" {
+		header.Set("dapr-api-token", token)
+	}
+	answer, err := sendToDapr(verb, base+route, header, data)
 	d.check(err)
 	return string(answer)
 }
@@ -152,7 +156,7 @@ func (d daprTest) Request(app, route string, data any) string {
 // API calls any route of the test API.
 func (d daprTest) API(verb, route string, fields map[string]any) (answer map[string]any) {
 	d.t.Helper()
-	text, err := sendToDapr(verb, d.Env["DAPR_TEST_URL"]+route, d.Env["DAPR_TEST_TOKEN"], fields)
+	text, err := sendToDapr(verb, d.Env["DAPR_TEST_URL"]+route, daprBearer(d.Env["DAPR_TEST_TOKEN"]), fields)
 	d.check(cmp.Or(err, json.Unmarshal(text, &answer)))
 	return answer
 }
@@ -181,7 +185,7 @@ func daprFields(fields, others map[string]any) map[string]any {
 	return fields
 }
 
-func sendToDapr(verb, address, token string, data any) ([]byte, error) {
+func sendToDapr(verb, address string, header http.Header, data any) ([]byte, error) {
 	body, err := json.Marshal(data)
 	if verb == "GET" {
 		body = nil
@@ -190,10 +194,8 @@ func sendToDapr(verb, address, token string, data any) ([]byte, error) {
 	if err = cmp.Or(err, badAddress); err != nil {
 		return nil, err
 	}
+	req.Header = header
 	req.Header.Set("Content-Type", "application/json")
-	if token != "" {
-		req.Header.Set("Authorization", "Bearer "+token)
-	}
 	res, err := (&http.Client{Timeout: 10 * time.Minute}).Do(req)
 	if err != nil {
 		return nil, err
@@ -208,10 +210,12 @@ func sendToDapr(verb, address, token string, data any) ([]byte, error) {
 	return nil, fmt.Errorf("%s %s: %d %s", verb, address, res.StatusCode, cmp.Or(failure.Error, string(answer)))
 }
 
+func daprBearer(token string) http.Header { return http.Header{"Authorization": {"Bearer " + token}} }
+
 // startDapr returns the variables of a new environment as JSON.
 func startDapr(name string, mocks []string) ([]byte, error) {
 	if daprOuterURL != "" {
-		return sendToDapr("POST", daprOuterURL+"/environments", daprOuterToken, map[string]any{"name": name, "mock": mocks, "pid": os.Getpid()})
+		return sendToDapr("POST", daprOuterURL+"/environments", daprBearer(daprOuterToken), map[string]any{"name": name, "mock": mocks, "pid": os.Getpid()})
 	}
 	up := exec.Command("dapr", "test", "up", "--mock="+strings.Join(mocks, ","))
 	for dir, _ := os.Getwd(); up.Dir == "" && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
@@ -230,7 +234,7 @@ func stopDapr() error {
 		return nil
 	}
 	daprRunning = nil
-	text, err := sendToDapr("DELETE", env["DAPR_TEST_URL"]+"/environment", env["DAPR_TEST_TOKEN"], map[string]any{"passed": true})
+	text, err := sendToDapr("DELETE", env["DAPR_TEST_URL"]+"/environment", daprBearer(env["DAPR_TEST_TOKEN"]), map[string]any{"passed": true})
 	var answer struct{ Report string }
 	if json.Unmarshal(text, &answer) == nil && answer.Report != "" {
 		fmt.Fprintln(os.Stderr, answer.Report) // such as a fault that was never used

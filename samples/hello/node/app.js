@@ -5,6 +5,7 @@ const express = require("express");
 
 const port = process.env.APP_PORT || 3000;
 const daprPort = process.env.DAPR_HTTP_PORT || 3500;
+const headers = { "Content-Type": "application/json", "dapr-api-token": process.env.DAPR_API_TOKEN ?? "" };
 
 // LEGACY_ROUTES=1 leaves out the name of the state store, as apps did for the first
 // Dapr releases.
@@ -17,7 +18,7 @@ app.use(express.json());
 
 app.get("/order", async (_req, res) => {
   try {
-    const answer = await fetch(`${stateUrl}/order`);
+    const answer = await fetch(`${stateUrl}/order`, { headers });
     if (!answer.ok) throw new Error(await answer.text());
     const text = await answer.text(); // empty while there is no order
     res.json(text ? JSON.parse(text) : {});
@@ -33,7 +34,7 @@ app.post("/neworder", async (req, res) => {
   try {
     const answer = await fetch(stateUrl, {
       method: "POST",
-      headers: { "Content-Type": "application/json" },
+      headers,
       body: JSON.stringify([{ key: "order", value: order }]),
     });
     if (!answer.ok) throw new Error(await answer.text());

@@ -18,7 +18,7 @@ def send(order_id: int) -> None:
     request = urllib.request.Request(
         URL,
         data=json.dumps({"data": {"orderId": order_id}}).encode(),
-        headers={"Content-Type": "application/json"},
+        headers={"Content-Type": "application/json", "dapr-api-token": os.environ.get("DAPR_API_TOKEN", "")},
     )
     with urllib.request.urlopen(request, timeout=5) as response:
         response.read()

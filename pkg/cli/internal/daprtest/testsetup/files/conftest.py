@@ -80,7 +80,8 @@ class Dapr:
         url = f"http://127.0.0.1:{self.env['DAPR_HTTP_PORT']}"
         if app:
             url = self.env["DAPR_TEST_HTTP_" + re.sub("[^A-Z0-9]", "_", app.upper())]
-        return _send("GET" if data is None else "POST", url + path, data, {})
+        token = self.env.get("DAPR_API_TOKEN", os.environ.get("DAPR_API_TOKEN"))
+        return _send("GET" if data is None else "POST", url + path, data, {"dapr-api-token": token} if token else {})
 
     def api(self, verb: str, path: str, /, **fields: Any) -> Any:
         """Calls any route of the test API."""
