@@ -124,6 +124,14 @@ func keyFindings(app string, s keyusage.Store, replicas []keyusage.Store) (found
 	case s.Count.Clear > 0:
 		found = append(found, info("%s has %s of actors or workflows in clear text", where, quantity.Count(s.Count.Clear, "row")).
 			WithEffect("earlier rows stay so until they are written again or purged"))
+	case s.Count.Remaining == nil:
+	case s.Count.Remaining.Rows > 0:
+		left := s.Count.Remaining
+		found = append(found, info("%s still has %s in the format of encryptActorState, such as %s", where, quantity.Count(left.Rows, "row"), left.Example).
+			WithEffect("Dapr and sidecars without this setting cannot read such rows, or purge their instances").
+			WithFix("before a rollback, end and purge these instances, and let these actors save their values again"))
+	default:
+		found = append(found, okay("%s has no encrypted row of an actor or a workflow", where))
 	}
 	return append(found, okay("%s writes with the key with the ID %s, which encrypts %s", where, s.Keys[0].ID, quantity.Count(s.Keys[0].Rows, "row")))
 }

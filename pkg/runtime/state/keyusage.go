@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net/http"
@@ -70,6 +71,9 @@ func (c *cipher) describe() []keyusage.Key {
 // awaitCensus starts a census unless the store has one, and returns what it has found when it or ctx ends.
 func (b *Block) awaitCensus(ctx context.Context, s *store) ([]keyusage.Key, *keyusage.Count) {
 	c := &census{done: make(chan struct{}), keys: s.cipher.describe()}
+	if s.forActors && !s.sealer.on && !s.sealer.forgotten {
+		c.count.Remaining = new(keyusage.Remaining)
+	}
 	if earlier, exists := b.censuses.LoadOrStore(s, c); exists {
 		c, _ = earlier.(*census)
 	} else {
@@ -157,6 +161,10 @@ func (b *Block) countRow(s *store, c *census, name string, stored []byte) {
 	c.count.Rows++
 	actorType, key, ofActor := b.actorRow(name)
 	id, isEncrypted := envelope.KeyOf(stored)
+	isMarked := isInstanceRow(actorType, key) && bytes.HasSuffix(stored, []byte(sealMark))
+	if left := c.count.Remaining; left != nil && ofActor && (isEncrypted || isMarked) {
+		c.count.Remaining = &keyusage.Remaining{Rows: left.Rows + 1, Example: name} // A response may share the old value.
+	}
 	if !ofActor {
 		_, fitting, err := s.cipher.decrypt(stored)
 		id, isEncrypted = fitting.forActors.ID, err == nil

@@ -36,7 +36,16 @@ type Count struct {
 	Rows int `json:"rows"`
 	// Clear is how many of them have actor state or workflow data in clear text although encryptActorState is set.
 	Clear int `json:"clear,omitempty"`
+	// Remaining is nil unless the store keeps actors and encryptActorState is "false". Older sidecars never set it.
+	Remaining *Remaining `json:"remaining,omitempty"`
 	// Complete says that all rows have been read. Error says why they cannot be, or is "".
 	Complete bool   `json:"complete"`
 	Error    string `json:"error,omitempty"`
+}
+
+// Remaining counts the rows that only a sidecar that knows encryptActorState can read: the encrypted rows of actors and
+// workflows, and the metadata of each instance that has ever had one. Example is the name of one row.
+type Remaining struct {
+	Rows    int    `json:"rows"`
+	Example string `json:"example,omitempty"`
 }
