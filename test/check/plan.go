@@ -16,10 +16,11 @@ const (
 
 // moreReads lists what tests read by paths that they compute.
 var moreReads = map[string][]string{
-	"docs/gen":       {"docs/reference"},
-	"test/dotnet":    {"test/dotnet/shop"},
-	"test/dashboard": {"samples/checkout", "test/dashboard/stories"},
-	"test/docs":      {"*.md", "docs/*.md", "docs/*/*.md", "docs/*.svg", "docs/*.png", "docs/session.txt", "samples", "test/*/README.md"},
+	"docs/gen":        {"docs/reference"},
+	"test/dotnet":     {"test/dotnet/shop"},
+	"test/dashboard":  {"samples/checkout", "test/dashboard/stories"},
+	"test/production": {"samples"},
+	"test/docs":       {"*.md", "docs/*.md", "docs/*/*.md", "docs/*.svg", "docs/*.png", "docs/session.txt", "samples", "test/*/README.md"},
 }
 
 // targetInputs lists, for the targets of make in suites, the files and folders that concern them besides their own package.
