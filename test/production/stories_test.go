@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"regexp"
 	"syscall"
 	"testing"
 
@@ -67,7 +68,7 @@ func (m *machine) askAgent(tool, arguments string) string {
 	return string(text)
 }
 
-// Every payload of this test begins with "private-".
+// The payloads that this test looks for in the database begin with "private-".
 func TestWorkflows(t *testing.T) {
 	t.Parallel()
 	m := newDeployment(t)
@@ -132,6 +133,17 @@ func TestWorkflows(t *testing.T) {
 	assert.Contains(t, m.sh("SECRETS_FILE= dapr workflow check --start-timeout 1m --save saved -- python3 patterns/python/app.py"), "fits 5 of 5")
 	assert.Contains(t, m.sh(`sed -i '/call_activity(notify/d' patterns/python/approval.py
 		! dapr workflow check --from saved -- python3 patterns/python/app.py`), "4 of 5 instance(s) of patterns did not pass")
+
+	t.Log("A failed instance outlives the event that starts its successor.")
+	m.sh("dapr workflow raise-event bob/decision --or-start review --start-input private-lamp --input {}")
+	m.awaitStatus("bob", "FAILED")
+	m.sh(`dapr workflow raise-event bob/decision --or-start review --start-input rug --input '{"approved": true}'`)
+	m.awaitStatus("bob", "COMPLETED")
+	moved := regexp.MustCompile(`bob-failed-\S+`).FindString(m.sh("dapr workflow list --filter-status FAILED"))
+	assert.Contains(t, m.sh("dapr workflow history -o json "+moved), "private-lamp")
+	m.sh("dapr workflow rerun --new-instance-id bob2 " + moved)
+	app.WaitLog("please review private-lamp in the instance bob2")
+	assert.NotContains(t, m.rows(), "private-")
 
 	t.Log("The dashboard reads the data of the stopped app.")
 	app.Stop()
