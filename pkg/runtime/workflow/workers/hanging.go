@@ -12,8 +12,8 @@ import (
 
 const (
 	// An activity probably hangs when it has run for hangsAfter, and hangFactor times as long as each of the last
-	// maxPredecessors successful runs with its name. Without any, it must have run for firstHangsAfter.
-	hangsAfter, firstHangsAfter = 5 * time.Minute, 30 * time.Minute
+	// maxPredecessors successful runs with its name. A restart forgets those, and must not hide the next hang.
+	hangsAfter                  = 5 * time.Minute
 	hangFactor, maxPredecessors = 10, 20
 	// maxTimed limits the names whose runs are remembered, and maxTimedName the bytes that tell them apart.
 	maxTimed, maxTimedName = 1000, 200
@@ -43,7 +43,7 @@ func (p *Pool) noteDuration(it *item) {
 func (p *Pool) hangThreshold(name string) (after time.Duration, why string) {
 	known, ok := p.timed.Get(timedName(name))
 	if !ok {
-		return firstHangsAfter, "and this sidecar has not seen it succeed"
+		return hangsAfter, "and this sidecar has not seen it succeed"
 	}
 	longest := slices.Max(known.(*predecessors).took[:])
 	return max(hangsAfter, hangFactor*longest), "but its recent runs took at most " + max(longest.Round(time.Millisecond), time.Millisecond).String()

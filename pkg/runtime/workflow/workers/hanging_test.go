@@ -24,8 +24,8 @@ func TestAnActivityHangsIfItTakesMuchLongerThanItsPredecessors(t *testing.T) {
 		"quick ones":        {earlier: seconds, after: 5 * time.Minute, why: "5m0s in the instance i, but its recent runs took at most 1s: restart its worker"},
 		"one slow one":      {earlier: []time.Duration{time.Second, 4 * time.Minute, time.Second}, after: 40 * time.Minute, why: "at most 4m0s"},
 		"an old slow one":   {earlier: append([]time.Duration{time.Hour}, seconds...), after: 5 * time.Minute, why: "at most 1s"},
-		"none":              {after: 30 * time.Minute, why: "has not seen it succeed"},
-		"only quick errors": {earlier: seconds, failure: new(protos.TaskFailureDetails), after: 30 * time.Minute, why: "has not seen it succeed"},
+		"none":              {after: 5 * time.Minute, why: "has not seen it succeed"},
+		"only quick errors": {earlier: seconds, failure: new(protos.TaskFailureDetails), after: 5 * time.Minute, why: "has not seen it succeed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
