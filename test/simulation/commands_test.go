@@ -189,7 +189,7 @@ func (s *story) terminate() {
 		}
 		all := s.instances()
 		missed := slices.DeleteFunc(slices.Clone(all), func(in *instance) bool {
-			if isBelowPurged(in, all) || w.mayRestartAfter(in, root.ended) {
+			if isBelowPurged(in, all) || w.mayRestartAfter(in, root.ended) || w.wasOvertaken(in) {
 				return true
 			}
 			if in.end == nil {
@@ -224,6 +224,20 @@ func (s *story) terminateAfterContinue() {
 // A termination cannot reach an instance that starts later.
 func (w *world) mayRestartAfter(in *instance, t time.Time) bool {
 	return in.started.After(t) && w.mayRestartLate(in)
+}
+
+// wasOvertaken reports whether a fault may have held the start of an instance, or of an ancestor, from before the
+// termination of its parent until the end of that fault.
+func (w *world) wasOvertaken(in *instance) bool {
+	for parent := w.ledger.get(in.parent()); parent != nil; in, parent = parent, w.ledger.get(parent.parent()) {
+		heldThroughout := func(o outage) bool {
+			return o.holdsMessages && o.began.Before(parent.ended) && o.ended.After(parent.ended) && !in.started.Before(o.ended)
+		}
+		if parent.status() == "TERMINATED" && in.status() != "TERMINATED" && w.anyOutage(heldThroughout) {
+			return true
+		}
+	}
+	return false
 }
 
 func (w *world) appsOf(instances []*instance) (apps []*app) {
