@@ -11,6 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/system/stack"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
 const (
@@ -234,9 +235,11 @@ func (in *instance) rollBack(err error) {
 	if in.ctx.Err() != nil {
 		return
 	}
+	// Only the user can bring a key back. An event that waited for that would keep its subscription's slot from other instances.
+	lacksKey := errors.As(err, new(record.DecryptError))
 	in.backlog = slices.DeleteFunc(in.backlog, func(r *request) bool {
 		r.tries++
-		if r.tries < maxTries {
+		if r.tries < maxTries && !lacksKey {
 			return false
 		}
 		r.result <- err

@@ -219,3 +219,18 @@ func TestWithAnyPayloadsEveryInstanceEndsOrStallsAndCanBeRemoved(t *testing.T) {
 		})
 	}
 }
+
+func TestAnEventDoesNotWaitForAMissingKey(t *testing.T) {
+	withSDK(t, goSDK, starting, func(t *testing.T, env *environment) {
+		env.sendAll("window", 0, 1) // the instance then leaves the memory
+		env.mu.Lock()
+		row := env.rows["a||history-000000"]
+		row.Err = "the encryption key is missing"
+		env.rows["a||history-000000"] = row
+		env.mu.Unlock()
+
+		began := time.Now()
+		require.ErrorContains(t, env.raiseOrStart("window", 2), row.Err)
+		assert.Zero(t, time.Since(began))
+	})
+}
