@@ -85,6 +85,8 @@ func (e *Engine) serveRaiseOrStart(ctx context.Context, id, caller string, raise
 		switch d := in.data; {
 		case !d.exists():
 			return in.startWith([]*event{raised})
+		case in.origin() != "":
+			return refuse(codes.AlreadyExists, "the ID %.200q keeps an earlier run, which a new instance would erase: send the event to %.200q", id, in.origin())
 		case nameOf(d.start) != name && !d.hasDelivery(keys[0]):
 			return in.errOtherWorkflow()
 		}

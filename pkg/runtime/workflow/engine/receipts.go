@@ -101,3 +101,14 @@ func forRerun(history []*event) (source []*event) {
 	}
 	return source
 }
+
+// missingStarter returns the event that has started the source of a rerun, unless the rerun has copied it. That event
+// is a part of the start, and nobody sends it again.
+func missingStarter(source, copied []*event) []*event {
+	isRaised := func(e *event) bool { return e.GetEventRaised() != nil }
+	first := slices.IndexFunc(source, isRaised)
+	if first < 0 || !isStarting(source[first]) || mayStart(source[first]) || slices.ContainsFunc(copied, isRaised) {
+		return nil
+	}
+	return []*event{ordinary(source[first])}
+}

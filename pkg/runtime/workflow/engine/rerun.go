@@ -65,10 +65,11 @@ func (e *Engine) serveRerun(ctx context.Context, id, caller string, req *protos.
 	if err != nil {
 		return refusal{status.Convert(err)}
 	}
+	inbox := missingStarter(source.History, history)
 	return e.submit(ctx, id, &request{do: func(in *instance) error {
 		switch {
 		case !in.data.exists():
-			return in.committer.commit(change{Change: record.Change{Reset: true, History: history, Propagated: source.Propagated}})
+			return in.committer.commit(change{Change: record.Change{Reset: true, History: history, Inbox: inbox, Propagated: source.Propagated}})
 		case executionOf(in.data.start) == executionOf(firstStart(history, nil)):
 			// An earlier try has created the instance, although the store has reported an error.
 			return nil

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,6 +41,12 @@ func (d *mutableState) keptEvents() []*event {
 		n++
 	}
 	return d.rec.Inbox[:n]
+}
+
+// origin returns the ID of the instance of which this one is a copy, or "".
+func (in *instance) origin() string {
+	start := in.data.start
+	return cmp.Or(workflowhistory.OriginOf(in.id, start, workflowhistory.FailedRun), workflowhistory.OriginOf(in.id, start, workflowhistory.KeptEvents))
 }
 
 // saveFailedRun copies the instance if it has failed, and returns the ID of the last such copy, or "".

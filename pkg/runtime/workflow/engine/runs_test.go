@@ -99,3 +99,18 @@ func TestAPurgeOfAFailedRunReachesOnlyItsOwnChildren(t *testing.T) {
 		assert.Equal(t, "COMPLETED", env.status("shared", 0))
 	})
 }
+
+func TestAFailedRunSurvivesAnEventAndRerunsWithItsFirstOne(t *testing.T) {
+	withSDK(t, goSDK, map[string]task.Workflow{"w": ticket}, func(t *testing.T, env *environment) {
+		env.sendAll("w", time.Hour, 1, 2)
+		run := env.copies("failed")[0]
+		err := env.engine().RaiseOrStart(t.Context(), &protos.RaiseEventRequest{InstanceId: run, Name: "go"}, &protos.CreateInstanceRequest{Name: "w"}, "3")
+		require.ErrorContains(t, err, `send the event to "a"`)
+
+		env.deploy(map[string]task.Workflow{"w": commands(1)})
+		id, err := env.engine().Rerun(t.Context(), &protos.RerunWorkflowFromEventRequest{SourceInstanceID: run}) // from the wait
+		require.NoError(t, err)
+		assert.Equal(t, "COMPLETED", env.status(id, time.Hour))
+		assert.Equal(t, map[string]int{"1": 2, "2": 1}, env.runsByInput())
+	})
+}
