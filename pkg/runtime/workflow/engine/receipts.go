@@ -31,6 +31,15 @@ func (e *Engine) findReceipts(ctx context.Context, req *protos.WorkflowRequest, 
 	})
 }
 
+// hasNoEffect reports whether a turn has brought only raised events, and has changed nothing, so that it needs no replay.
+// customStatus is the one before the turn.
+func hasNoEffect(events []*event, customStatus string, response *protos.WorkflowResponse) bool {
+	onlyRaised := !slices.ContainsFunc(events, func(e *event) bool { return e.GetEventRaised() == nil })
+	// One of several events may have changed the status, and another may have changed it back.
+	keepsStatus := response.GetCustomStatus().GetValue() == customStatus && (len(events) == 1 || customStatus == "")
+	return onlyRaised && keepsStatus && len(response.GetActions()) == 0
+}
+
 func hasNameOf(events []*event, raised *event) bool {
 	name := backlogName(raised)
 	return slices.ContainsFunc(events, func(e *event) bool { return backlogName(e) == name })

@@ -146,3 +146,19 @@ func TestContinueAsNewNamesTheEventsThatItDiscards(t *testing.T) {
 		assert.Contains(t, env.log.String(), "event dropped, because its workflow has continued as new")
 	})
 }
+
+func TestAnEventThatOnlyWaitsCostsNoReplay(t *testing.T) {
+	withSDK(t, goSDK, map[string]task.Workflow{"w": commands(2)}, func(t *testing.T, env *environment) {
+		var calls atomic.Int64
+		env.answer = func(context.Context, *protos.WorkflowResponse) error {
+			calls.Add(1)
+			return nil
+		}
+		for n := range 2 {
+			calls.Store(0)
+			require.NoError(t, env.raiseOrStart("w", n))
+			time.Sleep(time.Second)
+		}
+		assert.EqualValues(t, 1, calls.Load())
+	})
+}

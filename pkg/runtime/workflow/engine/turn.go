@@ -100,11 +100,12 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 		t.request.ExecutionId = t.started.GetExecutionStarted().GetWorkflowInstance().GetExecutionId()
 	}
 	t.hasStarting = t.past.hasStarting || slices.ContainsFunc(events, isStarting)
+	customStatus := r.data.rec.CustomStatus.GetValue()
 	r.engine.goroutines.Go(func() {
 		stack.Grow()
 		response, err := r.engine.opts.Workers.RunWorkflow(t.ctx, t.request)
 		var receipts []workflowhistory.Receipt
-		if err == nil && t.hasStarting {
+		if err == nil && t.hasStarting && !hasNoEffect(events, customStatus, response) {
 			receipts, err = r.engine.findReceipts(t.ctx, t.request, response)
 		}
 		r.mailbox.post(func() {
