@@ -28,10 +28,7 @@ func (s *Sidecar) newWorkflows(states *state.Block, events *pubsub.Block, files 
 		AppID: s.o.AppID, Namespace: s.o.Namespace, Store: states, Actors: s.actors, Scheduler: s.scheduler, Work: s.work, Gate: &s.drain.gate,
 		WhyNoPlacement: s.o.whyNoPlacement(), WhyNoScheduler: s.o.whyNoScheduler(), MaxBodySize: s.o.messageLimit(), Broker: lifecycleBroker{events},
 		Access: policies, Signer: signer, MCP: s.mcp, Clock: s.test.Clock(), Hooks: testhooks.Of(s.test), Tracer: s.tracer, Log: s.base, Metrics: s.metrics,
-		Symptoms: s.symptoms, PingInterval: s.o.workerPings,
-		OpenFile: func(ctx context.Context, store, name string) (io.ReadCloser, error) {
-			return files.Get(ctx, store, name)
-		},
+		Symptoms: s.symptoms, PingInterval: s.o.workerPings, Files: payloadFiles{files},
 	})
 }
 
@@ -63,4 +60,12 @@ func (s *Sidecar) leaveWorkflows(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.o.GracefulShutdown)
 	defer cancel()
 	s.workflows.Leave(ctx, s.o.GracefulShutdown/2)
+}
+
+// payloadFiles lets workflows read the inputs that an SDK keeps in a binary store.
+type payloadFiles struct{ stores *binarystore.Block }
+
+// Open implements workflowkey.Files.
+func (f payloadFiles) Open(ctx context.Context, store, name string) (io.ReadCloser, error) {
+	return f.stores.Get(ctx, store, name)
 }

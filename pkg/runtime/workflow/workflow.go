@@ -76,8 +76,8 @@ type Options struct {
 	Signer *signing.Signer
 	// Broker gets the lifecycle events. Without it, there are none.
 	Broker lifecycle.Broker
-	// OpenFile reads the inputs that an SDK keeps in a binary store. Without it, such instances get no key.
-	OpenFile workflowkey.Open
+	// Files has the inputs that an SDK keeps in a binary store. Without it, such instances get no key.
+	Files workflowkey.Files
 	// MCP has the built-in workflows, or is nil. It is a block of its own.
 	MCP *mcpworkflow.Servers
 	// Clock gives the times of workflows. Nil means the real one.
@@ -148,7 +148,7 @@ func New(o Options) *Block {
 		Namespace: o.Namespace, MaxPayload: o.MaxBodySize, Metrics: o.Metrics, Tracer: o.Tracer, Log: log, Symptoms: o.Symptoms,
 	})
 	o.Namespace = cmp.Or(o.Namespace, "default")
-	b := &Block{o: o, log: log, observer: observer, deriver: workflowkey.NewDeriver(o.OpenFile)}
+	b := &Block{o: o, log: log, observer: observer, deriver: workflowkey.NewDeriver(o.Files)}
 	b.spelling = nearmiss.New(log, nearmiss.Names{Of: "the start of a workflow", Exact: []string{startTimeOption}})
 	b.serving, b.stop = context.WithCancel(context.Background())
 	b.config.Store(resource.NewConfiguration())

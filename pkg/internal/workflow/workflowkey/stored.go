@@ -22,25 +22,28 @@ const (
 	// maxStoredInput limits an input in a binary store, in bytes. By default, the SDKs read no larger one either.
 	maxStoredInput = 16 << 20
 	// maxReading limits the bytes of the stored inputs that are read at once.
-	maxReading = 4 * maxStoredInput
+	maxReading = 64 << 20
 	// readTimeout limits how long a start waits for its stored input, with all attempts.
 	readTimeout = 10 * time.Second
 	// retryEvery is the pause after a temporary error of a store.
 	retryEvery = 500 * time.Millisecond
 )
 
-// Open opens a file of one of the app's binary stores. Many goroutines call it. It may block, as may reading the file,
-// until ctx ends. An *apierror.Error with a status below 500 is permanent, and any other error is temporary.
-type Open = func(ctx context.Context, store, name string) (io.ReadCloser, error)
+// Files has the app's binary stores.
+type Files interface {
+	// Open opens a file. Many goroutines call it. It may block, as may reading the file, until ctx ends. An
+	// *apierror.Error with a status below 500 is permanent, and any other error is temporary.
+	Open(ctx context.Context, store, name string) (io.ReadCloser, error)
+}
 
 // Deriver derives keys also from the inputs that an SDK keeps in a binary store. It is safe for concurrent use.
 type Deriver struct {
-	open    Open
+	files   Files
 	reading *semaphore.Weighted
 }
 
-// NewDeriver returns a Deriver. open is nil if there are no binary stores.
-func NewDeriver(open Open) *Deriver { return &Deriver{open, semaphore.NewWeighted(maxReading)} }
+// NewDeriver returns a Deriver. files is nil if there are no binary stores.
+func NewDeriver(files Files) *Deriver { return &Deriver{files, semaphore.NewWeighted(maxReading)} }
 
 // Key is Expression.Key, but first reads an input that is a reference. Its error may name the store and the file, and
 // never quotes the content.
@@ -75,7 +78,7 @@ func (d *Deriver) check(ref workflowhistory.Reference) error {
 	// Whoever starts an instance writes its reference. This rule keeps another app from reading the store's other files.
 	namedByHash := len(ref.SHA256) == 2*sha256.Size && strings.HasSuffix(ref.File, "/"+ref.SHA256)
 	switch {
-	case d.open == nil:
+	case d.files == nil:
 		return errors.New("this sidecar has none")
 	case ref.Version != 1 || ref.Size < 0:
 		return errors.New("its reference is malformed or is not of version 1: pass the input inline")
@@ -111,7 +114,7 @@ func (d *Deriver) readWithRetries(ctx context.Context, ref workflowhistory.Refer
 
 // read returns at most one byte more than the reference announces, which gives a longer file another hash.
 func (d *Deriver) read(ctx context.Context, ref workflowhistory.Reference) ([]byte, error) {
-	file, err := d.open(ctx, ref.Store, ref.File)
+	file, err := d.files.Open(ctx, ref.Store, ref.File)
 	if err != nil {
 		return nil, err
 	}

@@ -35,7 +35,7 @@ func byTenant(tb testing.TB) workflowkey.Expression {
 }
 
 // storeWith returns a store whose files all have one content, and that first returns some errors.
-func storeWith(content string, failures ...error) workflowkey.Open {
+func storeWith(content string, failures ...error) files {
 	return func(context.Context, string, string) (io.ReadCloser, error) {
 		if len(failures) > 0 {
 			err := failures[0]
@@ -60,24 +60,24 @@ func TestKeysOfStoredInputs(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		input   string
-		store   workflowkey.Open
+		store   workflowkey.Files
 		failure string
 		takes   time.Duration
 	}{
 		"stored":          {reference, storeWith(payload), "", 0},
-		"no reference":    {edited("{", `{"tenant":"acme",`), hungStore, "", 0},
+		"no reference":    {edited("{", `{"tenant":"acme",`), files(hungStore), "", 0},
 		"briefly down":    {reference, storeWith(payload, down, down), "", time.Second},
-		"always breaks":   {reference, broken, "within 10s: reset", 10 * time.Second},
-		"hangs":           {reference, hungStore, "within 10s", 10 * time.Second},
+		"always breaks":   {reference, files(broken), "within 10s: reset", 10 * time.Second},
+		"hangs":           {reference, files(hungStore), "within 10s", 10 * time.Second},
 		"missing":         {reference, storeWith(payload, missing), "no such file", 0},
 		"replaced":        {reference, storeWith(strings.Replace(payload, "acme", "evil", 1)), "differs", 0},
 		"longer":          {reference, storeWith(payload + " "), "differs", 0},
-		"too large":       {edited(":33", ":16777217"), hungStore, "16777217 bytes, while the limit for a key is 16 MiB", 0},
-		"negative size":   {edited(":33", ":-1"), hungStore, "malformed", 0},
-		"another version": {edited(":1", ":2"), hungStore, "version 1", 0},
-		"malformed":       {`{"$daprRef":"secret"}`, hungStore, "malformed", 0},
-		"compressed":      {edited(`"v"`, `"stages":[{"n":"gzip"}],"v"`), hungStore, "stages", 0},
-		"any other file":  {edited(`","size`, `.json","size`), hungStore, "does not end with its SHA-256", 0},
+		"too large":       {edited(":33", ":16777217"), files(hungStore), "16777217 bytes, while the limit for a key is 16 MiB", 0},
+		"negative size":   {edited(":33", ":-1"), files(hungStore), "malformed", 0},
+		"another version": {edited(":1", ":2"), files(hungStore), "version 1", 0},
+		"malformed":       {`{"$daprRef":"secret"}`, files(hungStore), "malformed", 0},
+		"compressed":      {edited(`"v"`, `"stages":[{"n":"gzip"}],"v"`), files(hungStore), "stages", 0},
+		"any other file":  {edited(`","size`, `.json","size`), files(hungStore), "does not end with its SHA-256", 0},
 		"no stores":       {reference, nil, "has none", 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -97,10 +97,10 @@ func TestKeysOfStoredInputs(t *testing.T) {
 func TestFewLargeInputsAreReadAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var opened atomic.Int32
-		d := workflowkey.NewDeriver(func(ctx context.Context, store, name string) (io.ReadCloser, error) {
+		d := workflowkey.NewDeriver(files(func(ctx context.Context, store, name string) (io.ReadCloser, error) {
 			opened.Add(1)
 			return hungStore(ctx, store, name)
-		})
+		}))
 		var starts sync.WaitGroup
 		expression := byTenant(t)
 		for range 10 {
@@ -126,4 +126,10 @@ func FuzzReferences(f *testing.F) {
 			assert.Contains(t, input, "$daprRef")
 		}
 	})
+}
+
+type files func(ctx context.Context, store, name string) (io.ReadCloser, error)
+
+func (f files) Open(ctx context.Context, store, name string) (io.ReadCloser, error) {
+	return f(ctx, store, name)
 }
