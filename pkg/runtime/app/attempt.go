@@ -105,7 +105,7 @@ func (a attempt) diagnose(ctx context.Context, err error, unsent bool) error {
 	case ctx.Err() != nil && unsent:
 		return a.knownMismatch()
 	case ctx.Err() != nil:
-		return nil
+		return nil //nolint:nilerr // The result is a diagnosis, for which no time is left.
 	case a.grpc != nil && unsent: // the status does not tell whether the app listens
 		cause = a.probe(ctx, nil)
 	case a.grpc != nil && a.wasConfirmed:
