@@ -6,8 +6,12 @@ internal static class Sidecar
     private static readonly HttpClient Client = Connect("DAPR_HTTP_PORT", "v1.0/");
 
     /// <summary>Returns a client for the port in an environment variable.</summary>
-    public static HttpClient Connect(string portVariable, string path) =>
-        new() { BaseAddress = new($"http://127.0.0.1:{Environment.GetEnvironmentVariable(portVariable)}/{path}") };
+    public static HttpClient Connect(string portVariable, string path) => new()
+    {
+        BaseAddress = new($"http://127.0.0.1:{Environment.GetEnvironmentVariable(portVariable)}/{path}"),
+        // The worker's stream gets its response headers only with the first work item.
+        Timeout = Timeout.InfiniteTimeSpan,
+    };
 
     public static Task<string> Get(string path) => Read(Client.GetAsync(path));
 
