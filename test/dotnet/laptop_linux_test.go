@@ -75,7 +75,7 @@ func TestOnALaptop(t *testing.T) {
 
 	t.Run("only a change of the source restarts the app", func(t *testing.T) {
 		require.Empty(t, shop.Lines("the app starts again"))
-		m.edit(t, "Program.cs", `"hello"`, `"welcome"`)
+		edit(t, filepath.Join(m.project, "Program.cs"), `"hello"`, `"welcome"`)
 		eventually.Within(t, buildTimeout, func() bool {
 			return request(http.MethodGet, shop.api+"invoke/shop/method/greeting", "").Body == "welcome"
 		}, "the app has its new code")

@@ -52,16 +52,17 @@ func newMachine(t *testing.T) *machine {
 		"DOTNET_CLI_TELEMETRY_OPTOUT=1", "DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE=1", "DOTNET_GENERATE_ASPNET_CERTIFICATE=false", "MSBUILDDISABLENODEREUSE=1",
 	}
 	require.NoError(t, os.CopyFS(m.project, os.DirFS("shop")))
-	m.edit(t, "Properties/launchSettings.json", "http://127.0.0.1:0", m.profileURL)
+	edit(t, filepath.Join(m.project, "Properties", "launchSettings.json"), "http://127.0.0.1:0", m.profileURL)
 	m.dapr(t, 0, "init")
 	t.Cleanup(func() { m.dapr(t, 0, "uninstall") }) // ends the local service
+	// Machines run in parallel, and the first to open the default port would get the spans of all.
+	edit(t, filepath.Join(m.home, ".dapr", "config.yaml"), "localhost:9411", fmt.Sprint("localhost:", servers.FreePortNumber(t)))
 	return m
 }
 
-// edit replaces a text in a file of the project.
-func (m *machine) edit(t *testing.T, name, old, replacement string) {
+// edit replaces a text in a file.
+func edit(t *testing.T, path, old, replacement string) {
 	t.Helper()
-	path := filepath.Join(m.project, name)
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.Contains(t, string(text), old)
