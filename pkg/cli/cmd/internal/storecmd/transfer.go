@@ -5,23 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/transferio"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/stores"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/transfer"
 	"github.com/hyperdapr/dapr/pkg/quantity"
-	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
-
-// progressInterval is the time between two lines of progress.
-const progressInterval = 2 * time.Second
 
 func newCmdExport(opts *options) *cobra.Command {
 	use, most, what := "export [PREFIX]", 1, "all files, or those whose names begin with a prefix,"
@@ -41,54 +34,32 @@ An export is not a snapshot: it may miss what the app writes meanwhile.`, what),
   dapr %[1]s export --kubernetes --app-id shop --output-file - | gzip > %[1]s.jsonl.gz`, opts.kind),
 		Args: cmdutil.ArgsAsInUse(0, most),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if path == "" || path == "-" && opts.IOStreams.IsStdoutTTY() {
-				return cmdutil.FlagErrorf("--output-file must name a file, or be - with standard output redirected")
+			if err := transferio.CheckOutput(opts.IOStreams, path); err != nil {
+				return err
 			}
 			return opts.withStore(cmd.Context(), func(store stores.Store) error { return opts.export(cmd.Context(), store, args, path) })
 		},
 	}
-	cmd.Flags().StringVarP(&path, "output-file", "o", "", "File to write, or - for standard output (required)")
-	_ = cmd.MarkFlagRequired("output-file") // fails only for an undefined flag
+	transferio.OutputFlag(cmd, &path)
 	return cmd
 }
 
 func (opts *options) export(ctx context.Context, store stores.Store, only []string, path string) error {
 	opts.note(cmdutil.Pending, "Exporting the %s %s of the app %s", opts.words.Store, store.Name, opts.scope.AppID)
 	counts, err := opts.withProgress("Exporting", func(progress *transfer.Progress) error {
-		return opts.writeOutput(path, func(w io.Writer) error { return transfer.Export(ctx, store, only, w, progress) })
+		return transferio.Write(opts.IOStreams, path, func(w io.Writer) error { return transfer.Export(ctx, store, only, w, progress) })
 	})
 	switch {
 	case err != nil:
 		return fmt.Errorf("the export has failed: %w", err)
 	case counts.Rejected > 0:
 		return fmt.Errorf("exported %s, but not the %d that the store cannot list: repair or remove those", opts.items(counts.Done), counts.Rejected)
-	case path == "-":
+	case path == transferio.Standard:
 		opts.note(cmdutil.Success, "Exported %s", opts.items(counts.Done))
 	default:
 		opts.Status.Success("Exported %s to %s", opts.items(counts.Done), path)
 	}
 	return nil
-}
-
-// writeOutput replaces a regular file only after fill has succeeded.
-func (opts *options) writeOutput(path string, fill func(io.Writer) error) error {
-	if path == "-" {
-		return fill(opts.IOStreams.Out)
-	}
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // a pipe or a device must stay one
-		file, err := os.OpenFile(path, os.O_WRONLY, 0)
-		if err != nil {
-			return err
-		}
-		return errors.Join(fill(file), file.Close())
-	}
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target
-	}
-	if err := atomicfile.RemoveUnfinished(path); err != nil { // a killed export has left it
-		return err
-	}
-	return atomicfile.WriteStream(path, fill, 0o600)
 }
 
 func newCmdImport(opts *options) *cobra.Command {
@@ -106,30 +77,19 @@ the command names it, imports the others, and fails.`, opts.words.Item, opts.kin
   gunzip < %[1]s.jsonl.gz | dapr %[1]s import --kubernetes --app-id shop --input-file -`, opts.kind),
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if path == "-" && opts.IOStreams.IsStdinTTY() {
-				return cmdutil.FlagErrorf("--input-file is -, but standard input is a terminal")
-			}
-			in := opts.IOStreams.In
-			if path != "-" {
-				file, err := os.Open(path)
+			return transferio.Read(opts.IOStreams, path, func(in io.Reader) error {
+				from, err := transfer.NewReader(in, opts.kind)
 				if err != nil {
-					return fmt.Errorf("--input-file: %w", err)
+					return fmt.Errorf("--input-file %s: %w", path, err)
 				}
-				defer file.Close()
-				in = file
-			}
-			from, err := transfer.NewReader(in, opts.kind)
-			if err != nil {
-				return fmt.Errorf("--input-file %s: %w", path, err)
-			}
-			return opts.withStore(cmd.Context(), func(store stores.Store) error { return opts.importInto(cmd.Context(), store, from, overwrite) })
+				return opts.withStore(cmd.Context(), func(store stores.Store) error { return opts.importInto(cmd.Context(), store, from, overwrite) })
+			})
 		},
 	}
-	cmd.Flags().StringVarP(&path, "input-file", "f", "", "File to read, or - for standard input (required)")
+	transferio.InputFlag(cmd, &path)
 	cmd.Flags().BoolVar(&overwrite, "overwrite", false, fmt.Sprintf("Replace the %ss that exist", opts.words.Item))
 	cmdutil.CommandLineOnly(cmd.Flags(), "overwrite")
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")
-	_ = cmd.MarkFlagRequired("input-file") // fails only for an undefined flag
 	return cmd
 }
 
@@ -166,22 +126,9 @@ func (opts *options) items(n int64) string { return quantity.Count(int(n), opts.
 // withProgress prints the counts of a transfer while it runs, also when it stands still, and returns the final ones.
 func (opts *options) withProgress(verb string, run func(*transfer.Progress) error) (transfer.Counts, error) {
 	progress := &transfer.Progress{Warn: func(format string, args ...any) { opts.note(cmdutil.Warning, format, args...) }}
-	ticker, done := time.NewTicker(progressInterval), make(chan struct{})
-	defer ticker.Stop()
-	var printer sync.WaitGroup
-	printer.Go(func() {
-		for {
-			select {
-			case <-ticker.C:
-				opts.note(cmdutil.Pending, "%s: %s", verb, opts.describe(progress.Counts()))
-			case <-done:
-				return
-			}
-		}
-	})
+	stop := transferio.ShowProgress(opts.Factory, func() string { return verb + ": " + opts.describe(progress.Counts()) })
+	defer stop()
 	err := run(progress)
-	close(done)
-	printer.Wait()
 	return progress.Counts(), err
 }
 

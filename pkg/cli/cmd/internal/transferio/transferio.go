@@ -1,0 +1,105 @@
+// Package transferio opens the files of the export and import commands, and prints the progress of a long transfer.
+package transferio
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
+	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
+)
+
+// Standard is the path that stands for standard input or standard output.
+const Standard = "-"
+
+// progressInterval is the time between two lines of progress.
+const progressInterval = 2 * time.Second
+
+// OutputFlag defines the required flag --output-file.
+func OutputFlag(cmd *cobra.Command, path *string) {
+	cmd.Flags().StringVarP(path, "output-file", "o", "", "File to write, or - for standard output (required)")
+	_ = cmd.MarkFlagRequired("output-file") // fails only for an undefined flag
+}
+
+// InputFlag defines the required flag --input-file.
+func InputFlag(cmd *cobra.Command, path *string) {
+	cmd.Flags().StringVarP(path, "input-file", "f", "", "File to read, or - for standard input (required)")
+	_ = cmd.MarkFlagRequired("input-file") // fails only for an undefined flag
+}
+
+// CheckOutput rejects an --output-file that is empty or a terminal.
+func CheckOutput(streams *iostreams.IOStreams, path string) error {
+	if path == "" || path == Standard && streams.IsStdoutTTY() {
+		return cmdutil.FlagErrorf("--output-file must name a file, or be - with standard output redirected")
+	}
+	return nil
+}
+
+// Write calls fill with the --output-file. It replaces a regular file only after fill has succeeded, and only the user
+// can read the new file.
+func Write(streams *iostreams.IOStreams, path string, fill func(io.Writer) error) error {
+	if path == Standard {
+		return fill(streams.Out)
+	}
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // a pipe or a device must stay one
+		file, err := os.OpenFile(path, os.O_WRONLY, 0)
+		if err != nil {
+			return err
+		}
+		return errors.Join(fill(file), file.Close())
+	}
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	if err := atomicfile.RemoveUnfinished(path); err != nil { // a killed export has left it
+		return err
+	}
+	return atomicfile.WriteStream(path, fill, 0o600)
+}
+
+// Read calls use with the --input-file.
+func Read(streams *iostreams.IOStreams, path string, use func(io.Reader) error) error {
+	if path == Standard {
+		if streams.IsStdinTTY() {
+			return cmdutil.FlagErrorf("--input-file is -, but standard input is a terminal")
+		}
+		return use(streams.In)
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return fmt.Errorf("--input-file: %w", err)
+	}
+	defer file.Close()
+	return use(file)
+}
+
+// ShowProgress prints the result of describe to standard error every two seconds until stop is called, also when the
+// work stands still. It calls describe from another goroutine.
+func ShowProgress(f *cmdutil.Factory, describe func() string) (stop func()) {
+	ticker := time.NewTicker(progressInterval)
+	done := make(chan struct{})
+	var printer sync.WaitGroup
+	printer.Go(func() {
+		for {
+			select {
+			case <-ticker.C:
+				f.Status.Line(f.IOStreams.ErrOut, cmdutil.Pending, describe())
+			case <-done:
+				return
+			}
+		}
+	})
+	return func() {
+		ticker.Stop()
+		close(done)
+		printer.Wait()
+	}
+}
