@@ -2,12 +2,14 @@ package state
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	contrib "github.com/dapr/components-contrib/state"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/keyscan"
 )
 
 // KeysRequest is a request for a page of keys.
@@ -35,7 +37,7 @@ func (b *Block) Keys(ctx context.Context, storeName string, r KeysRequest) (Keys
 		return KeysPage{}, err
 	}
 	defer open.Release()
-	page, err := open.Component.keys(ctx, r)
+	page, err := open.Component.keysOnDemand(ctx, r)
 	if err != nil {
 		return KeysPage{}, err
 	}
@@ -43,32 +45,69 @@ func (b *Block) Keys(ctx context.Context, storeName string, r KeysRequest) (Keys
 	return page, err
 }
 
+// keys is keysOnDemand for a caller that must not start an expensive scan: see package keyscan.
 func (s *store) keys(ctx context.Context, r KeysRequest) (KeysPage, error) {
 	if s.lister == nil {
 		return KeysPage{}, errNoKeys(s.name)
 	}
-	size, start := uint32(r.Limit), s.prefix+r.Prefix
-	// A valid prefix may end with a character that cannot end a key, such as a space.
-	if err := s.checkKey(start); err != nil && s.checkKey(start+"a") != nil {
+	return s.keysOnDemand(ctx, r)
+}
+
+// keysOnDemand lists keys without the store's prefix.
+func (s *store) keysOnDemand(ctx context.Context, r KeysRequest) (KeysPage, error) {
+	stored, err := s.listStored(ctx, keyscan.Request{Prefix: s.prefix + r.Prefix, Token: r.Token, Limit: r.Limit})
+	if err != nil {
 		return KeysPage{}, err
 	}
-	request := contrib.KeysLikeRequest{Pattern: likePrefix(start), PageSize: &size}
+	page := KeysPage{Keys: make([]string, 0, len(stored.Keys)), Token: stored.Token}
+	for _, key := range stored.Keys {
+		// Without a prefix of its own, the app also finds the keys of others, which it cannot read.
+		if own := key.Name[len(s.prefix):]; s.nested || !strings.Contains(own, component.KeySeparator) {
+			page.Keys = append(page.Keys, own)
+		}
+	}
+	return page, nil
+}
+
+// canList reports whether the store supports listStored.
+func (s *store) canList() bool { return s.lister != nil || s.keyScanner != nil }
+
+// listStored lists whole keys as the database has them. It may start an expensive scan, so it is only for a user's
+// command.
+func (s *store) listStored(ctx context.Context, r keyscan.Request) (keyscan.Page, error) {
+	if !s.canList() {
+		return keyscan.Page{}, errNoKeys(s.name)
+	}
+	// A valid prefix may end with a character that cannot end a key, such as a space.
+	if err := s.checkKey(r.Prefix); err != nil && s.checkKey(r.Prefix+"a") != nil {
+		return keyscan.Page{}, err
+	}
+	page, err := outbound.Call(ctx, s.target, opKeys, func(ctx context.Context) (keyscan.Page, error) {
+		if s.lister == nil {
+			return s.keyScanner.ScanKeys(ctx, r)
+		}
+		return s.keysLike(ctx, r)
+	})
+	if err != nil {
+		return keyscan.Page{}, errKeys(s.name, err)
+	}
+	// Some databases ignore the case of letters.
+	page.Keys = slices.DeleteFunc(page.Keys, func(key keyscan.Key) bool { return !strings.HasPrefix(key.Name, r.Prefix) })
+	return page, nil
+}
+
+func (s *store) keysLike(ctx context.Context, r keyscan.Request) (keyscan.Page, error) {
+	request := contrib.KeysLikeRequest{Pattern: likePrefix(r.Prefix), PageSize: new(uint32(r.Limit))}
 	if r.Token != "" {
 		request.ContinuationToken = &r.Token
 	}
-	response, err := outbound.Call(ctx, s.target, opKeys, func(ctx context.Context) (*contrib.KeysLikeResponse, error) {
-		return s.lister.KeysLike(ctx, &request)
-	})
+	response, err := s.lister.KeysLike(ctx, &request)
 	if err != nil {
-		return KeysPage{}, errKeys(s.name, err)
+		return keyscan.Page{}, err
 	}
-	page := KeysPage{Keys: make([]string, 0, len(response.Keys)), Token: deref(response.ContinuationToken)}
-	for _, key := range response.Keys {
-		// Some databases ignore the case of letters. Without a prefix of its own, the app also
-		// finds the keys of others, which it cannot read.
-		if own, ok := strings.CutPrefix(key, s.prefix); ok && strings.HasPrefix(key, start) && (s.nested || !strings.Contains(own, component.KeySeparator)) {
-			page.Keys = append(page.Keys, own)
-		}
+	page := keyscan.Page{Keys: make([]keyscan.Key, len(response.Keys)), Token: deref(response.ContinuationToken)}
+	for i, name := range response.Keys {
+		page.Keys[i].Name = name
 	}
 	return page, nil
 }

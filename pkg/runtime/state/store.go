@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/keyscan"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
@@ -41,6 +42,7 @@ type store struct {
 	transactional contrib.TransactionalStore // nil if not supported
 	querier       contrib.Querier            // nil if not supported
 	lister        contrib.KeysLiker          // nil if not supported
+	keyScanner    keyscan.Scanner            // nil if not supported
 	keyRule       keyrule.Checker            // nil if every key is allowed
 	maxOperations int                        // of a transaction; no limit if below 1
 	batches       batch.Limits
@@ -117,6 +119,12 @@ func (s *store) connect(ctx context.Context, spec component.Spec, log *slog.Logg
 	s.batches = batch.LimitsOf(s.driver)
 	s.keyRule, _ = s.driver.(keyrule.Checker)
 	s.lister, _ = s.driver.(contrib.KeysLiker)
+	if scanner, ok := s.driver.(keyscan.Scanner); ok {
+		if s.keyScanner, err = keyscan.Sealed(scanner); err != nil {
+			component.CloseFailed(s.driver)
+			return err
+		}
+	}
 	if limited, ok := s.driver.(contrib.TransactionalStoreMultiMaxSize); ok {
 		s.maxOperations = limited.MultiMaxSize()
 	}
