@@ -1,0 +1,96 @@
+package statetransfer
+
+import "net/url"
+
+// An import sends each batch of a store to CheckRows, and then calls CheckActors. If neither finds an obstacle, the
+// import sends each batch to WriteRows, and at last to CompareRows. The batches of one step may be sent concurrently.
+
+// StoresPath responds to GET with a Store for each of the app's state stores, in JSON. It fails while one is not open.
+const StoresPath = "/v1.0-alpha1/transfer/stores"
+
+// The operations on the rows of a store: see RowsPath. All but ReadRows are a POST whose response is a RowsResult.
+const (
+	// ReadRows is a GET. Its response is a stream of all the app's rows: see ReadStream. A row may come twice.
+	ReadRows = "rows"
+	// CheckRows takes a batch and writes nothing. It counts what WriteRows would find.
+	CheckRows = "check"
+	// CheckActors has no body, and ends the check. It counts as Refused each row of the target that the checked batches
+	// lack although they have its actor or workflow instance. An import deletes nothing, so it would mix two versions.
+	CheckActors = "check-actors"
+	// WriteRows takes a batch, and writes the rows that it counts as Missing.
+	WriteRows = "write"
+	// OverwriteRows is WriteRows that also writes the rows that it counts as Different.
+	OverwriteRows = "overwrite"
+	// CompareRows takes a batch and writes nothing. After an import, all rows are Equal or Expired.
+	CompareRows = "compare"
+)
+
+// RowsPath returns the path of an operation on the rows of a store.
+func RowsPath(store, operation string) string {
+	return StoresPath + "/" + url.PathEscape(store) + "/" + operation
+}
+
+// Store describes a state store of the app.
+type Store struct {
+	Name string `json:"name"`
+	// Actors is true for the store that keeps actors and workflows.
+	Actors bool `json:"actors"`
+	// Lists is true if the store can list its keys, which an export needs.
+	Lists bool `json:"lists"`
+	// Volatile is true if the data exists only in the memory of one sidecar.
+	Volatile bool `json:"volatile"`
+	// Encrypted is true if the store has an encryption key.
+	Encrypted bool `json:"encrypted"`
+}
+
+// RowCounts counts the rows of an export.
+type RowCounts struct {
+	Values int `json:"values"`
+	// ActorRows includes the rows of workflows.
+	ActorRows int `json:"actorRows"`
+	Instances int `json:"instances"`
+	// PendingOutbox counts the transactions whose events are not published yet. These events wait in the broker for a
+	// sidecar with the source's database.
+	PendingOutbox int `json:"pendingOutbox"`
+}
+
+// MaxExamples limits each list of examples in a RowsResult.
+const MaxExamples = 10
+
+// RowsResult says how rows relate to the target, before the operation has written any.
+type RowsResult struct {
+	Missing int `json:"missing"`
+	Equal   int `json:"equal"`
+	// Reformatted counts those Equal rows whose JSON the target stores with other spacing, escapes or order of fields.
+	Reformatted int `json:"reformatted"`
+	// Different counts the rows that have another value or expiry in the target.
+	Different int `json:"different"`
+	// Expired counts the rows that have expired since the export. They are not written.
+	Expired int `json:"expired"`
+	// Refused counts the rows that the target cannot hold.
+	Refused int `json:"refused"`
+
+	// MissingKeys and DifferentKeys are examples, in the form of Row.String.
+	MissingKeys   []string `json:"missingKeys,omitempty"`
+	DifferentKeys []string `json:"differentKeys,omitempty"`
+	// Refusals are examples too. Each names a row, the cause and the fix.
+	Refusals []string `json:"refusals,omitempty"`
+}
+
+// Add adds the result of another batch.
+func (r *RowsResult) Add(other RowsResult) {
+	r.Missing += other.Missing
+	r.Equal += other.Equal
+	r.Reformatted += other.Reformatted
+	r.Different += other.Different
+	r.Expired += other.Expired
+	r.Refused += other.Refused
+	r.MissingKeys = addExamples(r.MissingKeys, other.MissingKeys)
+	r.DifferentKeys = addExamples(r.DifferentKeys, other.DifferentKeys)
+	r.Refusals = addExamples(r.Refusals, other.Refusals)
+}
+
+func addExamples(examples, more []string) []string {
+	examples = append(examples, more...)
+	return examples[:min(len(examples), MaxExamples)]
+}
