@@ -74,19 +74,7 @@ func (s *store) getAll(ctx context.Context, requests []contrib.GetRequest) ([]It
 	if len(requests) == 0 {
 		return nil, nil
 	}
-	allOrNone := func(ctx context.Context, part []contrib.GetRequest, o contrib.BulkGetOpts) ([]contrib.BulkGetResponse, error) {
-		responses, err := s.driver.BulkGet(ctx, part, o)
-		if err != nil {
-			return nil, err
-		}
-		for _, r := range responses {
-			if r.Error != "" {
-				return nil, fmt.Errorf("key %s: %s", r.Key, r.Error)
-			}
-		}
-		return responses, ctx.Err() // some drivers report the keys that timed out as missing
-	}
-	responses, err := s.readAll(ctx, allOrNone, requests, actorParallelism, math.MaxInt)
+	responses, err := s.readAll(ctx, s.getAllOrNone, requests, actorParallelism, math.MaxInt)
 	if err != nil {
 		return nil, err
 	}
@@ -101,6 +89,20 @@ func (s *store) getAll(ctx context.Context, requests []contrib.GetRequest) ([]It
 		}
 	}
 	return items, nil
+}
+
+// getAllOrNone is a bulkGet that fails if one key cannot be read.
+func (s *store) getAllOrNone(ctx context.Context, part []contrib.GetRequest, o contrib.BulkGetOpts) ([]contrib.BulkGetResponse, error) {
+	responses, err := s.driver.BulkGet(ctx, part, o)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range responses {
+		if r.Error != "" {
+			return nil, fmt.Errorf("key %s: %s", r.Key, r.Error)
+		}
+	}
+	return responses, ctx.Err() // some drivers report the keys that timed out as missing
 }
 
 // ActorsPage has actors in the store's own order.

@@ -81,8 +81,10 @@ func hasPayload(actorType, key string) bool {
 	if reservedactor.Is(actorType) {
 		return reservedactor.IsKind(actorType, reservedactor.Workflow) && key != instanceRow
 	}
-	return key != "__dapr_owner" && key != "__dapr_prefix" && !strings.HasPrefix(key, "__dapr_owner{")
+	return key != prefixRow && !isOwnerRow(key)
 }
+
+func isOwnerRow(key string) bool { return key == ownerRow || strings.HasPrefix(key, ownerRow+"{") }
 
 // transactSealed is transact for the view of an actor. It changes the operations.
 func (s *store) transactSealed(ctx context.Context, actorType string, operations []Operation, partition map[string]string) error {

@@ -36,7 +36,7 @@ func (s *Store) BulkGet(ctx context.Context, r []state.GetRequest, _ state.BulkG
 		}
 		all = append(all, rows...)
 	}
-	return sqlstate.BulkGetResponses(r, all), nil
+	return sqlstate.TypedResponses(r, all), nil
 }
 
 func (s *Store) rows(ctx context.Context, keys []string) (rows []sqlstate.Row, err error) {

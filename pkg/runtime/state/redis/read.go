@@ -14,7 +14,10 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/stateexpiry"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
 )
+
+var errForeign = errors.New("another program wrote it")
 
 // Get implements state.Store.
 func (s *Store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
@@ -40,6 +43,9 @@ func (s *Store) BulkGet(ctx context.Context, r []state.GetRequest, _ state.BulkG
 	responses := make([]state.BulkGetResponse, len(r))
 	for i, read := range s.readAll(ctx, r) {
 		responses[i].Key = r[i].Key
+		if r[i].Metadata[rawrow.SkipForeign] != "" && (isOtherFormat(read.err) || errors.Is(read.err, errForeign)) {
+			continue
+		}
 		if read.err != nil {
 			responses[i].Error = read.err.Error()
 			continue
@@ -149,7 +155,7 @@ func fromHash(key string, fields map[string]string) (*state.GetResponse, error) 
 	data, ok := fields["data"]
 	version, versioned := fields["version"]
 	if !ok || !versioned {
-		return nil, fmt.Errorf("redis: the hash %s has no fields data and version: another program wrote it", key)
+		return nil, fmt.Errorf("redis: the hash %s has no fields data and version: %w", key, errForeign)
 	}
 	return &state.GetResponse{Data: []byte(data), ETag: &version}, nil
 }
@@ -175,7 +181,7 @@ func asDocument(ctx context.Context, pipe redis.Pipeliner, key string) func() (*
 			Version json.Number     `json:"version"`
 		}
 		if err := json.Unmarshal([]byte(text), &document); err != nil {
-			return nil, fmt.Errorf("redis: the document %s is not an object with data and version: another program wrote it: %w", key, err)
+			return nil, fmt.Errorf("redis: the document %s is not an object with data and version: %w: %w", key, errForeign, err)
 		}
 		found := &state.GetResponse{Data: document.Data}
 		if document.Version != "" {

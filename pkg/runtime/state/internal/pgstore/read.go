@@ -40,6 +40,9 @@ func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, _ state.BulkG
 	if err != nil {
 		return nil, err
 	}
+	if s.layout.json {
+		return sqlstate.TypedResponses(r, rows), nil
+	}
 	return sqlstate.BulkGetResponses(r, rows), nil
 }
 

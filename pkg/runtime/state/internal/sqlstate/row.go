@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/dapr/components-contrib/state"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
 )
 
 // JSON returns the value for a JSON column, in which Dapr keeps binary values as strings in base64.
@@ -28,6 +30,8 @@ type Row struct {
 	ETag     *string
 	// Expires is nil if the value stays.
 	Expires *time.Time
+
+	contentType *string
 }
 
 // Data returns the app's value.
@@ -78,9 +82,21 @@ func BulkGetResponses(requests []state.GetRequest, rows []Row) []state.BulkGetRe
 			responses[i].Error = err.Error()
 			continue
 		}
-		responses[i] = state.BulkGetResponse{Key: r.Key, Data: data, ETag: row.ETag, Metadata: row.metadata()}
+		responses[i] = state.BulkGetResponse{Key: r.Key, Data: data, ETag: row.ETag, Metadata: row.metadata(), ContentType: row.contentType}
 	}
 	return responses
+}
+
+// TypedResponses is BulkGetResponses for a table that records whether a value is JSON.
+func TypedResponses(requests []state.GetRequest, rows []Row) []state.BulkGetResponse {
+	asJSON, asBytes := new(rawrow.JSONType), new(rawrow.BytesType)
+	for i := range rows {
+		rows[i].contentType = asJSON
+		if rows[i].InBase64 {
+			rows[i].contentType = asBytes
+		}
+	}
+	return BulkGetResponses(requests, rows)
 }
 
 // Keys returns the key of each request.

@@ -1,0 +1,115 @@
+package state
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"strconv"
+	"time"
+
+	contrib "github.com/dapr/components-contrib/state"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/stateexpiry"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
+)
+
+// This file reads and writes rows by their whole keys, without encryption.
+
+// foundRow is a row that a read has found.
+type foundRow struct {
+	rawrow.Row
+	// untyped is true if the database does not record whether the value is JSON.
+	untyped bool
+}
+
+// rawRead is the read of the row at a position of the caller's list.
+type rawRead struct {
+	contrib.GetRequest
+	position int
+}
+
+// readRaw reads the rows that have these keys and partitions, with strong consistency. A missing row is nil.
+func (s *store) readRaw(ctx context.Context, keys []rawrow.Row) ([]*rawrow.Row, error) {
+	found, err := s.readRawWith(ctx, keys, nil)
+	rows := make([]*rawrow.Row, len(found))
+	for i, row := range found {
+		if row != nil {
+			rows[i] = &row.Row
+		}
+	}
+	return rows, err
+}
+
+// readRawWith is readRaw with more metadata for the driver.
+func (s *store) readRawWith(ctx context.Context, keys []rawrow.Row, metadata map[string]string) ([]*foundRow, error) {
+	shared := map[string]string{stateexpiry.AskKey: "true"}
+	maps.Copy(shared, metadata)
+	reads := make([]rawRead, len(keys))
+	for i := range keys {
+		request := contrib.GetRequest{Key: keys[i].Key, Metadata: shared, Options: contrib.GetStateOption{Consistency: contrib.Strong}}
+		if keys[i].Partition != "" {
+			request.Metadata = maps.Clone(shared)
+			request.Metadata["partitionKey"] = keys[i].Partition
+		}
+		reads[i] = rawRead{request, i}
+	}
+	found := make([]*foundRow, len(keys))
+	// A response names only its key, and one key can be in several partitions.
+	for _, round := range batch.Rounds(reads) {
+		requests := make([]contrib.GetRequest, len(round))
+		position := make(map[string]int, len(round))
+		for i, read := range round {
+			requests[i] = read.GetRequest
+			position[read.Key] = read.position
+		}
+		responses, err := s.readAll(ctx, s.getAllOrNone, requests, actorParallelism, math.MaxInt)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range responses {
+			i, requested := position[r.Key]
+			if exists := r.Data != nil || deref(r.ETag) != ""; !requested || !exists {
+				continue
+			}
+			if found[i], err = rowOf(&r, keys[i].Partition); err != nil {
+				return nil, errBulkGet(s.name, err)
+			}
+		}
+	}
+	return found, nil
+}
+
+func rowOf(r *contrib.BulkGetResponse, partition string) (row *foundRow, err error) {
+	row = &foundRow{
+		Row:     rawrow.Row{Key: r.Key, Partition: partition, Value: r.Data, ETag: deref(r.ETag), JSON: deref(r.ContentType) == rawrow.JSONType},
+		untyped: deref(r.ContentType) == "",
+	}
+	if text := r.Metadata[contrib.GetRespMetaKeyTTLExpireTime]; text != "" {
+		if row.Expires, err = time.Parse(time.RFC3339, text); err != nil {
+			return nil, fmt.Errorf("the expiry of the key %.100q: %w", r.Key, err)
+		}
+	}
+	return row, nil
+}
+
+// rawSet returns the unconditional write of a row. The store's default time to live does not apply to it.
+func (s *store) rawSet(row *rawrow.Row) contrib.SetRequest {
+	metadata := map[string]string{"ttlInSeconds": "-1"}
+	if ttl := row.TTL(); ttl != nil {
+		metadata["ttlInSeconds"] = strconv.Itoa(*ttl)
+	}
+	if row.Partition != "" {
+		metadata["partitionKey"] = row.Partition
+	}
+	set := contrib.SetRequest{Key: row.Key, Value: row.Value, Metadata: s.lifetime(metadata)}
+	switch {
+	case row.JSON:
+		set.Value = json.RawMessage(row.Value)
+	case row.Value == nil: // SQL drivers would write NULL
+		set.Value = []byte{}
+	}
+	return set
+}
