@@ -25,7 +25,7 @@ import (
 func TestAzureStorage(t *testing.T) {
 	t.Parallel()
 	account := servers.Azurite(t)
-	lacks := []string{statetest.Transactions, statetest.TTL, statetest.KeyLists, statetest.AnyKeys}
+	lacks := []string{statetest.Transactions, statetest.TTL, statetest.AnyKeys}
 	blobs := func(version string) component.Spec {
 		return spec("state.azure.blobstorage", version, map[string]string{
 			"endpoint": account.Blob, "accountName": account.Account, "accountKey": account.Key, "containerName": "state-" + version,
@@ -59,6 +59,8 @@ func TestAzureStorage(t *testing.T) {
 		require.NoError(t, c.save(jsonValue("a/b c é", `1`), bytesValue(longest, "\x00\xff")))
 		c.want(longest, "\x00\xff")
 		newClient(t, with(blobs("v1"), "keyPrefix", "other")).want("a/b c é", `1`)
+		require.Equal(t, []string{"a/b c é", longest}, c.keys(""))
+		require.Equal(t, []string{"a/b c é"}, c.keys("a/"))
 		wantRule(t, c.save(jsonValue("..", `1`)), "must not be . or ..")
 		wantRule(t, c.save(jsonValue(longest+"k", `1`)), "at most 1024 characters")
 		statetest.RunDurable(t, blobs("v1"))
@@ -73,6 +75,11 @@ func TestAzureStorage(t *testing.T) {
 		shareValues(t, c, dapr)
 		require.NoError(t, dapr.Set(t.Context(), &contrib.SetRequest{Key: "app||it's", Value: 1}))
 		c.want("it's", `1`)
+		for _, prefix := range []string{"none", "o' or 'a' eq 'a"} {
+			other := newClient(t, with(with(s, "tableName", "listed"), "keyPrefix", prefix))
+			require.NoError(t, other.save(jsonValue("a'", `1`), jsonValue("b''", `1`), jsonValue("c", `1`)))
+			require.Equal(t, []string{"a'", "b''", "c"}, other.keys(""))
+		}
 		wantRule(t, c.save(bytesValue("large", strings.Repeat("x", 40_000))), "at most 64 KiB")
 	})
 }
@@ -86,7 +93,7 @@ func TestCosmosDB(t *testing.T) {
 	s := spec("state.azure.cosmosdb", "v1", map[string]string{"url": address, "masterKey": key, "database": "database", "collection": "state"})
 	// The proxy makes the account name the cable's address.
 	defer goSilent(t, behindProxy(t, s, "url", func(_ *http.Request, forward func() int) int { return forward() }), "url")()
-	statetest.Run(t, s, statetest.Transactions, statetest.PromptExpiry, statetest.KeyLists, statetest.AnyKeys)
+	statetest.Run(t, s, statetest.Transactions, statetest.PromptExpiry, statetest.AnyKeys)
 	statetest.RunDurable(t, s)
 
 	t.Run("query suite", func(t *testing.T) { statetest.RunQueries(t, s, statetest.FastQueries) })

@@ -73,6 +73,18 @@ func (c client) want(key, value string) {
 	require.Equal(c.t, value, string(items[0].Data))
 }
 
+// keys returns the keys with a prefix, which it lists in pages of two.
+func (c client) keys(prefix string) (keys []string) {
+	c.t.Helper()
+	for token, more := "", true; more; more = token != "" {
+		page, err := c.Keys(c.t.Context(), "statestore", state.KeysRequest{Prefix: prefix, Limit: 2, Token: token})
+		require.NoError(c.t, err)
+		keys = append(keys, page.Keys...)
+		token = page.Token
+	}
+	return keys
+}
+
 // query returns the results as key=value, and the token.
 func (c client) query(query string) (results []string, token string) {
 	c.t.Helper()

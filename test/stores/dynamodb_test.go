@@ -29,7 +29,7 @@ func TestDynamoDB(t *testing.T) {
 	t.Parallel()
 	s := with(dynamoDB(servers.DynamoDB(t, "state", "key")), "ttlAttributeName", "expires")
 	defer goSilent(t, s, "endpoint")()
-	statetest.Run(t, s, statetest.Transactions, statetest.KeyLists, statetest.LargeValues)
+	statetest.Run(t, s, statetest.Transactions, statetest.LargeValues)
 	statetest.RunDurable(t, s)
 	cable := servers.NewCable(t, strings.TrimPrefix(s.Metadata["endpoint"], "http://"))
 	statetest.RunBatches(t, with(s, "endpoint", "http://"+cable.Address), cable.RoundTrips, 50)

@@ -138,3 +138,21 @@ func TestDynamoDBSettingsReachTheService(t *testing.T) {
 		}
 	}
 }
+
+func TestDynamoDBScansOnlyOnDemand(t *testing.T) {
+	t.Parallel()
+	m, s := newDynamoMock(t, func(string, string, int) (int, string) { return dynamoError("AccessDeniedException", "") })
+	c := newClient(t, with(s, "actorStateStore", "true"))
+	store, err := c.ActorStore()
+	require.NoError(t, err)
+	require.False(t, store.Scannable)
+	require.ErrorIs(t, c.ScanActors(t.Context(), "type", "metadata", nil), state.ErrCannotList)
+	_, err = c.ListActorKeys(t.Context(), "type", "1", state.KeysRequest{Limit: 1})
+	require.ErrorIs(t, err, state.ErrCannotList)
+	require.Empty(t, m.seen())
+
+	_, err = c.Keys(t.Context(), "statestore", state.KeysRequest{Limit: 1})
+	require.ErrorContains(t, err, "grant the permission dynamodb:Scan on the table state")
+	require.Equal(t, "Scan", m.seen())
+	require.Contains(t, m.body, `"ConsistentRead":true`)
+}

@@ -2,7 +2,9 @@ package stores
 
 import (
 	"context"
+	"maps"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -40,6 +42,26 @@ func (d *datastore) Commit(_ context.Context, r *datastorepb.CommitRequest) (*da
 	return &datastorepb.CommitResponse{MutationResults: []*datastorepb.MutationResult{{}}}, nil
 }
 
+// RunQuery supports only a lower bound for the key, with a limit.
+func (d *datastore) RunQuery(_ context.Context, r *datastorepb.RunQueryRequest) (*datastorepb.RunQueryResponse, error) {
+	filter := r.GetQuery().GetFilter().GetPropertyFilter()
+	bound := filter.GetValue().GetKeyValue().GetPath()[0].GetName()
+	if filter.GetOp() == datastorepb.PropertyFilter_GREATER_THAN {
+		bound += "\x00"
+	}
+	found := make(map[string]*datastorepb.Key)
+	for name, entity := range d.entities.Range {
+		if name.(string) >= bound {
+			found[name.(string)] = entity.(*datastorepb.Entity).GetKey()
+		}
+	}
+	batch := &datastorepb.QueryResultBatch{MoreResults: datastorepb.QueryResultBatch_NO_MORE_RESULTS}
+	for _, name := range slices.Sorted(maps.Keys(found))[:min(len(found), int(r.GetQuery().GetLimit().GetValue()))] {
+		batch.EntityResults = append(batch.EntityResults, &datastorepb.EntityResult{Entity: &datastorepb.Entity{Key: found[name]}})
+	}
+	return &datastorepb.RunQueryResponse{Batch: batch}, nil
+}
+
 // Settings of state.gcp.firestore: noIndex.
 func TestFirestoreOnMock(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -53,7 +75,7 @@ func TestFirestoreOnMock(t *testing.T) {
 	t.Setenv("GCE_METADATA_HOST", listener.Addr().String())
 
 	s := spec("state.gcp.firestore", "v1", map[string]string{"project_id": "tests"})
-	statetest.Run(t, s, statetest.ETags, statetest.Transactions, statetest.KeyLists, statetest.TTL, statetest.LargeValues)
+	statetest.Run(t, s, statetest.ETags, statetest.Transactions, statetest.TTL, statetest.LargeValues)
 
 	c, large := newClient(t, s), strings.Repeat("x", 1501)
 	shareValues(t, c, openLibrary(t, firestore.NewFirestoreStateStore, s))

@@ -49,7 +49,7 @@ func jetStreamSpec(t *testing.T) component.Spec {
 func TestJetStream(t *testing.T) {
 	t.Parallel()
 	s := jetStreamSpec(t)
-	statetest.Run(t, s, statetest.ETags, statetest.KeyLists, statetest.Transactions, statetest.TTL, statetest.LargeValues)
+	statetest.Run(t, s, statetest.ETags, statetest.Transactions, statetest.TTL, statetest.LargeValues)
 	statetest.RunDurable(t, s)
 
 	t.Run("beside Dapr", func(t *testing.T) {

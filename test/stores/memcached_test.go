@@ -1,7 +1,10 @@
 package stores
 
 import (
+	"fmt"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/test/servers"
@@ -10,5 +13,22 @@ import (
 func TestMemcached(t *testing.T) {
 	t.Parallel()
 	s := spec("state.memcached", "v1", map[string]string{"hosts": servers.Memcached(t), "timeout": "60000"})
-	statetest.Run(t, s, statetest.ETags, statetest.KeyLists, statetest.Transactions, statetest.LargeValues, statetest.AnyKeys)
+	statetest.Run(t, s, statetest.ETags, statetest.Transactions, statetest.LargeValues, statetest.AnyKeys)
+
+	t.Run("two servers", func(t *testing.T) {
+		c := newClient(t, with(s, "hosts", s.Metadata["hosts"]+","+servers.Memcached(t)))
+		var keys []string
+		for i := range 20 {
+			r := jsonValue(fmt.Sprintf("spread-%02d", i), `1`)
+			r.Metadata = map[string]string{"ttlInSeconds": "3600"}
+			require.NoError(t, c.save(r))
+			keys = append(keys, r.Key)
+		}
+		require.Equal(t, keys, c.keys("spread-"))
+		items, err := c.BulkGet(t.Context(), "statestore", keys, 0, map[string]string{"daprExpiry": "true"})
+		require.NoError(t, err)
+		for _, item := range items {
+			require.NotEmpty(t, item.Metadata["ttlExpireTime"], item.Key)
+		}
+	})
 }

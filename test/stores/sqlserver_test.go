@@ -88,6 +88,36 @@ func TestSQLServerLocksTheKeysOfFirstWrites(t *testing.T) {
 	}
 }
 
+func TestSQLServerListsKeys(t *testing.T) {
+	t.Parallel()
+	for _, version := range []string{"v1", "v2"} {
+		mock := new(sqlServer)
+		c := newClient(t, spec("state.sqlserver", version, map[string]string{
+			"connectionString": "sqlserver://user:password@" + serveTCP(t, mock.serve) + "?database=state&encrypt=disable", "cleanupInterval": "0",
+			"schema": "shop", "tableName": "carts",
+		}))
+		require.Equal(t, []string{"a", "b", "c"}, c.keys(""))
+		require.True(t, bytes.Contains(mock.take(), wide("app||b")), "the second page begins after the first")
+		require.Empty(t, c.keys(`'[%_\`))
+		sent := mock.take()
+		for _, want := range []string{
+			`app||'\[\%\_\\%`,
+			`FROM [shop].[carts] WHERE ([ExpireDate] IS NULL OR [ExpireDate] > GETDATE()) AND [Key] LIKE @pattern ESCAPE '\' AND [Key] > @after ORDER BY [Key]`,
+		} {
+			require.True(t, bytes.Contains(sent, wide(want)), want)
+		}
+	}
+}
+
+// textRows returns a result in TDS with one column of the type NVARCHAR(4000).
+func textRows(texts ...string) []byte {
+	result := []byte{0x81, 1, 0, 0, 0, 0, 0, 0, 0, 0xe7, 0x40, 0x1f, 0, 0, 0, 0, 0, 0}
+	for _, text := range texts {
+		result = slices.Concat(result, []byte{0xd1, byte(len(wide(text))), 0}, wide(text))
+	}
+	return result
+}
+
 // wide returns the text in UTF-16, as SQL Server gets it.
 func wide(text string) []byte {
 	b, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune(text)))
@@ -112,7 +142,7 @@ func serveTCP(t *testing.T, serve func(net.Conn)) string {
 }
 
 // sqlServer is a mock that speaks TDS, the protocol of SQL Server. It answers that each request has changed one row,
-// but refuses the lock of the key z.
+// but refuses the lock of the key z. It lists the keys a, b and c.
 type sqlServer struct {
 	mu       sync.Mutex
 	received []byte
@@ -182,6 +212,10 @@ func (s *sqlServer) serve(conn net.Conn) {
 			answer = slices.Concat(error3906, doneError)
 		case header[1]&lastPacket == 0:
 			continue
+		case bytes.Contains(body, wide("@after")):
+			answer = slices.Concat(textRows("app||c"), doneOneRow)
+		case bytes.Contains(body, wide("@limit")):
+			answer = slices.Concat(textRows("app||a", "app||b"), doneOneRow)
 		case header[0] == prelogin:
 			answer = noEncryption
 		case header[0] == login:

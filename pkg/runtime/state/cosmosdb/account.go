@@ -73,6 +73,7 @@ func (s *store) readContainer(ctx context.Context) error {
 		return err
 	}
 	s.keepsExpired.Store(response.ContainerProperties.DefaultTimeToLive == nil)
+	s.defaultTTL.Store(response.ContainerProperties.DefaultTimeToLive)
 	return nil
 }
 

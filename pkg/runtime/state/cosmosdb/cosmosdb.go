@@ -41,6 +41,7 @@ type store struct {
 
 	account      account
 	keepsExpired atomic.Bool               // the container has no time to live
+	defaultTTL   atomic.Pointer[int32]     // of the container, in seconds; can be nil
 	readAt       atomic.Pointer[time.Time] // when the store has last tried to read the container
 }
 

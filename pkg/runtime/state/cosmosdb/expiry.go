@@ -8,6 +8,9 @@ import (
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/Azure/azure-sdk-for-go/sdk/data/azcosmos"
+	"github.com/dapr/components-contrib/state"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/stateexpiry"
 )
 
 // The service ignores the time to live of a document unless its container has one. The store then skips expired
@@ -32,4 +35,13 @@ func (s *store) removeExpired(ctx context.Context, key, partition string) bool {
 	}
 	_, err = s.container.DeleteItem(ctx, in, key, &azcosmos.ItemOptions{IfMatchEtag: new(azcore.ETag(d.ETag))})
 	return err == nil || status(err) == http.StatusNotFound
+}
+
+// metadataOf returns the metadata of a read. A request that asks for the expiry also gets the one that the document
+// inherits from its container.
+func (s *store) metadataOf(d document, r *state.GetRequest) map[string]string {
+	if inherited := s.defaultTTL.Load(); inherited != nil && d.TTL == nil && r.Metadata[stateexpiry.AskKey] != "" {
+		d.TTL = new(int64(*inherited))
+	}
+	return d.metadata()
 }

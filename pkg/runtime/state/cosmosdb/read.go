@@ -40,7 +40,7 @@ func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetRespons
 		return &state.GetResponse{}, nil
 	}
 	data, err := d.data()
-	return &state.GetResponse{Data: data, ETag: &d.ETag, Metadata: d.metadata()}, err
+	return &state.GetResponse{Data: data, ETag: &d.ETag, Metadata: s.metadataOf(d, r)}, err
 }
 
 // BulkGet implements state.BulkStore. For several keys, it searches all partitions, and prefers the
@@ -65,7 +65,7 @@ func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkG
 		}
 		partition, _ := partitionOf(request.Key, request.Metadata) // another partition can have a key that names none
 		d := documents[max(0, slices.IndexFunc(documents, func(d document) bool { return d.Partition == partition }))]
-		item := state.BulkGetResponse{Key: d.Key, ETag: &d.ETag, Metadata: d.metadata()}
+		item := state.BulkGetResponse{Key: d.Key, ETag: &d.ETag, Metadata: s.metadataOf(d, &request)}
 		if item.Data, err = d.data(); err != nil {
 			item.Error = err.Error()
 		}

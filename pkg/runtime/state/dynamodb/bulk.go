@@ -22,9 +22,11 @@ func (*store) BatchLimits() batch.Limits { return batch.Limits{Reads: 100, Write
 
 // isRefused reports whether single requests can work where a batch has failed. Batches need permissions of their own,
 // which Dapr does not, and one invalid entry fails all.
-func isRefused(err error) bool {
+func isRefused(err error) bool { return hasCode(err, "AccessDeniedException", "ValidationException") }
+
+func hasCode(err error, codes ...string) bool {
 	var coded interface{ ErrorCode() string }
-	return errors.As(err, &coded) && slices.Contains([]string{"AccessDeniedException", "ValidationException"}, coded.ErrorCode())
+	return errors.As(err, &coded) && slices.Contains(codes, coded.ErrorCode())
 }
 
 // textOf returns an attribute that is a string, or "".

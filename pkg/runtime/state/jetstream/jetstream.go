@@ -23,6 +23,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/natsconn"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/keyscan"
 )
 
 type settings struct {
@@ -40,6 +41,7 @@ type store struct {
 	settings settings
 	conn     *nats.Conn
 	bucket   jetstream.KeyValue
+	pager    keyscan.Pager
 	// requests has the *context.CancelCauseFunc of each running request as a key.
 	requests sync.Map
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/keyscan"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/reopen"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
@@ -22,7 +23,8 @@ type store struct {
 	batch.OneByOne
 
 	log       logger.Logger
-	connected *reopen.Client[state.Store]
+	connected *reopen.Client[*servers]
+	pager     keyscan.Pager
 }
 
 // New returns a store. Call Init before other methods.
@@ -34,15 +36,14 @@ func New(log logger.Logger) state.Store {
 
 // Init implements state.Store.
 func (s *store) Init(ctx context.Context, md state.Metadata) (err error) {
-	discard := func(d state.Store) { _ = d.Close() } // it closes only idle connections
-	s.connected, err = reopen.New(func() (state.Store, error) {
+	s.connected, err = reopen.New(func() (*servers, error) {
 		d := driver.NewMemCacheStateStore(s.log)
 		if err := d.Init(context.WithoutCancel(ctx), md); err != nil {
-			discard(d)
+			_ = d.Close()
 			return nil, err
 		}
-		return d, nil
-	}, discard)
+		return serversOf(d)
+	}, (*servers).closeIdle)
 	return err
 }
 
@@ -51,7 +52,7 @@ func mayBeLost(error) bool { return true }
 
 // Get implements state.Store.
 func (s *store) Get(ctx context.Context, r *state.GetRequest) (response *state.GetResponse, err error) {
-	err = s.connected.Do(ctx, mayBeLost, func(d state.Store) (err error) {
+	err = s.connected.Do(ctx, mayBeLost, func(d *servers) (err error) {
 		response, err = d.Get(ctx, r)
 		return err
 	})
@@ -60,12 +61,12 @@ func (s *store) Get(ctx context.Context, r *state.GetRequest) (response *state.G
 
 // Set implements state.Store.
 func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
-	return s.connected.Do(ctx, mayBeLost, func(d state.Store) error { return d.Set(ctx, r) })
+	return s.connected.Do(ctx, mayBeLost, func(d *servers) error { return d.Set(ctx, r) })
 }
 
 // Delete implements state.Store.
 func (s *store) Delete(ctx context.Context, r *state.DeleteRequest) error {
-	return s.connected.Do(ctx, mayBeLost, func(d state.Store) error { return d.Delete(ctx, r) })
+	return s.connected.Do(ctx, mayBeLost, func(d *servers) error { return d.Delete(ctx, r) })
 }
 
 // Close implements state.Store.

@@ -5,7 +5,7 @@
 //   - A first-write with an old etag failed with an error that was no conflict.
 //   - Two first-writes of a key at the same moment could both succeed.
 //
-// It hides the KeysLike of v1, which skips a key after each page. v2 has none.
+// It lists keys itself, because the KeysLike of v1 skips a key after each page, and v2 has none.
 package sqlserver
 
 import (
@@ -78,9 +78,13 @@ func (s *store) Close() error {
 	return err
 }
 
+func (s *store) hasTextKeys() bool {
+	return s.settings.KeyType == "" || s.settings.KeyType == string(v1.StringKeyType)
+}
+
 // CheckKey implements keyrule.Checker.
 func (s *store) CheckKey(key string) error {
-	if s.settings.KeyType != "" && s.settings.KeyType != string(v1.StringKeyType) {
+	if !s.hasTextKeys() {
 		return nil // the server refuses what is no number or no UUID
 	}
 	if n := len(utf16.Encode([]rune(key))); n > s.settings.KeyLength {

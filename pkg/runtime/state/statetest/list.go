@@ -34,9 +34,13 @@ func (s *suite) listKeys(t *testing.T) {
 		noError(t, err)
 		return all, pages
 	}
+	odd := `\*`
+	if !s.has(AnyKeys) {
+		odd = "*"
+	}
 	want := make([]string, 0, 50)
 	for i := range cap(want) {
-		want = append(want, fmt.Sprintf("list_a%%\\*[%02d]", i))
+		want = append(want, fmt.Sprintf("list_a%%%s[%02d]", odd, i))
 	}
 	other := s.beside(t, "other", "other")
 	for _, key := range want {

@@ -101,6 +101,12 @@ func (s *suite) timeToLive(t *testing.T) {
 	for _, item := range items {
 		wantMissing(t, item)
 	}
+	if s.has(KeyLists) {
+		listed, _, err := s.list(t, "ttl-plain", 1000)
+		if err != nil || len(listed) > 0 {
+			t.Errorf("the list has the expired keys %q, and the error %v", listed, err)
+		}
+	}
 	for name := range kept {
 		t.Run(name, func(t *testing.T) { wantJSON(t, s.get(t, "ttl-"+name).Data, `1`) })
 	}

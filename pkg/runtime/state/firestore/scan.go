@@ -1,0 +1,34 @@
+package firestore
+
+import (
+	"context"
+	"strings"
+
+	"cloud.google.com/go/datastore"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/keyscan"
+)
+
+// ScanKeys implements keyscan.Scanner. A token is the last key of its page.
+func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.Page, _ error) {
+	kind := *unexported.Field[string](s.Firestore, "entityKind")
+	query := datastore.NewQuery(kind).KeysOnly().Order("__key__").Limit(r.Limit)
+	if r.Token != "" {
+		query = query.FilterField("__key__", ">", datastore.NameKey(kind, r.Token, nil))
+	} else {
+		// A name must not be empty. The filter also skips entities with numeric IDs, which sort before all names.
+		query = query.FilterField("__key__", ">=", datastore.NameKey(kind, max(r.Prefix, "\x00"), nil))
+	}
+	keys, err := (*unexported.Field[*datastore.Client](s.Firestore, "client")).GetAll(ctx, query, nil)
+	if err != nil {
+		return keyscan.Page{}, err
+	}
+	for _, key := range keys {
+		page.Keys = append(page.Keys, keyscan.Key{Name: key.Name})
+	}
+	if len(keys) == r.Limit && strings.HasPrefix(keys[r.Limit-1].Name, r.Prefix) {
+		page.Token = keys[r.Limit-1].Name
+	}
+	return page, nil
+}
