@@ -30,6 +30,8 @@ const (
 	connectTimeout = 3 * time.Second
 	// answerTimeout limits a request whose context allows more.
 	answerTimeout = time.Minute
+	// maxTTL is the limit of the server, in seconds.
+	maxTTL = 20 * 365 * 24 * 60 * 60
 )
 
 type store struct {
@@ -165,3 +167,12 @@ func (s *store) Close() error {
 
 // HasDefaultTTL tells the building block that a table can have a time to live for all its values.
 func (*store) HasDefaultTTL() {}
+
+// CheckWrite tells an import whether the store can hold a row. Only the server knows its limit for sizes.
+func (*store) CheckWrite(_ context.Context, r *state.SetRequest) error {
+	seconds, err := utils.ParseTTL64(r.Metadata)
+	if seconds != nil && *seconds > maxTTL {
+		return keyrule.Errorf("a value must expire within 20 years, or never")
+	}
+	return err
+}

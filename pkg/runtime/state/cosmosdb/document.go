@@ -13,7 +13,11 @@ import (
 	"github.com/dapr/components-contrib/state/utils"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state/exactjson"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
 )
+
+// maxDocument is the limit of the service for a document, in bytes.
+const maxDocument = 2 << 20
 
 // maxCopied is the size up to which a value fits into a document of 2 MB together with its copy in base64. A larger
 // JSON object loses its white space, which is better than a refusal.
@@ -99,6 +103,14 @@ func (d *document) data() (data []byte, err error) {
 		return []byte(text), err
 	}
 	return d.Value, nil
+}
+
+// contentType says whether queries see the value as JSON.
+func (d *document) contentType() *string {
+	if d.IsBinary || d.IsText {
+		return new(rawrow.BytesType)
+	}
+	return new(rawrow.JSONType)
 }
 
 // expiry returns the end of the document's own time to live, if it has one.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/Azure/azure-sdk-for-go/sdk/data/azcosmos"
 	"github.com/dapr/components-contrib/state"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/stateexpiry"
 )
 
 // itemOptions returns the options for a consistency. A request can only ask for less than the account has, so a strong
@@ -45,8 +47,11 @@ func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetRespons
 
 // BulkGet implements state.BulkStore. For several keys, it searches all partitions, and prefers the
 // document that Get would find. It leaves out keys without a value.
+//
+// Exports and imports, which ask for the expiry, must not take the document of another partition for the requested one.
 func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkGetOpts) ([]state.BulkGetResponse, error) {
-	if len(r) == 1 {
+	exact := len(r) > 0 && r[0].Metadata[stateexpiry.AskKey] != ""
+	if len(r) == 1 && !exact {
 		return state.DoBulkGet(ctx, r, o, s.Get)
 	}
 	keys := make([]string, len(r))
@@ -60,12 +65,16 @@ func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkG
 	var items []state.BulkGetResponse
 	for _, request := range r {
 		documents := found[request.Key]
-		if len(documents) == 0 {
+		partition, _ := partitionOf(request.Key, request.Metadata) // another partition can have a key that names none
+		own := slices.IndexFunc(documents, func(d document) bool { return d.Partition == partition })
+		if own < 0 && exact && partition == request.Key { // ScanKeys cannot name an empty partition key.
+			own = slices.IndexFunc(documents, func(d document) bool { return d.Partition == "" })
+		}
+		if len(documents) == 0 || own < 0 && exact {
 			continue
 		}
-		partition, _ := partitionOf(request.Key, request.Metadata) // another partition can have a key that names none
-		d := documents[max(0, slices.IndexFunc(documents, func(d document) bool { return d.Partition == partition }))]
-		item := state.BulkGetResponse{Key: d.Key, ETag: &d.ETag, Metadata: s.metadataOf(d, &request)}
+		d := documents[max(0, own)]
+		item := state.BulkGetResponse{Key: d.Key, ETag: &d.ETag, Metadata: s.metadataOf(d, &request), ContentType: d.contentType()}
 		if item.Data, err = d.data(); err != nil {
 			item.Error = err.Error()
 		}

@@ -160,3 +160,16 @@ func (s *store) batch(operations []state.TransactionalStateOperation, partition 
 	}
 	return batch, nil
 }
+
+// CheckWrite tells an import whether the store can hold a row.
+func (s *store) CheckWrite(_ context.Context, r *state.SetRequest) error {
+	partition, err := partitionOf(r.Key, r.Metadata)
+	if err != nil {
+		return err
+	}
+	item, err := s.encode(r, partition)
+	if len(item) > maxDocument {
+		return keyrule.Errorf("a document must have at most 2 MB, and this one has %d bytes; binary values count in base64", len(item))
+	}
+	return err
+}

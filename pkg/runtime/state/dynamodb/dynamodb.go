@@ -243,3 +243,25 @@ func (*store) UniqueETags() map[string]string { return nil }
 
 // ReportsConflicts tells the building block that each conflict is an ETagError.
 func (*store) ReportsConflicts() {}
+
+// CheckWrite tells an import whether the store can hold a row.
+func (s *store) CheckWrite(_ context.Context, r *state.SetRequest) error {
+	item, err := s.item(r)
+	if err != nil {
+		return err
+	}
+	size := 0
+	for name, attribute := range item {
+		size += len(name) + len(textOf(attribute))
+		switch attribute := attribute.(type) {
+		case *types.AttributeValueMemberB:
+			size += len(attribute.Value)
+		case *types.AttributeValueMemberN: // Two digits share a byte.
+			size += (len(attribute.Value)+1)/2 + 1
+		}
+	}
+	if size > maxItem {
+		return keyrule.Errorf("an item must have at most %d bytes with its key and ETag, and this one has %d", maxItem, size)
+	}
+	return nil
+}

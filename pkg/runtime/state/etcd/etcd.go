@@ -273,10 +273,12 @@ func (s *Store) plan(
 	return conditions, write, nil
 }
 
+// large is the size of keys and values from which a request may exceed the limit of a server, in bytes.
+const large = 512 << 10
+
 // explain returns the rule for requests if one is too large. Its keys and values have that many bytes.
 // Only the server knows its limit. A request has a key up to twice.
 func explain(err error, size int) error {
-	const large = 512 << 10
 	if errors.Is(err, rpctypes.ErrRequestTooLarge) || size > large && status.Code(err) == codes.ResourceExhausted {
 		return keyrule.Errorf("the keys and values of a request must fit into the server's --max-request-bytes, which is 1.5 MiB by default")
 	}
@@ -347,3 +349,19 @@ func (s *Store) KeysLike(ctx context.Context, r *state.KeysLikeRequest) (*state.
 
 // UniqueETags tells the building block that no ETag comes back: each is a revision of the whole database.
 func (*Store) UniqueETags() map[string]string { return nil }
+
+// CheckWrite tells an import whether the store can hold a row. The server does not reveal its limit, so it gets a
+// large row with a condition that is false.
+func (s *Store) CheckWrite(ctx context.Context, r *state.SetRequest) error {
+	value, _, err := s.encode(ctx, &state.SetRequest{Value: r.Value}, nil)
+	key := s.folder() + r.Key
+	size := len(key) + len(value)
+	if err != nil || size <= large {
+		return err
+	}
+	never := clientv3.Compare(clientv3.Version(key), "<", 0)
+	if _, err := s.client.Txn(ctx).If(never).Then(clientv3.OpPut(key, value)).Commit(); err != nil {
+		return explain(err, size)
+	}
+	return nil
+}

@@ -19,6 +19,9 @@ import (
 // maxIndexed is the limit of the service for a key or a value in an index, in bytes.
 const maxIndexed = 1500
 
+// maxValue is the limit of the service for other values, in bytes.
+const maxValue = 1_048_487
+
 type store struct {
 	*driver.Firestore
 	batch.OneByOne
@@ -57,8 +60,23 @@ func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetRespons
 // Set implements state.Store.
 func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
 	r = textvalue.Encode(*r)
-	if size := len(r.Value.([]byte)); size > maxIndexed && !s.settings.NoIndex {
-		return keyrule.Errorf("its value must have at most %d bytes, and has %d: set the metadata noIndex to true for values up to 1 MB", maxIndexed, size)
+	if err := s.checkSize(len(r.Value.([]byte))); err != nil {
+		return err
 	}
 	return s.Firestore.Set(ctx, r)
+}
+
+func (s *store) checkSize(size int) error {
+	if size > maxIndexed && !s.settings.NoIndex {
+		return keyrule.Errorf("its value must have at most %d bytes, and has %d: set the metadata noIndex to true for values up to 1 MB", maxIndexed, size)
+	}
+	if size > maxValue {
+		return keyrule.Errorf("its value must have at most %d bytes, and has %d", maxValue, size)
+	}
+	return nil
+}
+
+// CheckWrite tells an import whether the store can hold a row.
+func (s *store) CheckWrite(_ context.Context, r *state.SetRequest) error {
+	return s.checkSize(len(textvalue.Encode(*r).Value.([]byte)))
 }

@@ -24,6 +24,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/natsconn"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/keyscan"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
 type settings struct {
@@ -169,4 +170,13 @@ func (s *store) Close() error {
 		s.conn.Close()
 	}
 	return nil
+}
+
+// CheckWrite tells an import whether the store can hold a row.
+func (s *store) CheckWrite(_ context.Context, r *state.SetRequest) error {
+	value, err := utils.Marshal(r.Value, json.Marshal)
+	if limit := s.conn.MaxPayload(); int64(len(value)) > limit {
+		return keyrule.Errorf("a value must fit into the server's max_payload of %d bytes, and this one has %d", limit, len(value))
+	}
+	return err
 }

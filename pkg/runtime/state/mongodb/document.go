@@ -5,12 +5,14 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/bson"
 	"go.mongodb.org/mongo-driver/bson/primitive"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state/exactjson"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
 )
 
 // document is a key with its value.
@@ -115,6 +117,20 @@ func (d *document) data() ([]byte, error) {
 	var w jsonWriter
 	err := w.write(d.Value)
 	return w.Bytes(), err
+}
+
+// contentType is nil for the forms in which both JSON and other bytes are saved.
+func (d *document) contentType() *string {
+	switch value := d.Value.(type) {
+	case primitive.Binary:
+		return nil
+	case string:
+		if strings.HasPrefix(value, `"`) {
+			return nil
+		}
+		return new(rawrow.BytesType)
+	}
+	return new(rawrow.JSONType)
 }
 
 // jsonWriter is the reverse of fromJSON.

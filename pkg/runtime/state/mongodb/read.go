@@ -55,7 +55,7 @@ func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, _ state.BulkG
 	}
 	items := make([]state.BulkGetResponse, len(found))
 	for i, d := range found {
-		items[i] = state.BulkGetResponse{Key: d.Key, ETag: &d.ETag, Metadata: d.metadata()}
+		items[i] = state.BulkGetResponse{Key: d.Key, ETag: &d.ETag, Metadata: d.metadata(), ContentType: d.contentType()}
 		if items[i].Data, err = d.data(); err != nil {
 			items[i].Error = err.Error()
 		}

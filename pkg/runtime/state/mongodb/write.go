@@ -111,3 +111,17 @@ func (*store) UniqueETags() map[string]string { return nil }
 
 // ReportsConflicts tells the building block that each conflict is an ETagError.
 func (*store) ReportsConflicts() {}
+
+// CheckWrite tells an import whether the store can hold a row.
+func (*store) CheckWrite(_ context.Context, r *state.SetRequest) error {
+	fields, err := fieldsOf(r, uuid.Nil.String())
+	if err != nil {
+		return err
+	}
+	fields["_id"] = r.Key
+	encoded, err := bson.Marshal(fields)
+	if len(encoded) > maxDocument {
+		return keyrule.Errorf("a document must have at most %d bytes, and this one has %d", maxDocument, len(encoded))
+	}
+	return err
+}

@@ -5,7 +5,11 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
@@ -15,10 +19,11 @@ const keyBytes = 1020
 
 // column says how the table's column id stores and compares keys.
 type column struct {
-	rule     keyrule.Rule
-	bytes    int  // its size
-	bytewise bool // all different keys are different
-	padded   bool // trailing spaces are ignored
+	rule      keyrule.Rule
+	bytes     int  // its size
+	bytewise  bool // all different keys are different
+	padded    bool // trailing spaces are ignored
+	collation string
 }
 
 func (s *Store) readColumn(ctx context.Context) (c column, err error) {
@@ -33,6 +38,7 @@ func (s *Store) readColumn(ctx context.Context) (c column, err error) {
 		return binaryColumn(c.bytes), nil
 	}
 	c.rule = keyrule.Rule{MaxCharacters: characters, UTF8: true}
+	c.collation = collation.String
 	// These are the names of the collations with NO PAD, in MySQL and in MariaDB.
 	c.padded = !strings.Contains(collation.String, "_0900_") && !strings.Contains(collation.String, "_nopad_")
 	c.bytewise = !c.padded && strings.HasSuffix(collation.String, "_bin")
@@ -66,6 +72,18 @@ func (s *Store) distinguishKeys(ctx context.Context) (err error) {
 
 // CheckKey implements keyrule.Checker. A server without strict mode would cut a long key, so that it becomes another one.
 func (s *Store) CheckKey(key string) error { return s.id.rule.CheckKey(key) }
+
+// FoldsKeys tells an import whether the table takes different keys for the same one. CheckWrite refuses trailing spaces.
+func (s *Store) FoldsKeys() bool { return strings.HasSuffix(s.id.collation, "_ci") }
+
+// FoldKey returns the same text for keys that differ only in case, or in accents if the table ignores those too. A
+// collation can have further equivalences, such as that of ß and ss.
+func (s *Store) FoldKey(key string) string {
+	if !strings.Contains(s.id.collation, "_as_") {
+		key = string(slices.DeleteFunc([]rune(norm.NFD.String(key)), unicode.IsMark))
+	}
+	return strings.ToLower(key)
+}
 
 // checkPadding returns an error if the table would take the key for another because of its trailing spaces.
 // A key that is in the table with these spaces stays usable.

@@ -3,6 +3,10 @@ package mysql
 import (
 	"context"
 	"encoding/base64"
+	"math"
+	"time"
+
+	"github.com/dapr/components-contrib/state"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlstate"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
@@ -36,4 +40,22 @@ func (s *Store) checkSize(ctx context.Context, w *sqlstate.Write) error {
 		return err
 	}
 	return keyrule.Errorf("a key and its value must fit into the server's max_allowed_packet of %d bytes, and these need %d; binary values are sent in base64", limit, size)
+}
+
+// CheckWrite tells an import whether the store can hold a row.
+func (s *Store) CheckWrite(ctx context.Context, r *state.SetRequest) error {
+	w, err := s.writer().Prepare(ctx, *r)
+	if err != nil || w.TTL == nil {
+		return err
+	}
+	expires := time.Now().Unix() + int64(*w.TTL)
+	if expires <= math.MaxInt32 {
+		return nil
+	}
+	// In MySQL, the function has a wider range than the column.
+	var fits bool
+	if err := s.db.QueryRowContext(ctx, "SELECT VERSION() LIKE '%MariaDB%' AND FROM_UNIXTIME(?) IS NOT NULL", expires).Scan(&fits); err != nil || fits {
+		return err
+	}
+	return keyrule.Errorf("a value must expire before 19 January 2038 (2106 from MariaDB 11.5), or never")
 }

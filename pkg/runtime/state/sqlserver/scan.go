@@ -35,13 +35,9 @@ func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.P
 	return page, rows.Err()
 }
 
-// selectKeys returns the query for a page. The driver has checked that the names of the schema and the table have only
-// letters, digits and underscores.
+// selectKeys returns the query for a page.
 func (s *store) selectKeys(r keyscan.Request) (query string, args []any) {
-	name := func(setting string) string {
-		return "[" + *unexported.Field[string](s.driver, "metadata", setting) + "]"
-	}
-	query = "SELECT TOP (@limit) CONVERT(NVARCHAR(4000), [Key]) FROM " + name("SchemaName") + "." + name("TableName") +
+	query = "SELECT TOP (@limit) CONVERT(NVARCHAR(4000), [Key]) FROM " + s.table +
 		" WHERE ([ExpireDate] IS NULL OR [ExpireDate] > GETDATE())"
 	args = []any{sql.Named("limit", r.Limit)}
 	if r.Prefix != "" && s.hasTextKeys() {
@@ -53,4 +49,10 @@ func (s *store) selectKeys(r keyscan.Request) (query string, args []any) {
 		args = append(args, sql.Named("after", r.Token))
 	}
 	return query + " ORDER BY [Key]", args
+}
+
+// tableOf returns the quoted name of a driver's table. Init has checked that it has only letters, digits and underscores.
+func tableOf(d driver) string {
+	name := func(setting string) string { return "[" + *unexported.Field[string](d, "metadata", setting) + "]" }
+	return name("SchemaName") + "." + name("TableName")
 }

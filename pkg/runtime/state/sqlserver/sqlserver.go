@@ -14,6 +14,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf16"
 
 	"github.com/dapr/components-contrib/metadata"
@@ -38,10 +39,12 @@ type driver interface {
 type store struct {
 	driver
 
-	writes   *sql.DB // the pool of the driver
-	locks    *sql.DB
-	onlyText bool // the table has no column for binary values
-	settings struct {
+	writes      *sql.DB // the pool of the driver
+	locks       *sql.DB
+	table       string // quoted, with its schema
+	ignoresCase func() bool
+	onlyText    bool // the table has no column for binary values
+	settings    struct {
 		KeyType   string
 		KeyLength int
 	}
@@ -65,6 +68,8 @@ func (s *store) Init(ctx context.Context, md state.Metadata) (err error) {
 		return err
 	}
 	s.writes = poolOf(s.driver)
+	s.table = tableOf(s.driver)
+	s.ignoresCase = sync.OnceValue(s.readIgnoresCase)
 	s.locks, err = connect(md.Properties)
 	return err
 }
@@ -96,10 +101,16 @@ func (s *store) CheckKey(key string) error {
 	return keyrule.Rule{UTF8: true, Forbidden: "\x00"}.CheckKey(key)
 }
 
+// readsInBulk reports whether the driver's BulkGet works. It compares a UUID's bytes with the requested text, and then
+// reports the key as missing.
+func (s *store) readsInBulk() bool {
+	return !s.onlyText && s.settings.KeyType != string(v1.UUIDKeyType)
+}
+
 // BatchLimits implements batch.Limiter. Each write is a call of a stored procedure, and needs a connection.
 func (s *store) BatchLimits() batch.Limits {
 	limits := batch.Limits{Writes: 1, Parallel: 10}
-	if s.onlyText {
+	if !s.readsInBulk() {
 		limits.Reads = 1
 	}
 	return limits
@@ -115,7 +126,7 @@ func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetRespons
 
 // BulkGet implements state.BulkStore.
 func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkGetOpts) ([]state.BulkGetResponse, error) {
-	if s.onlyText {
+	if !s.readsInBulk() {
 		return state.DoBulkGet(ctx, r, o, s.Get)
 	}
 	return s.driver.BulkGet(ctx, r, o)

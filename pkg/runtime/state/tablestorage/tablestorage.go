@@ -21,11 +21,18 @@ import (
 	driver "github.com/dapr/components-contrib/state/azure/tablestorage"
 	"github.com/dapr/kit/logger"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/watchhttp"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/azureretry"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/textvalue"
+)
+
+// The limits of Table Storage for a text in UTF-16, and of Cosmos DB for an entity, in bytes.
+const (
+	maxProperty     = 64 << 10
+	maxCosmosEntity = 2 << 20
 )
 
 type store struct {
@@ -101,3 +108,17 @@ func (s store) Set(ctx context.Context, r *state.SetRequest) error {
 
 // ReportsConflicts tells the building block that each conflict is an ETagError.
 func (store) ReportsConflicts() {}
+
+// CheckWrite tells an import whether the store can hold a row.
+func (s store) CheckWrite(_ context.Context, r *state.SetRequest) error {
+	limit := maxProperty
+	text := string(textvalue.Encode(*r).Value.([]byte))
+	size := 2 * len(utf16.Encode([]rune(text)))
+	if *unexported.Field[bool](s.StateStore, "cosmosDBMode") {
+		limit, size = maxCosmosEntity, len(r.Key)+len(text)
+	}
+	if size > limit {
+		return keyrule.Errorf("a value must have at most %d bytes in the service's encoding, and this one has %d", limit, size)
+	}
+	return nil
+}

@@ -3,10 +3,12 @@ package workerskv
 
 import (
 	"context"
+	"encoding/json"
 	"net/url"
 
 	"github.com/dapr/components-contrib/state"
 	driver "github.com/dapr/components-contrib/state/cloudflare/workerskv"
+	"github.com/dapr/components-contrib/state/utils"
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/watchhttp"
@@ -51,4 +53,21 @@ func (store) CheckKey(key string) error {
 		return keyrule.Errorf("a key must have at most %d bytes with its prefix when it is escaped for a URL, and this one has %d", maxBytes, n)
 	}
 	return nil
+}
+
+// CheckWrite tells an import whether the store can hold a row.
+func (store) CheckWrite(_ context.Context, r *state.SetRequest) error {
+	const maxValue = 25 << 20
+	seconds, err := utils.ParseTTL64(r.Metadata)
+	if err != nil {
+		return err
+	}
+	if seconds != nil && *seconds > 0 && *seconds < 60 {
+		return keyrule.Errorf("a time to live must be at least 60 seconds: import again in a minute, when the value has expired")
+	}
+	value, err := utils.Marshal(r.Value, json.Marshal)
+	if len(value) > maxValue {
+		return keyrule.Errorf("a value must have at most %d bytes, and this one has %d", maxValue, len(value))
+	}
+	return err
 }

@@ -101,7 +101,7 @@ func bulk[R state.TransactionalStateOperation](ctx context.Context, w Writer, re
 	for _, round := range batch.Rounds(requests) {
 		writes := make([]Write, 0, len(round))
 		for _, r := range round {
-			write, err := w.prepare(ctx, r)
+			write, err := w.Prepare(ctx, r)
 			if err != nil {
 				errs = append(errs, state.NewBulkStoreError(r.GetKey(), err))
 				continue
@@ -177,14 +177,15 @@ func (w Writer) execute(ctx context.Context, writes []Write, allOrNone bool) ([]
 func (w Writer) prepareAll(ctx context.Context, operations []state.TransactionalStateOperation) (writes []Write, err error) {
 	writes = make([]Write, len(operations))
 	for i, o := range operations {
-		if writes[i], err = w.prepare(ctx, o); err != nil {
+		if writes[i], err = w.Prepare(ctx, o); err != nil {
 			return nil, err
 		}
 	}
 	return writes, nil
 }
 
-func (w Writer) prepare(ctx context.Context, o state.TransactionalStateOperation) (write Write, err error) {
+// Prepare returns the checked write for an operation.
+func (w Writer) Prepare(ctx context.Context, o state.TransactionalStateOperation) (write Write, err error) {
 	var etag *string
 	switch r := o.(type) {
 	case state.SetRequest:
