@@ -136,12 +136,12 @@ var experiences = map[string]experience{
 	"secretstores.local.env":          {local, "environment variables of the sidecar"},
 	"secretstores.local.file":         {local, "a JSON file, for development"},
 
-	"state.aws.dynamodb":         {"`dynalite`; transactions with `moto`", "needs a table whose key is a string with the name `key`. Values expire only if you set `ttlAttributeName`. Bulk requests are faster with the permissions `BatchGetItem` and `BatchWriteItem`"},
+	"state.aws.dynamodb":         {"`dynalite`; transactions with `moto`", "needs a table whose key is a string with the name `key`. Values expire only if you set `ttlAttributeName`. Bulk requests are faster with the permissions `BatchGetItem` and `BatchWriteItem`, and [listing keys](state.md#listing-keys) needs `Scan`"},
 	"state.azure.blobstorage":    {"`azurite`", "v1 stores keys without their prefix, so all apps share them: use v2 for new stores. Keys must not contain `\\` and control characters"},
 	"state.azure.cosmosdb":       {"`cosmosdb-server`, without rollback", "needs a container with the partition key `/partitionKey` and [a time to live](state.md#cosmos-db). A transaction with several keys needs the metadata `partitionKey`, and so do the reads of these keys. Keys must not contain `/`, `\\`, control characters and emoji; Azure also advises against `?` and `#`. A strong read has the consistency of the account, so actors and workflows need an account with Strong, or with Bounded Staleness in one region"},
 	"state.azure.tablestorage":   {"`azurite`", "keys must not contain `/`, `\\`, `#`, `?` and control characters. A value that is not UTF-8 is stored in base64 after `dapr-base64-v1:`, which Dapr does not decode. A write with an ETag can restore a key that is deleted at the same moment"},
 	"state.cassandra":            {server, "a strong read uses the level `ALL` and a strong save `QUORUM`; eventual ones use `ONE` and `ANY`. Other requests use the setting `consistency`"},
-	"state.cloudflare.workerskv": {mock, "the shortest TTL is 60 seconds"},
+	"state.cloudflare.workerskv": {mock, "the shortest TTL is 60 seconds. Keys cannot be listed or exported"},
 	"state.cockroachdb":          {"PostgreSQL, not CockroachDB", "keys must not contain NUL"},
 	"state.etcd":                 {server, "use version `v2` for new stores: it also returns when a value expires"},
 	"state.gcp.firestore":        {mock, "needs Datastore mode. A value that is not UTF-8 is stored in base64 after `dapr-base64-v1:`, which Dapr does not decode"},
@@ -154,7 +154,7 @@ var experiences = map[string]experience{
 	"state.postgresql":           {server, "PostgreSQL. Keys must not contain NUL. Only `v1` has queries. See [tables and privileges](state.md#postgresql-cockroachdb-and-mysql)"},
 	"state.redis":                {server + ": standalone, Sentinel and Redis Cluster; queries only against a mock", "on Redis Cluster, all keys of an app's transaction must be in the same hash slot; [actors](actors.md#redis-cluster) and workflows have no such limit. A write with strong consistency fails if [the replicas](../guide/state.md#guarantees) do not confirm it"},
 	"state.sqlite":               {local, "`dapr init` installs it as `statestore`"},
-	"state.sqlserver":            {"a mock server that checks the writes and executes no SQL", "first-write operations take an application lock, which was checked only against the mock. Dapr's sidecars do not take it. Keys cannot be listed. Keys must not end with a space. With the server's default collation, keys that differ only in case are the same key. v1 stores a value that is not UTF-8 in base64 after `dapr-base64-v1:`, which Dapr does not decode"},
+	"state.sqlserver":            {"a mock server that checks the writes and executes no SQL", "first-write operations take an application lock, which was checked only against the mock. Dapr's sidecars do not take it. Keys must not end with a space. With the server's default collation, keys that differ only in case are the same key. v1 stores a value that is not UTF-8 in base64 after `dapr-base64-v1:`, which Dapr does not decode"},
 }
 
 // What the capabilities of state stores are called on the page.
