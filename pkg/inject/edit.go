@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Operation is one step of a JSON Patch. All operations are "add", except in the pod of a holder, and for a
+// Operation is one step of a JSON Patch. All operations are "add", except in the pod of a holder or a transfer, and for a
 // sidecar that is adapted to a service mesh.
 type Operation struct {
 	Op    string `json:"op"`

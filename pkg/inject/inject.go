@@ -136,9 +136,13 @@ func Pod(pod *corev1.Pod, s Settings) (Result, error) {
 	}
 	in := &injection{Config: c, settings: s, edit: edit{pod: pod.DeepCopy()}, warnings: warnings}
 	in.run()
+	reason := fmt.Sprintf("annotation %s is %q", Prefix+"enabled", pod.Annotations[Prefix+"enabled"])
+	if transferPlaceholder(pod) >= 0 {
+		reason = "the pod exports or imports the state of its app"
+	}
 	return Result{
 		Inject:   true,
-		Reason:   fmt.Sprintf("annotation %s is %q", Prefix+"enabled", pod.Annotations[Prefix+"enabled"]),
+		Reason:   reason,
 		Warnings: in.warnings,
 		AppID:    c.AppID,
 		Pod:      in.pod,
@@ -150,6 +154,8 @@ func Pod(pod *corev1.Pod, s Settings) (Result, error) {
 func notWanted(pod *corev1.Pod) string {
 	value, given := pod.Annotations[Prefix+"enabled"]
 	switch {
+	case transferPlaceholder(pod) >= 0 && !HasSidecar(pod):
+		return ""
 	case !given:
 		return fmt.Sprintf("annotation %senabled is not set", Prefix)
 	case !Enabled(pod.Annotations):
@@ -191,6 +197,10 @@ func (in *injection) warn(format string, args ...any) {
 func (in *injection) run() {
 	for _, name := range in.settings.ImagePullSecrets {
 		in.addPullSecret(name)
+	}
+	if i := transferPlaceholder(in.pod); i >= 0 {
+		in.runTransfer(i)
+		return
 	}
 	if in.joinMode() == joinapi.ModeHolder {
 		in.runHolder()

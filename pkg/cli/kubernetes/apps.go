@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podphase"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 )
 
@@ -94,10 +95,11 @@ func sidecar(pod *corev1.Pod) *corev1.Container {
 	return nil
 }
 
-// AppOf reads an app's id and port from the arguments of its sidecar. It reports false if the pod has none.
+// AppOf reads an app's id and port from the arguments of its sidecar. It reports false if the pod has none,
+// or only exports or imports the app's state.
 func AppOf(pod *corev1.Pod) (App, bool) {
 	container := sidecar(pod)
-	if container == nil {
+	if container == nil || pod.Labels[statetransfer.PodLabel] != "" {
 		return App{}, false
 	}
 	args := slices.Concat(container.Command, container.Args)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/inject"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 )
 
 // maxReview limits a request. The API server accepts pods of at most 3 MB.
@@ -113,7 +114,8 @@ func (w *webhook) review(ctx context.Context, r *admissionv1.AdmissionRequest) *
 
 	settings := w.settings()
 	refusal := w.requesters.refuse(r.UserInfo)
-	if refusal == "" && inject.Enabled(pod.Annotations) && !inject.HasSidecar(&pod) {
+	wanted := inject.Enabled(pod.Annotations) || pod.Labels[statetransfer.PodLabel] != ""
+	if refusal == "" && wanted && !inject.HasSidecar(&pod) {
 		w.readNamespace(ctx, log, pod.Namespace, &settings)
 		if c, _ := inject.Read(pod.Annotations); c.InjectPluggableComponents {
 			var err error

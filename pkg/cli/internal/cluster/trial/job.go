@@ -78,20 +78,25 @@ func (t *trial) start(ctx context.Context, whole *corev1.Pod, c corev1.Container
 	return run()
 }
 
-// runJob uses a Job, because Kubernetes removes that by itself if this process is killed.
+// JobOf returns a Job that runs a pod once, until the deadline. Kubernetes removes a Job by itself if this process is
+// killed, which it does not do for a pod.
+func JobOf(pod *corev1.Pod, deadline time.Duration) *batchv1.Job {
+	return &batchv1.Job{
+		ObjectMeta: metav1.ObjectMeta{GenerateName: pod.GenerateName, Labels: pod.Labels},
+		Spec: batchv1.JobSpec{
+			BackoffLimit:            new(int32(0)),
+			ActiveDeadlineSeconds:   new(int64(deadline.Seconds())),
+			TTLSecondsAfterFinished: new(int32(keepFinished.Seconds())),
+			Template:                corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: pod.Labels, Annotations: pod.Annotations}, Spec: pod.Spec},
+		},
+	}
+}
+
 func (t *trial) runJob(ctx context.Context, pod *corev1.Pod) error {
 	jobs := t.cluster.Clientset.BatchV1().Jobs(pod.Namespace)
 	creating, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
-	job, err := jobs.Create(creating, &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: name + "-", Labels: pod.Labels},
-		Spec: batchv1.JobSpec{
-			BackoffLimit:            new(int32(0)),
-			ActiveDeadlineSeconds:   new(int64(t.Timeout.Seconds()) + 1),
-			TTLSecondsAfterFinished: new(int32(keepFinished.Seconds())),
-			Template:                corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: pod.Labels, Annotations: pod.Annotations}, Spec: pod.Spec},
-		},
-	}, metav1.CreateOptions{FieldManager: kubernetes.FieldManager})
+	job, err := jobs.Create(creating, JobOf(pod, t.Timeout+time.Second), metav1.CreateOptions{FieldManager: kubernetes.FieldManager})
 	if err != nil {
 		return unprovenError{fmt.Errorf("create a Job: %w", err)}
 	}

@@ -53,11 +53,23 @@ func reduce(whole *corev1.Pod, c corev1.Container) *corev1.Pod {
 		}
 		own.VolumeMounts = append(own.VolumeMounts, corev1.VolumeMount{Name: v.Name, MountPath: "/trial/" + v.Name, ReadOnly: true})
 	}
+	pod := EmptyPod(whole)
+	pod.GenerateName = name + "-"
+	pod.Spec.Containers = []corev1.Container{own}
+	pod.Spec.Volumes = volumes
+	pod.Spec.AutomountServiceAccountToken = new(false)
+	return pod
+}
+
+// EmptyPod returns a pod without containers and volumes that has the service account, pull secrets, security context
+// and nodes of a whole one. It runs once, and never becomes ready.
+func EmptyPod(whole *corev1.Pod) *corev1.Pod {
+	from := whole.Spec.DeepCopy()
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: name + "-", Namespace: whole.Namespace},
+		ObjectMeta: metav1.ObjectMeta{Namespace: whole.Namespace},
 		Spec: corev1.PodSpec{
-			Containers: []corev1.Container{own}, Volumes: volumes, RestartPolicy: corev1.RestartPolicyNever, TerminationGracePeriodSeconds: new(int64(1)),
-			ServiceAccountName: from.ServiceAccountName, AutomountServiceAccountToken: new(false), ImagePullSecrets: from.ImagePullSecrets,
+			RestartPolicy: corev1.RestartPolicyNever, TerminationGracePeriodSeconds: new(int64(1)),
+			ServiceAccountName: from.ServiceAccountName, ImagePullSecrets: from.ImagePullSecrets,
 			SecurityContext: from.SecurityContext, HostUsers: from.HostUsers, RuntimeClassName: from.RuntimeClassName, Resources: from.Resources,
 			NodeSelector: from.NodeSelector, Tolerations: from.Tolerations, SchedulerName: from.SchedulerName, OS: from.OS,
 			// Nothing sets this condition, so no Service ever sends the pod a request.

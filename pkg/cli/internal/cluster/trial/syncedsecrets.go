@@ -23,7 +23,7 @@ var secretProviderClasses = schema.GroupVersionResource{Group: "secrets-store.cs
 func SyncedSecrets(ctx context.Context, cluster *kubernetes.Client, pod *corev1.Pod) (isSynced func(name string) bool, err error) {
 	var names []string
 	for _, v := range pod.Spec.Volumes {
-		if v.CSI == nil || v.CSI.Driver != secretsStoreDriver || !mounts(&pod.Spec, v.Name) {
+		if !SyncsSecrets(&pod.Spec, v) {
 			continue
 		}
 		className := v.CSI.VolumeAttributes["secretProviderClass"]
@@ -43,6 +43,11 @@ func SyncedSecrets(ctx context.Context, cluster *kubernetes.Client, pod *corev1.
 		}
 	}
 	return func(name string) bool { return slices.Contains(names, name) }, nil
+}
+
+// SyncsSecrets reports whether the Secrets Store CSI driver sets up a volume of the pod, and so may create Secrets.
+func SyncsSecrets(pod *corev1.PodSpec, v corev1.Volume) bool {
+	return v.CSI != nil && v.CSI.Driver == secretsStoreDriver && mounts(pod, v.Name)
 }
 
 // mounts reports whether a container mounts the volume. The kubelet sets up no others.

@@ -24,7 +24,11 @@ type Workload struct {
 	Replicated     bool
 	ClaimTemplates []corev1.PersistentVolumeClaim
 
-	selector *metav1.LabelSelector
+	// Selector is nil for a CronJob.
+	Selector *metav1.LabelSelector
+
+	// scheduled is true for a CronJob that is not suspended.
+	scheduled bool
 	// needsPods is false if it is asleep, or runs only from time to time.
 	needsPods bool
 }
@@ -32,6 +36,9 @@ type Workload struct {
 func (w Workload) String() string {
 	return fmt.Sprintf("the %s %s/%s", w.Kind, w.Pod.Namespace, w.Name)
 }
+
+// Stopped reports whether it creates no pods until somebody scales or resumes it.
+func (w Workload) Stopped() bool { return !w.needsPods && !w.scheduled }
 
 // Workloads returns those of a namespace, or of all if it is "".
 func Workloads(ctx context.Context, cluster *kubernetes.Client, namespace string) ([]Workload, error) {
@@ -43,7 +50,7 @@ func Workloads(ctx context.Context, cluster *kubernetes.Client, namespace string
 		meta := metav1.ObjectMeta{GenerateName: own.Name + "-", Namespace: own.Namespace, Labels: template.Labels, Annotations: template.Annotations}
 		all = append(all, Workload{
 			Kind: kind, Name: own.Name, Pod: &corev1.Pod{ObjectMeta: meta, Spec: template.Spec}, ClaimTemplates: claims,
-			Replicated: replicas != nil && *replicas > 1, selector: selector, needsPods: replicas == nil || *replicas > 0,
+			Replicated: replicas != nil && *replicas > 1, Selector: selector, needsPods: replicas == nil || *replicas > 0,
 		})
 	}
 	api, every := cluster.Clientset.AppsV1(), metav1.ListOptions{}
@@ -91,7 +98,10 @@ func Workloads(ctx context.Context, cluster *kubernetes.Client, namespace string
 		return nil, fmt.Errorf("list CronJobs: %w", err)
 	}
 	for _, c := range cronJobs.Items {
-		add("CronJob", c.ObjectMeta, c.Spec.JobTemplate.Spec.Template, nil, new(int32(0)))
+		if template := c.Spec.JobTemplate.Spec.Template; inject.Enabled(template.Annotations) {
+			add("CronJob", c.ObjectMeta, template, nil, new(int32(0)))
+			all[len(all)-1].scheduled = c.Spec.Suspend == nil || !*c.Spec.Suspend
+		}
 	}
 	return all, nil
 }
@@ -112,7 +122,7 @@ func (w Workload) PullSecrets(accounts []corev1.ServiceAccount) []corev1.LocalOb
 
 // podsAmong returns its pods that have not ended.
 func (w Workload) podsAmong(pods []corev1.Pod) (own []*corev1.Pod) {
-	selector, err := metav1.LabelSelectorAsSelector(w.selector) // nil selects nothing
+	selector, err := metav1.LabelSelectorAsSelector(w.Selector) // nil selects nothing
 	if err != nil {
 		return nil
 	}
