@@ -23,6 +23,7 @@ import (
 // store is an open state store.
 type store struct {
 	name   string
+	kind   string // the component's type
 	driver contrib.Store
 	prefix string  // of every key, with the separator
 	cipher *cipher // nil if values are not encrypted
@@ -58,6 +59,7 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (s *store, e
 		ignoredTTL: new(atomic.Bool),
 	}
 	_, s.expires = spec.Property("ttlInSeconds")
+	s.kind = spec.Type
 	s.volatile = strings.EqualFold(spec.Type, "state.in-memory")
 	s.target.Final = func(err error) bool {
 		return errors.As(err, new(*contrib.ETagError)) || errors.As(err, new(*keyrule.Error))

@@ -94,16 +94,19 @@ func (s *store) save(ctx context.Context, requests []SaveRequest) error {
 	if len(sets) == 0 {
 		return nil
 	}
-	unsaved, err := writeAll(ctx, s, opSet, sets, func(ctx context.Context, sets []contrib.SetRequest) error {
-		if len(sets) == 1 {
-			return s.driver.Set(ctx, &sets[0])
-		}
-		return s.driver.BulkSet(ctx, sets, contrib.BulkStoreOpts{Parallelism: defaultParallelism})
-	})
+	unsaved, err := writeAll(ctx, s, opSet, sets, s.setAll)
 	if err != nil {
 		return errSave(s.name, s.explain(ctx, unsaved, err))
 	}
 	return nil
+}
+
+// setAll sends one batch to the driver.
+func (s *store) setAll(ctx context.Context, sets []contrib.SetRequest) error {
+	if len(sets) == 1 {
+		return s.driver.Set(ctx, &sets[0])
+	}
+	return s.driver.BulkSet(ctx, sets, contrib.BulkStoreOpts{Parallelism: defaultParallelism})
 }
 
 // Delete removes one key. If the key has no value, Delete fails only if the request

@@ -33,6 +33,10 @@ func RowsPath(store, operation string) string {
 // Store describes a state store of the app.
 type Store struct {
 	Name string `json:"name"`
+	// Type is that of the component, such as state.sqlite.
+	Type string `json:"type"`
+	// Shared is true if the key prefix does not name the app, so that other apps may write the same values.
+	Shared bool `json:"shared"`
 	// Actors is true for the store that keeps actors and workflows.
 	Actors bool `json:"actors"`
 	// Lists is true if the store can list its keys, which an export needs.
@@ -52,6 +56,8 @@ type RowCounts struct {
 	// PendingOutbox counts the transactions whose events are not published yet. These events wait in the broker for a
 	// sidecar with the source's database.
 	PendingOutbox int `json:"pendingOutbox"`
+	// SkippedActorRows counts the rows of actors that were seen and left out, because the store lacks actorStateStore.
+	SkippedActorRows int `json:"skippedActorRows"`
 }
 
 // MaxExamples limits each list of examples in a RowsResult.

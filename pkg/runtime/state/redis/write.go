@@ -148,6 +148,14 @@ func isJSON(metadata map[string]string) bool {
 	return metadata["contentType"] == contenttype.JSONContentType
 }
 
+// DocumentMetadata implements rawrow.DocumentWriter.
+func (s *Store) DocumentMetadata() map[string]string {
+	if s.indexes == nil || len(*s.indexes) == 0 {
+		return nil
+	}
+	return map[string]string{"contentType": contenttype.JSONContentType}
+}
+
 // call is a call of the script.
 type call struct {
 	writes      []write

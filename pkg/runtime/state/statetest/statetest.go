@@ -71,6 +71,7 @@ func Run(t *testing.T, spec component.Spec, lacks ...string) {
 		t.Run("list of keys", s.listKeys)
 	}
 	t.Run("prefixes", s.prefixes)
+	t.Run("transfer", s.transfer)
 }
 
 // RunDurable tests that a value still exists after the store was closed and opened

@@ -48,7 +48,7 @@ type Reader interface {
 
 // Writer is a driver that writes rows faster or more exactly than its BulkSet.
 type Writer interface {
-	// WriteRows creates or replaces rows with different keys, and ignores their ETags. Most rows are usually new. A call
+	// WriteRows creates or replaces rows, and ignores their ETags. Most rows are usually new. A call
 	// may be repeated after an error.
 	WriteRows(ctx context.Context, rows []Row) error
 }
@@ -72,3 +72,6 @@ type DocumentWriter interface {
 	// DocumentMetadata returns that metadata, or nil if the component has no queries.
 	DocumentMetadata() map[string]string
 }
+
+// Partitioner is a driver whose database can have the same key in several partitions.
+type Partitioner interface{ HasPartitions() }

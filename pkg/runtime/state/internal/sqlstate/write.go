@@ -96,6 +96,12 @@ func (w Writer) BulkDelete(ctx context.Context, r []state.DeleteRequest, _ state
 	return bulk(ctx, w, r)
 }
 
+// SaveAll applies unconditional writes in one transaction.
+func (w Writer) SaveAll(ctx context.Context, writes []Write) error {
+	_, err := w.execute(ctx, writes, true)
+	return err
+}
+
 func bulk[R state.TransactionalStateOperation](ctx context.Context, w Writer, requests []R) error {
 	var errs []error
 	for _, round := range batch.Rounds(requests) {

@@ -1,0 +1,152 @@
+package statetest
+
+import (
+	"bytes"
+	"crypto/rand"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/transfertest"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+)
+
+// transfer imports rows, reads them as the app does, and exports them again with a value that the app has saved.
+func (s *suite) transfer(t *testing.T) {
+	appID := "moved" + strings.ToLower(rand.Text()[:6]) // The database may have the rows of an earlier run.
+	block := state.New(state.Options{AppID: appID, Namespace: "ns", Rules: Patient(t), Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
+	app := &suite{block: block, store: s.store, lacks: s.lacks}
+	spec := s.withPrefix("appid")
+	spec.Metadata["actorStateStore"] = "true"
+	app.open(t, spec)
+	client := transfertest.New(t, block.TransferRoutes(nil), s.store)
+
+	rows := s.rowsToTransfer(appID)
+	file := oneBatch(rows)
+	if got := client.Check(file); got.Missing != len(rows) {
+		t.Fatalf("the check finds %+v, want %d missing rows", got, len(rows))
+	}
+	wantMissing(t, app.get(t, "document"))
+	client.Import(oneBatch(rows[len(rows)-2:])) // as an import that was killed
+	reported := client.Import(file).Reformatted
+	reformatted := 0
+	for _, row := range rows {
+		got := app.readTransferred(t, &row)
+		wantTransferred(t, &row, got)
+		if !bytes.Equal(got, row.Value) {
+			reformatted++
+		}
+	}
+	if reported != reformatted {
+		t.Errorf("%d values have other bytes, and the import reports %d", reformatted, reported)
+	}
+
+	app.save(t, "document", `{"newer":true}`)
+	if got := client.Send(statetransfer.WriteRows, file); got.Different != 1 {
+		t.Errorf("a second import finds %+v, want one different row", got)
+	}
+	wantJSON(t, app.get(t, "document").Data, `{"newer":true}`)
+	client.Import(file)
+
+	if !client.Describe().Lists && !s.has(KeyLists) {
+		return
+	}
+	app.save(t, "saved", `{"by":"app"}`)
+	wantExport(t, client.Export(), append(rows, statetransfer.Row{Key: "saved", Value: []byte(`{"by":"app"}`), JSON: true}))
+	if s.has(Transactions) && s.has(ETags) {
+		older := transfertest.FileOf(statetransfer.Row{Actor: "cart||1", Key: "coupon", Value: []byte("1")})
+		if got := client.Check(older); got.Refused != 1 {
+			t.Errorf("the check of another version of an actor finds %+v, want one refusal", got)
+		}
+	}
+}
+
+func oneBatch(rows []statetransfer.Row) transfertest.File {
+	var batch []byte
+	for i := range rows {
+		batch = statetransfer.AppendRow(batch, &rows[i])
+	}
+	return transfertest.File{Batches: [][]byte{batch}}
+}
+
+func (s *suite) rowsToTransfer(appID string) []statetransfer.Row {
+	rows := []statetransfer.Row{
+		{Key: "document", Value: []byte(`{"long":"<\u00e9>",  "b":[2.50,1e2,null],"a":{}}`), JSON: true},
+		{Key: "text", Value: []byte(`"text"`), JSON: true},
+		{Key: "digits", Value: []byte(`{"n":123456789012345678901234567890}`), JSON: true},
+		{Key: "nul", Value: []byte(`["\u0000"]`), JSON: true},
+		{Key: "bytes", Value: []byte("\x00\xff\n")},
+		{Key: "json-as-bytes", Value: []byte(`{"b":1,  "a":2}`)},
+		{Key: "empty"},
+	}
+	for i := range 12 {
+		rows = append(rows, statetransfer.Row{Key: "n" + strconv.Itoa(i), Value: []byte(strconv.Itoa(i)), JSON: true})
+	}
+	if s.has(AnyKeys) {
+		rows = append(rows, statetransfer.Row{Key: "é 100%/_", Value: []byte("odd")})
+	}
+	if s.has(TTL) {
+		rows = append(rows, statetransfer.Row{Key: "expires", Value: []byte("later"), Expires: time.Now().Add(time.Hour)})
+	}
+	if s.has(Transactions) && s.has(ETags) {
+		instance := reservedactor.Type("ns", appID, reservedactor.Workflow) + "||order"
+		rows = append(rows,
+			statetransfer.Row{Actor: "cart||1", Key: "items", Value: []byte(`["tea"]`), JSON: true},
+			statetransfer.Row{Actor: "cart||acme||7", Key: "__dapr_prefix", Value: []byte(`{"version":1,"use":"id"}`), JSON: true},
+			statetransfer.Row{Actor: "cart||acme||7", Key: "items", Value: []byte("7")},
+			statetransfer.Row{Actor: instance, Key: "history-000000{" + appID + "||" + instance + "||metadata}", Value: []byte("\x08\x00\xff")},
+			statetransfer.Row{Actor: instance, Key: "metadata", Value: []byte("\x10\x01")},
+		)
+	}
+	return rows
+}
+
+func (s *suite) readTransferred(t *testing.T, row *statetransfer.Row) []byte {
+	t.Helper()
+	actorType, id, ofActor := strings.Cut(row.Actor, "||")
+	if !ofActor {
+		return s.get(t, row.Key).Data
+	}
+	item, err := s.block.GetActorKey(t.Context(), actorType, id, row.Key)
+	noError(t, err)
+	return item.Data
+}
+
+func wantTransferred(t *testing.T, row *statetransfer.Row, got []byte) {
+	t.Helper()
+	reformatted := row.JSON && sameJSON(got, string(row.Value))
+	if !reformatted && !bytes.Equal(got, row.Value) {
+		t.Errorf("the %s has %q, want %q", row, got, row.Value)
+	}
+}
+
+func wantExport(t *testing.T, file transfertest.File, want []statetransfer.Row) {
+	t.Helper()
+	exported := make(map[string]statetransfer.Row)
+	for _, batch := range file.Batches {
+		rows, err := statetransfer.DecodeBatch(batch)
+		noError(t, err)
+		for _, row := range rows {
+			exported[row.String()] = row
+		}
+	}
+	for _, row := range want {
+		got := exported[row.String()]
+		delete(exported, row.String())
+		wantTransferred(t, &row, got.Value)
+		if got.Expires.Sub(row.Expires).Abs() > time.Minute {
+			t.Errorf("the exported %s expires at %v, want %v", &row, got.Expires, row.Expires)
+		}
+		if slices.Contains([]string{"document", "saved"}, row.Key) && !got.JSON {
+			t.Errorf("the exported %s is not JSON, so no query would find it in the target", &row)
+		}
+	}
+	for name := range exported {
+		t.Errorf("the export has the unexpected %s", name)
+	}
+}
