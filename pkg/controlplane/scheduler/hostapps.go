@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -134,8 +135,10 @@ func (e *engine) forgetNotes(ctx context.Context, namespace string) error {
 	if e.notes == nil {
 		return nil
 	}
-	if err := e.notes.DeleteNotes(ctx, wokenNotes+schedulerapi.Prefix(schedulerapi.Job, namespace)); err != nil {
-		return err
+	for _, notes := range []string{recovery.ImportedNotes, wokenNotes} {
+		if err := e.notes.DeleteNotes(ctx, notes+schedulerapi.Prefix(schedulerapi.Job, namespace)); err != nil {
+			return err
+		}
 	}
 	return e.notes.DeleteNotes(ctx, hostNotes+schedulerapi.Prefix(schedulerapi.Reminder, namespace))
 }

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"context"
+	"maps"
 	"strings"
 	"sync"
 	"time"
@@ -30,7 +31,7 @@ const (
 	longestWake = 24 * time.Hour
 )
 
-// restored says which apps must still run. The engine's lock guards at and woken.
+// restored says which apps must still run. The engine's lock guards at, woken and imported.
 type restored struct {
 	// wakeFor is Options.WakeAfterRestore.
 	wakeFor time.Duration
@@ -38,6 +39,8 @@ type restored struct {
 	marking sync.Mutex
 	at      string          // recovery.RestoredNote, or empty
 	woken   map[string]bool // by the prefix of the app's jobs
+	// imported has the notes below recovery.ImportedNotes, by their keys.
+	imported map[string]string
 }
 
 // wakeState says since when an app has had no sidecar, or one that does not recover. It is zero until an autoscaler
@@ -105,6 +108,29 @@ func (e *engine) markRestored(ctx context.Context) error {
 	return nil
 }
 
+// markImported is markRestored for one app.
+func (e *engine) markImported(ctx context.Context, key appKey) error {
+	if e.notes == nil {
+		return nil
+	}
+	e.restored.marking.Lock()
+	defer e.restored.marking.Unlock()
+	note := recovery.ImportedNotes + key.prefix()
+	now := recovery.Now()
+	if err := e.notes.SetNote(ctx, note, now); err != nil {
+		return status.Errorf(codes.Unavailable, "note that the app's data was imported: %v", err)
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.restored.imported[note] = now
+	delete(e.restored.woken, key.prefix())
+	if a := e.apps[key]; a != nil {
+		a.wake = wakeState{}
+		a.notify()
+	}
+	return nil
+}
+
 func (e *engine) setRestored(at string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -120,8 +146,8 @@ func (e *engine) loadRestored(ctx context.Context) (alive time.Time, _ error) {
 	if e.notes == nil {
 		return alive, nil
 	}
-	var notes [3]map[string]string
-	for i, prefix := range [...]string{recovery.RestoredNote, aliveNote, wokenNotes} {
+	var notes [4]map[string]string
+	for i, prefix := range [...]string{recovery.RestoredNote, aliveNote, wokenNotes, recovery.ImportedNotes} {
 		var err error
 		if notes[i], err = e.notes.Notes(ctx, prefix); err != nil {
 			return alive, err
@@ -131,9 +157,10 @@ func (e *engine) loadRestored(ctx context.Context) (alive time.Time, _ error) {
 	alive, _ = time.Parse(time.RFC3339Nano, notes[1][aliveNote]) // zero without the note
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	e.restored.imported = maps.Collect(maps.All(notes[3]))
 	for key, at := range notes[2] {
-		if at == e.restored.at {
-			e.restored.woken[strings.TrimPrefix(key, wokenNotes)] = true
+		if app := strings.TrimPrefix(key, wokenNotes); at == e.restored.latest(app) {
+			e.restored.woken[app] = true
 		}
 	}
 	return alive, nil
@@ -168,7 +195,7 @@ func (e *engine) mustWake(ctx context.Context, key appKey) bool {
 	if a.wake.since.IsZero() || a.wake.hasSidecar != hasSidecar {
 		a.wake = wakeState{hasSidecar, now}
 	}
-	waited, at := now.Sub(a.wake.since), e.restored.time()
+	waited, at := now.Sub(a.wake.since), timeOfNote(e.restored.latest(key.prefix()))
 	e.mu.Unlock()
 
 	if !hasSidecar {
@@ -184,19 +211,27 @@ func (e *engine) mustWake(ctx context.Context, key appKey) bool {
 
 // The caller of owesWake holds the lock.
 func (e *engine) owesWake(key appKey) bool {
-	return e.restored.wakeFor > 0 && e.restored.at != "" && !e.restored.woken[key.prefix()]
+	return e.restored.wakeFor > 0 && e.restored.latest(key.prefix()) != "" && !e.restored.woken[key.prefix()]
 }
 
-func (r *restored) time() time.Time {
-	at, _ := time.Parse(time.RFC3339Nano, r.at) // zero without the note
+// latest returns the note of the last restore or import that concerns the app with a prefix, or "".
+func (r *restored) latest(app string) string {
+	if imported, ok := r.imported[recovery.ImportedNotes+app]; ok && timeOfNote(imported).After(timeOfNote(r.at)) {
+		return imported
+	}
+	return r.at
+}
+
+func timeOfNote(note string) time.Time {
+	at, _ := time.Parse(time.RFC3339Nano, note) // zero without the note
 	return at
 }
 
 // setWoken notes that an app has run for the data that was restored until a time.
 func (e *engine) setWoken(ctx context.Context, key appKey, until time.Time) {
 	e.mu.Lock()
-	at := e.restored.at
-	changes := e.owesWake(key) && !e.restored.time().After(until)
+	at := e.restored.latest(key.prefix())
+	changes := e.owesWake(key) && !timeOfNote(at).After(until)
 	if changes {
 		e.restored.woken[key.prefix()] = true
 	}

@@ -92,7 +92,12 @@ func (b *Block) awaitReason(ctx context.Context) bool {
 
 func (b *Block) lacksStore() bool {
 	_, err := b.o.Store.ActorStore()
-	return errors.Is(err, state.ErrNoActorStore)
+	return preventsHosting(err)
+}
+
+// preventsHosting reports whether an error of the store keeps the app's types from being hosted. An outage does not.
+func preventsHosting(err error) bool {
+	return errors.Is(err, state.ErrNoActorStore) || errors.Is(err, state.ErrImporting)
 }
 
 func closed(c <-chan struct{}) bool {

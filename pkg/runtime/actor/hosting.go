@@ -2,7 +2,6 @@ package actor
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
 const (
@@ -207,7 +205,7 @@ func (b *Block) wanted() map[string]*declaration {
 		return declared
 	}
 	_, err := b.o.Store.ActorStore()
-	if !errors.Is(err, state.ErrNoActorStore) {
+	if !preventsHosting(err) {
 		return declared
 	}
 	if !b.storeless.Swap(true) {

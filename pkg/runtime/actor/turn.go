@@ -60,8 +60,11 @@ func (b *Block) check(actor Ref) error {
 // checkStore returns an error for a type that is not hosted, because there is no store.
 func (b *Block) checkStore(actorType string) error {
 	if b.declares(actorType) && !b.hostsType(actorType) {
-		if _, err := b.o.Store.ActorStore(); errors.Is(err, state.ErrNoActorStore) {
+		switch _, err := b.o.Store.ActorStore(); {
+		case errors.Is(err, state.ErrNoActorStore):
 			return errNoStore(err)
+		case errors.Is(err, state.ErrImporting):
+			return err
 		}
 	}
 	return nil

@@ -128,8 +128,30 @@ func (c *Client) DeleteByMetadata(ctx context.Context, req *schedulerv1.DeleteBy
 	})
 }
 
+// Retrying returns a connection for the unary calls of our extensions to the protocol. Unlike Conn, it makes the client
+// connect, and retries as the other calls do.
+func (c *Client) Retrying() grpc.ClientConnInterface { return retryingConn{c} }
+
+type retryingConn struct{ client *Client }
+
+// Invoke implements grpc.ClientConnInterface.
+func (c retryingConn) Invoke(ctx context.Context, method string, message, response any, options ...grpc.CallOption) error {
+	return c.client.callHost(ctx, func(ctx context.Context, h *host) error {
+		return h.conn.Invoke(ctx, method, message, response, options...)
+	})
+}
+
+// NewStream implements grpc.ClientConnInterface.
+func (retryingConn) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
+	return nil, status.Error(codes.Internal, "a stream cannot be retried")
+}
+
 // call retries a call while no scheduler is available, as during a restart or the election of a leader.
 func (c *Client) call(ctx context.Context, attempt func(context.Context, schedulerv1.SchedulerClient) error) error {
+	return c.callHost(ctx, func(ctx context.Context, h *host) error { return attempt(ctx, h.api) })
+}
+
+func (c *Client) callHost(ctx context.Context, attempt func(context.Context, *host) error) error {
 	c.want()
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -138,7 +160,7 @@ func (c *Client) call(ctx context.Context, attempt func(context.Context, schedul
 	for {
 		h, err := c.pick()
 		if err == nil {
-			err = attempt(ctx, h.api)
+			err = attempt(ctx, h)
 			c.noteResult(ctx, err)
 			closed := status.Code(err) == codes.Canceled && ctx.Err() == nil // the host was dropped
 			if status.Code(err) != codes.Unavailable && !closed {

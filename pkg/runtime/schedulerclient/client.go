@@ -63,6 +63,8 @@ type Client struct {
 	scopeWanted   chan struct{}
 	wantScope     func() // closes it
 	turn          atomic.Uint32
+	// scopeStale has a value from RenewScope until the client looks for the scope again.
+	scopeStale chan struct{}
 	// opened has a value after a stream for reminders has opened.
 	opened chan struct{}
 	// reconnected has a value after a connection has become ready.
@@ -93,6 +95,7 @@ type Client struct {
 	types           []string  // sorted; empty without reminders
 	scope           scope
 	noScope         error // why it is not known yet
+	hold            Hold
 	// offerChanged is closed and replaced when the kinds of firings that the client takes have changed.
 	offerChanged chan struct{}
 }
@@ -105,6 +108,7 @@ func New(o Options) *Client {
 	c := &Client{
 		o: o, wanted: make(chan struct{}), tried: make(chan struct{}), callWaits: make(chan struct{}), trouble: errNoAnswer, offerChanged: make(chan struct{}),
 		scopeWanted: make(chan struct{}), opened: make(chan struct{}, 1), reconnected: make(chan struct{}, 1), started: time.Now(),
+		scopeStale: make(chan struct{}, 1),
 	}
 	if o.Scope != nil {
 		c.noScope = errNoScope
@@ -125,7 +129,7 @@ func (c *Client) Run(ctx context.Context) {
 	var following sync.WaitGroup
 	following.Go(func() { c.followHosts(connected) })
 	if c.o.Scope != nil {
-		following.Go(func() { c.findScope(connected) })
+		following.Go(func() { c.followScope(connected) })
 	}
 	<-ctx.Done()
 	c.change(func() { c.jobs, c.delayed, c.types = nil, nil, nil })

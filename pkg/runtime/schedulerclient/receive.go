@@ -108,10 +108,11 @@ func (c *Client) offer() (now offer, changed <-chan struct{}) {
 }
 
 func (c *Client) offerLocked() offer {
-	if c.noScope != nil {
-		return offer{jobs: c.jobs != nil, delayed: c.delayed != nil}
+	if c.hold == HoldAll {
+		return offer{}
 	}
-	return offer{c.jobs != nil, c.delayed != nil, c.startsLocked(c.types) != nil, c.types, c.scope}
+	types := c.typesLocked()
+	return offer{c.jobs != nil, c.delayed != nil, c.startsLocked(types) != nil, types, c.scope}
 }
 
 // receives reports whether the client takes the reminders of an actor type.
@@ -120,18 +121,22 @@ func (c *Client) receives(actorType string) bool {
 	return slices.Contains(now.types, actorType)
 }
 
-// admit returns the receiver for a firing, whose running calls then include it, or nil.
-func (c *Client) admit(firing *schedulerv1.WatchJobsResponse) *receiver {
+// admit returns the receiver for a firing, whose running calls then include it, or nil. from is the scope of its stream.
+func (c *Client) admit(firing *schedulerv1.WatchJobsResponse, from scope) *receiver {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.hold == HoldAll {
+		return nil
+	}
+	types := c.typesLocked()
 	r := c.jobs
 	if schedulerext.HasWorkflow(firing) {
-		r = c.startsLocked(c.types)
+		r = c.startsLocked(types)
 	}
 	if actor := firing.GetMetadata().GetTarget().GetActor(); actor.GetType() == c.delayedType() {
 		r = c.delayed
 	} else if actor != nil {
-		if _, hosted := slices.BinarySearch(c.types, actor.GetType()); !hosted {
+		if _, hosted := slices.BinarySearch(types, actor.GetType()); !hosted || from != c.scope {
 			return nil
 		}
 		r = c.reminders
@@ -149,7 +154,7 @@ func (c *Client) receiveFrom(ctx context.Context, h *host) {
 	delays := retryDelays()
 	for ctx.Err() == nil {
 		offer, changed := c.offer()
-		s, opened := &stream{client: c, spent: make(chan struct{})}, time.Now()
+		s, opened := &stream{client: c, scope: offer.scope, spent: make(chan struct{})}, time.Now()
 		if offer.jobs || offer.delayed || len(offer.types) > 0 {
 			streams.Go(func() { s.run(ctx, h, offer) })
 		}
@@ -170,6 +175,7 @@ func (c *Client) receiveFrom(ctx context.Context, h *host) {
 // stream that is no longer needed stays open until it has sent the results of its running firings.
 type stream struct {
 	client *Client
+	scope  scope
 	// spent is closed when the stream takes no more firings.
 	spent chan struct{}
 
@@ -251,7 +257,7 @@ func (s *stream) run(ctx context.Context, h *host, o offer) {
 func (s *stream) take(firing *schedulerv1.WatchJobsResponse) (r *receiver) {
 	s.update(func() {
 		if !s.refusing {
-			r = s.client.admit(firing)
+			r = s.client.admit(firing, s.scope)
 		}
 		if r == nil {
 			s.giveBack(firing.GetId())

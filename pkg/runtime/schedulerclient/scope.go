@@ -13,7 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 )
 
 var errNoScope = errors.New("the state store for actors has not responded yet")
@@ -22,31 +23,42 @@ var errNoScope = errors.New("the state store for actors has not responded yet")
 // different streams. The rest of the sidecar never sees it.
 type scope string
 
-// add keeps the end of an internal type, which says what kind of actor it is.
-func (s scope) add(actorType string) string {
-	if s == "" {
-		return actorType
-	}
-	end := len(actorType)
-	if reservedactor.Is(actorType) {
-		end = strings.LastIndex(actorType, ".")
-	}
-	return actorType[:end] + string(s) + actorType[end:]
-}
+func (s scope) add(actorType string) string { return schedulerext.AddScope(actorType, string(s)) }
 
 func (s scope) remove(actorType string) string { return strings.Replace(actorType, string(s), "", 1) }
 
-// findScope calls Options.Scope, once reminders are needed, until that succeeds, can never succeed, or ctx ends.
-func (c *Client) findScope(ctx context.Context) {
-	select {
-	case <-c.scopeWanted:
-	case <-ctx.Done():
-		return
+// RenewScope makes the client call Options.Scope again, because the actor store has been replaced.
+func (c *Client) RenewScope() {
+	if c.o.Scope != nil {
+		c.change(func() {
+			c.noScope = errNoScope
+			notify.Send(c.scopeStale)
+		})
 	}
+}
+
+// followScope finds the scope once reminders are needed, and after each RenewScope, until ctx ends.
+func (c *Client) followScope(ctx context.Context) {
+	for next := c.scopeWanted; ; next = c.scopeStale {
+		select {
+		case <-next:
+			c.findScope(ctx)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// findScope calls Options.Scope until that succeeds, can never succeed, or ctx ends.
+func (c *Client) findScope(ctx context.Context) {
 	delays := backoff.Doubling{First: 10 * time.Millisecond, Longest: time.Second, Jitter: true}
 	for {
 		name, err := c.o.Scope(ctx)
-		c.change(func() { c.scope, c.noScope = scope(name), err })
+		c.change(func() {
+			if len(c.scopeStale) == 0 { // otherwise the result may be that of the replaced store
+				c.scope, c.noScope = scope(name), err
+			}
+		})
 		if status.Code(err) == codes.DataLoss {
 			c.o.Log.Error("reminders and workflows do not work", "error", status.Convert(err).Message())
 			return

@@ -61,7 +61,11 @@ func (s *Sidecar) newServers() (*servers, error) {
 	api.Public, api.Fallback, api.Origins, api.Token = false, s.invoke.Fallback, o.AllowedOrigins, o.APIToken
 	api.Symptoms = s.symptoms
 	api.RefuseWebsites = o.SameUserOnly && o.UnixDomainSocket == "" // browsers do not use sockets
-	api.Routes = slices.Concat(api.Routes, s.pauseRoutes())
+	if s.o.transfer {
+		api.Fallback = nil
+	} else {
+		api.Routes = slices.Concat(api.Routes, s.pauseRoutes())
+	}
 	rpc := grpcapi.Options{
 		Methods: methods(s.blocks), Services: services(s.blocks), Unknown: s.invoke.ProxyFromApp, Token: o.APIToken,
 		MaxMessage: o.messageLimit(), ExplainLimit: true, MaxHeader: int(o.ReadBufferSize) + moreHeader, Grace: o.GracefulShutdown,

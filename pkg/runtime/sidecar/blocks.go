@@ -34,6 +34,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/search"
 	"github.com/hyperdapr/dapr/pkg/runtime/secret"
 	"github.com/hyperdapr/dapr/pkg/runtime/shutdown"
+	"github.com/hyperdapr/dapr/pkg/runtime/sidecar/internal/storemove"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/runtime/vector"
@@ -96,7 +97,12 @@ func (s *Sidecar) newBlocks() []block.Block {
 	s.symptoms.AddSource(s.misspelledScopes)
 	s.symptoms.AddSettings(s.unknownActorTypes)
 	s.symptoms.AddSettings(s.misspelledWorkflowTargets)
-	return []block.Block{
+	about := metadata.New(s.describe, &s.extended)
+	stop := shutdown.Block{Stop: func() { s.end(nil) }, Force: func() { s.end(errForced) }}
+	if s.o.transfer {
+		return []block.Block{rules, s.secrets, states, signer, storemove.NewTransfer(s.movingApp(states)), s.ready, about, stop}
+	}
+	all := []block.Block{
 		rules,
 		s.tracer,
 		s.secrets,
@@ -128,9 +134,17 @@ func (s *Sidecar) newBlocks() []block.Block {
 		vector.New(vector.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks}),
 		s.ready,
 		symptomsBlock{s.symptoms},
-		metadata.New(s.describe, &s.extended),
-		shutdown.Block{Stop: func() { s.end(nil) }, Force: func() { s.end(errForced) }},
+		about,
+		stop,
 	}
+	if s.test != nil || s.kept != nil { // a test run has a scheduler of its own, and empties its stores
+		return all
+	}
+	guard := storemove.NewGuard(s.movingApp(states), storemove.GuardOptions{
+		InCluster: s.o.Mode == ModeKubernetes, Accept: s.lookupEnv.get(storemove.AcceptVariable), Log: s.log,
+	})
+	s.symptoms.AddSource(guard.Symptoms)
+	return append(all, guard)
 }
 
 // each calls f for every block that implements T.

@@ -72,6 +72,9 @@ func (s *Sidecar) Run(ctx context.Context, reload <-chan struct{}) error {
 		}
 		return err
 	}
+	if s.o.transfer {
+		return s.runTransfer(ctx, set)
+	}
 	s.reportSettings(nil)
 	err = s.runParts(ctx, set, reload)
 	s.log.Info("Dapr runtime stopped")

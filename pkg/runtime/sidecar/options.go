@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/appid"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/logoutput"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/prestop"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/goduration"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/singledash"
 	"github.com/hyperdapr/dapr/pkg/nearest"
@@ -152,6 +153,8 @@ type Options struct {
 	Warnings []string
 
 	logs logoutput.Flags
+	// transfer makes a transfer sidecar.
+	transfer bool
 	// workerPings is the interval of pings to workflow workers, or 0 for the default.
 	workerPings time.Duration
 	// restartCheck says how restarts of the app are noticed.
@@ -297,6 +300,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f.StringVar(&o.MetricsAddress, "metrics-listen-address", "0.0.0.0", "address of the metrics server")
 	f.BoolVar(&o.Wait, "wait", false, "wait until the sidecar on the HTTP port is ready for calls, then exit")
 	f.BoolVar(&o.PreStop, prestop.Flag, false, "tell the sidecar in this container that its pod is terminating, then exit; for the preStop hook that the injector adds")
+	f.BoolVar(&o.transfer, statetransfer.ModeFlag, false, "run nothing of the app, and only serve dapr state export and import, which set this flag")
 	f.BoolVar(&o.Version, "version", false, "print the version")
 	f.BoolVar(&o.BuildInfo, "build-info", false, "print version and commit")
 
@@ -380,6 +384,11 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	o.PreStopSocket = env.get(prestop.Variable)
 	if o.Version || o.BuildInfo || o.Wait || o.PreStop {
 		return o, nil
+	}
+	if o.transfer {
+		if err := o.limitToTransfer(); err != nil {
+			return nil, err
+		}
 	}
 	return o, o.validate()
 }

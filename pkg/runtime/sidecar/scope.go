@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
@@ -26,22 +27,35 @@ func (s *Sidecar) reminderScope(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	scope, err := s.scopeOf(id)
+	if err != nil {
+		return "", err
+	}
+	s.announceStore(id)
+	if scope == "" {
+		return "", nil
+	}
+	s.log.Info(fmt.Sprintf("the app id %s has run with another state store for actors. "+
+		"The timers and reminders of this store have %s in their names in `dapr scheduler list`", s.o.AppID, scope))
+	return scope, nil
+}
+
+// scopeOf returns the scope of the store with an ID. A store without an ID has never run, so it has no reminders, unless it
+// will be the first store.
+func (s *Sidecar) scopeOf(id string) (string, error) {
 	mark := localservice.JobsMark(s.o.LocalService, cmp.Or(s.o.Namespace, "default"), s.o.AppID)
 	first, err := firstStore(filepath.Join(filepath.Dir(localservice.JobsData(s.o.LocalService)), "stores-v1", filepath.Base(mark)), id)
 	if err != nil {
 		return "", fmt.Errorf("note which state store has the app's reminders: %w", err)
 	}
-	s.announceStore(id)
 	if first == id {
 		return "", nil
 	}
-	scope := ".store-" + id
-	s.log.Info(fmt.Sprintf("the app id %s has run with another state store for actors, whose timers and reminders wait for it. "+
-		"Those of this store have %s in their names in `dapr scheduler list`", s.o.AppID, scope))
-	return scope, nil
+	const unusedID = "00000000" // as long as a real one, for the limit of keys
+	return schedulerext.StoreScope(cmp.Or(id, unusedID)), nil
 }
 
-// firstStore returns the id in a file. It writes its own if there is none.
+// firstStore returns the id in a file. It writes its own if there is none, unless that is empty.
 func firstStore(path, own string) (first string, err error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return "", err
@@ -53,6 +67,9 @@ func firstStore(path, own string) (first string, err error) {
 	defer func() { err = errors.Join(err, release()) }()
 	known, err := atomicfile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
+		if own == "" {
+			return "", nil
+		}
 		return own, atomicfile.WriteFile(path, []byte(own), 0o600)
 	}
 	return string(known), err

@@ -32,6 +32,9 @@ func (s *Sidecar) load(ctx context.Context) (*resource.Settings, error) {
 	defer cancel()
 	s.loadWarnings = nil
 	loaded, err := s.source.Load(ctx)
+	if s.o.transfer {
+		loaded = onlyForTransfer(loaded)
+	}
 	if s.o.Mode == ModeKubernetes && s.settings.Load() == nil {
 		if err := checkProgram(loaded, s.base); err != nil {
 			return nil, err

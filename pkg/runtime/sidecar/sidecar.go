@@ -183,8 +183,10 @@ func (s *Sidecar) join() (err error) {
 
 // build creates the parts, but starts none of them.
 func (s *Sidecar) build(more []block.Block) (err error) {
-	if s.sessions, err = s.newSessions(); err != nil {
-		return err
+	if !s.o.transfer {
+		if s.sessions, err = s.newSessions(); err != nil {
+			return err
+		}
 	}
 	name := rand.Text()
 	s.scheduler = s.newScheduler(name)
@@ -214,7 +216,7 @@ func (s *Sidecar) build(more []block.Block) (err error) {
 // register adds the sidecar to the registry of this machine. If that fails, the
 // sidecar works, but other apps on this machine cannot find it.
 func (s *Sidecar) register() {
-	if s.o.Mode != ModeStandalone || s.o.Network != nil {
+	if s.o.Mode != ModeStandalone || s.o.Network != nil || s.o.transfer {
 		return
 	}
 	folder := s.registry()

@@ -38,22 +38,15 @@ func (b *Block) OnActorStoreTrouble(f func()) { b.actorCalls.onTrouble.Store(&f)
 // returns nil if no store is declared. It returns as soon as ctx ends.
 func (b *Block) ReachActorStore(ctx context.Context) error {
 	open, err := b.openForActors()
-	if errors.Is(err, ErrNoActorStore) {
+	if errors.Is(err, ErrNoActorStore) || errors.Is(err, ErrImporting) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
 	defer open.Release()
-	s, partition := b.ofActor(open.Component, identityType, identityActor)
-	// The probe is not a call from the app, so it bypasses the store's policies, injected faults and metrics.
-	target := *s.target
-	target.Declared, target.Fault, target.Metrics = nil, nil, nil
-	target.Timeout, target.IgnoresContext = 0, true
-	s.target = &target
-
 	before := b.actorCalls.responses.Load()
-	_, err = s.get(ctx, GetRequest{Key: identityKey, Consistency: contrib.Strong, Metadata: partition})
+	_, err = b.probe(ctx, open.Component, identityKey)
 	if b.actorCalls.responses.Load() == before {
 		return err
 	}

@@ -199,7 +199,7 @@ func (b *Block) openForActors() (*component.Instance[*store], error) {
 	if err == nil {
 		s := open.Component
 		if s.forActors && s.fitsActors() {
-			return open, nil
+			return b.unlessImporting(open)
 		}
 		open.Release()
 		if s.forActors {

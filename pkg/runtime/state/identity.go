@@ -18,10 +18,20 @@ const (
 	identityLength                           = 8
 )
 
+// MemoryStoreID is the ID of all in-memory stores.
+const MemoryStoreID = "memory"
+
 // ActorStoreID returns an alphanumeric ID that distinguishes the app's actor store from its other ones, wherever
 // the database is and however the component reaches it. The first call writes the ID into the store. All
 // in-memory stores have the same ID. An error that a retry cannot fix has the gRPC code DataLoss.
-func (b *Block) ActorStoreID(ctx context.Context) (string, error) {
+func (b *Block) ActorStoreID(ctx context.Context) (string, error) { return b.actorStoreID(ctx, true) }
+
+// FindActorStoreID is ActorStoreID without the write. It returns "" for a store that has no ID yet.
+func (b *Block) FindActorStoreID(ctx context.Context) (string, error) {
+	return b.actorStoreID(ctx, false)
+}
+
+func (b *Block) actorStoreID(ctx context.Context, create bool) (string, error) {
 	open, err := b.openForActors()
 	if err != nil {
 		return "", err
@@ -29,7 +39,7 @@ func (b *Block) ActorStoreID(ctx context.Context) (string, error) {
 	volatile, expires := open.Component.volatile, open.Component.expires
 	open.Release()
 	if volatile {
-		return "memory", nil
+		return MemoryStoreID, nil
 	}
 	item, err := b.GetActorKey(ctx, identityType, identityActor, identityKey)
 	if err != nil {
@@ -37,6 +47,9 @@ func (b *Block) ActorStoreID(ctx context.Context) (string, error) {
 	}
 	id := strings.TrimPrefix(string(item.Data), "id:")
 	if len(item.Data) == 0 {
+		if !create {
+			return "", nil
+		}
 		id = strings.ToLower(rand.Text()[:identityLength])
 		write := SaveRequest{Key: identityKey, Value: []byte("id:" + id), Condition: Condition{Concurrency: contrib.FirstWrite}}
 		if expires {

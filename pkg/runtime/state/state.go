@@ -61,6 +61,7 @@ type Block struct {
 	actorsStore  string // the store that keeps actors' state
 	actorsClaims int    // how many versions of actorsStore are open or being opened
 	actorCalls   actorCalls
+	importFound  *func() // the argument of RefuseDuringImport, or nil
 
 	censuses *sync.Map // *census by *store
 }
@@ -108,7 +109,7 @@ func (b *Block) open(name string) (*component.Instance[*store], error) {
 	if err != nil {
 		return nil, component.Explain(err, errNotReady, func() *apierror.Error { return errNotConfigured(name) }, errNotFound)
 	}
-	return s, nil
+	return b.unlessImporting(s)
 }
 
 // defaultName returns the store for requests that name none. It is the only store,

@@ -38,6 +38,8 @@ type store struct {
 
 	// ignoredTTL says that a value was saved with a time to live, which the driver does not support. The copies of a store share it.
 	ignoredTTL *atomic.Bool
+	// importing says that the store has the mark of an unfinished import.
+	importing *atomic.Bool
 
 	features      []contrib.Feature
 	transactional contrib.TransactionalStore // nil if not supported
@@ -56,7 +58,7 @@ type store struct {
 func (b *Block) openStore(ctx context.Context, spec component.Spec) (s *store, err error) {
 	s = &store{
 		name: spec.Name, target: outbound.ToComponent(b.rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name)), release: func() {},
-		ignoredTTL: new(atomic.Bool),
+		ignoredTTL: new(atomic.Bool), importing: new(atomic.Bool),
 	}
 	_, s.expires = spec.Property("ttlInSeconds")
 	s.kind = spec.Type
@@ -97,6 +99,9 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (s *store, e
 	if err := s.connect(ctx, spec, component.DriverLog(b.log, spec)); err != nil {
 		s.release()
 		return nil, fmt.Errorf("open state store %s: %w", spec.LogName(), err)
+	}
+	if err := b.findImport(ctx, s); err != nil {
+		return nil, errors.Join(fmt.Errorf("open state store %s: %w", spec.LogName(), err), s.Close())
 	}
 	if kitstrings.IsTruthy(forActors) && !s.fitsActors() {
 		b.log.Warn("actorStateStore has no effect: the store does not support transactions with etags", "component", spec.LogName())

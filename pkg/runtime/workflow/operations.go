@@ -37,8 +37,11 @@ func (b *Block) usable(n need) error {
 		if err := b.o.Signer.Err(); err != nil {
 			return errNotSetUp("workflows are refused, because %w", err)
 		}
-		if _, err := b.o.Store.ActorStore(); errors.Is(err, state.ErrNoActorStore) {
+		switch _, err := b.o.Store.ActorStore(); {
+		case errors.Is(err, state.ErrNoActorStore):
 			return errNoStore(err)
+		case errors.Is(err, state.ErrImporting):
+			return errNotSetUp("workflows wait, because %w", err)
 		}
 	}
 	switch {

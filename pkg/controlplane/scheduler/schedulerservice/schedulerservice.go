@@ -168,6 +168,7 @@ func (r *replica) servers() (public, admin *grpc.Server) {
 	schedulerv1.RegisterSchedulerServer(public, server{r.engine, r.router})
 	schedulerapi.RegisterAdmin(public, r.engine.Admin())
 	schedulerapi.RegisterPermits(public, r.engine.Hold)
+	r.engine.RegisterEntries(public)
 	recovery.Register(public, r.store, r.router.authorize, r.engine)
 	wakeup.Register(public, r.store, r.router.authorize, r.engine.Watched)
 	schedulerext.RegisterReports(public, r.engine.Demand())

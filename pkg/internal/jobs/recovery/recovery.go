@@ -35,7 +35,11 @@ const CreatedNote = "created"
 // the first data of an installation, and in that of de52dc09 and before.
 const RestoredNote = "restored"
 
-// Now returns a value for CreatedNote or RestoredNote.
+// ImportedNotes, followed by the prefix of an app's jobs, is the key of the note with the time at which "dapr state import"
+// last finished for the app. For that app, it counts like RestoredNote.
+const ImportedNotes = "imported-v1/"
+
+// Now returns a value for CreatedNote, RestoredNote or ImportedNotes.
 func Now() string { return time.Now().UTC().Format(time.RFC3339Nano) }
 
 // Notes are short texts that a scheduler's store keeps beside the jobs. The handlers of Register call both methods
@@ -103,16 +107,16 @@ func (h handlers) check(ctx context.Context, app schedulerext.ScopedApp) (schedu
 		return schedulerext.RecoveryState{}, err
 	}
 	var state schedulerext.RecoveryState
-	for key, at := range map[string]*time.Time{CreatedNote: &state.Founded, RestoredNote: &state.Created} {
+	var restored, imported time.Time
+	importedNote := ImportedNotes + schedulerapi.Prefix(schedulerapi.Job, app.Namespace, app.AppID)
+	for key, at := range map[string]*time.Time{CreatedNote: &state.Founded, RestoredNote: &restored, importedNote: &imported} {
 		text, err := h.notes.Note(ctx, key)
 		if err != nil {
 			return schedulerext.RecoveryState{}, status.Error(codes.Unavailable, err.Error())
 		}
 		*at, _ = time.Parse(time.RFC3339Nano, text) // zero without the note
 	}
-	if state.Founded.After(state.Created) {
-		state.Created = state.Founded
-	}
+	state.Created = slices.MaxFunc([]time.Time{state.Founded, restored, imported}, time.Time.Compare)
 	state.Recovered = note.Created.Equal(state.Created) && slices.Contains(note.Scopes, app.Scope)
 	if state.Recovered {
 		h.observer.Recovered(ctx, app.Namespace, app.AppID, state.Created) // the last leader may not have stored that

@@ -69,6 +69,8 @@ var (
 	Demand = Call{Origin{scheduler, release4}, unimplemented}
 	// Wakeup is schedulerext.WakeupService. The local service lacks it too.
 	Wakeup = Call{Origin{scheduler, release4}, unimplemented}
+	// Entries is schedulerext.EntriesService.
+	Entries = Call{Origin{scheduler, unreleased}, unimplemented}
 	// DeliveryKeys starts a workflow, or raises an event at it, once for each delivery key.
 	DeliveryKeys = Call{Origin{sidecar, release4}, unimplemented}
 	// RaiseOrStart raises an event, and starts its workflow instance if needed.

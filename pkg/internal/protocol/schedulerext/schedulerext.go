@@ -1,6 +1,6 @@
 // Package schedulerext has our extensions of Dapr's scheduler protocol: fields, enum values and gRPC services. This file
 // lists them all, and the other files have their messages and calls. Only the messages of AdminService are elsewhere, in
-// the public package schedulerapi.
+// the public package schedulerapi, and those of EntriesService, in statetransfer.
 //
 // The numbers and names are stored and sent to other releases, so they never change. A program that does not know a
 // field ignores it, and one that does not know a service answers Unimplemented.
@@ -98,6 +98,12 @@ const (
 	RecoveryService        = "dapr.scheduler.recovery.v1.Recovery"
 	RecoveryCheck   Method = RecoveryService + "/Check"
 	RecoveryDone    Method = RecoveryService + "/Done"
+
+	// EntriesService moves the jobs and reminders of one app, and knows which actor store they belong to.
+	EntriesService        = "dapr.scheduler.entries.v1.Entries"
+	EntriesList    Method = EntriesService + "/List"
+	EntriesPut     Method = EntriesService + "/Put"
+	EntriesBind    Method = EntriesService + "/Bind"
 
 	// ReplicaService is that of one replica, on its admin port. Its calls do not go to the leader.
 	ReplicaService        = "dapr.scheduler.recovery.v1.Replica"

@@ -39,7 +39,15 @@ const (
 	// FinishImportPath has no bodies. It binds the app's reminders to the actor store, lets the app recover its workflows,
 	// and removes the mark. It can be repeated.
 	FinishImportPath = "/v1.0-alpha1/transfer/import/finish"
+	// ImportStatusPath takes no body, and responds with an ImportStatus.
+	ImportStatusPath = "/v1.0-alpha1/transfer/import/status"
 )
+
+// An ImportStatus describes the last import into the actor store.
+type ImportStatus struct {
+	// Finished is zero if no import has finished, or if another one has begun since.
+	Finished time.Time `json:"finished,omitzero"`
+}
 
 // An Entry is a job, a reminder or a delayed event with its progress. It names no namespace, app or store: Key.Namespace
 // and Key.AppID are empty, and a reserved actor type is dapr.internal.KIND.

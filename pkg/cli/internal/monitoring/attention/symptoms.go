@@ -144,6 +144,12 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 		item.Tone, item.Title, item.Text = "warn", app+" refuses its sidecar's request "+s.Name, lastError(s)
 	case symptom.Protocol:
 		item.Title, item.Text = "The port of "+app+" does not speak "+s.Name, s.Error
+	case symptom.Importing:
+		item.Title, item.Text = app+" waits for an unfinished import", s.Error
+	case symptom.StoreSwitched:
+		item.Tone, item.Title, item.Text = "warn", app+" has left data in another actor store", s.Error
+	case symptom.StoreUnknown:
+		item.Icon, item.Title, item.Text = "clock", "Timers and reminders of "+app+" wait", s.Error
 	case symptom.Setting:
 		item.Tone, item.Title, item.Text = "warn", app+": "+s.Name+" has no effect", s.Error
 	default: // of a later release

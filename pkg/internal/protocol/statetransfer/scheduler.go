@@ -1,0 +1,44 @@
+package statetransfer
+
+import "github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+
+// The types of this file are the messages of schedulerext.EntriesService, which sidecars call.
+
+// An Owner is an app with one of its actor stores.
+type Owner struct {
+	schedulerext.ScopedApp
+	// StoreID is empty if the store has no ID yet.
+	StoreID string `json:"storeID,omitempty"`
+	// Scoped says that each store of the app has reminders of its own, as in the local service. Otherwise the app has one
+	// set of reminders, which belongs to one store.
+	Scoped bool `json:"scoped,omitempty"`
+}
+
+// A ListCall is the request of schedulerext.EntriesList. The response is an EntriesPage.
+type ListCall struct {
+	Owner
+	EntriesQuery
+}
+
+// A PutCall is the request of schedulerext.EntriesPut. The response is an EntriesResult.
+type PutCall struct {
+	Owner
+	EntriesBatch
+	// CompareOnly stores nothing.
+	CompareOnly bool `json:"compareOnly,omitempty"`
+}
+
+// A BindCall is the request of schedulerext.EntriesBind, by which a sidecar says which actor store it has.
+type BindCall struct {
+	Owner
+	// Accepted says that the user wants this store without the data of the former one.
+	Accepted bool `json:"accepted,omitempty"`
+	// Imported says that an import into this store is complete, so that the app must recover its workflows.
+	Imported bool `json:"imported,omitempty"`
+}
+
+// A Binding is the response to a BindCall.
+type Binding struct {
+	// Switched says that the app has left timers or reminders with another store.
+	Switched bool `json:"switched"`
+}

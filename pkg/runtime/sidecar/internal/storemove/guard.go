@@ -1,0 +1,189 @@
+package storemove
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+)
+
+const (
+	// AcceptVariable has the ID of a store that the user wants without the data of the former one, or acceptAny.
+	AcceptVariable = "DAPR_ACCEPT_ACTOR_STORE"
+	acceptAny      = "any"
+	// switchPoll is how often a sidecar on another store asks whether an import or another replica has settled that.
+	switchPoll = 10 * time.Second
+)
+
+// GuardOptions configure a Guard. Log is required.
+type GuardOptions struct {
+	InCluster bool
+	// Accept is the value of AcceptVariable.
+	Accept string
+	Log    *slog.Logger
+}
+
+// A Guard leaves firings in the scheduler while the actor store has an unfinished import, or is not the one that they
+// belong to, and tells the user so.
+type Guard struct {
+	app App
+	o   GuardOptions
+
+	problem atomic.Pointer[symptom.Symptom]
+	// following is held for one store at a time, so that a replaced store does not undo the hold of its successor.
+	following sync.Mutex
+	hadStore  bool
+}
+
+var _ block.Worker = (*Guard)(nil)
+
+// NewGuard returns a Guard. Call it before the stores open.
+func NewGuard(app App, o GuardOptions) *Guard {
+	g := &Guard{app: app, o: o}
+	g.hold(schedulerclient.HoldReminders)
+	app.States.RefuseDuringImport(func() { g.hold(schedulerclient.HoldAll) })
+	return g
+}
+
+// Work implements block.Worker.
+func (g *Guard) Work(ctx context.Context) { g.app.States.FollowActorStore(ctx, g.follow) }
+
+// Symptoms returns why work waits, if it does.
+func (g *Guard) Symptoms(context.Context) []symptom.Symptom {
+	if problem := g.problem.Load(); problem != nil {
+		return []symptom.Symptom{*problem}
+	}
+	return nil
+}
+
+func (g *Guard) hold(h schedulerclient.Hold) {
+	if g.app.Scheduler != nil {
+		g.app.Scheduler.SetHold(h)
+	}
+}
+
+// report logs a problem when its kind first appears.
+func (g *Guard) report(kind symptom.Kind, text string) {
+	if old := g.problem.Load(); old == nil || old.Kind != kind {
+		g.problem.Store(&symptom.Symptom{Subject: symptom.Subject{Kind: kind}, Error: text, Since: time.Now()})
+		g.o.Log.Warn(text)
+	}
+}
+
+func (g *Guard) follow(ctx context.Context, awaitImport func()) {
+	g.following.Lock()
+	defer g.following.Unlock()
+	defer g.problem.Store(nil)
+	isReload := g.hadStore
+	g.hadStore = true
+	if _, err := g.app.States.ActorStore(); errors.Is(err, state.ErrImporting) {
+		g.hold(schedulerclient.HoldAll)
+		g.report(symptom.Importing, "actors, workflows, jobs and delayed events wait, because "+err.Error())
+		awaitImport()
+		if ctx.Err() != nil {
+			g.releaseIfRemoved()
+			return
+		}
+		g.problem.Store(nil)
+		g.o.Log.Info("the import into the state store is finished")
+	}
+	if g.app.Scheduler == nil {
+		return
+	}
+	if isReload {
+		g.app.Scheduler.RenewScope()
+	}
+	g.holdUnscoped(schedulerclient.HoldReminders)
+	select {
+	case <-g.app.Scheduler.RemindersWanted(): // an app without actors gets no row in its store, and starts no local service
+		g.awaitBinding(ctx)
+	case <-ctx.Done():
+	}
+}
+
+// releaseIfRemoved lets jobs go on if the user has removed the incomplete store, but not while the sidecar ends.
+func (g *Guard) releaseIfRemoved() {
+	if _, err := g.app.States.ActorStore(); errors.Is(err, state.ErrNoActorStore) {
+		g.hold(schedulerclient.HoldReminders)
+	}
+}
+
+// holdUnscoped holds nothing if scopes keep the reminders of other stores away.
+func (g *Guard) holdUnscoped(h schedulerclient.Hold) {
+	if g.app.Scope != nil {
+		h = schedulerclient.HoldNothing
+	}
+	g.hold(h)
+}
+
+// awaitBinding returns when the app has left no reminders with another store, or when ctx ends.
+func (g *Guard) awaitBinding(ctx context.Context) {
+	delays := backoff.Doubling{First: 10 * time.Millisecond, Longest: time.Second, Jitter: true}
+	// Only a scheduler that the user runs self-hosted leaves the store as Dapr would, without an ID.
+	createID := g.o.InCluster || g.app.Scope != nil
+	for began := time.Now(); ctx.Err() == nil; {
+		storeID, switched, err := g.bind(ctx, createID)
+		switch {
+		case err != nil:
+			if time.Since(began) >= symptom.Patience && g.problem.Load() == nil && ctx.Err() == nil {
+				g.report(symptom.StoreUnknown, "timers and reminders wait until the sidecar knows that they belong to its actor store: "+err.Error())
+			}
+			_ = delays.Wait(ctx) // the loop checks ctx
+		case !switched:
+			g.hold(schedulerclient.HoldNothing)
+			return
+		case storeID == "":
+			createID = true // the advice names the ID
+		default:
+			// An import creates the reminders of workflows again from their rows. So these may fire, and new instances work.
+			g.holdUnscoped(schedulerclient.HoldActors)
+			g.report(symptom.StoreSwitched, g.advice(storeID))
+			backoff.Sleep(ctx, switchPoll)
+		}
+	}
+}
+
+func (g *Guard) bind(ctx context.Context, createID bool) (storeID string, switched bool, err error) {
+	storeID, err = g.app.storeID(ctx, createID)
+	if err != nil || storeID == state.MemoryStoreID {
+		return storeID, false, err
+	}
+	owner, err := g.app.owner(storeID)
+	if err != nil {
+		return storeID, false, err
+	}
+	accepted := g.o.Accept == acceptAny || storeID != "" && g.o.Accept == storeID
+	call := statetransfer.BindCall{Owner: owner, Accepted: accepted}
+	binding, err := schedulerext.Call[statetransfer.Binding](ctx, g.app.Scheduler.Retrying(), schedulerext.EntriesBind, call)
+	if capability.Entries.Missing(err) {
+		return storeID, false, nil
+	}
+	return storeID, binding.Switched, err
+}
+
+// advice must fit into a symptom, which is cut at 500 characters.
+func (g *Guard) advice(storeID string) string {
+	flags := "--app-id " + g.app.ID
+	if g.o.InCluster {
+		flags += " -k -n " + g.app.Namespace
+	}
+	effect := "whose workflows and actor state are missing here"
+	if g.app.Scope == nil {
+		effect += ", so all reminders of actors wait"
+	}
+	return fmt.Sprintf("the app has timers or reminders of another actor store, %s. Stop the app, "+
+		"run \"dapr state export %s --output-file FILE\" with the former store, and \"dapr state import\" with this one. "+
+		"To do without that data, start the sidecar once with %s=%s", effect, flags, AcceptVariable, storeID)
+}

@@ -1,0 +1,178 @@
+package storemove
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+)
+
+// Transfer has the routes of a transfer sidecar, other than those for rows. Whoever has the API token may use them.
+type Transfer struct {
+	app   App
+	alive chan struct{}
+}
+
+var _ block.HTTP = (*Transfer)(nil)
+
+// NewTransfer returns a Transfer.
+func NewTransfer(app App) *Transfer { return &Transfer{app: app, alive: make(chan struct{}, 1)} }
+
+// AwaitCLI returns an error when the CLI has gone silent, and nil when ctx ends.
+func (t *Transfer) AwaitCLI(ctx context.Context) error {
+	for timeout := statetransfer.FirstAliveTimeout; ; timeout = statetransfer.AliveTimeout {
+		select {
+		case <-t.alive:
+		case <-ctx.Done():
+			return nil
+		case <-time.After(timeout):
+			return fmt.Errorf("the command that started this transfer sidecar has been silent for %s", timeout)
+		}
+	}
+}
+
+// Routes implements block.HTTP.
+func (t *Transfer) Routes() []httpapi.Route {
+	route := func(name, path string, h httpapi.HandlerFunc) httpapi.Route {
+		return httpapi.Route{Methods: []string{http.MethodPost}, Path: path, Group: "state", Version: "v1alpha1", Name: name, Handler: h, Untraced: true}
+	}
+	put := func(compareOnly bool) httpapi.HandlerFunc {
+		return withJSON(func(ctx context.Context, batch statetransfer.EntriesBatch) (statetransfer.EntriesResult, error) {
+			return t.put(ctx, statetransfer.PutCall{EntriesBatch: batch, CompareOnly: compareOnly})
+		})
+	}
+	return []httpapi.Route{
+		route("KeepTransferAlive", statetransfer.AlivePath, func(w http.ResponseWriter, _ *http.Request) error {
+			notify.Send(t.alive)
+			return httpapi.Empty(w)
+		}),
+		route("ReadEntries", statetransfer.ReadEntriesPath, withJSON(t.read)),
+		route("CompareEntries", statetransfer.CompareEntriesPath, put(true)),
+		route("WriteEntries", statetransfer.WriteEntriesPath, put(false)),
+		route("BeginImport", statetransfer.BeginImportPath, onActorStore(t.app.States.BeginImport)),
+		route("FinishImport", statetransfer.FinishImportPath, onActorStore(t.finish)),
+		route("GetImportStatus", statetransfer.ImportStatusPath, t.serveStatus),
+	}
+}
+
+func (t *Transfer) serveStatus(w http.ResponseWriter, r *http.Request) error {
+	finished, err := t.app.States.ImportFinished(r.Context())
+	if err != nil && !errors.Is(err, state.ErrNoActorStore) {
+		return explain(err)
+	}
+	return httpapi.WriteJSON(w, http.StatusOK, statetransfer.ImportStatus{Finished: finished})
+}
+
+func withJSON[Request, Response any](serve func(context.Context, Request) (Response, error)) httpapi.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		var req Request
+		if err := httpapi.DecodeJSON(r, &req); err != nil {
+			return err
+		}
+		response, err := serve(r.Context(), req)
+		if err != nil {
+			return explain(err)
+		}
+		return httpapi.WriteJSON(w, http.StatusOK, response)
+	}
+}
+
+// onActorStore returns a handler that has nothing to do for an app without an actor store.
+func onActorStore(serve func(context.Context) error) httpapi.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		if err := serve(r.Context()); err != nil && !errors.Is(err, state.ErrNoActorStore) {
+			return explain(err)
+		}
+		return httpapi.Empty(w)
+	}
+}
+
+func explain(err error) error {
+	text := status.Convert(err).Message()
+	switch {
+	case errors.As(err, new(*apierror.Error)):
+		return err
+	case status.Code(err) == codes.InvalidArgument:
+		return apierror.New("ERR_MALFORMED_REQUEST", http.StatusBadRequest, codes.InvalidArgument, "%s", text)
+	case capability.Entries.Missing(err):
+		text = `the scheduler is too old to move an app's jobs and reminders: run "dapr upgrade -k" or, self-hosted, stop all apps so that it restarts`
+	}
+	return apierror.New("ERR_INTERNAL", http.StatusInternalServerError, codes.Internal, "%s", text)
+}
+
+func (t *Transfer) read(ctx context.Context, q statetransfer.EntriesQuery) (page statetransfer.EntriesPage, _ error) {
+	storeID, err := t.app.storeID(ctx, false)
+	if err == nil {
+		err = t.app.States.CheckImport(ctx) // otherwise half of the data would pass for a whole export
+	}
+	if err != nil && !errors.Is(err, state.ErrNoActorStore) {
+		return page, err
+	}
+	if t.app.Scheduler == nil {
+		page.Warnings = []string{"jobs, reminders and delayed events are left out: " + t.app.WhyNoScheduler}
+		return page, nil
+	}
+	owner, err := t.app.owner(storeID)
+	if err != nil {
+		return page, err
+	}
+	call := statetransfer.ListCall{Owner: owner, EntriesQuery: q}
+	return schedulerext.Call[statetransfer.EntriesPage](ctx, t.app.Scheduler.Retrying(), schedulerext.EntriesList, call)
+}
+
+func (t *Transfer) put(ctx context.Context, call statetransfer.PutCall) (result statetransfer.EntriesResult, err error) {
+	if len(call.Entries) == 0 {
+		return result, nil
+	}
+	if t.app.Scheduler == nil {
+		return result, errors.New("the file has jobs, reminders or delayed events, but " + t.app.WhyNoScheduler)
+	}
+	var storeID string
+	if slices.ContainsFunc(call.Entries, needsStore) {
+		if storeID, err = t.app.storeID(ctx, !call.CompareOnly); err != nil {
+			return result, fmt.Errorf("the file has timers or reminders, but %w", err)
+		}
+	}
+	if call.Owner, err = t.app.owner(storeID); err != nil {
+		return result, err
+	}
+	return schedulerext.Call[statetransfer.EntriesResult](ctx, t.app.Scheduler.Retrying(), schedulerext.EntriesPut, call)
+}
+
+func needsStore(e statetransfer.Entry) bool {
+	return e.Key.ActorType != "" && !reservedactor.IsKind(e.Key.ActorType, reservedactor.Delayed)
+}
+
+// finish removes the mark last, so that a waiting sidecar finds the reminders bound to its store.
+func (t *Transfer) finish(ctx context.Context) error {
+	if t.app.Scheduler != nil {
+		storeID, err := t.app.storeID(ctx, true)
+		if err != nil {
+			return err
+		}
+		owner, err := t.app.owner(storeID)
+		if err != nil {
+			return err
+		}
+		call := statetransfer.BindCall{Owner: owner, Imported: true}
+		if _, err := schedulerext.Call[statetransfer.Binding](ctx, t.app.Scheduler.Retrying(), schedulerext.EntriesBind, call); err != nil {
+			return err
+		}
+	}
+	return t.app.States.FinishImport(ctx)
+}
