@@ -100,7 +100,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	about := metadata.New(s.describe, &s.extended)
 	stop := shutdown.Block{Stop: func() { s.end(nil) }, Force: func() { s.end(errForced) }}
 	if s.o.transfer {
-		return []block.Block{rules, s.secrets, states, signer, storemove.NewTransfer(s.movingApp(states)), s.ready, about, stop}
+		return []block.Block{rules, s.secrets, states, signer, storemove.NewTransfer(s.movingApp(states), signer), s.ready, about, stop}
 	}
 	all := []block.Block{
 		rules,

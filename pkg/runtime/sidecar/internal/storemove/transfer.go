@@ -20,18 +20,22 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
-// Transfer has the routes of a transfer sidecar, other than those for rows. Whoever has the API token may use them.
+// Transfer has the routes of a transfer sidecar. Whoever has the API token may use them.
 type Transfer struct {
-	app   App
-	alive chan struct{}
+	app    App
+	signer record.SignatureChecker
+	alive  chan struct{}
 }
 
 var _ block.HTTP = (*Transfer)(nil)
 
-// NewTransfer returns a Transfer.
-func NewTransfer(app App) *Transfer { return &Transfer{app: app, alive: make(chan struct{}, 1)} }
+// NewTransfer returns a Transfer that refuses the histories that signer could not verify.
+func NewTransfer(app App, signer record.SignatureChecker) *Transfer {
+	return &Transfer{app: app, signer: signer, alive: make(chan struct{}, 1)}
+}
 
 // AwaitCLI returns an error when the CLI has gone silent, and nil when ctx ends.
 func (t *Transfer) AwaitCLI(ctx context.Context) error {
@@ -56,7 +60,8 @@ func (t *Transfer) Routes() []httpapi.Route {
 			return t.put(ctx, statetransfer.PutCall{EntriesBatch: batch, CompareOnly: compareOnly})
 		})
 	}
-	return []httpapi.Route{
+	rows := t.app.States.TransferRoutes(func(_, key string, row []byte) error { return record.CheckImported(t.signer, key, row) })
+	return append(rows,
 		route("KeepTransferAlive", statetransfer.AlivePath, func(w http.ResponseWriter, _ *http.Request) error {
 			notify.Send(t.alive)
 			return httpapi.Empty(w)
@@ -67,7 +72,7 @@ func (t *Transfer) Routes() []httpapi.Route {
 		route("BeginImport", statetransfer.BeginImportPath, onActorStore(t.app.States.BeginImport)),
 		route("FinishImport", statetransfer.FinishImportPath, onActorStore(t.finish)),
 		route("GetImportStatus", statetransfer.ImportStatusPath, t.serveStatus),
-	}
+	)
 }
 
 func (t *Transfer) serveStatus(w http.ResponseWriter, r *http.Request) error {
@@ -112,7 +117,7 @@ func explain(err error) error {
 	case capability.Entries.Missing(err):
 		text = `the scheduler is too old to move an app's jobs and reminders: run "dapr upgrade -k" or, self-hosted, stop all apps so that it restarts`
 	}
-	return apierror.New("ERR_INTERNAL", http.StatusInternalServerError, codes.Internal, "%s", text)
+	return apierror.New("ERR_STATE_TRANSFER", http.StatusInternalServerError, codes.Internal, "%s", text)
 }
 
 func (t *Transfer) read(ctx context.Context, q statetransfer.EntriesQuery) (page statetransfer.EntriesPage, _ error) {
