@@ -128,6 +128,8 @@ type RunOptions struct {
 	ignore ignoreRules
 	// join is set if the app uses the sidecars of a cluster.
 	join *join.Options
+	// noLogs is set for a PrivateSidecar, whose log must not replace that of the app's last run.
+	noLogs bool
 }
 
 // Restart is a restart policy: it says when an app that has exited is restarted.

@@ -147,7 +147,9 @@ func newRun(o RunOptions, s Streams, p ports, session *process.Session, c *logs.
 		files.Layout.Root = o.LogRoot
 	}
 	var err error
-	if r.logs, err = logs.Create(files, time.Now()); err != nil {
+	if o.noLogs {
+		r.logs = new(logs.Files)
+	} else if r.logs, err = logs.Create(files, time.Now()); err != nil {
 		return nil, errors.Join(err, p.close())
 	}
 	network, address := o.apiAddress(r.ports)
@@ -280,13 +282,6 @@ func (r *run) checkPort() {
 }
 
 func (r *run) startSidecar() error {
-	cmd := exec.Command(r.Daprd, slices.Concat(r.sidecarArgs(r.ports), r.services.SidecarArgs, r.Isolation.Args)...)
-	cmd.Env = slices.Concat(r.sidecarEnv(), r.hostingEnv, r.Isolation.Env, r.services.SidecarEnv)
-	cmd.Dir = r.Dir
-	release, err := r.ports.give(cmd)
-	if err != nil {
-		return err
-	}
 	out := r.output(r.sidecarPrefix, r.sidecarStyle, r.Out, r.logs.Sidecar)
 	out.OnLine = func(line string) { r.lastLine.Store(&line) }
 	switch {
@@ -305,6 +300,17 @@ func (r *run) startSidecar() error {
 				go r.say(r.Report.Info, "%sDapr is ready with %s", r.label, summary) // the console is locked during OnLine
 			}
 		}
+	}
+	return r.launchSidecar(out)
+}
+
+func (r *run) launchSidecar(out *logs.Output) error {
+	cmd := exec.Command(r.Daprd, slices.Concat(r.sidecarArgs(r.ports), r.services.SidecarArgs, r.Isolation.Args)...)
+	cmd.Env = slices.Concat(r.sidecarEnv(), r.hostingEnv, r.Isolation.Env, r.services.SidecarEnv)
+	cmd.Dir = r.Dir
+	release, err := r.ports.give(cmd)
+	if err != nil {
+		return err
 	}
 	r.sidecar, err = process.Launch(r.supervisor, process.SidecarPart, cmd, out, nil)
 	release()
