@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
@@ -10,17 +11,17 @@ import (
 )
 
 // clusterSite returns the app that the flags choose in the current cluster.
-func (opts *options) clusterSite(ctx context.Context) (statemove.Site, error) {
+func (opts *transferOptions) clusterSite(ctx context.Context) (statemove.Site, error) {
 	cluster, err := kube.Connect(opts.Factory)
 	if err != nil {
 		return nil, err
 	}
+	var stores []string
+	for _, name := range opts.stores {
+		stores = append(stores, cmp.Or(opts.rename[name], name))
+	}
 	site, err := transferpod.Open(ctx, cluster, transferpod.Options{
-		Namespace: opts.scope.Namespace, AppID: opts.scope.AppID, Store: opts.store,
-		// Standard output may carry the export.
-		Warn: func(format string, args ...any) {
-			opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, format, args...)
-		},
+		Namespace: opts.scope.Namespace, AppID: opts.scope.AppID, Stores: stores, Warn: opts.printer(cmdutil.Warning),
 	})
 	if err != nil {
 		return nil, err

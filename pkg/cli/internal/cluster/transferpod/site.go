@@ -23,8 +23,8 @@ const requestTimeout = 30 * time.Second
 // Options choose the app.
 type Options struct {
 	Namespace, AppID string
-	// Store is the state store that is moved, or "" for all.
-	Store string
+	// Stores are the state stores that are moved. Empty means all.
+	Stores []string
 	// Warn prints a warning. It must not be nil.
 	Warn func(format string, args ...any)
 }

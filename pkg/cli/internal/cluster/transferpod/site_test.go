@@ -102,7 +102,7 @@ func newCluster(t *testing.T, objects ...string) *cluster {
 func (c *cluster) open(t *testing.T, store string) (*transferpod.Site, error) {
 	t.Helper()
 	return transferpod.Open(t.Context(), &kubernetes.Client{Clientset: c.Clientset, Dynamic: c.dynamic}, transferpod.Options{
-		Namespace: "team", AppID: "shop", Store: store,
+		Namespace: "team", AppID: "shop", Stores: strings.Fields(store),
 		Warn: func(format string, args ...any) { c.warnings = append(c.warnings, fmt.Sprintf(format, args...)) },
 	})
 }

@@ -56,7 +56,7 @@ func (s *Site) checkStorage() error {
 		plain.Metadata.Annotations = nil // an annotation can turn the check off
 		risk, local := podstorage.Check(&plain, nil, single)
 		isCache := c.Metadata.Annotations[podstorage.Annotation] == "true"
-		wanted := s.Store == c.Name() || s.Store == "" && !isCache
+		wanted := slices.Contains(s.Stores, c.Name()) || len(s.Stores) == 0 && !isCache
 		switch {
 		case local && wanted:
 			return fmt.Errorf(`the state store %s %s, so another pod cannot export or import it, and stopping the app can lose it. `+

@@ -1,0 +1,133 @@
+package state
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/transferio"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/statemove"
+	"github.com/hyperdapr/dapr/pkg/quantity"
+)
+
+const aboutStoppedApp = `Stop the app first. The command starts a sidecar of its own: self-hosted with the
+resources that you name as for "dapr run", and in a cluster as a short-lived pod.`
+
+func newCmdExport(parent *options) *cobra.Command {
+	opts := &transferOptions{options: parent}
+	cmd := &cobra.Command{
+		Use:   "export",
+		Short: "Write all state of an app to a file",
+		Long: `Write an app's values, actor state, workflows, timers, reminders, jobs and delayed events
+to a file, as a backup or for another store. Only you can read the file, and encrypted
+rows stay encrypted. If the export fails, an earlier file stays as it is.
+
+` + aboutStoppedApp,
+		Example: `  dapr state export --app-id shop --output-file shop.state
+  dapr state export --app-id shop --run-file . --output-file shop.state
+  dapr state export --kubernetes --app-id shop --output-file - | gzip > shop.state.gz`,
+		Args: cmdutil.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return opts.export(cmd) },
+	}
+	opts.addFlags(cmd)
+	transferio.OutputFlag(cmd, &opts.path)
+	return cmd
+}
+
+func (opts *transferOptions) export(cmd *cobra.Command) error {
+	if err := transferio.CheckOutput(opts.IOStreams, opts.path); err != nil {
+		return err
+	}
+	site, o, err := opts.site(cmd)
+	if err != nil {
+		return err
+	}
+	var summary statemove.Summary
+	err = transferio.Write(opts.IOStreams, opts.path, func(w io.Writer) (err error) {
+		stop := transferio.ShowProgress(opts.Factory, o.Progress.String)
+		defer stop()
+		summary, err = statemove.Export(cmd.Context(), site, w, opts.Now(), o)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("the export has failed: %w", err)
+	}
+	opts.describe(summary)
+	if opts.path == transferio.Standard {
+		opts.printer(cmdutil.Success)("Exported the state of the app %s", o.AppID)
+	} else {
+		opts.Status.Success("Exported the state of the app %s to %s", o.AppID, opts.path)
+	}
+	return nil
+}
+
+func newCmdImport(parent *options) *cobra.Command {
+	opts := &transferOptions{options: parent}
+	cmd := &cobra.Command{
+		Use:   "import",
+		Short: "Read the state of an app from a file",
+		Long: `Add what "dapr state export" has written to the app's stores, which may be of other types,
+and to the scheduler. The import checks the whole file and the target before it writes,
+and compares both afterwards. It deletes nothing, and you can repeat it after an
+interruption. Until it is complete, the app runs no actors, workflows or jobs.
+
+` + aboutStoppedApp,
+		Example: `  dapr state import --app-id shop --resources-path ./postgres --input-file shop.state
+  dapr state export -a shop -o - | dapr state import -a shop -f - --kubernetes`,
+		Args: cmdutil.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return transferio.Read(opts.IOStreams, opts.path, func(in io.Reader) error { return opts.importFrom(cmd, in) })
+		},
+	}
+	opts.addFlags(cmd)
+	transferio.InputFlag(cmd, &opts.path)
+	cmd.Flags().StringToStringVar(&opts.rename, "rename-store", nil, "OLD=NEW imports the store OLD of the file into the store NEW; repeatable")
+	cmd.Flags().BoolVar(&opts.overwrite, "overwrite", false, "Replace what differs in the target, even if the app may then repeat work")
+	cmdutil.CommandLineOnly(cmd.Flags(), "overwrite")
+	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")
+	return cmd
+}
+
+func (opts *transferOptions) importFrom(cmd *cobra.Command, in io.Reader) error {
+	site, o, err := opts.site(cmd)
+	if err != nil {
+		return err
+	}
+	stop := transferio.ShowProgress(opts.Factory, o.Progress.String)
+	result, err := statemove.Import(cmd.Context(), site, in, statemove.ImportOptions{Options: o, Rename: opts.rename, Overwrite: opts.overwrite})
+	stop()
+	if err != nil {
+		return err
+	}
+	opts.describe(result.Summary)
+	if result.Reformatted > 0 {
+		o.Warn("The target stores the JSON of %s with other spacing, escapes or order of fields", quantity.Count(result.Reformatted, "row"))
+	}
+	return opts.Done(opts.output, result, "Imported and verified the state of the app %s: %d new, %d overwritten, %d already there, %d expired",
+		o.AppID, result.Imported-result.Overwritten, result.Overwritten, result.Existing, result.Expired)
+}
+
+// describe prints where the state is and how much of it, so that a wrong store gets noticed.
+func (opts *transferOptions) describe(summary statemove.Summary) {
+	info := opts.printer(cmdutil.Info)
+	for _, store := range summary.Stores {
+		where := "namespace " + summary.Namespace
+		if opts.machine != nil {
+			where = opts.machine.ComponentFile(store.Name)
+		}
+		counts := quantity.Count(store.Values, "value")
+		if store.Actors || store.ActorRows > 0 {
+			counts += fmt.Sprintf(", %s, %s of actors and workflows", quantity.Count(store.Workflows, "workflow"), quantity.Count(store.ActorRows, "row"))
+		}
+		info("Store %s (%s, %s): %s", store.Name, store.Type, where, counts)
+	}
+	if c := summary.Scheduler; c != nil {
+		info("Scheduler: %s, %s, %s, %s", quantity.Count(c.Jobs, "job"), quantity.Count(c.Reminders, "reminder"),
+			quantity.Count(c.Timers, "workflow timer"), quantity.Count(c.DelayedEvents, "delayed event"))
+	}
+	if summary.Rows() == 0 {
+		opts.printer(cmdutil.Warning)("The export has no values, actors or workflows. If you expected some, check its app ID, namespace and resources")
+	}
+}

@@ -1,0 +1,79 @@
+package statemove
+
+import (
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
+)
+
+// Summary describes an export. Its JSON is a part of the file's format, and a contract with scripts.
+type Summary struct {
+	AppID     string         `json:"appId"`
+	Namespace string         `json:"namespace"`
+	Exported  time.Time      `json:"exported"`
+	Stores    []StoreSummary `json:"stores"`
+	// Scheduler is nil if the entries of the scheduler are left out.
+	Scheduler *EntryCounts `json:"scheduler,omitempty"`
+}
+
+// StoreSummary describes the rows of one store.
+type StoreSummary struct {
+	Name string `json:"name"`
+	Type string `json:"type"`
+	// Actors is true for the store that keeps actors and workflows.
+	Actors bool `json:"actorStateStore"`
+	Values int  `json:"values"`
+	// ActorRows includes the rows of workflows.
+	ActorRows int `json:"actorRows"`
+	Workflows int `json:"workflows"`
+}
+
+func (s StoreSummary) rows() int { return s.Values + s.ActorRows }
+
+// Rows returns the number of rows in all stores.
+func (s Summary) Rows() int {
+	rows := 0
+	for _, store := range s.Stores {
+		rows += store.rows()
+	}
+	return rows
+}
+
+// EntryCounts counts the entries of an app in the scheduler.
+type EntryCounts struct {
+	Jobs          int `json:"jobs"`
+	Reminders     int `json:"reminders"`
+	DelayedEvents int `json:"delayedEvents"`
+	// Timers counts the reminders of workflows, which includes those for recovery and retention.
+	Timers int `json:"timers"`
+}
+
+func (c *EntryCounts) add(e *statetransfer.Entry) {
+	switch actorType := e.Key.ActorType; {
+	case actorType == "":
+		c.Jobs++
+	case reservedactor.IsKind(actorType, reservedactor.Delayed):
+		c.DelayedEvents++
+	case reservedactor.Is(actorType):
+		c.Timers++
+	default:
+		c.Reminders++
+	}
+}
+
+func (c *EntryCounts) total() int { return c.Jobs + c.Reminders + c.DelayedEvents + c.Timers }
+
+// Result describes an import that has succeeded. Its Summary has the names and types of the target. The counts add up
+// rows and entries. The JSON is a contract with scripts.
+type Result struct {
+	Summary
+	// Imported counts what was written, and Overwritten the part of it that replaced other content.
+	Imported    int `json:"imported"`
+	Overwritten int `json:"overwritten"`
+	// Existing counts what the target had already, and Expired the rows that have expired since the export.
+	Existing int `json:"existing"`
+	Expired  int `json:"expired"`
+	// Reformatted counts the JSON values that the target stores with other spacing, escapes or order of fields.
+	Reformatted int `json:"reformatted"`
+}
