@@ -68,6 +68,7 @@ func TestAzureStorage(t *testing.T) {
 	t.Run("tables", func(t *testing.T) {
 		s := tables
 		statetest.Run(t, s, append(lacks, statetest.LargeValues)...)
+		wantCapacity(t, s, sized(32<<10), sized(32<<10+1))
 		statetest.RunDurable(t, s)
 		loseAnswers(t, s, "serviceURL")
 
@@ -94,6 +95,7 @@ func TestCosmosDB(t *testing.T) {
 	// The proxy makes the account name the cable's address.
 	defer goSilent(t, behindProxy(t, s, "url", func(_ *http.Request, forward func() int) int { return forward() }), "url")()
 	statetest.Run(t, s, statetest.Transactions, statetest.PromptExpiry, statetest.AnyKeys)
+	wantCapacity(t, s, sized(1500<<10), sized(1540<<10))
 	statetest.RunDurable(t, s)
 
 	t.Run("query suite", func(t *testing.T) { statetest.RunQueries(t, s, statetest.FastQueries) })

@@ -34,6 +34,7 @@ func TestCassandra(t *testing.T) {
 	silent := servers.NewCable(t, address)
 	defer goSilentOn(t, silent, behind(silent))()
 	statetest.Run(t, s, statetest.ETags, statetest.Transactions)
+	wantCapacity(t, s, lasting("3000000"), lasting("630720001"))
 	statetest.RunDurable(t, s)
 
 	// The library's driver cannot take Dapr's part here: it gives up after 600 ms.

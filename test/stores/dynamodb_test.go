@@ -30,6 +30,7 @@ func TestDynamoDB(t *testing.T) {
 	s := with(dynamoDB(servers.DynamoDB(t, "state", "key")), "ttlAttributeName", "expires")
 	defer goSilent(t, s, "endpoint")()
 	statetest.Run(t, s, statetest.Transactions, statetest.LargeValues)
+	wantCapacity(t, s, sized(400<<10-48), sized(400<<10-47))
 	statetest.RunDurable(t, s)
 	cable := servers.NewCable(t, strings.TrimPrefix(s.Metadata["endpoint"], "http://"))
 	statetest.RunBatches(t, with(s, "endpoint", "http://"+cable.Address), cable.RoundTrips, 50)

@@ -57,6 +57,7 @@ func TestEtcdBatches(t *testing.T) {
 	cable := servers.NewCable(t, servers.Etcd(t))
 	s := spec("state.etcd", "v2", map[string]string{"endpoints": cable.Address})
 	statetest.RunBatches(t, s, cable.RoundTrips, 50)
+	wantCapacity(t, s, sized(1500<<10), sized(1540<<10))
 
 	var saves []state.SaveRequest
 	for i := range 200 {

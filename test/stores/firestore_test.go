@@ -76,6 +76,7 @@ func TestFirestoreOnMock(t *testing.T) {
 
 	s := spec("state.gcp.firestore", "v1", map[string]string{"project_id": "tests"})
 	statetest.Run(t, s, statetest.ETags, statetest.Transactions, statetest.TTL, statetest.LargeValues)
+	wantCapacity(t, s, sized(1500), sized(1501))
 
 	c, large := newClient(t, s), strings.Repeat("x", 1501)
 	shareValues(t, c, openLibrary(t, firestore.NewFirestoreStateStore, s))

@@ -50,6 +50,7 @@ func TestJetStream(t *testing.T) {
 	t.Parallel()
 	s := jetStreamSpec(t)
 	statetest.Run(t, s, statetest.ETags, statetest.Transactions, statetest.TTL, statetest.LargeValues)
+	wantCapacity(t, s, sized(1<<20), sized(1<<20+1))
 	statetest.RunDurable(t, s)
 
 	t.Run("beside Dapr", func(t *testing.T) {

@@ -14,6 +14,8 @@ func TestMemcached(t *testing.T) {
 	t.Parallel()
 	s := spec("state.memcached", "v1", map[string]string{"hosts": servers.Memcached(t), "timeout": "60000"})
 	statetest.Run(t, s, statetest.ETags, statetest.Transactions, statetest.LargeValues, statetest.AnyKeys)
+	wantCapacity(t, s, sized(1<<20-69), sized(1<<20-68))
+	wantCapacity(t, s, lasting("3000000"), lasting("2000000000"))
 
 	t.Run("two servers", func(t *testing.T) {
 		c := newClient(t, with(s, "hosts", s.Metadata["hosts"]+","+servers.Memcached(t)))

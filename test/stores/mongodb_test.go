@@ -47,6 +47,7 @@ func TestMongoDB(t *testing.T) {
 	}
 	finishSilence := goSilent(t, with(in("silent"), "params", "?directConnection=true"), "host")
 	statetest.Run(t, in("suite"))
+	wantCapacity(t, in("capacity"), sized(16<<20-200), sized(16<<20-20))
 	statetest.RunDurable(t, in("suite"))
 	// The set has no secondary, so a read that is not strong would fail.
 	runWorkflows(t, with(in("workflows"), "params", "?replicaSet=tests&readPreference=secondary"))

@@ -58,6 +58,7 @@ func TestWorkersKVOnMock(t *testing.T) {
 	})
 	// The shortest time to live is a minute.
 	statetest.Run(t, s, statetest.ETags, statetest.Transactions, statetest.KeyLists, statetest.TTL)
+	wantCapacity(t, s, lasting("60"), lasting("59"))
 
 	r := jsonValue("k", `1`)
 	r.Metadata = map[string]string{"ttlInSeconds": "60"}

@@ -123,7 +123,7 @@ func (b *Block) ListActors(ctx context.Context, actorType, key string, limit int
 	defer open.Release()
 	s := open.Component
 	if s.lister == nil {
-		return ActorsPage{}, errNoKeys(s.name)
+		return ActorsPage{}, s.errNoLister()
 	}
 	prefix, suffix, size := b.appID+separator+actorType+separator, separator+key, uint32(limit)
 	request := contrib.KeysLikeRequest{Pattern: likePrefix(prefix), PageSize: &size}

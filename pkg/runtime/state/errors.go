@@ -199,6 +199,15 @@ func errNoKeys(store string) *apierror.Error {
 	return apierror.New(codeNotSupported, http.StatusInternalServerError, codes.Internal, "state store %s %w", store, ErrCannotList)
 }
 
+// errNoLister is errNoKeys for an operation that must not start an expensive scan.
+func (s *store) errNoLister() *apierror.Error {
+	if s.keyScanner == nil {
+		return errNoKeys(s.name)
+	}
+	return apierror.New(codeNotSupported, http.StatusInternalServerError, codes.Internal,
+		"state store %s %w for this operation, only for `dapr state`", s.name, ErrCannotList)
+}
+
 func errKeys(store string, err error) *apierror.Error {
 	return orKeyRule(store, orRich(apierror.New(codeKeys, http.StatusInternalServerError, codes.Internal, "failed to list the keys of state store %s: %w", store, err)))
 }

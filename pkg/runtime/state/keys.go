@@ -48,7 +48,7 @@ func (b *Block) Keys(ctx context.Context, storeName string, r KeysRequest) (Keys
 // keys is keysOnDemand for a caller that must not start an expensive scan: see package keyscan.
 func (s *store) keys(ctx context.Context, r KeysRequest) (KeysPage, error) {
 	if s.lister == nil {
-		return KeysPage{}, errNoKeys(s.name)
+		return KeysPage{}, s.errNoLister()
 	}
 	return s.keysOnDemand(ctx, r)
 }
