@@ -135,6 +135,19 @@ func TestCosmosDB(t *testing.T) {
 		require.NoError(t, c.save(r))
 		require.Empty(t, c.get("expires").Metadata)
 	})
+	t.Run("expiry of the container", func(t *testing.T) {
+		response, err := new(http.Client).Post(address+"/dbs/database/colls", "application/json",
+			strings.NewReader(`{"id":"expiring","defaultTtl":1000,"partitionKey":{"paths":["/partitionKey"],"kind":"Hash"}}`))
+		require.NoError(t, err)
+		response.Body.Close()
+		c, endless := newClient(t, with(s, "collection", "expiring")), jsonValue("endless", `1`)
+		endless.Metadata = map[string]string{"ttlInSeconds": "-1"}
+		require.NoError(t, c.save(jsonValue("usual", `1`), endless))
+		items, err := c.BulkGet(t.Context(), "statestore", []string{"usual", "endless"}, 0, map[string]string{"daprExpiry": "true"})
+		require.NoError(t, err)
+		require.NotEmpty(t, items[0].Metadata["ttlExpireTime"])
+		require.Empty(t, items[1].Metadata)
+	})
 	t.Run("a first-write replaces an expired value", func(t *testing.T) {
 		c, create := newClient(t, s), state.Condition{Concurrency: "first-write"}
 		for _, key := range []string{"lease", "lease in a transaction"} {

@@ -62,6 +62,23 @@ func TestMySQLSettings(t *testing.T) {
 	finishBinding := goSilent(t, spec("bindings.mysql", "v1", map[string]string{"url": source + "silent"}), "url")
 	t.Run("limit of a transaction's session", m.waitTimeout)
 	t.Run("tables", m.tables)
+	wantCapacity(t, m.store("capacity"), sized(1<<20), sized(12<<20))
+	if m.value(t, "SELECT FROM_UNIXTIME(3000000000) IS NULL") == "1" {
+		wantCapacity(t, m.store("capacity"), lasting("3000000"), lasting("2000000000"))
+	}
+	t.Run("folded keys", func(t *testing.T) {
+		type folder interface {
+			FoldsKeys() bool
+			FoldKey(string) string
+		}
+		s := m.store("folded")
+		require.False(t, openChecked(t, s).(folder).FoldsKeys())
+		require.NoError(t, newClient(t, s).save(jsonValue("k", `1`)))
+		m.exec(t, "ALTER TABLE folded.state MODIFY id VARCHAR(255) COLLATE utf8mb4_general_ci NOT NULL")
+		driver := openChecked(t, s).(folder)
+		require.True(t, driver.FoldsKeys())
+		require.Equal(t, "cafe", driver.FoldKey("Café"))
+	})
 	t.Run("a user without rights", m.plainUser)
 	t.Run("parameters", m.parameters)
 	t.Run("timeout", m.timeout)

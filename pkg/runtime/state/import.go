@@ -24,6 +24,9 @@ import (
 func (t *transfer) importRows(ctx context.Context, s *store, step string, batch []statetransfer.Row) (result statetransfer.RowsResult, err error) {
 	rows := t.acceptedRows(s, step, batch, &result)
 	if step == statetransfer.CheckRows {
+		if rows, err = s.writableRows(ctx, rows, &result); err != nil {
+			return result, err
+		}
 		if rows, err = t.overlapOf(s).add(ctx, t.block.newScan(s), rows, &result); err != nil {
 			return result, err
 		}
@@ -162,14 +165,7 @@ func (s *store) writeImported(ctx context.Context, rows []*importedRow) error {
 	writer, writesRows := s.driver.(rawrow.Writer)
 	raw := make([]rawrow.Row, len(rows))
 	for i, row := range rows {
-		raw[i] = row.Row
-		// JSON that the database would refuse or damage is stored as bytes. MySQL, for example, rounds long numbers.
-		if raw[i].JSON {
-			_, raw[i].JSON = jsondigest.Of(row.Value)
-		}
-		if raw[i].JSON && !writesRows && s.querier == nil {
-			_, raw[i].JSON = exactjson.Decodable(row.Value)
-		}
+		raw[i] = s.toWrite(row.Row)
 	}
 	if writesRows {
 		return doWrite(ctx, s.target, opSet, func(ctx context.Context) error { return writer.WriteRows(ctx, raw) })
@@ -187,4 +183,17 @@ func (s *store) writeImported(ctx context.Context, rows []*importedRow) error {
 	}
 	_, err := writeAll(ctx, s, opSet, sets, s.setAll)
 	return err
+}
+
+// toWrite returns an imported row as the driver gets it.
+func (s *store) toWrite(row rawrow.Row) rawrow.Row {
+	_, writesRows := s.driver.(rawrow.Writer)
+	// JSON that the database would refuse or damage is stored as bytes. MySQL, for example, rounds long numbers.
+	if row.JSON {
+		_, row.JSON = jsondigest.Of(row.Value)
+	}
+	if row.JSON && !writesRows && s.querier == nil {
+		_, row.JSON = exactjson.Decodable(row.Value)
+	}
+	return row
 }

@@ -3,7 +3,6 @@ package state
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -60,7 +59,7 @@ func (b *Block) translate(s *store, source *statetransfer.Row) (row importedRow,
 		err = checker.CheckValue(row.Key, row.Value)
 	}
 	if err != nil {
-		return row, fmt.Errorf("%w: use another store, or change the row in the source", err)
+		return row, errUnfit(err)
 	}
 	return row, nil
 }

@@ -148,3 +148,6 @@ func (*store) HasDefaultTTL() {}
 
 // ReportsConflicts tells the building block that each conflict is an ETagError.
 func (*store) ReportsConflicts() {}
+
+// HasPartitions implements rawrow.Partitioner.
+func (*store) HasPartitions() {}

@@ -76,7 +76,7 @@ func (s *store) checkSize(size int) error {
 	return nil
 }
 
-// CheckWrite tells an import whether the store can hold a row.
+// CheckWrite implements rawrow.WriteChecker.
 func (s *store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	return s.checkSize(len(textvalue.Encode(*r).Value.([]byte)))
 }

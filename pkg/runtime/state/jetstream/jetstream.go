@@ -172,7 +172,7 @@ func (s *store) Close() error {
 	return nil
 }
 
-// CheckWrite tells an import whether the store can hold a row.
+// CheckWrite implements rawrow.WriteChecker.
 func (s *store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	value, err := utils.Marshal(r.Value, json.Marshal)
 	if limit := s.conn.MaxPayload(); int64(len(value)) > limit {

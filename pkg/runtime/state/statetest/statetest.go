@@ -72,6 +72,7 @@ func Run(t *testing.T, spec component.Spec, lacks ...string) {
 	}
 	t.Run("prefixes", s.prefixes)
 	t.Run("transfer", s.transfer)
+	t.Run("transfer of partitions", s.transferPartitions)
 }
 
 // RunDurable tests that a value still exists after the store was closed and opened

@@ -3,6 +3,7 @@ package statetest
 import (
 	"bytes"
 	"crypto/rand"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,6 +28,11 @@ func (s *suite) transfer(t *testing.T) {
 	client := transfertest.New(t, block.TransferRoutes(nil), s.store)
 
 	rows := s.rowsToTransfer(appID)
+	if !s.has(LargeValues) {
+		if got := client.Check(transfertest.FileOf(statetransfer.Row{Key: "large", Value: make([]byte, 2<<20)})); got.Refused != 1 {
+			t.Errorf("the check of a large value finds %+v, want a refusal", got)
+		}
+	}
 	file := oneBatch(rows)
 	if got := client.Check(file); got.Missing != len(rows) {
 		t.Fatalf("the check finds %+v, want %d missing rows", got, len(rows))
@@ -58,11 +64,44 @@ func (s *suite) transfer(t *testing.T) {
 	}
 	app.save(t, "saved", `{"by":"app"}`)
 	wantExport(t, client.Export(), append(rows, statetransfer.Row{Key: "saved", Value: []byte(`{"by":"app"}`), JSON: true}))
-	if s.has(Transactions) && s.has(ETags) {
+	if s.holdsActors() {
 		older := transfertest.FileOf(statetransfer.Row{Actor: "cart||1", Key: "coupon", Value: []byte("1")})
 		if got := client.Check(older); got.Refused != 1 {
 			t.Errorf("the check of another version of an actor finds %+v, want one refusal", got)
 		}
+	}
+}
+
+// holdsActors is also true on an emulator without transactions, which an import does not need.
+func (s *suite) holdsActors() bool {
+	return slices.Contains(s.block.Components().Capabilities(s.store), "ACTOR")
+}
+
+// transferPartitions checks that a store keeps a key's values in several partitions apart, or refuses them.
+func (s *suite) transferPartitions(t *testing.T) {
+	app := s.beside(t, "partitioned", "partitioned")
+	client := transfertest.New(t, s.block.TransferRoutes(nil), app.store)
+	rows := []statetransfer.Row{{Key: "k", Partition: "a", Value: []byte("a")}, {Key: "k", Partition: "b", Value: []byte("b")}, {Key: "k", Value: []byte("-")}}
+	if got := client.Check(oneBatch(rows)); got.Refused > 0 {
+		if slices.Contains(s.block.Components().Capabilities(s.store), "PARTITION_KEY") {
+			t.Errorf("a store with partitions refuses %q", got.Refusals)
+		}
+		return
+	}
+	client.Import(oneBatch(rows[:1]))
+	if got := client.Send(statetransfer.WriteRows, oneBatch(rows)); got.Missing != 2 {
+		t.Errorf("the import finds %+v, want the rows of two partitions missing", got)
+	}
+	exported := make(map[string]string)
+	for _, batch := range client.Export().Batches {
+		rows, err := statetransfer.DecodeBatch(batch)
+		noError(t, err)
+		for _, row := range rows {
+			exported[row.Partition] = string(row.Value)
+		}
+	}
+	if want := map[string]string{"a": "a", "b": "b", "": "-"}; !maps.Equal(exported, want) {
+		t.Errorf("the exported values by partition are %q, want %q", exported, want)
 	}
 }
 
@@ -93,7 +132,7 @@ func (s *suite) rowsToTransfer(appID string) []statetransfer.Row {
 	if s.has(TTL) {
 		rows = append(rows, statetransfer.Row{Key: "expires", Value: []byte("later"), Expires: time.Now().Add(time.Hour)})
 	}
-	if s.has(Transactions) && s.has(ETags) {
+	if s.holdsActors() {
 		instance := reservedactor.Type("ns", appID, reservedactor.Workflow) + "||order"
 		rows = append(rows,
 			statetransfer.Row{Actor: "cart||1", Key: "items", Value: []byte(`["tea"]`), JSON: true},

@@ -109,7 +109,7 @@ func (s store) Set(ctx context.Context, r *state.SetRequest) error {
 // ReportsConflicts tells the building block that each conflict is an ETagError.
 func (store) ReportsConflicts() {}
 
-// CheckWrite tells an import whether the store can hold a row.
+// CheckWrite implements rawrow.WriteChecker.
 func (s store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	limit := maxProperty
 	text := string(textvalue.Encode(*r).Value.([]byte))

@@ -6,6 +6,8 @@ import (
 	"context"
 	"math"
 	"time"
+
+	"github.com/dapr/components-contrib/state"
 )
 
 // The ContentType of a BulkGetResponse, if the database records whether a value was saved as JSON.
@@ -57,6 +59,12 @@ type Writer interface {
 type ValueChecker interface {
 	// CheckValue returns an error that states the rule if a row breaks it. It must not block.
 	CheckValue(key string, value []byte) error
+}
+
+// WriteChecker is a slower ValueChecker, for limits that depend on the encoding, the expiry or the server's settings.
+type WriteChecker interface {
+	// CheckWrite returns a *keyrule.Error if the database cannot hold the row. It may call the server, but writes nothing.
+	CheckWrite(ctx context.Context, r *state.SetRequest) error
 }
 
 // KeyFolder is a driver whose database may treat different keys as one, for example because it ignores case.

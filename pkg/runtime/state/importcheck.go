@@ -1,0 +1,45 @@
+package state
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
+)
+
+// writableRows returns the rows whose writes the driver would accept, and counts the others as refused.
+func (s *store) writableRows(ctx context.Context, rows []importedRow, result *statetransfer.RowsResult) ([]importedRow, error) {
+	checker, ok := s.driver.(rawrow.WriteChecker)
+	if !ok {
+		return rows, nil
+	}
+	writable := rows[:0]
+	for _, row := range rows {
+		set := s.rawSet(new(s.toWrite(row.Row)))
+		broken, err := outbound.Call(ctx, s.target, opGet, func(ctx context.Context) (*keyrule.Error, error) {
+			err := checker.CheckWrite(ctx, &set)
+			if rule, ok := errors.AsType[*keyrule.Error](err); ok {
+				return rule, nil
+			}
+			return nil, err
+		})
+		switch {
+		case err != nil:
+			return nil, errGet(s.name, row.name, err)
+		case broken != nil:
+			refuseRow(result, row.source, errUnfit(broken))
+		default:
+			writable = append(writable, row)
+		}
+	}
+	return writable, nil
+}
+
+// errUnfit adds the fix to a rule of the target that a row breaks.
+func errUnfit(rule error) error {
+	return fmt.Errorf("%w: use another store, or change the row in the source", rule)
+}
