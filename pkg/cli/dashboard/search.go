@@ -82,9 +82,7 @@ func textFields(hits []stores.Hit) []string {
 			sizes[path]++
 		case []any:
 			for _, element := range v {
-				if _, nested := element.(map[string]any); !nested { // a path does not descend into arrays
-					measure(path, element)
-				}
+				measure(path, element)
 			}
 		case map[string]any:
 			for key, child := range v {

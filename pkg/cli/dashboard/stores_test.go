@@ -95,7 +95,7 @@ func TestTextFields(t *testing.T) {
 	content := fmt.Sprintf(`{"body":"the longest text","author":{"name":"Ann"},"tags":["ab",["cd"],{"x":"y"}],"year":1,"ok":true,"a.b":"c","":"d","%s":"e","deep":%s}`,
 		strings.Repeat("k", 2000), deep)
 	hit := func(content string) stores.Hit { return stores.Hit{Item: stores.Item{Content: []byte(content)}} }
-	assert.Equal(t, []string{"body", "tags", "author.name", "year"}, textFields([]stores.Hit{hit(content), hit("[]")}))
+	assert.Equal(t, []string{"body", "tags", "author.name", "tags.x", "year"}, textFields([]stores.Hit{hit(content), hit("[]")}))
 
 	wide := map[string]string{}
 	for i := range 40 {

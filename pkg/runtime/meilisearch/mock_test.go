@@ -249,8 +249,12 @@ func flatten(texts map[string]string, prefix string, document object) {
 	for key, value := range document {
 		if nested, ok := value.(object); ok {
 			flatten(texts, prefix+key+".", nested)
+		} else if elements, ok := value.([]any); ok {
+			for _, element := range elements {
+				flatten(texts, prefix, object{key: element})
+			}
 		} else {
-			texts[prefix+key] = fmt.Sprint(value)
+			texts[prefix+key] += fmt.Sprint(value, " ")
 		}
 	}
 }

@@ -1,12 +1,12 @@
 package search
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -128,28 +128,43 @@ func tokenPrefix(in *proto119.SearchRequestAlpha1) string {
 
 // project returns an object with only the fields at the paths. Numbers keep all their digits.
 func project(content []byte, paths [][]string) ([]byte, error) {
-	var fields map[string]any
-	decoder := json.NewDecoder(bytes.NewReader(content))
-	decoder.UseNumber()
-	if err := decoder.Decode(&fields); err != nil {
+	fields, err := storeapi.DecodeContent(content)
+	if err != nil {
 		return nil, err
 	}
-	result := make(map[string]any)
-	for _, path := range paths {
-		value, found := filter.Lookup(fields, path)
-		if !found {
-			continue
-		}
-		parent := result
-		for _, key := range path[:len(path)-1] {
-			child, ok := parent[key].(map[string]any)
-			if !ok {
-				child = make(map[string]any)
-				parent[key] = child
-			}
-			parent = child
-		}
-		parent[path[len(path)-1]] = value
-	}
+	result, _ := prune(fields, paths)
 	return json.Marshal(result)
+}
+
+// prune returns what the paths select in a value, and whether that is anything. The elements of an array keep their
+// positions: an object without the fields becomes {}, and a scalar null.
+func prune(value any, paths [][]string) (_ any, found bool) {
+	if slices.ContainsFunc(paths, func(path []string) bool { return len(path) == 0 }) {
+		return value, true
+	}
+	switch v := value.(type) {
+	case map[string]any:
+		below := make(map[string][][]string)
+		for _, path := range paths {
+			if _, exists := v[path[0]]; exists {
+				below[path[0]] = append(below[path[0]], path[1:])
+			}
+		}
+		object := make(map[string]any)
+		for key, rest := range below {
+			if child, selected := prune(v[key], rest); selected {
+				object[key] = child
+			}
+		}
+		return object, len(object) > 0
+	case []any:
+		elements := make([]any, len(v))
+		for i, element := range v {
+			child, selected := prune(element, paths)
+			elements[i] = child
+			found = found || selected
+		}
+		return elements, found
+	}
+	return nil, false
 }

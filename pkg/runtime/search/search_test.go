@@ -104,6 +104,27 @@ func TestPagesFieldsAndHighlights(t *testing.T) {
 	require.Regexp(t, `(?s)^[^0]*"2".*"0"[^0]*$`, a.post(200, "s/indexes/i/documents/get", `{"ids": ["2", "none", "0", "2"]}`))
 }
 
+func TestReturnedFieldsInLists(t *testing.T) {
+	a := newAPI(t, nil).open("s", nil)
+	a.put(`{"a": [{"b": 1, "c": 2}, {"c": 3}, 4, [{"b": {"d": 5, "e": 6}}]], "f": [{"g": 7}]}`)
+	for fields, want := range map[string]string{
+		`"a.b", "a.b.d"`: `{"a": [{"b": 1}, {}, null, [{"b": {"d": 5, "e": 6}}]]}`,
+		`"a.c", "a.b.d"`: `{"a": [{"c": 2}, {"c": 3}, null, [{"b": {"d": 5}}]]}`,
+		`"f.g", "a.x"`:   `{"f": [{"g": 7}]}`,
+	} {
+		require.JSONEq(t, want, string(a.query(`"returnFields": [` + fields + `]`).GetHits()[0].GetDocument().GetContent()))
+	}
+}
+
+func TestARoundedNumberDeletesNothing(t *testing.T) {
+	a := newAPI(t, nil).open("s", nil)
+	a.put(`{"n": 9007199254740991}`, `{"n": 9007199254740992}`, `{"n": 2e18}`)
+	const path = "s/indexes/i/documents/delete"
+	require.Contains(t, a.post(400, path, `{"filter": {"$or": [{"n": 9007199254740993}]}}`), "delete by ids")
+	a.post(200, path, `{"filter": {"$or": [{"n": 9007199254740991}, {"n": {"$gt": 1e18}}]}}`)
+	require.EqualValues(t, 1, a.query("").GetTotalHits())
+}
+
 func TestBadDocumentsFailAlone(t *testing.T) {
 	a := newAPI(t, nil).open("s", nil)
 	nested := func(depth int) string { return strings.Repeat(`{"a":`, depth) + `"deep"` + strings.Repeat("}", depth) }

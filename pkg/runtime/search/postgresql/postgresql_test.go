@@ -50,6 +50,13 @@ func TestPostgreSQL(t *testing.T) {
 	conn, err := pgx.Connect(ctx, url)
 	require.NoError(t, err)
 	defer conn.Close(ctx)
+	searchtest.RunRevision(t, other, func(change func(string) string) {
+		const next = "SELECT index_n, page, data FROM two_pages WHERE (index_n, page) > ($1, $2) ORDER BY 1, 2 LIMIT 1"
+		var data []byte
+		for index, page := 0, 0; conn.QueryRow(ctx, next, index, page).Scan(&index, &page, &data) == nil; {
+			older{conn}.Exec(t, "UPDATE two_pages SET data = $3 WHERE index_n = $1 AND page = $2", index, page, []byte(change(string(data))))
+		}
+	})
 	_, err = conn.Exec(ctx, "ANALYZE") // with statistics, the planner chooses joins that reorder rows
 	require.NoError(t, err)
 	var same []search.Document

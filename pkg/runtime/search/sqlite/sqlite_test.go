@@ -100,6 +100,19 @@ func TestRebuildBesideAnOlderSidecar(t *testing.T) {
 	})
 }
 
+func TestRevision(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "search.db")
+	db, err := sql.Open("sqlite", file+"?_pragma=busy_timeout(60000)")
+	require.NoError(t, err)
+	defer db.Close()
+	searchtest.RunRevision(t, open(t, sqlite.New(telemetry.Discard()), file), func(change func(string) string) {
+		var data string
+		for page := -1; db.QueryRow("SELECT page, data FROM search_pages WHERE page > ? ORDER BY page", page).Scan(&page, &data) == nil; {
+			older{db}.Exec(t, "UPDATE search_pages SET data = ? WHERE page = ?", []byte(change(data)), page)
+		}
+	})
+}
+
 func TestInMemoryBehavesAsDaprs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, d := t.Context(), sqlite.NewInMemory(telemetry.Discard())
@@ -127,6 +140,9 @@ func TestInMemoryBehavesAsDaprs(t *testing.T) {
 		require.Equal(t, 1, count("red shoes"))
 		require.Equal(t, 1, count("red sheos"))
 		require.Zero(t, count("red boots"))
+		put("red iPhone 14 of 5551234567", storeapi.Write{Wait: time.Minute})
+		require.Equal(t, 1, count("iphone14, red, 555-123-4567"), "a code stands for its words")
+		require.Zero(t, count("iphone 14 boots"), "but does not count them twice")
 	})
 }
 

@@ -1,8 +1,9 @@
 // Package filter is the filter language of the search and vector blocks. It parses a filter, evaluates it in memory,
 // and compiles it for SQLite and PostgreSQL.
 //
-// A document is a JSON object as encoding/json decodes it, so its numbers are float64. A path leads through objects
-// only. A comparison holds if it holds for the value at the path or, if that is an array, for one of its elements.
+// A document is a JSON object as encoding/json decodes it, so its numbers are float64. A path leads through objects,
+// and through the objects in an array, so it can have several values. A comparison holds if it holds for one of those
+// or, if that is an array, for one of its elements. An array directly inside an array is opaque.
 // Values of different types are never equal, and have no order. Strings are ordered by their bytes.
 package filter
 
@@ -52,14 +53,23 @@ func (e *Expr) Match(document map[string]any) bool {
 	case Not:
 		return !e.Children[0].Match(document)
 	}
-	value, found := Lookup(document, e.Path)
-	if !found || e.Op == Exists {
+	return e.holdsAt(document, e.Path)
+}
+
+// holdsAt reports whether the condition holds for a value at the rest of its path below parent.
+func (e *Expr) holdsAt(parent any, path []string) bool {
+	if len(path) == 0 {
+		return e.holdsFor(parent)
+	}
+	object, _ := parent.(map[string]any)
+	value, found := object[path[0]]
+	if !found || e.Op == Exists && len(path) == 1 {
 		return found
 	}
 	if elements, ok := value.([]any); ok {
-		return slices.ContainsFunc(elements, e.holdsFor)
+		return slices.ContainsFunc(elements, func(element any) bool { return e.holdsAt(element, path[1:]) })
 	}
-	return e.holdsFor(value)
+	return e.holdsAt(value, path[1:])
 }
 
 func (e *Expr) holdsFor(value any) bool {
@@ -88,16 +98,4 @@ func inOrder[T cmp.Ordered](op Op, value any, bound T) bool {
 		return v < bound
 	}
 	return v <= bound
-}
-
-// Lookup returns the value at a path of a document.
-func Lookup(document map[string]any, path []string) (value any, found bool) {
-	value = document
-	for _, key := range path {
-		object, _ := value.(map[string]any)
-		if value, found = object[key]; !found {
-			return nil, false
-		}
-	}
-	return value, true
 }

@@ -32,7 +32,8 @@ func encode(t *testing.T, value any) string {
 }
 
 func TestMatch(t *testing.T) {
-	document := decode(t, `{"price": 10, "name": "b", "sold": true, "note": null, "tags": ["x", 3, ["deep"]], "by": {"name": "ann"}}`)
+	document := decode(t, `{"price": 10, "name": "b", "sold": true, "note": null, "tags": ["x", 3, ["deep"]], "by": {"name": "ann"},
+		"l": [{"a": 1}, {"a": [2], "m": [{"b": null}]}, [{"a": 3}], 4]}`)
 	for text, want := range map[string]bool{
 		`{}`: true, `{"price": 10.0, "name": "b"}`: true, `{"price": 10, "name": "c"}`: false, `{"price": "10"}`: false, `{"sold": 1}`: false,
 		`{"price": {"$gte": 10, "$lt": 11}}`: true, `{"price": {"$gt": 10}}`: false, `{"price": {"$lte": 10}}`: true, `{"name": {"$gt": "B"}}`: true,
@@ -41,6 +42,7 @@ func TestMatch(t *testing.T) {
 		`{"tags": {"$nin": ["x"]}}`: false, `{"name": {"$in": []}}`: false, `{"by.name": {"$in": ["bob", "ann"]}}`: true, `{"by": "ann"}`: false,
 		`{"$or": [{"price": 1}, {"sold": true}]}`: true, `{"$and": [{"price": 1}, {"sold": true}]}`: false, `{"$not": {"price": 10}}`: false,
 		`{"price": {"$not": {"$gt": 20}}}`: true,
+		`{"l.a": 1}`:                       true, `{"l.a": 2}`: true, `{"l.a": 3}`: false, `{"l.a": 4}`: false, `{"l.a": {"$ne": 1}}`: false, `{"l.m.b": {"$exists": true}}`: true,
 	} {
 		e, err := filter.Parse(decode(t, text))
 		require.NoError(t, err, text)
@@ -69,7 +71,7 @@ func TestMistakes(t *testing.T) {
 
 var (
 	keys    = []string{"a", "0", `q"'\`, "é <[0]*\n", "x'); DROP TABLE t; --"}
-	ordered = []any{0.0, 1.0, -1.5, 0.1, 1e300, 5e-324, float64(1 << 62), "", "1", "a", "B", "é", "\U0001F600", "\uffff", `'"\%`, "true"}
+	ordered = []any{0.0, 1.0, -1.5, 0.1, 1e300, 5e-324, float64(1 << 62), "", "1", "a", "B", "é", "\U0001F600", "\uffff", `'"\%`, "true", `{"a":1}`}
 	scalars = append([]any{nil, true, false}, ordered...)
 )
 
@@ -103,7 +105,7 @@ func (g generator) filter(depth int) object {
 		return object{pick(g, []string{"$and", "$or"}): []any{g.filter(depth - 1), g.filter(depth - 1)}}
 	}
 	name := pick(g, keys)
-	if g.IntN(4) == 0 {
+	for range g.IntN(3) {
 		name += "." + pick(g, keys)
 	}
 	return object{name: pick(g, []object{
@@ -126,7 +128,7 @@ func TestSQLAgreesWithMatch(t *testing.T) {
 	g := generator{rand.New(rand.NewPCG(1, 2))}
 	documents := make([]object, 100)
 	for i := range documents {
-		documents[i] = g.document(2)
+		documents[i] = g.document(4)
 	}
 	all := encode(t, documents)
 	lite := openSQLite(t)
@@ -157,6 +159,7 @@ func FuzzSQLiteAgreesWithMatch(f *testing.F) {
 	f.Add(`{"a.b": {"$gte": 1, "$nin": [2, null]}}`, `{"a": {"b": [1, "x"]}}`)
 	f.Add(`{"$or": [{"\"": "'"}, {"$not": {"\\": {"$exists": true}}}]}`, `{"\"": "'", "\\": 1}`)
 	f.Add(`{"$or": [`+strings.Repeat(`{"a": 1},`, 254)+`{"a": 2}]}`, `{"a": 2}`)
+	f.Add(`{"`+strings.Repeat("a.", 15)+`a": 1}`, strings.Repeat(`{"a": [`, 16)+"1"+strings.Repeat("]}", 16))
 	db := openSQLite(f)
 	f.Fuzz(func(t *testing.T, source, content string) {
 		var parsed, document object

@@ -80,9 +80,23 @@ func (c *compiler) compile(e *Expr, leaf func(*Expr) string) string {
 
 // sqlite passes values as JSON, so that one parser reads the numbers of the filter and of the document.
 func (c *compiler) sqlite(e *Expr) string {
-	field := c.column + ", " + c.param(SQLitePath(e.Path))
+	// Each key but the last adds a table with the elements of an array, or else with the key's only value.
+	var tables []string
+	parent, last := c.column, len(e.Path)-1
+	for i := range last {
+		tables = append(tables, fmt.Sprintf("json_each(CASE json_type(%[1]s, %[2]s) WHEN 'array' THEN %[1]s -> %[2]s ELSE '[' || (%[1]s -> %[2]s) || ']' END) step%[3]d",
+			parent, c.param(SQLitePath(e.Path[i:i+1])), i))
+		parent = fmt.Sprintf("(CASE step%[1]d.type WHEN 'object' THEN step%[1]d.value END)", i)
+	}
+	exists := func(test string) string {
+		if tables == nil {
+			return "(" + test + ")"
+		}
+		return "EXISTS (SELECT 1 FROM " + strings.Join(tables, " CROSS JOIN ") + " WHERE " + test + ")"
+	}
+	field := parent + ", " + c.param(SQLitePath(e.Path[last:]))
 	if e.Op == Exists {
-		return "(json_type(" + field + ") IS NOT NULL)"
+		return exists("json_type(" + field + ") IS NOT NULL")
 	}
 	values := c.param(JSON(append([]any{}, e.Values...))) // never null
 	test := "(replace(element.type, 'integer', 'real'), ifnull(element.atom, 0)) IN " +
@@ -95,12 +109,29 @@ func (c *compiler) sqlite(e *Expr) string {
 		test = fmt.Sprintf("element.type IN (%s) AND element.atom %s json_extract(%s, '$[0]')", types, signs[e.Op], values)
 	}
 	// json_each gives a scalar without a key, the elements of an array with numbers, and those of an object with names.
-	return "EXISTS (SELECT 1 FROM json_each(" + field + ") element WHERE typeof(element.key) <> 'text' AND " + test + ")"
+	tables = append(tables, "json_each("+field+") element")
+	return exists("typeof(element.key) <> 'text' AND " + test)
+}
+
+// jsonPath returns a path in SQL/JSON. In its lax mode, a key also applies to each element of an array.
+func jsonPath(path []string) string {
+	text := "lax $"
+	for _, key := range path {
+		text += "." + JSON(key)
+	}
+	return text
 }
 
 func (c *compiler) postgres(e *Expr) string {
 	var field, test string
-	field, c.args = PostgresPath(e.Path, c.column, c.args)
+	switch {
+	case len(e.Path) == 1:
+		field, c.args = PostgresPath(e.Path, c.column, c.args)
+	case e.Op == Exists:
+		field = "jsonb_path_query_first(" + c.column + ", " + c.param(jsonPath(e.Path)) + "::text::jsonpath)"
+	default:
+		field = "jsonb_path_query_array(" + c.column + ", " + c.param(jsonPath(e.Path)+"[*]") + "::text::jsonpath)"
+	}
 	switch e.Op {
 	case Exists:
 		return "(" + field + " IS NOT NULL)"

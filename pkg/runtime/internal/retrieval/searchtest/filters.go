@@ -24,7 +24,8 @@ func filters(t *testing.T, d search.Driver) {
 	scalars := []any{"1", 1.0, true, nil, 0.0, math.Copysign(0, -1), "true", "<nil>"}
 	scalar := func() any { return scalars[r.IntN(len(scalars))] }
 	value := func() any {
-		return []any{scalar(), scalar(), []any{scalar(), []any{scalar()}}, object{"b": scalar()}, []any{object{"b": scalar()}}}[r.IntN(5)]
+		objects := []any{object{"b": scalar()}, object{"b": []any{scalar()}}, []any{object{"b": scalar()}}}
+		return []any{scalar(), scalar(), []any{scalar(), []any{scalar()}}, object{"b": scalar()}, objects}[r.IntN(5)]
 	}
 	require.NoError(t, d.CreateIndex(ctx, index, nil))
 	stored := make(map[string]object)
@@ -92,6 +93,34 @@ func filters(t *testing.T, d search.Driver) {
 		require.NoError(t, err)
 		require.EqualValues(t, len(stored), info.Documents, given)
 	}
+}
+
+func listsOfObjects(t *testing.T, d search.Driver) {
+	const index = "lists"
+	require.NoError(t, d.CreateIndex(t.Context(), index, map[string]string{"filterableAttributes": "reviews"}))
+	put(t, d, index,
+		document(t, "lamp", object{"reviews": []any{object{"by": "ann", "stars": 5.0}, object{"by": "bob", "stars": 2.0, "text": "wobbly stand"}}}),
+		document(t, "desk", object{"reviews": []any{object{"by": "eva", "stars": 4.0}}}),
+		document(t, "sofa", object{"reviews": []any{}}),
+	)
+	for _, given := range []object{
+		{"reviews.by": "bob"}, {"reviews.stars": object{"$lt": 3.0}}, {"reviews.text": object{"$exists": true}}, {"reviews.by": "ann", "reviews.stars": 2.0},
+	} {
+		require.Equal(t, []string{"lamp"}, find(t, d, index, search.Query{Filter: parse(t, given)}), given)
+	}
+	paths := [][]string{{"reviews", "text"}}
+	page, err := d.Search(t.Context(), index, search.Query{Text: "wobbly", SearchFields: paths, HighlightFields: paths, Limit: 9})
+	require.NoError(t, err)
+	require.Len(t, page.Hits, 1)
+	require.Equal(t, map[string]string{"reviews.text": "<em>wobbly</em> stand"}, page.Hits[0].Highlights)
+	deleteMatching(t, d, index, parse(t, object{"reviews.by": object{"$ne": "bob"}}))
+	require.Equal(t, []string{"lamp"}, find(t, d, index, search.Query{}))
+}
+
+func parse(t *testing.T, given object) *filter.Expr {
+	f, err := filter.Parse(given)
+	require.NoError(t, err)
+	return f
 }
 
 func deleteMatching(t *testing.T, d search.Driver, index string, f *filter.Expr) {

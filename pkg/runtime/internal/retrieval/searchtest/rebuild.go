@@ -3,6 +3,7 @@ package searchtest
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -116,4 +117,29 @@ func RunRebuild(t *testing.T, older Older, open func() search.Driver) {
 	stored = map[string]string{"new": "invoices"}
 	older.Write(t, stored)
 	check("invoice", "invoices")
+}
+
+// RunRevision tests the rebuild of an inverted index of the first revision. rewrite applies a change to all pages.
+func RunRevision(t *testing.T, d search.Driver, rewrite func(change func(page string) string)) {
+	const index, count = "revised", 1200
+	require.NoError(t, d.CreateIndex(t.Context(), index, nil))
+	var documents []search.Document
+	for i := range count {
+		documents = append(documents, document(t, fmt.Sprint(i), object{"text": fmt.Sprint("invoices 2023 ", i), "lines": []any{object{"kept": i > 0}}}))
+	}
+	put(t, d, index, documents...)
+	// This hides the manifest's revision, and the keys of the revision, of values in arrays and of codes, by their lengths and marks.
+	rewrite(strings.NewReplacer(`"revision":2,`, "", "\x02!2\x00", "\x02?2\x00", "\x0d[", "\x0d?", "\x09~", "\x09?").Replace)
+
+	deleteMatching(t, d, index, parse(t, object{"lines.kept": false}))
+	eventually.True(t, func() bool {
+		page, err := d.Search(t.Context(), index, search.Query{Text: "invoice", Limit: 1})
+		require.NoError(t, err)
+		require.EqualValues(t, count-1, page.Total)
+		info, err := d.GetIndex(t.Context(), index)
+		require.NoError(t, err)
+		return info.Properties["dapr.rebuild"] == ""
+	}, "the rebuild ends")
+	require.Equal(t, []string{"1199"}, find(t, d, index, search.Query{Text: "20231199"}))
+	require.Empty(t, find(t, d, index, search.Query{Filter: parse(t, object{"lines.kept": object{"$ne": true}})}))
 }

@@ -19,6 +19,9 @@ func RunOwn(t *testing.T, d search.Driver) {
 	const index, odd = `x"; DROP TABLE 'é' --`, `k"'\ [0]`
 	ctx := t.Context()
 	t.Run("relevance", func(t *testing.T) { relevance(t, d) })
+	t.Run("codes", func(t *testing.T) { exactCodes(t, d) })
+	t.Run("long numbers", func(t *testing.T) { longNumbers(t, d) })
+	t.Run("prefixes", func(t *testing.T) { prefixes(t, d) })
 	t.Run("fields", func(t *testing.T) { fields(t, d) })
 	t.Run("filters", func(t *testing.T) { filters(t, d) })
 
@@ -64,4 +67,21 @@ func RunOwn(t *testing.T, d search.Driver) {
 	require.Equal(t, []string{odd}, find(t, d, index, widest), "the most words in the most fields")
 	_, err = d.Search(ctx, index, search.Query{Native: object{}, Limit: 1})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
+}
+
+func prefixes(t *testing.T, d search.Driver) {
+	const index = "prefixes"
+	var names []string
+	for i := range 1100 {
+		names = append(names, fmt.Sprintf("m%c%c%c%cov", 'a'+i/1050, 'a'+i/100, 'a'+i/10%10, 'a'+i%10))
+	}
+	fill(t, d, index, nil, names...)
+	for text, want := range map[string]string{
+		"mab": "100 EXACT", "ma": "1024 LOWER_BOUND", "m": "0 LOWER_BOUND", "mz": "0 EXACT",
+		"za zb zc zd ze zf zg zh zi zj zk zl zm zn zo zp mab": "0 LOWER_BOUND",
+	} {
+		page, err := d.Search(t.Context(), index, search.Query{Text: text, Limit: 1})
+		require.NoError(t, err)
+		require.Equal(t, want, fmt.Sprint(page.Total, " ", strings.TrimPrefix(page.Relation.String(), "TOTAL_HITS_RELATION_")), text)
+	}
 }

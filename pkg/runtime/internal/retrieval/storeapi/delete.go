@@ -1,7 +1,9 @@
 package storeapi
 
 import (
+	"math"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/types/known/structpb"
 
@@ -23,7 +25,27 @@ func ReadDeleteFilter(given *structpb.Struct, ids int) (*filter.Expr, *Mistake) 
 	case f == nil || hasEmptyFilter(f):
 		return nil, Mistakef(field, "the filter of a deletion must not be or contain {}, which matches everything: to delete all, delete the index or collection")
 	}
+	if path := roundedField(f); path != nil {
+		return nil, Mistakef(field, "the filter compares the field %q with a number of 2^53 or more, which is rounded and also equals its neighbors: "+
+			"delete by ids, or store such numbers as strings", strings.Join(path, "."))
+	}
 	return f, nil
+}
+
+// roundedField returns the path of a test for equality with a number that stands for several integers, or nil. The
+// protocol has only floats, so 1710533308552413209 arrives as the same number as 1710533308552413210.
+func roundedField(f *filter.Expr) []string {
+	for _, value := range f.Values {
+		if number, _ := value.(float64); f.Op == filter.In && math.Abs(number) >= 1<<53 {
+			return f.Path
+		}
+	}
+	for _, child := range f.Children {
+		if path := roundedField(child); path != nil {
+			return path
+		}
+	}
+	return nil
 }
 
 // hasEmptyFilter finds {}, which is what remains of a condition whose variable is undefined.

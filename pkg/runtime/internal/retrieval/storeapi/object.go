@@ -1,6 +1,8 @@
 package storeapi
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -72,4 +74,12 @@ func plain(value *structpb.Value) any {
 		return list
 	}
 	return value.AsInterface()
+}
+
+// DecodeContent decodes a document that a block has checked. Its numbers are json.Number, which keeps all digits.
+func DecodeContent(content []byte) (fields map[string]any, err error) {
+	decoder := json.NewDecoder(bytes.NewReader(content))
+	decoder.UseNumber()
+	err = decoder.Decode(&fields)
+	return fields, err
 }

@@ -50,6 +50,7 @@ func Run(t *testing.T, spec component.Spec, lacks ...string) {
 	t.Run("collections", s.collections)
 	t.Run("records", s.records)
 	t.Run("bad vectors", s.badVectors)
+	t.Run("filters", s.filters)
 	t.Run("scores", s.scores)
 	t.Run("concurrency", s.concurrency)
 	if s.has(AnyNames) {

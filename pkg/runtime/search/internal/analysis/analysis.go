@@ -2,7 +2,7 @@
 // chain: normalization, segmentation, stemming and accent folding.
 //
 // Indexes store the results, so a change of them, also by a new version of a library, needs a new version of package
-// inverted's format.
+// inverted's format. Additional terms only need a new revision.
 package analysis
 
 import (

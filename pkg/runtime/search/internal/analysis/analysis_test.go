@@ -52,7 +52,7 @@ func TestLanguageIsATwoLetterCode(t *testing.T) {
 }
 
 func FuzzHighlight(f *testing.F) {
-	for _, text := range []string{"<b>Café</b> & ½", "㍿ｶﾞｽ 회사는", "a\u200db\u0301\u0301 İI", "ทำงาน كَتَبَ", "\u0301", strings.Repeat("é", 99), "ﷺ", "-a--b- c#’ é1é"} {
+	for _, text := range []string{"<b>Café</b> & ½", "㍿ｶﾞｽ 회사는", "a\u200db\u0301\u0301 İI", "ทำงาน كَتَبَ", "\u0301", strings.Repeat("é", 99), "ﷺ", "v1.2 (3) a/4", "-a--b- c#’ é1é"} {
 		f.Add(text, uint8(0))
 	}
 	languages := strings.Fields("en ar da de el es fi fr ga hu it nl no pt ro ru sv ta tr")
@@ -68,7 +68,29 @@ func FuzzHighlight(f *testing.F) {
 				stems[stem] = true
 			}
 		}
+		codes := a.Codes(text)
+		require.LessOrEqual(t, len(codes), 4*len(text))
+		for _, code := range codes {
+			stems[code.Key()] = true
+		}
 		marked := a.Highlight(text, stems)
 		require.Equal(t, html.EscapeString(text), strings.NewReplacer("<em>", "", "</em>", "").Replace(marked))
 	})
+}
+
+// Indexes store these results too. A part of a longer code is in parentheses.
+func TestStoredCodes(t *testing.T) {
+	for text, want := range map[string]string{
+		"John's plain words":   "",
+		"pi, 3.14":             "pi314 3.14",
+		"at Zoë@acme.example.": "(zoeacme) zoeacmeexample (acmeexample)",
+		"见v1.2.3":              "(v1) (v12) v123 (123) (2.3)",
+		"oil 500 ml":           "oil500 oil500ml 500 500ml",
+	} {
+		var got []string
+		for _, code := range analyzer(t, "").Codes(text) {
+			got = append(got, map[bool]string{true: code.Compact(), false: "(" + code.Compact() + ")"}[code.Whole])
+		}
+		require.Equal(t, want, strings.Join(got, " "))
+	}
 }

@@ -8,7 +8,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Highlight returns text as HTML, with <em> around the tokens that have one of the stems.
+// Highlight returns text as HTML, with <em> around the tokens that have one of the stems, and around the codes whose
+// key is among those.
 func (a Analyzer) Highlight(text string, stems map[string]bool) string {
 	// Normalization changes lengths, so each byte of its result remembers the character that it came from.
 	var normalized strings.Builder
@@ -22,7 +23,7 @@ func (a Analyzer) Highlight(text string, stems map[string]bool) string {
 		}
 		start = end
 	}
-	var marks [][2]int
+	var marks []span
 	matches := make(map[string]bool)
 	for token := range split(normalized.String()) {
 		match, known := matches[token.Text]
@@ -30,22 +31,33 @@ func (a Analyzer) Highlight(text string, stems map[string]bool) string {
 			match = slices.ContainsFunc(a.Stems(token.Text), func(stem string) bool { return stems[stem] })
 			matches[token.Text] = match
 		}
-		if !match {
-			continue
+		if match {
+			marks = append(marks, span{starts[token.start], ends[token.end-1]})
 		}
-		mark := [2]int{starts[token.start], ends[token.end-1]}
-		for len(marks) > 0 && marks[len(marks)-1][1] >= mark[0] {
-			last := marks[len(marks)-1]
-			marks = marks[:len(marks)-1]
-			mark = [2]int{min(last[0], mark[0]), max(last[1], mark[1])}
+	}
+	for _, code := range findCodes(normalized.String()) {
+		if stems[code.Key()] {
+			marks = append(marks, span{starts[code.start], ends[code.start+len(code.Text)-1]})
 		}
-		marks = append(marks, mark)
 	}
 	var b strings.Builder
 	done := 0
-	for _, mark := range marks {
-		b.WriteString(html.EscapeString(text[done:mark[0]]) + "<em>" + html.EscapeString(text[mark[0]:mark[1]]) + "</em>")
-		done = mark[1]
+	for _, mark := range union(marks) {
+		b.WriteString(html.EscapeString(text[done:mark.from]) + "<em>" + html.EscapeString(text[mark.from:mark.to]) + "</em>")
+		done = mark.to
 	}
 	return b.String() + html.EscapeString(text[done:])
+}
+
+// union sorts spans, and joins those that touch.
+func union(spans []span) (joined []span) {
+	slices.SortFunc(spans, func(a, b span) int { return a.from - b.from })
+	for _, s := range spans {
+		if last := len(joined) - 1; last >= 0 && joined[last].to >= s.from {
+			joined[last].to = max(joined[last].to, s.to)
+		} else {
+			joined = append(joined, s)
+		}
+	}
+	return joined
 }

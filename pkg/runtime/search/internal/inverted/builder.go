@@ -36,7 +36,8 @@ func (b *builder) postingsOf(t term) *postings {
 func (b *builder) addDocument(a analysis.Analyzer, slot int64, document map[string]any) {
 	ordinal := len(b.slots)
 	texts := make(map[string][]string)
-	b.addValue(ordinal, document, field{}, true, texts)
+	b.addValue(ordinal, document, field{}, valueMark, texts)
+	b.postingsOf(term{key: revisionKey}).add(ordinal, 1)
 	sizes, size := make(map[string]int), 0
 	for id, list := range texts {
 		for _, text := range list {
@@ -51,6 +52,9 @@ func (b *builder) addDocument(a analysis.Analyzer, slot int64, document map[stri
 			weight = titleWeight
 		}
 		for _, text := range list {
+			for _, code := range a.Codes(text) {
+				b.postingsOf(term{key: code.Key(), form: formOf(code), field: id}).add(ordinal, 1)
+			}
 			for token := range a.Tokens(text) {
 				for _, p := range b.listsOf(a, token.Text, id) {
 					p.add(ordinal, weight)
@@ -65,26 +69,35 @@ func (b *builder) addDocument(a analysis.Analyzer, slot int64, document map[stri
 	b.lengths = append(b.lengths, lengthCode(length))
 }
 
-// addValue collects the texts by their fields. filterable says that a filter can reach the value: a path does not lead
-// through arrays.
-func (b *builder) addValue(ordinal int, value any, f field, filterable bool, texts map[string][]string) {
+// addValue collects the texts by their fields. mark begins the key by which a filter finds the value. It is empty if no
+// filter reaches the value.
+func (b *builder) addValue(ordinal int, value any, f field, mark string, texts map[string][]string) {
 	switch v := value.(type) {
 	case map[string]any:
 		for key, element := range v {
-			b.addValue(ordinal, element, f.child(key), filterable, texts)
+			b.addValue(ordinal, element, f.child(key), mark, texts)
 		}
 	case []any:
 		for _, element := range v {
-			_, isObject := element.(map[string]any)
-			_, isArray := element.([]any)
-			b.addValue(ordinal, element, f, filterable && !isObject && !isArray, texts)
+			b.addValue(ordinal, element, f, markOfElement(element, mark), texts)
 		}
 	default:
-		if filterable {
-			b.postingsOf(term{key: f.valueKey(value)}).add(ordinal, 1)
+		if mark != "" {
+			b.postingsOf(term{key: f.valueKey(mark, value)}).add(ordinal, 1)
 		}
 		texts[f.id] = append(texts[f.id], Text(value))
 	}
+}
+
+// markOfElement returns the mark for an element of an array.
+func markOfElement(element any, ofArray string) string {
+	if _, isArray := element.([]any); isArray || ofArray == "" {
+		return ""
+	}
+	if _, isObject := element.(map[string]any); isObject {
+		return listedMark
+	}
+	return ofArray
 }
 
 func (b *builder) listsOf(a analysis.Analyzer, token, field string) []*postings {

@@ -15,9 +15,7 @@ import (
 const (
 	// maxCorrected limits the words of a query that are replaced, and maxReplacements the replacements of each.
 	maxCorrected    = 16
-	maxReplacements = 32
-	// maxCandidates limits the words that are tried for that.
-	maxCandidates = 1024
+	maxReplacements = 1024
 	// A word needs this many letters for one edit, and for two.
 	oneEditLetters = 4
 	twoEditLetters = 8
@@ -41,6 +39,9 @@ func (b *builder) vocabulary() map[string][]string {
 	lists := make(map[string][]string)
 	seen := make(map[string]bool)
 	for t := range b.terms {
+		if isCode(t.key) {
+			continue
+		}
 		if word := analysis.Fold(t.form); !seen[word] && analysis.IsWord(word) {
 			seen[word] = true
 			for _, key := range vocabularyKeys(word) {
@@ -55,10 +56,13 @@ func (b *builder) vocabulary() map[string][]string {
 // else those within two.
 func (s *scorer) correct(ctx context.Context, words []word) error {
 	words = slices.DeleteFunc(slices.Clone(words), func(w word) bool { return !analysis.IsWord(w.form) })
+	s.Incomplete = len(words) > maxCorrected
 	words = words[:min(len(words), maxCorrected)]
 	var keys []string
 	for _, w := range words {
-		keys = append(keys, vocabularyKeys(analysis.Fold(w.form))...)
+		ofWord := vocabularyKeys(analysis.Fold(w.form))
+		s.Incomplete = s.Incomplete || ofWord == nil // a single letter is not completed
+		keys = append(keys, ofWord...)
 	}
 	vocabulary, err := s.lookup(ctx, keys)
 	if err != nil {
@@ -66,7 +70,11 @@ func (s *scorer) correct(ctx context.Context, words []word) error {
 	}
 	for _, w := range words {
 		for _, replacements := range similar(analysis.Fold(w.form), vocabulary) {
-			replaced := word{weight: w.weight * replacedWeight, selects: true}
+			if len(replacements) > maxReplacements {
+				replacements = replacements[:maxReplacements]
+				s.Incomplete = true
+			}
+			replaced := word{weight: w.weight * replacedWeight, selects: true, covered: w.covered}
 			for _, text := range replacements {
 				replaced.stems = append(replaced.stems, s.analyzer.Stems(text)...)
 			}
@@ -82,10 +90,9 @@ func (s *scorer) correct(ctx context.Context, words []word) error {
 	return nil
 }
 
-// similar returns the words that begin with a folded word, those within one edit, and those within two. They come in
-// batches, the shortest first, because those of a batch may all be in documents that are deleted or filtered out.
-func similar(word string, vocabulary map[string][]list) (batches [][]string) {
-	var groups [3][]string
+// similar returns the words that begin with a folded word, those within one edit, and those within two. Each group
+// begins with its shortest words.
+func similar(word string, vocabulary map[string][]list) (groups [3][]string) {
 	letters := utf8.RuneCountInString(word)
 	edits := 0
 	switch {
@@ -115,7 +122,6 @@ func similar(word string, vocabulary map[string][]list) (batches [][]string) {
 	}
 	for _, group := range groups {
 		slices.SortFunc(group, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
-		batches = slices.AppendSeq(batches, slices.Chunk(group[:min(len(group), maxCandidates)], maxReplacements))
 	}
-	return batches
+	return groups
 }

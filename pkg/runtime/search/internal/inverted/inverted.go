@@ -49,6 +49,8 @@ type manifest struct {
 	NextSlot int64     `json:"nextSlot"`
 	NextPage int64     `json:"nextPage"`
 	Segments []segment `json:"segments"` // in the order of their slots
+	// Revision is that of the terms which all documents are known to have.
+	Revision int `json:"revision"`
 	// Backfill belongs to the caller. Update stores it.
 	Backfill Backfill `json:"backfill"`
 }
@@ -64,6 +66,7 @@ func Open(ctx context.Context, pages Pages, analyzer analysis.Analyzer) (*Index,
 	ix := &Index{pages: pages, analyzer: analyzer, manifest: manifest{Version: version, NextSlot: 1, NextPage: manifestPage + 1}}
 	found, err := pages.ReadPages(ctx, []int64{manifestPage})
 	if err != nil || len(found) == 0 {
+		ix.Revision = revision
 		return ix, err
 	}
 	err = json.Unmarshal(found[manifestPage], &ix.manifest)
@@ -73,6 +76,7 @@ func Open(ctx context.Context, pages Pages, analyzer analysis.Analyzer) (*Index,
 	if err != nil {
 		return nil, errDamaged
 	}
+	ix.Revision = min(ix.Revision, revision) // this sidecar's writes lack the terms of a later revision
 	return ix, nil
 }
 

@@ -3,7 +3,6 @@ package inverted
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -73,10 +72,10 @@ func bm25(documents map[int64]map[string]any, words []string) map[int64]float64 
 
 func TestScoresAreBM25WhateverTheHistory(t *testing.T) {
 	ctx, r := t.Context(), rand.New(rand.NewPCG(1, 2))
-	zipf := rand.NewZipf(r, 1.1, 1, 2000)
+	zipf := rand.NewZipf(r, 1.1, 1, 1100)
 	text := func(words int) (list []string) {
 		for range words {
-			list = append(list, fmt.Sprint(zipf.Uint64()))
+			list = append(list, string('ꀀ'+rune(zipf.Uint64()))) // a syllable of Yi is no code, and is neither stemmed nor corrected
 		}
 		return list
 	}
@@ -162,7 +161,7 @@ func FuzzDamagedPage(f *testing.F) {
 	f.Fuzz(func(t *testing.T, number uint8, page []byte) {
 		pages := maps.Clone(whole)
 		pages[int64(number%3)+1] = page
-		matches, err := pages.open(t).Search(t.Context(), Query{Text: "red shoez"})
+		matches, err := pages.open(t).Search(t.Context(), Query{Text: "red shoez 9"})
 		if err == nil {
 			_, _, err = matches.Best(t.Context(), 10)
 		}

@@ -13,7 +13,9 @@ type Matches struct {
 	Filtered bool
 	// Unrestricted says that the query has no text, and that the index cannot narrow its filter.
 	Unrestricted bool
-	// Stems are those of the query's words and of their replacements, for highlights.
+	// Incomplete says that a limit has left out replacements of a word, so that more documents may match.
+	Incomplete bool
+	// Stems are those of the query's words and of their replacements, and the keys of its codes, for highlights.
 	Stems map[string]bool
 
 	from      *reader

@@ -15,10 +15,10 @@ const wordsAtOnce, pagesAtOnce = 32, 4096
 type reader struct {
 	*Index
 
-	// bases has the number of each segment's first document, and codes the length code of each document.
-	bases  []int32
-	codes  []byte
-	buffer []posting
+	// bases has the number of each segment's first document, and lengthCodes the length code of each document.
+	bases       []int32
+	lengthCodes []byte
+	buffer      []posting
 }
 
 // list is an entry with the segment that it is from.
@@ -40,13 +40,13 @@ func (ix *Index) newReader(ctx context.Context) (*reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.codes = make([]byte, 0, size)
+	r.lengthCodes = make([]byte, 0, size)
 	for _, s := range ix.Segments {
 		if len(pages[s.lengthsPage()]) != s.Size {
 			return nil, errDamaged
 		}
-		r.bases = append(r.bases, int32(len(r.codes)))
-		r.codes = append(r.codes, pages[s.lengthsPage()]...)
+		r.bases = append(r.bases, int32(len(r.lengthCodes)))
+		r.lengthCodes = append(r.lengthCodes, pages[s.lengthsPage()]...)
 	}
 	return r, nil
 }
@@ -105,7 +105,10 @@ func (r *reader) narrow(ctx context.Context, e *filter.Expr) (passing []bool, ex
 	case e == nil:
 		return nil, true, nil
 	case e.Op == filter.In:
-		passing, err = r.withValues(ctx, fieldAt(e.Path), e.Values)
+		if len(e.Path) > 1 && r.IsOutdated() { // the path may lead into an array, whose values are not all indexed
+			return nil, false, nil
+		}
+		passing, err = r.withKeys(ctx, valueKeys(e.Path, e.Values))
 		return passing, true, err
 	case e.Op == filter.Not:
 		if passing, exact, err = r.narrow(ctx, e.Children[0]); passing == nil || !exact {
@@ -138,12 +141,9 @@ func (r *reader) narrow(ctx context.Context, e *filter.Expr) (passing []bool, ex
 	return passing, exact, nil
 }
 
-func (r *reader) withValues(ctx context.Context, f field, values []any) ([]bool, error) {
-	var keys []string
-	for _, value := range values {
-		keys = append(keys, f.valueKey(value))
-	}
-	passing := make([]bool, len(r.codes))
+// withKeys reports for each document whether it has one of the keys.
+func (r *reader) withKeys(ctx context.Context, keys []string) ([]bool, error) {
+	passing := make([]bool, len(r.lengthCodes))
 	return passing, r.each(ctx, keys, func(l list) error {
 		base, postings, err := r.postingsOf(l)
 		for _, p := range postings {

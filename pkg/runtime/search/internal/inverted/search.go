@@ -43,6 +43,8 @@ type word struct {
 	weight float32
 	// selects says that the word finds documents. Otherwise it only adds to the scores of those that are found.
 	selects bool
+	// covered has the documents that match the word as a part of a code. It is empty unless all words must match.
+	covered map[int32]bool
 }
 
 // scorer adds up the scores of a query, one word at a time.
@@ -62,6 +64,10 @@ type scorer struct {
 	touched     []int32
 	// matched counts the query's words in each document. It is nil unless all must match.
 	matched []uint16
+	// grades has that of each document if the query is one code, and is nil otherwise.
+	grades []uint8
+	// ceiling is the most that a document can have scored so far.
+	ceiling float32
 }
 
 // frequency counts a word in a document, in all forms and as the query writes it.
@@ -73,7 +79,7 @@ func (ix *Index) Search(ctx context.Context, q Query) (*Matches, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &scorer{reader: r, Matches: &Matches{Stems: make(map[string]bool), from: r, scores: make([]float32, len(r.codes))}}
+	s := &scorer{reader: r, Matches: &Matches{Stems: make(map[string]bool), from: r, scores: make([]float32, len(r.lengthCodes))}}
 	if s.passing, s.Filtered, err = r.narrow(ctx, q.Filter); err != nil {
 		return nil, err
 	}
@@ -85,8 +91,14 @@ func (ix *Index) Search(ctx context.Context, q Query) (*Matches, error) {
 	s.prepare(q)
 	words, extras := s.parse(q.Text)
 	s.short = len(words) <= shortWords
+	if err := s.scoreCodes(ctx, s.codesOf(q.Text), words); err != nil {
+		return nil, err
+	}
 	unknown, err := s.score(ctx, words)
 	if err != nil {
+		return nil, err
+	}
+	if err := s.scoreCodes(ctx, asCodes(unknown), unknown); err != nil {
 		return nil, err
 	}
 	if err := s.correct(ctx, unknown); err != nil {
@@ -97,11 +109,12 @@ func (ix *Index) Search(ctx context.Context, q Query) (*Matches, error) {
 		s.matched = nil
 	}
 	_, err = s.score(ctx, extras)
+	s.rankByGrade()
 	return s.Matches, err
 }
 
 func (s *scorer) selectAll() {
-	for document, code := range s.codes {
+	for document, code := range s.lengthCodes {
 		if code != deleted && (s.passing == nil || s.passing[document]) {
 			s.documents = append(s.documents, int32(document))
 		}
@@ -110,7 +123,7 @@ func (s *scorer) selectAll() {
 
 func (s *scorer) prepare(q Query) {
 	if q.All {
-		s.matched = make([]uint16, len(s.codes))
+		s.matched = make([]uint16, len(s.lengthCodes))
 	}
 	for _, path := range q.Fields {
 		s.fields = append(s.fields, fieldAt(path).id)
@@ -123,9 +136,9 @@ func (s *scorer) prepare(q Query) {
 	for code, length := range lengths {
 		s.saturation[code] = bm25K1 * (1 - bm25B + bm25B*float32(length)/average)
 	}
-	s.frequencies = make([]frequency, len(s.codes))
-	s.touched = make([]int32, 0, len(s.codes))
-	s.documents = make([]int32, 0, len(s.codes))
+	s.frequencies = make([]frequency, len(s.lengthCodes))
+	s.touched = make([]int32, 0, len(s.lengthCodes))
+	s.documents = make([]int32, 0, len(s.lengthCodes))
 }
 
 // parse returns the different plain tokens of a text, and the others. A token that is repeated weighs more.
@@ -147,7 +160,7 @@ func (s *scorer) parse(text string) (words, extras []word) {
 		if i := slices.IndexFunc(*list, func(w word) bool { return w.form == token.Text }); i >= 0 {
 			(*list)[i].weight += weight
 		} else {
-			*list = append(*list, word{form: token.Text, stems: s.analyzer.Stems(token.Text), weight: weight, selects: selects})
+			*list = append(*list, word{form: token.Text, stems: s.analyzer.Stems(token.Text), weight: weight, selects: selects, covered: make(map[int32]bool)})
 		}
 	}
 	return words, append(joined, extras...)
@@ -183,6 +196,16 @@ func (s *scorer) counts(document int32) bool {
 	return !s.short || s.passing == nil || s.passing[document]
 }
 
+// searches reports whether the query searches the field with an identifier.
+func (s *scorer) searches(field string) bool {
+	return s.fields == nil || slices.ContainsFunc(s.fields, func(id string) bool { return strings.HasPrefix(field, id) })
+}
+
+// rarity is the inverse document frequency of a term that so many documents have.
+func (s *scorer) rarity(documents int) float32 {
+	return float32(math.Log(1 + (float64(s.Documents()-documents)+0.5)/(float64(documents)+0.5)))
+}
+
 // forms describes the forms of a word in the index.
 type forms struct {
 	written      int // the documents that have it as the query writes it
@@ -196,12 +219,11 @@ func (s *scorer) count(w word, lists map[string][]list) (found forms, _ error) {
 		form, field string
 	}
 	counted := make(map[place]bool) // a form with two stems has two equal lists
-	frequencies, codes, touched := s.frequencies, s.codes, s.touched[:0]
+	frequencies, codes, touched := s.frequencies, s.lengthCodes, s.touched[:0]
 	for _, stem := range w.stems {
 		for _, l := range lists[stem] {
 			at := place{l.segment, string(l.form), string(l.field)}
-			searched := s.fields == nil || slices.ContainsFunc(s.fields, func(id string) bool { return strings.HasPrefix(at.field, id) })
-			if counted[at] || !searched {
+			if counted[at] || !s.searches(at.field) {
 				continue
 			}
 			counted[at] = true
@@ -236,17 +258,14 @@ func (s *scorer) count(w word, lists map[string][]list) (found forms, _ error) {
 
 // add adds the score of the word that count has counted. It is a mix of BM25 for its stem and for its written form.
 func (s *scorer) add(w word, found forms) {
-	total := float64(s.Documents())
-	weightOf := func(documents int) float32 {
-		rarity := math.Log(1 + (total-float64(documents)+0.5)/(float64(documents)+0.5))
-		return w.weight * float32(rarity) * (bm25K1 + 1)
-	}
+	weightOf := func(documents int) float32 { return w.weight * s.rarity(documents) * (bm25K1 + 1) }
 	share := float32(writtenShare)
 	if found.otherAccents && found.written > 0 {
 		share = accentShare
 	}
 	ofStem, ofForm := (1-share)*weightOf(len(s.touched)), share*weightOf(found.written)
-	frequencies, codes, scores, passing := s.frequencies, s.codes, s.scores, s.passing
+	s.ceiling += ofStem + ofForm
+	frequencies, codes, scores, passing := s.frequencies, s.lengthCodes, s.scores, s.passing
 	for _, document := range s.touched {
 		f := frequencies[document]
 		frequencies[document] = frequency{}
@@ -259,7 +278,7 @@ func (s *scorer) add(w word, found forms) {
 			}
 			s.documents = append(s.documents, document)
 		}
-		if s.matched != nil {
+		if s.matched != nil && !w.covered[document] {
 			s.matched[document]++
 		}
 		saturation := s.saturation[codes[document]]

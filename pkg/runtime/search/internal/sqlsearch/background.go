@@ -9,9 +9,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/retrieval/sweeper"
+	"github.com/hyperdapr/dapr/pkg/runtime/search/internal/inverted"
 )
 
-// rebuildProperty is among the properties of an index while its inverted index lacks documents.
+// rebuildProperty is among the properties of an index while its inverted index lacks documents or is outdated.
 const rebuildProperty = "dapr.rebuild"
 
 // background has the indexes that this sidecar rebuilds, or empties after their deletion. Requests start that work.
@@ -28,14 +29,26 @@ func (b *background) has(index string) bool {
 	return found
 }
 
-func (b *background) describe(index string, indexed int) string {
+// describeRebuild returns the progress of an index that open has returned, or "" if no rebuild is due.
+func describeRebuild(ctx context.Context, ix *inverted.Index, current bool) (string, error) {
+	const text = "The index is being rebuilt, and has %d of its documents so far. Until then, %s."
+	switch {
+	case ix == nil, current && !ix.IsOutdated():
+		return "", nil
+	case !current:
+		return fmt.Sprintf(text, ix.Documents(), "queries match only whole words"), nil
+	}
+	outdated, err := ix.Outdated(ctx, ix.Documents())
+	return fmt.Sprintf(text, ix.Documents()-len(outdated), "queries match the other documents by their words, but not by whole codes"), err
+}
+
+func (b *background) describeFailure(index string) string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	text := fmt.Sprintf("The index is being rebuilt, and has %d of its documents so far. Until then, queries match only whole words.", indexed)
 	if err := b.failures[index]; err != nil {
-		text += fmt.Sprintf(" The last attempt has failed: %v.", err)
+		return fmt.Sprintf(" The last attempt has failed: %v.", err)
 	}
-	return text
+	return ""
 }
 
 // next returns an index to work on. One that fails comes last, so that it does not hold up the others.
@@ -72,7 +85,7 @@ func (s *Store) maintain(ctx context.Context, index string) {
 		b.sweeper = sweeper.Start(ctx, s.log, "rebuild a search index or empty a deleted one", s.step)
 	}
 	if !isDeleted(index) {
-		s.log.Info("rebuilding a search index in the background; until then, its queries match only whole words", "index", index)
+		s.log.Info("rebuilding a search index in the background; until then, its queries may match only whole words", "index", index)
 	}
 	b.failures[index] = nil
 	b.sweeper.Wake()

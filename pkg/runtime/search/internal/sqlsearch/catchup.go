@@ -2,11 +2,15 @@ package sqlsearch
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
+	"slices"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/retrieval/storeapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/search/internal/inverted"
 )
+
+// selectedAtOnce limits the outdated documents that a database sends beyond the bytes of a budget.
+const selectedAtOnce = 16
 
 // budget limits the documents of one transaction. The last one may exceed the bytes.
 type budget struct{ documents, bytes int }
@@ -66,8 +70,8 @@ func (b *batch) add(id string, content []byte) error {
 	if content == nil {
 		return nil
 	}
-	var fields map[string]any
-	if err := json.Unmarshal(content, &fields); err != nil {
+	fields, err := storeapi.DecodeContent(content)
+	if err != nil {
 		return fmt.Errorf("the stored document %q is not a JSON object, so delete or replace it: %w", id, err)
 	}
 	b.ids = append(b.ids, id)
@@ -75,8 +79,8 @@ func (b *batch) add(id string, content []byte) error {
 	return nil
 }
 
-// catchUp indexes the changed documents, and then some of those that are older than the inverted index. It reports
-// whether it has found nothing more. All progress is in the database, so any sidecar can continue.
+// catchUp indexes the changed documents, and then some of those that are older than the inverted index or outdated.
+// It reports whether it has found nothing more. All progress is in the database, so any sidecar can continue.
 func catchUp(ctx context.Context, t Tables, limit budget) (current bool, _ error) {
 	ix, err := load(ctx, t)
 	if err != nil {
@@ -119,10 +123,44 @@ func catchUp(ctx context.Context, t Tables, limit budget) (current bool, _ error
 		}
 		current = next == ""
 		ix.Backfill = inverted.Backfill{Cursor: next, Done: current}
-	} else if len(notes) == 0 {
+	} else if len(notes) == 0 && !ix.IsOutdated() {
 		return true, nil
 	}
+	if current && ix.IsOutdated() {
+		if current, err = b.addOutdated(ctx, t, ix, limit); err != nil {
+			return false, err
+		}
+	}
 	return current, b.apply(ctx, t, ix, notes)
+}
+
+// addOutdated adds documents that an older sidecar has indexed, and reports whether those were the last.
+func (b *batch) addOutdated(ctx context.Context, t Tables, ix *inverted.Index, limit budget) (done bool, _ error) {
+	slots, err := ix.Outdated(ctx, limit.documents)
+	if err != nil {
+		return false, err
+	}
+	for some := range slices.Chunk(slots, selectedAtOnce) {
+		var r reader
+		err := t.Select(ctx, Selection{Slots: some, Limit: len(some)}, func(row Row) error {
+			if b.bytes >= limit.bytes {
+				return errEnough
+			}
+			d, err := r.scan(row, new(float64))
+			if err != nil {
+				return err
+			}
+			return b.add(d.ID, d.Content)
+		})
+		if err != nil {
+			return false, ignoreEnough(err)
+		}
+	}
+	if len(slots) == limit.documents {
+		return false, nil
+	}
+	ix.MarkRevised()
+	return true, nil
 }
 
 func (b *batch) apply(ctx context.Context, t Tables, ix *inverted.Index, notes []int64) error {

@@ -2,11 +2,10 @@ package sqlsearch
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/retrieval/filter"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/retrieval/storeapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/search"
 	"github.com/hyperdapr/dapr/pkg/runtime/search/internal/analysis"
 	"github.com/hyperdapr/dapr/pkg/runtime/search/internal/inverted"
@@ -33,8 +32,8 @@ func (h *highlighter) apply(ctx context.Context, hits []search.Hit, paths [][]st
 		return nil
 	}
 	for i := range hits {
-		var fields map[string]any
-		if err := json.Unmarshal(hits[i].Content, &fields); err != nil {
+		fields, err := storeapi.DecodeContent(hits[i].Content)
+		if err != nil {
 			return fmt.Errorf("the stored document %q: %w", hits[i].ID, err)
 		}
 		hits[i].Highlights = make(map[string]string)
@@ -42,8 +41,7 @@ func (h *highlighter) apply(ctx context.Context, hits []search.Hit, paths [][]st
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			value, _ := filter.Lookup(fields, path)
-			if text := textOf(value); text != "" {
+			if text := strings.Join(textsAt(fields, path), ", "); text != "" {
 				hits[i].Highlights[strings.Join(path, ".")] = h.analyzer.Highlight(text, h.stems)
 			}
 		}
@@ -51,17 +49,21 @@ func (h *highlighter) apply(ctx context.Context, hits []search.Hit, paths [][]st
 	return nil
 }
 
-// textOf returns a string or a number as text, the elements of an array with commas, and "" for other values.
-func textOf(value any) string {
-	elements, isArray := value.([]any)
-	if !isArray {
-		return inverted.Text(value)
-	}
-	var parts []string
-	for _, element := range elements {
-		if text := textOf(element); text != "" {
-			parts = append(parts, text)
+// textsAt returns the strings and numbers at a path, which leads through objects and arrays.
+func textsAt(value any, path []string) (texts []string) {
+	switch v := value.(type) {
+	case []any:
+		for _, element := range v {
+			texts = append(texts, textsAt(element, path)...)
+		}
+	case map[string]any:
+		if len(path) > 0 {
+			return textsAt(v[path[0]], path[1:])
+		}
+	default:
+		if text := inverted.Text(value); text != "" && len(path) == 0 {
+			return []string{text}
 		}
 	}
-	return strings.Join(parts, ", ")
+	return texts
 }

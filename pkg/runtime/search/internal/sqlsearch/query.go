@@ -23,7 +23,7 @@ const (
 	catchUpTimeout = time.Second
 )
 
-// errBehind says that the inverted index lacks documents.
+// errBehind says that the inverted index lacks documents, or has outdated ones.
 var errBehind = status.Error(codes.Unavailable, "the index is being rebuilt: try again later")
 
 // Search implements search.Driver. While the inverted index lacks documents, the legacy tokens find them.
@@ -32,9 +32,9 @@ func (s *Store) Search(ctx context.Context, index string, q search.Query) (page 
 		return page, status.Error(codes.InvalidArgument, "this search store has no native queries: use text and filter")
 	}
 	var marks highlighter
-	read := func(orLegacy bool) error {
+	read := func(asItIs bool) error {
 		return s.db.Read(ctx, index, func(t Tables) (err error) {
-			page, marks, err = s.query(ctx, t, q, orLegacy)
+			page, marks, err = s.query(ctx, t, q, asItIs)
 			return err
 		})
 	}
@@ -55,7 +55,8 @@ func (s *Store) Search(ctx context.Context, index string, q search.Query) (page 
 	return page, err
 }
 
-func (s *Store) query(ctx context.Context, t Tables, q search.Query, orLegacy bool) (page search.Page, marks highlighter, _ error) {
+// query returns errBehind if the index should catch up first. With asItIs, it makes do with what the index has.
+func (s *Store) query(ctx context.Context, t Tables, q search.Query, asItIs bool) (page search.Page, marks highlighter, _ error) {
 	settings, err := t.Info().settings()
 	if err != nil {
 		return page, marks, err
@@ -71,10 +72,12 @@ func (s *Store) query(ctx context.Context, t Tables, q search.Query, orLegacy bo
 	var matches *inverted.Matches
 	switch {
 	case err != nil:
+	case current && ix.IsOutdated() && !asItIs:
+		err = errBehind
 	case current:
 		matches, err = ix.Search(ctx, inverted.Query{Text: q.Text, Fields: fields, Filter: q.Filter, All: s.MatchAll})
 	case !hasText:
-	case t.Info().LegacyOnly, orLegacy && t.Info().Version == LegacyVersion:
+	case t.Info().LegacyOnly, asItIs && t.Info().Version == LegacyVersion:
 		selection.Fields = fields
 		selection.Words, err = legacy.Words(q.Text)
 		if err == nil && len(selection.Words) == 0 {
@@ -91,6 +94,9 @@ func (s *Store) query(ctx context.Context, t Tables, q search.Query, orLegacy bo
 		marks.stems = matches.Stems
 	}
 	page, err = find(ctx, t, q, selection, matches)
+	if matches != nil && matches.Incomplete {
+		page.Relation = proto119.TotalHitsRelation_TOTAL_HITS_RELATION_LOWER_BOUND
+	}
 	return page, marks, err
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/retrieval/storeapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/search"
-	"github.com/hyperdapr/dapr/pkg/runtime/search/internal/inverted"
 )
 
 const (
@@ -65,7 +64,7 @@ func (r *reader) scan(row Row, more ...any) (d search.Document, err error) {
 
 // GetIndex implements search.Driver. It starts a rebuild that is due, and reports its progress.
 func (s *Store) GetIndex(ctx context.Context, index string) (info search.Index, err error) {
-	var behind *inverted.Index
+	var rebuild string
 	err = s.db.Read(ctx, index, func(t Tables) error {
 		info = search.Index{Properties: make(map[string]string)}
 		if err := json.Unmarshal(t.Info().Properties, &info.Properties); err != nil {
@@ -75,22 +74,24 @@ func (s *Store) GetIndex(ctx context.Context, index string) (info search.Index, 
 		if err != nil {
 			return err
 		}
+		if rebuild, err = describeRebuild(ctx, ix, current); err != nil {
+			return err
+		}
 		var count int
 		if current {
 			count = ix.Documents()
 		} else {
-			behind = ix
 			count, err = t.Count(ctx, Selection{})
 		}
 		info.Documents = uint64(count)
 		return err
 	})
-	if err == nil && behind != nil {
+	if err == nil && rebuild != "" {
 		s.maintain(ctx, index)
 		if info.Properties == nil { // they are stored as null
 			info.Properties = make(map[string]string)
 		}
-		info.Properties[rebuildProperty] = s.background.describe(index, behind.Documents())
+		info.Properties[rebuildProperty] = rebuild + s.background.describeFailure(index)
 	}
 	return info, err
 }
