@@ -65,6 +65,7 @@ func (opts *options) export(ctx context.Context, store stores.Store, only []stri
 func newCmdImport(opts *options) *cobra.Command {
 	var path string
 	var overwrite bool
+	var lines transfer.Lines
 	cmd := &cobra.Command{
 		Use:   "import",
 		Short: fmt.Sprintf("Read the data of a %s from a file", opts.words.Store),
@@ -77,12 +78,23 @@ the command names it, imports the others, and fails.`, opts.words.Item, opts.kin
   gunzip < %[1]s.jsonl.gz | dapr %[1]s import --kubernetes --app-id shop --input-file -`, opts.kind),
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if (lines.Index == "") != (lines.IDField == "") {
+				return cmdutil.FlagErrorf("pass both --index and --id-field for your own JSON lines, or neither for an export")
+			}
+			ctx := cmd.Context()
 			return transferio.Read(opts.IOStreams, path, func(in io.Reader) error {
+				if lines.Index != "" {
+					return opts.withStore(ctx, func(store stores.Store) error {
+						return opts.importInto(store, func(p *transfer.Progress) error { return transfer.ImportLines(ctx, store, in, lines, overwrite, p) })
+					})
+				}
 				from, err := transfer.NewReader(in, opts.kind)
 				if err != nil {
 					return fmt.Errorf("--input-file %s: %w", path, err)
 				}
-				return opts.withStore(cmd.Context(), func(store stores.Store) error { return opts.importInto(cmd.Context(), store, from, overwrite) })
+				return opts.withStore(ctx, func(store stores.Store) error {
+					return opts.importInto(store, func(p *transfer.Progress) error { return transfer.Import(ctx, store, from, overwrite, p) })
+				})
 			})
 		},
 	}
@@ -90,14 +102,27 @@ the command names it, imports the others, and fails.`, opts.words.Item, opts.kin
 	cmd.Flags().BoolVar(&overwrite, "overwrite", false, fmt.Sprintf("Replace the %ss that exist", opts.words.Item))
 	cmdutil.CommandLineOnly(cmd.Flags(), "overwrite")
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")
+	if opts.kind == stores.Search {
+		addLinesFlags(cmd, &lines)
+	}
 	return cmd
 }
 
-func (opts *options) importInto(ctx context.Context, store stores.Store, from *transfer.Reader, overwrite bool) error {
+func addLinesFlags(cmd *cobra.Command, lines *transfer.Lines) {
+	cmd.Long += `
+
+With --index and --id-field, the file is your own: each line is a JSON object, which
+becomes the content of a document.`
+	cmd.Example += "\n  dapr search import --input-file tickets.jsonl --index tickets --id-field number"
+	cmd.Flags().StringVar(&lines.Index, "index", "", "Index for your own JSON lines, which is created if it is missing")
+	cmd.Flags().StringVar(&lines.IDField, "id-field", "", "Field with the ID in your own JSON lines, such as sku or order.number")
+	cmdutil.CommandLineOnly(cmd.Flags(), "index")
+	cmdutil.CommandLineOnly(cmd.Flags(), "id-field")
+}
+
+func (opts *options) importInto(store stores.Store, run func(*transfer.Progress) error) error {
 	opts.note(cmdutil.Pending, "Importing into the %s %s of the app %s", opts.words.Store, store.Name, opts.scope.AppID)
-	counts, err := opts.withProgress("Importing", func(progress *transfer.Progress) error {
-		return transfer.Import(ctx, store, from, overwrite, progress)
-	})
+	counts, err := opts.withProgress("Importing", run)
 	summary := opts.items(counts.Done)
 	if counts.Existing > 0 {
 		summary += fmt.Sprintf(", and left out %d that existed", counts.Existing)

@@ -57,6 +57,10 @@ func Import(ctx context.Context, store stores.Store, from *Reader, overwrite boo
 func (im *importer) reject(id string, reason any) {
 	words := im.store.Kind.Words()
 	im.progress.add(Counts{Rejected: 1})
+	if line, found := im.batch.lines[id]; found {
+		im.progress.Warn("Not imported: line %d: %s %.600q: %v", line, words.Item, id, reason)
+		return
+	}
 	if im.store.Kind == stores.Binary {
 		im.progress.Warn("Not imported: %s %q: %v", words.Item, id, reason)
 		return

@@ -23,13 +23,15 @@ const (
 type batch struct {
 	items []stores.Item
 	bytes int
+	// lines has the line of each item by its ID, if the input is the user's own file.
+	lines map[string]int
 	// maxItems shrinks when the sidecar finds a batch too large or too slow.
 	maxItems int
 	// wait is set once the store has queued a write, whose failure nobody would see.
 	wait bool
 }
 
-func newBatch() batch { return batch{maxItems: batchItems} }
+func newBatch() batch { return batch{maxItems: batchItems, lines: make(map[string]int)} }
 
 func (im *importer) addItem(ctx context.Context, item stores.Item, size int) error {
 	if im.collection == "" {
@@ -50,6 +52,7 @@ func (im *importer) addItem(ctx context.Context, item stores.Item, size int) err
 }
 
 func (im *importer) flush(ctx context.Context) error {
+	defer clear(im.batch.lines)
 	items := im.batch.items
 	im.batch.items, im.batch.bytes = nil, 0
 	if len(items) == 0 {

@@ -56,7 +56,11 @@ func NewReader(r io.Reader, kind stores.Kind) (*Reader, error) {
 	err := json.Unmarshal(bytes.TrimPrefix(reader.lines.Bytes(), []byte("\ufeff")), &h)
 	switch {
 	case err != nil || h.Format != formatName:
-		return nil, fmt.Errorf(`it is not the output of "dapr %s export"; if it is compressed or UTF-16, convert it first`, kind)
+		advice := "if it is compressed or UTF-16, convert it first"
+		if kind == stores.Search {
+			advice += "; for your own JSON lines, pass --index and --id-field"
+		}
+		return nil, fmt.Errorf(`it is not the output of "dapr %s export"; %s`, kind, advice)
 	case h.Version != formatVersion:
 		return nil, fmt.Errorf("it has format version %d, and this CLI reads version %d: use the CLI that has written it", h.Version, formatVersion)
 	case h.Kind != kind:
