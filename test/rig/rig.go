@@ -28,6 +28,7 @@ const (
 
 // builds return the paths of the programs. Each is built when a test first needs it.
 var builds = map[string]func() (string, error){
+	"dapr":         lazily(programs.Build, "./cmd/dapr", "./cmd/daprd", "./cmd/controlplane"),
 	"daprd":        lazily(programs.Build, "./cmd/daprd"),
 	"daprd-all":    lazily(programs.Build, "./cmd/daprd-all"),
 	"controlplane": lazily(programs.Build, "./cmd/controlplane"),
@@ -54,7 +55,7 @@ func moduleRoot() string {
 	return folder
 }
 
-// Program returns the path of daprd, daprd-all or controlplane. An absolute path stands for itself. A test that
+// Program returns the path of dapr, daprd, daprd-all or controlplane. An absolute path stands for itself. A test that
 // needs daprd-all is skipped in a run that does not build it.
 func Program(t *testing.T, name string) string {
 	t.Helper()
