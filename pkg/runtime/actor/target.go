@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
 // InvokeForEvent implements Invoke of eventtarget.Routes.
@@ -42,7 +43,7 @@ func isAny(err error, causes ...error) bool {
 
 // reachesNoActor reports whether a call has failed because nobody can run any actor of its type at the moment.
 func reachesNoActor(err error) bool {
-	if isAny(err, placementclient.ErrNoPlacement, placementclient.ErrNoHost) {
+	if isAny(err, placementclient.ErrNoPlacement, placementclient.ErrNoHost, state.ErrImporting) {
 		return true
 	}
 	e, ok := errors.AsType[*apierror.Error](err)

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/sidecar/internal/storemove"
 )
 
 // newApp returns the connection to the app, or nil if the app takes no calls.
@@ -106,6 +107,8 @@ func (s *Sidecar) receive(ctx, ending context.Context) error {
 	case s.app == nil: // events can still go to actors and workflows
 		receivers = []block.Block{s.events}
 	}
+	// Events would use up their retries, because the store refuses the calls of their handlers.
+	each(s.blocks, func(g *storemove.Guard) { g.WaitImport(ctx) })
 	for s.ready.WaitApp(ctx, true) == nil && ctx.Err() == nil {
 		healthy, pause := context.WithCancel(ctx)
 		var group sync.WaitGroup

@@ -295,3 +295,26 @@ func TestALineageIsSignedByEachApp(t *testing.T) {
 	_, err = shop.VerifyPropagated(lineage)
 	require.NoError(t, err)
 }
+
+func TestCheckCertificatePredictsTheVerification(t *testing.T) {
+	bundle := newBundle(t)
+	source := newSidecar(t, bundle, "default", "shop")
+	source.renew(time.Now().Add(-time.Hour))
+	var h stored
+	h.add(source, raised(time.Now()))
+
+	other := newBundle(t)
+	for text, target := range map[string]*sidecar{
+		"in the namespace default": newSidecar(t, bundle, "production", "shop"),
+		"add the source's root":    newSidecar(t, other, "default", "shop"),
+	} {
+		require.Error(t, target.Verify(h.events, h.Chain))
+		require.ErrorContains(t, target.CheckCertificate(h.Certificates[0]), text)
+	}
+	other.Anchors = slices.Concat(other.Anchors, bundle.Anchors)
+	target := newSidecar(t, other, "default", "shop")
+	require.NoError(t, target.CheckCertificate(h.Certificates[0]))
+	require.NoError(t, target.CheckCertificate([]byte("damaged")))
+	h.add(target, raised(time.Now()))
+	require.NoError(t, target.Verify(h.events, h.Chain))
+}

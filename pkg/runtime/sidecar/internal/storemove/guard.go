@@ -68,6 +68,15 @@ func (g *Guard) Symptoms(context.Context) []symptom.Symptom {
 	return nil
 }
 
+// WaitImport returns when the actor store has no unfinished import, or when ctx ends.
+func (g *Guard) WaitImport(ctx context.Context) {
+	for {
+		if _, err := g.app.States.ActorStore(); !errors.Is(err, state.ErrImporting) || !backoff.Sleep(ctx, time.Second) {
+			return
+		}
+	}
+}
+
 func (g *Guard) hold(h schedulerclient.Hold) {
 	if g.app.Scheduler != nil {
 		g.app.Scheduler.SetHold(h)
@@ -90,7 +99,7 @@ func (g *Guard) follow(ctx context.Context, awaitImport func()) {
 	g.hadStore = true
 	if _, err := g.app.States.ActorStore(); errors.Is(err, state.ErrImporting) {
 		g.hold(schedulerclient.HoldAll)
-		g.report(symptom.Importing, "actors, workflows, jobs and delayed events wait, because "+err.Error())
+		g.report(symptom.Importing, "actors, workflows, jobs and events wait, because "+err.Error())
 		awaitImport()
 		if ctx.Err() != nil {
 			g.releaseIfRemoved()
