@@ -108,7 +108,7 @@ func (s *site) transfer(store string) transferSidecar {
 }
 
 func (s transferSidecar) post(operation, body string) rig.Answer {
-	return s.Call("POST", "/v1.0-alpha1/transfer/"+operation, body, "dapr-api-token", "token")
+	return s.Call("POST", "/v1.0-alpha1/transfer/"+operation, body, "dapr-api-token: token")
 }
 
 func (s transferSidecar) must(operation, body string) string {

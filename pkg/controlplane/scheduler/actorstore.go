@@ -3,6 +3,7 @@ package scheduler
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 
 	"google.golang.org/grpc/codes"
@@ -116,7 +117,12 @@ func (s *Scheduler) bindStore(ctx context.Context, call statetransfer.BindCall) 
 		return binding, nil
 	}
 	// The app's reminders wait for this response, and they must fire even if the scheduler's disk is full.
-	if err := a.writeStoreNote(ctx, note); err != nil {
+	err = a.writeStoreNote(ctx, note)
+	hasReturned := old.Left && slices.Contains(old.Stores, a.StoreID)
+	if hasReturned { // the timers that have fired against the other store must be created again
+		err = errors.Join(err, a.engine.markImported(ctx, appKey{a.Namespace, a.AppID}))
+	}
+	if err != nil {
 		a.engine.log.Warn("A change of an app's actor store may go unnoticed", "namespace", a.Namespace, "app_id", a.AppID, "error", err)
 	}
 	return binding, nil

@@ -222,5 +222,11 @@ func TestAnImportWakesOnlyItsApp(t *testing.T) {
 		w.Recovered(t.Context(), "default", "shop", imported)
 		w.restartAfter(0)
 		require.Zero(t, w.state("shop"))
+
+		w.schedule(reminder("Cart", "1", "r"), in("1000h"))
+		require.True(t, w.switched(statetransfer.BindCall{Owner: shopWith("b")}))
+		require.False(t, w.state("shop").Active)
+		require.False(t, w.switched(statetransfer.BindCall{Owner: shopWith("a")}))
+		require.True(t, w.state("shop").Active, "a return to the former store recovers like an import")
 	})
 }
