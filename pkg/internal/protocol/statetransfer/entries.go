@@ -1,3 +1,5 @@
+// Package statetransfer is the protocol in which "dapr state export" and "import" move an app's rows, and its entries in
+// the scheduler, through a transfer sidecar.
 package statetransfer
 
 import (
