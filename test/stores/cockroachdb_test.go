@@ -23,6 +23,7 @@ type cockroachDriver interface {
 	contrib.TransactionalStore
 	contrib.KeysLiker
 	keyrule.Checker
+	ComparesValues()
 }
 
 // shortKeys is the driver with a limit that only PostgreSQL has.

@@ -13,6 +13,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
+const reencryptFix = `run "dapr state reencrypt" for the app`
+
 func hasEncryptionKey(c *resource.Component) bool {
 	return slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return strings.EqualFold(p.Name, "primaryEncryptionKey") })
 }
@@ -75,10 +77,10 @@ func askForKeys(ctx context.Context, running sidecars.Set) (found []Finding) {
 	}
 	ofOthers := ask(others, false)
 	for i, stores := range ask(readers, true) {
-		var replicas []keyusage.Store
+		var replicas [][]keyusage.Store
 		for j, other := range others {
 			if sameApp(readers[i])(other) {
-				replicas = append(replicas, ofOthers[j]...)
+				replicas = append(replicas, ofOthers[j])
 			}
 		}
 		for _, store := range stores {
@@ -88,50 +90,92 @@ func askForKeys(ctx context.Context, running sidecars.Set) (found []Finding) {
 	return found
 }
 
-// keyFindings describes one store of an app. replicas has the stores of the app's other replicas.
-func keyFindings(app string, s keyusage.Store, replicas []keyusage.Store) (found []Finding) {
+// keyFindings describes one store of an app. replicas has the stores of each other replica, and none for one that
+// has not responded.
+func keyFindings(app string, s keyusage.Store, replicas [][]keyusage.Store) (found []Finding) {
 	where := "the store " + s.Name + " of " + app
 	if s.ActorsInClear {
 		found = append(found, warn("%s has an encryption key, but keeps actor state and workflow histories in clear text", where).
 			WithFix(`set encryptActorState to "true" in the component, or to "false" if that is intended`))
 	}
-	if slices.ContainsFunc(replicas, func(other keyusage.Store) bool { return other.Name == s.Name && other.Keys[0].ID != s.Keys[0].ID }) {
-		return append(found, warn("the replicas write to %s with different keys", where).WithEffect("both keys are needed").
-			WithFix(`wait until all have reloaded the component, or restart them, and run "dapr doctor" again`))
-	}
+	disagreement := compareReplicas(where, s, replicas)
+	found = append(found, disagreement...)
 	if s.Count == nil {
 		return found
 	}
-	for _, key := range s.Keys[1:] {
+	found = append(found, unreadableFindings(where, s)...)
+	if len(disagreement) > 0 {
+		return found
+	}
+	for i, key := range s.Keys {
+		first := slices.IndexFunc(s.Keys, func(k keyusage.Key) bool { return k.ID == key.ID })
 		rows := quantity.Count(key.Rows, "row")
 		switch {
-		case key.Setting == "":
-			found = append(found, problem("%s lacks the key with the ID %s for %s, such as %s", where, key.ID, rows, key.Example).
-				WithEffect("their workflows are stalled, and their actors cannot read them").WithFix("add the key to oldEncryptionKeys"))
+		case i == 0 || key.Setting == "":
+		case first < i: // The rows of a key count for its first setting.
+			found = append(found, info("in %s, %s is the same key as %s (ID %s)", where, key.Setting, s.Keys[first].Setting, key.ID))
 		case key.Rows > 0:
-			found = append(found, info("%s still needs %s (ID %s) for %s, such as %s", where, key.Setting, key.ID, rows, key.Example))
+			found = append(found, info("%s still needs %s (ID %s) for %s, such as %s", where, key.Setting, key.ID, rows, key.Example).WithFix(reencryptFix))
 		case s.Count.Complete:
 			found = append(found, info("no row in %s needs %s (ID %s)", where, key.Setting, key.ID).
-				WithFix("remove the key once no other app and no backup needs it"))
+				WithFix("remove the key unless another app needs it or it is your next primary key. Keep a copy for older exports and backups"))
 		}
 	}
 	switch read := quantity.Count(s.Count.Rows, "row"); {
 	case s.Count.Error != "":
-		return append(found, warn("it is unknown which keys %s needs: %s", where, s.Count.Error).WithFix("keep all keys"))
+		return append(found, warn("it is unknown which keys %s needs: %s", where, s.Count.Error).
+			WithFix(`keep all keys until "dapr state reencrypt" has succeeded for the app`))
 	case !s.Count.Complete:
 		return append(found, info("it is not yet known which keys %s needs: its sidecar has read %s, and goes on", where, read).
 			WithFix(`run "dapr doctor" again in a few minutes`))
 	case s.Count.Clear > 0:
 		found = append(found, info("%s has %s of actors or workflows in clear text", where, quantity.Count(s.Count.Clear, "row")).
-			WithEffect("earlier rows stay so until they are written again or purged"))
+			WithEffect("earlier rows stay so until they are written again or purged").WithFix(reencryptFix))
 	case s.Count.Remaining == nil:
 	case s.Count.Remaining.Rows > 0:
 		left := s.Count.Remaining
 		found = append(found, info("%s still has %s in the format of encryptActorState, such as %s", where, quantity.Count(left.Rows, "row"), left.Example).
 			WithEffect("Dapr and sidecars without this setting cannot read such rows, or purge their instances").
-			WithFix("before a rollback, end and purge these instances, and let these actors save their values again"))
+			WithFix("before a rollback, "+reencryptFix))
 	default:
 		found = append(found, okay("%s has no encrypted row of an actor or a workflow", where))
 	}
 	return append(found, okay("%s writes with the key with the ID %s, which encrypts %s", where, s.Keys[0].ID, quantity.Count(s.Keys[0].Rows, "row")))
+}
+
+// compareReplicas returns a warning unless all other replicas are known to have the primary key of s.
+func compareReplicas(where string, s keyusage.Store, replicas [][]keyusage.Store) []Finding {
+	const fix = `wait until all have reloaded the component, or restart them, and run "dapr doctor" again`
+	for _, stores := range replicas {
+		switch other, ok := keyusage.Find(stores, s.Name); {
+		case !ok:
+			return []Finding{warn("not all replicas report a key for %s", where).WithEffect("all keys may be needed").WithFix(fix)}
+		case other.Keys[0].ID != s.Keys[0].ID:
+			return []Finding{warn("the replicas write to %s with different keys", where).WithEffect("both keys are needed").WithFix(fix)}
+		}
+	}
+	return nil
+}
+
+// unreadableFindings describes the rows that the app cannot read.
+func unreadableFindings(where string, s keyusage.Store) (found []Finding) {
+	for _, key := range s.Keys {
+		if key.Setting == "" {
+			found = append(found, problem("%s lacks the key with the ID %s for %s, such as %s", where, key.ID, quantity.Count(key.Rows, "row"), key.Example).
+				WithEffect("their workflows are stalled, and their actors cannot read them").WithFix("add the key to oldEncryptionKeys"))
+		}
+	}
+	report, effect := problem, "each read of these rows fails"
+	if s.Shared {
+		report, effect = warn, "this app cannot read these rows, which may belong to another app with the same keyPrefix"
+	}
+	if rows := s.Count.Unreadable; rows.Rows > 0 {
+		found = append(found, report("%s has %s that none of its keys decrypts, such as %s", where, quantity.Count(rows.Rows, "row"), rows.Example).
+			WithEffect(effect).WithFix("add the former key to oldEncryptionKeys. If the rows are damaged, restore or delete them"))
+	}
+	if rows := s.Count.Unencrypted; rows.Rows > 0 {
+		found = append(found, report("%s has %s from before it had a key, such as %s", where, quantity.Count(rows.Rows, "value"), rows.Example).
+			WithEffect(effect).WithFix(reencryptFix))
+	}
+	return found
 }

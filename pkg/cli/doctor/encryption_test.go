@@ -16,7 +16,7 @@ func TestWhetherAKeyIsNeeded(t *testing.T) {
 	for name, tt := range map[string]struct {
 		other    keyusage.Key
 		count    keyusage.Count
-		replicas []keyusage.Store
+		replicas [][]keyusage.Store
 		want     []string
 	}{
 		"unused": {other: old, count: keyusage.Count{Complete: true}, want: []string{"info: no row in the store s of shop needs key 1 of oldEncryptionKeys (ID bb)", writes}},
@@ -29,8 +29,20 @@ func TestWhetherAKeyIsNeeded(t *testing.T) {
 		}},
 		"unfinished": {other: old, count: keyusage.Count{Rows: 7}, want: []string{"info: it is not yet known which keys the store s of shop needs: its sidecar has read 7 rows, and goes on"}},
 		"no list":    {other: old, count: keyusage.Count{Error: "no list"}, want: []string{"warning: it is unknown which keys the store s of shop needs: no list"}},
+		"the primary key twice": {other: keyusage.Key{ID: "aa", Setting: old.Setting}, count: keyusage.Count{Complete: true}, want: []string{
+			"info: in the store s of shop, key 1 of oldEncryptionKeys is the same key as primaryEncryptionKey (ID aa)", writes,
+		}},
+		"a silent replica hides no unreadable value": {
+			other: old, replicas: [][]keyusage.Store{nil},
+			count: keyusage.Count{Complete: true, Unreadable: keyusage.Left{Rows: 2, Example: "shop||a"}, Unencrypted: keyusage.Left{Rows: 1, Example: "shop||b"}},
+			want: []string{
+				"warning: not all replicas report a key for the store s of shop",
+				"error: the store s of shop has 2 rows that none of its keys decrypts, such as shop||a",
+				"error: the store s of shop has 1 value from before it had a key, such as shop||b",
+			},
+		},
 		"a replica lags": {
-			other: old, count: keyusage.Count{Complete: true}, replicas: []keyusage.Store{{Name: "s", Keys: []keyusage.Key{old}}},
+			other: old, count: keyusage.Count{Complete: true}, replicas: [][]keyusage.Store{{{Name: "s", Keys: []keyusage.Key{old}}}},
 			want: []string{"warning: the replicas write to the store s of shop with different keys"},
 		},
 	} {

@@ -14,7 +14,7 @@ var (
 	onlyHTTP = []string{
 		"DeactivateActor", "Healthz", "HealthzOutbound", "ListActors", "ListStateKeys", "SaveStateBytes", "ShowActorState", "WatchTopic",
 		"ChangeWorkflowInstance", "ExplainWorkflowInstance", "GetWorkflowHistory", "GetWorkflowInstance", "ListWorkflowInstances", "StartWorkflowInstance",
-		"GetWorkflowSettings", "RaiseEventOrStartWorkflow", "GetSymptoms", "GetEncryptionKeyUsage", "HeadBinaryFile",
+		"GetWorkflowSettings", "RaiseEventOrStartWorkflow", "GetSymptoms", "GetEncryptionKeyUsage", "ReencryptState", "HeadBinaryFile",
 		"ListTopics", "ListTopicSubscribers", "PeekTopic", "PurgeTopic", "ReplayDeadLetters", "ListDelayedEvents", "CancelDelayedEvents",
 	}
 	onlyGRPC = []string{"DeleteBulkState", "SubscribeActorEvents", "SubscribeTopicEvents", "UnregisterActorRemindersByType"}

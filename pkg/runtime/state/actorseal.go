@@ -17,6 +17,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/security/keyusage"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/envelope"
 )
@@ -36,6 +37,12 @@ const (
 	sealMark    = "\xc2\x3e\x05\x08\x02\xa0\x06\x01"
 	markedETag  = "sealed:"
 )
+
+// Reencrypted reports whether two ETags of a workflow's metadata show that the instance's encryption was turned on or
+// off between them. "dapr state reencrypt" does that without changing the value that readers see.
+func Reencrypted(before, after string) bool {
+	return strings.HasPrefix(before, markedETag) != strings.HasPrefix(after, markedETag)
+}
 
 // keepUnreadable is how long the last row that could not be opened stays a symptom.
 const keepUnreadable = 5 * time.Minute
@@ -69,6 +76,17 @@ func newSealer(spec component.Spec, c *cipher, forActors bool) (*sealer, error) 
 		}
 	}
 	return s, nil
+}
+
+// actorsSetting returns the store's value for keyusage.Store.Actors.
+func (s *store) actorsSetting() string {
+	switch {
+	case !s.forActors || s.sealer.forgotten:
+		return keyusage.ActorsUnset
+	case s.sealer.on:
+		return keyusage.ActorsOn
+	}
+	return keyusage.ActorsOff
 }
 
 func isInstanceRow(actorType, key string) bool {

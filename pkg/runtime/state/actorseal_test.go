@@ -26,6 +26,8 @@ const flows = "dapr.internal.ns.app.workflow"
 type database struct {
 	model statetest.Model
 	rows  map[string]string
+	// beforeWrite may be nil. Its error fails the write.
+	beforeWrite func() error
 }
 
 var databases = map[string]*database{}
@@ -33,7 +35,15 @@ var databases = map[string]*database{}
 func init() {
 	state.Drivers.Register("state.lasting", func(*slog.Logger) contrib.Store {
 		return statetest.NewDriver(false, func(settings map[string]string) (*statetest.Model, statetest.Link) {
-			return &databases[settings["database"]].model, func(_ context.Context, _ bool, operation func() error) error { return operation() }
+			d := databases[settings["database"]]
+			return &d.model, func(_ context.Context, writes bool, operation func() error) error {
+				if writes && d.beforeWrite != nil {
+					if err := d.beforeWrite(); err != nil {
+						return err
+					}
+				}
+				return operation()
+			}
 		})
 	})
 }

@@ -28,7 +28,7 @@ var keySettings = []string{primaryKey, secondaryKey, oldKeys}
 const maxOldKeys = 64
 
 var (
-	errNotEncrypted = errors.New("the stored value is not encrypted: it was written before the component had a primaryEncryptionKey")
+	errNotEncrypted = errors.New("the stored value is not encrypted: it was written before the component had a primaryEncryptionKey; \"dapr state reencrypt\" encrypts such values")
 	errWrongKey     = errors.New("the stored value was encrypted with a key that is neither the primary nor the secondary one, or it is damaged")
 )
 

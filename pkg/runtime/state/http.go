@@ -41,6 +41,8 @@ func (b *Block) Routes() []httpapi.Route {
 	saveBytes.Version, saveBytes.Extends = "v1alpha1", "v1"
 	keyUsage := route(get, keyusage.Path, "GetEncryptionKeyUsage", b.serveKeyUsage)
 	keyUsage.Version, keyUsage.Extends, keyUsage.YieldsToApp = "v1alpha1", "v1", true
+	reencrypt := route([]string{http.MethodPost}, keyusage.ReencryptPath, "ReencryptState", b.serveReencrypt)
+	reencrypt.Version, reencrypt.Extends, reencrypt.YieldsToApp = "v1alpha1", "v1", true
 	return []httpapi.Route{
 		route(get, "/v1.0/state/{store}/{key}", "GetState", named(b.get)),
 		route(write, "/v1.0/state/{store}", "SaveState", named(b.save)),
@@ -53,6 +55,7 @@ func (b *Block) Routes() []httpapi.Route {
 		keys,
 		saveBytes,
 		keyUsage,
+		reencrypt,
 
 		route(get, "/v1.0/state/{key}", "GetState", b.byDefault(b.get)),
 		route(write, "/v1.0/state", "SaveState", b.byDefault(b.save)),

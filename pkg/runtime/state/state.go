@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	contrib "github.com/dapr/components-contrib/state"
 
@@ -63,13 +64,15 @@ type Block struct {
 	actorCalls   actorCalls
 	importFound  *func() // the argument of RefuseDuringImport, or nil
 
-	censuses *sync.Map // *census by *store
+	censuses *sync.Map   // *census by *store
+	stopping atomic.Bool // EndStreams was called
 }
 
 var (
 	_ block.ComponentOwner = (*Block)(nil)
 	_ block.HTTP           = (*Block)(nil)
 	_ block.GRPC           = (*Block)(nil)
+	_ block.Streamer       = (*Block)(nil)
 	_ block.Worker         = (*Block)(nil)
 )
 

@@ -34,6 +34,7 @@ type store struct {
 	expires   bool // the component has a ttlInSeconds for all values
 	volatile  bool // its data is lost when the sidecar exits
 	forActors bool // the component has actorStateStore
+	shared    bool // other apps can have the same prefix
 	nested    bool // the app's keys may contain the separator
 
 	// ignoredTTL says that a value was saved with a time to live, which the driver does not support. The copies of a store share it.
@@ -69,6 +70,7 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (s *store, e
 	if s.prefix, err = b.keyPrefix(spec); err != nil {
 		return nil, fmt.Errorf("state store %s: %w", spec.Name, err)
 	}
+	s.shared = s.prefix != b.appID+separator && s.prefix != b.namespace+"."+b.appID+separator
 	if s.cipher, err = newCipher(spec); err != nil {
 		return nil, fmt.Errorf("state store %s: %w", spec.Name, err)
 	}

@@ -47,7 +47,7 @@ In a cluster, you need permission to forward ports to the pods of the app.`,
 	flags.StringVarP(&opts.scope.AppID, "app-id", "a", "", "ID of the app (default: the only one)")
 	flags.StringVarP(&opts.store, "store", "s", "", "Name of the state store (default: the only one, or statestore)")
 	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
-	for _, sub := range []*cobra.Command{newCmdList(opts), newCmdGet(opts), newCmdSet(opts), newCmdDelete(opts), newCmdExport(opts), newCmdImport(opts)} {
+	for _, sub := range []*cobra.Command{newCmdList(opts), newCmdGet(opts), newCmdSet(opts), newCmdDelete(opts), newCmdExport(opts), newCmdImport(opts), newCmdReencrypt(opts)} {
 		cmdutil.ClusterFlags(sub, f)
 		sub.ValidArgsFunction = cobra.NoFileCompletions
 		cmd.AddCommand(sub)

@@ -1,7 +1,10 @@
 package sidecarapi
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -14,4 +17,33 @@ func (c Client) KeyUsage(ctx context.Context, count bool) (stores []keyusage.Sto
 	path := fmt.Sprintf("%s?%s=%t", keyusage.Path, keyusage.CountParam, count)
 	_, err = c.call(ctx, request{method: http.MethodGet, path: path, group: "state", patient: count}, &stores)
 	return stores, err
+}
+
+// Reencrypt lets the sidecar re-encrypt its app's rows in one store, and calls report with the totals so far. It returns
+// nil once all rows were read. A sidecar of an earlier release returns ErrNoRoute.
+func (c Client) Reencrypt(ctx context.Context, r keyusage.Request, report func(keyusage.Totals)) error {
+	body, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	res, err := c.Stream(ctx, "state", http.MethodPost, keyusage.ReencryptPath, bytes.NewReader(body), int64(len(body)))
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	lines := json.NewDecoder(res.Body)
+	for {
+		var progress keyusage.Progress
+		if err := lines.Decode(&progress); err != nil {
+			progress.Error = "the sidecar's response has ended early: " + err.Error()
+		} else {
+			report(progress.Totals)
+		}
+		if progress.Error != "" {
+			return errors.New(progress.Error + ". Run the command again to continue")
+		}
+		if progress.Done {
+			return nil
+		}
+	}
 }

@@ -1,9 +1,9 @@
-// Package keyusage has the JSON in which a sidecar reports which encryption keys the rows of its app need.
+// Package keyusage has the JSON in which a sidecar reports which encryption keys the rows of its app need, and in
+// which a client asks it to re-encrypt them.
 package keyusage
 
 // Path is the route that returns a Store for each state store with an encryption key. It belongs to the API group
-// "state". With the parameter CountParam set to "true", the sidecar reads all rows of its app in the stores that have old
-// keys, or that keep actors and have a value for encryptActorState.
+// "state". With the parameter CountParam set to "true", the sidecar reads all rows of its app in these stores.
 const (
 	Path       = "/v1.0-alpha1/encryption-keys"
 	CountParam = "count"
@@ -14,10 +14,31 @@ type Store struct {
 	Name string `json:"name"`
 	// ActorsInClear says that the store keeps actors and workflows, and its component lacks encryptActorState.
 	ActorsInClear bool `json:"actorsInClear,omitempty"`
+	// Actors is ActorsOn, ActorsOff or ActorsUnset. It is "" in a sidecar that cannot re-encrypt.
+	Actors string `json:"actors,omitempty"`
+	// Shared says that other apps can have the same keyPrefix.
+	Shared bool `json:"shared,omitempty"`
 	// Keys has the primary key first. Keys that rows need and the component lacks come last.
 	Keys []Key `json:"keys"`
 	// Count is nil unless the rows were to be read.
 	Count *Count `json:"count,omitempty"`
+}
+
+// The values of encryptActorState. The setting counts as unset in a store without actors.
+const (
+	ActorsOn    = "true"
+	ActorsOff   = "false"
+	ActorsUnset = "unset"
+)
+
+// Find returns the store with a name.
+func Find(stores []Store, name string) (Store, bool) {
+	for _, s := range stores {
+		if s.Name == name {
+			return s, true
+		}
+	}
+	return Store{}, false
 }
 
 // Key is one encryption key.
@@ -36,6 +57,10 @@ type Count struct {
 	Rows int `json:"rows"`
 	// Clear is how many of them have actor state or workflow data in clear text although encryptActorState is set.
 	Clear int `json:"clear,omitempty"`
+	// Unencrypted counts the values that the app cannot read because they were saved before the store had a key.
+	Unencrypted Left `json:"unencrypted,omitzero"`
+	// Unreadable counts the rows that no key decrypts, unless they name a missing key, which Store.Keys then has.
+	Unreadable Left `json:"unreadable,omitzero"`
 	// Remaining is nil unless the store keeps actors and encryptActorState is "false". Older sidecars never set it.
 	Remaining *Remaining `json:"remaining,omitempty"`
 	// Complete says that all rows have been read. Error says why they cannot be, or is "".

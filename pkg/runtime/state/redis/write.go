@@ -15,6 +15,7 @@ import (
 	"github.com/dapr/components-contrib/state/utils"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/hyperdapr/dapr/pkg/internal/security/keyusage"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
@@ -37,6 +38,9 @@ func (s *Store) Set(ctx context.Context, r *state.SetRequest) error {
 	}
 	return s.write(ctx, w)
 }
+
+// ComparesValues tells the building block that a save takes the metadata keyusage.ExpectedValue.
+func (*Store) ComparesValues() {}
 
 // Delete implements state.Store.
 func (s *Store) Delete(ctx context.Context, r *state.DeleteRequest) error {
@@ -77,6 +81,7 @@ func (s *Store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 // write is one operation of the script. See write.lua for the fields.
 type write struct {
 	what, key, etag string
+	expected        string // follows the etag in the script's argument
 	value           []byte
 	ttl             int  // seconds
 	strong          bool // the replicas must have it before the call returns
@@ -90,6 +95,9 @@ func (s *Store) set(r *state.SetRequest, asJSON bool) (write, error) {
 	var err error
 	if w.etag, err = version(r.ETag); err != nil {
 		return w, err
+	}
+	if expected := r.Metadata[keyusage.ExpectedValue]; expected != "" && w.etag != "" && w.etag != absent {
+		w.expected = "=" + expected
 	}
 	if w.etag == "" && r.Options.Concurrency == state.FirstWrite {
 		w.etag = absent
@@ -168,7 +176,7 @@ func callOf(writes ...write) call {
 	c := call{writes: writes, keys: make([]string, len(writes)), args: make([]string, 0, 4*len(writes))}
 	for i, w := range writes {
 		c.keys[i] = w.key
-		c.args = append(c.args, w.what, w.etag, string(w.value), strconv.Itoa(w.ttl))
+		c.args = append(c.args, w.what, w.etag+w.expected, string(w.value), strconv.Itoa(w.ttl))
 		c.conditional = c.conditional || w.etag != ""
 		c.strong = c.strong || w.strong
 	}

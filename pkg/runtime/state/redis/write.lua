@@ -6,7 +6,8 @@
 --      who has no right to sets cannot have built an index. "entry" calls setEntry of
 --      entry.lua, with its key and value and those of the two "argument" that follow
 --   2  the version that the key must have, "" for any version, or "-" if the key must
---      not exist. After "-", a "set" may have the first version of the key in place of 1
+--      not exist. After "-", a "set" may have the first version of the key in place of 1.
+--      A version may be followed by "=" and the value that the key must have
 --   3  the value
 --   4  the time to live in seconds; below 1 means no limit
 --
@@ -32,6 +33,20 @@ local function version(key)
   return ""
 end
 
+-- matches reports whether a key with the version have meets the condition want.
+local function matches(key, have, want)
+  if not have or want == have then
+    return want == have
+  elseif string.sub(want, 1, #have + 1) ~= have .. "=" then
+    return false
+  end
+  local expected = string.sub(want, #have + 2)
+  if kind(key) == "hash" then
+    return expected == redis.call("HGET", key, "data")
+  end
+  return expected == redis.pcall("JSON.GET", key, ".data")
+end
+
 -- step returns what a "set" adds to the version.
 local function step(want)
   if #want > 1 and string.sub(want, 1, 1) == "-" then
@@ -45,7 +60,7 @@ for i, key in ipairs(KEYS) do
   if want ~= "" then
     local have = version(key)
     local absent = string.sub(want, 1, 1) == "-"
-    if absent and have or not absent and want ~= have then
+    if absent and have or not absent and not matches(key, have, want) then
       return i
     end
   end

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -18,7 +19,7 @@ import (
 
 // encryptedActors tests that the database keeps envelopes unchanged, also in place of JSON, and has no clear row.
 func (s *suite) encryptedActors(t *testing.T) {
-	block := state.New(state.Options{AppID: "sealed", Rules: Patient(t), Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
+	block := state.New(state.Options{AppID: "sealed", Namespace: "ns", Rules: Patient(t), Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
 	spec := s.withPrefix("appid")
 	spec.Metadata["actorStateStore"], spec.Metadata["encryptActorState"] = "true", "true"
 	spec.Metadata["primaryEncryptionKey"] = strings.Repeat("5e", 32)
@@ -44,7 +45,7 @@ func (s *suite) encryptedActors(t *testing.T) {
 		noError(t, block.TransactActorKeys(t.Context(), row.actorType, "1", []state.Operation{write}))
 	}
 	if s.has(KeyLists) {
-		if usage := countRows(t, block); !usage.Count.Complete || usage.Count.Clear > 0 || usage.Keys[0].Rows < len(rows)-1 {
+		if usage := keyUsage(t, block, true); !usage.Count.Complete || usage.Count.Clear > 0 || usage.Keys[0].Rows < len(rows)-1 {
 			t.Errorf("the rows by key are %+v and %+v, want all but the metadata encrypted", usage.Keys, *usage.Count)
 		}
 	}
@@ -65,13 +66,13 @@ func (s *suite) encryptedActors(t *testing.T) {
 	}
 }
 
-// countRows returns which keys the rows of a block's only store need.
-func countRows(t *testing.T, block *state.Block) keyusage.Store {
+// keyUsage returns the keys of a block's only store, and with count the rows that need each.
+func keyUsage(t *testing.T, block *state.Block, count bool) keyusage.Store {
 	t.Helper()
 	response := httptest.NewRecorder()
 	for _, route := range block.Routes() {
 		if route.Path == keyusage.Path {
-			noError(t, route.Handler(response, httptest.NewRequestWithContext(t.Context(), http.MethodGet, keyusage.Path+"?count=true", http.NoBody)))
+			noError(t, route.Handler(response, httptest.NewRequestWithContext(t.Context(), http.MethodGet, keyusage.Path+"?count="+strconv.FormatBool(count), http.NoBody)))
 		}
 	}
 	var stores []keyusage.Store

@@ -53,6 +53,7 @@ func Run(t *testing.T, spec component.Spec, lacks ...string) {
 	if s.has(ETags) {
 		t.Run("etags", s.etags)
 		t.Run("first write", s.firstWrite)
+		t.Run("recreated row", s.recreatedRow)
 	}
 	if s.has(TTL) {
 		t.Run("time to live", s.timeToLive)
@@ -69,6 +70,7 @@ func Run(t *testing.T, spec component.Spec, lacks ...string) {
 	t.Run("options", s.options)
 	if s.has(KeyLists) {
 		t.Run("list of keys", s.listKeys)
+		t.Run("re-encryption", s.reencryption)
 	}
 	t.Run("prefixes", s.prefixes)
 	t.Run("transfer", s.transfer)

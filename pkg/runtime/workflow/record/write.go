@@ -143,6 +143,9 @@ func (w *writer) transact(ctx context.Context, next *metadata, operations []stat
 	if err != nil {
 		err = w.outcome(ctx, fence.Value, err)
 	}
+	if errors.Is(err, errReencrypted) {
+		return w.transact(ctx, next, operations)
+	}
 	if err != nil {
 		return err
 	}
@@ -263,6 +266,10 @@ func (w *writer) learnETag(ctx context.Context) error {
 	return nil
 }
 
+// errReencrypted says that a transaction has failed only because re-encryption has given the metadata another ETag.
+// The instance has that ETag, so the transaction can be repeated.
+var errReencrypted = errors.New("the instance was re-encrypted")
+
 // outcome returns nil if a transaction that failed has written the metadata after all. That happens if its response
 // is lost, and then a declared retry even reports a conflict. row is nil for a delete.
 func (w *writer) outcome(ctx context.Context, row []byte, failure error) error {
@@ -277,6 +284,11 @@ func (w *writer) outcome(ctx context.Context, row []byte, failure error) error {
 		return nil
 	}
 	wrongETag := errors.As(failure, new(*contrib.ETagError))
+	unchanged := w.in.row != nil && bytes.Equal(item.Data, w.in.row)
+	if wrongETag && unchanged && state.Reencrypted(w.in.etag, item.ETag) {
+		w.in.etag = item.ETag
+		return errReencrypted
+	}
 	// Many drivers have no ETagError for a first write.
 	createdByAnother := w.in.row == nil && found(item) && !state.Unanswered(failure)
 	if wrongETag || createdByAnother {

@@ -24,6 +24,8 @@ type layout struct {
 	// writtenETag is the SQL for the etag of a row that the statement has just written.
 	writtenETag string
 	parseETag   func(string) (string, error)
+	// repeatsETags says that a key gets its earlier etags again after a delete.
+	repeatsETags bool
 
 	columns     string // of the first release, for CREATE TABLE
 	rowID       string // the type of that column
@@ -57,7 +59,7 @@ var (
 		tableSetting: "tableName",
 		names:        func(table string) (string, string) { return cmp.Or(table, "state"), "" },
 		json:         true, etag: "etag", updated: "updatedate", expires: "expiredate",
-		firstETag: "1", nextETag: "saved.etag + 1", writtenETag: "etag", parseETag: parseNumber,
+		firstETag: "1", nextETag: "saved.etag + 1", writtenETag: "etag", parseETag: parseNumber, repeatsETags: true,
 		columns: jsonColumns + ", etag int", rowID: "int8 NOT NULL DEFAULT unique_rowid()", indexExpiry: true,
 	}
 )

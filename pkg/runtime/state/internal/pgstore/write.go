@@ -2,6 +2,7 @@ package pgstore
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"slices"
 	"strings"
@@ -32,6 +33,12 @@ const maxArrayBytes = 1 << 20
 
 // limitLockWait keeps a locked row from delaying the other transactions of a shared commit for long.
 const limitLockWait = "SET LOCAL lock_timeout = '250ms'"
+
+// hasValue is one more condition for the update of a JSON column. Its parameters are the value in base64, and as bytes.
+const hasValue = ` AND CASE WHEN isbinary THEN value::text = '"' || $6::text || '"' ELSE convert_to(value::text, 'UTF8') = $7::bytea END`
+
+// ComparesValues tells the building block that a save takes the metadata keyusage.ExpectedValue.
+func (*store) ComparesValues() {}
 
 // Check implements sqlstate.Table.
 func (s *store) Check(ctx context.Context, w *sqlstate.Write) (err error) {
@@ -178,6 +185,8 @@ func (s *store) statement(w *sqlstate.Write) (sql string, args []any) {
 		args = []any{w.Key, w.TTL, w.Value}
 	}
 	switch {
+	case w.ETag != "" && w.Expected != "" && s.layout.repeatsETags:
+		return s.sql.update + hasValue, append(args, w.ETag, base64.StdEncoding.EncodeToString([]byte(w.Expected)), []byte(w.Expected))
 	case w.ETag != "":
 		return s.sql.update, append(args, w.ETag)
 	case w.Create:

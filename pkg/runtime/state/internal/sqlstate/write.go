@@ -15,6 +15,7 @@ import (
 	"github.com/dapr/components-contrib/state/utils"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/security/keyusage"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 )
@@ -28,6 +29,8 @@ type Write struct {
 	Binary bool
 	// ETag is that which the key must have, or "".
 	ETag string
+	// Expected is the value that a save with an ETag must find, or "". A table whose ETags never repeat may ignore it.
+	Expected string
 	// Create says that the key must have no value.
 	Create bool
 	// TTL is in seconds. It is nil if the value never expires.
@@ -221,6 +224,7 @@ func toSave(r *state.SetRequest) (w Write, err error) {
 		return Write{}, err
 	}
 	w = Write{Key: r.Key, Create: !r.HasETag() && r.Options.Concurrency == state.FirstWrite, Entry: instanceindex.UpdateOf(r.Key, r.Metadata)}
+	w.Expected = r.Metadata[keyusage.ExpectedValue]
 	if w.TTL, err = utils.ParseTTL(r.Metadata); err != nil {
 		return Write{}, fmt.Errorf("error parsing TTL: %w", err)
 	}

@@ -1,0 +1,231 @@
+package state
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+
+	contrib "github.com/dapr/components-contrib/state"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/security/keyusage"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/envelope"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
+)
+
+// Re-encryption replaces each row in place, on the condition that it is unchanged. Readers see the same value
+// afterwards, so it needs neither the fence of an actor nor an event in the outbox.
+//
+// The metadata of an instance must have sealMark whenever another of its rows is encrypted, also after an interruption.
+// So the first scan adds marks and decrypts histories, and a second scan, if one is needed, encrypts clear histories
+// and removes marks. A rotation changes no mark, and needs one scan.
+
+const (
+	// rewriteBatch limits the rows of one write, for which the app's own writes may have to wait.
+	rewriteBatch = 250
+	// rewriteAttempts limits the writes of a row that changes each time and still needs one, as the metadata of a busy
+	// instance does until its mark is gone.
+	rewriteAttempts = 20
+)
+
+// reencryption is one run for one store.
+type reencryption struct {
+	keyusage.Request
+	block  *Block
+	store  *store
+	totals keyusage.Totals
+
+	secondScan bool
+	// postponed counts the rows for the second scan. blocked says that the first has left a row on which they depend.
+	postponed int
+	blocked   bool
+}
+
+// run calls afterBatch between its writes, and ends if that fails.
+func (e *reencryption) run(ctx context.Context, afterBatch func() error) error {
+	visit := func(rows []appRow) error {
+		for more := true; more; more = len(rows) > 0 { // An empty page has cost the database time too.
+			batch := rows[:min(len(rows), rewriteBatch)]
+			rows = rows[len(batch):]
+			if err := e.block.whileCurrent(e.store, func() error { return e.rewrite(ctx, batch) }); err != nil {
+				return err
+			}
+			if err := afterBatch(); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	if err := e.block.scanRows(ctx, e.store, visit); err != nil || e.postponed == 0 {
+		return err
+	}
+	if e.blocked {
+		e.totals.Leave(keyusage.Blocked, keyusage.Left{Rows: e.postponed})
+		return nil
+	}
+	e.secondScan = true
+	return e.block.scanRows(ctx, e.store, visit)
+}
+
+// replacement is a row as it was read, with its new value.
+type replacement struct {
+	appRow
+	newValue []byte
+}
+
+// rewrite brings rows into the form that the store's settings ask for, or counts why it cannot.
+func (e *reencryption) rewrite(ctx context.Context, rows []appRow) error {
+	if !e.secondScan {
+		e.totals.Read += len(rows)
+	}
+	for attempt := 0; len(rows) > 0; attempt++ {
+		examined, err := e.block.examineRows(ctx, e.store, rows)
+		if err != nil {
+			return err
+		}
+		// A workflow locks its metadata before its other rows, so a batch with both could deadlock with it.
+		var marks, values []replacement
+		for i, row := range rows {
+			switch value := e.newValue(&examined[i]); {
+			case value == nil:
+			case row.ETag == "" && !e.Force:
+				e.leave(&row, keyusage.NoETag, "")
+			case attempt == rewriteAttempts:
+				e.leave(&row, keyusage.Failed, fmt.Sprintf("it has changed before each of %d attempts", attempt))
+			case isInstanceRow(row.actorType, row.name):
+				marks = append(marks, replacement{row, value})
+			default:
+				values = append(values, replacement{row, value})
+			}
+		}
+		rows = nil
+		for _, batch := range [][]replacement{marks, values} {
+			changed, err := e.replace(ctx, batch)
+			if err != nil {
+				return err
+			}
+			rows = append(rows, changed...)
+		}
+	}
+	return nil
+}
+
+// newValue returns what the current scan writes to a row, or nil.
+func (e *reencryption) newValue(row *examinedRow) []byte {
+	isValue := row.actorType == ""
+	on := e.Actors == keyusage.ActorsOn
+	off := e.Actors == keyusage.ActorsOff
+
+	clearHistory := row.form == formClear && reservedactor.IsKind(row.actorType, reservedactor.Workflow)
+	forSecondScan := on && clearHistory || off && row.form == formMarked
+	if forSecondScan != e.secondScan {
+		if forSecondScan {
+			e.postponed++
+		}
+		return nil
+	}
+
+	switch row.form {
+	case formUnmarked:
+		if on {
+			return slices.Concat(row.plain, []byte(sealMark))
+		}
+	case formMarked:
+		if off {
+			return row.plain
+		}
+	case formClear:
+		if isValue || on {
+			return e.encrypt(row)
+		}
+	case formEncrypted:
+		if !isValue && off {
+			return inClear(row.plain)
+		}
+		if row.keyID != e.store.sealer.keys[0].ID {
+			return e.encrypt(row)
+		}
+	case formAmbiguous:
+		if e.AssumeClear {
+			return e.encrypt(row)
+		}
+		e.leave(&row.appRow, keyusage.Ambiguous, "")
+	case formKeyMissing, formUnreadable:
+		e.leave(&row.appRow, keyusage.Unreadable, "")
+	case formOtherStore:
+		e.totals.OfOtherStores++
+	}
+	return nil
+}
+
+func (e *reencryption) encrypt(row *examinedRow) []byte {
+	if row.actorType == "" {
+		return e.store.cipher.encrypt(row.plain)
+	}
+	return e.store.sealer.keys[0].Seal(row.Key, row.plain)
+}
+
+// inClear returns what the store has for an actor's value without encryption.
+func inClear(value []byte) []byte {
+	if envelope.Is(value) {
+		return envelope.Escape(value)
+	}
+	return value
+}
+
+func (e *reencryption) leave(row *appRow, reason, detail string) {
+	e.totals.Leave(reason, keyusage.Left{Rows: 1, Example: row.Key, Error: detail})
+	staysEncrypted := e.Actors == keyusage.ActorsOff && reservedactor.IsKind(row.actorType, reservedactor.Workflow)
+	if staysEncrypted || isInstanceRow(row.actorType, row.name) {
+		e.blocked = true
+	}
+}
+
+// replace writes the new values. It returns the current versions of the rows that another writer has changed meanwhile.
+func (e *reencryption) replace(ctx context.Context, batch []replacement) (changed []appRow, err error) {
+	if len(batch) == 0 {
+		return nil, nil
+	}
+	s := e.store
+	sets := make([]contrib.SetRequest, len(batch))
+	keys := make([]rawrow.Row, len(batch))
+	for i, r := range batch {
+		keys[i] = r.Row
+		sets[i] = s.rawSet(&rawrow.Row{Key: r.Key, Partition: r.Partition, Expires: r.Expires, Value: r.newValue})
+		if r.ETag != "" {
+			sets[i].ETag = &r.ETag
+		}
+		if _, repeats := s.driver.(valueComparer); repeats {
+			sets[i].Metadata[keyusage.ExpectedValue] = string(r.Value)
+		}
+	}
+	_, failure := writeAll(ctx, s, opSet, sets, s.setAll)
+	if failure == nil {
+		e.totals.Rewritten += len(batch)
+		return nil, nil
+	}
+	if Unanswered(failure) {
+		return nil, errSave(s.name, failure)
+	}
+
+	// Drivers differ in how they report a conflict, so the rows themselves show what has happened.
+	current, err := s.readRaw(ctx, keys)
+	for i, now := range current {
+		switch r := batch[i]; {
+		case now == nil:
+		case bytes.Equal(now.Value, r.newValue):
+			e.totals.Rewritten++
+		case sameVersion(now, &r.Row):
+			e.leave(&r.appRow, keyusage.Failed, fmt.Sprintf("%.300s", s.target.Secrets.Text(failure.Error())))
+		default:
+			r.Row = *now
+			changed = append(changed, r.appRow)
+		}
+	}
+	return changed, err
+}
+
+// valueComparer is a driver that takes the metadata keyusage.ExpectedValue. No other driver gets it, because some store
+// a request's metadata with the row.
+type valueComparer interface{ ComparesValues() }
