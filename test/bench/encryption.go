@@ -7,10 +7,11 @@ import (
 	"strings"
 )
 
-// encryptedRedis returns a folder with a state store that encrypts histories, and with the secret store for its key.
-func (b *bench) encryptedRedis(address string) (folder string, err error) {
+// encryptedStore returns a folder with a state store that encrypts histories, and with the secret store for its keys.
+// Each key is one byte in hexadecimal, which is repeated. old may be "".
+func (b *bench) encryptedStore(driver, setting, address, primary, old string) (folder string, err error) {
 	keys := filepath.Join(b.home, "keys.json")
-	if err := os.WriteFile(keys, fmt.Appendf(nil, `{"key":%q}`, strings.Repeat("5e", 32)), 0o600); err != nil {
+	if err := os.WriteFile(keys, fmt.Appendf(nil, `{"key":%q,"old":%q}`, strings.Repeat(primary, 32), strings.Repeat(old, 32)), 0o600); err != nil {
 		return "", err
 	}
 	if folder, err = b.component("keys", "secretstores.local.file", map[string]string{"secretsFile": keys}); err != nil {
@@ -21,12 +22,13 @@ kind: Component
 metadata: {name: statestore}
 auth: {secretStore: keys}
 spec:
-  type: state.redis
+  type: %s
   version: v1
   metadata:
-  - {name: redisHost, value: %q}
+  - {name: %s, value: %q}
   - {name: actorStateStore, value: "true"}
   - {name: encryptActorState, value: "true"}
   - {name: primaryEncryptionKey, secretKeyRef: {name: key}}
-`, address), 0o600)
+  - {name: oldEncryptionKeys, secretKeyRef: {name: old}}
+`, driver, setting, address), 0o600)
 }

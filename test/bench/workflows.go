@@ -160,7 +160,7 @@ func (b *bench) workflowHost(ctx context.Context, title, database string, flags 
 	metadata["actorStateStore"] = "true"
 	var store string
 	if database == encryptedStore {
-		store, err = b.encryptedRedis(h.redis.addr)
+		store, err = b.encryptedStore("state.redis", "redisHost", h.redis.addr, "5e", "")
 	} else {
 		store, err = b.component("statestore", "state."+strings.ToLower(database), metadata)
 	}

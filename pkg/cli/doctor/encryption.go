@@ -101,7 +101,7 @@ func keyFindings(app string, s keyusage.Store, replicas [][]keyusage.Store) (fou
 	disagreement := compareReplicas(where, s, replicas)
 	found = append(found, disagreement...)
 	if s.Count == nil {
-		return found
+		return append(found, info("the rows of %s are not checked, because listing them is expensive or the sidecar is older", where))
 	}
 	found = append(found, unreadableFindings(where, s)...)
 	if len(disagreement) > 0 {

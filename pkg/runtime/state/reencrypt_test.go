@@ -10,11 +10,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/internal/security/keyusage"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	workflowrecord "github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
 func census(t *testing.T, b *state.Block) keyusage.Store {
@@ -149,4 +151,23 @@ func TestWhatStopsAReencryption(t *testing.T) {
 	assert.True(t, reencrypt(t, b, keyusage.Request{Shared: true}).Done)
 	b.EndStreams()
 	assert.Contains(t, reencrypt(t, b, keyusage.Request{Shared: true}).Error, "shutting down")
+}
+
+func TestALoadedInstanceCommitsAfterReencryption(t *testing.T) {
+	newDatabase(t)
+	change := workflowrecord.Change{Inbox: []*protos.HistoryEvent{{EventId: 1}}}
+	require.NoError(t, workflowrecord.New(newBlock(t, actorStore(t, "", "", "")), flows, workflowrecord.Options{}).Commit(t.Context(), workflowrecord.Blank("1"), change))
+	for _, setting := range []string{"true", "false"} {
+		b := newBlock(t, actorStore(t, setting, key32, ""))
+		records := workflowrecord.New(b, flows, workflowrecord.Options{})
+		loaded, err := records.Load(t.Context(), "1")
+		require.NoError(t, err)
+		outdated, err := records.Load(t.Context(), "1")
+		require.NoError(t, err)
+
+		require.Equal(t, len(loaded.Inbox)+1, reencrypt(t, b, keyusage.Request{}).Rewritten)
+		require.NoError(t, records.Commit(t.Context(), loaded, change))
+		require.ErrorIs(t, records.Commit(t.Context(), outdated, change), workflowrecord.ErrConflict)
+		assert.Zero(t, reencrypt(t, b, keyusage.Request{}).Rewritten, "the commit has undone the change of the mark")
+	}
 }
