@@ -85,9 +85,12 @@ func isConflict(err error) bool {
 	return ok && slices.Contains([]int{http.StatusBadRequest, http.StatusNotFound, http.StatusPreconditionFailed}, e.StatusCode)
 }
 
-// Set implements state.Store. With an etag, it can still create a key that is deleted during the call.
+// Set implements state.Store.
 func (s store) Set(ctx context.Context, r *state.SetRequest) error {
+	write := s.StateStore.Set
 	if r.HasETag() {
+		write = s.update
+		// The service would accept the etag "*" for any value, and report a malformed one as it does a bad key.
 		current, err := s.Get(ctx, &state.GetRequest{Key: r.Key})
 		if err != nil {
 			return err
@@ -97,7 +100,7 @@ func (s store) Set(ctx context.Context, r *state.SetRequest) error {
 		}
 	}
 	ctx, attempts := azureretry.Watch(ctx, 0)
-	err := attempts.Result(s.StateStore.Set(ctx, textvalue.Encode(*r)))
+	err := attempts.Result(write(ctx, textvalue.Encode(*r)))
 	// The documented limit for a key is both 1024 characters and 1 KiB. So the server decides about those in between.
 	longKey := len(utf16.Encode([]rune(stored(r.Key)))) > 512
 	if e, ok := errors.AsType[*azcore.ResponseError](err); ok && (e.ErrorCode == "PropertyValueTooLarge" || longKey && e.StatusCode == http.StatusBadRequest) {
