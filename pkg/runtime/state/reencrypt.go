@@ -226,6 +226,6 @@ func (e *reencryption) replace(ctx context.Context, batch []replacement) (change
 	return changed, err
 }
 
-// valueComparer is a driver that takes the metadata keyusage.ExpectedValue. No other driver gets it, because some store
-// a request's metadata with the row.
+// valueComparer is a driver that takes the metadata keyusage.ExpectedValue. No other driver gets it, because a driver
+// may store a request's metadata with the row.
 type valueComparer interface{ ComparesValues() }

@@ -79,7 +79,7 @@ func (e *reencryption) check() error {
 	case !s.canList():
 		return errNoKeys(s.name)
 	case s.shared && !e.Shared:
-		why = "other apps can have its keyPrefix, and would need the key to read their values: give all of them the same primary key, and add --shared"
+		why = "its keys lack the app's ID as their prefix, so other apps may use its values: give all of them the same primary key, and add --shared"
 	case !slices.Contains(s.features, contrib.FeatureETag) && !e.Force:
 		why = "it has no etags, so a concurrent write could be lost: stop all writes, and add --force"
 	default:

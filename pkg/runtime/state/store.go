@@ -34,7 +34,7 @@ type store struct {
 	expires   bool // the component has a ttlInSeconds for all values
 	volatile  bool // its data is lost when the sidecar exits
 	forActors bool // the component has actorStateStore
-	shared    bool // other apps can have the same prefix
+	shared    bool // other apps can have the same keys
 	nested    bool // the app's keys may contain the separator
 
 	// ignoredTTL says that a value was saved with a time to live, which the driver does not support. The copies of a store share it.
@@ -125,6 +125,9 @@ func (s *store) connect(ctx context.Context, spec component.Spec, log *slog.Logg
 	if slices.Contains(s.features, contrib.FeatureTransactional) {
 		s.transactional, _ = s.driver.(contrib.TransactionalStore)
 	}
+	if blobs, ok := s.driver.(prefixDropper); ok && blobs.DropsPrefix() {
+		s.shared = true
+	}
 	s.batches = batch.LimitsOf(s.driver)
 	s.keyRule, _ = s.driver.(keyrule.Checker)
 	s.lister, _ = s.driver.(contrib.KeysLiker)
@@ -142,6 +145,9 @@ func (s *store) connect(ctx context.Context, spec component.Spec, log *slog.Logg
 	}
 	return nil
 }
+
+// prefixDropper is a driver that may store keys without their prefix.
+type prefixDropper interface{ DropsPrefix() bool }
 
 // unlistedQuerier is a driver that may support queries although its features do not list
 // them.

@@ -59,6 +59,9 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	return s.driver.Init(ctx, md)
 }
 
+// DropsPrefix tells the building block whether all apps share their values, whatever the keyPrefix.
+func (s *store) DropsPrefix() bool { return s.dropsPrefix }
+
 // CheckKey implements keyrule.Checker.
 func (s *store) CheckKey(name string) error {
 	if _, key, ok := strings.Cut(name, "||"); ok && s.dropsPrefix {
