@@ -83,7 +83,7 @@ interruption. Until it is complete, the app runs no actors, workflows or jobs.
 	}
 	opts.addFlags(cmd)
 	transferio.InputFlag(cmd, &opts.path)
-	cmd.Flags().StringToStringVar(&opts.rename, "rename-store", nil, "OLD=NEW imports the store OLD of the file into the store NEW; repeatable")
+	cmd.Flags().StringToStringVar(&opts.rename, "rename-store", nil, "`OLD=NEW` imports the store OLD of the file into the store NEW; repeatable")
 	cmd.Flags().BoolVar(&opts.overwrite, "overwrite", false, "Replace what differs in the target, even if the app may then repeat work")
 	cmdutil.CommandLineOnly(cmd.Flags(), "overwrite")
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")

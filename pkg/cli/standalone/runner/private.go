@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"io"
 
@@ -25,7 +26,7 @@ func StartPrivateSidecar(ctx context.Context, o RunOptions, warn func(format str
 		Layout: o.Layout, Daprd: o.Daprd, Watchdog: o.Watchdog, Env: o.Env, Dir: o.Dir, Key: o.Key,
 		AppID: o.AppID, Config: o.Config, ResourcesPaths: o.ResourcesPaths, NoLocalRedis: o.NoLocalRedis,
 		SchedulerHostAddress: o.SchedulerHostAddress, NoScheduler: o.NoScheduler,
-		Isolation: Isolation{Args: o.Isolation.Args}, ListenAddresses: "127.0.0.1", LogLevel: "warn", noLogs: true,
+		Isolation: Isolation{Args: o.Isolation.Args}, ListenAddresses: "127.0.0.1", LogLevel: "warn", LogAsJSON: true, noLogs: true,
 	}
 	if err := o.Complete(); err != nil {
 		return nil, err
@@ -48,6 +49,7 @@ func StartPrivateSidecar(ctx context.Context, o RunOptions, warn func(format str
 
 func (s *PrivateSidecar) start(ctx context.Context) error {
 	r := s.run
+	r.services.Info = r.warn // the user must learn that the embedded Redis has replaced a server
 	for _, step := range []func(context.Context) error{r.services.Start, r.offerHosting, r.installDrivers} {
 		if err := step(ctx); err != nil {
 			return err
@@ -58,8 +60,12 @@ func (s *PrivateSidecar) start(ctx context.Context) error {
 	r.services.SidecarEnv = append(r.services.SidecarEnv, "DAPR_API_TOKEN="+r.api.Token)
 	out := &logs.Output{Console: r.console, Screen: io.Discard, Log: io.Discard, Merged: io.Discard, Filter: logs.HideAll}
 	out.OnLine = func(line string) {
-		r.lastLine.Store(&line)
-		r.Report.Warning("The sidecar logs: %s", line)
+		entry := struct{ Level, Msg string }{Msg: line}
+		_ = json.Unmarshal([]byte(line), &entry) // a panic is not JSON, and stays as it is
+		r.lastLine.Store(&entry.Msg)
+		if entry.Level != "fatal" { // the error about the sidecar's end has that line
+			r.Report.Warning("Sidecar: %s", entry.Msg)
+		}
 	}
 	r.outputs = append(r.outputs, out)
 	if err := r.launchSidecar(out); err != nil {

@@ -74,8 +74,10 @@ type importer struct {
 	targets  []statetransfer.Store
 	sections []section
 	// begun is true once the target may have changed.
-	begun  bool
-	result Result
+	begun bool
+	// wroteOverdue is true if a batch that had entries to write has a job or a delayed event whose time has passed.
+	wroteOverdue bool
+	result       Result
 }
 
 func (im *importer) run(ctx context.Context, s *session) error {
@@ -100,8 +102,11 @@ func (im *importer) run(ctx context.Context, s *session) error {
 	return im.post(ctx, statetransfer.FinishImportPath, nil, nil)
 }
 
-// movesWork reports whether the import has the scheduler's entries and the actor store, rather than only values.
-func (im *importer) movesWork() bool { return im.result.Scheduler != nil }
+// movesWork reports whether the import has the scheduler's entries and the actor store, rather than only values. An
+// empty export, which is probably that of a wrong store, must not count as the app's move.
+func (im *importer) movesWork() bool {
+	return im.result.Scheduler != nil && im.result.Rows()+im.result.Scheduler.total() > 0
+}
 
 func (im *importer) chooseTargets() error {
 	im.result.Summary = im.file.summary
@@ -164,12 +169,19 @@ func (im *importer) write(ctx context.Context) error {
 		if err := im.post(ctx, statetransfer.BeginImportPath, nil, nil); err != nil {
 			return err
 		}
+		// A sidecar sees the mark of an import only when it opens the store, so one that has just started has missed it.
+		if err := im.checkWriters(ctx, nil); err != nil {
+			return err
+		}
 	}
 	writing := pass{"Writing", statetransfer.WriteRows, statetransfer.WriteEntriesPath}
 	if im.overwrite {
 		writing.rows = statetransfer.OverwriteRows
 	}
 	_, err := im.send(ctx, writing) // compare finds what was not written
+	if im.wroteOverdue {
+		im.Warn("The export has overdue jobs or delayed events. They fire when the app starts, even if they have fired since the export")
+	}
 	return err
 }
 

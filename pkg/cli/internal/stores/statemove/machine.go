@@ -33,7 +33,14 @@ func NewMachine(ctx context.Context, run runner.RunOptions, warn func(format str
 		return nil, err
 	}
 	m := &Machine{run: run, namespace: process.Lookup(run.Env, "NAMESPACE"), warn: warn}
-	m.stores = stateStores(ctx, run.ResourcesPaths, run.AppID, m.namespace)
+	loaded := load(ctx, run.ResourcesPaths, run.AppID, m.namespace)
+	for _, c := range loaded.Ignored {
+		// A sidecar starts without such a component, so a backup would lack a whole store.
+		if c.Type == "" || isStateStore(c.Type) {
+			return nil, fmt.Errorf("correct this resource first, because it may be a state store of the app: %s", c.Reason)
+		}
+	}
+	m.stores = stateStores(loaded)
 	return m, nil
 }
 
@@ -75,7 +82,7 @@ func (m *Machine) Writers(ctx context.Context, sharedStores []string) ([]Writer,
 // storeSharedWith returns the name of a store in which another sidecar may use the app's keys, or "". Only the types
 // and the prefixes are compared, because many connection strings lead to one database.
 func (m *Machine) storeSharedWith(ctx context.Context, other instances.Instance, sharedStores []string) string {
-	for _, theirs := range stateStores(ctx, other.Settings.Folders, other.AppID, other.Namespace) {
+	for _, theirs := range stateStores(load(ctx, other.Settings.Folders, other.AppID, other.Namespace)) {
 		for _, ours := range m.stores {
 			prefix := keyPrefix(ours, m.run.AppID, m.namespace)
 			// Another app can also name this app's ID as its prefix.
@@ -88,11 +95,17 @@ func (m *Machine) storeSharedWith(ctx context.Context, other instances.Instance,
 	return ""
 }
 
-func stateStores(ctx context.Context, directories []string, appID, namespace string) []*resource.Component {
+func load(ctx context.Context, directories []string, appID, namespace string) resource.Loaded {
 	disk := resource.Disk{Folders: directories, Filter: resource.Filter{AppID: appID, Namespace: namespace}}
-	loaded, _ := disk.Load(ctx) // the sidecar that uses the files reports their mistakes
+	loaded, _ := disk.Load(ctx) // the sidecar that uses the files reports a missing directory
+	return loaded
+}
+
+func isStateStore(componentType string) bool { return strings.HasPrefix(componentType, "state.") }
+
+func stateStores(loaded resource.Loaded) []*resource.Component {
 	return slices.DeleteFunc(resource.Select[*resource.Component](loaded.Resources), func(c *resource.Component) bool {
-		return !strings.HasPrefix(c.Spec.Type, "state.")
+		return !isStateStore(c.Spec.Type)
 	})
 }
 

@@ -5,8 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
+	"time"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 )
 
@@ -57,6 +60,12 @@ func (im *importer) sendRows(ctx context.Context, p pass, store StoreSummary, ro
 	return err
 }
 
+// isOverdue reports whether a job or a delayed event would fire at once. No row shows whether it has fired before.
+func isOverdue(e statetransfer.Entry) bool {
+	stateless := e.Key.ActorType == "" || reservedactor.IsKind(e.Key.ActorType, reservedactor.Delayed)
+	return stateless && e.Next.Before(time.Now())
+}
+
 func (im *importer) sendEntries(ctx context.Context, p pass, found *statetransfer.RowsResult) error {
 	im.Progress.begin(p.verb+" the scheduler", entryUnit, int64(im.result.Scheduler.total()))
 	return im.file.each(ctx, im.file.sections[0], 1, func(ctx context.Context, payload []byte) error {
@@ -70,6 +79,9 @@ func (im *importer) sendEntries(ctx context.Context, p pass, found *statetransfe
 			return err
 		}
 		im.Progress.advance(len(batch.Entries))
+		if result.Written > 0 && slices.ContainsFunc(batch.Entries, isOverdue) {
+			im.wroteOverdue = true
+		}
 		found.Add(statetransfer.RowsResult{
 			Equal: result.Equal, Missing: len(result.Missing), MissingKeys: result.Missing, Different: len(result.Differing), DifferentKeys: result.Differing,
 		})

@@ -15,8 +15,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 )
 
-// writerInterval is the time between two searches for writers.
-const writerInterval = time.Second
+// The pause between two searches for writers grows with the time that a search takes, because a search in a cluster
+// lists all pods of the namespace.
+const (
+	shortestWriterPause = time.Second
+	longestWriterPause  = 10 * time.Second
+	writerPauseFactor   = 20
+)
 
 // Options are what an export and an import have in common.
 type Options struct {
@@ -102,11 +107,14 @@ func (s *session) withoutWriters(ctx context.Context, stores []statetransfer.Sto
 		return err
 	}
 	watch := func(ctx context.Context) error {
-		for !s.Force && backoff.Sleep(ctx, writerInterval) {
+		pause := shortestWriterPause
+		for !s.Force && backoff.Sleep(ctx, pause) {
+			began := time.Now()
 			// One failed search does not end hours of work. The search after the work must succeed.
 			if writers, _ := s.site.Writers(ctx, shared); len(writers) > 0 {
 				return s.refuse(describeWriters(writers))
 			}
+			pause = min(max(writerPauseFactor*time.Since(began), shortestWriterPause), longestWriterPause)
 		}
 		return nil
 	}

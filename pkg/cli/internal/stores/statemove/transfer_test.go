@@ -50,6 +50,29 @@ func TestImportReadsVersion1(t *testing.T) {
 	require.Equal(t, []int{2, 1, 1}, []int{result.Imported, result.Overwritten, result.Existing})
 }
 
+func TestImportWarnsOfJobsThatFireAtOnce(t *testing.T) {
+	for written := range 2 {
+		site := newFakeSite(t)
+		site.responses["entries/write"] = statetransfer.EntriesResult{Written: written}
+		o := ImportOptions{Options: site.options()}
+		warnings := 0
+		o.Warn = func(string, ...any) { warnings++ }
+		_, err := site.importVersion1(o)
+		require.NoError(t, err)
+		require.Equal(t, written, warnings)
+	}
+}
+
+func TestAnEmptyExportLeavesNoMark(t *testing.T) {
+	source, target := newFakeSite(t), newFakeSite(t)
+	clear(source.responses)
+	data, err := source.export(source.options())
+	require.NoError(t, err)
+	_, err = Import(t.Context(), target, bytes.NewReader(data), ImportOptions{Options: target.options()})
+	require.NoError(t, err)
+	require.Empty(t, target.called())
+}
+
 func TestImportFindsObstaclesBeforeItWrites(t *testing.T) {
 	for want, prepare := range map[string]func(*fakeSite, *ImportOptions){
 		`belongs to the app "shop"`: func(_ *fakeSite, o *ImportOptions) { o.AppID = "blog" },
