@@ -24,8 +24,6 @@ const (
 	// lease is how far ahead the Job's deadline is kept, and so how long the pod outlives a killed CLI.
 	lease      = 1 * time.Minute
 	renewEvery = 10 * time.Second
-	// connections is the number of idle connections that the client keeps.
-	connections = 16
 )
 
 func (s *Site) jobs() typedbatchv1.JobInterface {
@@ -45,9 +43,9 @@ func (s *Site) Start(ctx context.Context) (sidecarapi.Client, error) {
 	}
 	s.running = true
 	forward := portforward.New(s.cluster.Config(), s.Namespace, pod.Name)
-	client, release := sidecarapi.Through(forward.To(portforward.SidecarPort)).KeepAlive(connections)
+	client := sidecarapi.Through(forward.To(portforward.SidecarPort))
 	client.Token = token
-	s.cleanups = append(s.cleanups, release, forward.Close)
+	s.cleanups = append(s.cleanups, forward.Close)
 	return client, nil
 }
 

@@ -73,7 +73,7 @@ func TestThePodRunsNothingOfTheApp(t *testing.T) {
 	require.Equal(t, map[string]string{"azure.workload.identity/use": "true", "dapr.io/sidecar-injected": "true", "dapr.io/state-transfer": "shop"}, pod.Labels)
 	require.Len(t, c.warnings, 1)
 	require.Contains(t, c.warnings[0], "NetworkPolicy db")
-	require.False(t, inject.Enabled(pod.Annotations), "an older injector would start an ordinary sidecar")
+	require.Equal(t, "false", pod.Annotations["dapr.io/enabled"], "the webhook needs the annotation, and an older injector must add no sidecar")
 	require.False(t, pod.Spec.HostNetwork)
 	require.Equal(t, "shop", pod.Spec.ServiceAccountName)
 	require.Equal(t, []string{"proxy"}, names(pod.Spec.InitContainers))

@@ -20,8 +20,8 @@ const (
 	tokenVariable = "DAPR_API_TOKEN"
 )
 
-// droppedAnnotations would make the pod count as the app, take the API off its port, or delay the sidecar's end.
-var droppedAnnotations = []string{"enabled", "enable-debug", "enable-profiling", "unix-domain-socket-path", "block-shutdown-duration", "wake-on-call"}
+// droppedAnnotations would open further ports, take the API off its port, delay the sidecar's end, or attract calls.
+var droppedAnnotations = []string{"enable-debug", "enable-profiling", "unix-domain-socket-path", "block-shutdown-duration", "wake-on-call"}
 
 // podOf returns the pod of a workload's transfer sidecar, whose API needs the token. services are those of the namespace.
 func podOf(w trial.Workload, services []corev1.Service, token string) *corev1.Pod {
@@ -36,6 +36,7 @@ func podOf(w trial.Workload, services []corev1.Service, token string) *corev1.Po
 		namesContainer := strings.HasPrefix(key, corev1.DeprecatedAppArmorBetaContainerAnnotationKeyPrefix)
 		return namesContainer || isOurs && slices.Contains(droppedAnnotations, name)
 	})
+	pod.Annotations[inject.Prefix+"enabled"] = "false"     // see statetransfer.PodLabel
 	pod.Annotations[inject.Prefix+"app-id"] = config.AppID // sentry reads only the current name of the annotation
 
 	from, to := &whole.Spec, &pod.Spec
