@@ -320,6 +320,10 @@ func TestAnAppChangesItsStoreThroughAPipe(t *testing.T) {
 	a := source.start(shop)
 	expiry := a.fill()
 	a.Stop()
+	// A user learns of the commands only after the app has run on the empty store.
+	a = target.start(shop)
+	a.WaitLog("dapr state import")
+	a.Stop()
 
 	runFile := fmt.Sprintf("version: 1\napps: [{appID: shop, appDirPath: ., command: [not-installed], resourcesPaths: [%q], configFilePath: signing.yaml}]", source.flags[1])
 	replaceFile(t, filepath.Join(m.Home, "dapr.yaml"), runFile)
