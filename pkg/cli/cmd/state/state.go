@@ -34,6 +34,8 @@ token in DAPR_API_TOKEN.
 You can leave out --app-id if only one app runs, and --store if the app has only one
 state store, or one named statestore. For the state of actors, use "dapr actor state".
 
+The subcommands export and import move all state of a stopped app, with its workflows.
+
 In a cluster, you need permission to forward ports to the pods of the app.`,
 		Example: `  dapr state list order-
   dapr state set order-42 '{"item":"hat"}'
