@@ -34,6 +34,7 @@ func (b *Block) exportRows(ctx context.Context, s *store, add func(*statetransfe
 		return nil
 	})
 	e.counts.SkippedActorRows = scan.skippedActorRows
+	e.counts.OtherNamespaceRows = scan.otherNamespaceRows
 	return e.counts, err
 }
 

@@ -42,6 +42,8 @@ type rowScan struct {
 	isID map[string]bool
 	// skippedActorRows counts the rows of actors in a store without actorStateStore.
 	skippedActorRows int
+	// otherNamespaceRows counts the rows of the workflows that the same app ID has in other namespaces.
+	otherNamespaceRows int
 }
 
 func (b *Block) newScan(s *store) *rowScan {
@@ -180,13 +182,16 @@ func (c *rowScan) ownRows(ctx context.Context, stored []rawrow.Row) ([]appRow, e
 		}
 		afterApp, ofApp := strings.CutPrefix(row.Key, c.block.appID+separator)
 		actorType, rest, _ := strings.Cut(afterApp, separator)
-		otherNamespace := actorType != reservedactor.StoreType && reservedactor.IsForeign(c.block.actorNamespace(), c.block.appID, actorType)
 		// The keys of an index in Redis have no separator after the type's.
-		if !ofApp || otherNamespace || actorType == "" || !strings.Contains(rest, separator) {
+		if !ofApp || actorType == "" || !strings.Contains(rest, separator) {
 			continue
 		}
 		if !c.store.forActors {
 			c.skippedActorRows++
+			continue
+		}
+		if actorType != reservedactor.StoreType && reservedactor.IsForeign(c.block.actorNamespace(), c.block.appID, actorType) {
+			c.otherNamespaceRows++
 			continue
 		}
 		typePrefix := strings.TrimSuffix(row.Key, rest)

@@ -58,6 +58,8 @@ type RowCounts struct {
 	PendingOutbox int `json:"pendingOutbox"`
 	// SkippedActorRows counts the rows of actors that were seen and left out, because the store lacks actorStateStore.
 	SkippedActorRows int `json:"skippedActorRows"`
+	// OtherNamespaceRows counts the rows of workflows that were left out, because they belong to another namespace.
+	OtherNamespaceRows int `json:"otherNamespaceRows"`
 }
 
 // MaxExamples limits each list of examples in a RowsResult.

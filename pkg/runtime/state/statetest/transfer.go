@@ -189,3 +189,11 @@ func wantExport(t *testing.T, file transfertest.File, want []statetransfer.Row) 
 		t.Errorf("the export has the unexpected %s", name)
 	}
 }
+
+// Move exports the rows of a store from one block, and imports them into the store with that name in another block. It
+// overwrites the rows that differ, and ends the test unless the target then equals the export.
+func Move(t *testing.T, from, to *state.Block, store string) {
+	t.Helper()
+	file := transfertest.New(t, from.TransferRoutes(nil), store).Export()
+	transfertest.New(t, to.TransferRoutes(nil), store).Import(file)
+}
