@@ -140,6 +140,9 @@ func (e *exporter) exportRows(ctx context.Context, store statetransfer.Store) er
 		Name: store.Name, Type: store.Type, Actors: store.Actors, Values: counts.Values, ActorRows: counts.ActorRows, Workflows: counts.Instances,
 	})
 	e.skippedActorRows += counts.SkippedActorRows
+	if counts.OtherNamespaceRows > 0 {
+		e.Warn("The export leaves out %s of workflows in other namespaces than %s", quantity.Count(counts.OtherNamespaceRows, "row"), e.Namespace)
+	}
 	if counts.PendingOutbox > 0 {
 		return e.refuse("the outbox has not published the events of "+quantity.Count(counts.PendingOutbox, "transaction"),
 			"run the app on this store until they are published")
