@@ -212,6 +212,7 @@ bench: build ## measure latency, throughput, CPU time and memory; PEERS=FOLDER i
 	$(SETTINGS) $(TEST) -run '^$$' -bench Batches -benchtime 9x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Libraries -benchtime 60x -timeout 30m ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Operator -benchtime 3x ./test/bench
+	$(SETTINGS) $(TEST) -run '^$$' -bench StateMove -benchtime 1x -timeout 1h ./test/bench $(if $(ROWS),-moved-rows $(ROWS))
 	$(SETTINGS) $(TEST) -run '^$$' -bench Reencrypt -benchtime 1x -timeout 30m ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Search -benchtime 200x -timeout 1h ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Vectors -benchtime 200x -timeout 2h ./test/bench $(if $(VECTORS),-vectors $(VECTORS))

@@ -162,8 +162,9 @@ func sidecarBelow(parent int) int {
 	for _, file := range files {
 		stat, _ := os.ReadFile(file) // The process may have ended.
 		var pid, parentID int
-		var state string
-		if _, err := fmt.Sscanf(string(stat), "%d (daprd) %s %d", &pid, &state, &parentID); err == nil && parentID == parent {
+		var name, state string
+		_, err := fmt.Sscan(string(stat), &pid, &name, &state, &parentID)
+		if err == nil && parentID == parent && strings.HasPrefix(name, "(daprd") {
 			return pid
 		}
 	}

@@ -24,6 +24,7 @@ var bodyReaders = map[string]string{
 	"metadata.putMetadata":               "the body is the app's",
 	"middleware.pipeline":                "it passes the body on to the route",
 	"pubsub.publish":                     "the body is the app's",
+	"state.batchHandler":                 "the body is binary, and an unknown version or flag is an error",
 	"state.saveBytes":                    "the body is the app's",
 	"workflow.start":                     "the body is the app's",
 	"workflow.raise":                     "the body is the app's",
