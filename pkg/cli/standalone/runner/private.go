@@ -80,6 +80,9 @@ func (s *PrivateSidecar) Client() sidecarapi.Client { return s.run.api }
 
 // Stop ends the sidecar. If the sidecar has ended by itself, the error says how.
 func (s *PrivateSidecar) Stop(ctx context.Context) error {
+	if _, _, err := s.run.api.Outbound(ctx); err != nil {
+		s.run.sidecar.Drain() // the connections of a killed process break before its exit is known
+	}
 	var crash error
 	if s.run.sidecar.Ended() {
 		crash = s.run.sidecarEnded("unexpectedly")
