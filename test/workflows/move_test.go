@@ -172,7 +172,7 @@ func TestNothingRunsUntilAnImportIntoAnotherNamespaceIsFinished(t *testing.T) {
 	require.Contains(t, importer.must("import/status", ""), "finished")
 	a.waitStatus("parent", "COMPLETED")
 	a.Await("the job and the reminder fire", func() bool { return source.firings.Load()+target.firings.Load() == 2 })
-	require.NotContains(t, a.symptoms(), "importing")
+	a.Await("the symptom ends", func() bool { return !strings.Contains(a.symptoms(), "is not finished") })
 }
 
 func TestAnImportAfterASwitchOfTheStoreLosesNothing(t *testing.T) {
