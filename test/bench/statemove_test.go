@@ -73,6 +73,7 @@ func measureMove(b *testing.B, version string, rows int) (m stateMove) {
 		psql(fmt.Sprintf(`\copy state (%s) FROM '%s'`, columns, text))
 		m.copying = time.Since(began)
 		psql("TRUNCATE state")
+		psql("ANALYZE state") // The statistics of an empty table must not lead the import into full scans.
 		psql("CHECKPOINT")
 		require.NoError(b, os.Remove(text))
 

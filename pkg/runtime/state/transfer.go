@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"net/http"
 	"sync"
 
@@ -87,13 +88,15 @@ func (t *transfer) serveRows(w http.ResponseWriter, r *http.Request, s *store) e
 
 func (t *transfer) batchHandler(step string) openStoreHandler {
 	return func(w http.ResponseWriter, r *http.Request, s *store) error {
-		body, err := httpapi.ReadBody(r)
-		if err != nil {
-			return err
+		// ReadBody would copy a batch several times while its buffer grows.
+		var body bytes.Buffer
+		body.Grow(int(min(r.ContentLength, statetransfer.UsualBatchBytes)) + bytes.MinRead)
+		if _, err := body.ReadFrom(r.Body); err != nil {
+			return errBatch(err)
 		}
-		rows, err := statetransfer.DecodeBatch(body)
+		rows, err := statetransfer.DecodeBatch(body.Bytes())
 		if err != nil {
-			return apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument, "%w", err)
+			return errBatch(err)
 		}
 		result, err := t.importRows(r.Context(), s, step, rows)
 		if err != nil {
@@ -101,6 +104,10 @@ func (t *transfer) batchHandler(step string) openStoreHandler {
 		}
 		return httpapi.WriteJSON(w, http.StatusOK, result)
 	}
+}
+
+func errBatch(err error) error {
+	return apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument, "cannot read the rows: %w", err)
 }
 
 func (t *transfer) serveActorCheck(w http.ResponseWriter, r *http.Request, s *store) error {

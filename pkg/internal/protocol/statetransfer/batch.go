@@ -19,12 +19,13 @@ const (
 )
 
 const (
-	// MaxBatchBytes limits a batch, and thereby a row. Only a batch with a single row is larger than 1 MiB.
+	// MaxBatchBytes limits a batch, and thereby a row.
 	MaxBatchBytes = 256 << 20
 	// MaxBatchRows limits the rows of a batch.
 	MaxBatchRows = 2000
 
-	usualBatchBytes = 1 << 20
+	// UsualBatchBytes limits a batch with several rows.
+	UsualBatchBytes = 1 << 20
 	// lastExpiry is the end of the year 9999, in Unix seconds.
 	lastExpiry = 253402300799
 )

@@ -33,7 +33,7 @@ func (w *StreamWriter) Add(r *Row) error {
 	if size > MaxBatchBytes {
 		return fmt.Errorf("the %s has %d bytes, and the limit is %d: delete it, or make it smaller", r, size, MaxBatchBytes)
 	}
-	if w.rows == MaxBatchRows || len(w.batch)+size > usualBatchBytes {
+	if w.rows == MaxBatchRows || len(w.batch)+size > UsualBatchBytes {
 		if err := w.flush(); err != nil {
 			return err
 		}

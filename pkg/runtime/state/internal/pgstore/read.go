@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/stateexpiry"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlstate"
 )
 
@@ -36,7 +37,13 @@ func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetRespons
 
 // BulkGet implements state.BulkStore.
 func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, _ state.BulkGetOpts) ([]state.BulkGetResponse, error) {
-	rows, err := s.rows(ctx, "key = ANY($1::text[])", sqlstate.Keys(r))
+	args := []any{sqlstate.Keys(r)}
+	// A prepared statement would keep the plan for a nearly empty table, a full scan, while an import fills that table.
+	ofCommand := len(r) > 0 && r[0].Metadata[stateexpiry.AskKey] != ""
+	if ofCommand && s.pool.Config().ConnConfig.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement {
+		args = []any{pgx.QueryExecModeDescribeExec, args[0]}
+	}
+	rows, err := s.rows(ctx, "key = ANY($1::text[])", args...)
 	if err != nil {
 		return nil, err
 	}
