@@ -380,16 +380,21 @@ type ConcurrencyLimit struct {
 	DispatchMode string `json:"dispatchMode,omitempty"`
 	// Rate is how many may start in a period, such as 600/1m. Only activities have a rate.
 	Rate Rate `json:"rate,omitzero"`
-	// PerKey limits the activities of all instances with the same key. Only activities have such limits.
+	// PerKey limits the instances with the same key, or their activities.
 	PerKey KeyLimit `json:"perKey,omitzero"`
+	// MaxRunning is how many instances of the workflow may have started and not ended. Further
+	// ones wait as PENDING. Only workflows have this limit.
+	MaxRunning int `json:"maxRunning,omitempty"`
 }
 
-// KeyLimit limits one activity for each key of workflow instances.
+// KeyLimit limits one workflow or activity for each key of workflow instances.
 type KeyLimit struct {
 	// MaxConcurrent is how many may run at the same time for one key.
 	MaxConcurrent int `json:"maxConcurrent,omitempty"`
 	// Rate is how many may start in a period for one key, such as 60/1m.
 	Rate Rate `json:"rate,omitzero"`
+	// MaxRunning is how many instances of the workflow with one key may have started and not ended.
+	MaxRunning int `json:"maxRunning,omitempty"`
 }
 
 // StateRetentionPolicy says how long the state of finished workflows is kept.

@@ -38,8 +38,8 @@ func (c *Configuration) validateWorkflow(d *decoder) {
 		}
 		onlyActivities("dispatchMode", "a dispatch mode", l.DispatchMode != "")
 		onlyActivities("rate", "a rate", l.Rate != Rate{})
-		onlyActivities("perKey", "limits for each key", l.PerKey != KeyLimit{})
-		w.WorkflowConcurrencyLimits[i] = ConcurrencyLimit{Name: l.Name, MaxConcurrent: l.MaxConcurrent}
+		onlyActivities("perKey", "limits for each key", l.PerKey != KeyLimit{MaxRunning: l.PerKey.MaxRunning})
+		w.WorkflowConcurrencyLimits[i] = ConcurrencyLimit{Name: l.Name, MaxConcurrent: l.MaxConcurrent, MaxRunning: l.MaxRunning, PerKey: KeyLimit{MaxRunning: l.PerKey.MaxRunning}}
 	}
 	for _, limit := range []struct {
 		name  string

@@ -13,10 +13,17 @@ const (
 	Tag = "dapr.io/key"
 	// MaxBytes limits a key.
 	MaxBytes = 256
+	// OrderingTag is the name of the tag with the ordering key. The instances of an app that share one run one at a time.
+	OrderingTag = "dapr.io/ordering-key"
 )
 
 // Of returns the key in an ExecutionStarted event, or "" if that is nil or has none.
 func Of(start *protos.HistoryEvent) string { return In(start.GetExecutionStarted().GetTags()) }
+
+// OrderingOf returns the ordering key in an ExecutionStarted event, or "" if that is nil or has none.
+func OrderingOf(start *protos.HistoryEvent) string {
+	return start.GetExecutionStarted().GetTags()[OrderingTag]
+}
 
 // In returns the key among tags, or "". A tag that is too long, which an older sidecar may have accepted, is no key.
 func In(tags map[string]string) string {

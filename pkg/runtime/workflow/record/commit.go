@@ -208,6 +208,7 @@ func (in *Instance) next(c *Change, waiting []*protos.HistoryEvent) (metadata, p
 	}
 	m.working = c.Working
 	m.alarm = c.Alarm
+	m.ticket = c.Ticket
 	m.unpublished = c.Unpublished
 	if !c.Expires.IsZero() {
 		m.expires = max(nanoseconds(c.Expires), 1)

@@ -74,6 +74,7 @@ type metadata struct {
 	alarm   Alarm
 
 	unpublished Unpublished
+	ticket      Ticket
 }
 
 // format is the version of our field.
@@ -111,7 +112,12 @@ const (
 	alarmNanosField   = alarmSecondsField + 1
 	firstCreatedField = alarmNanosField + 1
 	keyField          = firstCreatedField + 1 // present even if it is empty
-	ownFields         = keyField + 1
+
+	ticketField  = keyField + 1
+	awaitsField  = ticketField + 1
+	orderedField = awaitsField + 1
+	limitedField = orderedField + 1
+	ownFields    = limitedField + 1
 )
 
 var errNewer = errors.New("a newer sidecar has written it: upgrade this one")
@@ -135,7 +141,7 @@ func (m *metadata) listTime() int64 { return cmp.Or(m.firstCreated, m.created) }
 func (m *metadata) summary(id string) Summary {
 	return Summary{
 		ID: id, Name: m.name, Key: m.key, Status: m.status, Created: toTime(m.created), Updated: toTime(m.updated), FromDapr: m.fromDapr,
-		Working: m.working, Expires: toTime(m.expires), Alarm: m.alarm, FirstCreated: toTime(m.firstCreated),
+		Working: m.working, Expires: toTime(m.expires), Alarm: m.alarm, FirstCreated: toTime(m.firstCreated), Ticket: m.ticket,
 	}
 }
 
@@ -155,6 +161,8 @@ func (m *metadata) encode(write uint64) []byte {
 		firstField: uint64(m.first), lastField: uint64(m.last), begunByDaprField: protowire.EncodeBool(m.begunByDapr),
 		workingField: protowire.EncodeBool(m.working), expiresField: uint64(m.expires),
 		unpublishedStartField: protowire.EncodeBool(m.unpublished.Start), unpublishedLastField: uint64(m.unpublished.Last),
+		ticketField: m.ticket.ID, awaitsField: uint64(m.ticket.Awaits),
+		orderedField: protowire.EncodeBool(m.ticket.Ordered), limitedField: protowire.EncodeBool(m.ticket.Limited),
 	}
 	if !m.alarm.IsZero() {
 		own[alarmIDField] = m.alarm.ID
@@ -256,6 +264,7 @@ func decodeMetadata(row []byte) (m metadata, err error) {
 		created: int64(own[createdField]), updated: int64(own[updatedField]), first: int(own[firstField]), last: int(own[lastField]),
 		working: own[workingField] != 0, expires: int64(own[expiresField]),
 		unpublished: Unpublished{Start: own[unpublishedStartField] != 0, Last: int(own[unpublishedLastField])},
+		ticket:      Ticket{ID: own[ticketField], Awaits: Gate(own[awaitsField]), Ordered: own[orderedField] != 0, Limited: own[limitedField] != 0},
 	}
 	if id := own[alarmIDField]; id != 0 {
 		m.alarm = Alarm{ID: id, Due: time.Unix(int64(own[alarmSecondsField]), int64(own[alarmNanosField])).UTC()}

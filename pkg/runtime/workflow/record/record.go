@@ -182,10 +182,11 @@ type Summary struct {
 	FirstCreated time.Time
 	// FromDapr says that Dapr has made the last write. Its timers and activities were jobs of Dapr's scheduler.
 	FromDapr bool
-	// Working, Expires and Alarm are those of Change. A write of Dapr or of an older sidecar may clear them.
+	// Working, Expires, Alarm and Ticket are those of Change. A write of Dapr or of an older sidecar may clear them.
 	Working bool
 	Expires time.Time
 	Alarm   Alarm
+	Ticket  Ticket
 
 	// Get fills the following fields, and so does List with Query.Details.
 
@@ -229,9 +230,10 @@ type Change struct {
 	Propagated *protos.PropagatedHistory
 	// Working says that the instance has work that a dead owner would leave undone. Each commit says it anew.
 	Working bool
-	// Unpublished and Alarm are also said anew by each commit. An instance with a time of expiry has no alarm.
+	// Unpublished, Alarm and Ticket are also said anew by each commit. An instance with a time of expiry has no alarm.
 	Unpublished Unpublished
 	Alarm       Alarm
+	Ticket      Ticket
 	// Expires replaces the time at which retention purges the instance, if it is not zero. Reset first clears that time.
 	Expires time.Time
 }
