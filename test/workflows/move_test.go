@@ -175,7 +175,7 @@ func TestNothingRunsUntilAnImportIntoAnotherNamespaceIsFinished(t *testing.T) {
 	a.Await("the symptom ends", func() bool { return !strings.Contains(a.symptoms(), "is not finished") })
 }
 
-func TestAnImportAfterASwitchOfTheStoreLosesNothing(t *testing.T) {
+func TestAnImportAfterASwitchOfTheStoreResumesItsWorkflows(t *testing.T) {
 	tier.Second(t, "waits for timers")
 	t.Parallel()
 	for _, scheduler := range []string{"local", "cluster"} {
@@ -197,7 +197,12 @@ func TestAnImportAfterASwitchOfTheStoreLosesNothing(t *testing.T) {
 			a.waitSymptom("store-switched")
 			a.WaitLog("dapr state export --app-id shop")
 			require.Equal(t, `COMPLETED "rested"`, a.result(a.run("nap", api.WithInput(napTime))), "its timer is due after those of the old store")
-			require.Equal(t, fired, s.firings.Load())
+			if scheduler == "local" {
+				require.Equal(t, fired, s.firings.Load())
+			} else {
+				a.WaitLog("fire against this store")
+				a.Await("the reminder fires", func() bool { return s.firings.Load() == 1 })
+			}
 			a.Stop()
 
 			importer := s.transfer("new")

@@ -21,7 +21,7 @@ const maxAcceptedStores = 16
 type storeNote struct {
 	// Stores has the ID of that store. With scopes, it has the stores that need no data from the others.
 	Stores []string `json:"stores"`
-	// Left says that the app has run with another store while it had reminders. Those of workflows fire anyway, so the
+	// Left says that the app has run with another store while it had reminders. These fire anyway, so the
 	// reminders alone would soon not show the switch any more.
 	Left bool `json:"left,omitempty"`
 }

@@ -1,11 +1,5 @@
 package schedulerclient
 
-import (
-	"slices"
-
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
-)
-
 // A Hold says which firings the client leaves in the scheduler, where they wait without counting as failures. Each
 // includes the previous one.
 type Hold int
@@ -13,9 +7,7 @@ type Hold int
 // The holds.
 const (
 	HoldNothing Hold = iota
-	// HoldActors holds the reminders of the app's own actor types.
-	HoldActors
-	// HoldReminders also holds those of workflows, and the jobs that start workflows.
+	// HoldReminders holds the reminders of actors and workflows, and the jobs that start workflows.
 	HoldReminders
 	// HoldAll also holds the other jobs, and delayed events.
 	HoldAll
@@ -29,11 +21,8 @@ func (c *Client) RemindersWanted() <-chan struct{} { return c.scopeWanted }
 
 // typesLocked returns the actor types whose reminders the client takes, sorted.
 func (c *Client) typesLocked() []string {
-	switch {
-	case c.hold >= HoldReminders || c.noScope != nil:
+	if c.hold >= HoldReminders || c.noScope != nil {
 		return nil
-	case c.hold == HoldActors:
-		return slices.DeleteFunc(slices.Clone(c.types), func(t string) bool { return !reservedactor.Is(t) })
 	}
 	return c.types
 }

@@ -74,10 +74,8 @@ const (
 	Protocol Kind = "protocol"
 	// Importing stands for an actor store with an unfinished import, and has no Name.
 	Importing Kind = "importing"
-	// StoreSwitched stands for timers and reminders that belong to another actor store, and StoreUnknown for those that
-	// wait because the sidecar cannot find that out. Neither has a Name.
+	// StoreSwitched stands for timers and reminders that belong to another actor store, and has no Name.
 	StoreSwitched Kind = "store-switched"
-	StoreUnknown  Kind = "store-unknown"
 	// Setting has no effect. Its Name describes it.
 	Setting Kind = "setting"
 )

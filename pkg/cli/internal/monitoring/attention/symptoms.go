@@ -148,8 +148,6 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 		item.Title, item.Text = app+" waits for an unfinished import", s.Error
 	case symptom.StoreSwitched:
 		item.Tone, item.Title, item.Text = "warn", app+" has left data in another actor store", s.Error
-	case symptom.StoreUnknown:
-		item.Icon, item.Title, item.Text = "clock", "Timers and reminders of "+app+" wait", s.Error
 	case symptom.Setting:
 		item.Tone, item.Title, item.Text = "warn", app+": "+s.Name+" has no effect", s.Error
 	default: // of a later release

@@ -25,6 +25,8 @@ const (
 	acceptAny      = "any"
 	// switchPoll is how often a sidecar on another store asks whether an import or another replica has settled that.
 	switchPoll = 10 * time.Second
+	// bindTimeout limits one check, and so how long reminders wait for the first one.
+	bindTimeout = 5 * time.Second
 )
 
 // GuardOptions configure a Guard. Log is required.
@@ -35,8 +37,8 @@ type GuardOptions struct {
 	Log    *slog.Logger
 }
 
-// A Guard leaves firings in the scheduler while the actor store has an unfinished import, or is not the one that they
-// belong to, and tells the user so.
+// A Guard leaves firings in the scheduler while the actor store has an unfinished import. It tells the user of that, and of
+// reminders that belong to another store. These still fire, because some apps have a store that is meant to lose its data.
 type Guard struct {
 	app App
 	o   GuardOptions
@@ -60,7 +62,7 @@ func NewGuard(app App, o GuardOptions) *Guard {
 // Work implements block.Worker.
 func (g *Guard) Work(ctx context.Context) { g.app.States.FollowActorStore(ctx, g.follow) }
 
-// Symptoms returns why work waits, if it does.
+// Symptoms returns the problem of the actor store, if it has one.
 func (g *Guard) Symptoms(context.Context) []symptom.Symptom {
 	if problem := g.problem.Load(); problem != nil {
 		return []symptom.Symptom{*problem}
@@ -114,7 +116,11 @@ func (g *Guard) follow(ctx context.Context, awaitImport func()) {
 	if isReload {
 		g.app.Scheduler.RenewScope()
 	}
-	g.holdUnscoped(schedulerclient.HoldReminders)
+	if g.app.Scope == nil {
+		g.hold(schedulerclient.HoldReminders) // until the first check, because overdue ones would fire and leave no sign of a switch
+	} else {
+		g.hold(schedulerclient.HoldNothing)
+	}
 	select {
 	case <-g.app.Scheduler.RemindersWanted(): // an app without actors gets no row in its store, and starts no local service
 		g.awaitBinding(ctx)
@@ -129,35 +135,28 @@ func (g *Guard) releaseIfRemoved() {
 	}
 }
 
-// holdUnscoped holds nothing if scopes keep the reminders of other stores away.
-func (g *Guard) holdUnscoped(h schedulerclient.Hold) {
-	if g.app.Scope != nil {
-		h = schedulerclient.HoldNothing
-	}
-	g.hold(h)
-}
-
 // awaitBinding returns when the app has left no reminders with another store, or when ctx ends.
 func (g *Guard) awaitBinding(ctx context.Context) {
-	delays := backoff.Doubling{First: 10 * time.Millisecond, Longest: time.Second, Jitter: true}
+	delays := backoff.Doubling{First: 100 * time.Millisecond, Longest: time.Minute, Jitter: true}
 	// Only a scheduler that the user runs self-hosted leaves the store as Dapr would, without an ID.
 	createID := g.o.InCluster || g.app.Scope != nil
-	for began := time.Now(); ctx.Err() == nil; {
+	for ctx.Err() == nil {
 		storeID, switched, err := g.bind(ctx, createID)
+		if ctx.Err() != nil {
+			return
+		}
+		if switched && storeID == "" {
+			createID = true // the advice names the ID
+			continue
+		}
+		g.hold(schedulerclient.HoldNothing)
 		switch {
 		case err != nil:
-			if time.Since(began) >= symptom.Patience && g.problem.Load() == nil && ctx.Err() == nil {
-				g.report(symptom.StoreUnknown, "timers and reminders wait until the sidecar knows that they belong to its actor store: "+err.Error())
-			}
+			g.o.Log.Debug("cannot find out which actor store the reminders belong to; trying again", "error", err)
 			_ = delays.Wait(ctx) // the loop checks ctx
 		case !switched:
-			g.hold(schedulerclient.HoldNothing)
 			return
-		case storeID == "":
-			createID = true // the advice names the ID
 		default:
-			// An import creates the reminders of workflows again from their rows. So these may fire, and new instances work.
-			g.holdUnscoped(schedulerclient.HoldActors)
 			g.report(symptom.StoreSwitched, g.advice(storeID))
 			backoff.Sleep(ctx, switchPoll)
 		}
@@ -165,6 +164,8 @@ func (g *Guard) awaitBinding(ctx context.Context) {
 }
 
 func (g *Guard) bind(ctx context.Context, createID bool) (storeID string, switched bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, bindTimeout)
+	defer cancel()
 	storeID, err = g.app.storeID(ctx, createID)
 	if err != nil || storeID == state.MemoryStoreID {
 		return storeID, false, err
@@ -190,7 +191,7 @@ func (g *Guard) advice(storeID string) string {
 	}
 	effect := "whose workflows and actor state are missing here"
 	if g.app.Scope == nil {
-		effect += ", so all reminders of actors wait"
+		effect += ". They fire against this store, which uses up one-time reminders"
 	}
 	return fmt.Sprintf("the app has timers or reminders of another actor store, %s. Stop the app, "+
 		"run \"dapr state export %s --output-file FILE\" with the former store, and \"dapr state import\" with this one. "+

@@ -1,5 +1,5 @@
 // Package storemove keeps an app's entries in the scheduler together with its actor store. Transfer moves the entries
-// for "dapr state export" and "import". Guard keeps an ordinary sidecar from using them with the wrong data.
+// for "dapr state export" and "import". Guard notices when an ordinary sidecar has the wrong data for them.
 package storemove
 
 import (

@@ -69,7 +69,7 @@ func (t *Transfer) Routes() []httpapi.Route {
 		route("ReadEntries", statetransfer.ReadEntriesPath, withJSON(t.read)),
 		route("CompareEntries", statetransfer.CompareEntriesPath, put(true)),
 		route("WriteEntries", statetransfer.WriteEntriesPath, put(false)),
-		route("BeginImport", statetransfer.BeginImportPath, onActorStore(t.app.States.BeginImport)),
+		route("BeginImport", statetransfer.BeginImportPath, onActorStore(t.begin)),
 		route("FinishImport", statetransfer.FinishImportPath, onActorStore(t.finish)),
 		route("GetImportStatus", statetransfer.ImportStatusPath, t.serveStatus),
 	)
@@ -141,7 +141,7 @@ func (t *Transfer) read(ctx context.Context, q statetransfer.EntriesQuery) (page
 }
 
 func (t *Transfer) put(ctx context.Context, call statetransfer.PutCall) (result statetransfer.EntriesResult, err error) {
-	if len(call.Entries) == 0 {
+	if len(call.Entries) == 0 && t.app.Scheduler == nil {
 		return result, nil
 	}
 	if t.app.Scheduler == nil {
@@ -161,6 +161,14 @@ func (t *Transfer) put(ctx context.Context, call statetransfer.PutCall) (result 
 
 func needsStore(e statetransfer.Entry) bool {
 	return e.Key.ActorType != "" && !reservedactor.IsKind(e.Key.ActorType, reservedactor.Delayed)
+}
+
+// begin leaves no mark that finish could not remove, as with a scheduler that is too old.
+func (t *Transfer) begin(ctx context.Context) error {
+	if _, err := t.put(ctx, statetransfer.PutCall{CompareOnly: true}); err != nil {
+		return err
+	}
+	return t.app.States.BeginImport(ctx)
 }
 
 // finish removes the mark last, so that a waiting sidecar finds the reminders bound to its store.
