@@ -9,7 +9,7 @@
 //	POST Path/ID/ACTION         ActionRequest  -> 204, or Started for Rerun
 //	GET  SettingsPath                          -> Settings
 //
-// The GET routes need only the state store. The others need a worker on some replica of the app. An error has the
+// The GET routes need only the state store. The others also need placement and the scheduler. An error has the
 // JSON of all errors of the HTTP API.
 package workflowapi
 
@@ -54,7 +54,7 @@ const (
 const (
 	// CodeNotFound has the status 404.
 	CodeNotFound = "ERR_INSTANCE_ID_NOT_FOUND"
-	// CodeNoWorker has the status 503: no replica of the app has a connected worker.
+	// CodeNoWorker has the status 503: no replica of the app has a worker, or stores requests without one.
 	CodeNoWorker = "ERR_WORKFLOW_NO_WORKER"
 	// CodeConflict has the status 409: the id is in use, or the instance's status does not allow the action.
 	CodeConflict = "ERR_WORKFLOW_CONFLICT"
@@ -187,7 +187,7 @@ type Wait struct {
 	InstanceID string `json:"instanceID,omitempty"`
 }
 
-// StartRequest starts a workflow. The answer comes after its first turn, unless StartTime is set.
+// StartRequest starts a workflow. The answer comes after its first turn, unless StartTime is set or the app has no worker.
 type StartRequest struct {
 	Name string `json:"name"`
 	// ID is chosen by the sidecar if it is empty.

@@ -184,6 +184,8 @@ func (w *world) drawFaults(d *dice) {
 		only = "an owner is paused during a commit"
 	case has(lifecycle) && d.chance(12):
 		only = "the broker"
+	case number == 1 && d.chance(30):
+		only = workersAreAway
 	}
 	var choices []fault
 	for _, f := range faults {

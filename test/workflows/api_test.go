@@ -81,7 +81,6 @@ func TestAPI(t *testing.T) {
 	stop()
 	why := getJSON[workflowapi.Explanation](a, workflowapi.InstancePath("left", workflowapi.ExplainPart))
 	assert.Contains(t, kindsOf(why), "worker")
-	a.Call(http.MethodPost, workflowapi.Path, `{"name":"greet"}`).IsError(t, http.StatusServiceUnavailable, workflowapi.CodeNoWorker, "no worker of the app shop")
 	a.Call(http.MethodPost, workflowapi.InstancePath("left", workflowapi.Purge), `{"force":true}`).Is(t, http.StatusNoContent, "")
 }
 

@@ -23,6 +23,15 @@ func (c *Client) Hosts(ctx context.Context, actorType string) ([]Host, error) {
 	return c.hostsIn(last.tables, actorType), nil
 }
 
+// AwaitHosted returns when valid tables show that a type has a host, or with hosted false that it has none, or when ctx ends.
+func (c *Client) AwaitHosted(ctx context.Context, actorType string, hosted bool) {
+	c.Connect()
+	_ = c.wait(ctx, func(v *view) bool { // The error is that of ctx.
+		hasHost := len(c.hostsIn(v.tables, actorType)) > 0
+		return v.valid() == nil && hasHost == hosted
+	})
+}
+
 // FormerHosts returns the hosts that a type had when placement shut down, while Serving wraps ErrShutDown.
 func (c *Client) FormerHosts(actorType string) []Host {
 	return c.hostsIn(c.view.Load().former, actorType)

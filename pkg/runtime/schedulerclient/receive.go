@@ -70,7 +70,7 @@ func (c *Client) HandleReminders(types []string, h Handler) {
 }
 
 // HandleWorkflowJobs sets the handler for the firings of the app's jobs that start workflows. The sidecar receives them
-// while it receives the reminders of workflows, that is while it has a worker. Call it before HandleReminders.
+// while it receives the reminders of workflows, that is while it owns instances. Call it before HandleReminders.
 func (c *Client) HandleWorkflowJobs(h Handler) {
 	c.change(func() { c.starts = &receiver{handle: h} })
 }

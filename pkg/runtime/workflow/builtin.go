@@ -13,7 +13,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/timeouts"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/unmatched"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
@@ -75,9 +74,9 @@ func (b *Block) takeRole(ctx context.Context, role builtinRole) {
 // turnWorkers are the workers as the engine sees them: with the built-in workflows, and chosen by their code.
 type turnWorkers struct {
 	*workers.Pool
-	matcher   *matching.Matcher
-	builtin   *mcpworkflow.Servers
-	unmatched *unmatched.Watcher
+	matcher *matching.Matcher
+	builtin *mcpworkflow.Servers
+	block   *Block
 }
 
 // Changes implements engine.Workers.
@@ -92,7 +91,8 @@ func (w turnWorkers) RunWorkflow(ctx context.Context, req *protos.WorkflowReques
 	}
 	res, err := w.matcher.RunWorkflow(ctx, req)
 	if err == nil {
-		w.unmatched.Turn(req, res)
+		w.block.unmatched.Turn(req, res)
+		w.block.addSpellingHint(ctx, req, res)
 	}
 	return res, err
 }

@@ -23,6 +23,9 @@ import (
 // deliveryTimeout limits a call of a eventtarget.Workflows.
 const deliveryTimeout = 30 * time.Second
 
+// workerWait is how long a delivery waits for a worker before it returns to its source.
+const workerWait = 5 * time.Second
+
 // Target returns the way in for the events of subscriptions and the firings of jobs.
 func (b *Block) Target() eventtarget.Workflows { return deliveries{b} }
 
@@ -113,6 +116,20 @@ func (d deliveries) inputOf(name string, input []byte) (*wrapperspb.StringValue,
 	return value, nil
 }
 
+// awaitWorker keeps an event or a firing at its source, which has stored it, while the app has no worker. At a temporary
+// host, an event for a child that its parent has yet to start would use up its retries.
+func (d deliveries) awaitWorker(ctx context.Context) error {
+	b := d.block
+	if !b.noWorker(ctx) {
+		return nil
+	}
+	b.awaitHost(ctx, b.activityType(), workerWait)
+	if b.noWorker(ctx) {
+		return engine.ErrNoWorker
+	}
+	return nil
+}
+
 // deliver runs an operation, and gives its error the meaning that package eventtarget has for it.
 func (d deliveries) deliver(ctx context.Context, metric string, operation func(context.Context) error) error {
 	// The app has work even if its worker has yet to connect.
@@ -120,7 +137,10 @@ func (d deliveries) deliver(ctx context.Context, metric string, operation func(c
 	ctx, cancel := context.WithTimeout(ctx, deliveryTimeout)
 	defer cancel()
 	var cause error
-	err := d.block.do(ctx, metric, services, func(ctx context.Context) error {
+	err := d.block.do(ctx, metric, ownerOptional, func(ctx context.Context) error {
+		if cause = d.awaitWorker(ctx); cause != nil {
+			return cause
+		}
 		cause = operation(ctx)
 		return cause
 	})

@@ -61,6 +61,9 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 	if facts.Damage == nil && summary.End == nil && b.o.Scheduler != nil {
 		b.askScheduler(ctx, &facts)
 	}
+	if facts.NoWorker && len(facts.History) == 0 {
+		facts.SpellingHint = b.spellingHint(ctx, summary.Name)
+	}
 	e := workflowapi.Explanation{Instance: listed(summary)}
 	e.LastFailedRun = workflowhistory.LastFailedRun(summary.Start)
 	e.RunOf = workflowhistory.OriginOf(id, summary.Start, workflowhistory.FailedRun)
@@ -106,7 +109,7 @@ func (b *Block) askScheduler(ctx context.Context, facts *explain.Facts) {
 
 // askOwner adds the facts that only the owner has.
 func (b *Block) askOwner(ctx context.Context, facts *explain.Facts, ended bool) {
-	err := b.do(ctx, "", services, func(ctx context.Context) error {
+	err := b.do(ctx, "", ownerOptional, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
 		defer cancel()
 		noWorker := func() bool {

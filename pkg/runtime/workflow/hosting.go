@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -33,6 +34,10 @@ func (b *Block) connected(ctx context.Context, connected bool) {
 		if err := b.usable(services); err != nil {
 			b.log.Warn("a worker has connected, but " + err.Error())
 		}
+		notify.Send(b.temporaryHost.wanted)
+		b.engine.Recovery().Resync()
+	} else {
+		b.workerLeft.Store(new(b.o.Clock.Now()))
 	}
 	b.host(ctx)
 }
@@ -54,7 +59,7 @@ func (b *Block) followSigner(ctx context.Context) {
 }
 
 // host makes the sidecar own instances and run activities while it has a worker or is the worker of the built-in
-// workflows, and only own instances while it stands in. The caller holds b.hosting.
+// workflows, and only own instances while it is a temporary host. The caller holds b.hosting.
 func (b *Block) host(ctx context.Context) {
 	works := b.hasWorker || b.builtin.standsIn
 	owns := works || b.temporaryHost.active.Load()
@@ -113,7 +118,6 @@ func (b *Block) Leave(ctx context.Context, drain time.Duration) {
 
 // Stop ends the work in the background. Call it after Leave, and before the state store is closed.
 func (b *Block) Stop() {
-	b.temporaryHost.following.Wait()
 	b.limiter.Close()
 	b.activities.Close()
 	b.engine.Close()

@@ -25,11 +25,18 @@ import (
 type need struct {
 	// services are placement and the scheduler, beside the store.
 	services bool
+	// owner says that the sidecar becomes a temporary host if the instances have no owner.
+	owner bool
 	// otherApp is the app that has the instance, unless that is this one. Such an operation needs only placement.
 	otherApp string
 }
 
-var storeOnly, services = need{}, need{services: true}
+var (
+	storeOnly = need{}
+	services  = need{services: true, owner: true}
+	// ownerOptional is for an operation that calls an owner only if there is one.
+	ownerOptional = need{services: true}
+)
 
 // usable returns an error if the sidecar lacks something that an operation needs.
 func (b *Block) usable(n need) error {
@@ -71,6 +78,9 @@ func (b *Block) do(ctx context.Context, metric string, n need, f func(context.Co
 	}
 	if n.otherApp != "" {
 		return explained(ctx, n.otherApp, b.inOtherApp(ctx, n.otherApp, f))
+	}
+	if n.owner {
+		b.awaitOwner(ctx)
 	}
 	return explained(ctx, b.o.AppID, f(ctx))
 }
@@ -123,9 +133,6 @@ func (b *Block) create(ctx context.Context, req *protos.CreateInstanceRequest) e
 		return err
 	}
 	return b.do(ctx, observe.Create, n, func(ctx context.Context) error {
-		if err := b.checkWorker(ctx, n); err != nil {
-			return err
-		}
 		end := b.observer.Creating(ctx, req)
 		err := b.engine.Create(ctx, req)
 		end(err)
@@ -165,7 +172,7 @@ func (b *Block) raise(ctx context.Context, req *protos.RaiseEventRequest) error 
 }
 
 func (b *Block) suspend(ctx context.Context, req *protos.SuspendRequest) error {
-	return b.control(ctx, req, observe.AddEvent, func(ctx context.Context) error { return b.engine.Suspend(ctx, req) })
+	return b.about(ctx, req, observe.AddEvent, services, func(ctx context.Context) error { return b.engine.Suspend(ctx, req) })
 }
 
 func (b *Block) resume(ctx context.Context, req *protos.ResumeRequest) error {
@@ -174,16 +181,16 @@ func (b *Block) resume(ctx context.Context, req *protos.ResumeRequest) error {
 
 // terminateByForce also ends a stalled instance, which Dapr's APIs refuse to do.
 func (b *Block) terminateByForce(ctx context.Context, req *protos.TerminateRequest) error {
-	return b.control(ctx, req, observe.AddEvent, func(ctx context.Context) error { return b.engine.TerminateByForce(ctx, req) })
+	return b.about(ctx, req, observe.AddEvent, services, func(ctx context.Context) error { return b.engine.TerminateByForce(ctx, req) })
 }
 
 func (b *Block) terminate(ctx context.Context, req *protos.TerminateRequest) error {
-	return b.control(ctx, req, observe.AddEvent, func(ctx context.Context) error { return b.engine.Terminate(ctx, req) })
+	return b.about(ctx, req, observe.AddEvent, services, func(ctx context.Context) error { return b.engine.Terminate(ctx, req) })
 }
 
 // purge returns how many instances it has deleted.
 func (b *Block) purge(ctx context.Context, req *protos.PurgeInstancesRequest) (count int, err error) {
-	err = b.about(ctx, req, observe.Purge, services, func(ctx context.Context) (err error) {
+	err = b.about(ctx, req, observe.Purge, need{services: true, owner: !req.GetForce()}, func(ctx context.Context) (err error) {
 		count, err = b.engine.PurgeInstance(ctx, req)
 		if err != nil && req.GetForce() {
 			if purged := b.purgeUndecryptable(ctx, req); purged {

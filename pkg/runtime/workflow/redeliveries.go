@@ -58,6 +58,7 @@ func (b *Block) awaitRedeliveries() time.Duration {
 		return 0
 	}
 	jobs, receiving := b.o.Scheduler.WorkflowJobsSince()
+	receiving = receiving && !b.temporaryHost.active.Load()
 	var events time.Time
 	if source, ok := b.o.Broker.(eventSource); ok && receiving {
 		events, receiving = source.WorkflowEventsSince()

@@ -93,7 +93,7 @@ func (h taskHub) WaitForInstanceCompletion(ctx context.Context, req *protos.GetI
 
 func (h taskHub) wait(ctx context.Context, req *protos.GetInstanceRequest, when engine.When) (*protos.GetInstanceResponse, error) {
 	var s *protos.WorkflowState
-	err := h.block.about(ctx, req, "", services, func(ctx context.Context) (err error) {
+	err := h.block.about(ctx, req, "", ownerOptional, func(ctx context.Context) (err error) {
 		s, err = h.block.engine.Describe(ctx, req, when)
 		return err
 	})

@@ -2,130 +2,98 @@ package workflow
 
 import (
 	"context"
-	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 )
 
-// Only sidecars with a worker own instances, but a termination and a suspension need no worker. So while the app has
-// none, the sidecar that gets such a request becomes a temporary host: it owns the instances for a moment, as any owner
-// does, and runs no activities. The next owner recovers what it leaves unfinished.
+// The sidecars with a worker own the instances. While the app has none, its other sidecars are temporary hosts: they
+// store requests as any owner does, and run no turns and no activities. They remain hosts until a worker connects, so
+// placement's tables change twice in an outage, however many requests arrive.
 
 const (
-	// Temporary hosting lasts until the instances have sent nothing for temporaryHostLinger, which also spans the requests
-	// of a bulk operation. It ends maxTemporaryHosting after the last request in any case.
-	temporaryHostLinger, maxTemporaryHosting = time.Second, 30 * time.Second
-	// temporaryHostPoll is how often it checks that, and whether a worker has connected.
-	temporaryHostPoll = 50 * time.Millisecond
-	// temporaryHostTimeout limits the wait for placement to announce the sidecar as an owner.
-	temporaryHostTimeout = 10 * time.Second
+	// workerGrace is how long an app must lack a worker before it gets temporary hosts. Many apps send their first start
+	// while their worker connects, and expect the instance to run when the call returns.
+	workerGrace = 2 * time.Second
+	// firstWorkerGrace replaces workerGrace under "dapr test" until the first worker connects, because a test does not
+	// wait for the start of an app without a port.
+	firstWorkerGrace = 8 * time.Second
+	// ownerWait limits how long a request waits for placement to announce an owner.
+	ownerWait = 10 * time.Second
 )
 
-// temporaryHost says whether the sidecar owns instances for requests that need no worker. Block.hosting protects it.
+// temporaryHost is the state of Block.hostWithoutWorker.
 type temporaryHost struct {
-	// active may also be read without the lock.
+	// wanted gets an element when a worker or a request shows that the app uses workflows. Other apps host nothing.
+	wanted chan struct{}
+	// active changes under Block.hosting, and may be read without that lock.
 	active atomic.Bool
-	// requests counts the running ones, and lastRequest is when the last one ended.
-	requests    int
-	lastRequest time.Time
-	following   sync.WaitGroup
 }
+
+// activityType is the actor type whose hosts are the replicas that can run turns and activities.
+func (b *Block) activityType() string { return activity.Type(b.o.Namespace, b.o.AppID) }
 
 // noWorker reports whether placement says that no replica of the app can run a turn.
 func (b *Block) noWorker(ctx context.Context) bool {
-	return b.hasNoHost(ctx, activity.Type(b.o.Namespace, b.o.AppID))
+	return b.pool.Count() == 0 && b.hasNoHost(ctx, b.activityType())
 }
 
-// control is Block.about for a request that needs an owner, but no worker.
-func (b *Block) control(ctx context.Context, req instanceRequest, metric string, f func(context.Context) error) error {
-	n, err := b.needFor(req, services)
-	if err != nil {
-		return err
+// hostWithoutWorker makes the sidecar a temporary host whenever the app has no worker, until ctx ends.
+func (b *Block) hostWithoutWorker(ctx context.Context) {
+	select {
+	case <-b.temporaryHost.wanted:
+	case <-ctx.Done():
+		return
 	}
-	return b.on(ctx, req.GetInstanceId(), metric, n, func(ctx context.Context) error {
-		if n.otherApp != "" {
-			return f(ctx)
+	placement := b.o.Actors.Placement()
+	grace := workerGrace
+	if b.o.Hooks != nil {
+		grace = firstWorkerGrace
+	}
+	for ctx.Err() == nil {
+		b.awaitHost(ctx, b.activityType(), grace)
+		if b.noWorker(ctx) {
+			b.setTemporaryHost(ctx, true)
+			placement.AwaitHosted(ctx, b.activityType(), true)
+			b.outages.noteFailure() // Subscriptions and jobs have waited until this moment.
+			b.setTemporaryHost(ctx, false)
 		}
-		if !b.noWorker(ctx) {
-			// The last worker may leave just now. The operation has had no effect then.
-			if err := f(ctx); !errors.Is(err, engine.ErrNoWorker) {
-				return err
-			}
-		}
-		if _, err := b.engine.Get(ctx, req.GetInstanceId()); isNotFound(err) {
-			return err
-		}
-		end := b.beginTemporaryHosting(ctx)
-		defer end()
-		b.awaitOwner(ctx)
-		return f(ctx)
-	})
+		placement.AwaitHosted(ctx, b.activityType(), false)
+		grace = workerGrace
+	}
 }
 
-// beginTemporaryHosting makes the sidecar own instances, at least until the caller calls end.
-func (b *Block) beginTemporaryHosting(ctx context.Context) (end func()) {
+func (b *Block) setTemporaryHost(ctx context.Context, active bool) {
 	b.hosting.Lock()
 	defer b.hosting.Unlock()
-	b.temporaryHost.requests++
-	if !b.temporaryHost.active.Load() && !b.leaving.Load() {
-		b.temporaryHost.active.Store(true)
-		b.host(ctx)
-		b.temporaryHost.following.Go(func() { b.followTemporaryHosting(b.serving) })
+	if ctx.Err() != nil || b.leaving.Load() { // Leave gives the instances up, after the activities have ended.
+		return
 	}
-	return func() {
-		b.hosting.Lock()
-		defer b.hosting.Unlock()
-		b.temporaryHost.requests--
-		b.temporaryHost.lastRequest = time.Now()
+	if active {
+		b.log.Info("no workflow worker of the app is connected: starts and events are stored, and run when one connects")
 	}
-}
-
-// awaitOwner returns when the app's instances have an owner, or after temporaryHostTimeout.
-func (b *Block) awaitOwner(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, temporaryHostTimeout)
-	defer cancel()
-	for b.hasNoHost(ctx, engine.WorkflowType(b.o.Namespace, b.o.AppID)) && backoff.Sleep(ctx, temporaryHostPoll) {
-		continue
-	}
-}
-
-// followTemporaryHosting gives the instances up when they need this sidecar no longer.
-func (b *Block) followTemporaryHosting(ctx context.Context) {
-	lastSent := time.Now()
-	for backoff.Sleep(ctx, temporaryHostPoll) {
-		if b.engine.Sending() {
-			lastSent = time.Now()
-		}
-		ended := b.endTemporaryHosting(ctx, lastSent, !b.noWorker(ctx))
-		if ended {
-			return
-		}
-	}
-}
-
-// endTemporaryHosting reports whether the temporary hosting is over, and then gives the instances up.
-func (b *Block) endTemporaryHosting(ctx context.Context, lastSent time.Time, hasWorker bool) bool {
-	b.hosting.Lock()
-	defer b.hosting.Unlock()
-	idle := time.Since(b.temporaryHost.lastRequest)
-	done := min(idle, time.Since(lastSent)) > temporaryHostLinger || idle > maxTemporaryHosting
-	if b.temporaryHost.requests > 0 || !done && !hasWorker {
-		return false
-	}
-	b.temporaryHost.active.Store(false)
+	b.temporaryHost.active.Store(active)
 	b.host(ctx)
-	return true
 }
 
-// checkWorker refuses an operation that would wait for a turn at a sidecar that is only a temporary host.
-func (b *Block) checkWorker(ctx context.Context, n need) error {
-	if n.otherApp == "" && b.temporaryHost.active.Load() && b.noWorker(ctx) {
-		return engine.ErrNoWorker
+// awaitOwner waits until the app's instances have an owner. If the last owner leaves afterwards, the retries of the
+// actor call outlast workerGrace.
+func (b *Block) awaitOwner(ctx context.Context) {
+	if b.pool.Count() > 0 {
+		return
 	}
-	return nil
+	notify.Send(b.temporaryHost.wanted)
+	if instances := engine.WorkflowType(b.o.Namespace, b.o.AppID); b.hasNoHost(ctx, instances) {
+		b.awaitHost(ctx, instances, ownerWait)
+	}
+}
+
+// awaitHost waits until an actor type has a host, but no longer than a timeout.
+func (b *Block) awaitHost(ctx context.Context, actorType string, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	b.o.Actors.Placement().AwaitHosted(ctx, actorType, true)
 }

@@ -16,6 +16,7 @@ import (
 
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/dapr/durabletask-go/api/protos"
+	"golang.org/x/time/rate"
 	"k8s.io/utils/clock"
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/longlock"
@@ -121,6 +122,10 @@ type Block struct {
 	stop    context.CancelFunc
 	// leaving is set when the workers get no more activities.
 	leaving atomic.Bool
+	// workerLeft is when the sidecar lost its last worker, or when it started.
+	workerLeft atomic.Pointer[time.Time]
+	// recallNames limits how often spellingHint reads the store.
+	recallNames *rate.Limiter
 
 	hosting               longlock.Mutex // orders the changes of the hosted types, and guards what they depend on
 	hasWorker, cannotSign bool
@@ -151,6 +156,9 @@ func New(o Options) *Block {
 	b := &Block{o: o, log: log, observer: observer, deriver: workflowkey.NewDeriver(o.Files)}
 	b.spelling = nearmiss.New(log, nearmiss.Names{Of: "the start of a workflow", Exact: []string{startTimeOption}})
 	b.serving, b.stop = context.WithCancel(context.Background())
+	b.temporaryHost.wanted = make(chan struct{}, 1)
+	b.workerLeft.Store(new(o.Clock.Now()))
+	b.recallNames = rate.NewLimiter(rate.Every(recallNamesEvery), 1)
 	b.config.Store(resource.NewConfiguration())
 	b.keys.Store(new(keyRules))
 	b.records = record.New(o.Store, engine.WorkflowType(o.Namespace, o.AppID), record.Options{KeepRaw: o.Signer.Able()})
@@ -181,7 +189,7 @@ func New(o Options) *Block {
 		})
 	}
 	b.engine = engine.New(engine.Options{
-		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: countedWorkers{turnWorkers{b.pool, b.matcher, o.MCP, b.unmatched}, o.Work}, Activities: b.activities, Scheduler: o.Scheduler,
+		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: countedWorkers{turnWorkers{b.pool, b.matcher, o.MCP, b}, o.Work}, Activities: b.activities, Scheduler: o.Scheduler,
 		Actors: wakingActors{o.Actors.Host(), b}, Placement: o.Actors.Placement(), Lifecycle: b.publisher, AwaitRedeliveries: b.awaitRedeliveries, AssignKey: b.assignKey, Replay: b.replay,
 		Retention: b.retention, AllSweep: b.allHostSweeper, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
 	})
@@ -191,6 +199,7 @@ func New(o Options) *Block {
 	o.Symptoms.AddSource(b.hangingActivities)
 	o.Symptoms.AddSource(b.stuckQueues)
 	o.Symptoms.AddSource(b.unmatched.Events)
+	o.Symptoms.AddSource(b.unattendedInstances)
 	o.Work.AddSource(b.activities.Load)
 	o.Work.AddBacklog(b.activities.Backlog)
 	return b

@@ -56,6 +56,8 @@ const (
 	NotReceiving Kind = "not-receiving"
 	// Stuck stands for the workflow instances that cannot go on, and has no Name.
 	Stuck Kind = "stuck"
+	// NoWorker stands for the instances of the workflow with the Name that have work while the app has no worker.
+	NoWorker Kind = "no-worker"
 	// Crash is an activity or a workflow whose code probably crashes the app's workers. Its Reason is "activity" or "workflow".
 	Crash Kind = "crash"
 	// Hang is an activity that has been running for much longer than its recent predecessors.

@@ -43,8 +43,8 @@ type Workers interface {
 	// with the engine's record, so RunWorkflow must not change it, or use it after it has returned. The response belongs to
 	// the engine, which changes it.
 	//
-	// A *matching.Error or a *workers.TooLargeError stalls the instance. After any other error, the engine tries the
-	// turn again with a backoff.
+	// A *matching.Error or a *workers.TooLargeError stalls the instance. After workers.ErrNoWorker, the turn waits
+	// until Changes grows. After any other error, the engine tries the turn again with a backoff.
 	RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error)
 	// MaxPayload returns the limit for a work item in bytes. An activity over it stalls its instance.
 	MaxPayload() int

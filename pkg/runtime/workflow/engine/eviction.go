@@ -26,7 +26,7 @@ func (in *instance) sleep() {
 	}
 	switch {
 	case hasDeadline || in.mustStayInMemory(state):
-	case state == stateStalled && in.isProtected():
+	case (state == stateStalled || state == stateUnattended) && in.isProtected():
 		in.engine.remove(in)
 	case state.needsTurn():
 		// It has events for a worker.
@@ -66,7 +66,7 @@ func (in *instance) mustStayInMemory(state instanceState) bool {
 // awaitsOnlyActivities reports whether the instance can leave the memory while its activities are queued. It stays
 // protected, and outbox.afterLoad finds the activities in the history. That cannot tell which ones an ended instance awaits.
 func (in *instance) awaitsOnlyActivities(state instanceState) bool {
-	waits := state == stateWaiting || state == stateSuspended
+	waits := state == stateWaiting || state == stateSuspended || state == stateUnattended
 	onlyActivities := len(in.outbox.activities) > 0 && len(in.outbox.messages)+len(in.backlog) == 0
 	return waits && onlyActivities && in.isProtected()
 }
@@ -88,7 +88,7 @@ func (in *instance) mayStayIdle(now time.Time) bool {
 }
 
 // dormant is what the engine knows of a protected instance from when its goroutine last ended. It outlasts eviction,
-// and is all that a stalled instance or one with queued activities costs. Engine.mu protects it.
+// and is all that a stalled or unattended instance, or one with queued activities, costs. Engine.mu protects it.
 type dormant struct {
 	// stall is nil unless the instance is stalled and not suspended.
 	stall *stallState
@@ -99,6 +99,9 @@ type dormant struct {
 	unpublished bool
 	// awaitsActivities is also set if the record could not be used, so that a resync tries it again.
 	awaitsActivities bool
+	// unattended stands for stateUnattended, and workers is Workers.Changes at the instance's last turn.
+	unattended bool
+	workers    uint64
 }
 
 // noteDormant runs when the goroutine of an instance ends. The caller holds mu.
@@ -114,6 +117,7 @@ func (e *Engine) noteDormant(in *instance) {
 		next = dormant{
 			stall: in.stallState(), published: in.outbox.lastPublished(), revision: d.revision,
 			unpublished: len(in.outbox.unpublished()) > 0, awaitsActivities: len(in.outbox.activities) > 0,
+			unattended: in.state() == stateUnattended, workers: in.turns.last.workers,
 		}
 	}
 	e.dormant[in.id] = next
@@ -133,6 +137,8 @@ func (t recoveryTarget) Resync() (ids []string) {
 	for id, d := range e.dormant {
 		switch {
 		case d.stall != nil && e.mayResolveStall(d.stall.last):
+			ids = append(ids, id)
+		case d.unattended && d.workers != e.opts.Workers.Changes():
 			ids = append(ids, id)
 		case d.unpublished && republishing > 0:
 			republishing--

@@ -88,6 +88,7 @@ func (in *instance) run() {
 
 		for _, r := range requests {
 			r.version = in.data.version
+			in.turns.lookForWorker()
 		}
 		in.backlog = append(in.backlog, requests...)
 		if !open {

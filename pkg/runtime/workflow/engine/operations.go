@@ -13,8 +13,8 @@ import (
 )
 
 // Create starts an instance. The request must have an id, which may be that of an instance that has ended, unless it
-// asks for a unique one. Create returns after the first turn, or once the instance is stored if it has a start time or
-// is in another app.
+// asks for a unique one. Create returns after the first turn, or once the instance is stored if it has a start time, finds
+// no worker, or is in another app.
 //
 // Like the other operations that take a request, it is about the app that the request's router names.
 func (e *Engine) Create(ctx context.Context, req *protos.CreateInstanceRequest) error {
@@ -49,7 +49,7 @@ func (e *Engine) Create(ctx context.Context, req *protos.CreateInstanceRequest) 
 	awaitsFirstTurn := state.GetWorkflowStatus() == pending && req.GetScheduledStartTimestamp() == nil
 	if to.appID == "" && awaitsFirstTurn {
 		// An instance that is missing by then has been purged, or was lost by a restore. The start has succeeded anyway.
-		if _, err := e.WaitStarted(ctx, id); status.Code(err) != codes.NotFound {
+		if _, err := e.wait(ctx, id, untilFirstTurn); status.Code(err) != codes.NotFound {
 			return err
 		}
 	}

@@ -104,6 +104,8 @@ func (o *outbox) busy() bool { return len(o.messages)+len(o.activities) > 0 }
 func (o *outbox) hasSentAll() bool { return len(o.messages)+len(o.unpublished()) == 0 }
 
 // Sending reports whether an instance of this sidecar may have a call of another instance or a lifecycle event on its way.
+//
+// Deprecated: the sidecar does not use it.
 func (e *Engine) Sending() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -17,6 +17,9 @@ func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status
 		if d.stall != nil {
 			s.Add(testhooks.Waiting, fmt.Sprintf("the workflow instance %s is stalled: the log of the sidecar says why", id))
 		}
+		if d.unattended {
+			s.Add(testhooks.Workflow, fmt.Sprintf("the workflow instance %s waits for a worker", id))
+		}
 	}
 	for id, in := range e.instances {
 		// Without a goroutine, the fields of the instance do not change.

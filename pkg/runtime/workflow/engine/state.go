@@ -26,6 +26,9 @@ const (
 	// stateInTurn waits for a worker's response. That leads to stateWaiting, stateStalled or stateEnded, and to
 	// stateReady if the worker fails or more events have arrived.
 	stateInTurn
+	// stateUnattended has events in its inbox, and the sidecar has no worker. Any request leads to stateReady, and
+	// recovery sends one when a worker connects.
+	stateUnattended
 	// stateWaiting has handled all events. A result, a timer or a raised event leads to stateReady.
 	stateWaiting
 	// stateStalled has events that the workers cannot handle. It leads to stateReady when another try may help.
@@ -47,7 +50,9 @@ func (s instanceState) active() bool {
 func (s instanceState) runnable() bool { return s == stateReady || s == stateInTurn }
 
 // needsTurn reports whether events wait for a worker.
-func (s instanceState) needsTurn() bool { return s.runnable() || s == stateStalled }
+func (s instanceState) needsTurn() bool {
+	return s.runnable() || s == stateStalled || s == stateUnattended
+}
 
 func (in *instance) state() instanceState {
 	d := in.data
@@ -70,6 +75,8 @@ func (in *instance) state() instanceState {
 		return stateWaiting
 	case d.startsLater(d.start, in.engine.opts.Clock):
 		return stateScheduled
+	case in.turns.noWorker:
+		return stateUnattended
 	}
 	return stateReady
 }

@@ -64,6 +64,8 @@ type turnRunner struct {
 	// last describes the last turn, and retryStalled lets a stalled instance try another one.
 	last         turnAttempt
 	retryStalled bool
+	// noWorker says that the last turn has found no worker.
+	noWorker bool
 }
 
 // begin starts a turn with all waiting events. If these are all obsolete, it drops them instead.
@@ -138,6 +140,8 @@ func (r *turnRunner) handleResponse() error {
 		d.stall = mismatchStall(mismatch.Mismatch)
 	case permanent.FromWorker(t.err):
 		d.stall = tooLargeStall(t.err)
+	case t.err == workers.ErrNoWorker: //nolint:errorlint // A turn that is held back after crashes wraps the error, and needs the backoff.
+		return r.awaitWorker()
 	case t.err != nil:
 		r.abort()
 		r.notBefore = r.committer.nextRetry()
@@ -170,6 +174,20 @@ func (r *turnRunner) handleResponse() error {
 	customStatus := wrapperspb.String(t.response.GetCustomStatus().GetValue())
 	return r.commit(t, record.Change{History: t.withReceipts(d.events), CustomStatus: customStatus}, t.request.GetPropagatedHistory())
 }
+
+// awaitWorker gives up a turn that has found no worker, and leaves its events in the inbox. No retry is planned.
+func (r *turnRunner) awaitWorker() error {
+	r.abort()
+	r.noWorker = true
+	r.retryStalled = false
+	if len(r.data.unsaved) == 0 && r.data.working() {
+		return r.protect()
+	}
+	return r.committer.flush()
+}
+
+// lookForWorker lets an instance in stateUnattended try another turn.
+func (r *turnRunner) lookForWorker() { r.noWorker = false }
 
 func (r *turnRunner) inputOf(t *turn) turnInput {
 	opts := &r.engine.opts

@@ -38,6 +38,8 @@ const (
 	untilEnded   = "ended"
 	// untilApplied holds when no suspension or resumption waits for a turn that can come.
 	untilApplied = "steered"
+	// untilFirstTurn is untilStarted, but also holds when no turn can come. It travels as untilStarted with firstTurnHeader.
+	untilFirstTurn = "first turn"
 )
 
 // Get describes an instance, with its input and output. It needs no owner. A damaged one has the status FAILED.
@@ -108,7 +110,8 @@ func (e *Engine) WaitEnded(ctx context.Context, id string) (*protos.WorkflowStat
 func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.WorkflowState, error) {
 	creationDeadline := time.Now().Add(creationTimeout)
 	for {
-		if e.hasOwner(ctx, id) {
+		hasOwner := e.hasOwner(ctx, id)
+		if hasOwner {
 			response, err := e.waitAtOwner(ctx, address{id: id}, methodWait, condition)
 			if err == nil {
 				return response, nil
@@ -122,7 +125,8 @@ func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.Workfl
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
 		case err == nil:
-			if condition == untilApplied || reached(condition, stored.GetWorkflowStatus()) {
+			noTurnCanCome := condition == untilFirstTurn && !hasOwner
+			if condition == untilApplied || noTurnCanCome || reached(condition, stored.GetWorkflowStatus()) {
 				return stored, nil
 			}
 			// The instance has existed, so a later NotFound means that it was purged.
@@ -149,6 +153,10 @@ func (e *Engine) waitAtOwner(ctx context.Context, to address, method, condition 
 		ctx, cancel = context.WithTimeout(ctx, recheckEvery)
 		defer cancel()
 	}
+	if condition == untilFirstTurn {
+		condition = untilStarted
+		to.firstTurn = true
+	}
 	state := new(protos.WorkflowState)
 	err := e.call(ctx, to, method, wrapperspb.String(condition), state)
 	return state, err
@@ -159,13 +167,16 @@ func reached(condition string, s protos.OrchestrationStatus) bool {
 	if hasEnded(s) {
 		return true
 	}
-	return condition == untilStarted && s != pending
+	return (condition == untilStarted || condition == untilFirstTurn) && s != pending
 }
 
 // satisfies reports whether a condition of methodWait holds for an instance that is in the store.
 func (in *instance) satisfies(condition string) bool {
 	if reached(condition, in.data.status()) {
 		return true
+	}
+	if condition == untilFirstTurn {
+		return !in.state().runnable()
 	}
 	if condition != untilApplied {
 		return false
@@ -203,7 +214,7 @@ func (e *Engine) serveWait(ctx context.Context, id, condition string) (proto.Mes
 	return state, nil
 }
 
-// hasOwner reports whether some replica of the app has a worker.
+// hasOwner reports whether some replica of the app hosts its instances.
 func (e *Engine) hasOwner(ctx context.Context, id string) bool {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
@@ -221,7 +232,7 @@ const (
 	OnceEnded   When = untilEnded
 )
 
-// Describe is Get, WaitStarted or WaitEnded in the app that a request names. Another app needs a worker for that.
+// Describe is Get, WaitStarted or WaitEnded in the app that a request names. The instance of another app needs an owner for that.
 func (e *Engine) Describe(ctx context.Context, req *protos.GetInstanceRequest, when When) (*protos.WorkflowState, error) {
 	to, err := e.addressOf(req, req.GetInstanceId())
 	switch {

@@ -49,6 +49,10 @@ const forceHeader = "Dapr-Workflow-Force"
 // onlyWorkHeader makes methodRecover leave alone an instance whose owner does its work. An older sidecar ignores it.
 const onlyWorkHeader = "Dapr-Workflow-Sweep"
 
+// firstTurnHeader gives methodWait the condition untilFirstTurn. An older sidecar ignores it, whereas it would take an
+// unknown condition for untilEnded.
+const firstTurnHeader = "Dapr-Workflow-First-Turn"
+
 // maxNewID limits the id that a client, a job or a subscription chooses, in bytes. The ids of children are derived from
 // it, and have the rest of reservedactor.MaxInstanceID.
 const maxNewID = 1024
@@ -61,7 +65,7 @@ func checkIDLength(id string, limit int) error {
 	return nil
 }
 
-// ErrNoWorker means that no replica of an app has a connected worker, so that its instances have no owner.
+// ErrNoWorker means that the instances of an app have no owner: no replica has a worker, or is a temporary host.
 var ErrNoWorker = errors.New("no workflow worker is connected")
 
 // WorkflowType returns the actor type whose ids are the instances of an app.
@@ -89,6 +93,8 @@ type expectation struct {
 	force bool
 	// onlyWork says that the instance needs no full reconciliation.
 	onlyWork bool
+	// firstTurn says that the caller waits only while a turn can come.
+	firstTurn bool
 	// caller is the app that expects it. Only the owner sets it.
 	caller string
 }
@@ -134,6 +140,7 @@ func (e *Engine) call(ctx context.Context, to address, method string, in, out pr
 	setIf(to.parent != "", parentHeader, to.parent)
 	setIf(to.force, forceHeader, "true")
 	setIf(to.onlyWork, onlyWorkHeader, "true")
+	setIf(to.firstTurn, firstTurnHeader, "true")
 	resp, err := e.opts.Actors.Call(ctx, host.Call{Actor: actor, Request: req})
 	switch {
 	case errors.Is(err, placementclient.ErrNoHost):
@@ -241,6 +248,9 @@ func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error)
 	case methodAddOnce:
 		return decodeAndServe(c, func(sent *event) (proto.Message, error) { return e.serveAddOnce(ctx, c.ID, sent) })
 	case methodWait:
+		if c.Request.Header.Get(firstTurnHeader) != "" {
+			return e.serveWait(ctx, c.ID, untilFirstTurn)
+		}
 		return decodeAndServe(c, func(condition *wrapperspb.StringValue) (proto.Message, error) {
 			return e.serveWait(ctx, c.ID, condition.GetValue())
 		})

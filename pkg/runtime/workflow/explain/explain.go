@@ -46,6 +46,8 @@ type Facts struct {
 	Damage error
 	// NoWorker says that no replica of the app has a connected worker.
 	NoWorker bool
+	// SpellingHint is shown with NoWorker. It names the workflow that the start probably meant, or is "".
+	SpellingHint string
 	// Unscheduled has the IDs of the events of open timers that the scheduler lacks, or cannot be asked for. The ID of
 	// ExecutionStarted, -1, stands for the start time.
 	Unscheduled []int32
@@ -208,7 +210,7 @@ func (f *Facts) ofInstance(progress workflowhistory.Progress) (waits []wait) {
 	}
 	if f.NoWorker {
 		waits = append(waits, wait{
-			Kind: "worker", What: "a worker: no replica of the app has one connected", Remedy: "start the app with its workflow worker",
+			Kind: "worker", What: "a worker: no replica of the app has one connected", Remedy: "start the app with its workflow worker" + suffix("; ", f.SpellingHint),
 		})
 	}
 	// A suspension waits in the inbox before the first turn, and a resumption there is as good as done.

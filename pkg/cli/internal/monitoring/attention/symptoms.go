@@ -129,6 +129,9 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 		item.Tone, item.Title, item.Text, item.NoSuchApp = "warn", "A resource is scoped to "+s.Name+", which does not run", s.Error, true
 	case symptom.Stuck:
 		item.Icon, item.Title, item.Text = "workflows", app+" has "+quantity.Count(s.Count, "workflow")+" that cannot go on", lastError(s)
+	case symptom.NoWorker:
+		item.Icon, item.Text = "workflows", lastError(s)
+		item.Title = "No worker of " + app + " takes " + quantity.Count(s.Count, "instance") + " of the workflow " + s.Name
 	case symptom.Crash:
 		item.Icon, item.Title, item.Text = "workflows", "The "+s.Reason+" "+s.Name+" keeps crashing the workers of "+app, lastError(s)
 	case symptom.Hang:

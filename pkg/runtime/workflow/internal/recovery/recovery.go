@@ -100,6 +100,13 @@ func (c *Controller) Close() {
 // Enqueue asks for a full reconciliation of an instance, whoever owns it.
 func (c *Controller) Enqueue(id string) { c.add(task{kind: reconcileFully, id: id}, 0) }
 
+// Resync queues the instances that Engine.Resync names, as the controller does in each Interval. It does not block.
+func (c *Controller) Resync() {
+	for _, id := range c.o.Engine.Resync() {
+		c.add(task{kind: reconcile, id: id}, 0)
+	}
+}
+
 // DeleteReminder deletes a reminder of an instance in the background. Until then, its firing does no harm.
 func (c *Controller) DeleteReminder(id, name string) {
 	c.start()
@@ -168,9 +175,7 @@ func (c *Controller) runLoop() {
 			if !c.deleteReminderIfIdle(Interval) {
 				tick = time.After(Interval)
 				c.keepReminder()
-				for _, id := range c.o.Engine.Resync() {
-					c.add(task{kind: reconcile, id: id}, 0)
-				}
+				c.Resync()
 			}
 		}
 	}

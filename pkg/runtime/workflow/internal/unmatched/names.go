@@ -50,8 +50,19 @@ func (n *Names) has(name string) bool {
 // Meant returns the working name of which a name that no worker was given is a misspelling, or "".
 func (n *Names) Meant(name string) string {
 	n.mu.RLock()
+	_, given := n.works[name]
+	n.mu.RUnlock()
+	if given {
+		return ""
+	}
+	return n.Nearest(name)
+}
+
+// Nearest is Meant, but also for a name on which workers have only failed.
+func (n *Names) Nearest(name string) string {
+	n.mu.RLock()
 	defer n.mu.RUnlock()
-	if _, given := n.works[name]; given || len(n.works) == maxNames {
+	if len(n.works) == maxNames || len(name) > maxLength {
 		return ""
 	}
 	return symptom.Meant(name, slices.DeleteFunc(slices.Sorted(maps.Keys(n.works)), func(other string) bool { return !n.works[other] }))
