@@ -134,7 +134,7 @@ func partsOf(routeKey string) schedulerapi.Key {
 }
 
 // workflowRoute is the suffix of the route key for an app's jobs that start workflows. These jobs go to
-// the sidecars that have a worker, and the others to those whose app has a port.
+// the sidecars that own instances, and the others to those whose app has a port.
 const workflowRoute = "workflows"
 
 func (e *engine) routeOf(job *entry) *route {

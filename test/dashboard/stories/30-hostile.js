@@ -88,7 +88,7 @@ export default async ({ page, home, open, follow, close, done, check, dapr, star
   await act("Delete", "was deleted", { asks: true });
   await page.getByText("No matching jobs or reminders").waitFor();
 
-  await until("the worker is connected", () => dapr("workflow", "run", hostile, "--app-id", "odd", "--instance-id", "first", "--input", value).then(() => true, () => false));
+  await until("the start is stored", () => dapr("workflow", "run", hostile, "--app-id", "odd", "--instance-id", "first", "--input", value).then(() => true, () => false));
   await open("workflow?app=odd&id=first");
   const activity = page.locator("details.lane", { hasText: "2 attempts" }).filter({ hasText: "Completed" });
   await activity.locator("summary").click();

@@ -58,7 +58,7 @@ export default async ({ page, home, open, done, check, dapr, start, until }) => 
   for (const name of names(52)) await post(`../v1.0-alpha1/jobs/${name}`, { dueTime: "1h" });
   await walk("jobs?filter=app/many", rows, names(52));
 
-  await until("the worker is connected", () => dapr("workflow", "run", "unknown", "--app-id", "many", "--instance-id", "n100").then(() => true, () => false));
+  await until("the start is stored", () => dapr("workflow", "run", "unknown", "--app-id", "many", "--instance-id", "n100").then(() => true, () => false));
   for (const id of names(52).slice(1)) await post(`workflows/dapr/unknown/start?instanceID=${id}`, 1);
   await walk("workflows?app=many", rows, names(52));
 

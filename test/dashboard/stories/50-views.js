@@ -55,7 +55,7 @@ export default async (tools) => {
   await check("dead-letter");
   assert.match(await dapr("topics", "peek", "uploads", "--dead-letters"), /responded with 507: <h1 data-injected>The disk is full<\/h1> and more .*… /);
 
-  await until("the worker is connected", () => run("album", "holiday").then(() => true, () => false));
+  await until("the start is stored", () => run("album", "holiday").then(() => true, () => false));
   await open("workflow?app=batch&id=holiday");
   await page.locator(".fanout", { hasText: "199 of 200 completed" }).getByText("1 failed").waitFor();
   await page.locator("details.lane", { hasText: "download" }).getByText("3 attempts").waitFor();
