@@ -92,12 +92,13 @@ func sidecarOf(whole *corev1.PodSpec, token string) corev1.Container {
 		}
 	}
 	// Of two equal flags, the later one counts. Only a port forward reaches the pod's loopback address.
-	c.Args = append(c.Args, "--"+statetransfer.ModeFlag, "--strict-components", "--dapr-listen-addresses=127.0.0.1")
+	c.Args = append(c.Args, "--"+statetransfer.ModeFlag, "--dapr-listen-addresses=127.0.0.1")
 	c.Env = slices.DeleteFunc(c.Env, func(v corev1.EnvVar) bool { return v.Name == tokenVariable })
 	c.Env = append(c.Env, corev1.EnvVar{Name: tokenVariable, Value: token})
-	// AKS Automatic demands both probes.
+	opened := corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: "/v1.0/healthz/outbound", Port: intstr.FromInt32(healthPort)}}
+	c.ReadinessProbe = &corev1.Probe{ProbeHandler: opened, PeriodSeconds: 1}
+	// AKS Automatic demands a liveness probe.
 	listens := corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(healthPort)}}
-	c.ReadinessProbe = &corev1.Probe{ProbeHandler: listens, PeriodSeconds: 1}
 	c.LivenessProbe = &corev1.Probe{ProbeHandler: listens, InitialDelaySeconds: int32(startTimeout.Seconds())}
 	return c
 }

@@ -39,7 +39,7 @@ func (s *Site) pod(ctx context.Context) (*corev1.Pod, error) {
 	return &pods.Items[0], nil
 }
 
-// awaitPod waits until the sidecar listens. It fails at once if waiting is useless.
+// awaitPod waits until the sidecar has opened its stores. It fails at once if waiting is useless.
 func (s *Site) awaitPod(ctx context.Context) (pod *corev1.Pod, err error) {
 	began := time.Now()
 	last := "Kubernetes has not started the pod of the Job " + s.job.Name
@@ -57,7 +57,7 @@ func (s *Site) awaitPod(ctx context.Context) (pod *corev1.Pod, err error) {
 			return false, s.whyNoPod(ctx, delayed)
 		}
 		pod = current
-		return s.listens(ctx, pod, time.Since(began) > slowStart, delayed)
+		return s.isReady(ctx, pod, time.Since(began) > slowStart, delayed)
 	})
 	if wait.Interrupted(err) && ctx.Err() == nil {
 		return nil, printable.KeepLines(fmt.Errorf("the transfer sidecar has not started within %s: %s", startTimeout, last))
@@ -78,8 +78,8 @@ func (s *Site) whyNoPod(ctx context.Context, delayed func(kubernetes.Problem)) e
 	return fmt.Errorf("the cluster refuses the pod of the transfer sidecar: %s", refusal.Message)
 }
 
-// listens reports whether the sidecar's port is open, or returns why it never will be.
-func (s *Site) listens(ctx context.Context, pod *corev1.Pod, slow bool, delayed func(kubernetes.Problem)) (bool, error) {
+// isReady reports whether the sidecar is ready, or returns why it never will be.
+func (s *Site) isReady(ctx context.Context, pod *corev1.Pod, slow bool, delayed func(kubernetes.Problem)) (bool, error) {
 	if err := s.whyEnded(ctx, pod); err != nil {
 		return false, err
 	}

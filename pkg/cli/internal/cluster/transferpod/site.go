@@ -37,7 +37,7 @@ type Site struct {
 	// components are those of the namespace.
 	components []*resource.Component
 
-	// job is nil until Start has created it. running is true once its sidecar has listened.
+	// job is nil until Start has created it. running is true once its sidecar has been ready.
 	job     *batchv1.Job
 	running bool
 	// cleanups end what Start has begun in this process.
