@@ -128,6 +128,23 @@ func goarch(t testing.TB) string {
 	return strings.TrimSpace(string(out))
 }
 
+func (f *files) addNode() {
+	f.t.Helper()
+	f.program(find(f.t, "/usr/bin/node"), "/usr/bin/node")
+	if _, err := os.Stat("/usr/share/nodejs"); err == nil {
+		f.folder("/usr/share/nodejs", "/usr/share/nodejs") // Debian keeps parts of Node outside it
+	}
+}
+
+func (f *files) addPython() {
+	f.t.Helper()
+	interpreter, err := filepath.EvalSymlinks(find(f.t, "/usr/bin/python3"))
+	require.NoError(f.t, err)
+	library := filepath.Join("/usr/lib", filepath.Base(interpreter))
+	f.program(interpreter, "/usr/bin/python3")
+	f.folder(library, library, "test", "dist-packages", "idlelib", "tkinter", "__pycache__")
+}
+
 // loadApps imports the images of the two sample apps into the node.
 func (c cluster) loadApps(t *testing.T) {
 	t.Helper()
@@ -137,19 +154,12 @@ func (c cluster) loadApps(t *testing.T) {
 	sample := filepath.Join("..", "..", "samples", "hello")
 
 	node := newFiles(t)
-	node.program(find(t, "/usr/bin/node"), "/usr/bin/node")
-	if _, err := os.Stat("/usr/share/nodejs"); err == nil {
-		node.folder("/usr/share/nodejs", "/usr/share/nodejs") // Debian keeps parts of Node outside it
-	}
+	node.addNode()
 	node.folder(filepath.Join(sample, "node"), "/app")
 	c.load(t, node.save("localhost/hello-node:1", "/usr/bin/node", "app.js"))
 
 	python := newFiles(t)
-	interpreter, err := filepath.EvalSymlinks(find(t, "/usr/bin/python3"))
-	require.NoError(t, err)
-	library := filepath.Join("/usr/lib", filepath.Base(interpreter))
-	python.program(interpreter, "/usr/bin/python3")
-	python.folder(library, library, "test", "dist-packages", "idlelib", "tkinter", "__pycache__")
+	python.addPython()
 	python.add(filepath.Join(sample, "python", "app.py"), "/app/app.py")
 	c.load(t, python.save("localhost/hello-python:1", "/usr/bin/python3", "app.py"))
 }
@@ -186,7 +196,7 @@ func (c cluster) loadProbe(t testing.TB) string {
 }
 
 // find returns path if it exists.
-func find(t *testing.T, path string) string {
+func find(t testing.TB, path string) string {
 	t.Helper()
 	_, err := os.Stat(path)
 	require.NoError(t, err, "%s is missing: run .ci/deps apps", path)

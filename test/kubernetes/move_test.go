@@ -1,0 +1,267 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/servers"
+)
+
+const (
+	// moveNamespace is also that of the pilot, because signatures name it.
+	moveNamespace = "checkout"
+	// fillers is a number of values that an import needs several batches for.
+	fillers = 30_000
+)
+
+// movedOrders are named for what they wait for when the pilot stops.
+var movedOrders = []string{"event", "suspended", "child", "retry", "timer", "start"}
+
+// moving is the state of the steps of TestMovingState.
+type moving struct {
+	// admin has permissions only in moveNamespace, and pilot runs the self-hosted commands.
+	admin, pilot cluster
+	// pilotLog is the output of the self-hosted shop.
+	pilotLog string
+}
+
+// TestMovingState follows docs/guide/pilot-to-production.md with the checkout sample.
+func TestMovingState(t *testing.T) {
+	c := startedCluster(t)
+	c.loadRuntime(t)
+	c.load(t, postgresImage(t))
+	c.load(t, checkoutImage(t))
+	c.kubectl(t, "apply", "-f", "testdata/move/postgres.yaml")
+	c.createStrictNamespace(t, moveNamespace)
+	defer func() {
+		if t.Failed() {
+			logs, _ := c.tryKubectl(t, "logs", "-n", moveNamespace, "-l", "dapr.io/sidecar-injected", "--all-containers", "--tail=30", "--prefix")
+			t.Log(logs)
+		}
+		c.kubectl(t, "delete", "namespace", moveNamespace, "--timeout=120s")
+		c.kubectl(t, "delete", "-f", "testdata/move/postgres.yaml")
+		c.dapr(t, "uninstall", "-k", "--all", "--yes")
+	}()
+	m := &moving{admin: c, pilot: c}
+	m.admin.env = append(slices.Clone(c.env), "KUBECONFIG="+c.adminOf(t, moveNamespace), "DAPR_API_TOKEN="+shopToken)
+	m.pilot.env = append(slices.Clone(c.env), "NAMESPACE="+moveNamespace)
+	c.runSteps(t, []step{
+		{name: "the pilot has an order at every kind of wait", do: m.runPilot},
+		{name: "the pilot is exported", do: m.exportPilot},
+		{name: "the apps are deployed", do: m.deploy},
+		{name: "the cluster trusts the pilot's signatures", do: m.trustPilot},
+		{name: "an import is killed", do: m.killImport, optional: true},
+		{name: "the import is repeated", do: m.repeatImport},
+		{name: "the store is changed within the cluster", do: m.changeStore, optional: true},
+		{name: "all orders complete, and no activity runs twice", do: m.complete, optional: true},
+		{name: "a running app is refused", do: m.refused},
+		{name: "a pipe leads to another machine", do: m.pipe, optional: true},
+		{name: "no Job or pod of a transfer stays", do: m.cleanedUp},
+	})
+}
+
+func ofShop(args ...string) []string { return append(args, "-a", "shop", "-n", moveNamespace) }
+
+// awaitOutput repeats a dapr command for the shop until its output matches.
+func (c cluster) awaitOutput(t *testing.T, pattern string, args ...string) {
+	t.Helper()
+	eventually.NoError(t, 3*time.Minute, func() error {
+		if out, err := c.run(t, c.cli, ofShop(args...)...); err != nil || !regexp.MustCompile(pattern).MatchString(out) {
+			return fmt.Errorf("no %s in:\n%s", pattern, out)
+		}
+		return nil
+	})
+}
+
+func (m *moving) runPilot(t *testing.T, _ cluster) {
+	p, port := m.pilot, servers.FreePort(t)
+	require.NoError(t, os.CopyFS(p.home, os.DirFS("testdata/move")))
+	for _, name := range []string{checkoutSample + "/shop/order.mjs", checkoutSample + "/shop/sidecar.mjs", nodeModules} {
+		target, err := filepath.Abs(name)
+		require.NoError(t, err)
+		require.NoError(t, os.Symlink(target, filepath.Join(p.home, filepath.Base(name))))
+	}
+	shop := p.start(t, p.cli, "run", "--app-id", "shop", "--dapr-http-port", port, "--config", "config.yaml", "--", "node", "worker.mjs", "--pilot")
+	shop.await(t, "up and running")
+
+	var values []string
+	for i := range fillers {
+		values = append(values, fmt.Sprintf(`{"key": "filler-%05d", "value": %[1]d}`, i))
+	}
+	for some := range slices.Chunk(values, 1000) {
+		_, err := request(t.Context(), "http://127.0.0.1:"+port+"/v1.0/state/statestore", "", "["+strings.Join(some, ",")+"]")
+		require.NoError(t, err)
+	}
+
+	// An order of more than 10 items waits for its approval.
+	input := func(id string, count int) string {
+		return fmt.Sprintf(`--input={"data": {"id": %q, "item": "hat", "count": %d, "tenant": "acme"}}`, id, count)
+	}
+	workflow := func(args ...string) { p.dapr(t, ofShop(append([]string{"workflow"}, args...)...)...) }
+	workflow("run", "order", "-i", "event", input("event", 20))
+	workflow("run", "order", "-i", "suspended", input("suspended", 20))
+	workflow("run", "parent", "-i", "parent", input("child", 20))
+	workflow("run", "order", "-i", "retry", input("retry", 1))
+	for _, id := range []string{"event", "suspended", "child", "retry"} {
+		p.awaitOutput(t, "TimerCreated", "workflow", "history", id)
+	}
+	workflow("suspend", "suspended")
+	workflow("raise-event", "suspended/approval", "--input", "true")
+	workflow("run", "preorder", "-i", "timer", input("timer", 1))
+	workflow("run", "order", "-i", "start", "--start-time", "90s", input("start", 1))
+	shop.interrupt(t)
+	m.pilotLog = shop.text()
+	require.Len(t, completedActivities(m.pilotLog), 4, "the timer and the start time have yet to come")
+}
+
+func completedActivities(log string) []string {
+	return regexp.MustCompile(`Completed \w+ of \w+`).FindAllString(log, -1)
+}
+
+func (m *moving) exportPilot(t *testing.T, _ cluster) {
+	m.pilot.dapr(t, ofShop("state", "export", "--config", "config.yaml", "--output-file", "shop.state")...)
+}
+
+func (m *moving) deploy(t *testing.T, c cluster) {
+	c.dapr(t, "init", "-k", "--wait", "--timeout", "240")
+	c.waitForInjector(t)
+	c.waitForPod(t, "app=postgres", "1/1")
+	m.admin.kubectl(t, "apply", "-f", "testdata/move/config.yaml", "-f", "testdata/move/checkout.yaml")
+	m.admin.kubectl(t, "wait", "--for=condition=Available", "deployments", "--all", "--timeout=120s")
+}
+
+func importShop() []string { return ofShop("state", "import", "-k", "--input-file", "shop.state") }
+
+// shell runs a script in the home directory, with the dapr command in $dapr.
+func (c cluster) shell(t *testing.T, script string) string {
+	t.Helper()
+	out, err := c.run(t, "bash", "-eo", "pipefail", "-c", "cd; dapr=$0; "+script, c.cli)
+	t.Logf("$ %s\n%s", script, out)
+	require.NoError(t, err)
+	return out
+}
+
+func (m *moving) trustPilot(t *testing.T, c cluster) {
+	require.Contains(t, m.admin.daprFails(t, importShop()...), "signed under a root certificate that the target does not trust")
+	require.Zero(t, c.storedFillers(t))
+	c.shell(t, `"$dapr" mtls export --out certs
+		cat ~/.dapr/data/local/authority/ca.crt >> certs/ca.crt
+		"$dapr" mtls renew-certificate -k --ca-root-certificate certs/ca.crt --issuer-public-certificate certs/issuer.crt --issuer-private-key certs/issuer.key`)
+}
+
+func (c cluster) sql(t *testing.T, statement string) string {
+	t.Helper()
+	return c.kubectl(t, "exec", "postgres", "--", "psql", "-h", "127.0.0.1", "-Atc", statement)
+}
+
+func (c cluster) storedFillers(t *testing.T) int {
+	t.Helper()
+	n, err := strconv.Atoi(c.sql(t, "SELECT count(*) FROM state WHERE key LIKE '%filler-%'"))
+	require.NoError(t, err)
+	return n
+}
+
+// killImport lets a trigger hold the write of the last value, so that the import cannot end before the kill.
+func (m *moving) killImport(t *testing.T, c cluster) {
+	c.sql(t, fmt.Sprintf(`CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(3600); RETURN NEW; END';
+		CREATE TRIGGER hold BEFORE INSERT ON state FOR EACH ROW WHEN (NEW.key LIKE '%%filler-%05d') EXECUTE FUNCTION hold()`, fillers-1))
+	defer func() {
+		c.sql(t, "CREATE OR REPLACE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END'")
+		c.sql(t, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'")
+	}()
+	importing := m.admin.start(t, c.cli, importShop()...)
+	eventually.NoError(t, 2*time.Minute, func() error {
+		if c.sql(t, "SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == "" || c.storedFillers(t) == 0 {
+			return fmt.Errorf("the import has not reached the last value:\n%s", importing.text())
+		}
+		return nil
+	})
+	require.NoError(t, importing.cmd.Process.Kill())
+	require.Equal(t, -1, importing.exitCode(t))
+	require.Less(t, c.storedFillers(t), fillers)
+
+	left := c.podsIn(t, moveNamespace, "dapr.io/state-transfer=shop")
+	require.Len(t, left, 1)
+	require.NotContains(t, m.admin.kubectl(t, "get", "endpointslices", "-o", "yaml"), left[0].Metadata.Name)
+	require.Regexp(t, `shop .*Asleep`, m.admin.dapr(t, "list", "-k"))
+	_, err := c.get(t, "http://"+left[0].Status.PodIP+":3500/v1.0/healthz")
+	require.ErrorContains(t, err, "connection refused")
+}
+
+func (m *moving) repeatImport(t *testing.T, c cluster) {
+	m.admin.dapr(t, importShop()...)
+	require.Equal(t, fillers, c.storedFillers(t))
+	require.NotEmpty(t, c.sql(t, "SELECT key FROM state WHERE key LIKE '%signature-000000'"))
+}
+
+// changeStore keeps the scheduler, whose timers belong to the first database.
+func (m *moving) changeStore(t *testing.T, c cluster) {
+	m.admin.dapr(t, ofShop("state", "export", "-k", "--output-file", "shop.state")...)
+	m.admin.kubectl(t, "patch", "secret/shop", "-p", `{"stringData": {"database": "host=postgres.default user=postgres sslmode=disable dbname=bigger"}}`)
+	failure := m.admin.daprFails(t, importShop()...)
+	c.sql(t, "CREATE DATABASE bigger")
+	require.Regexp(t, `30\d{3} new`, m.admin.dapr(t, importShop()...))
+	require.Regexp(t, `bigger\S* does not exist`, failure)
+}
+
+func (m *moving) complete(t *testing.T, _ cluster) {
+	a := m.admin
+	a.kubectl(t, "scale", "deployment/shop", "--replicas=1")
+	a.kubectl(t, "rollout", "status", "deployment/shop", "--timeout=120s")
+	a.awaitOutput(t, `(?m)^suspended$`, "workflow", "list", "-k", "--filter-status", "SUSPENDED", "-o", "ids")
+	a.dapr(t, ofShop("workflow", "resume", "-k", "suspended")...)
+	for _, id := range []string{"event", "child"} {
+		a.dapr(t, ofShop("workflow", "raise-event", "-k", id+"/approval", "--input", "true")...)
+	}
+	withParent := len(movedOrders) + 1
+	a.awaitOutput(t, fmt.Sprintf(`(?s)(COMPLETED.*){%d}`, withParent), "workflow", "list", "-k", "--filter-key", "acme")
+
+	var once []string
+	for _, id := range movedOrders {
+		once = append(once, "Completed reserve of "+id, "Completed charge of "+id)
+	}
+	require.ElementsMatch(t, once, completedActivities(m.pilotLog+a.kubectl(t, "logs", "deployment/shop", "-c", "app")))
+	require.Contains(t, a.dapr(t, ofShop("state", "get", "-k", "reserved-event")...), "hat")
+}
+
+// refused also runs the commands that the refusal names.
+func (m *moving) refused(t *testing.T, c cluster) {
+	refusal := m.admin.daprFails(t, ofShop("state", "export", "-k", "--output-file", "refused.state")...)
+	require.Contains(t, refusal, "the Deployment checkout/shop")
+	require.NoFileExists(t, filepath.Join(c.home, "refused.state"))
+	commands := regexp.MustCompile(`kubectl ([-\w=/ ]+)`).FindAllStringSubmatch(refusal, -1)
+	require.Len(t, commands, 2)
+	for _, command := range commands {
+		m.admin.kubectl(t, strings.Fields(command[1])...)
+	}
+}
+
+// pipe lets the import's comparison check the copy. The other machine shares only the certificate authority.
+func (m *moving) pipe(t *testing.T, _ cluster) {
+	out := m.admin.shell(t, `mkdir -p other/.dapr/data/local
+		cp -r certs other/.dapr/data/local/authority
+		"$dapr" state export -k -a shop -n checkout --output-file - |
+		HOME=~/other "$dapr" state import -a shop -n checkout --config config.yaml --input-file -`)
+	require.Regexp(t, `state.sqlite.*: 30,?006 values, 7 workflows`, out)
+}
+
+func (m *moving) cleanedUp(t *testing.T, _ cluster) {
+	eventually.NoError(t, 3*time.Minute, func() error {
+		if left := m.admin.kubectl(t, "get", "jobs,pods", "-l", "dapr.io/state-transfer", "-o", "name"); left != "" {
+			return fmt.Errorf("still there: %s", left)
+		}
+		return nil
+	})
+}
