@@ -47,7 +47,14 @@ func TestTransferOfWorkflowsKeepsTheIndexRight(t *testing.T) {
 		sqlite(filepath.Join(t.TempDir(), "last.db")),
 	} {
 		target, records := openRecords(s)
+		require.Zero(t, count(records, "")) // This builds the index, which then counts as complete.
+		statetest.Move(t, source, target, s.Name)
+		require.Equal(t, 2, count(records, "order"), s.LogName())
+
 		if s.Metadata["redisType"] == "" { // In a cluster, this version would have other keys, which the import refuses.
+			replaced, err := records.Load(ctx, "replaced")
+			require.NoError(t, err)
+			require.NoError(t, records.Purge(ctx, replaced))
 			start(records, "replaced", "other")
 			require.Equal(t, 1, count(records, "other"))
 		}
