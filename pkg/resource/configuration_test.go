@@ -65,6 +65,7 @@ var mayBeZero = []string{
 	"spec.HTTPPipeline.Handlers[0].Version", "spec.AppHTTPPipeline.Handlers[0].Selector", "spec.Features[0].Enabled",
 	"spec.API.Denied[0].Protocol", "spec.Metric.HTTP", "spec.Metric.RecordErrorCodes", "spec.Metric.Workflow",
 	"spec.Workflow.WorkflowConcurrencyLimits[0].DispatchMode", "spec.Workflow.WorkflowConcurrencyLimits[0].Rate", "spec.Workflow.WorkflowConcurrencyLimits[0].PerKey",
+	"spec.Workflow.ActivityConcurrencyLimits[0].MaxRunning", "spec.Workflow.ActivityConcurrencyLimits[0].PerKey.MaxRunning",
 	"spec.Metric.LatencyDistributionBuckets", "spec.Metrics.Rules",
 }
 

@@ -17,6 +17,7 @@ func (c *Configuration) validateWorkflow(d *decoder) {
 		d.harmless(field)
 	}
 	w := &c.Spec.Workflow
+	w.validateMaxRunning(d)
 	d.oneOf("spec.workflow.onCodeMismatch", w.OnCodeMismatch, "fail", "stall")
 	d.oneOf("spec.workflow.activityDispatchMode", w.ActivityDispatchMode, "pull", "hashed")
 	for i := range w.ActivityConcurrencyLimits {
@@ -38,7 +39,7 @@ func (c *Configuration) validateWorkflow(d *decoder) {
 		}
 		onlyActivities("dispatchMode", "a dispatch mode", l.DispatchMode != "")
 		onlyActivities("rate", "a rate", l.Rate != Rate{})
-		onlyActivities("perKey", "limits for each key", l.PerKey != KeyLimit{MaxRunning: l.PerKey.MaxRunning})
+		onlyActivities("perKey", "maxConcurrent and rate for each key, and workflows have maxRunning", l.PerKey != KeyLimit{MaxRunning: l.PerKey.MaxRunning})
 		w.WorkflowConcurrencyLimits[i] = ConcurrencyLimit{Name: l.Name, MaxConcurrent: l.MaxConcurrent, MaxRunning: l.MaxRunning, PerKey: KeyLimit{MaxRunning: l.PerKey.MaxRunning}}
 	}
 	for _, limit := range []struct {
@@ -60,7 +61,9 @@ func (c *Configuration) validateWorkflow(d *decoder) {
 				ignore(item+".name", "missing, so the item limits nothing")
 			case name == "activityConcurrencyLimits" && l == ConcurrencyLimit{Name: l.Name}:
 				ignore(item+".maxConcurrent", "the item has no valid maxConcurrent, rate or perKey, so it limits nothing: add one, or remove the item")
-			case l.MaxConcurrent < 0, l == ConcurrencyLimit{Name: l.Name}:
+			case l == ConcurrencyLimit{Name: l.Name}:
+				ignore(item+".maxConcurrent", "the item has no valid maxConcurrent or maxRunning, so it limits nothing: use 1 or more, or remove the item")
+			case l.MaxConcurrent < 0:
 				ignore(item+".maxConcurrent", "%d limits nothing: use 1 or more, or remove the item", l.MaxConcurrent)
 			case slices.ContainsFunc(kept, func(k ConcurrencyLimit) bool { return k.Name == l.Name }):
 				ignore(item+".name", "%q has a limit already, and that one applies: remove one of them", l.Name)

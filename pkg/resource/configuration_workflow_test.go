@@ -116,7 +116,7 @@ func TestRatesAndLimitsForEachKey(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, Workflow{
 		ActivityConcurrencyLimits: []ConcurrencyLimit{
-			{Name: "embed", Rate: Rate{600, time.Minute}}, {Name: "mail", DispatchMode: "hashed", PerKey: KeyLimit{5, Rate{1, time.Second}}},
+			{Name: "embed", Rate: Rate{600, time.Minute}}, {Name: "mail", DispatchMode: "hashed", PerKey: KeyLimit{MaxConcurrent: 5, Rate: Rate{1, time.Second}}},
 		},
 		WorkflowConcurrencyLimits: []ConcurrencyLimit{{Name: "video", MaxConcurrent: 1}},
 	}, c.Spec.Workflow)

@@ -24,12 +24,15 @@ func (d *decoder) unknown(p pair, path string, known []string, set map[string]bo
 	likely, nearMiss := yamlfile.Likely(name, known)
 	inConfiguration := d.root == reflect.TypeFor[Configuration]()
 	misplaced := inConfiguration && restrictsAccess("spec."+name+".")
+	losesLimit := inConfiguration && (likely == "maxRunning" || holds(field, p.value, isMaxRunning))
 	if _, top := fieldsOf(d.root)[name]; likely != "" {
 		hint = fmt.Sprintf("; did you mean %s?", likely)
 	} else if top {
 		hint = fmt.Sprintf("; did you mean the top-level %s, beside spec?", name)
 	} else if misplaced {
 		hint = "; it restricts access only directly below spec, so correct its indentation"
+	} else if losesLimit {
+		hint = "; " + maxRunningPlace
 	} else if restrictsAccess(field) {
 		hint = " in a section that restricts access; known are " + strings.Join(known, ", ")
 	}
@@ -38,7 +41,7 @@ func (d *decoder) unknown(p pair, path string, known []string, set map[string]bo
 		return
 	}
 	e := d.errs[len(d.errs)-1]
-	e.Harmless = !misplaced && !restrictsAccess(field) && !misdirects(path, p.value, set)
+	e.Harmless = !misplaced && !losesLimit && !restrictsAccess(field) && !misdirects(path, p.value, set)
 	if !nearMiss || set[likely] {
 		return
 	}

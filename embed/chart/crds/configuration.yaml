@@ -275,10 +275,22 @@ spec:
                       type: array
                       items:
                         type: object
-                        required: [name, maxConcurrent]
+                        required: [name]
+                        anyOf: [{required: [maxConcurrent]}, {required: [maxRunning]}, {required: [perKey]}]
                         properties:
                           name: {type: string, minLength: 1}
                           maxConcurrent: {type: integer, format: int32, minimum: 1}
+                          maxRunning: &maxRunning
+                            description: How many instances may have started and not ended. Further ones wait as PENDING.
+                            type: integer
+                            format: int32
+                            minimum: 1
+                          perKey:
+                            description: Limits the instances with the same key. The workflow needs an item in keys.
+                            type: object
+                            required: [maxRunning]
+                            properties:
+                              maxRunning: *maxRunning
                     activityDispatchMode: &dispatchMode
                       description: Whether an activity goes to any replica with a free slot, or waits for the one that its id hashes to.
                       type: string

@@ -67,7 +67,7 @@ spec:
     maxConcurrentActivityInvocations: 2
     globalMaxConcurrentWorkflowInvocations: 3
     globalMaxConcurrentActivityInvocations: 4
-    workflowConcurrencyLimits: [{name: w, maxConcurrent: 5}]
+    workflowConcurrencyLimits: [{name: w, maxConcurrent: 5, maxRunning: 7, perKey: {maxRunning: 1}}]
     activityConcurrencyLimits: [{name: a, maxConcurrent: 6, dispatchMode: pull, rate: 600/1m, perKey: {maxConcurrent: 2, rate: 1/s}}]
     keys: [{name: w, key: input.tenant}]
     activityDispatchMode: hashed

@@ -103,7 +103,7 @@ spec:
     maxConcurrentActivityInvocations: 2
     globalMaxConcurrentWorkflowInvocations: 3
     globalMaxConcurrentActivityInvocations: 4
-    workflowConcurrencyLimits: [{name: w, maxConcurrent: 1}]
+    workflowConcurrencyLimits: [{name: w, maxConcurrent: 1, maxRunning: 2, perKey: {maxRunning: 1}}]
     activityConcurrencyLimits: [{name: a, maxConcurrent: 1}, {name: b, dispatchMode: pull}, {name: c, rate: 600/1m, perKey: {maxConcurrent: 2, rate: 1/s}}]
     keys: [{name: w, key: input.tenant}]
     activityDispatchMode: hashed
