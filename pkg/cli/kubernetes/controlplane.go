@@ -56,7 +56,7 @@ func (c *Client) ControlPlane(ctx context.Context) ([]Service, error) {
 		if at < 0 {
 			at = len(all)
 			all = append(all, Service{
-				Name: pod.Labels["app"], Namespace: pod.Namespace, Healthy: true, Version: imageTag(pod), Created: pod.CreationTimestamp.Time,
+				Name: pod.Labels["app"], Namespace: pod.Namespace, Healthy: true, Version: ServiceVersion(pod), Created: pod.CreationTimestamp.Time,
 			})
 		}
 		all[at].add(pod)
@@ -192,8 +192,8 @@ func SidecarVersion(pod *corev1.Pod) (version string, has bool) {
 	return "", false
 }
 
-// imageTag returns the image tag of the pod's first container.
-func imageTag(pod *corev1.Pod) string {
+// ServiceVersion returns the image tag of a pod of the control plane, or "" if its image has none.
+func ServiceVersion(pod *corev1.Pod) string {
 	if len(pod.Spec.Containers) == 0 {
 		return ""
 	}

@@ -99,9 +99,9 @@ func TestImageTags(t *testing.T) {
 		"ghcr.io/x/dapr:1.2.3@sha256:0123": "1.2.3",
 		"ghcr.io/x/dapr@sha256:0123":       "",
 	} {
-		require.Equal(t, want, imageTag(&corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Image: image}}}}), image)
+		require.Equal(t, want, ServiceVersion(&corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Image: image}}}}), image)
 	}
-	require.Empty(t, imageTag(&corev1.Pod{}))
+	require.Empty(t, ServiceVersion(&corev1.Pod{}))
 }
 
 func TestStatusIsThatOfTheWorstPod(t *testing.T) {

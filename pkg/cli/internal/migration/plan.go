@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/Masterminds/semver/v3"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
@@ -80,7 +79,7 @@ func (m *Migration) Check(ctx context.Context) (*Plan, error) {
 	if tag := daprs.Values.Text("global", "tag"); tag != "" {
 		p.From = tag
 	}
-	if err := m.checkVersions(ctx, p); err != nil {
+	if err := m.checkVersions(ctx, p, daprs.Version); err != nil {
 		return nil, err
 	}
 	checkPlacement(p)
@@ -153,21 +152,6 @@ func checkPlacement(p *Plan) {
 		p.fatal("Dapr's scheduler serves placement, and a migration needs sidecars that use the placement service; " +
 			"first run \"helm upgrade\" for Dapr with --reuse-values --set global.scheduler.placement.enabled=false")
 	}
-}
-
-func (m *Migration) checkVersions(ctx context.Context, p *Plan) error {
-	before := func(version string, minor uint64) bool {
-		v, err := semver.NewVersion(version)
-		return err == nil && v.Major() == 1 && v.Minor() < minor
-	}
-	if before(p.From, 18) {
-		p.fatal("Dapr has version %s, and this program reads the jobs and workflows of 1.18 and later; upgrade Dapr first", p.From)
-	}
-	server, err := m.cluster.ServerVersion(ctx)
-	if err == nil && before(server.GitVersion, 30) {
-		p.fatal("Kubernetes has version %s, and holding back pods needs the admission policies of 1.30; upgrade the cluster first", server.GitVersion)
-	}
-	return err
 }
 
 // checkJobs returns the number of replicas of Dapr's scheduler.

@@ -62,6 +62,7 @@ type App struct {
 	// annotations are those of one of its pods, and actorTypes what its sidecars host.
 	annotations map[string]string
 	actorTypes  []string
+	versions    sidecarVersions
 	// stays is why the app's pods cannot be deleted and come back with our sidecar, or "".
 	stays string
 	// blocked means that the app would have to stop, but stays.
@@ -131,7 +132,9 @@ func (m *Migration) examine(ctx context.Context, app *App, pods []sidecarPod, re
 	slices.SortStableFunc(pods, func(a, b sidecarPod) int { return cmp.Compare(pauses.StartTime(b.Pod), pauses.StartTime(a.Pod)) }) // ready ones first
 	var silent bool
 	var unrollable string
+	app.versions = make(sidecarVersions)
 	for _, pod := range pods {
+		app.versions.add(pod.Pod, "")
 		if start := pauses.StartTime(pod.Pod); start > 0 {
 			app.Ready, app.Start = true, start // the last is the shortest, and a pod may have been unready since
 		}
@@ -249,6 +252,7 @@ func (m *Migration) ask(ctx context.Context, app *App, pod sidecarPod) error {
 		return err
 	}
 	metadata, err := sidecars.Ask(ctx, sidecar, func(c sidecarapi.Client) (sidecarapi.Metadata, error) { return c.Metadata(ctx) })
+	app.versions.add(pod.Pod, metadata.DaprVersion)
 	app.Workflows = app.Workflows || metadata.Workflows.ConnectedWorkers > 0
 	for _, hosted := range metadata.Actors.Hosted {
 		if !reservedactor.Is(hosted.Type) && !slices.Contains(app.actorTypes, hosted.Type) {
@@ -278,6 +282,7 @@ func markWorkflows(apps []App, names []string) []App {
 }
 
 func (m *Migration) checkApp(app App, f *Findings) {
+	app.versions.check(app.String(), f)
 	_, warnings := inject.Read(app.annotations)
 	for _, warning := range warnings {
 		f.warn("app %s: %s", app, warning)

@@ -10,8 +10,10 @@ import (
 // settings of subscriptions, and the extended metadata with the app's command line.
 type Metadata struct {
 	// Version is that of the sidecar's program, not of the protocol.
-	Version    string `json:"runtimeVersion"`
-	Components []struct {
+	Version string `json:"runtimeVersion"`
+	// DaprVersion is the release of Dapr that the sidecar is, or implements.
+	DaprVersion string `json:"-"`
+	Components  []struct {
 		Name, Type string
 	}
 	Subscriptions []struct {
@@ -40,6 +42,7 @@ func (c Client) Metadata(ctx context.Context) (Metadata, error) {
 		Extended map[string]string
 	}
 	_, err := c.call(ctx, request{method: http.MethodGet, path: "/v1.0/metadata", group: "metadata"}, &m)
+	m.DaprVersion = m.Version
 	// Dapr's sidecars and our first ones lack the entry. Their runtimeVersion is the program's.
 	m.Version = cmp.Or(m.Extended["implementationVersion"], m.Version)
 	return m.Metadata, err
