@@ -18,4 +18,8 @@ var keyBugs = []bug{
 		name: "the index ignores the prefix", file: "runtime/workflow/record/index.go",
 		old: `	if q.IDPrefix == "" {`, new: `	if BUG || q.IDPrefix == "" {`,
 	},
+	{
+		name: "a list of IDs has its prefix only on the first page", file: "runtime/workflow/record/list.go",
+		old: "		page, err := s.List(ctx, q)\n", new: "if BUG && token != \"\" {\nq.IDPrefix = \"\"\n}\npage, err := s.List(ctx, q)\n",
+	},
 }

@@ -92,6 +92,7 @@ func simulate(h *history, seed uint64, directory string) error {
 		w.checkLeftovers()
 		for _, a := range w.apps {
 			w.checkList(a)
+			w.checkIDsByPrefix(a)
 		}
 	}
 	return nil

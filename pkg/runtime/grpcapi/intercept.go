@@ -131,7 +131,9 @@ func (s *Server) callUnary(ctx context.Context, req any, method string, handler 
 		}
 		return nil, err
 	}
-	s.warnOfUnknownField(method, req)
+	if err := s.checkFields(method, req); err != nil {
+		return nil, err
+	}
 	if resp, err = handler(ctx, req); err == nil {
 		err = s.limit.checkSent(resp)
 	}

@@ -8,6 +8,7 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
@@ -31,6 +32,8 @@ type Methods struct {
 	// Added and AddedStreams are methods that Dapr 1.19 adds to the service. Server and Names do not have them.
 	Added        []grpc.MethodDesc
 	AddedStreams []grpc.StreamDesc
+	// Check gets each unary request before its handler, and refuses it by returning an error. It may be nil.
+	Check func(request proto.Message) error
 }
 
 // Operations returns what the allow and deny lists know about each method.
@@ -66,6 +69,7 @@ type method struct {
 	errorCategory string
 	untraced      bool
 	tooLarge      func(request any)
+	check         func(request proto.Message) error
 }
 
 // register registers one Dapr service that passes each method to its building
@@ -80,7 +84,7 @@ func register(s *grpc.Server, blocks []Methods) map[string]method {
 			if _, taken := methods[prefix+name]; taken {
 				panic("grpcapi: two building blocks implement " + name)
 			}
-			methods[prefix+name] = method{operation: operation, errorCategory: cmp.Or(b.ErrorCategory, b.Group)}
+			methods[prefix+name] = method{operation: operation, errorCategory: cmp.Or(b.ErrorCategory, b.Group), check: b.Check}
 		}
 		for _, name := range b.Names {
 			servers[name] = b.Server

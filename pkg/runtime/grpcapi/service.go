@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 )
@@ -23,6 +24,8 @@ type Service struct {
 	Untraced []string
 	// TooLarge gets each unary request that is refused for its size; see Options.ExplainLimit. It may be nil.
 	TooLarge func(request any)
+	// Check gets each unary request before its handler, and refuses it by returning an error. It may be nil.
+	Check func(request proto.Message) error
 }
 
 // Operation returns what the allow and deny lists know about each method of the service.
@@ -33,7 +36,7 @@ func (s Service) Operation() apifilter.Operation {
 // register registers the service, and adds its methods to methods by their full names.
 func (s Service) register(server *grpc.Server, methods map[string]method) {
 	server.RegisterService(s.Desc, s.Server)
-	prefix, each := "/"+s.Desc.ServiceName+"/", method{operation: s.Operation(), errorCategory: s.Group, tooLarge: s.TooLarge}
+	prefix, each := "/"+s.Desc.ServiceName+"/", method{operation: s.Operation(), errorCategory: s.Group, tooLarge: s.TooLarge, check: s.Check}
 	for _, m := range s.Desc.Methods {
 		methods[prefix+m.MethodName] = each
 	}

@@ -75,12 +75,16 @@ func accepted(call func(*http.Request) (*emptypb.Empty, error)) httpapi.HandlerF
 }
 
 func (m management) start(w http.ResponseWriter, r *http.Request) error {
+	options, err := optionsInURL(r, startParams)
+	if err != nil {
+		return err
+	}
 	input, err := httpapi.ReadBody(r)
 	if err != nil {
 		return err
 	}
 	res, err := send(r.WithContext(traced(r)), &runtimev1.StartWorkflowRequest{
-		InstanceId: httpapi.Query(r, "instanceID"), WorkflowName: httpapi.Param(r, "name"), Input: input,
+		InstanceId: httpapi.Query(r, "instanceID"), WorkflowName: httpapi.Param(r, "name"), Input: input, Options: options,
 	}, m.StartWorkflowBeta1)
 	if err != nil {
 		return err

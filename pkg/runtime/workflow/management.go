@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"strings"
-	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
-	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
@@ -21,15 +19,13 @@ import (
 const (
 	// maxIDLength limits the id of an instance that the management API starts, in characters.
 	maxIDLength = 64
-	// startTimeOption delays the start of a workflow.
-	startTimeOption = "dapr.workflow.start_time"
 	// statusPrefix begins the names of the statuses in the messages of the SDKs.
 	statusPrefix = "ORCHESTRATION_STATUS_"
 )
 
 // Methods returns the gRPC methods of the management API.
 func (b *Block) Methods() grpcapi.Methods {
-	m := grpcapi.Methods{Group: group, ErrorCategory: errorCategory, Server: management{block: b}}
+	m := grpcapi.Methods{Group: group, ErrorCategory: errorCategory, Server: management{block: b}, Check: b.checkKnown}
 	for _, name := range []string{"Start", "Get", "RaiseEvent", "Pause", "Resume", "Terminate", "Purge"} {
 		m.Names = append(m.Names, name+"WorkflowAlpha1", name+"WorkflowBeta1")
 	}
@@ -50,14 +46,10 @@ func (m management) StartWorkflowBeta1(ctx context.Context, in *runtimev1.StartW
 	if err != nil {
 		return nil, err
 	}
-	m.block.spelling.Check(in.GetOptions())
-	if text := in.GetOptions()[startTimeOption]; text != "" {
-		at, err := time.Parse(time.RFC3339, text)
-		if err != nil {
-			return nil, errInvalid(starting.code, "the option %s is %.100q: use a time such as 2026-01-02T15:04:05Z", startTimeOption, text)
-		}
-		req.ScheduledStartTimestamp = timestamppb.New(at)
+	if err := applyOptions(req, in.GetOptions()); err != nil {
+		return nil, err
 	}
+	m.block.spelling.Check(in.GetOptions())
 	if err := m.block.create(ctx, req); err != nil {
 		return nil, starting.fail(req.GetName(), err)
 	}
@@ -68,10 +60,14 @@ func checkNewID(id string) error {
 	if utf8.RuneCountInString(id) > maxIDLength {
 		return errInvalid("ERR_INSTANCE_ID_TOO_LONG", "workflow instance ID exceeds the max length of %d characters", maxIDLength)
 	}
-	if strings.ContainsFunc(id, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_' && r != '-' }) {
+	if !isPlainName(id) {
 		return errInvalid("ERR_INSTANCE_ID_INVALID", "workflow instance ID '%s' is invalid: only alphanumeric and underscore characters are allowed", id)
 	}
 	return nil
+}
+
+func isPlainName(name string) bool {
+	return !strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_' && r != '-' })
 }
 
 // payload returns nil for no data.

@@ -105,7 +105,7 @@ func shorten(text string) string {
 
 var (
 	listParams = jsonbody.Params([]string{"status", "name", "key", "idPrefix", "createdAfter", "createdBefore"}, "limit", "token", "reindex")
-	startForm  = jsonbody.New(jsonbody.Rules{Content: []string{"input"}}, workflowapi.StartRequest{})
+	startForm  = jsonbody.New(jsonbody.Rules{Content: []string{"input"}, Foreign: []string{"orderingKey", orderingKeyOption}}, workflowapi.StartRequest{})
 	actionForm = jsonbody.New(jsonbody.Rules{Conditions: []string{"keepChildren"}, Content: []string{"data"}}, workflowapi.ActionRequest{})
 )
 

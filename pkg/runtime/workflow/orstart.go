@@ -36,6 +36,13 @@ func orStartOf(md metadata.MD) orStart {
 }
 
 func (m management) raiseOrStart(w http.ResponseWriter, r *http.Request) error {
+	options, err := optionsInURL(r, orStartParams)
+	if err != nil {
+		return err
+	}
+	if len(options) > 0 {
+		return errInvalid(codeBadRequest, "a start by an event takes no ordering key or other option: remove the parameters %s*, or start the instance first", optionPrefix)
+	}
 	data, err := httpapi.ReadBody(r)
 	if err != nil {
 		return err

@@ -9,7 +9,9 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/answers"
 )
@@ -18,6 +20,7 @@ import (
 func (b *Block) Services() []grpcapi.Service {
 	return []grpcapi.Service{{
 		TooLarge: b.pool.Refused,
+		Check:    b.checkKnown,
 		Desc:     answers.Tolerant(&protos.TaskHubSidecarService_ServiceDesc, b.o.MaxBodySize), Server: taskHub{block: b}, Group: group,
 		// Each call of a worker would begin a trace of its own.
 		Untraced: []string{"Hello", "GetWorkItems", "CompleteActivityTask", "CompleteWorkflowTask", "CompleteOrchestratorTask"},
@@ -71,6 +74,9 @@ func (h taskHub) CompleteOrchestratorTask(ctx context.Context, res *protos.Workf
 
 // StartInstance implements protos.TaskHubSidecarServiceServer.
 func (h taskHub) StartInstance(ctx context.Context, req *protos.CreateInstanceRequest) (*protos.CreateInstanceResponse, error) {
+	if err := checkOrderingKey(req.GetTags()[workflowkey.OrderingTag]); err != nil {
+		return nil, err
+	}
 	err := h.block.create(ctx, req)
 	return &protos.CreateInstanceResponse{InstanceId: req.GetInstanceId()}, err
 }
@@ -152,9 +158,13 @@ func (h taskHub) RerunWorkflowFromEvent(ctx context.Context, req *protos.RerunWo
 
 // ListInstanceIDs implements protos.TaskHubSidecarServiceServer.
 func (h taskHub) ListInstanceIDs(ctx context.Context, req *protos.ListInstanceIDsRequest) (*protos.ListInstanceIDsResponse, error) {
+	more := new(proto119.ListInstanceIDsRequest)
+	if err := proto119.Read(req, more); err != nil {
+		return nil, err
+	}
 	res := new(protos.ListInstanceIDsResponse)
 	err := h.block.do(ctx, "", storeOnly, func(ctx context.Context) error {
-		ids, next, err := h.block.records.IDs(ctx, int(req.GetPageSize()), req.GetContinuationToken())
+		ids, next, err := h.block.records.IDsWithPrefix(ctx, more.GetInstanceIdPrefix(), int(req.GetPageSize()), req.GetContinuationToken())
 		if res.InstanceIds = ids; next != "" {
 			res.ContinuationToken = &next
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpworkflow"
@@ -102,6 +103,7 @@ type Block struct {
 	o          Options
 	log        *slog.Logger
 	spelling   *nearmiss.Checker
+	ignored    *jsonbody.Warner
 	config     atomic.Pointer[resource.Configuration]
 	keys       atomic.Pointer[keyRules]
 	deriver    *workflowkey.Deriver
@@ -154,7 +156,8 @@ func New(o Options) *Block {
 	})
 	o.Namespace = cmp.Or(o.Namespace, "default")
 	b := &Block{o: o, log: log, observer: observer, deriver: workflowkey.NewDeriver(o.Files)}
-	b.spelling = nearmiss.New(log, nearmiss.Names{Of: "the start of a workflow", Exact: []string{startTimeOption}})
+	b.spelling = nearmiss.New(log, nearmiss.Names{Of: "the start of a workflow", Exact: startOptions})
+	b.ignored = jsonbody.NewWarner(log)
 	b.serving, b.stop = context.WithCancel(context.Background())
 	b.temporaryHost.wanted = make(chan struct{}, 1)
 	b.workerLeft.Store(new(o.Clock.Now()))

@@ -20,3 +20,17 @@ func MismatchStall(reason protos.StalledReason, difference string) *protos.Execu
 func MismatchOf(stall *protos.ExecutionStalledEvent) (difference string, ok bool) {
 	return strings.CutPrefix(stall.GetDescription(), mismatchPrefix)
 }
+
+// newerSDKPrefix begins the difference of a NewerSDKStall. It is stored.
+const newerSDKPrefix = "the worker's SDK is newer than the sidecar, which does not know "
+
+// NewerSDKStall returns the stall for a worker's response with an unknown part, such as "the field number 12 of
+// WorkflowAction". It is a MismatchStall, so that the instance keeps accepting events, also on older sidecars.
+func NewerSDKStall(unknown string) *protos.ExecutionStalledEvent {
+	return MismatchStall(protos.StalledReason_VERSION_NOT_AVAILABLE, newerSDKPrefix+unknown)
+}
+
+// IsNewerSDK reports whether a stall, which may be nil, is a NewerSDKStall.
+func IsNewerSDK(stall *protos.ExecutionStalledEvent) bool {
+	return strings.HasPrefix(stall.GetDescription(), mismatchPrefix+newerSDKPrefix)
+}

@@ -62,6 +62,9 @@ type decision struct {
 // decide turns a worker's response into events. It does no I/O and changes nothing of the instance. It first checks that
 // the worker's code fits the history, and makes events only if it does.
 func decide(input turnInput, response *protos.WorkflowResponse) decision {
+	if unknown := proto119.FindUnknown(response); unknown != "" {
+		return decision{stall: workflowhistory.NewerSDKStall(unknown)}
+	}
 	actions := response.GetActions()
 	for _, a := range actions {
 		if failure := a.GetCompleteWorkflow().GetFailureDetails(); failure.GetErrorType() == answers.Malformed {

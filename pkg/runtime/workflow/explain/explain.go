@@ -252,6 +252,10 @@ func (f *Facts) ofStall(stalled *protos.ExecutionStalledEvent, since time.Time) 
 		}
 		w.What, w.Remedy = "a worker whose patches fit the history", "start a worker with the code that has these patches in this order"
 	case protos.StalledReason_VERSION_NOT_AVAILABLE:
+		if workflowhistory.IsNewerSDK(stalled) {
+			w.What, w.Remedy = "a worker whose response the sidecar can read", "upgrade the sidecar, or start a worker without the SDK's new feature"
+			break
+		}
 		w.What, w.Remedy = "a worker with another version of the workflow", "start a worker that registers that version"
 		for _, e := range f.History {
 			w.Name = cmp.Or(w.Name, e.GetWorkflowStarted().GetVersion().GetName())

@@ -310,3 +310,27 @@ func (s *Store) IDs(ctx context.Context, limit int, token string) (ids []string,
 		}
 	}
 }
+
+// IDsWithPrefix is IDs for the instances whose ID begins with prefix. Unless that is empty, the order and the tokens are
+// those of List: filtering the store's pages would take a round trip for each page without a match.
+func (s *Store) IDsWithPrefix(ctx context.Context, prefix string, limit int, token string) (ids []string, next string, err error) {
+	if prefix == "" {
+		return s.IDs(ctx, limit, token)
+	}
+	q := Query{IDPrefix: prefix, Limit: pageSize(limit, DefaultIDsLimit), Token: token}
+	for {
+		page, err := s.List(ctx, q)
+		if err != nil {
+			return nil, "", err
+		}
+		for _, instance := range page.Instances {
+			if utf8.ValidString(instance.ID) {
+				ids = append(ids, instance.ID)
+			}
+		}
+		q.Token = page.Token
+		if len(ids) > 0 || q.Token == "" {
+			return ids, q.Token, nil
+		}
+	}
+}

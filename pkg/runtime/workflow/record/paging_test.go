@@ -158,3 +158,22 @@ func TestCursorsAreLimitedAndExpire(t *testing.T) {
 		require.Equal(t, want, slices.Concat(got, rest))
 	})
 }
+
+func TestIDsWithPrefixSurvivePurgesBetweenPages(t *testing.T) {
+	b, all := newRows(40)
+	s := New(b, "flow", Options{})
+	var listed []string
+	for token := ""; ; {
+		ids, next, err := s.IDsWithPrefix(t.Context(), "order-0002", 3, token)
+		require.NoError(t, err)
+		require.Len(t, ids, min(3, 10-len(listed)))
+		for _, id := range ids {
+			delete(b.rows, id)
+		}
+		listed = append(listed, ids...)
+		if token = next; token == "" {
+			break
+		}
+	}
+	require.Equal(t, all[20:30], listed)
+}

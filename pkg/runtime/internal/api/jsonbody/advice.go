@@ -24,6 +24,9 @@ var synonyms = map[string][]string{
 	"values":            {"vector", "embedding"},
 	"metadata":          {"meta", "settings", "language"},
 	"data":              {"body", "payload", "value"},
+
+	"dapr.workflow.orderingkey":                  {"orderingkey"},
+	"dapr.workflow.orderingonpredecessorfailure": {"orderingonpredecessorfailure", "onpredecessorfailure"},
 }
 
 var separators = strings.NewReplacer("_", "", "-", "", " ", "", "$", "", "[", "", "]", "")

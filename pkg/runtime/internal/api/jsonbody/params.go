@@ -15,7 +15,14 @@ import (
 // Params returns the form of a request that has its fields in the URL's query. The conditions restrict the operation.
 func Params(conditions []string, others ...string) *Form {
 	return &Form{sync.OnceValue(func() *layout {
-		l := newLayout(Rules{Accepted: slices.Concat(conditions, others), Conditions: conditions}, nil)
+		// The names are not passed as rules, in which a dot would separate the parts of a path.
+		l := newLayout(Rules{}, nil)
+		for _, name := range conditions {
+			l.child(l.root, name).role = condition
+		}
+		for _, name := range others {
+			l.child(l.root, name)
+		}
 		for _, f := range l.all {
 			f.inURL = true
 		}

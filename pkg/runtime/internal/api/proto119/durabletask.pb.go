@@ -435,6 +435,51 @@ func (x *RerunWorkflowFromEventRequest) GetRouter() *protos.TaskRouter {
 	return nil
 }
 
+type ListInstanceIDsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Clients for Dapr 1.20 send this field.
+	InstanceIdPrefix *string `protobuf:"bytes,3,opt,name=instanceIdPrefix,proto3,oneof" json:"instanceIdPrefix,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *ListInstanceIDsRequest) Reset() {
+	*x = ListInstanceIDsRequest{}
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListInstanceIDsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListInstanceIDsRequest) ProtoMessage() {}
+
+func (x *ListInstanceIDsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListInstanceIDsRequest.ProtoReflect.Descriptor instead.
+func (*ListInstanceIDsRequest) Descriptor() ([]byte, []int) {
+	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ListInstanceIDsRequest) GetInstanceIdPrefix() string {
+	if x != nil && x.InstanceIdPrefix != nil {
+		return *x.InstanceIdPrefix
+	}
+	return ""
+}
+
 type GetWorkItemsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Capabilities  []WorkerCapability     `protobuf:"varint,4,rep,packed,name=capabilities,proto3,enum=dapr.added.v1_19.WorkerCapability" json:"capabilities,omitempty"`
@@ -444,7 +489,7 @@ type GetWorkItemsRequest struct {
 
 func (x *GetWorkItemsRequest) Reset() {
 	*x = GetWorkItemsRequest{}
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[8]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -456,7 +501,7 @@ func (x *GetWorkItemsRequest) String() string {
 func (*GetWorkItemsRequest) ProtoMessage() {}
 
 func (x *GetWorkItemsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[8]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -469,7 +514,7 @@ func (x *GetWorkItemsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWorkItemsRequest.ProtoReflect.Descriptor instead.
 func (*GetWorkItemsRequest) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{8}
+	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetWorkItemsRequest) GetCapabilities() []WorkerCapability {
@@ -489,7 +534,7 @@ type WorkItem struct {
 
 func (x *WorkItem) Reset() {
 	*x = WorkItem{}
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[9]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -501,7 +546,7 @@ func (x *WorkItem) String() string {
 func (*WorkItem) ProtoMessage() {}
 
 func (x *WorkItem) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[9]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -514,7 +559,7 @@ func (x *WorkItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkItem.ProtoReflect.Descriptor instead.
 func (*WorkItem) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{9}
+	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *WorkItem) GetHealthPing() *HealthPing {
@@ -532,7 +577,7 @@ type HealthPing struct {
 
 func (x *HealthPing) Reset() {
 	*x = HealthPing{}
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[10]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -544,7 +589,7 @@ func (x *HealthPing) String() string {
 func (*HealthPing) ProtoMessage() {}
 
 func (x *HealthPing) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[10]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -557,7 +602,7 @@ func (x *HealthPing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthPing.ProtoReflect.Descriptor instead.
 func (*HealthPing) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{10}
+	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{11}
 }
 
 type WorkflowRequest struct {
@@ -569,7 +614,7 @@ type WorkflowRequest struct {
 
 func (x *WorkflowRequest) Reset() {
 	*x = WorkflowRequest{}
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[11]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +626,7 @@ func (x *WorkflowRequest) String() string {
 func (*WorkflowRequest) ProtoMessage() {}
 
 func (x *WorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[11]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +639,7 @@ func (x *WorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowRequest.ProtoReflect.Descriptor instead.
 func (*WorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{11}
+	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WorkflowRequest) GetCachedHistory() *CachedHistory {
@@ -613,7 +658,7 @@ type CachedHistory struct {
 
 func (x *CachedHistory) Reset() {
 	*x = CachedHistory{}
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[12]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -625,7 +670,7 @@ func (x *CachedHistory) String() string {
 func (*CachedHistory) ProtoMessage() {}
 
 func (x *CachedHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[12]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -638,7 +683,7 @@ func (x *CachedHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CachedHistory.ProtoReflect.Descriptor instead.
 func (*CachedHistory) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{12}
+	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CachedHistory) GetEventCount() int32 {
@@ -657,7 +702,7 @@ type CreateChildWorkflowAction struct {
 
 func (x *CreateChildWorkflowAction) Reset() {
 	*x = CreateChildWorkflowAction{}
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[13]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -669,7 +714,7 @@ func (x *CreateChildWorkflowAction) String() string {
 func (*CreateChildWorkflowAction) ProtoMessage() {}
 
 func (x *CreateChildWorkflowAction) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[13]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -682,7 +727,7 @@ func (x *CreateChildWorkflowAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateChildWorkflowAction.ProtoReflect.Descriptor instead.
 func (*CreateChildWorkflowAction) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{13}
+	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CreateChildWorkflowAction) GetRetryParentInstanceInfo() *RetryParentInstanceInfo {
@@ -701,7 +746,7 @@ type ChildWorkflowInstanceCreatedEvent struct {
 
 func (x *ChildWorkflowInstanceCreatedEvent) Reset() {
 	*x = ChildWorkflowInstanceCreatedEvent{}
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[14]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -713,7 +758,7 @@ func (x *ChildWorkflowInstanceCreatedEvent) String() string {
 func (*ChildWorkflowInstanceCreatedEvent) ProtoMessage() {}
 
 func (x *ChildWorkflowInstanceCreatedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[14]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -726,7 +771,7 @@ func (x *ChildWorkflowInstanceCreatedEvent) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use ChildWorkflowInstanceCreatedEvent.ProtoReflect.Descriptor instead.
 func (*ChildWorkflowInstanceCreatedEvent) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{14}
+	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ChildWorkflowInstanceCreatedEvent) GetRetryParentInstanceInfo() *RetryParentInstanceInfo {
@@ -746,7 +791,7 @@ type RetryParentInstanceInfo struct {
 
 func (x *RetryParentInstanceInfo) Reset() {
 	*x = RetryParentInstanceInfo{}
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[15]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -758,7 +803,7 @@ func (x *RetryParentInstanceInfo) String() string {
 func (*RetryParentInstanceInfo) ProtoMessage() {}
 
 func (x *RetryParentInstanceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[15]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -771,7 +816,7 @@ func (x *RetryParentInstanceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryParentInstanceInfo.ProtoReflect.Descriptor instead.
 func (*RetryParentInstanceInfo) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{15}
+	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RetryParentInstanceInfo) GetInstanceID() string {
@@ -790,7 +835,7 @@ type CreateWorkflowInstanceRequest struct {
 
 func (x *CreateWorkflowInstanceRequest) Reset() {
 	*x = CreateWorkflowInstanceRequest{}
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[16]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -802,7 +847,7 @@ func (x *CreateWorkflowInstanceRequest) String() string {
 func (*CreateWorkflowInstanceRequest) ProtoMessage() {}
 
 func (x *CreateWorkflowInstanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dapr_proto119_durabletask_proto_msgTypes[16]
+	mi := &file_dapr_proto119_durabletask_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -815,7 +860,7 @@ func (x *CreateWorkflowInstanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWorkflowInstanceRequest.ProtoReflect.Descriptor instead.
 func (*CreateWorkflowInstanceRequest) Descriptor() ([]byte, []int) {
-	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{16}
+	return file_dapr_proto119_durabletask_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CreateWorkflowInstanceRequest) GetEnforceUniqueInstanceId() bool {
@@ -855,7 +900,10 @@ const file_dapr_proto119_durabletask_proto_rawDesc = "" +
 	"\a_router\"T\n" +
 	"\x1dRerunWorkflowFromEventRequest\x12(\n" +
 	"\x06router\x18\a \x01(\v2\v.TaskRouterH\x00R\x06router\x88\x01\x01B\t\n" +
-	"\a_router\"]\n" +
+	"\a_router\"^\n" +
+	"\x16ListInstanceIDsRequest\x12/\n" +
+	"\x10instanceIdPrefix\x18\x03 \x01(\tH\x00R\x10instanceIdPrefix\x88\x01\x01B\x13\n" +
+	"\x11_instanceIdPrefix\"]\n" +
 	"\x13GetWorkItemsRequest\x12F\n" +
 	"\fcapabilities\x18\x04 \x03(\x0e2\".dapr.added.v1_19.WorkerCapabilityR\fcapabilities\"H\n" +
 	"\bWorkItem\x12<\n" +
@@ -901,7 +949,7 @@ func file_dapr_proto119_durabletask_proto_rawDescGZIP() []byte {
 }
 
 var file_dapr_proto119_durabletask_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_dapr_proto119_durabletask_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_dapr_proto119_durabletask_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_dapr_proto119_durabletask_proto_goTypes = []any{
 	(WorkerCapability)(0),                     // 0: dapr.added.v1_19.WorkerCapability
 	(*CreateInstanceRequest)(nil),             // 1: dapr.added.v1_19.CreateInstanceRequest
@@ -912,31 +960,32 @@ var file_dapr_proto119_durabletask_proto_goTypes = []any{
 	(*TerminateRequest)(nil),                  // 6: dapr.added.v1_19.TerminateRequest
 	(*PurgeInstancesRequest)(nil),             // 7: dapr.added.v1_19.PurgeInstancesRequest
 	(*RerunWorkflowFromEventRequest)(nil),     // 8: dapr.added.v1_19.RerunWorkflowFromEventRequest
-	(*GetWorkItemsRequest)(nil),               // 9: dapr.added.v1_19.GetWorkItemsRequest
-	(*WorkItem)(nil),                          // 10: dapr.added.v1_19.WorkItem
-	(*HealthPing)(nil),                        // 11: dapr.added.v1_19.HealthPing
-	(*WorkflowRequest)(nil),                   // 12: dapr.added.v1_19.WorkflowRequest
-	(*CachedHistory)(nil),                     // 13: dapr.added.v1_19.CachedHistory
-	(*CreateChildWorkflowAction)(nil),         // 14: dapr.added.v1_19.CreateChildWorkflowAction
-	(*ChildWorkflowInstanceCreatedEvent)(nil), // 15: dapr.added.v1_19.ChildWorkflowInstanceCreatedEvent
-	(*RetryParentInstanceInfo)(nil),           // 16: dapr.added.v1_19.RetryParentInstanceInfo
-	(*CreateWorkflowInstanceRequest)(nil),     // 17: dapr.added.v1_19.CreateWorkflowInstanceRequest
-	(*protos.TaskRouter)(nil),                 // 18: TaskRouter
+	(*ListInstanceIDsRequest)(nil),            // 9: dapr.added.v1_19.ListInstanceIDsRequest
+	(*GetWorkItemsRequest)(nil),               // 10: dapr.added.v1_19.GetWorkItemsRequest
+	(*WorkItem)(nil),                          // 11: dapr.added.v1_19.WorkItem
+	(*HealthPing)(nil),                        // 12: dapr.added.v1_19.HealthPing
+	(*WorkflowRequest)(nil),                   // 13: dapr.added.v1_19.WorkflowRequest
+	(*CachedHistory)(nil),                     // 14: dapr.added.v1_19.CachedHistory
+	(*CreateChildWorkflowAction)(nil),         // 15: dapr.added.v1_19.CreateChildWorkflowAction
+	(*ChildWorkflowInstanceCreatedEvent)(nil), // 16: dapr.added.v1_19.ChildWorkflowInstanceCreatedEvent
+	(*RetryParentInstanceInfo)(nil),           // 17: dapr.added.v1_19.RetryParentInstanceInfo
+	(*CreateWorkflowInstanceRequest)(nil),     // 18: dapr.added.v1_19.CreateWorkflowInstanceRequest
+	(*protos.TaskRouter)(nil),                 // 19: TaskRouter
 }
 var file_dapr_proto119_durabletask_proto_depIdxs = []int32{
-	18, // 0: dapr.added.v1_19.CreateInstanceRequest.router:type_name -> TaskRouter
-	18, // 1: dapr.added.v1_19.GetInstanceRequest.router:type_name -> TaskRouter
-	18, // 2: dapr.added.v1_19.RaiseEventRequest.router:type_name -> TaskRouter
-	18, // 3: dapr.added.v1_19.SuspendRequest.router:type_name -> TaskRouter
-	18, // 4: dapr.added.v1_19.ResumeRequest.router:type_name -> TaskRouter
-	18, // 5: dapr.added.v1_19.TerminateRequest.router:type_name -> TaskRouter
-	18, // 6: dapr.added.v1_19.PurgeInstancesRequest.router:type_name -> TaskRouter
-	18, // 7: dapr.added.v1_19.RerunWorkflowFromEventRequest.router:type_name -> TaskRouter
+	19, // 0: dapr.added.v1_19.CreateInstanceRequest.router:type_name -> TaskRouter
+	19, // 1: dapr.added.v1_19.GetInstanceRequest.router:type_name -> TaskRouter
+	19, // 2: dapr.added.v1_19.RaiseEventRequest.router:type_name -> TaskRouter
+	19, // 3: dapr.added.v1_19.SuspendRequest.router:type_name -> TaskRouter
+	19, // 4: dapr.added.v1_19.ResumeRequest.router:type_name -> TaskRouter
+	19, // 5: dapr.added.v1_19.TerminateRequest.router:type_name -> TaskRouter
+	19, // 6: dapr.added.v1_19.PurgeInstancesRequest.router:type_name -> TaskRouter
+	19, // 7: dapr.added.v1_19.RerunWorkflowFromEventRequest.router:type_name -> TaskRouter
 	0,  // 8: dapr.added.v1_19.GetWorkItemsRequest.capabilities:type_name -> dapr.added.v1_19.WorkerCapability
-	11, // 9: dapr.added.v1_19.WorkItem.healthPing:type_name -> dapr.added.v1_19.HealthPing
-	13, // 10: dapr.added.v1_19.WorkflowRequest.cachedHistory:type_name -> dapr.added.v1_19.CachedHistory
-	16, // 11: dapr.added.v1_19.CreateChildWorkflowAction.retryParentInstanceInfo:type_name -> dapr.added.v1_19.RetryParentInstanceInfo
-	16, // 12: dapr.added.v1_19.ChildWorkflowInstanceCreatedEvent.retryParentInstanceInfo:type_name -> dapr.added.v1_19.RetryParentInstanceInfo
+	12, // 9: dapr.added.v1_19.WorkItem.healthPing:type_name -> dapr.added.v1_19.HealthPing
+	14, // 10: dapr.added.v1_19.WorkflowRequest.cachedHistory:type_name -> dapr.added.v1_19.CachedHistory
+	17, // 11: dapr.added.v1_19.CreateChildWorkflowAction.retryParentInstanceInfo:type_name -> dapr.added.v1_19.RetryParentInstanceInfo
+	17, // 12: dapr.added.v1_19.ChildWorkflowInstanceCreatedEvent.retryParentInstanceInfo:type_name -> dapr.added.v1_19.RetryParentInstanceInfo
 	13, // [13:13] is the sub-list for method output_type
 	13, // [13:13] is the sub-list for method input_type
 	13, // [13:13] is the sub-list for extension type_name
@@ -957,16 +1006,17 @@ func file_dapr_proto119_durabletask_proto_init() {
 	file_dapr_proto119_durabletask_proto_msgTypes[5].OneofWrappers = []any{}
 	file_dapr_proto119_durabletask_proto_msgTypes[6].OneofWrappers = []any{}
 	file_dapr_proto119_durabletask_proto_msgTypes[7].OneofWrappers = []any{}
-	file_dapr_proto119_durabletask_proto_msgTypes[11].OneofWrappers = []any{}
-	file_dapr_proto119_durabletask_proto_msgTypes[13].OneofWrappers = []any{}
+	file_dapr_proto119_durabletask_proto_msgTypes[8].OneofWrappers = []any{}
+	file_dapr_proto119_durabletask_proto_msgTypes[12].OneofWrappers = []any{}
 	file_dapr_proto119_durabletask_proto_msgTypes[14].OneofWrappers = []any{}
+	file_dapr_proto119_durabletask_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dapr_proto119_durabletask_proto_rawDesc), len(file_dapr_proto119_durabletask_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -36,20 +35,6 @@ func Write(linked, fields proto.Message) error {
 		m.SetUnknown(unknown)
 	}
 	return err
-}
-
-// Undeclared returns the number of the first field of a message that neither it nor this package declares, or 0.
-func Undeclared(m proto.Message) protowire.Number {
-	reflected := m.ProtoReflect()
-	for unknown := reflected.GetUnknown(); len(unknown) > 0; {
-		number, _, size := protowire.ConsumeField(unknown)
-		added := File_dapr_proto119_dapr_proto.Messages().ByName(reflected.Descriptor().Name())
-		if size < 0 || added == nil || added.Fields().ByNumber(number) == nil {
-			return number
-		}
-		unknown = unknown[size:]
-	}
-	return 0
 }
 
 // Unary returns the method of the service Dapr with that name, for grpcapi.Methods.Added.

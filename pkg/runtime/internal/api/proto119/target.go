@@ -6,7 +6,6 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
 // A request about a workflow names its app in app_id, in the service Dapr, or in a router, in that of the SDKs.
@@ -48,12 +47,11 @@ func SetTarget(request proto.Message, appID string) error {
 
 // fieldsOf returns an empty message of this package for a linked request that can name an app.
 func fieldsOf(request proto.Message) (proto.Message, error) {
-	name := request.ProtoReflect().Descriptor().Name()
-	if t, err := protoregistry.GlobalTypes.FindMessageByName(File_dapr_proto119_dapr_proto.Package().Append(name)); err == nil {
-		switch fields := t.New().Interface(); fields.(type) {
+	if added := newAdded(request.ProtoReflect()); added != nil {
+		switch fields := added.Interface(); fields.(type) {
 		case withAppID, withRouter:
 			return fields, nil
 		}
 	}
-	return nil, fmt.Errorf("a %s cannot name an app", name)
+	return nil, fmt.Errorf("a %s cannot name an app", request.ProtoReflect().Descriptor().Name())
 }
