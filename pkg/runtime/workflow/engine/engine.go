@@ -154,6 +154,9 @@ type Engine struct {
 	lastTimestamp                                 atomic.Int64
 	checkActivities, warnUnverified, warnReminder rate.Sometimes
 
+	// openTurns counts the running calls of Workers.RunWorkflow.
+	openTurns atomic.Int64
+
 	ctx    context.Context //nolint:containedctx // of all instances; ends with Close
 	cancel context.CancelFunc
 	// goroutines are started only through an open mailbox or by another of them, so none starts once Close waits.

@@ -7,11 +7,18 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/recovery"
 )
 
 // This file has the engine's side of recovery: what the owner of an instance does when package recovery calls it.
+
+// While manyOpenTurns wait for workers, each reconciliation first waits for reconcilePause.
+const (
+	manyOpenTurns  = 500
+	reconcilePause = 200 * time.Millisecond
+)
 
 // Recovery returns the controller that recovers the engine's instances.
 func (e *Engine) Recovery() *recovery.Controller { return e.recovery }
@@ -25,7 +32,7 @@ type recoveryTarget struct{ e *Engine }
 
 func (t recoveryTarget) Reconcile(ctx context.Context, id string, full bool) (err error) {
 	if !full && t.e.owns(id) {
-		err = t.e.submit(ctx, id, &request{do: (*instance).reconcile})
+		err = t.e.reconcileHere(ctx, id)
 	} else {
 		err = t.e.call(ctx, address{id: id, expectation: expectation{onlyWork: !full}}, methodRecover, nil, nil)
 	}
@@ -59,6 +66,16 @@ func (e *Engine) serveRecover(ctx context.Context, id string, onlyWork bool) err
 		}})
 	case e.recovery.Protects(id):
 		return nil
+	}
+	return e.reconcileHere(ctx, id)
+}
+
+// reconcileHere reconciles an instance of this sidecar. It slows down while the workers are behind, so that the starts
+// which were stored without a worker are not all loaded at once. It never stops, because the open turns may wait for a
+// limit that does not apply to this instance.
+func (e *Engine) reconcileHere(ctx context.Context, id string) error {
+	if e.openTurns.Load() >= manyOpenTurns {
+		backoff.Sleep(ctx, reconcilePause)
 	}
 	return e.submit(ctx, id, &request{do: (*instance).reconcile})
 }

@@ -103,9 +103,11 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 	}
 	t.hasStarting = t.past.hasStarting || slices.ContainsFunc(events, isStarting)
 	customStatus := r.data.rec.CustomStatus.GetValue()
+	r.engine.openTurns.Add(1)
 	r.engine.goroutines.Go(func() {
 		stack.Grow()
 		response, err := r.engine.opts.Workers.RunWorkflow(t.ctx, t.request)
+		r.engine.openTurns.Add(-1)
 		var receipts []workflowhistory.Receipt
 		if err == nil && t.hasStarting && !hasNoEffect(events, customStatus, response) {
 			receipts, err = r.engine.findReceipts(t.ctx, t.request, response)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -44,5 +45,32 @@ func TestInstancesWithoutAWorkerLeaveTheMemoryAndDoNotRetry(t *testing.T) {
 		for i := range count {
 			assert.Equal(t, `"done"`, env.output(fmt.Sprint(i)))
 		}
+	})
+}
+
+func TestASlowWorkerDoesNotGetAllStoredStartsAtOnce(t *testing.T) {
+	withSDK(t, sdks["Go"], simple, func(t *testing.T, env *environment) {
+		const count = 800
+		var connected atomic.Bool
+		var open atomic.Int64
+		env.answer = func(ctx context.Context, _ *protos.WorkflowResponse) error {
+			if !connected.Load() {
+				return workers.ErrNoWorker
+			}
+			open.Add(1)
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		for i := range count {
+			require.NoError(t, env.create("chain", fmt.Sprint(i)))
+		}
+		synctest.Wait()
+		connected.Store(true)
+		env.deploy(simple)
+		env.engine().Recovery().Resync()
+		time.Sleep(100 * time.Millisecond)
+		assert.Less(t, open.Load(), int64(count))
+		time.Sleep(time.Minute)
+		assert.EqualValues(t, count, open.Load(), "turns that hang do not stop the recovery")
 	})
 }
