@@ -3,9 +3,7 @@ package state
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -56,15 +54,12 @@ func (r *appRow) portable() *statetransfer.Row {
 }
 
 func (e *exporter) value(stored *appRow) error {
-	if stored.name == databaseKey {
-		return nil
-	}
 	row, plain := stored.portable(), stored.Value
 	if c := e.store.cipher; c != nil && len(row.Value) > 0 {
 		switch decrypted, _, err := c.decrypt(row.Value); {
 		case err == nil:
 			plain = decrypted
-		case mayBeEncrypted(row.Value, err):
+		case guessForm(row.Value) == formUnreadable:
 			// Such a value can also be clear text, which must not get into the export.
 			return fmt.Errorf("cannot export the %s of state store %s: %w: add its key to %s, or delete the value", row, e.store.name, err, oldKeys)
 		default:
@@ -81,12 +76,6 @@ func (e *exporter) value(stored *appRow) error {
 	}
 	e.counts.Values++
 	return e.add(row)
-}
-
-// mayBeEncrypted reports whether a value for which decrypt has returned err has room for a nonce and a tag.
-func mayBeEncrypted(value []byte, err error) bool {
-	const nonceAndTag = 12 + 16
-	return errors.Is(err, errWrongKey) && bytes.Index(value, []byte(separator)) >= base64.StdEncoding.EncodedLen(nonceAndTag)
 }
 
 func (e *exporter) actorRow(stored *appRow) error {

@@ -171,3 +171,13 @@ func TestALoadedInstanceCommitsAfterReencryption(t *testing.T) {
 		assert.Zero(t, reencrypt(t, b, keyusage.Request{}).Rewritten, "the commit has undone the change of the mark")
 	}
 }
+
+func TestReencryptionLeavesTheIDOfTheOutboxInClearText(t *testing.T) {
+	const key, id = "outbox-00000000-0000-0000-0000-000000000000", `"database v1 01234567"`
+	d := newDatabase(t)
+	saveRaw(t, newBlock(t, actorStore(t, "", "", "")), key, id)
+	b := newBlock(t, actorStore(t, "true", key32, ""))
+	assert.Zero(t, census(t, b).Count.Unencrypted.Rows)
+	assert.Zero(t, reencrypt(t, b, keyusage.Request{}).Rewritten)
+	assert.Equal(t, id, d.rows["app||"+key])
+}

@@ -177,7 +177,9 @@ func (c *rowScan) ownRows(ctx context.Context, stored []rawrow.Row) ([]appRow, e
 	rows := make([]appRow, 0, len(stored))
 	for _, row := range stored {
 		if name, ok := strings.CutPrefix(row.Key, c.store.prefix); ok && !strings.Contains(name, separator) {
-			rows = append(rows, appRow{Row: row, name: name})
+			if name != databaseKey { // The outbox's ID stays with its database, in clear text.
+				rows = append(rows, appRow{Row: row, name: name})
+			}
 			continue
 		}
 		afterApp, ofApp := strings.CutPrefix(row.Key, c.block.appID+separator)
