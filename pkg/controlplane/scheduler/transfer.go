@@ -90,7 +90,7 @@ func (a appEntries) selects(t typeOwner, job *entry) (selected bool, warning str
 	case owned && (t.scope == a.Scope || t.neutral == neutralDelayed):
 		return true, ""
 	case owned:
-		return false, "the timers and reminders that the app has with other actor stores are left out"
+		return false, "" // listEntries warns, unless an import has moved the other store's data
 	case t.appID == "":
 		return false, fmt.Sprintf("the reminders that other apps have registered for the actor type %q are left out, because the "+
 			"scheduler knows no host of the type; if this app hosts it, run the app once and export again", t.neutral)
@@ -115,7 +115,11 @@ func (s *Scheduler) listEntries(ctx context.Context, call statetransfer.ListCall
 		}
 	}
 	note, err := a.readStoreNote(ctx)
-	if !a.Scoped && a.switched(note) {
+	switch {
+	case !a.switched(note):
+	case a.Scoped:
+		page.Warnings = append(page.Warnings, "the timers and reminders that the app has with other actor stores are left out")
+	default:
 		page.Warnings = append(page.Warnings, "the app's timers and reminders belong to another actor store than the exported one")
 	}
 	return page, err

@@ -105,7 +105,7 @@ func TestAnExportHasTheEntriesOfOneAppAndStore(t *testing.T) {
 		source.schedule(key, in("1h"))
 	}
 	entries, warnings := source.export(scopedShop("aaaaaaaa"))
-	require.Regexp(t, `^.*other actor stores.*\n.*"Inbox".*"mail".*\n.*"Unknown".*$`, warnings)
+	require.Regexp(t, `^.*"Inbox".*"mail".*\n.*"Unknown".*\n.*other actor stores.*$`, warnings)
 
 	target := start(t, newStore(), scheduler.Options{})
 	moved := scopedShop("bbbbbbbb")

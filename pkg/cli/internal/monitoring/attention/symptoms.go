@@ -150,7 +150,7 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 	case symptom.Importing:
 		item.Title, item.Text = app+" waits for an unfinished import", s.Error
 	case symptom.StoreSwitched:
-		item.Tone, item.Title, item.Text = "warn", app+" has left data in another actor store", s.Error
+		item.Tone, item.Title, item.Text = "warn", app+" has timers or reminders in another actor store", s.Error
 	case symptom.Setting:
 		item.Tone, item.Title, item.Text = "warn", app+": "+s.Name+" has no effect", s.Error
 	default: // of a later release

@@ -180,7 +180,7 @@ func (im *importer) write(ctx context.Context) error {
 	}
 	_, err := im.send(ctx, writing) // compare finds what was not written
 	if im.wroteOverdue {
-		im.Warn("The export has overdue jobs or delayed events. They fire when the app starts, even if they have fired since the export")
+		im.Warn("The export has overdue jobs or delayed events. They fire when the app starts in this namespace, with any store, even if they have fired since the export")
 	}
 	return err
 }

@@ -189,11 +189,11 @@ func (g *Guard) advice(storeID string) string {
 	if g.o.InCluster {
 		flags += " -k -n " + g.app.Namespace
 	}
-	effect := "whose workflows and actor state are missing here"
+	effect := "Jobs and delayed events fire against this store"
 	if g.app.Scope == nil {
-		effect += ". They fire against this store, which uses up one-time reminders"
+		effect = "They fire against this store, as jobs do, which uses up one-time reminders"
 	}
-	return fmt.Sprintf("the app has timers or reminders of another actor store, %s. Stop the app, "+
-		"run \"dapr state export %s --output-file FILE\" with the former store, and \"dapr state import\" with this one. "+
-		"To do without that data, start the sidecar once with %s=%s", effect, flags, AcceptVariable, storeID)
+	return fmt.Sprintf("the app has timers or reminders of another actor store. %s. If that store has the current data, stop the app, "+
+		"run \"dapr state export %s --output-file FILE\" with it, and \"dapr state import\" with this one. "+
+		"Otherwise, start the sidecar once with %s=%s", effect, flags, AcceptVariable, storeID)
 }
