@@ -76,6 +76,7 @@ func (b *Block) host(ctx context.Context) {
 	types := []actor.InternalType{
 		{Name: engine.WorkflowType(ns, appID), Settings: instances, Handler: b.engine},
 		{Name: engine.RetentionType(ns, appID), Settings: instances, Handler: b.engine},
+		{Name: engine.QueueType(ns, appID), Settings: instances, Handler: b.engine},
 		{Name: b.sweeperType(), Settings: instances, Handler: b.engine},
 	}
 	if works {

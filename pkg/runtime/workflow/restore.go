@@ -31,6 +31,7 @@ func (b *Block) Work(ctx context.Context) {
 			following.Go(func() {
 				placement.OnHostChange(ctx, activity.Type(b.o.Namespace, b.o.AppID), b.engine.Recovery().HostsChanged)
 			})
+			following.Go(func() { placement.OnHostChange(ctx, engine.QueueType(b.o.Namespace, b.o.AppID), b.queueHostsChanged) })
 		}
 		b.o.Scheduler.AfterLoss(ctx, engine.WorkflowType(b.o.Namespace, b.o.AppID), b.restore)
 	}

@@ -194,7 +194,7 @@ func New(o Options) *Block {
 	b.engine = engine.New(engine.Options{
 		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: countedWorkers{turnWorkers{b.pool, b.matcher, o.MCP, b}, o.Work}, Activities: b.activities, Scheduler: o.Scheduler,
 		Actors: wakingActors{o.Actors.Host(), b}, Placement: o.Actors.Placement(), Lifecycle: b.publisher, AwaitRedeliveries: b.awaitRedeliveries, AssignKey: b.assignKey, Replay: b.replay,
-		Retention: b.retention, AllSweep: b.allHostSweeper, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
+		MaxRunning: b.maxRunning, Retention: b.retention, AllSweep: b.allHostSweeper, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
 	})
 	o.Symptoms.AddSettings(b.misspelledSettings)
 	o.Symptoms.AddSource(b.stuckInstances)
@@ -212,7 +212,9 @@ func New(o Options) *Block {
 // activities, and a new retention to the instances that end later.
 func (b *Block) Apply(ctx context.Context, s *resource.Settings) error {
 	b.keys.Store(compileKeys(s.Configuration.Spec.Workflow.Keys))
-	b.followLimits(b.config.Swap(s.Configuration))
+	former := b.config.Swap(s.Configuration)
+	b.followLimits(former)
+	b.followMaxRunning(former)
 	b.watcher.Review()
 	b.observer.SetMetrics(s.Configuration.MetricsEnabled(), s.Configuration.Metrics().WorkflowBuckets())
 	b.followSigner(ctx)

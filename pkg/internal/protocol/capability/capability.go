@@ -75,6 +75,8 @@ var (
 	DeliveryKeys = Call{Origin{sidecar, release4}, unimplemented}
 	// RaiseOrStart raises an event, and starts its workflow instance if needed.
 	RaiseOrStart = Call{Origin{sidecar, release6}, unimplemented}
+	// RunQueues keeps a workflow instance waiting until its queue admits it. A sidecar without it runs the instance.
+	RunQueues = Call{Origin{sidecar, unreleased}, unimplemented}
 
 	// DirectCalls accepts the connections of package direct.
 	DirectCalls = Metadata{Origin{sidecar, release1}, DirectCallsKey}

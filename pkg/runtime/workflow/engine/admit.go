@@ -162,8 +162,8 @@ func (in *instance) errStalled() error {
 
 // serveCreate serves methodCreate and methodCreateUnique. It returns the status of the instance once that is
 // committed. With unique, it refuses to replace an instance that has ended.
-func (e *Engine) serveCreate(ctx context.Context, id, caller string, req *protos.CreateWorkflowInstanceRequest, unique bool) (proto.Message, error) {
-	if err := e.authorizeStart(caller, req); err != nil {
+func (e *Engine) serveCreate(ctx context.Context, id string, expected expectation, req *protos.CreateWorkflowInstanceRequest, unique bool) (proto.Message, error) {
+	if err := e.authorizeStart(expected.caller, req); err != nil {
 		return nil, err
 	}
 	start := req.GetStartEvent()
@@ -181,10 +181,17 @@ func (e *Engine) serveCreate(ctx context.Context, id, caller string, req *protos
 		started.WorkflowInstance = newExecution(id)
 	}
 	e.assignKey(ctx, start)
-	r := &request{caller: caller}
-	r.do = func(in *instance) error { return in.admitStart(r, start, req.GetPropagatedHistory(), unique) }
-	if err := e.submit(ctx, id, r); err != nil {
+	r := &request{caller: expected.caller}
+	// An older sidecar does not mark the start of a child.
+	nested := expected.nested || parentOf(start) != nil
+	r.do = func(in *instance) error { return in.admitStart(r, start, req.GetPropagatedHistory(), unique, nested) }
+	queued, err := e.submitStart(ctx, id, r)
+	if err != nil {
 		return nil, err
+	}
+	if queued {
+		// The status only tells Create whether to wait for the first turn, which older sidecars do for each pending instance.
+		r.status = protos.OrchestrationStatus_ORCHESTRATION_STATUS_SUSPENDED
 	}
 	return &protos.WorkflowState{WorkflowStatus: r.status}, nil
 }
@@ -196,9 +203,13 @@ func (e *Engine) assignKey(ctx context.Context, start *event) {
 }
 
 // admitStart creates an execution, unless the id is in use or the request is a repetition.
-func (in *instance) admitStart(r *request, start *event, received *protos.PropagatedHistory, unique bool) error {
+func (in *instance) admitStart(r *request, start *event, received *protos.PropagatedHistory, unique, nested bool) error {
 	d := in.data
-	if !d.exists() && received == nil {
+	var ticket record.Ticket
+	if !nested {
+		ticket = in.newTicket(start)
+	}
+	if !d.exists() && received == nil && ticket.ID == 0 {
 		return in.queue(r, start, callerSaveDelay)
 	}
 	if d.exists() {
@@ -209,11 +220,11 @@ func (in *instance) admitStart(r *request, start *event, received *protos.Propag
 			return err
 		}
 	}
-	// A start that replaces a record, or brings a propagated history, is committed without waiting for its turn.
+	// A start that replaces a record, has a ticket, or brings a propagated history, is committed without waiting for its turn.
 	r.status = pending
 	d.index.deliveries.carry(start, nil)
 	return in.committer.commit(change{
-		Change: record.Change{Reset: true, Inbox: []*event{start}, Propagated: received},
+		Change: record.Change{Reset: true, Inbox: []*event{start}, Propagated: received, Ticket: ticket},
 		taken:  len(d.rec.Inbox),
 	})
 }

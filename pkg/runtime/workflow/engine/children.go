@@ -51,7 +51,7 @@ func (e *Engine) startAt(ctx context.Context, id string, req *protos.CreateWorkf
 	if namespace := router.GetTargetAppNamespace(); namespace != "" && namespace != e.opts.Namespace {
 		return refuse(codes.PermissionDenied, "the child is in the namespace %q, and workflows can call only their own, %q", namespace, e.opts.Namespace)
 	}
-	return e.call(ctx, address{appID: router.GetTargetAppID(), id: id}, methodCreate, req, nil)
+	return e.call(ctx, address{appID: router.GetTargetAppID(), id: id, expectation: expectation{nested: true}}, methodCreate, req, nil)
 }
 
 // childOf returns the address of the child that an event has created. The address names the parent, so that a call

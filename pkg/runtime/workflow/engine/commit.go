@@ -122,7 +122,7 @@ func (c *committer) flush() error { return c.commit(change{saveRest: true}) }
 func (c *committer) protectWork(tx *transaction) error {
 	needsTurnNow := tx.needsTurn && !c.data.startsLater(tx.started, c.engine.opts.Clock)
 	leavesEvents := tx.ended && slices.ContainsFunc(slices.Concat(tx.keptInbox, tx.Inbox), func(e *event) bool { return mayStart(e) || isKept(e) })
-	tx.Working = leavesEvents || needsTurnNow || tx.addsWork() || c.outboxOutlasts(tx)
+	tx.Working = leavesEvents || needsTurnNow || tx.addsWork() || hasQueueMessage(c.data, tx) || c.outboxOutlasts(tx)
 	if !tx.Working {
 		return nil
 	}
@@ -192,7 +192,7 @@ func (c *committer) purge() error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), recovery.CommitTimeout)
 	defer cancel()
-	if err := c.engine.opts.Records.Purge(ctx, d.rec); err != nil {
+	if err := c.engine.purgeRecord(ctx, d.rec, d.start, true); err != nil {
 		return err
 	}
 	for _, r := range d.unsaved {

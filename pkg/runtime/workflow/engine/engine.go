@@ -30,6 +30,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reminders"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/retention"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/runqueue"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
@@ -121,6 +122,8 @@ type Options struct {
 	Signer *signing.Signer
 	// AssignKey gives a start event its key with workflowkey.Set, or checks the one that it has inherited. It may be nil.
 	AssignKey func(ctx context.Context, start *protos.HistoryEvent)
+	// MaxRunning returns the current limits of a workflow, and must not block. Nil means that there are none.
+	MaxRunning func(workflow string) runqueue.Limits
 	// Replay is Workers.RunWorkflow for past events that differ from the committed history. Nil means Workers.RunWorkflow.
 	Replay func(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error)
 	// Lifecycle publishes the lifecycle events, or is nil.
@@ -136,19 +139,20 @@ type Options struct {
 }
 
 // Engine runs the instances of one app that placement gives to this sidecar, and reaches all others. Register it as
-// the handler of WorkflowType and RetentionType (see also Options.AllSweep), with host.Settings.Concurrent. It is safe
+// the handler of WorkflowType, QueueType and RetentionType (see also Options.AllSweep), with host.Settings.Concurrent. It is safe
 // for concurrent use.
 //
 // The errors of its operations are gRPC statuses for what an instance refuses: NotFound, AlreadyExists,
 // FailedPrecondition, InvalidArgument, ResourceExhausted and PermissionDenied. Others wrap ErrNoWorker, or come from
 // the store, the scheduler or the network; after those, the operation may have taken effect.
 type Engine struct {
-	opts         Options
-	workflowType string
+	opts                    Options
+	workflowType, queueType string
 	// reminders has those of WorkflowType, and retentionReminders those of RetentionType.
 	reminders, retentionReminders reminders.Client
 	recovery                      *recovery.Controller
 	retention                     *retention.Purger
+	queues                        *runqueue.Queues
 	troubles                      troubleLog
 
 	lastTimestamp                                 atomic.Int64
@@ -183,12 +187,15 @@ func New(o Options) *Engine {
 	if o.Replay == nil {
 		o.Replay = o.Workers.RunWorkflow
 	}
+	if o.MaxRunning == nil {
+		o.MaxRunning = func(string) runqueue.Limits { return runqueue.Limits{} }
+	}
 	remindersOf := func(kind string) reminders.Client {
 		return reminders.Client{Scheduler: o.Scheduler, ActorType: reservedactor.Type(o.Namespace, o.AppID, kind), Collapse: o.ClockJumps}
 	}
 	e := &Engine{
 		opts: o, workflowType: WorkflowType(o.Namespace, o.AppID), instances: make(map[string]*instance), dormant: make(map[string]dormant),
-		reminders: remindersOf(reservedactor.Workflow), retentionReminders: remindersOf(reservedactor.Retentioner),
+		reminders: remindersOf(reservedactor.Workflow), retentionReminders: remindersOf(reservedactor.Retentioner), queueType: QueueType(o.Namespace, o.AppID),
 	}
 	e.checkActivities.Interval = lostActivitiesEvery
 	e.warnUnverified.Interval = warnEvery
@@ -202,7 +209,9 @@ func New(o Options) *Engine {
 	})
 	e.recovery = recovery.New(e.ctx, recovery.Options{
 		Engine: recoveryTarget{e}, Records: o.Records, Instances: e.reminders, Shared: shared, ExpiryIsScheduled: e.retention.IsScheduled, Clock: o.Clock, Log: o.Log,
+		RunQueues: func() recovery.RunQueues { return e.queues },
 	})
+	e.queues = runqueue.New(runqueue.Options{ActorType: e.queueType, Records: o.Records, Actors: o.Actors, Recovery: e.recovery, Limits: o.MaxRunning, Admit: e.admit})
 	o.Observer.WatchStalls(e.countStalled)
 	return e
 }
@@ -214,6 +223,7 @@ func (e *Engine) Close() {
 	e.mu.Unlock()
 	e.Release(context.Background(), e.workflowType, func(string) bool { return true })
 	e.goroutines.Wait()
+	e.queues.Close()
 	e.recovery.Close()
 }
 
@@ -226,7 +236,9 @@ func (e *Engine) Release(ctx context.Context, actorType string, gone func(id str
 
 // Forget gives up all instances, and asks no sidecar to take them over. It is for a test that resets the store and the scheduler.
 func (e *Engine) Forget(ctx context.Context) {
+	e.queues.Close() // An admission would load its instance again.
 	e.release(ctx, func(string) bool { return true }, false)
+	e.queues.Forget()
 	e.recovery.Forget()
 	e.retention.Forget()
 }

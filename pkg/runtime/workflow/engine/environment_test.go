@@ -106,6 +106,9 @@ type environment struct {
 	// losesNextResponse makes the next call of an instance arrive again after a minute.
 	losesNextResponse atomic.Bool
 
+	// limits has the runqueue.Limits of all workflows.
+	limits atomic.Value
+
 	broker broker
 	log    lockedbuffer.Buffer
 
@@ -208,6 +211,7 @@ func (env *environment) start() {
 		Log:    slog.New(slog.NewTextHandler(&env.log, nil)),
 		Access: env.policies, Lifecycle: s.publisher(), AllSweep: func(context.Context) bool { return !env.oldReplica.Load() },
 		AwaitRedeliveries: env.awaitRedeliveries,
+		MaxRunning:        env.maxRunning,
 		Retention: func(status protos.OrchestrationStatus) (time.Duration, bool) {
 			if env.retention == nil {
 				return 0, false

@@ -41,11 +41,12 @@ func (in *instance) sleep() {
 
 // nextDeadline returns when the instance must act even if nothing arrives.
 func (in *instance) nextDeadline(state instanceState, now time.Time) (at time.Time, ok bool) {
+	saveBy, mustSave := in.data.saveDeadline()
 	switch {
 	case in.needsLoad():
 		return in.reloadAt, true
-	case len(in.data.unsaved) > 0:
-		return in.data.saveBy, true
+	case mustSave:
+		return saveBy, true
 	case state == stateReady:
 		return in.turns.notBefore, true
 	case in.awaitsOnlyActivities(state) && !in.outbox.onlyQueued():

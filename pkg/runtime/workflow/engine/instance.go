@@ -209,6 +209,7 @@ func (in *instance) runRequest(r *request) error {
 		return nil
 	}
 	err := r.do(in)
+	r.mayQueue = in.data.mayQueue()
 	if err == nil && !r.isWaiter && r.version == in.data.version {
 		return in.engine.opts.Records.CheckCurrent(in.ctx, in.data.rec)
 	}

@@ -43,10 +43,9 @@ func lifecycleTypeOf(e *event) string {
 	return lifecycletype.Completed
 }
 
-// hasBegun reports whether an execution with a history of some length counts as started. One with a start time does not
-// before its first turn.
-func hasBegun(start *event, historyLength int) bool {
-	return historyLength > 0 || start.GetExecutionStarted().GetScheduledStartTimestamp() == nil
+// hasBegun reports whether an instance counts as started. One with a start time or a queue does not before its first turn.
+func hasBegun(start *event, ticket record.Ticket, hadTurn bool) bool {
+	return hadTurn || !ticket.HasQueue() && start.GetExecutionStarted().GetScheduledStartTimestamp() == nil
 }
 
 // unpublishedAfter returns the lifecycle events that are unpublished after a transaction.
@@ -65,8 +64,12 @@ func (c *committer) unpublishedAfter(tx *transaction) (u record.Unpublished) {
 		length += len(d.rec.History)
 	}
 	creates := !d.rec.Exists() || tx.Reset && d.index.Ended != nil
-	hadBegun := !creates && hasBegun(d.start, len(d.rec.History))
-	if !hadBegun && hasBegun(tx.started, length) && publisher.Wants(lifecycletype.Started, name) {
+	// The history can be empty after continue-as-new.
+	hadTurn := len(d.rec.History) > 0 || !d.rec.Summary().FirstCreated.IsZero()
+	hasTurn := length > 0 || tx.Reset && !creates
+	hadBegun := !creates && hasBegun(d.start, d.ticket(), hadTurn)
+	endsInQueue := d.ticket().Queued() && tx.ended
+	if !hadBegun && !endsInQueue && hasBegun(tx.started, tx.Ticket, hasTurn) && publisher.Wants(lifecycletype.Started, name) {
 		u.Start = true
 	}
 	// A commit adds at most one stall or end, apart from the earlier stalls that a rerun copies.
@@ -113,6 +116,9 @@ func (e *Engine) lifecycleEvent(rec *record.Instance, eventType string, start, c
 	}
 	// The caller of a start can choose the execution's id, so the time is part of the name too.
 	name := fmt.Sprintf("%s %q %q %d %d", e.workflowType, rec.ID, executionOf(start), index, at.UnixNano())
+	if cause == start && rec.Ticket().HasQueue() && rec.FirstTurn() != nil {
+		at = rec.FirstTurn().GetTimestamp().AsTime()
+	}
 	out := lifecycle.Event{
 		ID: uuid.NewSHA1(uuid.NameSpaceURL, []byte(name)).String(), Type: eventType, Time: at,
 		TraceParent: trace.GetTraceParent(), TraceState: trace.GetTraceState().GetValue(),

@@ -32,6 +32,8 @@ type request struct {
 	// isDelivery says that the caller reads effect, and itself accounts for an event that has none.
 	isDelivery bool
 	effect     Effect
+	// mayQueue says that the instance was about to wait in a queue when do last ran.
+	mayQueue bool
 	// execution is the one that a result belongs to, and status the instance's after the commit of the event.
 	execution string
 	status    protos.OrchestrationStatus

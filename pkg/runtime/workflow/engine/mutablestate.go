@@ -22,6 +22,9 @@ type mutableState struct {
 	verifyErr error
 	// unsaved are the requests whose events are not in the store. Their callers have no response yet.
 	unsaved []*request
+	// gate belongs to the ticket gateOf.
+	gate   gateState
+	gateOf record.Ticket
 	// firedAlarm is the last alarm that has fired here, version counts the loads and the writes, and revision is that of
 	// the record after the last of them. These outlast unload.
 	firedAlarm record.Alarm
@@ -53,6 +56,7 @@ func (d *mutableState) load(rec *record.Instance, verifyErr error) {
 	d.revision = rec.Revision()
 	d.index = newHistoryIndex(rec.History)
 	d.verifyErr = verifyErr
+	d.gate, d.gateOf = gateState{}, rec.Ticket()
 	d.setUnsaved(nil)
 }
 
@@ -67,6 +71,9 @@ func (d *mutableState) applyCommit(tx *transaction) {
 	d.revision = d.rec.Revision()
 	if tx.Reset {
 		d.index = newHistoryIndex(nil)
+	}
+	if tx.Ticket != d.gateOf {
+		d.gate, d.gateOf = gateState{}, tx.Ticket
 	}
 	d.index.extend(tx.History)
 	for _, r := range tx.acknowledged {
@@ -115,6 +122,14 @@ func (d *mutableState) noteWaiting(e *event) {
 		d.hasSuspendOrResume = true
 		d.suspended = e.GetExecutionSuspended() != nil
 	}
+}
+
+// saveDeadline returns when the unsaved events, or the passing of the last gate, must be committed.
+func (d *mutableState) saveDeadline() (at time.Time, ok bool) {
+	if d.gate.passedLast() {
+		return d.gate.saveBy, true
+	}
+	return d.saveBy, len(d.unsaved) > 0
 }
 
 func (d *mutableState) countWaiting() int { return len(d.rec.Inbox) + len(d.unsaved) }

@@ -225,10 +225,10 @@ func (e *Engine) serveAddOnce(ctx context.Context, id string, added *event) (pro
 	return wrapperspb.String(string(r.effect)), nil
 }
 
-// submitDelivery is submit, but removes the code from an error of the scheduler or the store. The caller would take it
+// submitDelivery is submitStart, but removes the code from an error of the scheduler or the store. The caller would take it
 // for a refusal of the instance.
 func (e *Engine) submitDelivery(ctx context.Context, id string, r *request) error {
-	err := e.submit(ctx, id, r)
+	_, err := e.submitStart(ctx, id, r)
 	if s, hasCode := status.FromError(err); err != nil && hasCode && !isRefusal(err) {
 		return errors.New(s.Message())
 	}
@@ -239,7 +239,7 @@ func (in *instance) admitStartOnce(r *request, start *event, key deliveryKey) er
 	d := in.data
 	switch {
 	case !d.exists():
-		return in.queue(r, start, callerSaveDelay)
+		return in.admitStart(r, start, nil, false, false)
 	case !d.rec.Exists():
 		// The delivery must not be acknowledged before the other start is committed.
 		return errParked

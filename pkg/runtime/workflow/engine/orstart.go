@@ -122,7 +122,7 @@ func (in *instance) startWith(events []*event) error {
 	first := ordinary(events[0])
 	addField(first, startField, []byte{startVersion})
 	inbox := slices.Concat([]*event{start, first}, events[1:])
-	err = in.committer.commit(change{Change: record.Change{Reset: true, Inbox: inbox}, taken: in.data.countWaiting()})
+	err = in.committer.commit(change{Change: record.Change{Reset: true, Inbox: inbox, Ticket: in.newTicket(start)}, taken: in.data.countWaiting()})
 	endSpan(err)
 	return err
 }

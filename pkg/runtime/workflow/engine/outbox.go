@@ -35,6 +35,8 @@ const (
 	workReportToParent
 	workPublish // The key of a lifecycle event has its id in place of an execution's.
 	workRecover // The key has the kind of the task in place of an execution's id.
+	workJoin    // The keys of this and the next kind have a ticket and a gate.
+	workLeave
 )
 
 // workKey names something that a commit has asked for.
@@ -107,6 +109,9 @@ func (o *outbox) hasSentAll() bool { return len(o.messages)+len(o.unpublished())
 //
 // Deprecated: the sidecar does not use it.
 func (e *Engine) Sending() bool {
+	if busy, _ := e.queues.Activity(); busy {
+		return true
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, in := range e.instances {
@@ -326,6 +331,7 @@ func (o *outbox) sendUnfinished() {
 	if d.index.Ended != nil {
 		o.sendEnd()
 	}
+	o.sendJoin()
 	o.sendLifecycle()
 }
 
@@ -407,9 +413,10 @@ func (o *outbox) historyToPropagate(step *event, history []*event, received *pro
 	return propagated, o.engine.opts.Signer.SignPropagated(propagated)
 }
 
-// sendEnd tells the parent of an instance that it has ended, and drops its queued activities. After a termination, it
+// sendEnd tells the parent and the queues of an instance that it has ended, and drops its queued activities. After a termination, it
 // cancels all activities, and terminates the children if the caller has asked for that.
 func (o *outbox) sendEnd() {
+	o.sendLeaves()
 	o.reportToParent()
 	termination := o.data.index.Terminated
 	if termination == nil {

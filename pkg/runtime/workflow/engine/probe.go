@@ -10,6 +10,12 @@ import (
 // Probe implements testhooks.Prober. A waiting client is counted at the instance's owner, and not at the sidecar that
 // it has called, so that it stops counting as soon as the instance ends.
 func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status) {
+	reviewing := e.recovery.Reviewing()
+	busy, count := e.queues.Activity()
+	s.Count += count
+	if busy || reviewing {
+		s.Add(testhooks.Workflow, "a queue of workflow instances advances")
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s.Count += e.mailboxes.wakeups

@@ -144,7 +144,7 @@ func (in *instance) awaitOutbox() error {
 	}
 	for _, work := range append(slices.Collect(maps.Keys(in.outbox.messages)), publishWork) {
 		if why := in.lastError(work); why != "" {
-			return refuse(codes.Aborted, "the workflow instance %s has ended, but cannot tell its parent or a child, or publish its events: try again later, or purge it by force: %s", in.id, why)
+			return refuse(codes.Aborted, "the workflow instance %s has ended, but cannot tell its parent or a child, leave its queue, or publish its events: try again later, or purge it by force: %s", in.id, why)
 		}
 	}
 	if len(in.outbox.messages) > 0 || in.data.needsSuccessor() || len(in.data.keptEvents()) > 0 {
@@ -212,7 +212,7 @@ func (e *Engine) purgeOwnerless(ctx context.Context, to address, o PurgeOptions)
 			return children, err
 		}
 	}
-	if err := e.opts.Records.Purge(ctx, rec); err != nil {
+	if err := e.purgeRecord(ctx, rec, start, false); err != nil {
 		return children, err
 	}
 	e.deleteAllReminders(ctx, to.id)

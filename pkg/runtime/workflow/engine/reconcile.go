@@ -102,7 +102,12 @@ func (in *instance) reconcileFully() error {
 	if err := in.scheduleAlarm(in.data.alarm()); err != nil {
 		return err
 	}
-	return in.takeOver()
+	if err := in.takeOver(); err != nil {
+		return err
+	}
+	// Only the write of takeOver shows that the ticket in memory is current.
+	in.outbox.sendHolds()
+	return nil
 }
 
 // isOrphan reports whether the record has work that a former owner has left, and that this sidecar has not sent.

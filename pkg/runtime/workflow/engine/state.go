@@ -21,6 +21,9 @@ const (
 	stateAbsent
 	// stateScheduled waits for its start time, whose alarm leads to stateReady.
 	stateScheduled
+	// stateQueued waits for its ordering key or for maxRunning, before or after stateScheduled. A slot leads to the next
+	// gate, or to stateReady.
+	stateQueued
 	// stateReady has events for a worker. It leads to stateInTurn, after a backoff if the last turn has failed.
 	stateReady
 	// stateInTurn waits for a worker's response. That leads to stateWaiting, stateStalled or stateEnded, and to
@@ -73,6 +76,8 @@ func (in *instance) state() instanceState {
 		return stateStalled
 	case d.countWaiting() == 0:
 		return stateWaiting
+	case d.ticket().Queued():
+		return stateQueued
 	case d.startsLater(d.start, in.engine.opts.Clock):
 		return stateScheduled
 	case in.turns.noWorker:
@@ -86,8 +91,10 @@ func (in *instance) state() instanceState {
 func (in *instance) transition() error {
 	d := in.data
 	now := time.Now()
-	state := in.state()
+	state, err := in.passGates(now)
 	switch {
+	case err != nil:
+		return err
 	case state.active() && d.terminating:
 		return in.turns.terminate()
 	case state == stateEnded && len(d.keptEvents()) > 0:
@@ -104,8 +111,9 @@ func (in *instance) transition() error {
 		}
 	}
 	// A running turn will commit the unsaved events, which saves a write if it ends in time.
-	turnMayCommit := in.turns.current != nil && now.Before(d.saveBy)
-	if len(d.unsaved) == 0 || turnMayCommit {
+	saveBy, mustSave := d.saveDeadline()
+	turnMayCommit := in.turns.current != nil && now.Before(saveBy)
+	if !mustSave || turnMayCommit {
 		return nil
 	}
 	return in.committer.flush()

@@ -168,7 +168,7 @@ func (e *Engine) Unscheduled(ctx context.Context, id string, history, inbox []*p
 	waitsForStartTime := started.GetExecutionStarted().GetScheduledStartTimestamp() != nil && slices.Contains(inbox, started)
 	if waitsForStartTime && workflowhistory.ProgressOf(inbox).Suspension == nil {
 		// Once the start time has come, the mark as working replaces the alarm.
-		if stored, err := e.opts.Records.Get(ctx, id); err != nil || !stored.Working {
+		if stored, err := e.opts.Records.Get(ctx, id); err != nil || !stored.Working && !stored.Ticket.Queued() {
 			ids = append(ids, -1)
 		}
 	}

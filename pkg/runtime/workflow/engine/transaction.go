@@ -32,7 +32,7 @@ type transaction struct {
 	late []lateEvent
 	// started is the ExecutionStarted of the new record.
 	started *event
-	// needsTurn says that it leaves events in the inbox of an instance that is not suspended.
+	// needsTurn says that it leaves events in the inbox of an instance that is neither suspended nor queued.
 	needsTurn bool
 	// keptInbox are the events of the old inbox that stay there, before those of Inbox.
 	keptInbox []*event
@@ -84,8 +84,9 @@ func plan(d *mutableState, c change) transaction {
 		tx.started = firstStart(tx.History, tx.Inbox)
 	}
 	tx.ended = ends || before.Ended != nil
+	tx.Ticket = ticketAfter(d, &tx)
 	hasInbox := len(tx.keptInbox)+len(tx.Inbox) > 0
-	tx.needsTurn = hasInbox && before.After(tx.History, tx.keptInbox, tx.Inbox).Suspension == nil
+	tx.needsTurn = hasInbox && !tx.Ticket.Queued() && before.After(tx.History, tx.keptInbox, tx.Inbox).Suspension == nil
 	return tx
 }
 

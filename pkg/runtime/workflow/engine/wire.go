@@ -35,6 +35,9 @@ const (
 	methodTroubles     = "Troubles" // -> BytesValue with JSON
 	// An older sidecar refuses this method too. It would ignore the delivery key.
 	methodAddOnce = "AddEventOnce" // HistoryEvent with a delivery key, which starts the instance or is raised at it -> StringValue with an Effect
+	// The queue of an ordering key, or that of maxRunning, gives the instance its slot.
+	methodAdmitOrdered = "AdmitOrdered" // UInt64Value with a ticket's ID -> BoolValue that says whether the instance needs the slot
+	methodAdmitLimited = "AdmitLimited" // as methodAdmitOrdered
 )
 
 // These headers keep a call from acting on another instance that has the same id.
@@ -52,6 +55,9 @@ const onlyWorkHeader = "Dapr-Workflow-Sweep"
 // firstTurnHeader gives methodWait the condition untilFirstTurn. An older sidecar ignores it, whereas it would take an
 // unknown condition for untilEnded.
 const firstTurnHeader = "Dapr-Workflow-First-Turn"
+
+// nestedHeader marks the start of a child or a detached workflow, which waits in no queue.
+const nestedHeader = "Dapr-Workflow-Nested"
 
 // maxNewID limits the id that a client, a job or a subscription chooses, in bytes. The ids of children are derived from
 // it, and have the rest of reservedactor.MaxInstanceID.
@@ -95,6 +101,8 @@ type expectation struct {
 	onlyWork bool
 	// firstTurn says that the caller waits only while a turn can come.
 	firstTurn bool
+	// nested says that another instance starts this one.
+	nested bool
 	// caller is the app that expects it. Only the owner sets it.
 	caller string
 }
@@ -109,7 +117,10 @@ func (x expectation) matches(started *event) bool {
 }
 
 func expectationOf(h http.Header) expectation {
-	return expectation{execution: h.Get(executionHeader), parent: h.Get(parentHeader), force: h.Get(forceHeader) != "", onlyWork: h.Get(onlyWorkHeader) != ""}
+	return expectation{
+		execution: h.Get(executionHeader), parent: h.Get(parentHeader), force: h.Get(forceHeader) != "", onlyWork: h.Get(onlyWorkHeader) != "",
+		nested: h.Get(nestedHeader) != "",
+	}
 }
 
 // call calls the owner of an instance. in and out may be nil. A refusal of the owner comes back as a gRPC status.
@@ -141,6 +152,7 @@ func (e *Engine) call(ctx context.Context, to address, method string, in, out pr
 	setIf(to.force, forceHeader, "true")
 	setIf(to.onlyWork, onlyWorkHeader, "true")
 	setIf(to.firstTurn, firstTurnHeader, "true")
+	setIf(to.nested, nestedHeader, "true")
 	resp, err := e.opts.Actors.Call(ctx, host.Call{Actor: actor, Request: req})
 	switch {
 	case errors.Is(err, placementclient.ErrNoHost):
@@ -186,6 +198,9 @@ func (e *Engine) Turn(ctx context.Context, c *host.Call) (*app.Response, error) 
 		}
 		return nil, err
 	}
+	if c.Type == e.queueType {
+		return e.serveQueue(ctx, c)
+	}
 	out, err := e.serve(ctx, c)
 	if r, ok := errors.AsType[refusal](err); ok {
 		return &app.Response{Status: int(r.s.Code()), Message: r.s.Message()}, nil
@@ -219,7 +234,7 @@ func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error)
 				return nil, refusal{status.Convert(err)}
 			}
 			unique := method == methodCreateUnique || more.GetEnforceUniqueInstanceId()
-			return e.serveCreate(ctx, c.ID, c.Caller.AppID, req, unique)
+			return e.serveCreate(ctx, c.ID, expected, req, unique)
 		})
 	case methodPurge:
 		return decodeAndServe(c, func(req *protos.PurgeInstancesRequest) (proto.Message, error) {
@@ -253,6 +268,10 @@ func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error)
 		}
 		return decodeAndServe(c, func(condition *wrapperspb.StringValue) (proto.Message, error) {
 			return e.serveWait(ctx, c.ID, condition.GetValue())
+		})
+	case methodAdmitOrdered, methodAdmitLimited:
+		return decodeAndServe(c, func(ticket *wrapperspb.UInt64Value) (proto.Message, error) {
+			return e.serveAdmit(ctx, c.ID, method, ticket.GetValue())
 		})
 	case methodRecover:
 		return nil, e.serveRecover(ctx, c.ID, expected.onlyWork)

@@ -99,6 +99,9 @@ func New(b Backend, actorType string, o Options) *Store {
 	return &Store{backend: b, actorType: actorType, keepRaw: o.KeepRaw, cursors: cursors{maxAhead: maxAhead}, upkeep: newUpkeep()}
 }
 
+// Backend returns the state store that has the instances.
+func (s *Store) Backend() Backend { return s.backend }
+
 // Instance is what the store has of an instance. Commit and Purge keep it up to date. Others must not change it,
 // nor its events, nor append to its slices. A slice that was read from it keeps its elements. It is not safe for
 // concurrent use.

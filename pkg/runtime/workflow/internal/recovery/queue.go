@@ -33,12 +33,18 @@ const (
 	scanApp = "scan the app"
 	// scanAfterRollout is a scanApp that the next replica to start cancels.
 	scanAfterRollout = "scan after a rollout"
+	// reviewQueue calls RunQueues.Review, and the other two call RunQueues.ReviewAll.
+	reviewQueue     = "review a queue"
+	reviewOwnQueues = "review own queues"
+	reviewAllQueues = "review all queues"
 )
 
 // task is an item of the queue. Equal tasks that wait are merged.
 type task struct {
 	// id is that of an instance, and reminder is the name of one of its reminders. Each is empty if the kind has none.
 	kind, id, reminder string
+	// runQueue is the actor ID for reviewQueue.
+	runQueue string
 }
 
 // entry is the state of a task. The queue's lock guards all fields but task.
@@ -163,7 +169,7 @@ func (q *queue) process(ctx context.Context, e *entry) {
 		q.o.Log.Error("a workflow instance cannot be recovered, and may lack its timers and activities", "instance", e.task.id, "error", err)
 		err = nil
 	}
-	q.o.Engine.Report(e.task.kind, e.task.id, err)
+	q.o.Engine.Report(e.task.kind+e.task.runQueue, e.task.id, err)
 
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -55,6 +55,8 @@ type Options struct {
 	Instances, Shared reminders.Client
 	// ExpiryIsScheduled reports whether a reminder is going to purge an ended instance.
 	ExpiryIsScheduled func(context.Context, record.Summary) (bool, error)
+	// RunQueues is a function, because the queues are created with the Controller as one of their options.
+	RunQueues func() RunQueues
 	// Clock is the scheduler's.
 	Clock clock.PassiveClock
 	Log   *slog.Logger
@@ -121,6 +123,9 @@ func (c *Controller) add(t task, delay time.Duration) {
 
 // run is what a worker of the queue does.
 func (c *Controller) run(ctx context.Context, t task) error {
+	if t.isReview() {
+		return c.review(ctx, t)
+	}
 	if t.id == "" {
 		return c.scan(ctx, t.kind)
 	}

@@ -61,6 +61,11 @@ func (c *Controller) HostsChanged(change placementclient.HostChange) {
 
 // scan queues the instances that have work which nobody does, or lack a reminder.
 func (c *Controller) scan(ctx context.Context, kind string) error {
+	if kind == scanOwn {
+		c.ReviewOwnQueues()
+	} else {
+		c.add(task{kind: reviewAllQueues}, 0)
+	}
 	wanted := func(id string) bool { return kind != scanOwn || c.owns(id) }
 	agenda := c.o.Records.Agenda()
 	err := c.queueWorking(ctx, agenda, wanted)
@@ -173,6 +178,7 @@ func (c *Controller) Restore(ctx context.Context, q *record.Query) error {
 			}
 		}
 		if isLast {
+			c.add(task{kind: reviewAllQueues}, 0)
 			return nil
 		}
 		q.Token = page.Token

@@ -1,0 +1,188 @@
+package runqueue
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/hyperdapr/dapr/pkg/internal/system/stack"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/recovery"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/runqueue/lanes"
+)
+
+// submit passes a request to the goroutine of its queue, and waits for the commit.
+func (q *Queues) submit(ctx context.Context, r *request) (holds bool, _ error) {
+	r.result = make(chan error, 1)
+	q.mu.Lock()
+	others, hasGoroutine := q.pending[r.Queue]
+	q.pending[r.Queue] = append(others, r)
+	q.mu.Unlock()
+	if !hasGoroutine {
+		q.background(func(ctx context.Context) { q.run(ctx, r.Queue) })
+	}
+	select {
+	case err := <-r.result:
+		return r.holds, err
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+}
+
+// run commits batches until a queue has neither requests nor slots to fill.
+func (q *Queues) run(ctx context.Context, name Name) {
+	stack.Grow()
+	for unfinished := false; ; {
+		q.mu.Lock()
+		requests := q.pending[name]
+		if len(requests) == 0 && !unfinished {
+			delete(q.pending, name)
+			q.mu.Unlock()
+			return
+		}
+		q.mu.Unlock()
+
+		b := batch{limits: q.Limits(name), isOwner: q.Owns(name)}
+		err := q.process(ctx, name, &b, requests)
+		if err == nil {
+			requests = b.requests
+		}
+		// After an error, all callers try again. But no caller stands for the slots that an earlier batch has left.
+		interrupted := err != nil && unfinished
+		unfinished = err == nil && b.queue.CanStep(b.limits) && b.queue.Waiting > 0
+		if interrupted || unfinished && !b.isOwner {
+			unfinished = false
+			q.o.Recovery.ReviewQueue(name.actorID(), 0)
+		}
+
+		q.mu.Lock()
+		q.pending[name] = q.pending[name][len(requests):]
+		q.mu.Unlock()
+		for _, r := range requests {
+			r.result <- err
+		}
+	}
+}
+
+// batch is one transaction of a queue.
+type batch struct {
+	limits Limits
+	// isOwner says that the batch fills slots. Only the settings of the owner count.
+	isOwner bool
+	head    head
+	queue   *lanes.Queue
+	// requests are those that have fitted.
+	requests []*request
+	// admitted are the members that have got a slot, and do not learn that from a response.
+	admitted []Member
+}
+
+// apply runs the first requests, and fills the free slots, as long as a transaction with room for some rows can take them.
+func (b *batch) apply(requests []*request, room int) {
+	for _, r := range requests {
+		// The directory drops a queue that it cannot find. So a head is stored alone, before any member can wait behind it.
+		createsHead := !b.head.exists() && !b.queue.IsEmpty()
+		if createsHead || !b.queue.HasRoom(room-lanes.MaxChanges) {
+			break
+		}
+		switch r.method {
+		case methodJoin:
+			b.queue.Join(r.Member)
+		case methodHold:
+			b.queue.Hold(r.Member)
+		case methodLeave:
+			b.queue.Leave(r.Member)
+		}
+		b.requests = append(b.requests, r)
+		b.fillSlots(room)
+	}
+	b.fillSlots(room)
+	for _, r := range b.requests {
+		if r.method == methodJoin {
+			r.holds = b.queue.Holds(r.Member)
+			b.admitted = slices.DeleteFunc(b.admitted, func(m Member) bool { return m == r.Member })
+		}
+	}
+}
+
+func (b *batch) fillSlots(room int) {
+	for b.isOwner && b.queue.Waiting > 0 && b.queue.CanStep(b.limits) && b.queue.HasRoom(room) {
+		if m, ok := b.queue.Step(b.limits); ok {
+			b.admitted = append(b.admitted, m)
+		}
+	}
+}
+
+// process reads a queue, applies requests, and commits the result.
+func (q *Queues) process(ctx context.Context, name Name, b *batch, requests []*request) error {
+	ctx, cancel := context.WithTimeout(ctx, recovery.CommitTimeout)
+	defer cancel()
+	room, err := q.store.room()
+	if err := cmp.Or(ctx.Err(), err); err != nil {
+		return err
+	}
+	hasJoin := slices.ContainsFunc(requests, func(r *request) bool { return r.method == methodJoin })
+	if hasJoin && !b.isOwner {
+		return errors.New("the queue has moved to another sidecar")
+	}
+	b.head, b.queue, err = q.store.open(ctx, name)
+	if err != nil {
+		return err
+	}
+	b.apply(requests, room)
+	if errors.Is(b.queue.Err, lanes.ErrMissing) {
+		return cmp.Or(q.store.confirm(ctx, &b.head), q.store.damaged(name.actorID(), b.queue.Err))
+	}
+	if b.queue.Err != nil {
+		return b.queue.Err
+	}
+
+	rows := b.queue.Changes()
+	changed := len(rows) > 0 || b.queue.Head != b.head.Head
+	// A full reconciliation repeats the joins, and must also repair a directory that the store has lost.
+	mayBeUnlisted := !b.head.Listed || hasJoin && !changed
+	if b.queue.Waiting > 0 && mayBeUnlisted {
+		if err := q.Hold(ctx, directory, b.head.listing()); err != nil {
+			return err
+		}
+		b.head.Listed = true
+	}
+	if !changed {
+		return q.store.confirm(ctx, &b.head)
+	}
+	b.head.Head = b.queue.Head
+	return q.commit(ctx, b.head, rows, b.admitted)
+}
+
+// commit writes a queue, and tells the admitted instances in the background.
+func (q *Queues) commit(ctx context.Context, h head, rows map[string]*lanes.Row, admitted []Member) (err error) {
+	release := func() {}
+	if len(admitted) > 0 {
+		release, err = q.o.Recovery.Cover(ctx)
+		if err != nil {
+			return err
+		}
+	}
+	if err := q.store.commit(ctx, h, rows); err != nil {
+		if h.Name != directory {
+			// The write may have been executed, or may be later, and a repeated request would then admit nobody.
+			q.o.Recovery.ReviewQueue(h.actorID(), 0)
+			q.o.Recovery.ReviewQueue(h.actorID(), recovery.CommitTimeout)
+		}
+		release()
+		return err
+	}
+	q.watchAfter(&h)
+	if len(admitted) > 0 {
+		q.background(func(ctx context.Context) {
+			defer release()
+			if q.admitAll(ctx, h.Name, admitted) != nil {
+				q.o.Recovery.ReviewQueue(h.actorID(), 0)
+			}
+		})
+	}
+	if h.IsEmpty() && h.Listed {
+		q.background(func(ctx context.Context) { _ = q.Leave(ctx, directory, h.listing()) }) // ReviewAll tries again.
+	}
+	return nil
+}

@@ -1,0 +1,197 @@
+// Package lanes is the state machine of a queue with slots. It does no I/O of its own.
+//
+// A member waits in the lane of its key, and then holds a slot until it leaves. The lanes take turns. All lists are
+// doubly linked rows, so an operation reads and changes a few rows however many members and keys there are.
+package lanes
+
+// MaxChanges is the most rows that one call of Join, Hold, Leave or Step changes, apart from the head.
+const MaxChanges = 12
+
+// Member is what waits for a slot or holds one. ID and Ticket identify it.
+type Member struct {
+	ID     string `json:"id,omitempty"`
+	Ticket uint64 `json:"ticket,omitempty,string"`
+	// Key selects the lane.
+	Key string `json:"key,omitempty"`
+}
+
+// Limits are numbers of slots. 0 is no limit.
+type Limits struct {
+	Total int
+	// PerKey does not apply to the key "".
+	PerKey int
+}
+
+// Head is the root of a queue. With only an Incarnation, the queue is empty.
+type Head struct {
+	// Incarnation is part of each row's name, so that a new queue never reads the rows of a lost one.
+	Incarnation uint64 `json:"incarnation,string"`
+	Waiting     int    `json:"waiting"`
+	Running     int    `json:"running"`
+	// Holders has the members with a slot, the oldest first.
+	Holders List `json:"holders,omitzero"`
+	// A lane with waiting members is in Full if it is known to have reached PerKey, and otherwise in Ready.
+	Ready  List `json:"ready,omitzero"`
+	Full   List `json:"full,omitzero"`
+	PerKey int  `json:"perKey,omitempty"`
+	// Epoch counts the changes of PerKey.
+	Epoch int `json:"epoch,omitempty"`
+}
+
+// Queue is a head with the rows that have been read or changed. After a failed read, Err is set, and all results and
+// changes are meaningless. A Queue is not safe for concurrent use.
+type Queue struct {
+	Head
+	Err error
+
+	read Reader
+	// stored has the rows as they were read, and changed has their new values. Nil is a missing row.
+	stored, changed map[string]*Row
+}
+
+// New returns the queue with a head.
+func New(h Head, read Reader) *Queue {
+	return &Queue{Head: h, read: read, stored: make(map[string]*Row), changed: make(map[string]*Row)}
+}
+
+// IsEmpty reports whether the queue has no members, and therefore no rows.
+func (h *Head) IsEmpty() bool { return h.Waiting+h.Running == 0 }
+
+// Join adds a member to the end of its lane, unless the queue has the member already.
+func (q *Queue) Join(m Member) {
+	name := q.memberName(m)
+	if q.find(name) != nil {
+		return
+	}
+	q.changeLane(m.Key, func(lane *Row) {
+		lane.Number++
+		q.changed[name] = &Row{Member: m, Number: lane.Number}
+		q.push(&lane.Members, name)
+		lane.Waiting++
+		q.Waiting++
+	})
+}
+
+// Hold gives a slot to a member regardless of the limits. The member need not have joined.
+func (q *Queue) Hold(m Member) {
+	if q.Holds(m) {
+		return
+	}
+	q.Leave(m)
+	q.changeLane(m.Key, func(lane *Row) { q.addHolder(lane, m) })
+}
+
+// Holds reports whether a member has a slot.
+func (q *Queue) Holds(m Member) bool {
+	row := q.find(q.memberName(m))
+	return row != nil && row.Holds
+}
+
+// Leave removes a member, if the queue has it. The member's Key is not needed.
+func (q *Queue) Leave(m Member) {
+	name := q.memberName(m)
+	row := q.find(name)
+	if row == nil {
+		return
+	}
+	q.changeLane(row.Key, func(lane *Row) {
+		if !row.Holds {
+			q.removeWaiter(lane, name)
+			return
+		}
+		q.unlink(&q.Holders, name)
+		lane.Running--
+		q.Running--
+	})
+	q.changed[name] = nil
+}
+
+// CanStep reports whether Step has something to do.
+func (q *Queue) CanStep(l Limits) bool {
+	hasSlot := l.Total == 0 || q.Running < l.Total
+	canAdmit := hasSlot && q.Ready.First != ""
+	return q.Err == nil && (canAdmit || q.PerKey != l.PerKey)
+}
+
+// Step gives a slot to the member whose turn it is, or adapts the lanes to a new limit. CanStep must be true.
+func (q *Queue) Step(l Limits) (m Member, admitted bool) {
+	if q.PerKey != l.PerKey {
+		// There may be 100,000 full lanes. All become ready at once, and each is checked when its turn comes.
+		q.splice(&q.Ready, &q.Full)
+		q.PerKey = l.PerKey
+		q.Epoch++
+		return m, false
+	}
+	name := q.Ready.First
+	lane := q.edit(name)
+	q.unlink(&q.Ready, name)
+	admitted = !q.isFull(lane)
+	if admitted {
+		m = q.get(lane.Members.First).Member
+		q.removeWaiter(lane, lane.Members.First)
+		q.addHolder(lane, m)
+	}
+	if list := q.classify(lane); list != nil {
+		q.push(list, name)
+	}
+	return m, admitted
+}
+
+func (q *Queue) removeWaiter(lane *Row, name string) {
+	q.unlink(&lane.Members, name)
+	lane.Waiting--
+	q.Waiting--
+}
+
+func (q *Queue) addHolder(lane *Row, m Member) {
+	name := q.memberName(m)
+	q.changed[name] = &Row{Member: m, Holds: true}
+	q.push(&q.Holders, name)
+	lane.Running++
+	q.Running++
+}
+
+// changeLane creates the lane of a key if needed, changes it, and then moves it to the right list or deletes it. A lane
+// that stays in its list keeps its turn.
+func (q *Queue) changeLane(key string, change func(lane *Row)) {
+	name := q.laneName(key)
+	if q.find(name) == nil {
+		q.changed[name] = &Row{Member: Member{Key: key}}
+	}
+	lane := q.edit(name)
+	from := q.listOf(lane)
+	change(lane)
+	to := q.classify(lane)
+	if from != to && from != nil {
+		q.unlink(from, name)
+	}
+	if from != to && to != nil {
+		q.push(to, name)
+	}
+	if lane.Waiting+lane.Running == 0 {
+		q.changed[name] = nil
+	}
+}
+
+func (q *Queue) isFull(lane *Row) bool {
+	return lane.Key != "" && q.PerKey > 0 && lane.Running >= q.PerKey
+}
+
+// classify notes in a lane whether it is full, and returns the list into which the caller must put it, or nil.
+func (q *Queue) classify(lane *Row) *List {
+	lane.FullIn = 0
+	if q.isFull(lane) {
+		lane.FullIn = q.Epoch
+	}
+	return q.listOf(lane)
+}
+
+func (q *Queue) listOf(lane *Row) *List {
+	switch {
+	case lane.Waiting == 0:
+		return nil
+	case lane.FullIn != 0 && lane.FullIn == q.Epoch:
+		return &q.Full
+	}
+	return &q.Ready
+}

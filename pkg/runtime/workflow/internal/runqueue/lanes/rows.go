@@ -1,0 +1,122 @@
+package lanes
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+)
+
+// ErrMissing means that a link leads to no row. Either another writer has changed the queue, or the queue is damaged.
+var ErrMissing = errors.New("a row is missing")
+
+// Reader returns the stored row with a name, or nil if there is none. The Queue does not change the row.
+type Reader func(name string) (*Row, error)
+
+// List has the names of the rows at both ends of a list.
+type List struct {
+	First string `json:"first"`
+	Last  string `json:"last"`
+}
+
+// Row is a member or a lane. Of the fields of Member, a lane has only Key.
+type Row struct {
+	Member
+	Previous string `json:"previous,omitempty"`
+	Next     string `json:"next,omitempty"`
+	// Number counts the arrivals in a lane. A waiting member has the number of its own arrival.
+	Number int `json:"number,omitempty"`
+	// Holds says that a member has a slot.
+	Holds bool `json:"holds,omitempty"`
+
+	// Members are those that wait in a lane.
+	Members List `json:"members,omitzero"`
+	Waiting int  `json:"waiting,omitempty"`
+	Running int  `json:"running,omitempty"`
+	// FullIn is the Head.Epoch in which a lane was found to be full, or 0.
+	FullIn int `json:"fullIn,omitempty"`
+}
+
+// Changes returns the rows to write by their names. Nil stands for a stored row to delete.
+func (q *Queue) Changes() map[string]*Row {
+	changes := maps.Clone(q.changed)
+	maps.DeleteFunc(changes, func(name string, row *Row) bool { return row == nil && q.stored[name] == nil })
+	return changes
+}
+
+// HasRoom reports whether Changes has at most limit rows after one more operation.
+func (q *Queue) HasRoom(limit int) bool { return len(q.changed)+MaxChanges <= limit }
+
+// Names are hashes, because stores restrict the length and the characters of their keys.
+func (q *Queue) name(kind string, ticket uint64, text string) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %s", q.Incarnation, ticket, text))
+	return kind + hex.EncodeToString(sum[:12])
+}
+
+func (q *Queue) memberName(m Member) string { return q.name("member-", m.Ticket, m.ID) }
+
+func (q *Queue) laneName(key string) string { return q.name("lane-", 0, key) }
+
+// find returns a row that must not be changed, or nil.
+func (q *Queue) find(name string) *Row {
+	if row, ok := q.changed[name]; ok {
+		return row
+	}
+	row, ok := q.stored[name]
+	if !ok && q.Err == nil {
+		row, q.Err = q.read(name)
+		q.stored[name] = row
+	}
+	return row
+}
+
+// get is find for a row that must exist.
+func (q *Queue) get(name string) *Row {
+	if row := q.find(name); row != nil {
+		return row
+	}
+	q.Err = cmp.Or(q.Err, fmt.Errorf("%w: %s", ErrMissing, name))
+	return new(Row)
+}
+
+// edit is get for a row that the caller changes.
+func (q *Queue) edit(name string) *Row {
+	if q.changed[name] == nil {
+		q.changed[name] = new(*q.get(name))
+	}
+	return q.changed[name]
+}
+
+func (q *Queue) push(l *List, name string) { q.splice(l, &List{First: name, Last: name}) }
+
+// splice moves all rows of one list to the end of another.
+func (q *Queue) splice(to, from *List) {
+	if from.First == "" {
+		return
+	}
+	if to.First == "" {
+		to.First = from.First
+	} else {
+		q.edit(to.Last).Next = from.First
+		q.edit(from.First).Previous = to.Last
+	}
+	to.Last = from.Last
+	*from = List{}
+}
+
+func (q *Queue) unlink(l *List, name string) {
+	row := q.edit(name)
+	if row.Previous == "" {
+		l.First = row.Next
+	} else {
+		q.edit(row.Previous).Next = row.Next
+	}
+	if row.Next == "" {
+		l.Last = row.Previous
+	} else {
+		q.edit(row.Next).Previous = row.Previous
+	}
+	row.Previous, row.Next = "", ""
+}

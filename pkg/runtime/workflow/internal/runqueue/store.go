@@ -1,0 +1,161 @@
+package runqueue
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+
+	contrib "github.com/dapr/components-contrib/state"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/runqueue/lanes"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+)
+
+const (
+	headKey = "head"
+	// formatVersion is that of the head, and of the rows that it leads to.
+	formatVersion = 1
+	// A transaction needs room for the head, a request and a step. maxOperations keeps the requests of a batch from waiting long.
+	minOperations = 1 + 2*lanes.MaxChanges
+	maxOperations = 100
+)
+
+var errChanged = errors.New("another sidecar has changed it meanwhile")
+
+// head is the row that each transaction of a queue replaces, on the condition of its ETag.
+type head struct {
+	Version int `json:"version"`
+	Name
+	lanes.Head
+	// Listed says that the directory has the queue.
+	Listed bool `json:"listed,omitempty"`
+	// Write is random, so that no two transactions leave the same head.
+	Write uint64 `json:"write,string"`
+
+	etag string
+}
+
+func (h *head) exists() bool { return h.Version != 0 }
+
+// listing returns the queue as a member of the directory.
+func (h *head) listing() Member { return Member{ID: h.actorID(), Ticket: h.Incarnation} }
+
+// store reads and writes the rows of queues.
+type store struct {
+	backend   record.Backend
+	actorType string
+}
+
+// head returns the zero value for an empty queue.
+func (s store) head(ctx context.Context, actorID string) (h head, _ error) {
+	item, err := s.backend.GetActorKey(ctx, s.actorType, actorID, headKey)
+	if err != nil || len(item.Data) == 0 {
+		return h, err
+	}
+	err = json.Unmarshal(item.Data, &h)
+	switch {
+	case h.Version > formatVersion:
+		return h, errors.New("a newer sidecar has written the queue: upgrade this one")
+	case err != nil || h.Version < 1 || h.actorID() != actorID:
+		return h, s.damaged(actorID, errors.New("its head cannot be decoded"))
+	case item.ETag == "":
+		return h, errors.New("the state store gives no etags: use another store for actors")
+	}
+	h.etag = item.ETag
+	return h, nil
+}
+
+// row returns nil for a missing row.
+func (s store) row(ctx context.Context, actorID, key string) (*lanes.Row, error) {
+	item, err := s.backend.GetActorKey(ctx, s.actorType, actorID, key)
+	if err != nil || len(item.Data) == 0 {
+		return nil, err
+	}
+	row := new(lanes.Row)
+	if err := json.Unmarshal(item.Data, row); err != nil {
+		return nil, s.damaged(actorID, fmt.Errorf("its row %s cannot be decoded: %w", key, err))
+	}
+	return row, nil
+}
+
+func (s store) damaged(actorID string, cause error) error {
+	store, _ := s.backend.ActorStore() // A read has just succeeded.
+	return fmt.Errorf("the queue is damaged (%w): delete the key %s from the state store, and run `dapr workflow recover --all`",
+		cause, store.Key(s.actorType, actorID, headKey))
+}
+
+// open reads the head of a queue. The queue reads its other rows when it needs them, until ctx ends.
+func (s store) open(ctx context.Context, name Name) (head, *lanes.Queue, error) {
+	actorID := name.actorID()
+	h, err := s.head(ctx, actorID)
+	if !h.exists() {
+		h.Name = name
+		h.Incarnation = rand.Uint64() | 1
+		return h, lanes.New(h.Head, func(string) (*lanes.Row, error) { return nil, nil }), err
+	}
+	return h, lanes.New(h.Head, func(key string) (*lanes.Row, error) { return s.row(ctx, actorID, key) }), err
+}
+
+// confirm returns nil if nobody has written a queue since its head was read, so that all reads since are consistent.
+func (s store) confirm(ctx context.Context, h *head) error {
+	current, err := s.head(ctx, h.actorID())
+	if err == nil && current.Write != h.Write {
+		return errChanged
+	}
+	return err
+}
+
+// room returns how many rows a transaction may change beside the head.
+func (s store) room() (int, error) {
+	store, err := s.backend.ActorStore()
+	limit := cmp.Or(max(store.MaxOperations, 0), maxOperations)
+	if limit < minOperations {
+		return 0, fmt.Errorf("the state store %s allows %d operations in a transaction, and a queue needs %d: raise that limit", store.Name, limit, minOperations)
+	}
+	return min(limit, maxOperations) - 1, err
+}
+
+// commit writes a head with the changed rows, unless the stored head has changed. It deletes the head of an empty queue.
+func (s store) commit(ctx context.Context, h head, rows map[string]*lanes.Row) error {
+	store, err := s.backend.ActorStore()
+	if err != nil {
+		return err
+	}
+	creates := !h.exists()
+	h.Version = formatVersion
+	h.Write = rand.Uint64() | 1
+	fence := operation(store, headKey, h, h.IsEmpty())
+	fence.ETag = h.etag
+	if creates {
+		fence.Concurrency = contrib.FirstWrite
+	}
+	// Redis would count the ETags of each incarnation from 1, and a late write of a former owner could then pass the fence.
+	followsUnique := !creates && store.NextETag(fence.ETag, fence.Metadata) != ""
+	if store.Unique != nil && !followsUnique {
+		maps.Copy(fence.Metadata, store.Unique.UniqueETags())
+	}
+	operations := []state.Operation{fence}
+	for key, row := range rows {
+		operations = append(operations, operation(store, key, row, row == nil))
+	}
+	return s.backend.TransactActorKeys(ctx, s.actorType, h.actorID(), operations)
+}
+
+func operation(store state.ActorStore, key string, value any, deletes bool) state.Operation {
+	o := state.Operation{Type: string(contrib.OperationDelete), SaveRequest: state.SaveRequest{Key: key}}
+	o.Metadata = make(map[string]string)
+	if deletes {
+		return o
+	}
+	o.Type = string(contrib.OperationUpsert)
+	o.Value, _ = json.Marshal(value) // Rows have only strings, integers and booleans.
+	if store.Expires {
+		o.Metadata["ttlInSeconds"] = "-1"
+	}
+	return o
+}
