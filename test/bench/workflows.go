@@ -89,6 +89,9 @@ func (b *bench) measureWorkflows(ctx context.Context, r *report, others []group)
 	if err := b.measureQueued(ctx, r); err != nil {
 		return err
 	}
+	if err := b.measureMaxRunning(ctx, r); err != nil {
+		return err
+	}
 	if err := b.measureSharing(ctx, r); err != nil {
 		return err
 	}
@@ -197,7 +200,7 @@ func (h *workflowHost) start(ctx context.Context, plan flows.Plan) (id string, e
 	if err != nil {
 		return "", err
 	}
-	id = "order-" + strconv.FormatInt(h.started.Add(1), 10)
+	id = instanceID(h.started.Add(1))
 	_, err = h.hub.StartInstance(ctx, &protos.CreateInstanceRequest{InstanceId: id, Name: flows.Name, Input: wrapperspb.String(string(input))})
 	return id, err
 }
