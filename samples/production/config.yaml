@@ -21,6 +21,9 @@ spec:
     keys:
     - {name: order, key: 'has(input.data) && has(input.data.tenant) ? input.data.tenant : ""'}
     - {name: review, key: 'has(input.tenant) ? input.tenant : ""'}
+    - {name: deploy, key: input.environment}
+    workflowConcurrencyLimits:
+    - {name: deploy, maxRunning: 10, perKey: {maxRunning: 1}}
     # Each rate has a concurrency limit, because activities that queue in the SDK would start in a burst.
     activityConcurrencyLimits:
     - {name: charge, maxConcurrent: 8, rate: 50/1s, perKey: {maxConcurrent: 4}}

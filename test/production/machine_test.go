@@ -77,6 +77,7 @@ func newMachine(t *testing.T) *machine {
 		for directory in .dapr/components agent/resources checkout/shop/resources; do cp production/resources/* $directory; done`)
 	t.Cleanup(func() { m.sh("dapr uninstall") }) // This ends the local service.
 	m.applyConfiguration("checkout/shop/config.yaml")
+	m.applyConfiguration("patterns/python/config.yaml")
 	return m
 }
 

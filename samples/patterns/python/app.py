@@ -5,6 +5,7 @@ import threading
 import approval
 import children
 import debounce
+import deployment
 import entity
 import fanout
 import monitor
@@ -38,6 +39,10 @@ runtime.register_activity(entity.buy)
 
 runtime.register_workflow(debounce.reindex)
 runtime.register_activity(debounce.index)
+
+runtime.register_workflow(deployment.deploy)
+runtime.register_activity(deployment.install)
+runtime.register_activity(deployment.verify)
 
 runtime.start()
 threading.Event().wait()

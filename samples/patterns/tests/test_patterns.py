@@ -229,3 +229,21 @@ def test_debounce_keeps_a_change_that_arrives_while_it_indexes(dapr: Dapr) -> No
     assert (read(dapr)["runtimeStatus"], inputs(dapr)) == ("RUNNING", [])
     dapr.advance("5m")
     assert (read(dapr)["runtimeStatus"], inputs(dapr)) == ("COMPLETED", [2])
+
+
+def test_deployments_of_an_environment_take_turns_even_after_a_failure(dapr: Dapr) -> None:
+    environments = {"v1": "live", "v2": "live", "v3": "live", "v4": "staging"}
+
+    def statuses() -> list[str]:
+        return [read(dapr, version)["runtimeStatus"] for version in environments]
+
+    for version, environment in environments.items():
+        release = {"environment": environment, "version": version}
+        dapr.request(f"/v1.0/workflows/dapr/deploy/start?instanceID={version}", release, app="patterns")
+    dapr.quiet()
+    assert statuses() == ["RUNNING", "PENDING", "PENDING", "RUNNING"]
+    dapr.advance("10m")
+    assert statuses() == ["COMPLETED", "RUNNING", "PENDING", "COMPLETED"]
+    fail(dapr, "verify")
+    dapr.advance("20m")
+    assert statuses() == ["COMPLETED", "FAILED", "COMPLETED", "COMPLETED"]
