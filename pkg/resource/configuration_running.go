@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-const maxRunningPlace = "maxRunning belongs in an item of spec.workflow.workflowConcurrencyLimits, or in that item's perKey"
+const maxRunningPlace = "write maxRunning in an item of spec.workflow.workflowConcurrencyLimits, or in that item's perKey"
 
 // validateMaxRunning reports the uses of maxRunning that would have no effect. Unlike mistakes in the other limits, these are
 // errors, because instances that must take turns would run together. The lists must still have their invalid items.
@@ -46,7 +46,7 @@ func (w *Workflow) validateMaxRunning(d *decoder) {
 	}
 }
 
-// isMaxRunning accepts a field with the name maxRunning, wherever it is.
+// isMaxRunning accepts a field whose name begins with maxRunning, wherever it is.
 func isMaxRunning(field string, _ *yaml.Node) bool {
-	return strings.HasSuffix(strings.ToLower("."+field), ".maxrunning")
+	return strings.Contains(strings.ToLower("."+field), ".maxrunning")
 }

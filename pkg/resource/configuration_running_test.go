@@ -31,6 +31,7 @@ func TestMaxRunningWithoutEffectIsRefused(t *testing.T) {
 		{list + "[{name: a, perKey: {max_running: 1}}]", "did you mean maxRunning?"},
 		{list + "[{name: a, perKeys: {maxRunning: 1}}]", "did you mean perKey?"},
 		{"workflowConcurrencyLimit: [{name: a, maxRunning: 1}]", "did you mean workflowConcurrencyLimits?"},
+		{list + "[{name: a, maxRunningInstances: 1}]", maxRunningPlace},
 		{"maxRunning: 1", maxRunningPlace},
 		{"keys: [{name: a, key: input, maxRunning: 1}]", maxRunningPlace},
 		{"activityConcurrencyLimits: [{name: a, maxRunning: 1}]", "only workflows have this limit"},

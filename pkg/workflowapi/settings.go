@@ -7,6 +7,8 @@ const SettingsPath = "/v1.0-alpha1/workflow-settings"
 type Settings struct {
 	// ActivityTimeouts says that some activity has a time limit.
 	ActivityTimeouts bool `json:"activityTimeouts,omitempty"`
+	// MaxRunning says that some workflow has a limit on its running instances.
+	MaxRunning bool `json:"maxRunning,omitempty"`
 	// LifecyclePubSub and LifecycleTopic get the lifecycle events. They are empty if there are none.
 	LifecyclePubSub string `json:"lifecyclePubsub,omitempty"`
 	LifecycleTopic  string `json:"lifecycleTopic,omitempty"`

@@ -79,6 +79,10 @@ type Instance struct {
 	Parent string `json:"parentInstanceID,omitempty"`
 	// Key is that of the instance, such as its tenant, or "".
 	Key string `json:"key,omitempty"`
+	// OrderingKey is that of the start, or "". Queue is nil unless the instance waits in a queue. Only a Page and an
+	// Explanation have these two.
+	OrderingKey string      `json:"orderingKey,omitempty"`
+	Queue       *QueuePlace `json:"queue,omitempty"`
 	// Input and Output are as the SDK has serialized them. A Page lacks them.
 	Input  *string `json:"input,omitempty"`
 	Output *string `json:"output,omitempty"`
@@ -114,6 +118,8 @@ type Explanation struct {
 	Waits []Wait `json:"waits"`
 	// More is the number of waits that were left out.
 	More int `json:"more,omitempty"`
+	// Holders has some of the instances whose slots a queued instance waits for, the stalled and suspended ones first.
+	Holders []Holder `json:"holders,omitempty"`
 	// Unconsumed has the events that have arrived, and that no step is known to have taken, the oldest first.
 	Unconsumed []UnconsumedEvent `json:"unconsumedEvents,omitempty"`
 	// LastFailedRun is the ID to which raise-or-start has moved the last failed instance before this one. It may be purged.
@@ -167,7 +173,7 @@ type FailedStep struct {
 
 // Wait is one thing that an instance waits for.
 type Wait struct {
-	// Kind is a word such as "timer", "event", "activity", "child", "worker", "suspended", "stalled" or "error".
+	// Kind is a word such as "timer", "event", "activity", "child", "worker", "queue", "suspended", "stalled" or "error".
 	Kind string `json:"kind"`
 	// Name is that of the event, the activity or the child's workflow.
 	Name string `json:"name,omitempty"`

@@ -19,6 +19,7 @@ type workflowList struct {
 	Instances []instance
 	Names     []string
 	HasKeys   bool
+	HasQueued bool
 	Total     int
 	Bulk      []bulkButton
 
@@ -79,6 +80,7 @@ func loadWorkflows(ctx context.Context, r *request) (any, error) {
 	for _, i := range page.Instances {
 		l.Instances, l.Names = append(l.Instances, instance{i, now}), append(l.Names, i.Name)
 		l.HasKeys = l.HasKeys || i.Key != ""
+		l.HasQueued = l.HasQueued || i.Queue != nil
 	}
 	slices.Sort(l.Names)
 	l.Names = slices.Compact(l.Names)

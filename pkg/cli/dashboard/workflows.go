@@ -93,6 +93,7 @@ type workflowCourse struct {
 	App, TraceID string
 	Waits        []wait
 	MoreWaits    int
+	Holders      []workflowapi.Holder
 	Unconsumed   []workflowapi.UnconsumedEvent
 	// LastFailedRun, RunOf and EventsOf link the instances that raise-or-start has made of one ID. Each may be "".
 	LastFailedRun, RunOf, EventsOf string
@@ -131,6 +132,7 @@ func loadWorkflow(ctx context.Context, r *request) (any, error) {
 			w.Cause = &e.FailedSteps[0]
 		}
 		w.StackTrace = e.StackTrace
+		w.Holders = e.Holders
 		w.LastFailedRun, w.RunOf, w.EventsOf = e.LastFailedRun, e.RunOf, e.EventsOf
 		for _, explained := range e.Waits {
 			one := wait{Wait: explained}

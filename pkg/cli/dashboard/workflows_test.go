@@ -188,3 +188,13 @@ func TestBulkActionByKey(t *testing.T) {
 	assert.Contains(t, call(s, action, url.Values{"_confirmed": {""}}).Body.String(), "too old to filter by key")
 	assert.Empty(t, sidecar.changed)
 }
+
+func TestTheListShowsThePlaceInAQueue(t *testing.T) {
+	s, sidecar := newTestServer(t, Options{}), new(olderSidecar)
+	register(t, s, 1, sidecar.serve)
+	place := &workflowapi.QueuePlace{Kind: workflowapi.QueueOfOrderingKey, Position: 2, Waiting: 7}
+	sidecar.instances = []workflowapi.Instance{{ID: "a", Status: "PENDING", OrderingKey: "<live>", Queue: place}}
+	page := call(s, "/workflows?app=app-00&_wait=1", nil).Body.String()
+	assert.Contains(t, page, ">ordering key &lt;live&gt;, place 2 of 7<")
+	assert.NotContains(t, page, "<live>")
+}

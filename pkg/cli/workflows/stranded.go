@@ -80,6 +80,9 @@ func (a *App) addFeatures(ctx context.Context, l *Losses) {
 	if s.ActivityTimeouts {
 		l.feature("timeouts of activities in its Configuration")
 	}
+	if s.MaxRunning {
+		l.feature("maxRunning in its Configuration")
+	}
 	if s.LifecycleTopic != "" {
 		l.feature("lifecycle events for the topic %s in its Configuration", s.LifecycleTopic)
 	}
@@ -153,6 +156,8 @@ func schedulerReason(w workflowapi.Wait) string {
 		return "loses a timer"
 	case "timer", "start":
 		return "loses a timer"
+	case "queue":
+		return "never leaves its queue"
 	case "activity":
 		return "loses the activity " + w.Name
 	case "worker":

@@ -68,6 +68,7 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 	e.LastFailedRun = workflowhistory.LastFailedRun(summary.Start)
 	e.RunOf = workflowhistory.OriginOf(id, summary.Start, workflowhistory.FailedRun)
 	e.EventsOf = workflowhistory.OriginOf(id, summary.Start, workflowhistory.KeptEvents)
+	facts.InQueue = b.queueView.Explain(ctx, summary, &e)
 	e.Waits, e.More = explain.Waits(facts)
 	if undecryptable {
 		e.Waits[0].Remedy = "the instance goes on once its rows can be decrypted. If the key is lost, purge it by force"

@@ -74,8 +74,10 @@ func (b *Block) serveList(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	page := workflowapi.Page{AppID: b.o.AppID, Namespace: b.o.Namespace, Instances: make([]workflowapi.Instance, len(found.Instances)), Total: found.Total, Token: found.Token}
+	places := b.queueView.Places(r.Context(), found.Instances)
 	for i, s := range found.Instances {
 		page.Instances[i] = listed(s)
+		page.Instances[i].Queue = places[i]
 	}
 	page.Counts = make(map[string]int, len(found.Counts))
 	for status, n := range found.Counts {
@@ -92,7 +94,7 @@ func listed(s record.Summary) workflowapi.Instance {
 	return workflowapi.Instance{
 		ID: s.ID, Name: s.Name, Key: s.Key, Status: statusName(s.Status), Created: s.Created, FirstCreated: s.FirstCreated, Updated: s.Updated,
 		CustomStatus: shorten(s.CustomStatus.GetValue()), Failure: shorten(failure), Stall: shorten(s.Stall.GetExecutionStalled().GetDescription()),
-		Parent: s.Start.GetExecutionStarted().GetParentInstance().GetWorkflowInstance().GetInstanceId(),
+		Parent: s.Start.GetExecutionStarted().GetParentInstance().GetWorkflowInstance().GetInstanceId(), OrderingKey: workflowkey.OrderingOf(s.Start),
 	}
 }
 

@@ -14,5 +14,8 @@ func (b *Block) serveSettings(w http.ResponseWriter, _ *http.Request) error {
 		ActivityTimeouts: timeouts.Any(c),
 		LifecyclePubSub:  c.LifecycleEvents.PubsubName, LifecycleTopic: c.LifecycleEvents.Topic,
 	}
+	for _, l := range c.WorkflowConcurrencyLimits {
+		s.MaxRunning = s.MaxRunning || l.MaxRunning > 0 || l.PerKey.MaxRunning > 0
+	}
 	return httpapi.WriteJSON(w, http.StatusOK, s)
 }

@@ -80,6 +80,14 @@ func (b *Block) stuckInstances(context.Context) []symptom.Symptom {
 	return []symptom.Symptom{s}
 }
 
+// heldUpQueues returns the queues behind stalled or suspended instances. A sidecar without a worker owns none, and may have no store.
+func (b *Block) heldUpQueues(ctx context.Context) []symptom.Symptom {
+	if b.pool.Count() == 0 {
+		return nil
+	}
+	return b.queueView.Symptoms(ctx)
+}
+
 // crashingTasks returns one symptom for each activity and workflow that crashes workers, with its oldest instance.
 func (b *Block) crashingTasks(context.Context) (found []symptom.Symptom) {
 	for _, c := range b.pool.Crashes() {

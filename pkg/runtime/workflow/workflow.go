@@ -39,6 +39,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/lifecycle"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/queueview"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/timeouts"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/unmatched"
@@ -116,6 +117,7 @@ type Block struct {
 	watcher    *timeouts.Watcher
 	activities *activity.Runner
 	engine     *engine.Engine
+	queueView  queueview.View
 	unmatched  *unmatched.Watcher
 	outages    outages
 
@@ -203,6 +205,8 @@ func New(o Options) *Block {
 	o.Symptoms.AddSource(b.stuckQueues)
 	o.Symptoms.AddSource(b.unmatched.Events)
 	o.Symptoms.AddSource(b.unattendedInstances)
+	b.queueView = queueview.View{AppID: o.AppID, Queues: b.engine.Queues(), Get: b.records.Get}
+	o.Symptoms.AddSource(b.heldUpQueues)
 	o.Work.AddSource(b.activities.Load)
 	o.Work.AddBacklog(b.activities.Backlog)
 	return b

@@ -71,6 +71,7 @@ func (opts *options) explanation(e workflowapi.Explanation, appFlags string) str
 	field("Instance", e.ID)
 	field("Workflow", e.Name)
 	field("Key", e.Key)
+	field("Ordering key", e.OrderingKey)
 	field("Parent", e.Parent)
 	field("Run of", e.RunOf)
 	field("Events of", e.EventsOf)

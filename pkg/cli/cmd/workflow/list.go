@@ -33,6 +33,9 @@ type listed struct {
 	CustomStatus string    `json:"customStatus"`
 	Failure      string    `json:"failureMessage"`
 	Key          string    `json:"key,omitempty"`
+	OrderingKey  string    `json:"orderingKey,omitempty"`
+	// Queue is set only for a queued instance.
+	Queue *workflowapi.QueuePlace `json:"queue,omitempty"`
 	// UnderDapr is set only with --stranded.
 	UnderDapr []string `json:"underDapr,omitempty"`
 }
@@ -103,7 +106,7 @@ func (opts *options) showInstances(app *workflows.App, instances []workflowapi.I
 	case cmdutil.IsData(output):
 		items := make([]listed, len(instances))
 		for n, i := range instances {
-			items[n] = listed{app.Namespace, app.ID, i.Name, i.ID, i.Created, i.Updated, i.Status, i.CustomStatus, i.Failure, i.Key, underDapr[i.ID]}
+			items[n] = listed{app.Namespace, app.ID, i.Name, i.ID, i.Created, i.Updated, i.Status, i.CustomStatus, i.Failure, i.Key, i.OrderingKey, i.Queue, underDapr[i.ID]}
 		}
 		return cmdutil.WriteData(opts.IOStreams.Out, output, items)
 	case output == "ids":
@@ -129,12 +132,17 @@ func (opts *options) showInstances(app *workflows.App, instances []workflowapi.I
 			t.Rows = append(t.Rows, []string{i.Name, i.ID, i.Status, cut(i.CustomStatus), opts.age(i.Created)})
 		}
 	}
-	if slices.ContainsFunc(instances, func(i workflowapi.Instance) bool { return i.Key != "" }) { // last, so that the others keep their places
-		t.Headers = append(t.Headers, "KEY")
-		for n, i := range instances {
-			t.Rows[n] = append(t.Rows[n], cut(i.Key))
+	// Optional columns come last, so that the others keep their places.
+	optional := func(header string, cell func(workflowapi.Instance) string) {
+		if slices.ContainsFunc(instances, func(i workflowapi.Instance) bool { return cell(i) != "" }) {
+			t.Headers = append(t.Headers, header)
+			for n, i := range instances {
+				t.Rows[n] = append(t.Rows[n], cell(i))
+			}
 		}
 	}
+	optional("KEY", func(i workflowapi.Instance) string { return cut(i.Key) })
+	optional("QUEUE", workflowapi.Instance.QueueText)
 	if underDapr != nil && opts.IOStreams.IsStdoutTTY() { // scripts count the columns
 		t.Headers = append(t.Headers, "UNDER DAPR")
 		for n, i := range instances {

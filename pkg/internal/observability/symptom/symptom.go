@@ -65,6 +65,9 @@ const (
 	// Queue stands for the activities or the turns with a Name that wait for a concurrency limit whose slots do not become
 	// free. Its Reason is "activity" or "workflow".
 	Queue Kind = "queue"
+	// HeldUp stands for the queued workflow instances that wait for the slot of a stalled or suspended one, which is the
+	// Instance. Its Reason is "workflow" or "ordering key", and says what the Name is.
+	HeldUp Kind = "held-up"
 	// Mailbox stands for the calls of the actor type with the Name that wait for a turn which does not end.
 	Mailbox Kind = "mailbox"
 	// Unconsumed is an event of workflows that no step has taken.

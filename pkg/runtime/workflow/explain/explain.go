@@ -55,6 +55,8 @@ type Facts struct {
 	Troubles []Trouble
 	// Queued has the turn and the activities that have not started, because of a limit or a suspension.
 	Queued []slots.Wait
+	// InQueue is the wait of an instance that is queued before its first turn, or nil.
+	InQueue *workflowapi.Wait
 	// OmitsWaits says that the app's SDK records no wait without a timeout, although it gives its timers an origin.
 	OmitsWaits bool
 	// OnlyAwaited leaves out the timers that seem to have lost their race, and the waits that an early event seems to have
@@ -80,7 +82,7 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 	waits = []wait{}
 	if f.Damage != nil {
 		return append(waits, wait{
-			Kind: "error", What: f.Damage.Error(), Remedy: "restore the row from a backup, or delete the instance: " + command("purge", f.ID) + " --force",
+			Kind: "error", What: f.Damage.Error(), Remedy: "restore the row from a backup, or delete the instance: " + Command("purge", f.ID) + " --force",
 		}), 0
 	}
 	troubles := make(map[int32]Trouble)
@@ -132,7 +134,7 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 	if progress.Stall == nil && f.mayWaitUnrecorded(open) {
 		waits = append(waits, wait{
 			Kind: "event", What: "perhaps an event whose name the SDK does not record", Since: timeOf(f.History[len(f.History)-1]),
-			Remedy: "look up the name in the workflow's code, then: " + command("raise-event", f.ID+"/NAME"),
+			Remedy: "look up the name in the workflow's code, then: " + Command("raise-event", f.ID+"/NAME"),
 		})
 	}
 	kept := min(len(waits), MaxWaits)
@@ -205,7 +207,7 @@ func (f *Facts) ofInstance(progress workflowhistory.Progress) (waits []wait) {
 	if f.FromDapr {
 		waits = append(waits, wait{
 			Kind: "recovery", What: "its recovery: it was migrated from Dapr, and its timers and activities were in Dapr's scheduler",
-			Since: lastTime(f.History, f.Inbox), Remedy: command("recover", f.ID),
+			Since: lastTime(f.History, f.Inbox), Remedy: Command("recover", f.ID),
 		})
 	}
 	if f.NoWorker {
@@ -219,11 +221,14 @@ func (f *Facts) ofInstance(progress workflowhistory.Progress) (waits []wait) {
 		waits = append(waits, f.ofStall(stalled, timeOf(progress.Stall)))
 	}
 	if suspension != nil {
-		w := wait{Kind: "suspended", What: "being resumed", Since: timeOf(suspension), Remedy: command("resume", f.ID)}
+		w := wait{Kind: "suspended", What: "being resumed", Since: timeOf(suspension), Remedy: Command("resume", f.ID)}
 		if reason := suspension.GetExecutionSuspended().GetInput().GetValue(); reason != "" {
 			w.What += suffix(" (", reason) + ")"
 		}
 		waits = append(waits, w)
+	}
+	if f.InQueue != nil {
+		return append(waits, *f.InQueue)
 	}
 	if q, ok := f.queued(true, 0); ok {
 		return append(waits, f.ofQueued(wait{Kind: "worker", What: "a turn", Since: q.Since}, q, false))
@@ -269,7 +274,7 @@ func (f *Facts) ofStall(stalled *protos.ExecutionStalledEvent, since time.Time) 
 		w.What, w.Remedy = "the end of a stall, "+stalled.GetReason().String(), "restart the worker"
 	}
 	w.What += suffix(": ", description)
-	w.Remedy += ", or end the instance: " + command("terminate", f.ID)
+	w.Remedy += ", or end the instance: " + Command("terminate", f.ID)
 	return w
 }
 
@@ -323,7 +328,7 @@ func (f *Facts) ofStep(e *event, call *workflowhistory.Call) wait {
 	if child := e.GetChildWorkflowInstanceCreated(); child != nil {
 		w.Kind, w.Name, w.InstanceID = "child", child.GetName(), child.GetInstanceId()
 		w.What = "the child workflow " + w.Name + suffix(" in the app ", w.AppID)
-		w.Remedy = "see what the child waits for: " + command("explain", w.InstanceID) + suffix(" --app-id ", w.AppID)
+		w.Remedy = "see what the child waits for: " + Command("explain", w.InstanceID) + suffix(" --app-id ", w.AppID)
 		return w
 	}
 	w.Kind, w.Name = "activity", e.GetTaskScheduled().GetName()
@@ -351,7 +356,7 @@ func (f *Facts) ofQueued(w wait, q slots.Wait, suspended bool) wait {
 	w.Queued = q.Since
 	if suspended && !q.Cause.Limit.InWorker {
 		w.What += " and held back by the suspension"
-		w.Remedy = command("resume", f.ID)
+		w.Remedy = Command("resume", f.ID)
 		return w
 	}
 	w.What += " for " + q.Cause.String()
@@ -387,7 +392,7 @@ func (f *Facts) ofTimer(w wait, e *event, call *workflowhistory.Call) wait {
 	switch origin := timer.GetOrigin().(type) {
 	case *protos.TimerCreatedEvent_ExternalEvent:
 		w.Kind, w.Name = "event", origin.ExternalEvent.GetName()
-		w.What, w.Remedy = "the event "+w.Name, command("raise-event", f.ID+"/"+w.Name)
+		w.What, w.Remedy = "the event "+w.Name, Command("raise-event", f.ID+"/"+w.Name)
 	case *protos.TimerCreatedEvent_ActivityRetry:
 		w.What = "the next attempt of an activity" + suffix(": ", call.Attempt.GetTaskScheduled().GetName()) + suffix(" has failed with ", lastError)
 	case *protos.TimerCreatedEvent_ChildWorkflowRetry:
@@ -427,7 +432,7 @@ func (f *Facts) eventAfter(step *event) string {
 const notScheduled = ", whose reminder was not found in the scheduler"
 
 func (f *Facts) recovery() string {
-	return "check that a worker is connected and the scheduler runs, then: " + command("recover", f.ID)
+	return "check that a worker is connected and the scheduler runs, then: " + Command("recover", f.ID)
 }
 
 // mayRaceUnrecorded reports whether a step is a timer that may be the deadline of an unrecorded wait. Node's SDK records
@@ -480,8 +485,8 @@ func suffix(lead, text string) string {
 
 var plainWord = regexp.MustCompile(`^[\w:./@+=-]+$`)
 
-// command returns a command line that can be pasted into a shell.
-func command(verb, argument string) string {
+// Command returns a command line of "dapr workflow" that can be pasted into a shell.
+func Command(verb, argument string) string {
 	if !plainWord.MatchString(argument) {
 		argument = "'" + strings.ReplaceAll(argument, "'", `'\''`) + "'"
 	}

@@ -67,7 +67,7 @@ func readWorkflows(ctx context.Context, c *call, in workflowsInput) (answer, err
 func describeInstance(i workflowapi.Instance) object {
 	return object{
 		"id", i.ID, "workflow", i.Name, "key", i.Key, "status", i.Status, "created", i.Created, "updated", i.Updated, "parent", i.Parent,
-		"customStatus", payload([]byte(i.CustomStatus)), "failure", i.Failure, "stall", i.Stall,
+		"customStatus", payload([]byte(i.CustomStatus)), "failure", i.Failure, "stall", i.Stall, "orderingKey", i.OrderingKey, "queue", i.QueueText(),
 	}
 }
 

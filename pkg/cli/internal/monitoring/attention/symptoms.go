@@ -140,6 +140,9 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 	case symptom.Queue:
 		item.Icon, item.Text = "workflows", lastError(s)
 		item.Title = "The queue of the " + s.Reason + " " + s.Name + " does not move in " + app + ", with " + quantity.Count(s.Count, "task")
+	case symptom.HeldUp:
+		item.Tone, item.Icon, item.Text = "warn", "workflows", s.Error
+		item.Title = s.Instance + " holds up " + quantity.Count(s.Count, "queued instance") + " of the " + s.Reason + " " + s.Name + " in " + app
 	case symptom.Unconsumed:
 		item.Tone, item.Icon, item.Text = "warn", "workflows", lastError(s)
 		item.Title = "The event " + s.Name + " is unconsumed in " + quantity.Count(s.Count, "workflow") + " of " + app
