@@ -9,8 +9,8 @@ var recoveryBugs = []bug{
 		old: "	allScan := c.o.Engine.AllScan(ctx)\n", new: "	if BUG {\nreturn \"never\", nil\n}\nallScan := c.o.Engine.AllScan(ctx)\n",
 	},
 	{
-		name: "an instance stays protected", file: recovery + "protect.go",
-		old: "ok = ok && ctx.Err() == nil", new: "ok = !BUG && ok && ctx.Err() == nil",
+		name: "an instance stays protected", file: recovery + "guard.go",
+		old: "ok = ok && g.ctx.Err() == nil", new: "ok = !BUG && ok && g.ctx.Err() == nil",
 	},
 	{
 		name: "a scan skips unfinished work", file: recovery + "scan.go",

@@ -60,8 +60,8 @@ func (c *committer) commit(next change) error {
 // reminders may have fired at another owner, which has found no instance and has deleted them.
 func (c *committer) checkFirstCommit(began time.Time) {
 	if time.Since(began) > recovery.Interval {
-		c.engine.recovery.Distrust(c.id)
-		c.engine.recovery.Enqueue(c.id)
+		c.guard.Distrust()
+		c.guard.ReconcileLater()
 	}
 }
 
@@ -89,7 +89,7 @@ func (c *committer) write(tx *transaction) error {
 		}
 	}
 	if mayBeWritten && !errors.Is(err, record.ErrConflict) {
-		c.engine.recovery.WriteFailed()
+		c.guard.WriteFailed()
 	}
 	c.engine.retention.AfterCommit(c.engine.ctx, tx.expiryReminder)
 	return err
@@ -126,7 +126,7 @@ func (c *committer) protectWork(tx *transaction) error {
 	if !tx.Working {
 		return nil
 	}
-	return c.engine.recovery.Protect(c.ctx, c.id, c.data.working())
+	return c.guard.Protect(c.data.working())
 }
 
 // planExpiry gives a transaction that ends the instance its time of expiry, and makes sure that a reminder fires by then.
@@ -157,7 +157,7 @@ func (c *committer) outboxOutlasts(tx *transaction) bool {
 func (c *committer) dispatch(from int) {
 	if c.ctx.Err() != nil {
 		// The instance has moved during the write, and its next owner may not have read that.
-		c.engine.recovery.Enqueue(c.id)
+		c.guard.ReconcileLater()
 		return
 	}
 	d := c.data
@@ -200,7 +200,7 @@ func (c *committer) purge() error {
 	}
 	c.outbox.reset()
 	d.applyCommit(&transaction{Change: record.Change{Reset: true}})
-	c.engine.recovery.Distrust(c.id)
+	c.guard.Distrust()
 	c.engine.deleteAllReminders(c.ctx, c.id)
 	return nil
 }

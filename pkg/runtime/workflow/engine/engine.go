@@ -246,6 +246,7 @@ func (e *Engine) Forget(ctx context.Context) {
 // release removes the instances that are gone. With handOver, their next owners get their unfinished work.
 func (e *Engine) release(ctx context.Context, gone func(id string) bool, handOver bool) {
 	var leaving []*instance
+	var guards []*recovery.Guard
 	e.mu.Lock()
 	for id := range e.dormant {
 		if gone(id) {
@@ -256,20 +257,22 @@ func (e *Engine) release(ctx context.Context, gone func(id string) bool, handOve
 	for id, in := range e.instances {
 		if gone(id) {
 			leaving = append(leaving, in)
+			guards = append(guards, &in.guard)
 			in.mailbox.wake()
 			e.remove(in)
 		}
 	}
-	drained := e.recovery.Moved(gone, handOver)
+	move := e.recovery.BeginMove(gone, guards, handOver)
 	e.mu.Unlock()
-	for _, in := range leaving {
-		select {
-		case <-in.mailbox.drained:
-		case <-ctx.Done():
+	move.Finish(func() {
+		for _, in := range leaving {
+			select {
+			case <-in.mailbox.drained:
+			case <-ctx.Done():
+			}
 		}
-	}
-	e.opts.Activities.Moved(gone)
-	drained()
+		e.opts.Activities.Moved(gone)
+	})
 }
 
 // Count implements host.Resident.
@@ -315,7 +318,7 @@ func (e *Engine) owns(id string) bool { return recoveryTarget{e}.Owns(e.workflow
 func (e *Engine) remove(in *instance) {
 	delete(e.instances, in.id)
 	in.mailbox.setState(mailboxClosed)
-	in.cancel()
+	in.guard.Close()
 	in.report(ownWork, nil)
 }
 

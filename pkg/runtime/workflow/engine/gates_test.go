@@ -182,7 +182,7 @@ func TestLimitsChangeWhileInstancesWait(t *testing.T) {
 		time.Sleep(time.Hour)
 		env.limits.Store(runqueue.Limits{})
 		env.restart()
-		env.engine().Reconcile()
+		env.engine().Recovery().Scan()
 		assert.Equal(t, "a3 a4 b1 b2 b3", env.runningAfter())
 	})
 }

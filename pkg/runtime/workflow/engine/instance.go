@@ -11,6 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/system/stack"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
@@ -31,6 +32,7 @@ type scope struct {
 	engine *Engine
 	id     string
 	ctx    context.Context //nolint:containedctx // ends when the instance is removed
+	guard  recovery.Guard
 }
 
 // instance is a workflow instance that this sidecar owns, and has in memory. It runs the requests of its mailbox, and
@@ -40,7 +42,6 @@ type scope struct {
 // goroutines may use mailbox; all the rest belongs to the instance's goroutine.
 type instance struct {
 	*scope
-	cancel context.CancelFunc
 
 	turns     *turnRunner
 	committer *committer
@@ -60,10 +61,10 @@ type instance struct {
 
 // newInstance needs Engine.mu.
 func newInstance(e *Engine, id string) *instance {
-	ctx, cancel := context.WithCancel(e.ctx)
-	s := &scope{engine: e, id: strings.Clone(id), ctx: ctx}
+	s := &scope{engine: e, id: strings.Clone(id)}
+	s.guard, s.ctx = e.recovery.Guard(s.id)
 	known, wasEvicted := e.dormant[id]
-	in := &instance{scope: s, cancel: cancel, data: &mutableState{revision: known.revision}}
+	in := &instance{scope: s, data: &mutableState{revision: known.revision}}
 	in.mailbox = &mailbox{engine: e, counts: &e.mailboxes, run: in.run, drained: make(chan struct{})}
 	in.outbox = newOutbox(s, in.data, in.mailbox, wasEvicted, known.published)
 	in.committer = &committer{scope: s, outbox: in.outbox, data: in.data, retryDelays: newBackoff()}

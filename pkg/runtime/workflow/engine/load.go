@@ -76,7 +76,7 @@ func (in *instance) load() error {
 	d := in.data
 	changed := d.revision != rec.Revision()
 	d.load(rec, in.engine.Verify(rec, damage))
-	in.engine.recovery.Distrust(in.id)
+	in.guard.Distrust()
 	in.outbox.afterLoad(changed)
 	in.mustReload = false
 	if !rec.Exists() {

@@ -23,14 +23,10 @@ const (
 // Recovery returns the controller that recovers the engine's instances.
 func (e *Engine) Recovery() *recovery.Controller { return e.recovery }
 
-// Reconcile compares the instances of this sidecar with the store and the scheduler, and recovers those that a restored
-// backup has left standing. It returns at once, and from then on repeats by itself.
-func (e *Engine) Reconcile() { e.recovery.Scan() }
-
 // recoveryTarget implements recovery.Engine.
 type recoveryTarget struct{ e *Engine }
 
-func (t recoveryTarget) Reconcile(ctx context.Context, id string, full bool) (err error) {
+func (t recoveryTarget) ReconcileInstance(ctx context.Context, id string, full bool) (err error) {
 	if !full && t.e.owns(id) {
 		err = t.e.reconcileHere(ctx, id)
 	} else {
@@ -153,7 +149,7 @@ func (s *scope) protect() error {
 	if s.isProtected() {
 		return nil
 	}
-	return s.engine.recovery.Protect(s.ctx, s.id, true)
+	return s.guard.Protect(true)
 }
 
 // settle records what the outbox has delivered, which no commit can know beforehand. It ends the protection of an
@@ -175,7 +171,7 @@ func (in *instance) settle() error {
 		}
 	}
 	if done {
-		in.engine.recovery.Unprotect(in.ctx, in.id)
+		in.guard.Unprotect()
 		in.report(publishWork, nil)
 	}
 	return nil

@@ -52,7 +52,7 @@ func (in *instance) admitReminder(r *request, name string) error {
 			return err
 		}
 	}
-	in.engine.recovery.DeleteReminder(in.id, name)
+	in.guard.DeleteReminder(name)
 	return nil
 }
 

@@ -67,7 +67,7 @@ func TestInstancesGoOnAfterARestoreOfTheStore(t *testing.T) {
 	for name, restarts := range map[string]bool{"at the start": true, "while the sidecar runs": false} {
 		t.Run(name, func(t *testing.T) {
 			withBothStores(t, workflows, func(t *testing.T, env *environment) {
-				env.engine().Reconcile()
+				env.engine().Recovery().Scan()
 				env.retention = keepFor(20 * time.Minute)
 				require.NoError(t, env.create("chain", "ended"))
 				env.output("ended")
@@ -84,7 +84,7 @@ func TestInstancesGoOnAfterARestoreOfTheStore(t *testing.T) {
 				bound := 10 * time.Minute
 				if restarts {
 					env.restart()
-					env.engine().Reconcile()
+					env.engine().Recovery().Scan()
 					bound = 2 * time.Second
 				}
 				assert.Equal(t, "COMPLETED", env.status("working", bound))
@@ -109,7 +109,7 @@ func TestAScanOfIntactInstancesWritesNothingAndReadsFew(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		writes, reads := env.count(&env.writes), env.reads.Load()
-		env.engine().Reconcile()
+		env.engine().Recovery().Scan()
 		time.Sleep(time.Minute)
 		assert.Equal(t, writes, env.count(&env.writes))
 		assert.Less(t, env.reads.Load()-reads, int64(n/4))
@@ -124,7 +124,7 @@ func TestAScanThatFailsIsRepeatedAndLogged(t *testing.T) {
 		time.Sleep(time.Minute)
 		restore()
 		env.inject(func(int) fault { return refused })
-		env.engine().Reconcile()
+		env.engine().Recovery().Scan()
 		time.Sleep(time.Minute)
 		assert.Equal(t, 1, strings.Count(env.log.String(), "scan the state store"))
 		env.inject(nil)
@@ -245,7 +245,7 @@ func TestWithoutAnIndexInstancesShareRemindersWhenTheSchedulerIsShortOfRoom(t *t
 			require.NoError(t, env.terminateAll(strconv.Itoa(i)))
 			time.Sleep(time.Second)
 		}
-		env.engine().Reconcile()
+		env.engine().Recovery().Scan()
 		time.Sleep(59 * time.Minute)
 		assert.Equal(t, []string{"expire"}, env.jobNames())
 		assert.NotContains(t, env.log.String(), "lacks the reminders")

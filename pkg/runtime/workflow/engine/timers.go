@@ -98,7 +98,7 @@ func (c *committer) deleteUnusedAlarms() {
 	for _, a := range c.lastAlarms {
 		// The scheduler itself deletes an alarm whose firing is acknowledged.
 		if !a.IsZero() && a.ID != c.data.alarm().ID && a.ID != c.data.firedAlarm.ID {
-			c.engine.recovery.DeleteReminder(c.id, reminders.AlarmName(a))
+			c.guard.DeleteReminder(reminders.AlarmName(a))
 		}
 	}
 	c.lastAlarms = [2]record.Alarm{}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reminders"
 )
 
@@ -53,37 +52,6 @@ func (c *Controller) Protects(id string) bool {
 	return ok
 }
 
-// Protect returns nil once a recovery reminder exists for an instance. ctx must end before Moved is called for the
-// instance. marked says that the stored record is marked as working. Any scan finds such a record, so the instance
-// can go on while the scheduler is down.
-func (c *Controller) Protect(ctx context.Context, id string, marked bool) error {
-	var old protection
-	covered := false
-	c.update(id, func(p *protection) {
-		p.firings = 0
-		old = *p
-		covered = p.trusted || p.name == "" && marked
-	})
-	if covered {
-		return nil
-	}
-	defer c.hold()()
-	name, err := c.createReminder(ctx, id, old.name != "")
-	if err != nil {
-		return err
-	}
-	if old.name != "" {
-		c.DeleteReminder(id, old.name)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if ctx.Err() != nil {
-		return host.ErrMoved
-	}
-	c.protected[id] = protection{name: name, trusted: name != ""}
-	return nil
-}
-
 // createReminder returns the name of the instance's new reminder, or "" for the sidecar's. That needs a scan after a
 // crash, so on a store without an index it is used only if the scheduler is short of room.
 func (c *Controller) createReminder(ctx context.Context, id string, hasOwn bool) (name string, _ error) {
@@ -95,24 +63,6 @@ func (c *Controller) createReminder(ctx context.Context, id string, hasOwn bool)
 		}
 	}
 	return "", c.ensureReminder(ctx)
-}
-
-// Distrust makes the next Protect replace the reminder of an instance, which another owner may have deleted.
-func (c *Controller) Distrust(id string) { c.update(id, func(p *protection) { p.trusted = false }) }
-
-// Unprotect is for an instance that has no work left. It does nothing once ctx has ended, which is as for Protect.
-func (c *Controller) Unprotect(ctx context.Context, id string) {
-	c.mu.Lock()
-	p, ok := c.protected[id]
-	ok = ok && ctx.Err() == nil
-	if ok {
-		delete(c.protected, id)
-		c.lastUsed = time.Now()
-	}
-	c.mu.Unlock()
-	if ok && p.name != "" {
-		c.DeleteReminder(id, p.name)
-	}
 }
 
 // HandleOwnReminder reports whether a firing is that of the reminder with which this sidecar protects an instance.
@@ -129,33 +79,6 @@ func (c *Controller) HandleOwnReminder(ctx context.Context, id, name string) (ow
 		_ = c.o.Instances.Create(ctx, reminders.Reminder{ActorID: id, Name: name, Every: slowInterval}) // It only stays faster.
 	}
 	return own
-}
-
-// Moved ends the protection of the instances that have left this sidecar. Call drained once their commits have ended.
-// With handOver, that passes them to their next owners, except those whose own reminders follow them.
-func (c *Controller) Moved(gone func(id string) bool, handOver bool) (drained func()) {
-	release := c.hold()
-	var shared []string
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.reminder.confirmed.IsZero() && !c.ownsShared(c.reminder.current.actor) {
-		// The actor's next host deletes the reminder, also if the actor returns soon.
-		c.reminder.confirmed = time.Time{}
-	}
-	for id, p := range c.protected {
-		if gone(id) {
-			delete(c.protected, id)
-			if handOver && p.name == "" {
-				shared = append(shared, id)
-			}
-		}
-	}
-	return func() {
-		for _, id := range shared {
-			c.add(task{kind: reconcile, id: id}, 0)
-		}
-		release()
-	}
 }
 
 // Forget drops all tasks. It is for a test that resets the store and the scheduler.

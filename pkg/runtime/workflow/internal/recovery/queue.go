@@ -24,7 +24,7 @@ const (
 
 // The kinds of tasks.
 const (
-	// reconcile and reconcileFully call Engine.Reconcile, without and with full.
+	// reconcile and reconcileFully call Engine.ReconcileInstance, without and with full.
 	reconcile      = "reconcile"
 	reconcileFully = "reconcile fully"
 	deleteReminder = "delete a reminder"
@@ -74,9 +74,12 @@ type queue struct {
 	ready []*entry
 }
 
-// start must run before add. The workers run in a group until ctx ends.
+func newQueue(o *Options, run func(context.Context, task) error) *queue {
+	return &queue{o: o, run: run, wake: make(chan struct{}, 1)}
+}
+
+// start runs the queued tasks in the background until ctx ends. group.Wait then waits for the running tasks.
 func (q *queue) start(ctx context.Context, group *sync.WaitGroup) {
-	q.wake = make(chan struct{}, 1)
 	group.Go(func() {
 		var workers errgroup.Group
 		workers.SetLimit(maxWorkers)

@@ -23,7 +23,7 @@ var (
 // testQueue notes the milliseconds at which its tasks start, and the last result that it has reported.
 type testQueue struct {
 	Engine
-	queue
+	*queue
 
 	notes    sync.Mutex
 	starts   []int64
@@ -40,8 +40,7 @@ func (q *testQueue) Report(_, _ string, err error) {
 func startQueue(t *testing.T, takes time.Duration, errs ...error) *testQueue {
 	t.Helper()
 	q, began := new(testQueue), time.Now()
-	q.o = &Options{Engine: q, Log: slog.New(slog.DiscardHandler)}
-	q.run = func(context.Context, task) (err error) {
+	run := func(context.Context, task) (err error) {
 		q.notes.Lock()
 		if len(q.starts) < len(errs) {
 			err = errs[len(q.starts)]
@@ -51,6 +50,7 @@ func startQueue(t *testing.T, takes time.Duration, errs ...error) *testQueue {
 		time.Sleep(takes)
 		return err
 	}
+	q.queue = newQueue(&Options{Engine: q, Log: slog.New(slog.DiscardHandler)}, run)
 	var group sync.WaitGroup
 	q.start(t.Context(), &group)
 	t.Cleanup(group.Wait)

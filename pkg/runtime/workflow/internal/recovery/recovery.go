@@ -1,7 +1,7 @@
 // Package recovery makes workflow instances go on after a crash, a move, or a restore of the store or the scheduler.
 //
 // It is shaped like a Kubernetes controller, and has three parts:
-//   - The queue has the IDs of instances that may stand still. Workers pass each to Engine.Reconcile until that succeeds.
+//   - The queue has the IDs of instances that may stand still. Workers pass each to Engine.ReconcileInstance until that succeeds.
 //   - A scan finds such instances in the state store.
 //   - A recovery reminder exists while this sidecar has unfinished work. If the sidecar dies, the reminder fires at
 //     another one, which takes the work over.
@@ -33,9 +33,9 @@ const (
 
 // Engine is what the controller needs of the workflow engine. It is called from many goroutines.
 type Engine interface {
-	// Reconcile makes the owner of an instance, which may be another sidecar, send the unfinished work that nobody
+	// ReconcileInstance makes the owner of an instance, which may be another sidecar, send the unfinished work that nobody
 	// does. With full, the owner also creates the instance's reminders again. It blocks until the owner has responded.
-	Reconcile(ctx context.Context, id string, full bool) error
+	ReconcileInstance(ctx context.Context, id string, full bool) error
 	// Resync returns the protected instances of this sidecar that should be reconciled now. It does not block.
 	Resync() []string
 	// Report gets the result of each attempt at a task, so that one which keeps failing is logged and shown. id is
@@ -64,8 +64,9 @@ type Options struct {
 
 // Controller recovers the instances of one app. It has no goroutine before its first use, and is safe for concurrent use.
 type Controller struct {
-	o   Options
-	ctx context.Context //nolint:containedctx // of the workers and the loop
+	o      Options
+	ctx    context.Context //nolint:containedctx // of the workers and the loop
+	cancel context.CancelFunc
 	// deletions has its own workers, so that a scheduler that is down holds up no instance.
 	queue, deletions *queue
 	renewing         singleflight.Group
@@ -84,35 +85,31 @@ type Controller struct {
 	earliestScan time.Time
 }
 
-// New returns a Controller that works until ctx ends. Call Close after that.
+// New returns a Controller that works until ctx ends or Close is called.
 func New(ctx context.Context, o Options) *Controller {
-	c := &Controller{o: o, ctx: ctx, wake: make(chan struct{}, 1), protected: make(map[string]protection)}
-	c.queue = &queue{o: &c.o, run: c.run}
-	c.deletions = &queue{o: &c.o, run: c.run}
+	ctx, cancel := context.WithCancel(ctx)
+	c := &Controller{o: o, ctx: ctx, cancel: cancel, wake: make(chan struct{}, 1), protected: make(map[string]protection)}
+	c.queue = newQueue(&c.o, c.run)
+	c.deletions = newQueue(&c.o, c.run)
 	return c
 }
 
 // Close waits for the goroutines. It leaves the sidecar's reminder if another sidecar has to take something over.
 func (c *Controller) Close() {
+	c.cancel()
 	c.start()
 	c.running.Wait()
 	c.deleteReminderIfIdle(0)
 }
 
-// Enqueue asks for a full reconciliation of an instance, whoever owns it.
-func (c *Controller) Enqueue(id string) { c.add(task{kind: reconcileFully, id: id}, 0) }
+// queueFull asks for a full reconciliation of an instance, whoever owns it.
+func (c *Controller) queueFull(id string) { c.add(task{kind: reconcileFully, id: id}, 0) }
 
 // Resync queues the instances that Engine.Resync names, as the controller does in each Interval. It does not block.
 func (c *Controller) Resync() {
 	for _, id := range c.o.Engine.Resync() {
 		c.add(task{kind: reconcile, id: id}, 0)
 	}
-}
-
-// DeleteReminder deletes a reminder of an instance in the background. Until then, its firing does no harm.
-func (c *Controller) DeleteReminder(id, name string) {
-	c.start()
-	c.deletions.add(task{kind: deleteReminder, id: id, reminder: name}, 0)
 }
 
 func (c *Controller) add(t task, delay time.Duration) {
@@ -139,7 +136,7 @@ func (c *Controller) run(ctx context.Context, t task) error {
 		// Only a recovery reminder makes such an owner send the messages of an instance that has ended.
 		return c.o.Instances.Create(ctx, reminders.Reminder{ActorID: t.id, Name: randomName(reservedactor.RecoveryPrefix), Due: c.o.Clock.Now()})
 	}
-	return c.o.Engine.Reconcile(ctx, t.id, t.kind == reconcileFully)
+	return c.o.Engine.ReconcileInstance(ctx, t.id, t.kind == reconcileFully)
 }
 
 func (c *Controller) owns(id string) bool { return c.o.Engine.Owns(c.o.Instances.ActorType, id) }

@@ -33,15 +33,6 @@ const (
 // Scan looks for the instances of this sidecar that stand still, at once and then periodically. It does not block.
 func (c *Controller) Scan() { c.add(task{kind: scanOwn}, 0) }
 
-// WriteFailed plans a scan for the time when a failed write can no longer reach the store. Until then, the sidecar
-// keeps its reminder, and so its app keeps a replica.
-func (c *Controller) WriteFailed() {
-	c.mu.Lock()
-	delay := max(CommitTimeout, time.Until(c.earliestScan))
-	c.mu.Unlock()
-	c.add(task{kind: scanOwn}, delay)
-}
-
 // HostsChanged scans when this sidecar may have gained instances. It may block while the store's index is created.
 //
 // Without an index, a scan reads all instances, and only a restore of the store needs one, because unfinished work has
@@ -122,7 +113,7 @@ func (c *Controller) queueWithoutReminder(ctx context.Context, agenda *record.Ag
 		if missing {
 			intact = 0
 			lost++
-			c.Enqueue(s.ID)
+			c.queueFull(s.ID)
 		} else if s.Alarm.Due.After(now) || s.Expires.After(now) {
 			intact++
 		}
@@ -168,7 +159,7 @@ func (c *Controller) Restore(ctx context.Context, q *record.Query) error {
 			c.o.Log.Warn("the scheduler's data is newer than some workflow instances, so their timers and activities are restored from their histories", "instances", n)
 		}
 		for _, s := range page.Instances {
-			c.Enqueue(s.ID)
+			c.queueFull(s.ID)
 		}
 		// Adding one page at a time leaves room for other tasks. Instances that fail do not hold up the next page.
 		isLast := page.Token == ""

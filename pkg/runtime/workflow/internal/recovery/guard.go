@@ -1,0 +1,102 @@
+package recovery
+
+import (
+	"context"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+)
+
+// Guard is the handle through which an instance in memory uses the controller. A closed Guard can neither begin nor end
+// a protection. So if an instance moves away and returns, its old goroutine cannot unprotect the work of the new one.
+type Guard struct {
+	c      *Controller
+	id     string
+	ctx    context.Context //nolint:containedctx // ends when the guard is closed
+	cancel context.CancelFunc
+}
+
+// Guard returns the handle for an instance that the engine brings into memory, and a context that ends when the handle
+// or the controller is closed.
+func (c *Controller) Guard(id string) (Guard, context.Context) {
+	ctx, cancel := context.WithCancel(c.ctx)
+	return Guard{c: c, id: id, ctx: ctx, cancel: cancel}, ctx
+}
+
+// Close ends the guard's context, and may be repeated. A protected instance stays protected, because its activities
+// still run after the instance is evicted from memory.
+func (g *Guard) Close() { g.cancel() }
+
+// Protect makes sure that a recovery reminder exists for the instance, so that another sidecar takes over if this one dies.
+//
+// marked says that the stored record is already marked as working, so any scan finds it. If the sidecar's reminder
+// protects such an instance, Protect does not check that reminder, and the instance continues while the scheduler is down.
+func (g *Guard) Protect(marked bool) error {
+	c := g.c
+	var old protection
+	covered := false
+	c.update(g.id, func(p *protection) {
+		p.firings = 0
+		old = *p
+		covered = p.trusted || p.name == "" && marked
+	})
+	if covered {
+		return nil
+	}
+	defer c.hold()()
+	name, err := c.createReminder(g.ctx, g.id, old.name != "")
+	if err != nil {
+		return err
+	}
+	if old.name != "" {
+		g.DeleteReminder(old.name)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if g.ctx.Err() != nil {
+		return host.ErrMoved
+	}
+	c.protected[g.id] = protection{name: name, trusted: name != ""}
+	return nil
+}
+
+// Distrust notes that the instance's own recovery reminder may have been deleted, for example by another owner. The next
+// Protect then creates a new reminder.
+func (g *Guard) Distrust() { g.c.update(g.id, func(p *protection) { p.trusted = false }) }
+
+// Unprotect ends the protection of an instance that has no work left, and deletes the instance's own recovery reminder.
+func (g *Guard) Unprotect() {
+	c := g.c
+	c.mu.Lock()
+	p, ok := c.protected[g.id]
+	ok = ok && g.ctx.Err() == nil
+	if ok {
+		delete(c.protected, g.id)
+		c.lastUsed = time.Now()
+	}
+	c.mu.Unlock()
+	if ok && p.name != "" {
+		g.DeleteReminder(p.name)
+	}
+}
+
+// DeleteReminder deletes a reminder of the instance in the background. A firing before the deletion is harmless.
+func (g *Guard) DeleteReminder(name string) {
+	g.c.start()
+	g.c.deletions.add(task{kind: deleteReminder, id: g.id, reminder: name}, 0)
+}
+
+// ReconcileLater queues a task that makes the instance's owner, which may be another sidecar by then, resend the
+// unfinished work and recreate the reminders.
+func (g *Guard) ReconcileLater() { g.c.queueFull(g.id) }
+
+// WriteFailed handles a write whose outcome is unknown, such as one that timed out. The store may still apply the write,
+// and nobody would send the work that it adds. So a scan is queued for at least CommitTimeout later. The queued scan
+// also keeps the sidecar's reminder, which stops the app from scaling to zero.
+func (g *Guard) WriteFailed() {
+	c := g.c
+	c.mu.Lock()
+	delay := max(CommitTimeout, time.Until(c.earliestScan))
+	c.mu.Unlock()
+	c.add(task{kind: scanOwn}, delay)
+}
