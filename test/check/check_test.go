@@ -60,7 +60,7 @@ func TestPlan(t *testing.T) {
 		"test/cluster/other/main.go":    {short: house},
 		"docs/guide/state.md":           {full: "test/docs", short: house},
 		"docs/reference/cli.md":         {full: "test/docs", short: house},
-		"docs/state.md":                 {full: "test/docs", short: house},
+		"docs/README.md":                {full: "test/docs", short: house},
 		"CONTRIBUTING.md":               {full: "test/docs", short: house},
 		"install/a.txt":                 {full: "pkg/top", short: house},
 		".ci/run deleted.sh":            {short: house, scripts: ".ci/run"},

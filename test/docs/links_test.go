@@ -26,7 +26,6 @@ var (
 	notInAnchor = regexp.MustCompile(`[^\w -]`)
 )
 
-// This includes the forwarding pages, whose headings are links. A link must not lead to such a page.
 func TestLinksHaveTargets(t *testing.T) {
 	pages := append(slices.Collect(maps.Keys(pagesWithBlocks(t))), "CHANGELOG.md", "SECURITY.md", "test/bench/README.md")
 	anchorsOf := make(map[string][]string)
@@ -54,7 +53,7 @@ func TestLinksHaveTargets(t *testing.T) {
 			}
 		}
 	}
-	require.Greater(t, checked, 2000, "number of links")
+	require.Greater(t, checked, 1000, "number of links")
 }
 
 var (
@@ -67,9 +66,7 @@ var (
 func TestCodeNamesExistingPages(t *testing.T) {
 	var titles []string
 	for page := range pagesWithBlocks(t) {
-		if !isForwarding(page) {
-			titles = append(titles, headings(t, page)...)
-		}
+		titles = append(titles, headings(t, page)...)
 	}
 	pages, sections := 0, 0
 	require.NoError(t, filepath.WalkDir(filepath.Join(root, "pkg"), func(file string, _ fs.DirEntry, err error) error {

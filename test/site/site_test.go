@@ -54,9 +54,6 @@ func pages(t *testing.T) map[string]string {
 	return all
 }
 
-// isForwarding reports whether a page only forwards a former address.
-func isForwarding(name string) bool { return path.Dir(name) == "." && name != "index.html" }
-
 func anchors(page string) map[string]bool {
 	ids := make(map[string]bool)
 	for _, m := range anchor.FindAllStringSubmatch(page, -1) {
@@ -96,7 +93,7 @@ func TestLinks(t *testing.T) {
 			if !assert.NoError(t, err, "%s links to %s", name, target) {
 				continue
 			}
-			if element == "a" && file != name && !isForwarding(name) {
+			if element == "a" && file != name {
 				linked[file] = true
 			}
 			if u.Fragment != "" {
@@ -106,27 +103,19 @@ func TestLinks(t *testing.T) {
 	}
 	require.Greater(t, checked, 500, "number of links")
 	for name := range all {
-		if isForwarding(name) {
-			assert.False(t, linked[name], "a page links to %s, which only forwards", name)
-		} else {
-			assert.True(t, linked[name], "no page links to %s", name)
-		}
+		assert.True(t, linked[name], "no page links to %s", name)
 	}
 }
 
 func TestSiteHasAllPages(t *testing.T) {
 	all := pages(t)
-	for _, pattern := range []string{"*.md", "*/*.md"} {
-		sources, err := fs.Glob(os.DirFS("../../docs"), pattern)
-		require.NoError(t, err)
-		require.NotEmpty(t, sources)
-		for _, source := range sources {
-			name := strings.TrimSuffix(source, ".md") + ".html"
-			if name == "README.html" {
-				name = "index.html"
-			}
-			assert.NotEmpty(t, all[name], "the website lacks %s", name)
-		}
+	assert.NotEmpty(t, all["index.html"])
+	sources, err := fs.Glob(os.DirFS("../../docs"), "*/*.md")
+	require.NoError(t, err)
+	require.NotEmpty(t, sources)
+	for _, source := range sources {
+		name := strings.TrimSuffix(source, ".md") + ".html"
+		assert.NotEmpty(t, all[name], "the website lacks %s", name)
 	}
 }
 
@@ -157,7 +146,7 @@ func TestMenuHasEachPageOnceInItsPart(t *testing.T) {
 	assert.ElementsMatch(t, want, listed)
 }
 
-func TestSearchIndexHasNoForwardingPage(t *testing.T) {
+func TestSearchIndexHasAllPages(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(built, "search-index.*.js"))
 	require.NoError(t, err)
 	require.Len(t, files, 1)
@@ -177,27 +166,6 @@ func TestSearchIndexHasNoForwardingPage(t *testing.T) {
 		}
 	}
 	assert.ElementsMatch(t, want, indexed)
-}
-
-// Each heading of a forwarding page must have the anchor that the former page gave its title.
-func TestForwardingPagesKeepTheirAnchors(t *testing.T) {
-	heading := regexp.MustCompile(`(?m)^## \[(.*)\]\(.*\)$`)
-	notInAnchor := regexp.MustCompile(`[^\w -]`)
-	checked := 0
-	for name, text := range pages(t) {
-		if !isForwarding(name) {
-			continue
-		}
-		source, err := os.ReadFile(filepath.Join("../../docs", strings.TrimSuffix(name, ".html")+".md"))
-		require.NoError(t, err)
-		ids := anchors(text)
-		for _, m := range heading.FindAllStringSubmatch(string(source), -1) {
-			checked++
-			id := strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")
-			assert.True(t, ids[id], "%s has no anchor %s", name, id)
-		}
-	}
-	require.Greater(t, checked, 900, "number of headings")
 }
 
 // browser loads a page in Chromium. It returns the document after the scripts have run, and
@@ -271,45 +239,6 @@ func TestBrowser(t *testing.T) {
 	assert.Empty(t, missing, "missing files")
 }
 
-// destinations is a page that opens addresses in a frame, and lists where the frame ends up.
-const destinations = `<!doctype html><pre id="arrived"></pre><script>
-addEventListener("load", async () => {
-  const arrived = [];
-  for (const address of ADDRESSES) {
-    const frame = document.createElement("iframe");
-    frame.src = address;
-    await new Promise((loaded) => {
-      frame.onload = () => frame.contentDocument.querySelector("header") && loaded(); // a forwarding page has no header
-      document.body.append(frame);
-    });
-    arrived.push(frame.contentWindow.location.href.replace(new URL(".", location).href, ""));
-    frame.remove();
-  }
-  document.getElementById("arrived").textContent = arrived.join(" ");
-});
-</script>`
-
-func TestFormerAddressesForward(t *testing.T) {
-	forwards := [][2]string{
-		{"state.html", "guide/state.html"},
-		{"state.html#concurrency-and-etags", "guide/state.html#concurrency-and-etags"},
-		{"state.html#state", "guide/state.html"},
-		{"state.html#xyzzy", "guide/state.html"},
-		{"state.html?q=etag", "guide/state.html?q=etag"},
-		{"cli.html#dapr-uninstall", "reference/cli.html#dapr-uninstall"},
-		{"upgrading.html#upgrade-a-cluster", "guide/upgrading.html#upgrade-a-cluster"},
-		{"contributing.html", "contributing/development.html"},
-	}
-	var former, want []string
-	for _, forward := range forwards {
-		former, want = append(former, forward[0]), append(want, forward[1])
-	}
-	addresses, err := json.Marshal(former)
-	require.NoError(t, err)
-	arrived := resultOf(t, strings.Replace(destinations, "ADDRESSES", string(addresses), 1), "arrived")
-	assert.Equal(t, want, strings.Fields(arrived))
-}
-
 // resultOf serves a page beside those of the website and opens it. It returns the text of the element <pre> with the ID.
 func resultOf(t *testing.T, page, id string) string {
 	t.Helper()
@@ -347,7 +276,7 @@ addEventListener("load", async () => {
 </script>`
 
 func TestPagesFitScreens(t *testing.T) {
-	names, err := json.Marshal(slices.DeleteFunc(slices.Sorted(maps.Keys(pages(t))), isForwarding))
+	names, err := json.Marshal(slices.Sorted(maps.Keys(pages(t))))
 	require.NoError(t, err)
 	require.Equal(t, "none", resultOf(t, strings.Replace(widths, "PAGES", string(names), 1), "wide"))
 }

@@ -32,8 +32,6 @@ type Section struct {
 type Manual struct {
 	// all has every section that can be read, and searched has those of the guide and the reference.
 	all, searched []Section
-	// moved maps the former name of a page or a section, which has no directory, to its current name.
-	moved map[string]string
 }
 
 var (
@@ -47,31 +45,8 @@ var (
 
 // Load divides the pages into sections.
 func Load() Manual {
-	m := Manual{moved: make(map[string]string)}
-	m.searched = slices.Concat(sectionsOf("guide/*.md"), sectionsOf("reference/*.md"))
-	m.all = slices.Concat(m.searched, sectionsOf("contributing/*.md"))
-	for _, s := range sectionsOf("*.md") {
-		m.addFormerName(s)
-	}
-	return m
-}
-
-// addFormerName records where a section of a forwarding page leads: to the target of its first link.
-func (m Manual) addFormerName(s Section) {
-	page, _, _ := strings.Cut(s.Name, "#")
-	match := link.FindStringSubmatch(strings.Join(s.Lines, "\n"))
-	if match == nil || page == "README.md" {
-		return
-	}
-	target := match[1] + match[2]
-	if m.moved[page] == "" {
-		// This is the title. It leads to the new page, and its section is the first of that page.
-		m.moved[page] = target
-		if i := slices.IndexFunc(m.all, func(s Section) bool { return s.belongsTo(target) }); i >= 0 {
-			target = m.all[i].Name
-		}
-	}
-	m.moved[s.Name] = target
+	searched := slices.Concat(sectionsOf("guide/*.md"), sectionsOf("reference/*.md"))
+	return Manual{all: slices.Concat(searched, sectionsOf("contributing/*.md")), searched: searched}
 }
 
 // sectionsOf returns the sections of all pages whose paths match the pattern.
@@ -113,7 +88,7 @@ func sections(page, text string) (all []Section) {
 }
 
 // resolveLinks makes the links in a line of a page relative to docs/, so that a reader can pass their targets to Read.
-// Otherwise "state.md" would mean one page in the guide, another in the reference, and a third as a former name.
+// Otherwise "state.md" would mean one page in the guide, and another in the reference.
 func resolveLinks(page, line string) string {
 	return link.ReplaceAllStringFunc(line, func(text string) string {
 		match := link.FindStringSubmatch(text)
@@ -136,10 +111,8 @@ func (s Section) belongsTo(name string) bool {
 	return s.Name == name || strings.HasPrefix(s.Name, name+"#")
 }
 
-// Read returns the lines of a section, or of a whole page if the name has no anchor. It also accepts the former
-// names, which have no directory. It returns nil for other names.
+// Read returns the lines of a section, or of a whole page if the name has no anchor. It returns nil for other names.
 func (m Manual) Read(name string) (lines []string) {
-	name = cmp.Or(m.moved[name], name)
 	for _, s := range m.all {
 		if s.belongsTo(name) {
 			lines = append(lines, s.Lines...)
