@@ -27,8 +27,13 @@ func isForwarding(page string) bool {
 	return slices.Contains([]string{"docs/control-plane.md", "docs/getting-started.md", "docs/kubernetes.md"}, page)
 }
 
-// markdownFiles returns the paths of all Markdown files in the repository, without those of downloads and builds.
-func markdownFiles(t *testing.T) (files []string) {
+func markdownFiles(t *testing.T) []string {
+	t.Helper()
+	return slices.DeleteFunc(repositoryFiles(t), func(file string) bool { return path.Ext(file) != ".md" })
+}
+
+// repositoryFiles returns the paths of all files in the repository, without those of downloads and builds.
+func repositoryFiles(t *testing.T) (files []string) {
 	t.Helper()
 	ignored := []string{".git", ".cache", ".venv", ".pytest_cache", "node_modules", "dist"}
 	require.NoError(t, fs.WalkDir(os.DirFS(root), ".", func(file string, entry fs.DirEntry, err error) error {
@@ -37,7 +42,7 @@ func markdownFiles(t *testing.T) (files []string) {
 			return err
 		case entry.IsDir() && slices.Contains(ignored, entry.Name()):
 			return fs.SkipDir
-		case path.Ext(file) == ".md":
+		case entry.Type().IsRegular():
 			files = append(files, file)
 		}
 		return nil
