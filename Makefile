@@ -202,7 +202,7 @@ lint-samples:
 # The demo needs no daprd-all. A dapr without a payload installs the programs beside it.
 demo: ## run two apps with their sidecars, and kill a third in the middle of a workflow
 	@.ci/deps demo
-	$(GOBUILD) -o .cache/demo/ ./cmd/dapr ./cmd/daprd ./cmd/controlplane
+	@test/demo/build.sh env $(GOBUILD) -v -o .cache/demo/ ./cmd/dapr ./cmd/daprd ./cmd/controlplane
 	test/demo/demo.sh .cache/demo
 
 bench: build ## measure latency, throughput, CPU time and memory; PEERS=FOLDER installs Restate and DBOS there, and compares with them too
