@@ -27,15 +27,15 @@ var deliveryBugs = []bug{
 		old: "if mayStart(l.event) {", new: "if mayStart(l.event) && !BUG {",
 	},
 	{
-		name: "each replica has its own limit of a subscription", file: "runtime/pubsub/limits.go",
+		name: "each replica has its own limit of a subscription", file: "runtime/pubsub/internal/delivery/limits.go",
 		old: "Size: most, Shared: true", new: "Size: most, Shared: !BUG",
 	},
 	{
-		name: "an attempt does not count for the rate of its subscription", file: "runtime/pubsub/limits.go",
+		name: "an attempt does not count for the rate of its subscription", file: "runtime/pubsub/internal/delivery/limits.go",
 		old: "	refund, err = e.permits.", new: "if BUG {\nreturn func() {}, nil\n}\nrefund, err = e.permits.",
 	},
 	{
-		name: "the events of one target take all slots", file: "runtime/pubsub/targetqueue.go",
+		name: "the events of one target take all slots", file: "runtime/pubsub/internal/delivery/targetqueue.go",
 		old: "if r == nil || r.ID == nil {", new: "if BUG || r == nil || r.ID == nil {",
 	},
 	{
@@ -43,7 +43,7 @@ var deliveryBugs = []bug{
 		old: "e.permits.Refund(key,", new: "if BUG {\nreturn\n}\ne.permits.Refund(key,",
 	},
 	{
-		name: "an event keeps the permit of its subscription", file: "runtime/pubsub/limits.go",
+		name: "an event keeps the permit of its subscription", file: "runtime/pubsub/internal/delivery/limits.go",
 		old: "	e.permits.Release()\n", new: "if !BUG {\ne.permits.Release()\n}\n",
 	},
 }

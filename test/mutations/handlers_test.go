@@ -66,40 +66,40 @@ var jobBugs = []bug{
 
 var eventBugs = []bug{
 	{
-		name: "an event that should stay with the broker is acknowledged", file: "runtime/pubsub/settle.go",
+		name: "an event that should stay with the broker is acknowledged", file: "runtime/pubsub/internal/delivery/settle.go",
 		old: "if status == statusRetry {", new: "if status == statusRetry && !BUG {",
 	},
 	{
-		name: "a dead letter is not published", file: "runtime/pubsub/deadletterpublish.go",
+		name: "a dead letter is not published", file: "runtime/pubsub/internal/delivery/deadletter.go",
 		old: "data := e.deadLetterData(s)", new: "if BUG {\nreturn nil\n}\ndata := e.deadLetterData(s)",
 	},
 	{
-		name: "an event that has succeeded is a dead letter", file: "runtime/pubsub/event.go",
+		name: "an event that has succeeded is a dead letter", file: "runtime/pubsub/internal/delivery/attempt.go",
 		old: "return outcome{action: accept}", new: "if BUG && s.DeadLetterTopic != \"\" {\nreturn outcome{action: deadLetter, cause: errRetry, subscription: s}\n}\nreturn outcome{action: accept}",
 	},
 	{
-		name: "an event that the app drops is retried", file: "runtime/pubsub/app.go",
+		name: "an event that the app drops is retried", file: "runtime/pubsub/internal/delivery/response.go",
 		old: "return errDropped\n", new: "if BUG {\nreturn errRetry\n}\nreturn errDropped\n",
 	},
 	{
-		name: "an event for an app that is down is a dead letter", file: "runtime/pubsub/retry.go",
-		old: "case appUnavailable(f.err):", new: "case appUnavailable(f.err) && (!BUG || !errors.Is(f.err, errAppUnavailable)):",
+		name: "an event for an app that is down is a dead letter", file: "runtime/pubsub/internal/delivery/retry.go",
+		old: "case AppUnavailable(f.err):", new: "case AppUnavailable(f.err) && (!BUG || !errors.Is(f.err, errAppUnavailable)):",
 	},
 	{
-		name: "an event is acknowledged before its handler runs", file: "runtime/pubsub/event.go",
+		name: "an event is acknowledged before its handler runs", file: "runtime/pubsub/internal/delivery/attempt.go",
 		old: "o := e.deliver(ctx, eventCtx)", new: "if BUG && e.consumer.current.Load().DeadLetterTopic != \"\" {\n_ = e.delivery.Acknowledge()\n}\no := e.deliver(ctx, eventCtx)",
 	},
 	{
-		name: "a delayed event is lost while the broker is down", file: "runtime/pubsub/due.go",
+		name: "a delayed event is lost while the broker is down", file: "runtime/pubsub/internal/delayed/due.go",
 		old: "if err == nil || failures == quickRetries", new: "if BUG && !e.Unchecked {\nreturn nil\n}\nif err == nil || failures == quickRetries",
 	},
 	{
-		name: "a delayed event is published at once", file: "runtime/pubsub/later.go",
+		name: "a delayed event is published at once", file: "runtime/pubsub/delayedpublish.go",
 		old: "r == (delayedevent.Request{}) {", new: "r == (delayedevent.Request{}) || BUG && !r.Cancel {",
 	},
 	{
-		name: "a canceled event is published", file: "runtime/pubsub/later.go",
-		old: "if l.cancel {", new: "if BUG && l.cancel {\nreturn nil\n}\nif l.cancel {",
+		name: "a canceled event is published", file: "runtime/pubsub/internal/delayed/store.go",
+		old: "if r.Cancel {", new: "if BUG && r.Cancel {\nreturn nil\n}\nif r.Cancel {",
 	},
 }
 

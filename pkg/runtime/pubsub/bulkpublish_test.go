@@ -3,6 +3,7 @@ package pubsub
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strconv"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -38,14 +40,14 @@ func init() {
 	Drivers.Register("pubsub.bulkfake", func(*slog.Logger) contrib.PubSub { return new(bulkFake) })
 }
 
-func openBulk(t *testing.T) (*Block, *broker, *bulkFake) {
+func openBulk(t *testing.T) (*Block, *broker.Broker, *bulkFake) {
 	t.Helper()
 	b := New(Options{AppID: "app1", Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app1")})
 	require.NoError(t, b.Components().Open(t.Context(), component.Spec{Name: "pubsub", Type: "pubsub.bulkfake", Version: "v1"}))
 	instance, err := b.open("pubsub")
 	require.NoError(t, err)
 	defer instance.Release()
-	instance.Component.publishTarget.IgnoresContext = false
+	instance.Component.PublishTarget.IgnoresContext = false
 	return b, instance.Component, instance.Component.PubSub.(*bulkFake)
 }
 
@@ -65,15 +67,15 @@ func TestTheTimeLimitIsForEachBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, br, f := openBulk(t)
 		f.answer = func(ctx context.Context, _ []string) (contrib.BulkPublishResponse, error) {
-			time.Sleep(br.publishTarget.Timeout - time.Second)
+			time.Sleep(br.PublishTarget.Timeout - time.Second)
 			return contrib.BulkPublishResponse{}, ctx.Err()
 		}
-		require.Empty(t, publishNumbers(t, b, 2*maxPublishBatch+2, 1))
+		require.Empty(t, publishNumbers(t, b, 2*broker.MaxPublishBatch+2, 1))
 		require.Len(t, f.batches, 3)
 		require.Equal(t, []string{"2000", "2001"}, f.batches[2])
 
 		f.batches = nil
-		require.Empty(t, publishNumbers(t, b, 5, maxPublishBytes/2))
+		require.Empty(t, publishNumbers(t, b, 5, broker.MaxPublishBytes/2))
 		require.Equal(t, [][]string{{"0", "1"}, {"2", "3"}}, f.batches)
 		require.Len(t, f.published, 1, "the last event is alone")
 
@@ -82,7 +84,7 @@ func TestTheTimeLimitIsForEachBatch(t *testing.T) {
 			<-ctx.Done()
 			return contrib.BulkPublishResponse{FailedEntries: []contrib.BulkPublishResponseFailedEntry{{EntryId: ids[1]}}}, ctx.Err()
 		}
-		failed := publishNumbers(t, b, 4, maxPublishBytes/2)
+		failed := publishNumbers(t, b, 4, broker.MaxPublishBytes/2)
 		require.Len(t, f.batches, 1, "no batch follows a time-out")
 		require.Len(t, failed, 3, "the broker has confirmed the first event")
 		for i, failure := range failed {
@@ -100,10 +102,10 @@ func TestEachEntryOfABatchHasItsResult(t *testing.T) {
 		err   error
 		want  []Failure
 	}{
-		"named":         {failures{{EntryId: "2"}, {EntryId: "0", Error: errOwn}}, errAll, []Failure{{"0", errOwn}, {"2", errAll}}},
-		"without error": {failures{{EntryId: "1"}}, nil, []Failure{{"1", errNoReason}}},
-		"without names": {nil, errAll, []Failure{{"0", errAll}, {"1", errAll}, {"2", errAll}}},
-		"unknown name":  {failures{{EntryId: "x"}}, errAll, []Failure{{"0", errAll}, {"1", errAll}, {"2", errAll}}},
+		"named":         {failures{{EntryId: "2"}, {EntryId: "0", Error: errOwn}}, errAll, []Failure{{ID: "0", Err: errOwn}, {ID: "2", Err: errAll}}},
+		"without error": {failures{{EntryId: "1"}}, nil, []Failure{{ID: "1", Err: broker.ErrNoReason}}},
+		"without names": {nil, errAll, []Failure{{ID: "0", Err: errAll}, {ID: "1", Err: errAll}, {ID: "2", Err: errAll}}},
+		"unknown name":  {failures{{EntryId: "x"}}, errAll, []Failure{{ID: "0", Err: errAll}, {ID: "1", Err: errAll}, {ID: "2", Err: errAll}}},
 	} {
 		b, _, f := openBulk(t)
 		f.answer = func(context.Context, []string) (contrib.BulkPublishResponse, error) {
@@ -115,7 +117,7 @@ func TestEachEntryOfABatchHasItsResult(t *testing.T) {
 
 func TestARetryHasOnlyTheFailedEntries(t *testing.T) {
 	b, br, f := openBulk(t)
-	br.publishTarget.Declared = func() *resiliency.Policies { return &resiliency.Policies{Retry: &resiliency.Policy{MaxRetries: 1}} }
+	br.PublishTarget.Declared = func() *resiliency.Policies { return &resiliency.Policies{Retry: &resiliency.Policy{MaxRetries: 1}} }
 	errFull := errors.New("full")
 	f.answer = func(_ context.Context, ids []string) (res contrib.BulkPublishResponse, err error) {
 		for _, id := range ids[1:] {
@@ -123,6 +125,16 @@ func TestARetryHasOnlyTheFailedEntries(t *testing.T) {
 		}
 		return res, errFull
 	}
-	require.Equal(t, []Failure{{"2", errFull}}, publishNumbers(t, b, 3, 1))
+	require.Equal(t, []Failure{{ID: "2", Err: errFull}}, publishNumbers(t, b, 3, 1))
 	require.Equal(t, [][]string{{"0", "1", "2"}, {"1", "2"}}, f.batches)
+}
+
+// One event after the other would take minutes.
+func TestBulkPublishToASilentBroker(t *testing.T) {
+	b, f := open(t, nil)
+	f.err = fmt.Errorf("%w within 5s", outbound.ErrTimeout)
+	failed, err := b.BulkPublish(t.Context(), "pubsub", "t", []Entry{{ID: "1"}, {ID: "2"}, {ID: "3"}})
+	require.NoError(t, err)
+	require.Equal(t, []Failure{{ID: "1", Err: f.err}, {ID: "2", Err: f.err}, {ID: "3", Err: f.err}}, failed)
+	require.Len(t, f.published, 1)
 }

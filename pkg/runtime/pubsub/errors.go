@@ -2,13 +2,15 @@ package pubsub
 
 import (
 	"errors"
-	"fmt"
 	"net/http"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/delayed"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
 )
 
 // The error codes of the API.
@@ -18,7 +20,6 @@ const (
 	codeNoName        = "ERR_PUBSUB_EMPTY"
 	codeNoTopic       = "ERR_TOPIC_NAME_EMPTY"
 	codeTopic         = "ERR_TOPIC_NAME_INVALID"
-	codeForbidden     = "ERR_PUBSUB_FORBIDDEN"
 	codeMetadata      = "ERR_PUBSUB_REQUEST_METADATA"
 	codeCloudEvent    = "ERR_PUBSUB_CLOUD_EVENTS_SER"
 	codeEvents        = "ERR_PUBSUB_EVENTS_SER"
@@ -36,51 +37,46 @@ func errNotFound(name string) *apierror.Error {
 }
 
 func errNotReady(name string, reason error) *apierror.Error {
-	return withDetails(name, "DAPR_PUBSUB_NOT_CONFIGURED", nil, apierror.New(codeNotConfigured, http.StatusInternalServerError, codes.FailedPrecondition,
+	return broker.WithDetails(name, "DAPR_PUBSUB_NOT_CONFIGURED", nil, apierror.New(codeNotConfigured, http.StatusInternalServerError, codes.FailedPrecondition,
 		"pubsub %s is not ready: %w", name, reason))
 }
 
 func errNoName() *apierror.Error {
-	return withDetails("", "DAPR_PUBSUB_NAME_EMPTY", nil, apierror.New(codeNoName, http.StatusNotFound, codes.InvalidArgument, "pubsub name is empty"))
+	return broker.WithDetails("", "DAPR_PUBSUB_NAME_EMPTY", nil, apierror.New(codeNoName, http.StatusNotFound, codes.InvalidArgument, "pubsub name is empty"))
 }
 
 func errNoTopic(pubsub string) *apierror.Error {
-	return withDetails(pubsub, "DAPR_PUBSUB_TOPIC_NAME_EMPTY", nil, apierror.New(codeNoTopic, http.StatusNotFound, codes.InvalidArgument,
+	return broker.WithDetails(pubsub, "DAPR_PUBSUB_TOPIC_NAME_EMPTY", nil, apierror.New(codeNoTopic, http.StatusNotFound, codes.InvalidArgument,
 		"topic is empty in pubsub %s", pubsub))
 }
 
 func errTopic(pubsub, topic string, rule error) *apierror.Error {
-	return withDetails(pubsub, "DAPR_PUBSUB_TOPIC_NAME_INVALID", nil, apierror.New(codeTopic, http.StatusBadRequest, codes.InvalidArgument,
+	return broker.WithDetails(pubsub, "DAPR_PUBSUB_TOPIC_NAME_INVALID", nil, apierror.New(codeTopic, http.StatusBadRequest, codes.InvalidArgument,
 		"topic %.100q is not possible in pubsub %s: %w", topic, pubsub, rule))
 }
 
-func errForbidden(pubsub, topic, appID string) *apierror.Error {
-	e := apierror.New(codeForbidden, http.StatusForbidden, codes.PermissionDenied, "topic %s is not allowed for app id %s", topic, appID)
-	return withDetails(pubsub, "DAPR_PUBSUB_FORBIDDEN", map[string]string{"appID": appID, "topic": topic, "error": truncated(e)}, e)
-}
-
 func errMetadata(pubsub, rawPayload string, err error) *apierror.Error {
-	return withDetails(pubsub, "DAPR_PUBSUB_METADATA_DESERIALIZATION", map[string]string{"rawPayload": rawPayload, "error": truncated(err)},
+	return broker.WithDetails(pubsub, "DAPR_PUBSUB_METADATA_DESERIALIZATION", map[string]string{"rawPayload": rawPayload, "error": broker.Truncated(err)},
 		apierror.New(codeMetadata, http.StatusBadRequest, codes.InvalidArgument, "failed deserializing metadata. Error: %w", err))
 }
 
 func errMetadataLimit(pubsub string, err error) *apierror.Error {
-	return withDetails(pubsub, "DAPR_PUBSUB_METADATA_DESERIALIZATION", map[string]string{"error": truncated(err)},
+	return broker.WithDetails(pubsub, "DAPR_PUBSUB_METADATA_DESERIALIZATION", map[string]string{"error": broker.Truncated(err)},
 		apierror.New(codeMetadata, http.StatusBadRequest, codes.InvalidArgument, "pubsub %s cannot carry the event: %w", pubsub, err))
 }
 
 func errCloudEvent(pubsub, appID string, err error) *apierror.Error {
-	return withDetails(pubsub, "DAPR_PUBSUB_CLOUD_EVENT_CREATION", map[string]string{"appID": appID, "error": truncated(err)},
+	return broker.WithDetails(pubsub, "DAPR_PUBSUB_CLOUD_EVENT_CREATION", map[string]string{"appID": appID, "error": broker.Truncated(err)},
 		apierror.New(codeCloudEvent, http.StatusInternalServerError, codes.InvalidArgument, "cannot create cloudevent"))
 }
 
 func errTooDeep(pubsub string) *apierror.Error {
-	return withDetails(pubsub, "DAPR_PUBSUB_CLOUD_EVENT_CREATION", nil, apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument,
-		"the JSON is nested too deeply: a CloudEvent has at most %d levels; flatten the data, or publish it as text/plain", maxDepth))
+	return broker.WithDetails(pubsub, "DAPR_PUBSUB_CLOUD_EVENT_CREATION", nil, apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument,
+		"the JSON is nested too deeply: a CloudEvent has at most %d levels; flatten the data, or publish it as text/plain", envelope.MaxDepth))
 }
 
 func errPublish(pubsub, topic string, err error) *apierror.Error {
-	return withDetails(pubsub, "DAPR_PUBSUB_PUBLISH_MESSAGE", map[string]string{"topic": topic, "error": truncated(err)},
+	return broker.WithDetails(pubsub, "DAPR_PUBSUB_PUBLISH_MESSAGE", map[string]string{"topic": topic, "error": broker.Truncated(err)},
 		apierror.New(codePublish, http.StatusInternalServerError, codes.Internal,
 			"error when publish to topic %s in pubsub %s: %w", topic, pubsub, err))
 }
@@ -89,12 +85,35 @@ func errPublish(pubsub, topic string, err error) *apierror.Error {
 var errInvalidDelay = errors.New("invalid metadata")
 
 func errDelayMetadata(pubsub string, err error) *apierror.Error {
-	return withDetails(pubsub, "DAPR_PUBSUB_METADATA_DESERIALIZATION", map[string]string{"error": truncated(err)},
+	return broker.WithDetails(pubsub, "DAPR_PUBSUB_METADATA_DESERIALIZATION", map[string]string{"error": broker.Truncated(err)},
 		apierror.New(codeMetadata, http.StatusBadRequest, codes.InvalidArgument, "%w: %s", errInvalidDelay, err.Error()))
 }
 
+var (
+	errEntryID   = errors.New("entryId is duplicated or not present for entry")
+	errEntryType = errors.New("mismatch between contentType and event")
+)
+
+func errEntries(pubsub, topic, appID string, err error) *apierror.Error {
+	return broker.WithDetails(pubsub, "DAPR_PUBSUB_MARSHAL_EVENTS", map[string]string{"appID": appID, "topic": topic, "error": broker.Truncated(err)},
+		apierror.New(codeEvents, http.StatusBadRequest, codes.InvalidArgument,
+			"error marshaling events to bytes for topic %s pubsub %s. error: %w", topic, pubsub, err))
+}
+
+func errEnvelope(pubsub, topic, appID string, err error) *apierror.Error {
+	return broker.WithDetails(pubsub, "DAPR_PUBSUB_MARSHAL_ENVELOPE", map[string]string{"appID": appID, "topic": topic, "error": broker.Truncated(err)},
+		apierror.New(codeEvents, http.StatusBadRequest, codes.InvalidArgument,
+			"error when marshalling cloud event envelope for topic %s pubsub %s: error: %w", topic, pubsub, err))
+}
+
+func errList(pubsub, topic, appID string, err error) *apierror.Error {
+	return broker.WithDetails(pubsub, "DAPR_PUBSUB_UNMARSHAL_EVENTS", map[string]string{"appID": appID, "topic": topic, "error": broker.Truncated(err)},
+		apierror.New(codeEvents, http.StatusBadRequest, codes.InvalidArgument,
+			"error when unmarshaling the request for topic %s pubsub %s: %w", topic, pubsub, err))
+}
+
 // errDelay converts an error with a gRPC status.
-func errDelay(l *later, err error) *apierror.Error {
+func errDelay(l *delayed.Request, err error) *apierror.Error {
 	s := status.Convert(err)
 	code, httpStatus := s.Code(), http.StatusInternalServerError
 	switch code {
@@ -105,40 +124,9 @@ func errDelay(l *later, err error) *apierror.Error {
 		code = codes.Internal
 	}
 	verb := "delay the event"
-	if l.cancel {
+	if l.Cancel {
 		verb = "cancel the delayed event"
 	}
-	return withDetails(l.PubSub, "DAPR_PUBSUB_DELAY", nil, apierror.New(codeDelay, httpStatus, code,
+	return broker.WithDetails(l.PubSub, "DAPR_PUBSUB_DELAY", nil, apierror.New(codeDelay, httpStatus, code,
 		"cannot %s for topic %.200s in pubsub %s: %s", verb, l.Topic, l.PubSub, s.Message()))
 }
-
-var (
-	errEntryID   = errors.New("entryId is duplicated or not present for entry")
-	errEntryType = errors.New("mismatch between contentType and event")
-)
-
-func errEntries(pubsub, topic, appID string, err error) *apierror.Error {
-	return withDetails(pubsub, "DAPR_PUBSUB_MARSHAL_EVENTS", map[string]string{"appID": appID, "topic": topic, "error": truncated(err)},
-		apierror.New(codeEvents, http.StatusBadRequest, codes.InvalidArgument,
-			"error marshaling events to bytes for topic %s pubsub %s. error: %w", topic, pubsub, err))
-}
-
-func errEnvelope(pubsub, topic, appID string, err error) *apierror.Error {
-	return withDetails(pubsub, "DAPR_PUBSUB_MARSHAL_ENVELOPE", map[string]string{"appID": appID, "topic": topic, "error": truncated(err)},
-		apierror.New(codeEvents, http.StatusBadRequest, codes.InvalidArgument,
-			"error when marshalling cloud event envelope for topic %s pubsub %s: error: %w", topic, pubsub, err))
-}
-
-func errList(pubsub, topic, appID string, err error) *apierror.Error {
-	return withDetails(pubsub, "DAPR_PUBSUB_UNMARSHAL_EVENTS", map[string]string{"appID": appID, "topic": topic, "error": truncated(err)},
-		apierror.New(codeEvents, http.StatusBadRequest, codes.InvalidArgument,
-			"error when unmarshaling the request for topic %s pubsub %s: %w", topic, pubsub, err))
-}
-
-// withDetails adds the reason and the component to the details.
-func withDetails(pubsub, reason string, metadata map[string]string, e *apierror.Error) *apierror.Error {
-	return e.WithReason(reason, metadata).WithResource("pubsub", pubsub, "", truncated(e))
-}
-
-// truncated returns the text of an error for a detail. gRPC sends details in a header, and many clients take only 8 KiB of these.
-func truncated(err error) string { return fmt.Sprintf("%.500s", err) }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
 )
 
 // Methods returns the gRPC methods.
@@ -87,7 +88,7 @@ func isTime(name string) bool {
 }
 
 func baggageOfCall(ctx context.Context) string {
-	return strings.Join(metadata.ValueFromIncomingContext(ctx, baggage), ",")
+	return strings.Join(metadata.ValueFromIncomingContext(ctx, envelope.BaggageKey), ",")
 }
 
 // traceOfCall returns the trace context of a gRPC call.
@@ -98,5 +99,5 @@ func traceOfCall(ctx context.Context) Trace {
 		}
 		return ""
 	}
-	return Trace{first(traceParent), first(traceState)}
+	return Trace{Parent: first(envelope.TraceParentKey), State: first(envelope.TraceStateKey)}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
 )
 
 // group and subscribeGroup are the names of the operations in the Configuration's
@@ -55,10 +56,12 @@ func (b *Block) publish(w http.ResponseWriter, r *http.Request) error {
 }
 
 func traceOfRequest(r *http.Request) Trace {
-	return Trace{r.Header.Get(traceParent), r.Header.Get(traceState)}
+	return Trace{Parent: r.Header.Get(envelope.TraceParentKey), State: r.Header.Get(envelope.TraceStateKey)}
 }
 
-func baggageOfRequest(r *http.Request) string { return strings.Join(r.Header.Values(baggage), ",") }
+func baggageOfRequest(r *http.Request) string {
+	return strings.Join(r.Header.Values(envelope.BaggageKey), ",")
+}
 
 // bulkEntry is an Entry as JSON.
 type bulkEntry struct {
@@ -118,7 +121,7 @@ func (b *Block) publishBulk(w http.ResponseWriter, r *http.Request) error {
 
 // data returns the event's data. In JSON, text is a string and binary data is base64.
 func (e *bulkEntry) data() ([]byte, error) {
-	if contenttype.IsJSONContentType(e.ContentType) || isCloudEvent(e.ContentType) {
+	if contenttype.IsJSONContentType(e.ContentType) || envelope.IsCloudEvent(e.ContentType) {
 		return e.Event, nil
 	}
 	var text string

@@ -1,22 +1,23 @@
-// Package pubsub is the building block that publishes events to topics, and passes the
-// events of subscribed topics to the app.
+// Package pubsub is the building block that publishes events to topics, and passes the events of subscribed topics to the app.
 //
-// An event is acknowledged to the broker only when it is handled, is a dead letter, or is reported
-// as dropped: see settle. Until then it is retried, by the broker or by the sidecar: see decide.
+// This package has the APIs, the app's list of subscriptions, and the names that drivers use. The packages below internal
+// do the rest, and docs/contributing/pubsub.md follows an event through them.
+//
+// An event is acknowledged to the broker only when the event is handled, is a dead letter, or is reported as dropped.
+// Until then, the broker or the sidecar retries the event.
 package pubsub
 
 import (
 	"context"
-	"errors"
 	"log/slog"
+	"sync"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
-	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/internal/daprtest/keptapp"
-	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
@@ -24,10 +25,15 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/delayed"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/delivery"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/inspect"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/report"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -97,25 +103,22 @@ type Options struct {
 type Block struct {
 	o             Options
 	log           *slog.Logger
-	metrics       *metrics
-	brokers       *component.Set[*broker]
-	subscriptions subscriptions
-	watchers      watchers
-	running       runningConsumers
-	statuses      receiving.List
+	metrics       *report.Metrics
+	brokers       *component.Set[*broker.Broker]
+	subscriptions *subscription.Set
+	delivery      *delivery.Manager
+	delayed       *delayed.Publisher
+	watchers      inspect.Watchers
 	ignored       ignoredWarnings
-	trackers      trackers
-	failing       failingTopics
-	// listing asks the app for its subscriptions. It is nil if the app is not asked.
+	// firstApply is done when the first declared subscriptions have been applied.
+	firstApply sync.Once
+	// listing asks the app for its subscriptions. The field is nil if the app is never asked.
 	listing *discovery.Question
-	// publishSpelling and subscriptionSpelling check the names in metadata.
-	publishSpelling, subscriptionSpelling *nearmiss.Checker
-	// dropLogLimit keeps a subscription whose rules filter a busy topic from flooding the log.
-	dropLogLimit *rate.Limiter
-	// omittedLog and originLog rate-limit the warnings about metadata that does not reach the app.
-	omittedLog, originLog rate.Sometimes
-	// onBulkTopicEvent remembers which name a gRPC app has for it.
-	onBulkTopicEvent *app.Renamed[*runtimev1.TopicEventBulkRequest, runtimev1.TopicEventBulkResponse]
+	// publishSpelling warns of misspelled names in the metadata of a publish.
+	publishSpelling *nearmiss.Checker
+	// originLog rate-limits the warning about a publish that sets OriginKey.
+	originLog rate.Sometimes
+
 	// shutdown is canceled when the sidecar shuts down, which ends all streams.
 	shutdown      context.Context //nolint:containedctx // it ends with the block
 	beginShutdown context.CancelFunc
@@ -142,25 +145,29 @@ func New(o Options) *Block {
 	if o.Limiter == nil {
 		o.Limiter = limiter.New(nil, nil, nil)
 	}
-	if o.AfterGrace == nil {
-		o.AfterGrace = func(grace time.Duration, cut func()) { time.AfterFunc(grace, cut) }
-	}
-	b := &Block{o: o, log: telemetry.Scope(o.Log, "dapr.runtime.pubsub"), metrics: newMetrics(o.Metrics, o.Namespace)}
+	b := &Block{o: o, log: telemetry.Scope(o.Log, "dapr.runtime.pubsub"), metrics: report.NewMetrics(o.Metrics, o.Namespace)}
 	b.listing = b.newListing()
 	b.publishSpelling = nearmiss.New(b.log, publishMetadata)
-	b.subscriptionSpelling = nearmiss.New(b.log, subscriptionMetadata)
-	b.dropLogLimit = rate.NewLimiter(10, 1000)
-	b.omittedLog.Interval = time.Minute
 	b.originLog.Interval = time.Minute
-	b.onBulkTopicEvent = app.NewRenamed[*runtimev1.TopicEventBulkRequest, runtimev1.TopicEventBulkResponse](
-		runtimev1.AppCallback_OnBulkTopicEvent_FullMethodName, runtimev1.AppCallbackAlpha_OnBulkTopicEventAlpha1_FullMethodName)
-	o.Symptoms.SetSubscriptions(b.listProgress)
+	b.subscriptions = subscription.NewSet()
+	reporter := report.New(b.log, b.metrics, o.Tracer, o.Symptoms)
+	b.delivery = delivery.NewManager(delivery.Options{
+		App: o.App, Targets: o.Targets, Sessions: o.Sessions, Subscriptions: b.subscriptions, Listing: b.listing,
+		AppConcurrency: o.AppConcurrency, Limiter: o.Limiter, Grace: o.Grace, AfterGrace: o.AfterGrace,
+		Report: reporter, Tap: &b.watchers, Hooks: o.Hooks,
+	})
+	b.delayed = delayed.NewPublisher(delayed.Options{
+		AppID: o.AppID, Namespace: o.Namespace, Scheduler: o.Scheduler, WhyNoScheduler: o.WhyNoScheduler,
+		Open: b.openForDueEvent, Hooks: o.Hooks, Report: reporter,
+	})
+	o.Symptoms.SetSubscriptions(b.delivery.ListProgress)
 	o.Symptoms.AddSource(b.idleSubscriptions)
-	o.Symptoms.AddSource(b.strandedEvents)
-	b.subscriptions.changed = make(chan struct{})
+	o.Symptoms.AddSource(func(ctx context.Context) []symptom.Symptom {
+		return inspect.StrandedEvents(ctx, b.delivery.Consumers())
+	})
 	b.shutdown, b.beginShutdown = context.WithCancel(context.Background())
-	b.brokers = component.NewSet(component.Kind[*broker]{
-		Category: "pubsub", Check: Drivers.Check, Open: b.openBroker, Capabilities: (*broker).capabilities, Log: b.log,
+	b.brokers = component.NewSet(component.Kind[*broker.Broker]{
+		Category: "pubsub", Check: Drivers.Check, Open: b.openBroker, Capabilities: (*broker.Broker).Capabilities, Log: b.log,
 	})
 	if o.App != nil {
 		o.SetReady("the app does not receive events yet")
@@ -171,47 +178,12 @@ func New(o Options) *Block {
 // Components returns the owner of the components of type "pubsub.*".
 func (b *Block) Components() component.Owner { return b.brokers }
 
-// CheckResource returns an error if the resource is a Subscription with a rule that is
-// not valid.
-func (b *Block) CheckResource(r resource.Resource) *resource.Error {
-	s, ok := r.(*resource.Subscription)
-	if !ok {
-		return nil
-	}
-	_, err := newSubscription(s.Spec, declaredType)
-	wrong, ok := errors.AsType[*fieldError](err)
-	if !ok {
-		return nil
-	}
-	at := s.At(wrong.field)
-	return &resource.Error{File: at.File, Line: at.Line, Kind: s.Kind, Name: s.Name(), Field: wrong.field, Message: wrong.message}
-}
-
-// Apply replaces the declared subscriptions.
-func (b *Block) Apply(_ context.Context, set *resource.Settings) error {
-	var declared []*subscription
-	for _, r := range resource.Select[*resource.Subscription](set.Resources) {
-		s, err := newSubscription(r.Spec, declaredType)
-		if err != nil {
-			return err // CheckResource has removed those with a mistake
-		}
-		s.source = r.Source.String()
-		s.unscoped = len(r.Scopes) == 0
-		declared = append(declared, s)
-	}
-	b.subscriptions.setDeclared(declared)
-	b.awaitTargets(declared)
-	b.ignored.setBrokers(set)
-	b.warnIgnored()
-	return nil
-}
-
 // EndStreams ends the subscriptions of streams, which would otherwise keep the server
 // from stopping.
 func (b *Block) EndStreams() { b.beginShutdown() }
 
 // open returns the broker with the name. The caller must release it.
-func (b *Block) open(name string) (*component.Instance[*broker], error) {
+func (b *Block) open(name string) (*component.Instance[*broker.Broker], error) {
 	if name == "" {
 		return nil, errNoName()
 	}
@@ -220,4 +192,21 @@ func (b *Block) open(name string) (*component.Instance[*broker], error) {
 		return nil, component.Explain(err, errNotReady, nil, errNotFound)
 	}
 	return br, nil
+}
+
+func (b *Block) openBroker(ctx context.Context, spec component.Spec) (*broker.Broker, error) {
+	driver, err := Drivers.New(spec, component.DriverLog(b.log, spec))
+	if err != nil {
+		return nil, err
+	}
+	return broker.Open(ctx, driver, spec, broker.Options{
+		AppID: b.o.AppID, Namespace: b.o.Namespace, Rules: b.o.Rules, Hooks: b.o.Hooks, AppStopped: b.o.Kept != nil,
+		ObeysContext: Drivers.ObeysContext(spec), Observe: b.observePublish, Log: b.log,
+	})
+}
+
+// Close implements block.Closer.
+func (b *Block) Close(context.Context) error {
+	b.o.Limiter.Close()
+	return nil
 }

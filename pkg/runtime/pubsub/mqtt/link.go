@@ -16,7 +16,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/brokerurl"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 )
 
 // maxWaiting is how many unacknowledged events a connection keeps. Servers send far fewer before they wait, except
@@ -92,7 +92,7 @@ func (l *link) connect(ctx context.Context) (*connection, error) {
 	if err := c.wait(ctx, token); err != nil {
 		c.end(err)
 		c.Disconnect(0)
-		return nil, fmt.Errorf("connect to the MQTT server: %w", brokerurl.ConnectError(o.Servers[0], err))
+		return nil, fmt.Errorf("connect to the MQTT server: %w", broker.ConnectError(o.Servers[0], err))
 	}
 	l.conn = c
 	return c, nil

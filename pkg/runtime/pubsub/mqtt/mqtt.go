@@ -28,7 +28,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/brokerurl"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 )
 
 // settings are the component's metadata.
@@ -95,7 +95,7 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 
 // configure makes the options of all connections from the settings.
 func (d *driver) configure() error {
-	server, err := brokerurl.Parse(d.URL)
+	server, err := broker.ParseURL(d.URL)
 	if err != nil {
 		return fmt.Errorf("metadata url: %w", err)
 	}

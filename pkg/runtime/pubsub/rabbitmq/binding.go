@@ -24,7 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/brokerurl"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 )
 
 const (
@@ -133,7 +133,7 @@ func (b *binding) configure(properties map[string]string) error {
 	if s.MaxPriority != nil {
 		b.queueArgs[maxPriorityArg] = uint8(min(*s.MaxPriority, math.MaxUint8))
 	}
-	address, err := brokerurl.Parse(s.Host)
+	address, err := broker.ParseURL(s.Host)
 	if err != nil {
 		return fmt.Errorf("metadata host: %w", err)
 	}

@@ -18,7 +18,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/brokerurl"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 )
 
 const (
@@ -135,7 +135,7 @@ func (s *server) dial(ctx context.Context) (*connection, error) {
 	if c.socket != nil {
 		_ = c.socket.Close()
 	}
-	return nil, fmt.Errorf("connect to the RabbitMQ server: %w", brokerurl.ConnectError(s.url, err))
+	return nil, fmt.Errorf("connect to the RabbitMQ server: %w", broker.ConnectError(s.url, err))
 }
 
 func (c *connection) close() {

@@ -17,7 +17,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/brokerurl"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 )
 
 const (
@@ -133,7 +133,7 @@ func (s *settings) server() (*server, error) {
 	address := &url.URL{Scheme: cmp.Or(s.Protocol, "amqp"), Host: s.Hostname}
 	if text := cmp.Or(s.ConnectionString, s.Host); text != "" {
 		var err error
-		address, err = brokerurl.Parse(text)
+		address, err = broker.ParseURL(text)
 		if err != nil {
 			return nil, fmt.Errorf("metadata connectionString: %w", err)
 		}

@@ -1,0 +1,102 @@
+package pubsub
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+	"unicode/utf8"
+
+	"github.com/google/uuid"
+	"go.opentelemetry.io/otel/attribute"
+
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/delayed"
+	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
+)
+
+// Scheduler keeps delayed events. *schedulerclient.Client implements the interface, and describes the methods.
+type Scheduler = delayed.Scheduler
+
+// prepare returns the message for the broker, or else what the scheduler gets in its place. It removes the options of
+// package delayedevent from the event's metadata, unless the broker delays the event itself.
+func (b *Block) prepare(br *broker.Broker, topic string, e *Event) (message []byte, l *delayed.Request, err error) {
+	b.publishSpelling.Check(e.Metadata)
+	var r delayedevent.Request
+	if delayedevent.Named(e.Metadata) != "" && !delaysItself(br, e.Metadata) {
+		if r, err = delayedevent.Parse(e.Metadata, testhooks.Now(br.Hooks)); err != nil {
+			return nil, nil, errDelayMetadata(br.Name, err)
+		}
+		e.Metadata = delayedevent.Without(e.Metadata)
+	}
+	if !r.Cancel {
+		if err := b.checkMetadata(br, topic, e); err != nil {
+			return nil, nil, err
+		}
+		message, err = b.encode(br, topic, e, r.Due)
+	}
+	if err != nil || r == (delayedevent.Request{}) {
+		return message, nil, err
+	}
+	for name, value := range e.Metadata {
+		if !utf8.ValidString(name) || !utf8.ValidString(value) {
+			return nil, nil, errDelayMetadata(br.Name, fmt.Errorf("%.50q is not UTF-8 text, which the metadata of a delayed event must be", name))
+		}
+	}
+	return nil, &delayed.Request{Cancel: r.Cancel, Event: delayedevent.Event{
+		PubSub: br.Name, Topic: topic, Key: cmp.Or(r.Key, uuid.NewString()), Due: r.Due, ContentType: e.ContentType, Metadata: e.Metadata, Data: message,
+	}}, nil
+}
+
+// delaysItself is false under "dapr test", because a broker does not follow the virtual clock.
+func delaysItself(br *broker.Broker, metadata map[string]string) bool {
+	return br.Delays != nil && br.Hooks == nil && br.Delays(metadata)
+}
+
+func (b *Block) publishLater(ctx context.Context, br *broker.Broker, l *delayed.Request) error {
+	tracing.Describe(ctx, "", attribute.String("messaging.destination.name", l.Topic))
+	if err := b.delayed.Store(ctx, br, l); err != nil {
+		return errDelay(l, err)
+	}
+	return nil
+}
+
+// PublishEventually stores a CloudEvent as a delayed event that is due now, and replaces the one with its key. Unlike
+// Publish, it succeeds while the component is missing or forbids the topic: the event then waits for that to change.
+// It fails once half of the namespace's quota is used, so that the events for a dead broker keep no other work out.
+func (b *Block) PublishEventually(ctx context.Context, pubsub, topic, key string, e Event) error {
+	unopened := &broker.Broker{Name: pubsub, Hooks: b.o.Hooks}
+	message, err := b.encode(unopened, topic, &e, time.Time{})
+	if err != nil {
+		return err
+	}
+	return b.publishLater(ctx, unopened, &delayed.Request{Optional: true, Event: delayedevent.Event{
+		PubSub: pubsub, Topic: topic, Key: key, Due: testhooks.Now(b.o.Hooks).Truncate(time.Microsecond),
+		ContentType: e.ContentType, Metadata: e.Metadata, Data: message, Unchecked: true,
+	}})
+}
+
+var errSameKey = errors.New("two entries have the same " + delayedevent.Key + ": give each entry its own, and none to the request")
+
+var _ block.Worker = (*Block)(nil)
+
+// Work implements block.Worker. It publishes the delayed events that are due.
+func (b *Block) Work(ctx context.Context) {
+	if b.o.Scheduler != nil && b.o.Kept == nil {
+		b.delayed.Run(ctx)
+	}
+}
+
+// openForDueEvent returns the broker of a delayed event. The topic's name and scopes are checked only for an event of
+// PublishEventually, because Publish has checked all others.
+func (b *Block) openForDueEvent(e *delayedevent.Event) (*component.Instance[*broker.Broker], error) {
+	if e.Unchecked {
+		return b.openTopic(e.PubSub, e.Topic)
+	}
+	return b.open(e.PubSub)
+}

@@ -1,0 +1,109 @@
+package pubsub
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
+)
+
+// ignoredWarnings are the last warnings about ignored subscriptions, so that a reload does not repeat them.
+type ignoredWarnings struct {
+	mu   sync.Mutex
+	last map[string]bool
+	// brokers is true for the names of the brokers in the settings, which are opened later.
+	brokers map[string]bool
+}
+
+func (w *ignoredWarnings) setBrokers(set *resource.Settings) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.brokers = make(map[string]bool)
+	for _, c := range resource.Select[*resource.Component](set.Resources) {
+		w.brokers[c.Name()] = strings.HasPrefix(strings.ToLower(c.Spec.Type), "pubsub.")
+	}
+}
+
+// warnIgnored logs one warning for each subscription that gets no events, or whose targets may get each one from several apps.
+func (b *Block) warnIgnored() {
+	b.ignored.mu.Lock()
+	defer b.ignored.mu.Unlock()
+	all, effective := b.subscriptions.Candidates()
+	used := make(map[broker.TopicName]*subscription.Subscription, len(effective))
+	for _, s := range effective {
+		used[s.TopicName()] = s
+	}
+	current := make(map[string]bool)
+	for _, s := range all {
+		var problem string
+		switch reason := b.whyIgnored(s, used[s.TopicName()], b.ignored.brokers[s.PubsubName]); {
+		case reason != "":
+			problem = "gets no events, because " + reason
+		case s.Unscoped && s.HasTargets():
+			problem = "has no scopes, so each app that loads it delivers every event to the target: add scopes with the one app that should"
+		default:
+			continue
+		}
+		text := fmt.Sprintf("the subscription to topic %.300s through pubsub=%.300s (%s) %s", s.Topic, s.PubsubName, s.Label(), problem)
+		if !b.ignored.last[text] && !current[text] {
+			b.log.Warn(text)
+		}
+		current[text] = true
+	}
+	b.ignored.last = current
+}
+
+// whyIgnored says why s gets no events and what to do, or returns "". used is the subscription that counts for the topic.
+func (b *Block) whyIgnored(s, used *subscription.Subscription, hasBroker bool) string {
+	switch {
+	case b.o.App == nil && s.HasTargets() && !s.OnlyTargets():
+		return "the app has no port, which the paths among its routes need: set --app-port, or remove them"
+	case b.o.App == nil && !s.HasTargets():
+		return "the app has no port: set --app-port, or give the Subscription scopes if it is for another app"
+	case !hasBroker:
+		reason := ""
+		if b.o.WhyAbsent != nil {
+			reason = b.o.WhyAbsent(s.PubsubName)
+		}
+		return fmt.Sprintf("the app has no pub/sub component %.300s: %s", s.PubsubName, cmp.Or(reason, "add one with this name to its resources, or correct pubsubname"))
+	case used != s && !s.RoutesLike(used):
+		return fmt.Sprintf("a topic has only one subscription, and another one counts (%s): merge them with routes.rules, or use a second component with its own consumerID", used.Label())
+	}
+	return ""
+}
+
+// idleSubscriptions returns the app's subscriptions that cannot get events. It leaves out those without scopes, which
+// may be meant for other apps.
+func (b *Block) idleSubscriptions(context.Context) (found []symptom.Symptom) {
+	for _, s := range b.subscriptions.Effective() {
+		if s.Unscoped || s.Internal {
+			continue
+		}
+		if reason := b.whyIdle(s); reason != "" {
+			found = append(found, diagnostics.Setting("the subscription to "+s.Topic+" through "+s.PubsubName, "%s", reason))
+		}
+	}
+	return found
+}
+
+// whyIdle says which setting keeps a subscription from getting events, or returns "".
+func (b *Block) whyIdle(s *subscription.Subscription) string {
+	b.ignored.mu.Lock()
+	hasBroker := b.ignored.brokers[s.PubsubName]
+	reason := b.whyIgnored(s, s, hasBroker)
+	b.ignored.mu.Unlock()
+	if reason == "" && hasBroker {
+		if open, err := b.brokers.Get(s.PubsubName); err == nil {
+			reason = subscription.Refusal(open.Component, s)
+			open.Release()
+		}
+	}
+	return reason
+}

@@ -1,0 +1,140 @@
+// Package broker wraps the driver of one pub/sub component. A Broker knows how its driver behaves and which topics the
+// app may use, and publishes with the component's policies. The interfaces for drivers are declared here, and package
+// pubsub exports them.
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	contribmetadata "github.com/dapr/components-contrib/metadata"
+	contrib "github.com/dapr/components-contrib/pubsub"
+
+	"github.com/hyperdapr/dapr/pkg/credential"
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+)
+
+// Broker is an open pub/sub component.
+type Broker struct {
+	contrib.PubSub
+	Name, Type    string
+	PublishTarget *outbound.Target  // for publishing
+	AppTarget     *outbound.Target  // for calls of the app with events
+	Secrets       *credential.Hider // for the errors of calls without a target
+	features      []contrib.Feature
+	Scopes        Scopes
+	AppID         string
+	// ConsumerID is the app's name at the broker.
+	ConsumerID string
+	// Prefix is put before the names of topics.
+	Prefix string
+	// Former is nil unless earlier releases had other names for the component's topics and consumer.
+	Former *FormerNames
+	// internalTopics has an *InternalTopic for the name of each topic that other blocks use.
+	internalTopics sync.Map
+	// Hooks is nil outside "dapr test".
+	Hooks testhooks.Hooks
+	// NATSURL distinguishes the broker of a test run from others. It may be empty.
+	NATSURL string
+	// VirtualTime says that this is the broker of a test run, whose retries follow the clock of the test.
+	VirtualTime bool
+	observe     Observer
+	Behaviour
+}
+
+// Observer gets the result of each message that the sidecar has tried to publish. start is when the first attempt began.
+type Observer func(name TopicName, req *contrib.PublishRequest, start time.Time, err error)
+
+// Options describes the sidecar that opens a broker. Only AppID and Log are required.
+type Options struct {
+	AppID, Namespace string
+	// Rules are the declared policies for publishing, and for calls of the app with events.
+	Rules *resiliency.Rules
+	// Hooks is nil outside "dapr test".
+	Hooks testhooks.Hooks
+	// AppStopped says that the sidecar only shows the data of a stopped app.
+	AppStopped bool
+	// ObeysContext says that a call of the driver returns when its context ends.
+	ObeysContext bool
+	Observe      Observer
+	Log          *slog.Logger
+}
+
+// Open initializes a new driver with the settings of the component. After an error, the driver is closed.
+func Open(ctx context.Context, driver contrib.PubSub, spec component.Spec, o Options) (*Broker, error) {
+	// The instances of an app share its events.
+	properties := WithDefaults(spec.Metadata, map[string]string{contrib.RuntimeConsumerIDKey: o.AppID})
+	if err := driver.Init(ctx, contrib.Metadata{Base: contribmetadata.Base{Name: spec.Name, Properties: properties}}); err != nil {
+		component.CloseFailed(driver)
+		return nil, fmt.Errorf("open pub/sub component %s: %w", spec.LogName(), err)
+	}
+	br := &Broker{
+		PubSub: driver, Name: spec.Name, Type: spec.Type, PublishTarget: outbound.ToComponent(o.Rules, spec, o.ObeysContext, nil),
+		AppTarget: outbound.FromComponent(o.Rules, spec, nil), Secrets: spec.Hider(),
+		features: driver.Features(), Scopes: newScopes(spec, o.AppID), ConsumerID: Setting(properties, contrib.RuntimeConsumerIDKey),
+		AppID: o.AppID, Hooks: o.Hooks, observe: o.Observe, NATSURL: Setting(properties, "natsURL"),
+	}
+	if d, ok := driver.(Declarer); ok {
+		br.Behaviour = d.Behaviour()
+	}
+	if br.Hooks != nil {
+		br.chooseClock()
+	}
+	if _, ok := driver.(Ordered); ok {
+		br.KeepsOrder = true
+	}
+	if br.Matches == nil && br.Has(contrib.FeatureSubscribeWildcards) {
+		// The driver has wildcards, but does not say which. With Matches set, each event keeps its own topic.
+		br.Matches = func(pattern, topic string) bool { return pattern == topic }
+	}
+	br.Prefix = Setting(properties, testhooks.TopicPrefixSetting)
+	if br.Prefix != "" && br.Hooks == nil && !o.AppStopped {
+		o.Log.Warn(testhooks.TopicPrefixSetting+` has no effect outside "dapr test": remove it`, "component", spec.LogName())
+		br.Prefix = ""
+	}
+	if spec.Namespaced {
+		br.addNamespace(spec, o)
+	}
+	return br, nil
+}
+
+// ValidateTopic returns an error that states the rule for names, if the broker cannot have the topic.
+func (br *Broker) ValidateTopic(topic string, subscribe bool) error {
+	switch {
+	case !utf8.ValidString(topic):
+		return errors.New("a topic must be UTF-8 text")
+	case br.CheckTopic == nil:
+		return nil
+	}
+	return br.CheckTopic(br.Prefix+topic, subscribe)
+}
+
+// DeclaredRetries returns the policy with which the user has said how often the app gets an event, or nil.
+func (br *Broker) DeclaredRetries() *resiliency.Policy {
+	if p := br.AppTarget.Declared(); p != nil {
+		return p.Retry
+	}
+	return nil
+}
+
+func (br *Broker) Has(f contrib.Feature) bool { return slices.Contains(br.features, f) }
+
+func (br *Broker) Capabilities() []string {
+	names := make([]string, 0, len(br.features))
+	for _, f := range br.features {
+		names = append(names, string(f))
+	}
+	return names
+}
+
+// TopicName identifies a topic among all brokers.
+type TopicName struct{ PubSub, Topic string }

@@ -1,0 +1,25 @@
+package broker
+
+import (
+	"fmt"
+	"net/http"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/hyperdapr/dapr/pkg/apierror"
+)
+
+// Forbidden returns the API's error for a topic that the scopes keep from the app. Clients compare its message and
+// details with those of Dapr.
+func (br *Broker) Forbidden(topic string) *apierror.Error {
+	e := apierror.New("ERR_PUBSUB_FORBIDDEN", http.StatusForbidden, codes.PermissionDenied, "topic %s is not allowed for app id %s", topic, br.AppID)
+	return WithDetails(br.Name, "DAPR_PUBSUB_FORBIDDEN", map[string]string{"appID": br.AppID, "topic": topic, "error": Truncated(e)}, e)
+}
+
+// WithDetails adds the reason and the component to the details.
+func WithDetails(pubsub, reason string, metadata map[string]string, e *apierror.Error) *apierror.Error {
+	return e.WithReason(reason, metadata).WithResource("pubsub", pubsub, "", Truncated(e))
+}
+
+// Truncated returns the text of an error for a detail. gRPC sends details in a header, and many clients take only 8 KiB of these.
+func Truncated(err error) string { return fmt.Sprintf("%.500s", err) }

@@ -1,0 +1,185 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"sync"
+	"time"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/optionalfield"
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
+)
+
+// handlerCall is one call that a push-based driver makes to the subscription's handler. It blocks until it has a result.
+type handlerCall struct {
+	Ctx    context.Context //nolint:containedctx // the driver ends it when it wants the event back
+	result chan error
+}
+
+// delivery returns the message as a Delivery whose acknowledgment or postponement lets the handler return.
+func (h *handlerCall) delivery(m *contrib.NewMessage, acknowledged *component.Events) *Delivery {
+	return &Delivery{
+		NewMessage: m,
+		handler:    h,
+		Acknowledge: func() error {
+			return acknowledged.Process(func() error {
+				h.finish(nil)
+				return nil
+			})
+		},
+		Postpone: func(time.Duration) error {
+			h.finish(ErrPostponed)
+			return nil
+		},
+	}
+}
+
+// finish lets the handler return err. Only the first result counts.
+func (h *handlerCall) finish(err error) {
+	select {
+	case h.result <- err:
+	default:
+	}
+}
+
+// FinishIfCanceled lets the handler return if the driver has taken the event back.
+func (h *handlerCall) FinishIfCanceled() {
+	if err := h.Ctx.Err(); err != nil {
+		h.finish(err)
+	}
+}
+
+// ErrPostponed is what the handler of Pull returns for an event that the driver must deliver again.
+var ErrPostponed = errors.New("the event has failed")
+
+// Pull implements Receiver.Receive with a function such as contrib.PubSub.Subscribe. Each call of the
+// handler lasts until its event is settled. The context of subscribe is canceled only when end is called, because many
+// drivers cannot acknowledge an event after that.
+func Pull(ctx context.Context, subscribe func(context.Context, contrib.Handler) error) (events iter.Seq2[*Delivery, error], end func(), err error) {
+	return pull(ctx, func(p *puller) error { return subscribe(p.subscribed, p.handle) })
+}
+
+// PullBatches is Pull for a function such as contrib.BulkSubscriber.BulkSubscribe. The events of one call of the handler
+// reach a bulk subscription together and in their order. The handler returns a result for each entry, in that order, and
+// the first error among them.
+func PullBatches(ctx context.Context, subscribe func(context.Context, contrib.BulkHandler) error) (events iter.Seq2[*Delivery, error], end func(), err error) {
+	return pull(ctx, func(p *puller) error { return subscribe(p.subscribed, p.handleBatch) })
+}
+
+// puller turns the calls of a handler into deliveries.
+type puller struct {
+	subscribed   context.Context //nolint:containedctx // it ends with the subscription at the driver
+	deliveries   chan *Delivery
+	acknowledged component.Events
+	// offering is held while a batch is handed over. Interleaved batches could each get only a part of the slots that they need.
+	offering sync.Mutex
+}
+
+func pull(ctx context.Context, subscribe func(*puller) error) (events iter.Seq2[*Delivery, error], end func(), err error) {
+	subscribed, unsubscribe := context.WithCancel(context.WithoutCancel(ctx))
+	p := &puller{subscribed: subscribed, deliveries: make(chan *Delivery)}
+	stopWatching := context.AfterFunc(ctx, unsubscribe)
+	err = subscribe(p)
+	stopWatching()
+	if err != nil {
+		unsubscribe()
+		return nil, nil, err
+	}
+	end = func() {
+		p.acknowledged.End()
+		unsubscribe()
+	}
+	return Channel(ctx, p.deliveries, nil), end, nil
+}
+
+func (p *puller) handle(driver context.Context, m *contrib.NewMessage) error {
+	return p.await(p.offer(driver, m, nil))
+}
+
+func (p *puller) handleBatch(driver context.Context, bulk *contrib.BulkMessage) (results []contrib.BulkSubscribeResponseEntry, err error) {
+	messages := make([]*contrib.NewMessage, len(bulk.Entries))
+	for i, e := range bulk.Entries {
+		messages[i] = &contrib.NewMessage{Topic: bulk.Topic, Data: e.Event, Metadata: e.Metadata, ContentType: optionalfield.String(e.ContentType)}
+	}
+	source := newDriverBatch(messages)
+	calls := make([]*handlerCall, len(messages))
+	p.offering.Lock()
+	for i, m := range messages {
+		calls[i] = p.offer(driver, m, source)
+	}
+	p.offering.Unlock()
+	for i, call := range calls {
+		result := p.await(call)
+		results = append(results, contrib.BulkSubscribeResponseEntry{EntryId: bulk.Entries[i].EntryId, Error: result})
+		err = cmp.Or(err, result)
+	}
+	return results, err
+}
+
+// offer waits until the block takes the message. If the driver or the subscription ends first, that error is the call's
+// result.
+func (p *puller) offer(driver context.Context, m *contrib.NewMessage, source *DriverBatch) *handlerCall {
+	call := &handlerCall{Ctx: driver, result: make(chan error, 1)}
+	d := call.delivery(m, &p.acknowledged)
+	d.source = source
+	select {
+	case p.deliveries <- d:
+	case <-driver.Done():
+		call.finish(driver.Err())
+	case <-p.subscribed.Done():
+		call.finish(p.subscribed.Err())
+	}
+	return call
+}
+
+// await waits for the result of a call.
+func (p *puller) await(call *handlerCall) error {
+	select {
+	case err := <-call.result:
+		return err
+	case <-p.subscribed.Done():
+		call.finish(p.subscribed.Err()) // an earlier result wins
+		return <-call.result
+	}
+}
+
+// Channel returns the events of a channel for Receiver.Receive. They end with the context, or with the first
+// error from failed, which may be nil.
+func Channel(ctx context.Context, deliveries <-chan *Delivery, failed <-chan error) iter.Seq2[*Delivery, error] {
+	return func(yield func(*Delivery, error) bool) {
+		for ctx.Err() == nil {
+			select {
+			case d := <-deliveries:
+				if !yield(d, nil) {
+					return
+				}
+			case err := <-failed:
+				yield(nil, err)
+				return
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// DriverBatch is a batch that a driver has collected, such as from a partition of Kafka. Its events share requests only
+// with each other. The batcher's lock guards it.
+type DriverBatch struct {
+	// Missing has the messages whose first attempt has neither reached the batcher nor ended without it.
+	Missing map[*contrib.NewMessage]bool
+	// LastDone is the done channel of the batch's latest request, or nil. If routes or retries make several requests, they
+	// do not overlap.
+	LastDone <-chan struct{}
+}
+
+func newDriverBatch(messages []*contrib.NewMessage) *DriverBatch {
+	source := &DriverBatch{Missing: make(map[*contrib.NewMessage]bool, len(messages))}
+	for _, m := range messages {
+		source.Missing[m] = true
+	}
+	return source
+}

@@ -1,0 +1,47 @@
+package broker
+
+import (
+	"slices"
+
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/topicscope"
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
+)
+
+// Scopes says which topics of a component the app may use.
+type Scopes struct{ topicscope.Scopes }
+
+func newScopes(spec component.Spec, appID string) Scopes {
+	return Scopes{topicscope.Of(appID, spec.Property)}
+}
+
+func (s *Scopes) MayPublish(topic string) bool { return s.Allows(s.Publish, topic) }
+
+func (s *Scopes) maySubscribe(topic string) bool { return s.Allows(s.Subscribe, topic) }
+
+// MayReceive reports whether a subscription that the app may have can get an event of the topic. With wildcards,
+// that is another name than that of the subscription. matches is Behaviour.Matches.
+func (s *Scopes) MayReceive(topic string, matches func(pattern, topic string) bool) bool {
+	if slices.Contains(s.Subscribe.Topics, topic) {
+		return true
+	}
+	for _, protected := range s.Protected {
+		covers := protected == topic
+		if !covers && matches != nil {
+			covers = matches(protected, topic)
+		}
+		if covers && !slices.Contains(s.Subscribe.Topics, protected) {
+			return false
+		}
+	}
+	return true
+}
+
+// RestrictReading reports whether the scopes can hide a topic from the app.
+func (s *Scopes) RestrictReading() bool {
+	return s.Subscribe.Restricted || len(s.Allowed) > 0 || len(s.Protected) > 0
+}
+
+// MayRead reports whether the scopes let the app see the events of a topic.
+func (br *Broker) MayRead(topic string) bool {
+	return br.Scopes.maySubscribe(topic) && br.Scopes.MayReceive(topic, br.Matches)
+}

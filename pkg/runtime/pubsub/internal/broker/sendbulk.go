@@ -1,0 +1,161 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+)
+
+// MaxPublishBatch and MaxPublishBytes limit a batch for a driver, so that a timeout that suits one event also suits it.
+const (
+	MaxPublishBatch = 1000
+	MaxPublishBytes = 1 << 20
+)
+
+// Failure is an event that was not published.
+type Failure struct {
+	ID  string
+	Err error
+}
+
+func (br *Broker) SendInBatches(ctx context.Context, topic string, messages []contrib.BulkMessageEntry) (failed []Failure) {
+	for len(messages) > 0 {
+		n := br.batchLen(messages)
+		failures := br.sendBatch(ctx, topic, messages[:n])
+		failed = append(failed, failures...)
+		messages = messages[n:]
+		// After a timeout, the remaining events fail with the same error, because each batch would take as long.
+		timedOut := slices.IndexFunc(failures, func(f Failure) bool { return errors.Is(f.Err, outbound.ErrTimeout) })
+		if timedOut >= 0 {
+			for _, m := range messages {
+				failed = append(failed, Failure{m.EntryId, failures[timedOut].Err})
+			}
+			break
+		}
+	}
+	return failed
+}
+
+// batchLen returns how many of the first messages the driver gets in one call. That is at least one.
+func (br *Broker) batchLen(messages []contrib.BulkMessageEntry) int {
+	_, takesBatches := br.PubSub.(contrib.BulkPublisher)
+	if !takesBatches || br.Hooks != nil { // a fault of "dapr test" hits single events
+		return 1
+	}
+	messages = messages[:min(len(messages), MaxPublishBatch)]
+	if br.BatchLen != nil {
+		messages = messages[:br.BatchLen(messages)]
+	}
+	size := 0
+	for i, m := range messages {
+		size += len(m.Event)
+		if size > MaxPublishBytes {
+			return max(i, 1)
+		}
+	}
+	return max(len(messages), 1)
+}
+
+// sendBatch publishes the messages with one call of the driver, apart from retries.
+func (br *Broker) sendBatch(ctx context.Context, topic string, messages []contrib.BulkMessageEntry) (failed []Failure) {
+	single := func(m *contrib.BulkMessageEntry) *contrib.PublishRequest {
+		return &contrib.PublishRequest{Data: m.Event, Topic: topic, Metadata: m.Metadata, ContentType: &m.ContentType}
+	}
+	if len(messages) == 1 {
+		if err := br.Send(ctx, single(&messages[0])); err != nil {
+			return []Failure{{messages[0].EntryId, err}}
+		}
+		return nil
+	}
+	p := br.newPublication(topic)
+	batch := &outgoingBatch{broker: br, topic: topic, messages: messages, published: make([]atomic.Bool, len(messages))}
+	batchErr := p.call(ctx, batch.attempt)
+	for i := range messages {
+		err := batch.result(i, batchErr)
+		req := single(&messages[i])
+		p.address(req)
+		p.report(req, err)
+		if err != nil {
+			failed = append(failed, Failure{messages[i].EntryId, err})
+		}
+	}
+	return failed
+}
+
+// outgoingBatch is a batch for a contrib.BulkPublisher.
+type outgoingBatch struct {
+	broker   *Broker
+	topic    string
+	messages []contrib.BulkMessageEntry
+	// published is atomic, because an attempt can go on after its timeout.
+	published []atomic.Bool
+}
+
+// attempt sends the messages that the broker does not have yet.
+func (b *outgoingBatch) attempt(ctx context.Context) error {
+	req := &contrib.BulkPublishRequest{PubsubName: b.broker.Name, Topic: b.broker.Prefix + b.topic}
+	sent := make(map[string]int, len(b.messages)) // the index for each ID
+	for i, m := range b.messages {
+		if !b.published[i].Load() {
+			req.Entries = append(req.Entries, m)
+			sent[m.EntryId] = i
+		}
+	}
+	if len(sent) == 0 {
+		return nil
+	}
+	res, err := b.broker.PubSub.(contrib.BulkPublisher).BulkPublish(ctx, req)
+	if err != nil && len(res.FailedEntries) == 0 {
+		return err
+	}
+	failed := &entryErrors{byID: make(map[string]error, len(res.FailedEntries))}
+	for _, f := range res.FailedEntries {
+		cause := cmp.Or(f.Error, err, ErrNoReason)
+		if _, known := sent[f.EntryId]; !known {
+			return cause // any entry could be meant
+		}
+		failed.byID[f.EntryId] = cause
+		failed.first = cmp.Or(failed.first, cause)
+	}
+	for id, i := range sent {
+		if failed.byID[id] == nil {
+			b.published[i].Store(true)
+		}
+	}
+	if failed.first == nil {
+		return nil
+	}
+	return failed
+}
+
+// result returns the result of a message, given that of the last attempt.
+func (b *outgoingBatch) result(i int, last error) error {
+	if b.published[i].Load() {
+		return nil
+	}
+	failed, ok := errors.AsType[*entryErrors](last)
+	if !ok || errors.Is(last, outbound.ErrTimeout) {
+		return last
+	}
+	return b.broker.Secrets.Err(cmp.Or(failed.byID[b.messages[i].EntryId], last))
+}
+
+var ErrNoReason = errors.New("the component's driver has refused the event, and gives no reason")
+
+// entryErrors are the errors of the failed entries of a batch. Policies see the first one.
+type entryErrors struct {
+	first error
+	byID  map[string]error
+}
+
+// Error implements error.
+func (e *entryErrors) Error() string { return e.first.Error() }
+
+// Unwrap returns the first error.
+func (e *entryErrors) Unwrap() error { return e.first }

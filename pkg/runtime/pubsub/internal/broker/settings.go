@@ -1,0 +1,32 @@
+package broker
+
+import (
+	"maps"
+	"strings"
+
+	contribmetadata "github.com/dapr/components-contrib/metadata"
+)
+
+// Setting returns a setting of a component, or "".
+func Setting(settings map[string]string, name string) string {
+	value, _ := contribmetadata.GetMetadataProperty(settings, name)
+	return strings.TrimSpace(value)
+}
+
+// Replace replaces a setting of a component, which accepts its name in any case.
+func Replace(settings map[string]string, name, value string) {
+	maps.DeleteFunc(settings, func(given, _ string) bool { return strings.EqualFold(given, name) })
+	settings[name] = value
+}
+
+// WithDefaults returns a copy of a component's settings that has the defaults for missing and empty ones.
+func WithDefaults(settings, defaults map[string]string) map[string]string {
+	all := make(map[string]string, len(settings)+len(defaults))
+	maps.Copy(all, settings)
+	for name, value := range defaults {
+		if Setting(all, name) == "" {
+			Replace(all, name, value)
+		}
+	}
+	return all
+}

@@ -1,0 +1,37 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+)
+
+const encodingAdvice = "percent-encode special characters in the password, such as %2F for / and %23 for #"
+
+// ParseURL returns the URL in a setting, and keeps the password out of its error. ParseURL accepts spaces in the
+// password, and the line break after a secret from a file.
+func ParseURL(text string) (*url.URL, error) {
+	u, err := url.Parse(strings.ReplaceAll(strings.TrimSpace(text), " ", "%20"))
+	if err != nil {
+		return nil, fmt.Errorf("it is not a URL: %s", encodingAdvice) // the parser quotes what it cannot read
+	}
+	return u, nil
+}
+
+// ConnectError returns the error of a failed connection in a form that can be logged. A password that
+// has one of / ? # ends the host early, so the address in the error would be a part of it.
+func ConnectError(u *url.URL, err error) error {
+	if strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
+		return &hiddenError{errors.New("the connection has failed, and the URL has an @ after its host: " + encodingAdvice), err}
+	}
+	return err
+}
+
+// hiddenError has the text of one error, and wraps another.
+type hiddenError struct {
+	error
+	cause error
+}
+
+func (h *hiddenError) Unwrap() error { return h.cause }

@@ -1,0 +1,56 @@
+// Package delayed stores events with a due time in the scheduler, and publishes each event when the scheduler fires it.
+package delayed
+
+import (
+	"cmp"
+	"context"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/report"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
+)
+
+// Scheduler keeps delayed events. *schedulerclient.Client implements it, and describes the methods. The Block calls them
+// concurrently.
+type Scheduler interface {
+	delayedevent.Scheduler
+	Schedule(context.Context, *schedulerv1.ScheduleJobRequest) error
+	Outdated(ctx context.Context, req *schedulerv1.GetJobRequest, stamp uint64) bool
+	ReceiveDelayed(context.Context, schedulerclient.Handler)
+	InUse() bool
+}
+
+// Options configures a Publisher.
+type Options struct {
+	AppID, Namespace string
+	// Scheduler keeps the events. If Scheduler is nil, WhyNoScheduler says why, and what to change.
+	Scheduler      Scheduler
+	WhyNoScheduler string
+	// Open returns the broker for an event that is due. The Publisher releases the broker.
+	Open func(*delayedevent.Event) (*component.Instance[*broker.Broker], error)
+	// Hooks is nil outside "dapr test".
+	Hooks  testhooks.Hooks
+	Report *report.Reporter
+}
+
+// Publisher stores the delayed events of one app, and publishes each one when it is due. It is safe for concurrent use.
+type Publisher struct {
+	o       Options
+	failing failingTopics
+}
+
+// NewPublisher returns a Publisher, which publishes nothing until Run is called.
+func NewPublisher(o Options) *Publisher { return &Publisher{o: o} }
+
+// Stored gives access to the app's events in the scheduler.
+func (p *Publisher) Stored() delayedevent.Store {
+	return delayedevent.Store{Scheduler: p.o.Scheduler, Namespace: cmp.Or(p.o.Namespace, broker.DefaultNamespace), AppID: p.o.AppID}
+}
+
+// Problem returns why the due events of a topic are not published, or nil.
+func (p *Publisher) Problem(name broker.TopicName) error { return p.failing.problem(name) }

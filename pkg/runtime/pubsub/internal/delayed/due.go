@@ -1,0 +1,140 @@
+package delayed
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"time"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
+)
+
+const (
+	// A failed event is retried here quickRetries times, with backoff delays that double from firstBackoff. Then the
+	// scheduler retries it.
+	quickRetries = 3
+	firstBackoff = 250 * time.Millisecond
+	// confirmTimeout limits how long a retry waits for the scheduler to confirm its event.
+	confirmTimeout = 2 * time.Second
+)
+
+// Run publishes the events that the scheduler fires, until ctx ends. Options.Scheduler must not be nil.
+func (p *Publisher) Run(ctx context.Context) {
+	p.o.Scheduler.ReceiveDelayed(ctx, func(connected context.Context, firing *schedulerv1.WatchJobsResponse) error {
+		return p.fire(connected, ctx, firing)
+	})
+}
+
+// fire publishes a delayed event. Canceling the context working ends the backoff delays, but not an attempt.
+func (p *Publisher) fire(ctx, working context.Context, firing *schedulerv1.WatchJobsResponse) error {
+	var name broker.TopicName
+	name.PubSub, name.Topic = delayedevent.TopicOf(firing.GetMetadata().GetTarget().GetActor().GetId())
+	// It would pass the scopes as this app. Dapr's scheduler, and an older one of ours, accept it.
+	if by := firing.GetMetadata().GetAppId(); by != "" && by != p.o.AppID {
+		cause := eventdrop.New(eventdrop.Foreign, "a delayed event that another app has stored for this one is ignored: it comes from "+by)
+		p.o.Report.Drop(ctx, name, firing.GetName(), envelope.Trace{}, cause)
+		return nil
+	}
+	waiting, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(working, cancel)()
+
+	e, err := delayedevent.Decode(firing.GetData())
+	if err != nil {
+		p.noteDue(name, err)
+		return err
+	}
+	waited, err := p.awaitDue(waiting, e.Due)
+	if err != nil {
+		return err
+	}
+	for failures := 0; ; failures++ {
+		if (waited || failures > 0) && p.withdrawn(ctx, firing) {
+			return nil
+		}
+		end, wasFailing, err := p.failing.admit(name)
+		if err != nil {
+			return err
+		}
+		err = p.publishDue(ctx, e)
+		end()
+		if err != nil && ctx.Err() != nil {
+			return schedulerclient.ErrNotDelivered
+		}
+		p.noteDue(name, err)
+		if err == nil || failures == quickRetries || wasFailing && failures == 0 {
+			return err
+		}
+		delay := firstBackoff << failures
+		if p.o.Hooks != nil {
+			delay = testhooks.Shorten(1, delay)
+		}
+		if !backoff.Sleep(waiting, delay) {
+			return schedulerclient.ErrNotDelivered
+		}
+	}
+}
+
+var errEarly = errors.New("the clock of the scheduler is ahead")
+
+// awaitDue keeps an event from being early when the scheduler's clock is ahead of this one.
+func (p *Publisher) awaitDue(ctx context.Context, due time.Time) (waited bool, err error) {
+	left := due.Sub(testhooks.Now(p.o.Hooks))
+	switch {
+	case left <= 0:
+		return false, nil
+	case p.o.Hooks != nil: // the scheduler's virtual clock was advanced first
+		waited = p.o.Hooks.SleepUntil(ctx, due)
+	case left > delayedevent.RetryInterval:
+		p.o.Report.Log.Warn("a delayed event waits, because "+errEarly.Error()+": synchronize the clocks", "by", left.Round(time.Second))
+		return false, errEarly
+	default:
+		waited = backoff.Sleep(ctx, left)
+	}
+	if !waited {
+		return false, schedulerclient.ErrNotDelivered
+	}
+	return true, nil
+}
+
+// withdrawn reports whether the event was canceled or replaced since its firing. If that is unknown, it returns false.
+func (p *Publisher) withdrawn(ctx context.Context, firing *schedulerv1.WatchJobsResponse) bool {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	return p.o.Scheduler.Outdated(ctx, &schedulerv1.GetJobRequest{Name: firing.GetName(), Metadata: firing.GetMetadata()}, schedulerext.StampOf(firing))
+}
+
+// publishDue checks the topic's name and scopes only if the publish has not.
+func (p *Publisher) publishDue(ctx context.Context, e *delayedevent.Event) error {
+	open, err := p.o.Open(e)
+	if err != nil {
+		return err
+	}
+	defer open.Release()
+	// The due time tells a new delay from a repeated firing. An unchecked event repeats a publish that may have succeeded.
+	if !e.Unchecked {
+		ctx = broker.InEra(ctx, e.Due.UTC().Format(time.RFC3339Nano))
+	}
+	// Some drivers change the metadata.
+	return open.Component.SendOnce(ctx, &contrib.PublishRequest{Data: e.Data, Topic: e.Topic, Metadata: maps.Clone(e.Metadata), ContentType: &e.ContentType})
+}
+
+// noteDue records the result of an attempt, and logs it if the topic's last one was different.
+func (p *Publisher) noteDue(name broker.TopicName, err error) {
+	switch changed := p.failing.set(name, err); {
+	case changed && err != nil:
+		p.o.Report.Log.Warn("delayed events are due but cannot be published; they stay stored and are retried", "component", name.PubSub, "topic", name.Topic, "error", err)
+	case changed:
+		p.o.Report.Log.Info("delayed events are published again", "component", name.PubSub, "topic", name.Topic)
+	}
+}

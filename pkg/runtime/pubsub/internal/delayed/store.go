@@ -1,0 +1,93 @@
+package delayed
+
+import (
+	"cmp"
+	"context"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+)
+
+const (
+	// maxStoring is how many entries of a bulk request are on their way to the scheduler, which writes them together.
+	maxStoring = 64
+	// headerRoom is what a message needs at its broker beside its data and its metadata, in bytes.
+	headerRoom = 256
+)
+
+// Request is a publish that goes to the scheduler: an event to store, or the key of one to cancel.
+type Request struct {
+	delayedevent.Event
+	Cancel bool
+	// Optional makes the scheduler reject the event once half of the namespace's quota is used.
+	Optional bool
+	// EntryID is the ID of the entry in a bulk request.
+	EntryID string
+}
+
+// Store returns when the scheduler has stored or removed the event. The error has a gRPC status.
+func (p *Publisher) Store(ctx context.Context, br *broker.Broker, r *Request) error {
+	if p.o.Scheduler == nil {
+		return status.Error(codes.FailedPrecondition, cmp.Or(p.o.WhyNoScheduler, "this sidecar has no scheduler"))
+	}
+	if r.Cancel {
+		err := p.Stored().Delete(ctx, r.PubSub, r.Topic, r.Key)
+		p.o.Report.Metrics.Delay(r.PubSub, r.Topic, "cancel", err)
+		return err
+	}
+	req, err := p.Stored().Request(&r.Event)
+	if err == nil {
+		err = checkSize(br, &r.Event)
+	}
+	if err == nil {
+		if r.Optional {
+			schedulerext.SetOptional(req)
+		}
+		err = p.o.Scheduler.Schedule(ctx, req)
+	}
+	p.o.Report.Metrics.Delay(r.PubSub, r.Topic, "store", err)
+	return err
+}
+
+// checkSize refuses an event now that the broker would refuse when it is due.
+func checkSize(br *broker.Broker, e *delayedevent.Event) error {
+	if br.MaxSize == nil {
+		return nil
+	}
+	size := len(e.Data) + headerRoom
+	for name, value := range e.Metadata {
+		size += len(name) + len(value)
+	}
+	if limit := br.MaxSize(); limit > 0 && size > limit {
+		return status.Errorf(codes.InvalidArgument, "the event has %d bytes with its envelope, and the broker's limit is %d; keep large data in a state store", size, limit)
+	}
+	return nil
+}
+
+// StoreAll stores the entries of a bulk request, whose keys differ. When the scheduler does not respond, the remaining
+// entries fail with the same error, because each would take as long.
+func (p *Publisher) StoreAll(ctx context.Context, br *broker.Broker, all []*Request) []error {
+	responding, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	errs := make([]error, len(all))
+	var group errgroup.Group
+	group.SetLimit(maxStoring)
+	for i, r := range all {
+		group.Go(func() error {
+			if errs[i] = context.Cause(responding); errs[i] == nil {
+				errs[i] = p.Store(ctx, br, r)
+			}
+			if code := status.Code(errs[i]); code == codes.Unavailable || code == codes.DeadlineExceeded {
+				giveUp(errs[i])
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // the errors are in errs
+	return errs
+}

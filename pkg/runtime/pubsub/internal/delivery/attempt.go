@@ -1,0 +1,360 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
+)
+
+// event is a delivery on its way to the app. One goroutine uses it at a time.
+type event struct {
+	Arrival
+	consumer *Consumer
+	delivery *broker.Delivery
+	// recipient is the process whose slot the event has, or last had. acquireSlot sets it.
+	recipient recipient
+	// release frees the slot of the event. It is nil while the event has none.
+	release func(failed bool)
+	// permits admit the next attempt under the subscription's limits. An event holds them only while it has a slot.
+	permits limiter.Permits
+	// permitsOf are the limits that have given the permits, or nil.
+	permitsOf *limitSet
+	// ticket is nil unless the event is in the queue of its actor or instance.
+	ticket *ticket
+	// unsubscribe hands all events of the subscription back to the broker.
+	unsubscribe context.CancelCauseFunc
+	// lastTraceParent is the traceparent of the last attempt, if that had a span.
+	lastTraceParent string
+	// outage counts the attempts in a row that have not reached the app.
+	outage appOutage
+	// routed says that an attempt has evaluated the rules.
+	routed bool
+	// leftToPod says that a session has no route for the event.
+	leftToPod bool
+}
+
+// slowResponse is how long the app may take to respond before the sidecar logs a warning.
+const slowResponse = 30 * time.Second
+
+var errExpired = eventdrop.New(eventdrop.Expired, "the event has expired")
+
+// process delivers the event and settles it. ctx ends with the subscription.
+func (e *event) process(ctx context.Context) {
+	defer e.releaseSlot(false)
+	defer e.leaveQueue()
+	// A driver that waits in a handler can take its event back before the subscription ends.
+	eventCtx := ctx
+	if h := broker.HandlerOf(e.delivery); h != nil {
+		var cancel context.CancelFunc
+		eventCtx, cancel = context.WithCancel(ctx)
+		defer cancel()
+		stopWatching := context.AfterFunc(h.Ctx, cancel)
+		defer stopWatching()
+		defer h.FinishIfCanceled()
+		if h.Ctx.Err() != nil { // AfterFunc cancels too late to keep this event from overtaking one that was taken back
+			return
+		}
+	}
+	if eventCtx.Err() != nil {
+		return
+	}
+	start := time.Now()
+	o := e.deliver(ctx, eventCtx)
+	e.leaveQueue()
+	e.releaseSlot(false)
+	e.settle(ctx, o, start)
+}
+
+// deliver sends the event to the app if the scopes allow that. No attempt begins after eventCtx has ended, which can
+// be earlier than ctx.
+func (e *event) deliver(ctx, eventCtx context.Context) outcome {
+	c := e.consumer
+	if e.Topic != c.topic && !c.broker.Scopes.MayReceive(e.Topic, c.broker.Matches) {
+		return outcome{action: drop, cause: eventdrop.New(eventdrop.ProtectedTopic, "its topic "+e.Topic+" is one of the protectedTopics")}
+	}
+	if e.delivery.Failures == 0 {
+		c.manager.o.Tap.Received(broker.TopicName{PubSub: c.broker.Name, Topic: c.topic}, e.CloudEvent)
+	}
+	o := e.sendWithRetries(ctx, eventCtx, e.delivery.Failures)
+	if o.action != accept {
+		return o
+	}
+	return c.hooks.afterSuccess(ctx, eventCtx, e)
+}
+
+// sendWithRetries makes attempts until the event is done or back at the broker. failures is how often the event has
+// failed before.
+func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) outcome {
+	c := e.consumer
+	for {
+		if !e.awaitTarget(eventCtx) {
+			return outcome{}
+		}
+		if err := e.acquireSlot(eventCtx); err != nil {
+			return outcome{}
+		}
+		s := c.current.Load()
+		start := time.Now()
+		if c.hooks.discardsEvents() {
+			return outcome{action: discard}
+		}
+		retries := e.recipient.slots(c).retries
+		retries.begin(e.retryID(retries, failures))
+		err := e.recordedAttempt(ctx, s)
+		e.releasePermits()
+		if c.batcher != nil {
+			c.batcher.stopWaitingFor(e.Arrival)
+		}
+		if err == nil {
+			return outcome{action: accept}
+		}
+		if to, ok := e.recipient.(sessionApp); ok && errors.Is(err, sessiondelivery.ErrNoRoute) {
+			e.leaveToPod(to.session)
+			continue
+		}
+		f := newFailure(c.broker, s, err, failures+1)
+		f.rejectable = e.delivery.Reject != nil
+		f.fromDeadLetterTopic = e.Topic == s.DeadLetterTopic
+		next, declared := decide(f)
+		if next != waitForApp {
+			e.leaveQueue()
+		}
+		responded := next == drop && droppedByApp(err)
+		if ctx.Err() != nil && !responded {
+			return outcome{} // the end of the subscription may have caused the failure
+		}
+		if next == drop || next == deadLetter || next == reject {
+			e.releaseSlot(next == deadLetter)
+			return outcome{action: next, cause: err, subscription: s}
+		}
+		e.logRetry(f)
+		if next == waitForApp {
+			e.waitForApp(eventCtx, err)
+			continue
+		}
+		failures++
+		e.outage = appOutage{}
+		c.tracker.setOutage(e, nil)
+		delay := e.retryDelay(f, declared, time.Since(start))
+		e.releaseSlot(true)
+		if next == postpone {
+			err = e.delivery.Postpone(delay)
+			if err == nil {
+				return outcome{}
+			}
+			e.warn("the broker cannot take a failed event back, so the sidecar keeps it", "error", c.broker.Secrets.Err(err))
+		}
+		c.hooks.sleep(eventCtx, e, failures, delay, err)
+	}
+}
+
+// attempt sends the event to the app once, in a span that continues the trace of the publisher. The call goes
+// on after ctx has ended.
+func (e *event) attempt(ctx context.Context, s *subscription.Subscription) (err error) {
+	c := e.consumer
+	if e.Expired(c.hooks.now) {
+		return errExpired
+	}
+	callCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	r, err := e.route(callCtx, s)
+	if err != nil {
+		return err
+	}
+	refund, err := e.beginPermits(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if !hasReached(r, err) {
+			refund()
+		}
+	}()
+	stopFollowing := e.followLimits(callCtx)
+	defer stopFollowing()
+	// An app that never responds must not block the next subscription.
+	stopWatching := context.AfterFunc(ctx, func() { c.manager.o.AfterGrace(graceOf(r, c.manager.o.Grace), cancel) })
+	defer stopWatching()
+	slowWarning := time.AfterFunc(slowResponse, func() { e.warn(fmt.Sprintf("the app has not responded to an event for %s", slowResponse)) })
+	defer slowWarning.Stop()
+
+	sent := *e.CloudEvent // each attempt has its own trace context
+	if t := c.report.Tracer; t.On() {
+		var link tracing.Link
+		var span trace.Span
+		callCtx, link, span = t.Start(callCtx, trace.SpanKindConsumer, "pubsub/"+c.topic, tracing.Link(e.Trace),
+			attribute.String("messaging.system", "pubsub"), attribute.String("messaging.destination.name", e.Topic))
+		sent.Trace = envelope.Trace(link)
+		e.lastTraceParent = link.Parent
+		defer func() { tracing.End(span, err) }()
+	}
+	policies := attemptPolicies(c.broker, s)
+	send := func(ctx context.Context) error { return e.sendToTarget(ctx, r, sent.Trace) }
+	if r.Target == nil {
+		callCtx, policies = e.recipient.prepareCall(callCtx, policies)
+		send = func(ctx context.Context) error { return c.send(ctx, s, r.Path, Arrival{&sent, e.number, e.source}) }
+	} else if c.batcher != nil {
+		c.batcher.stopWaitingFor(e.Arrival) // it joins no batch
+	}
+	policies.Fault = c.hooks.beforeCall(e)
+	return outbound.Do(callCtx, policies, 0, send)
+}
+
+// waitForApp waits before the next attempt. The event keeps its slot, so that no more events are read, unless
+// those may have another destination that works.
+func (e *event) waitForApp(ctx context.Context, err error) {
+	if errors.Is(err, eventtarget.ErrUnavailable) {
+		e.consumer.tracker.setOutage(e, err)
+		if len(e.consumer.current.Load().RouteTable) > 1 || errors.Is(err, eventtarget.ErrBlocked) {
+			e.releaseSlot(true)
+			queued := e.consumer.queues.stepBack(e.ticket)
+			if !queued {
+				e.recipient.waitInOutage(ctx, e, err)
+			}
+			return
+		}
+	}
+	waiting := &e.recipient.slots(e.consumer).waitingForApp
+	waiting.Add(1)
+	defer waiting.Add(-1)
+	e.recipient.waitInOutage(ctx, e, err)
+}
+
+// retryDelay returns the time until the next attempt, and reports the retry to the policy.
+func (e *event) retryDelay(f failure, declared bool, took time.Duration) time.Duration {
+	policy := &resiliency.Persistent
+	switch {
+	case f.awaitsInstance():
+		policy = &awaitInstance
+	case declared:
+		policy = f.declared
+	}
+	slots := e.recipient.slots(e.consumer)
+	delay := slots.retries.reserve(e.retryID(slots.retries, f.count), policy.Wait(f.count), slots.share(took))
+	if policy.OnRetry != nil {
+		policy.OnRetry(f.err, delay)
+	}
+	return delay
+}
+
+// retryID identifies the attempt that follows the given number of failures. Retries on virtual time get the zero ID,
+// because their delays say nothing about their cost.
+func (e *event) retryID(r *retrySchedule, failures int) retryID {
+	if failures == 0 || e.consumer.broker.VirtualTime {
+		return retryID{}
+	}
+	id := e.delivery.ID
+	if id == "" {
+		id = e.ID()
+	}
+	return r.id(id, failures)
+}
+
+// acquireSlot waits for a slot of the event's recipient, and for its permits. It picks the recipient again after each
+// wait, because that can change meanwhile. It fails only if ctx ends.
+func (e *event) acquireSlot(ctx context.Context) error {
+	c := e.consumer
+	for ctx.Err() == nil {
+		if r := e.pickRecipient(); r != e.recipient {
+			e.releaseSlot(false)
+			e.recipient = r
+		}
+		c.tracker.setAdmitted(e, !e.lacksPermits())
+		switch {
+		case e.release == nil:
+			e.release = e.recipient.slots(c).acquire(ctx, func() { e.recipient.logSaturated(c) })
+		case e.lacksPermits():
+			e.renewPermits(ctx)
+		default:
+			return nil
+		}
+	}
+	return ctx.Err()
+}
+
+func (e *event) releaseSlot(failed bool) {
+	e.releasePermits()
+	if e.release != nil {
+		e.release(failed)
+		e.release = nil
+	}
+}
+
+// logRetry logs why an event is redelivered.
+func (e *event) logRetry(f failure) {
+	err := f.err
+	switch {
+	case errors.Is(err, errRetry), errors.Is(err, eventtarget.ErrNoInstance) && f.count < quietAwaits:
+		e.log(slog.LevelDebug, "event is sent again", "reason", err)
+	case unusable(err):
+		e.warn("event is sent again, but will fail until the Subscription changes: correct its rule, or give it a deadLetterTopic", "error", err)
+	case errors.Is(err, eventtarget.ErrUnavailable):
+		e.warn("event waits for its target", "error", err)
+	case errors.Is(err, outbound.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
+		e.warn("event is sent again, because the app has not responded in time: raise the declared timeout, or the limit of the component, such as processingTimeout for Redis")
+	default:
+		e.warn("event is sent again", "error", err)
+	}
+}
+
+// warn logs a warning. Above a rate limit it uses the debug level, because every event of a topic can cause the same one.
+func (e *event) warn(message string, args ...any) {
+	level := slog.LevelDebug
+	withinLimit := e.consumer.warnLimit.Allow()
+	if withinLimit {
+		level = slog.LevelWarn
+	}
+	e.log(level, message, args...)
+}
+
+func (e *event) log(level slog.Level, message string, args ...any) {
+	c := e.consumer
+	ctx := context.Background()
+	if c.report.Log.Enabled(ctx, level) {
+		c.report.Log.Log(ctx, level, message, append([]any{"component", c.broker.Name, "topic", c.topic, "id", e.ID()}, args...)...)
+	}
+}
+
+// attemptPolicies returns the target for one attempt to send an event to the app. It has the declared timeout
+// and circuit breaker, but no retries: decide is in charge of those.
+func attemptPolicies(br *broker.Broker, s *subscription.Subscription) *outbound.Target {
+	target := &outbound.Target{Final: concernsOnlyTheEvent}
+	if s.OrderedBy == nil {
+		target.Timeout = br.TimeLimit
+	}
+	if p := br.AppTarget.Declared(); p != nil {
+		once := *p
+		once.Retry = nil
+		target.Declared = func() *resiliency.Policies { return &once }
+	}
+	return target
+}
+
+// graceOf returns how long an attempt may go on after its subscription has ended. period is Options.Grace, after which
+// a sidecar that ends reports an app that has not responded. An attempt that only waits for its target must end before.
+func graceOf(r *subscription.Route, period time.Duration) time.Duration {
+	switch {
+	case r.Target == nil:
+		return period + time.Second
+	case r.Target.Kind == eventrule.InvokeActor:
+		return period * 3 / 4
+	}
+	return min(time.Second, period/2) // a workflow recognizes the redelivery
+}

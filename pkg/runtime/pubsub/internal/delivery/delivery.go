@@ -1,0 +1,99 @@
+// Package delivery takes events from a broker to the app, an actor or a workflow.
+//
+// The way of an event is: consumer.go reads the event, memory.go, slots.go and limits.go admit it, and attempt.go calls
+// one of the files send*.go. After a failure, retry.go decides who tries again. Only settle.go acknowledges the event.
+package delivery
+
+import (
+	"context"
+	"time"
+
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/discovery"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/report"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
+)
+
+// Options configures a Manager. The fields that pubsub.Options also has are explained there.
+type Options struct {
+	// App, Targets and Sessions get the events. Each may be nil.
+	App      *app.Channel
+	Targets  eventtarget.Routes
+	Sessions *sessions.Registry
+
+	// Subscriptions are those that Reconcile follows.
+	Subscriptions *subscription.Set
+	// Listing asks the app for its subscriptions again. Listing is nil if the app is never asked.
+	Listing *discovery.Question
+
+	AppConcurrency int
+	Limiter        *limiter.Limiter
+	Grace          time.Duration
+	AfterGrace     func(grace time.Duration, cut func())
+
+	Report *report.Reporter
+	Tap    Tap
+	Hooks  testhooks.Hooks
+}
+
+// Tap sees the events that arrive. The methods are called concurrently, and must not block.
+type Tap interface {
+	// AddSubscriber notes that a consumer of the topic runs, until remove is called.
+	AddSubscriber(name broker.TopicName) (remove func())
+	// Received is called before the first attempt of an event.
+	Received(name broker.TopicName, e *envelope.CloudEvent)
+}
+
+// Manager creates the consumers of a sidecar, and knows the running ones. It is safe for concurrent use.
+type Manager struct {
+	o        Options
+	caller   *appCaller
+	running  runningConsumers
+	statuses receiving.List
+	trackers trackers
+	// spelling warns of misspelled names in the metadata of a subscription.
+	spelling *nearmiss.Checker
+}
+
+// NewManager returns a Manager without consumers.
+func NewManager(o Options) *Manager {
+	if o.AfterGrace == nil {
+		o.AfterGrace = func(grace time.Duration, cut func()) { time.AfterFunc(grace, cut) }
+	}
+	return &Manager{o: o, caller: newAppCaller(o.App, o.Report.Log), spelling: nearmiss.New(o.Report.Log, subscription.MetadataNames)}
+}
+
+// Describe adds to the sidecar's metadata why subscriptions cannot receive events.
+func (m *Manager) Describe(res *runtimev1.GetMetadataResponse) { m.statuses.Describe(res) }
+
+// Arrival is an event as a Sender gets it.
+type Arrival struct {
+	*envelope.CloudEvent
+	// number counts the events of a consumer in the order in which the driver has delivered them.
+	number uint64
+	// source is the driver's batch in which the event arrived, or nil.
+	source *broker.DriverBatch
+}
+
+// Sender passes an event to the app and waits for the response. The error is nil if the app
+// has processed the event. Otherwise it can wrap one of the errors below.
+type Sender func(ctx context.Context, s *subscription.Subscription, path string, e Arrival) error
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

@@ -1,0 +1,152 @@
+package delivery
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
+)
+
+// pickRecipient returns the process that gets the event at this moment. A session of "dapr run --join" can begin or
+// end at any time.
+func (e *event) pickRecipient() recipient {
+	if session := e.pickSession(); session != nil {
+		return sessionApp{session}
+	}
+	if c := e.consumer; c.sessionSlots != nil && c.manager.o.Sessions.IsHolder() {
+		return holderApp{}
+	}
+	return ownApp{}
+}
+
+// pickSession returns the session that gets the event at this moment, or nil for the sidecar's own app.
+func (e *event) pickSession() *sessions.Session {
+	c := e.consumer
+	if c.sessionSlots == nil || e.leftToPod {
+		return nil
+	}
+	values := e.Baggage
+	if c.current.Load().Raw && values == "" {
+		values = envelope.BaggageInPayload(e.Message.Data)
+	}
+	session := c.manager.o.Sessions.Pick(values)
+	if session == nil || e.targetRoute() != nil {
+		return nil
+	}
+	return session
+}
+
+// leaveToPod makes the sidecar's own app the recipient of an event for which the session has no route.
+func (e *event) leaveToPod(session *sessions.Session) {
+	e.leftToPod = true
+	what := fmt.Sprintf("events of the topic %s in %s", e.consumer.topic, e.consumer.broker.Name)
+	session.WarnNoRoute(what, what)
+}
+
+// sessionLacksTopic reports whether the gRPC app of a session has failed with err, or has dropped what it got, because it
+// does not subscribe to the topic. An app that lists no topics may still handle a declared subscription.
+func sessionLacksTopic(ctx context.Context, s *subscription.Subscription, err error, dropped bool) bool {
+	session := sessiondelivery.Session(ctx)
+	suspect := dropped || sessiondelivery.MayLackRoute(ctx, err)
+	if session == nil || !suspect {
+		return false
+	}
+	list, err := app.Callback(ctx, session.App, runtimev1.AppCallbackClient.ListTopicSubscriptions, &emptypb.Empty{})
+	if err != nil {
+		return false
+	}
+	listed := slices.ContainsFunc(list.GetSubscriptions(), func(own *runtimev1.TopicSubscription) bool {
+		return own.GetPubsubName() == s.PubsubName && own.GetTopic() == s.Topic
+	})
+	listsItsTopics := s.Type == subscription.Programmatic || len(list.GetSubscriptions()) > 0
+	return listsItsTopics && !listed
+}
+
+// sessionApp is the recipient that runs on a developer's machine, beside the pod's app.
+type sessionApp struct{ session *sessions.Session }
+
+func (a sessionApp) slots(c *Consumer) *slots { return c.sessionSlots.of(a.session, c.slots) }
+
+// logSaturated logs nothing, because the other events of the topic still reach the pod's app.
+func (sessionApp) logSaturated(*Consumer) {}
+
+// prepareCall drops the policies, because a breakpoint must not run into a timeout or open the pod's circuit breaker.
+func (a sessionApp) prepareCall(ctx context.Context, _ *outbound.Target) (context.Context, *outbound.Target) {
+	return sessiondelivery.With(ctx, a.session), new(outbound.Target)
+}
+
+func (a sessionApp) waitInOutage(ctx context.Context, _ *event, _ error) {
+	sessiondelivery.Wait(ctx, a.session)
+}
+
+// holderApp is the recipient of a sidecar whose own app is a session.
+type holderApp struct{ ownApp }
+
+// prepareCall marks the call, so that it counts as a failure only if the developer's app has responded to it.
+func (holderApp) prepareCall(ctx context.Context, target *outbound.Target) (context.Context, *outbound.Target) {
+	return sessiondelivery.With(ctx, nil), target
+}
+
+// sessionSlots has the slots of each session, so that a breakpoint takes none from the pod's app.
+type sessionSlots struct {
+	mu  sync.Mutex
+	all map[*sessions.Session]*slots
+}
+
+// of returns the slots of a session. They have the same limits as those of the pod's app.
+func (s *sessionSlots) of(session *sessions.Session, pod *slots) *slots {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.all[session] == nil {
+		maps.DeleteFunc(s.all, func(old *sessions.Session, _ *slots) bool { return isClosed(old.Done()) })
+		s.all[session] = newSlots(pod.bounds())
+	}
+	return s.all[session]
+}
+
+// JoinWarnings returns a sentence for each topic whose events cannot reach a session of "dapr run --join", and for
+// each one in which a breakpoint also holds the events of others.
+func (m *Manager) JoinWarnings() []string {
+	m.running.mu.Lock()
+	defer m.running.mu.Unlock()
+	var warnings []string
+	for _, c := range m.running.all {
+		if warning := joinWarning(c.broker.Behaviour, c.current.Load()); warning != "" {
+			warnings = append(warnings, fmt.Sprintf("Topic %s of %s: %s", c.topic, c.broker.Name, warning))
+		}
+	}
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
+}
+
+func joinWarning(driver broker.Behaviour, s *subscription.Subscription) string {
+	switch {
+	case s.Internal:
+		return ""
+	case s.Type == subscription.Streaming:
+		return "the pod's app receives it over a streaming subscription, so no event of it reaches this session"
+	case s.OnlyTargets():
+		return "its events go to actors and workflows, so none of them reaches this session"
+	case driver.Window == 1:
+		return "a breakpoint also holds other people's events, because the broker sends the next event only after the last one is acknowledged"
+	case s.OrderedBy != nil && driver.OrderedReason != "":
+		return fmt.Sprintf("a breakpoint also holds other people's events, because with %s this broker needs its acknowledgments in order", subscription.OrderedByKey)
+	case s.OrderedBy != nil:
+		return fmt.Sprintf("a breakpoint also holds other people's events with the same %s, because of %s", s.Metadata[subscription.OrderedByKey], subscription.OrderedByKey)
+	case driver.Window > 0 && driver.Window < maxHeld:
+		return fmt.Sprintf("a breakpoint also holds other people's events once %d of yours wait, because the broker sends no more unacknowledged events", driver.Window)
+	}
+	return ""
+}

@@ -1,0 +1,208 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/deliverylimit"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
+)
+
+// Each attempt of an event needs a slot of this sidecar, and then a permit of each of the subscription's limits, rate and
+// maxConcurrent. The consumer reads the next event only when the last event has both, so a backlog waits at the broker.
+
+// limitsOf returns the limits of a subscription. The rate is first, because its permit costs nothing until it begins.
+func limitsOf(s *subscription.Subscription) (limits []limiter.Limit) {
+	key := fmt.Sprintf("subscription %q %q", s.PubsubName, s.Topic)
+	if rate := s.Limits.Rate; rate.Count > 0 {
+		limits = append(limits, limiter.Limit{Key: key, Size: rate.Count, Period: rate.Period, Shared: true})
+	}
+	if most := s.Limits.MaxConcurrent; most > 0 {
+		limits = append(limits, limiter.Limit{Key: key, Size: most, Shared: true})
+	}
+	return limits
+}
+
+// limitSet is the limits of a subscription until they change.
+type limitSet struct {
+	all []limiter.Limit
+	// minSize is how many bytes of the consumer's memory an event takes at least.
+	minSize int
+	valid   context.Context //nolint:containedctx // it ends the waits for these limits when they change
+	expire  context.CancelFunc
+}
+
+// switchTo applies a subscription to the events that wait, and leaves the running ones alone. Its calls must not overlap.
+func (c *Consumer) switchTo(s *subscription.Subscription) {
+	c.current.Store(s)
+	limits := &limitSet{all: limitsOf(s)}
+	minLimit, maxLimit := slotBounds(c.broker, s)
+	callsForEach := c.callsApp() && !s.HasTargets() && !s.BulkSubscribe.Enabled
+	if most := c.manager.o.AppConcurrency; most > 0 && callsForEach && len(limits.all) > 0 {
+		// Further events would hold their permits while they wait for the app.
+		minLimit, maxLimit = min(minLimit, most), min(maxLimit, most)
+	}
+	if old := c.limits.Load(); old == nil || !slices.Equal(old.all, limits.all) {
+		limits.minSize = maxHeldBytes / max(maxHeld, maxLimit)
+		limits.valid, limits.expire = context.WithCancel(context.Background())
+		c.limits.Store(limits)
+		if old != nil {
+			old.expire()
+		}
+	}
+	if c.batcher != nil {
+		c.batcher.resize(c.broker, s)
+	}
+	c.slots.resize(minLimit, maxLimit)
+}
+
+// callsApp reports whether the paths of the subscription are reached through the app's port.
+func (c *Consumer) callsApp() bool {
+	return c.manager.o.App != nil && c.current.Load().Type != subscription.Streaming
+}
+
+// lacksPermits reports whether the event must wait for the subscription's limits. Those do not apply to a session,
+// whose breakpoint would hold up all replicas.
+func (e *event) lacksPermits() bool {
+	limits := e.consumer.limits.Load()
+	return len(limits.all) > 0 && e.permitsOf != limits && e.recipient == ownApp{}
+}
+
+// renewPermits waits for the permits of the current limits. The event has none if ctx ends or the limits change first.
+func (e *event) renewPermits(ctx context.Context) {
+	c := e.consumer
+	e.releasePermits()
+	limits := c.limits.Load()
+	e.permits = c.acquirePermits(ctx, limits, c.callsApp() && e.targetRoute() == nil)
+	if e.permits != nil {
+		e.permitsOf = limits
+	}
+}
+
+// acquirePermits returns a permit of each limit, or nil if ctx ends or the limits change first. With forApp, it leaves
+// the permits to other replicas until the app has room for a call.
+func (c *Consumer) acquirePermits(ctx context.Context, limits *limitSet, forApp bool) (permits limiter.Permits) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stopWatching := context.AfterFunc(limits.valid, cancel)
+	defer stopWatching()
+	c.slots.waitingForApp.Add(1) // more slots would not help
+	defer c.slots.waitingForApp.Add(-1)
+	defer c.progress.awaitLimits()()
+	if forApp {
+		if release, err := c.manager.o.App.Reserve(ctx); err == nil { // the attempt reports an unhealthy app
+			release()
+		}
+	}
+	for len(permits) < len(limits.all) {
+		permit, err := c.acquirePermit(ctx, limits.all[len(permits)])
+		switch {
+		case err == nil:
+			permits = append(permits, permit)
+		case ctx.Err() != nil:
+			permits.Release()
+			return nil
+		default:
+			c.progress.failure.Store(&err)
+			c.blockedLog.Do(func() {
+				c.report.Log.Warn("events wait for their limit", "component", c.broker.Name, "topic", c.topic, "error", err)
+			})
+			backoff.Sleep(ctx, backoff.Jitter(time.Second))
+		}
+	}
+	return permits
+}
+
+func (c *Consumer) acquirePermit(ctx context.Context, limit limiter.Limit) (*limiter.Permit, error) {
+	if c.tracker == nil || limit.Period == 0 {
+		return c.manager.o.Limiter.Acquire(ctx, limit)
+	}
+	// A test may count as idle only if the rate has no room until a known time, and not while the scheduler is being connected.
+	for ; ctx.Err() == nil; backoff.Sleep(ctx, 10*time.Millisecond) {
+		permit, until, err := c.manager.o.Limiter.Try(ctx, limit)
+		if permit != nil || err != nil {
+			return permit, err
+		}
+		if !until.IsZero() {
+			break
+		}
+	}
+	c.tracker.change(func() { c.tracker.awaitingRate++ })
+	defer c.tracker.change(func() { c.tracker.awaitingRate-- })
+	return c.manager.o.Limiter.Acquire(ctx, limit)
+}
+
+// beginPermits counts the attempt for the rate, until refund is called. After an error, the event has not failed, but waits.
+func (e *event) beginPermits(ctx context.Context) (refund func(), err error) {
+	refund, err = e.permits.BeginRefundable(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)
+	}
+	return refund, nil
+}
+
+// followLimits makes a concurrency limit that is added during a call count that call, until ctx ends. Otherwise the other
+// replicas would not know of it. Call stop after the call.
+func (e *event) followLimits(ctx context.Context) (stop func() bool) {
+	c, held, isLimited := e.consumer, e.permits, e.recipient == ownApp{}
+	return context.AfterFunc(c.limits.Load().valid, func() {
+		for isLimited && ctx.Err() == nil {
+			limits := c.limits.Load()
+			for _, limit := range limits.all {
+				if limit.Period == 0 && !held.Has(limit) {
+					context.AfterFunc(ctx, c.manager.o.Limiter.Force(limit).Release)
+					return
+				}
+			}
+			select {
+			case <-limits.valid.Done():
+			case <-ctx.Done():
+			}
+		}
+	})
+}
+
+// hasReached reports whether an attempt with this result may have given the app work, and so counts for the rate.
+func hasReached(r *subscription.Route, err error) bool {
+	switch {
+	case err == nil, errors.Is(err, errNoResponse):
+		return true
+	case r.Target != nil && r.Target.Kind != eventrule.InvokeActor:
+		return false // if the event was stored all the same, its redelivery succeeds and counts
+	}
+	return !AppUnavailable(err) && !unusable(err)
+}
+
+func (e *event) releasePermits() {
+	e.permits.Release()
+	e.permits = nil
+	e.permitsOf = nil
+}
+
+// awaitLimits notes a wait for the subscription's limits, until end is called.
+func (p *progress) awaitLimits() (end func()) {
+	if p.limited.Add(1) == 1 {
+		p.limitMoved.Store(time.Now().UnixNano())
+	}
+	return func() {
+		p.limitMoved.Store(time.Now().UnixNano())
+		p.limited.Add(-1)
+	}
+}
+
+// whyLimitsStall returns "" if the events that wait for the limits may still be expected to get their permits.
+func (c *Consumer) whyLimitsStall() string {
+	patience := c.current.Load().Limits.Rate.Period + slowHandler
+	if time.Since(time.Unix(0, c.progress.limitMoved.Load())) < patience {
+		return ""
+	}
+	return fmt.Sprintf("no event has got past the subscription's %s or %s for %s: check the scheduler, and the handlers of all replicas",
+		deliverylimit.MaxConcurrentKey, deliverylimit.RateKey, patience)
+}

@@ -1,0 +1,89 @@
+package delivery
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
+)
+
+const (
+	// maxHeld and maxHeldBytes limit the events of a topic that the sidecar keeps in memory, because they are
+	// slow, wait for a retry that the broker cannot make, or wait for an earlier one with their key.
+	maxHeld      = 1000
+	maxHeldBytes = 64 << 20
+	// blockedAfter is how long a topic may be blocked before the sidecar logs the reason.
+	blockedAfter = 5 * time.Second
+)
+
+// reserveMemory waits until the sidecar has memory for an event. It returns nil if ctx ends first.
+// Until release is called, the event also counts for the warning that slow events fill the broker's window.
+func (c *Consumer) reserveMemory(ctx context.Context, d *broker.Delivery) (release func()) {
+	weight := int64(min(max(len(d.Data), c.limits.Load().minSize), maxHeldBytes))
+	acquired := c.memory.TryAcquire(weight)
+	if !acquired {
+		// The warning is delayed, because a sidecar that is only busy has memory again soon.
+		warning := time.AfterFunc(blockedAfter, func() {
+			c.logBlocked(fmt.Sprintf("the sidecar keeps at most %d events or %d MiB of a topic, and all of them fail, are slow, or wait for such an event with the same %s",
+				maxHeld, maxHeldBytes>>20, subscription.OrderedByKey))
+		})
+		defer warning.Stop()
+		if err := c.memory.Acquire(ctx, weight); err != nil {
+			return nil
+		}
+	}
+	c.reserved.Add(weight)
+	free := func() {
+		c.reserved.Add(-weight)
+		c.memory.Release(weight)
+	}
+	window, reason := c.window(d)
+	if window == 0 {
+		return free
+	}
+	late := time.AfterFunc(blockedAfter, func() {
+		overdue := c.overdue.Add(1)
+		if overdue >= int64(window) {
+			c.logBlocked(reason)
+		}
+	})
+	return func() {
+		inTime := late.Stop()
+		if !inTime {
+			c.overdue.Add(-1)
+		}
+		free()
+	}
+}
+
+// window returns the number of unacknowledged events after which the broker stops sending, or 0, and the
+// explanation for the user.
+func (c *Consumer) window(d *broker.Delivery) (size int, reason string) {
+	s := c.current.Load()
+	if c.broker.OrderedReason != "" && s.OrderedBy != nil {
+		return 1, c.broker.OrderedReason
+	}
+	if broker.BatchOf(d) != nil && c.broker.Window > 0 { // one unacknowledged event keeps its whole batch in the window
+		return max(c.broker.Window/s.BatchSize(), 1), c.broker.WindowReason
+	}
+	return windowOf(c.broker, c.current.Load()), c.broker.WindowReason
+}
+
+// windowOf returns the number of unacknowledged events after which the broker stops sending to the subscription, or 0.
+func windowOf(br *broker.Broker, s *subscription.Subscription) int {
+	if br.WindowGrows && s.BulkSubscribe.Enabled {
+		return max(br.Window, 2*s.BatchSize())
+	}
+	return br.Window
+}
+
+func (c *Consumer) logBlocked(reason string) {
+	if c.progress.limited.Load() > 0 { // the user wants the events to wait
+		return
+	}
+	c.blockedLog.Do(func() {
+		c.report.Log.Warn("the topic is blocked: "+reason, "component", c.broker.Name, "topic", c.topic)
+	})
+}

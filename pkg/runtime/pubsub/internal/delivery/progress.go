@@ -1,0 +1,98 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
+)
+
+// slowHandler is how long the app may work on events without finishing one before their backlog counts as stopped.
+const slowHandler = 5 * time.Minute
+
+// progress says whether the events of a consumer move. Its zero value works.
+type progress struct {
+	// running counts the attempts that have no result yet.
+	running atomic.Int64
+	// moved is when the consumer began, or last gave an event back as done. began is when running last rose from
+	// zero. Both are in Unix nanoseconds.
+	moved, began atomic.Int64
+	// limited counts the waits for the subscription's limits. limitMoved is when it last rose from zero, or fell.
+	limited, limitMoved atomic.Int64
+	// failure is the last one since moved, or nil.
+	failure atomic.Pointer[error]
+}
+
+func (p *progress) move() {
+	p.moved.Store(time.Now().UnixNano())
+	p.failure.Store(nil)
+}
+
+func (c *Consumer) subject() symptom.Subject {
+	return symptom.Subject{Kind: symptom.Events, Name: c.broker.Name, Topic: c.topic}
+}
+
+// recordedAttempt calls attemptAsListed and records the result in the sidecar's symptoms.
+func (e *event) recordedAttempt(ctx context.Context, s *subscription.Subscription) error {
+	c := e.consumer
+	if c.progress.running.Add(1) == 1 {
+		c.progress.began.Store(time.Now().UnixNano())
+	}
+	defer c.progress.running.Add(-1)
+	err := e.attemptAsListed(ctx, s)
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	e.recordFailure(err)
+	return err
+}
+
+// recordFailure notes why the event cannot be settled yet.
+func (e *event) recordFailure(err error) {
+	c := e.consumer
+	c.progress.failure.Store(&err)
+	backPressure := errors.Is(err, eventtarget.ErrBacklog) && c.queues.stoppedFor(e.ticket) < symptom.Patience
+	if !backPressure {
+		c.report.Symptoms.Record(c.subject(), e.ID(), err)
+	}
+}
+
+// recordSettled ends the failures of an event. Dropped events and dead letters are symptoms of their own.
+func (e *event) recordSettled() {
+	c := e.consumer
+	c.progress.move()
+	if c.report.Symptoms.Failing() { // finding the ID takes time
+		c.report.Symptoms.Record(c.subject(), e.ID(), nil)
+	}
+}
+
+// ListProgress returns the state of each running consumer.
+func (m *Manager) ListProgress() (all []symptom.Subscription) {
+	m.running.mu.Lock()
+	defer m.running.mu.Unlock()
+	for _, c := range m.running.all {
+		p := &c.progress
+		s := symptom.Subscription{PubSub: c.broker.Name, Topic: c.topic}
+		moved := time.Unix(0, p.moved.Load())
+		s.Moving = time.Since(moved) < symptom.Patience
+		switch failure := p.failure.Load(); {
+		case s.Moving:
+		case failure != nil:
+			s.Error = (*failure).Error()
+		case p.running.Load() > 0:
+			s.Moving = min(time.Since(moved), time.Since(time.Unix(0, p.began.Load()))) < slowHandler
+			if !s.Moving {
+				s.Error = "the app has responded to none of its events for " + slowHandler.String()
+			}
+		case p.limited.Load() > 0:
+			s.Error = c.whyLimitsStall()
+			s.Moving = s.Error == ""
+		}
+		all = append(all, s)
+	}
+	return all
+}

@@ -1,0 +1,73 @@
+package delivery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/deliverylimit"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+)
+
+// recipient is the process that gets an event: the sidecar's own app, or a session of "dapr run --join". The goroutine
+// of an event calls its methods, and only waitInOutage blocks. Two values are equal if they stand for the same process.
+type recipient interface {
+	// slots returns the concurrency limit for the consumer's events in this process.
+	slots(c *Consumer) *slots
+	// logSaturated is called from time to time while all those slots are taken and none is released.
+	logSaturated(c *Consumer)
+	// prepareCall returns the context and the target for one call of the process, given those for the sidecar's
+	// own app. The caller may change the target that it gets.
+	prepareCall(ctx context.Context, target *outbound.Target) (context.Context, *outbound.Target)
+	// waitInOutage waits between two attempts, after one that failed with err and has not reached the process.
+	// It returns early if ctx ends.
+	waitInOutage(ctx context.Context, e *event, err error)
+}
+
+// ownApp is the recipient that runs beside the sidecar.
+type ownApp struct{}
+
+func (ownApp) slots(c *Consumer) *slots { return c.slots }
+
+func (ownApp) logSaturated(c *Consumer) {
+	setting := cmp.Or(c.broker.ParallelSetting, "the sidecar")
+	_, most := c.slots.bounds()
+	if c.current.Load().Limits.MaxConcurrent == most {
+		setting = deliverylimit.MaxConcurrentKey
+	}
+	c.logBlocked(fmt.Sprintf("the app has processed none of its %d events for %s; that is the limit of %s", most, longestStall, setting))
+}
+
+func (ownApp) prepareCall(ctx context.Context, target *outbound.Target) (context.Context, *outbound.Target) {
+	return ctx, target
+}
+
+// longOutage is how long the sidecar keeps events for an app that does not listen.
+const longOutage = 5 * time.Second
+
+// appOutage is a series of attempts that have not reached the app.
+type appOutage struct {
+	attempts int
+	since    time.Time
+}
+
+// waitInOutage backs off. After a long outage it leaves the events to a durable broker, so that other instances of
+// the app get them.
+func (ownApp) waitInOutage(ctx context.Context, e *event, err error) {
+	e.outage.attempts++
+	if e.outage.attempts == 1 {
+		e.outage.since = time.Now()
+	}
+	// The consumer subscribes again when the port accepts a connection. After a failed handshake that would be at once,
+	// and the broker would count each round as a delivery.
+	portIsAway := errors.Is(err, app.ErrNotListening) || app.DialFailed(err)
+	if e.consumer.broker.Durable && portIsAway && time.Since(e.outage.since) >= longOutage {
+		e.unsubscribe(errAppUnavailable)
+	}
+	backoff.Sleep(ctx, resiliency.Persistent.Wait(e.outage.attempts))
+}

@@ -1,0 +1,159 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
+)
+
+// Reconcile subscribes to the topics of one broker, and follows changes of the subscriptions.
+// It calls ready when the first ones were tried.
+func (m *Manager) Reconcile(ctx context.Context, br *broker.Broker, ready func()) {
+	r := &reconciler{manager: m, broker: br, ready: ready, tasks: make(map[string]*consumerTask), ended: make(map[string]chan struct{})}
+	defer r.group.Wait()
+	for {
+		wanted, changed := m.o.Subscriptions.Of(br.Name)
+		if m.o.App == nil {
+			maps.DeleteFunc(wanted, func(_ string, s *subscription.Subscription) bool { return !s.OnlyTargets() })
+		}
+		r.apply(ctx, wanted)
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// reconciler keeps one consumer running for each subscription of a broker. Only one goroutine calls its methods.
+type reconciler struct {
+	manager *Manager
+	broker  *broker.Broker
+	ready   func()
+	group   sync.WaitGroup
+	// tasks has the current task of each topic.
+	tasks map[string]*consumerTask
+	// ended has, by topic, a channel that is closed when its last consumer has ended.
+	ended map[string]chan struct{}
+	// logged is closed when the last change is in the log. It is nil before the first one.
+	logged chan struct{}
+}
+
+// apply stops, updates and starts consumers until they match the wanted subscriptions. It changes that map.
+func (r *reconciler) apply(ctx context.Context, wanted map[string]*subscription.Subscription) {
+	maps.DeleteFunc(r.ended, func(_ string, c chan struct{}) bool { return isClosed(c) })
+	topicsChanged := false
+	for topic, t := range r.tasks {
+		s := wanted[topic]
+		switch {
+		case s == nil:
+			t.cancel()
+			delete(r.tasks, topic)
+			topicsChanged = true
+		case t.canSwitchTo(s):
+			t.switchTo(s)
+			delete(wanted, topic)
+		default:
+			t.cancel() // the next loop replaces it
+		}
+	}
+	var attempts sync.WaitGroup
+	for topic, s := range wanted {
+		r.start(ctx, topic, s, &attempts)
+		topicsChanged = true
+	}
+	if topicsChanged || r.logged == nil {
+		r.announce(ctx, topicsChanged, &attempts)
+	}
+}
+
+// start runs a consumer for the subscription, unless that is refused. attempts waits for its first attempt to subscribe.
+func (r *reconciler) start(ctx context.Context, topic string, s *subscription.Subscription, attempts *sync.WaitGroup) {
+	t := r.manager.newConsumerTask(ctx, r.broker, s)
+	r.tasks[topic] = t
+	if t.refusal != "" {
+		r.manager.o.Report.Log.Error(fmt.Sprintf("the app is not subscribed to topic %.300s through pubsub=%s: %s", topic, r.broker.Name, t.refusal))
+		status, remove := r.manager.statuses.Add(r.broker.Name, topic, r.broker.Secrets)
+		status.Set(errors.New(t.refusal))
+		context.AfterFunc(t.ctx, remove)
+		return
+	}
+	previousEnded := r.ended[topic]
+	r.ended[topic] = t.ended
+	attempts.Add(1)
+	tried := sync.OnceFunc(attempts.Done)
+	r.group.Go(func() {
+		defer close(t.ended)
+		defer tried()
+		if previousEnded != nil {
+			<-previousEnded // two consumers at once could deliver an event twice, or out of order
+		}
+		t.Run(t.ctx, func(error) { tried() })
+	})
+}
+
+// announce logs the subscribed topics if they have changed, and calls ready the first time.
+//
+// Users and tools publish when they see that line. Some brokers drop events that come before the
+// subscription, so the line waits for the attempts. Lines keep the order of the changes.
+func (r *reconciler) announce(ctx context.Context, topicsChanged bool, attempts *sync.WaitGroup) {
+	topics := subscribedTopics(r.tasks)
+	previous := r.logged
+	logged := make(chan struct{})
+	r.logged = logged
+	r.group.Go(func() {
+		defer close(logged)
+		attempts.Wait()
+		if previous != nil {
+			<-previous
+		}
+		if topicsChanged && ctx.Err() == nil {
+			r.manager.o.Report.Log.Info(fmt.Sprintf("app is subscribed to the following topics: [%s] through pubsub=%s", topics, r.broker.Name))
+		}
+		if previous == nil {
+			r.ready()
+		}
+	})
+}
+
+// consumerTask is a consumer in its own goroutine.
+type consumerTask struct {
+	*Consumer
+	// refusal says why the app must not subscribe. It is empty if the consumer runs.
+	refusal string
+	ctx     context.Context //nolint:containedctx // it ends with the task
+	cancel  context.CancelFunc
+	ended   chan struct{}
+}
+
+func (m *Manager) newConsumerTask(ctx context.Context, br *broker.Broker, s *subscription.Subscription) *consumerTask {
+	t := &consumerTask{Consumer: m.newAppConsumer(br, s), refusal: subscription.Refusal(br, s), ended: make(chan struct{})}
+	t.ctx, t.cancel = context.WithCancel(ctx)
+	return t
+}
+
+// canSwitchTo reports whether the consumer can use s for its next events, without subscribing again.
+func (t *consumerTask) canSwitchTo(s *subscription.Subscription) bool {
+	old := t.current.Load()
+	if old == s {
+		return true
+	}
+	return t.refusal == "" && !old.NeedsRestart(s) && subscription.Refusal(t.broker, s) == ""
+}
+
+// subscribedTopics returns the topics to which the app is subscribed.
+func subscribedTopics(topics map[string]*consumerTask) []string {
+	all := []string{}
+	for _, topic := range slices.Sorted(maps.Keys(topics)) {
+		if topics[topic].refusal == "" {
+			all = append(all, topic)
+		}
+	}
+	return all
+}

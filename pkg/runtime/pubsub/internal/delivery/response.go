@@ -1,0 +1,115 @@
+package delivery
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+)
+
+var (
+	// errDropped means that the app does not want the event, now or later.
+	errDropped = eventdrop.New(eventdrop.AppDropped, "the app drops the event")
+	// errRouteNotFound means that an HTTP app has responded with 404, which drops the event too.
+	errRouteNotFound = eventdrop.New(eventdrop.RouteNotFound, "the app drops the event")
+	// errRetry means that the app wants the event again.
+	errRetry = errors.New("the app asks for the event again")
+	// errUnimplemented means that a gRPC app has no handler for the event. The next version may have one.
+	errUnimplemented = errors.New("the app does not implement the callback")
+	// errAppUnavailable means that the app did not get the event, because it is unreachable, not healthy
+	// or busy.
+	errAppUnavailable = errors.New("the app cannot be reached")
+	// errOutdated means that the app may have restarted with another route for the event.
+	errOutdated = errors.New("the event's route may be outdated")
+)
+
+func droppedByApp(err error) bool {
+	return errors.Is(err, errDropped) || errors.Is(err, errRouteNotFound)
+}
+
+// AppUnavailable reports whether the app's handler or a target did not get the event, or a session has not responded to it.
+func AppUnavailable(err error) bool {
+	return errors.Is(err, errAppUnavailable) || errors.Is(err, errOutdated) || errors.Is(err, eventtarget.ErrUnavailable) ||
+		errors.Is(err, resiliency.ErrRefused) || errors.Is(err, sessiondelivery.ErrNoAnswer)
+}
+
+// statusToError converts the status in the app's response to the error of a sender.
+func statusToError(status string) error {
+	switch status {
+	case "", runtimev1.TopicEventResponse_SUCCESS.String():
+		return nil
+	case runtimev1.TopicEventResponse_RETRY.String():
+		return errRetry
+	case runtimev1.TopicEventResponse_DROP.String():
+		return errDropped
+	}
+	return fmt.Errorf("the app responded with the status %.50q: use SUCCESS, RETRY or DROP", status)
+}
+
+// classifyCallError wraps the error of a call that got no response from the app, so that AppUnavailable recognizes it.
+// For a message that is too large, it adds what to change.
+func classifyCallError(ctx context.Context, err error) error {
+	if status.Code(err) == codes.ResourceExhausted {
+		return fmt.Errorf("%w: raise the limit with --max-body-size", err)
+	}
+	if app.NotSent(err) {
+		err = fmt.Errorf("%w: %w", errAppUnavailable, err)
+	}
+	return sessiondelivery.Explain(ctx, err)
+}
+
+const (
+	// maxKeptResponse is how much of an HTTP app's error response a dead letter keeps, in bytes.
+	maxKeptResponse = 500
+	// responseWait is how long the sidecar waits for the body of an error response, which may never end.
+	responseWait = time.Second
+)
+
+// responseError is a failure with the start of the app's response body. The error's text omits the body, so it stays
+// out of logs and spans. The error of a gRPC app needs none: it has the message of the status.
+type responseError struct {
+	error
+	body []byte
+}
+
+// Unwrap returns the failure.
+func (e *responseError) Unwrap() error { return e.error }
+
+// withResponse adds the start of a response's body to err, which may be nil.
+func withResponse(err error, body []byte) error {
+	if err == nil {
+		return nil
+	}
+	return &responseError{err, bytes.Clone(body[:min(len(body), maxKeptResponse)])}
+}
+
+// responseOf returns what withResponse has added, or nil.
+func responseOf(err error) []byte {
+	if e, ok := errors.AsType[*responseError](err); ok {
+		return e.body
+	}
+	return nil
+}
+
+// readErrorBody reads the start of an error response.
+func readErrorBody(resp *app.Response) []byte {
+	if resp.Body == nil {
+		return resp.Data
+	}
+	timeout := time.AfterFunc(responseWait, func() { _ = resp.Close() }) // closing ends the read
+	defer timeout.Stop()
+	body, _ := io.ReadAll(io.LimitReader(resp.Reader(), maxKeptResponse)) // the status is the failure, so a read error adds nothing
+	return body
+}

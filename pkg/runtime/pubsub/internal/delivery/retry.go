@@ -1,0 +1,124 @@
+package delivery
+
+import (
+	"errors"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+)
+
+// failure describes a failed delivery attempt. It holds everything that decide needs to choose the next action.
+type failure struct {
+	err error
+	// count is how often the event has failed, including this attempt.
+	count int
+	// declared is the user's retry policy, or nil.
+	declared *resiliency.Policy
+	// deadLetters says that the subscription has a dead-letter topic, and ordered that it keeps events in order.
+	deadLetters, ordered bool
+	// redelivery and volatile are from the driver's Behaviour.
+	redelivery broker.Redelivery
+	volatile   bool
+	// fromDeadLetterTopic says that the event has come from the dead-letter topic.
+	fromDeadLetterTopic bool
+	// rejectable says that the driver has set Delivery.Reject, so that the broker can dead-letter or drop the event.
+	rejectable bool
+}
+
+// newFailure describes the failed attempt with the number count, for an event of the subscription.
+func newFailure(br *broker.Broker, s *subscription.Subscription, err error, count int) failure {
+	return failure{
+		err: err, count: count, declared: br.DeclaredRetries(),
+		deadLetters: s.DeadLetterTopic != "", ordered: s.OrderedBy != nil,
+		redelivery: br.Redelivery, volatile: br.Volatile,
+	}
+}
+
+// action is what happens to an event after an attempt.
+type action int
+
+const (
+	// accept acknowledges an event that was handled.
+	accept action = iota + 1
+	// discard acknowledges the event without delivering it, because the user has reset a test.
+	discard
+	// drop reports the event as lost, and then acknowledges it.
+	drop
+	// deadLetter publishes the event to the dead-letter topic, and then acknowledges it.
+	deadLetter
+	// reject lets the broker move the event to its own dead-letter queue, or drop it.
+	reject
+	// waitForApp keeps the event in the sidecar until the app is back. No other event could be delivered either.
+	waitForApp
+	// keep keeps the event in the sidecar, which redelivers it after a backoff delay.
+	keep
+	// postpone returns the event to the broker, which redelivers it after a backoff delay.
+	postpone
+)
+
+// decide returns what happens to the event, and so who redelivers it. declared says that the backoff delay comes
+// from the user's retry policy, or from awaitInstance.
+func decide(f failure) (next action, declared bool) {
+	unwanted := eventdrop.ReasonOf(f.err) != ""
+	switch {
+	case AppUnavailable(f.err):
+		return waitForApp, false
+	case unwanted && f.fromDeadLetterTopic, errors.Is(f.err, eventtarget.ErrRunning): // a rule names an id so that it starts only once
+		return drop, false
+	case (unwanted || unusable(f.err)) && f.deadLetters:
+		return deadLetter, false
+	case unwanted:
+		return drop, false
+	}
+	declared = f.awaitsInstance() || f.hasDeclaredRetry()
+	// A missing callback never uses up the retries, because the next version of the app may have it.
+	exhausted := !declared && !errors.Is(f.err, errUnimplemented)
+	switch {
+	case exhausted && f.deadLetters:
+		return deadLetter, false
+	case exhausted && f.rejectable:
+		return reject, false
+	case exhausted && f.volatile && f.declared != nil:
+		return drop, false
+	case f.ordered: // later events must not overtake it
+		return keep, declared
+	case f.redelivery == broker.Never:
+		return keep, declared
+	case f.redelivery == broker.Uncounted && declared: // only the sidecar can count the attempts
+		return keep, declared
+	}
+	return postpone, declared
+}
+
+// awaitInstance is the retry policy for an event whose workflow instance does not exist yet. Its delays add up to 5
+// minutes.
+// It limits the number of retries, because the event's timestamp says nothing about how long it has waited in a
+// backlog.
+var awaitInstance = resiliency.Policy{MaxRetries: 36, Wait: func(retry int) time.Duration {
+	return min(100*time.Millisecond<<min(retry-1, 10), 10*time.Second)
+}}
+
+// quietAwaits is the number of failures from which the sidecar warns of a missing instance. That takes about 13
+// seconds.
+const quietAwaits = 8
+
+// awaitsInstance reports whether awaitInstance allows another attempt.
+func (f failure) awaitsInstance() bool {
+	return errors.Is(f.err, eventtarget.ErrNoInstance) && f.count <= awaitInstance.MaxRetries
+}
+
+// hasDeclaredRetry reports whether the user's policy allows another attempt.
+func (f failure) hasDeclaredRetry() bool {
+	p := f.declared
+	if p == nil {
+		return false
+	}
+	if p.MaxRetries >= 0 && f.count > p.MaxRetries {
+		return false
+	}
+	return p.Retryable == nil || p.Retryable(f.err)
+}

@@ -1,0 +1,138 @@
+package delivery
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
+)
+
+// Stream is a client that receives the events of one topic over a gRPC stream. The
+// client need not be the app of the sidecar.
+type Stream struct {
+	runtimev1.Dapr_SubscribeTopicEventsAlpha1Server
+	ended   <-chan struct{} // closed when the client gets no more events
+	started chan struct{}   // closed when the client knows that it is subscribed
+	sending sync.Mutex
+
+	mu sync.Mutex
+	// waiting has the events that the client has not acknowledged, by ID.
+	waiting map[string]*pendingAck
+}
+
+// pendingAck is an event that was sent to the client.
+type pendingAck struct {
+	response chan error
+	done     chan struct{}
+}
+
+// NewStream wraps a gRPC stream whose initial request has been read. The caller closes ended when the client gets no more events.
+func NewStream(server runtimev1.Dapr_SubscribeTopicEventsAlpha1Server, ended <-chan struct{}) *Stream {
+	return &Stream{Dapr_SubscribeTopicEventsAlpha1Server: server, ended: ended, started: make(chan struct{}), waiting: make(map[string]*pendingAck)}
+}
+
+// HasStarted reports whether Start has returned.
+func (s *Stream) HasStarted() bool { return isClosed(s.started) }
+
+// Start tells the client that it is subscribed.
+func (s *Stream) Start() error {
+	defer close(s.started)
+	return s.Send(&runtimev1.SubscribeTopicEventsResponseAlpha1{
+		SubscribeTopicEventsResponseType: &runtimev1.SubscribeTopicEventsResponseAlpha1_InitialResponse{
+			InitialResponse: new(runtimev1.SubscribeTopicEventsResponseInitialAlpha1),
+		},
+	})
+}
+
+// errStreamEnded means that the client left without a response.
+var errStreamEnded = fmt.Errorf("%w: the stream has ended", errAppUnavailable)
+
+// errNoResponse is an errStreamEnded after the event was sent.
+var errNoResponse = fmt.Errorf("%w", errStreamEnded)
+
+// Deliver implements sender.
+func (s *Stream) Deliver(ctx context.Context, sub *subscription.Subscription, path string, e Arrival) error {
+	event := e.StreamedRequest(sub.PubsubName, path)
+	sent, err := s.register(ctx, event.GetId())
+	if err != nil {
+		return err
+	}
+	defer s.unregister(event.GetId(), sent)
+	select {
+	case <-s.started:
+	case <-s.ended:
+		return errStreamEnded
+	}
+	s.sending.Lock()
+	err = s.Send(&runtimev1.SubscribeTopicEventsResponseAlpha1{
+		SubscribeTopicEventsResponseType: &runtimev1.SubscribeTopicEventsResponseAlpha1_EventMessage{EventMessage: event},
+	})
+	s.sending.Unlock()
+	if err != nil {
+		return fmt.Errorf("%w: %w", errStreamEnded, err) // gRPC ends it after any error of Send
+	}
+	select {
+	case err := <-sent.response:
+		return err
+	case <-s.ended:
+		return errNoResponse
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// register waits until the client has no other event with the ID. Events from different sources can share it,
+// but a response has only the ID.
+func (s *Stream) register(ctx context.Context, id string) (*pendingAck, error) {
+	sent := &pendingAck{response: make(chan error, 1), done: make(chan struct{})}
+	for {
+		s.mu.Lock()
+		other := s.waiting[id]
+		if other == nil {
+			s.waiting[id] = sent
+		}
+		s.mu.Unlock()
+		if other == nil {
+			return sent, nil
+		}
+		select {
+		case <-other.done:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (s *Stream) unregister(id string, sent *pendingAck) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.waiting, id)
+	close(sent.done)
+}
+
+// Read receives the client's responses. It returns io.EOF when the client has finished.
+func (s *Stream) Read() error {
+	for {
+		in, err := s.Recv()
+		if err != nil {
+			return err
+		}
+		processed := in.GetEventProcessed()
+		if processed == nil {
+			return status.Error(codes.InvalidArgument, "duplicate initial request received")
+		}
+		s.mu.Lock()
+		if sent := s.waiting[processed.GetId()]; sent != nil {
+			select {
+			case sent.response <- statusToError(processed.GetStatus().GetStatus().String()):
+			default: // the client has responded already
+			}
+		}
+		s.mu.Unlock()
+	}
+}

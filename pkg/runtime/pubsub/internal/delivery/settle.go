@@ -1,0 +1,69 @@
+package delivery
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
+)
+
+// outcome is how the delivery of an event ends. The zero value leaves the event with the broker.
+type outcome struct {
+	// action is accept, discard, drop, deadLetter or reject.
+	action action
+	// cause is why the event was not handled.
+	cause error
+	// subscription is the one whose dead-letter topic gets the event.
+	subscription *subscription.Subscription
+}
+
+// The results of an event in the metrics.
+const (
+	statusSuccess = "success"
+	statusRetry   = "retry"
+	statusDrop    = "drop"
+)
+
+// settle is the only function that acknowledges an event. It first reports or dead-letters an unhandled event. start is
+// when the delivery began.
+func (e *event) settle(ctx context.Context, o outcome, start time.Time) {
+	c := e.consumer
+	status := statusDrop
+	acknowledge := e.delivery.Acknowledge
+	switch o.action {
+	case accept:
+		status = statusSuccess
+	case discard:
+		e.log(slog.LevelDebug, "event discarded by the reset of a test")
+	case drop:
+		e.reportDrop(ctx, o.cause)
+	case reject:
+		e.log(slog.LevelWarn, "event rejected: the broker moves it to its dead-letter queue, or drops it if there is none", "error", o.cause)
+		c.report.Metrics.DeadLetter(c.broker.Name, c.topic)
+		acknowledge = e.delivery.Reject
+	case deadLetter:
+		if err := e.deadLetter(ctx, o.subscription, o.cause); err != nil {
+			status = statusRetry
+		}
+	default:
+		status = statusRetry
+	}
+	c.report.Metrics.Receive(c.broker.Name, c.topic, status, start)
+	if status == statusRetry {
+		return
+	}
+	e.recordSettled()
+	if err := acknowledge(); err != nil {
+		e.warn("cannot acknowledge an event, which will arrive again", "error", c.broker.Secrets.Err(err))
+	}
+}
+
+func (e *event) reportDrop(ctx context.Context, cause error) {
+	c := e.consumer
+	parent := envelope.Trace{Parent: cmp.Or(e.lastTraceParent, e.Trace.Parent), State: e.Trace.State}
+	c.report.Drop(ctx, broker.TopicName{PubSub: c.broker.Name, Topic: c.topic}, e.ID(), parent, cause)
+}

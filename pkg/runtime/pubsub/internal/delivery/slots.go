@@ -1,0 +1,205 @@
+package delivery
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
+)
+
+const (
+	// maxSlots is how many events of a topic the app gets at the same time if all of them are slow.
+	maxSlots = 100
+	// stallPerSlot and longestStall set how long the app may go without a response before all running events count as
+	// slow. The timeout grows so that an app that processes events serially does not get ever more of them.
+	stallPerSlot = 500 * time.Millisecond
+	longestStall = 5 * time.Second
+)
+
+// slots limits how many events of a topic the app processes concurrently. The limit doubles while all of
+// them are slow, so that they do not hold up quick ones.
+type slots struct {
+	// waitingForApp counts the events that keep their slot while they wait for the app. More slots would not help.
+	waitingForApp atomic.Int64
+
+	// retries keeps failed events from taking more than half of the slots, or of the broker's time.
+	retries *retrySchedule
+
+	mu                        sync.Mutex
+	minLimit, limit, maxLimit int
+	// running counts the slots in use. It exceeds limit for a while after that was lowered.
+	running int
+	// waiting has a channel for each waiting event, which is closed when the event has its slot.
+	waiting      []chan struct{}
+	stalledSince time.Time // is reset when the app makes progress or has been idle, and when the limit grows
+}
+
+func newSlots(minLimit, maxLimit int) *slots {
+	return &slots{minLimit: minLimit, maxLimit: maxLimit, limit: minLimit, stalledSince: time.Now(), retries: newRetrySchedule()}
+}
+
+func (s *slots) bounds() (minLimit, maxLimit int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.minLimit, s.maxLimit
+}
+
+// resize applies other bounds to the waiting events. The running ones keep their slots.
+func (s *slots) resize(minLimit, maxLimit int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.minLimit, s.maxLimit = minLimit, maxLimit
+	s.limit = min(max(s.limit, minLimit), maxLimit)
+	s.grant()
+}
+
+func stallTimeout(limit int) time.Duration {
+	return min(time.Duration(limit)*stallPerSlot, longestStall)
+}
+
+// acquire waits for a slot, and returns the function that releases it, once. It returns nil if ctx ends first. It calls
+// saturated from time to time while the app makes no progress and there cannot be more slots.
+func (s *slots) acquire(ctx context.Context, saturated func()) (release func(failed bool)) {
+	if granted := s.request(); granted != nil {
+		if err := s.wait(ctx, granted, saturated); err != nil {
+			s.withdraw(granted)
+			return nil
+		}
+	}
+	start := time.Now()
+	return func(failed bool) { s.release(time.Since(start), failed) }
+}
+
+// request takes a free slot and returns nil, or joins the waiting events.
+func (s *slots) request() (granted chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.running < s.limit {
+		s.take()
+		return nil
+	}
+	granted = make(chan struct{})
+	s.waiting = append(s.waiting, granted)
+	return granted
+}
+
+// withdraw undoes a request, which may have been granted meanwhile.
+func (s *slots) withdraw(granted chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if i := slices.Index(s.waiting, granted); i >= 0 {
+		s.waiting = slices.Delete(s.waiting, i, i+1)
+		return
+	}
+	s.running--
+	s.grant()
+}
+
+// take counts a slot as used. The caller holds the lock.
+func (s *slots) take() {
+	s.running++
+	if s.running == 1 {
+		s.stalledSince = time.Now()
+	}
+}
+
+// grant gives the free slots to the first waiting events. The caller holds the lock.
+func (s *slots) grant() {
+	for s.running < s.limit && len(s.waiting) > 0 {
+		s.take()
+		close(s.waiting[0])
+		s.waiting = s.waiting[1:]
+	}
+}
+
+func (s *slots) wait(ctx context.Context, granted <-chan struct{}, saturated func()) error {
+	check := time.NewTicker(stallPerSlot / 2)
+	defer check.Stop()
+	for {
+		select {
+		case <-granted:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-check.C:
+			atMaximum := s.grow()
+			if atMaximum {
+				saturated()
+			}
+		}
+	}
+}
+
+// grow doubles the limit if the app has made no progress for a while. It reports whether the app has stalled
+// although the limit is at its maximum.
+func (s *slots) grow() (atMaximum bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.waitingForApp.Load() > 0 {
+		s.stalledSince = time.Now()
+	}
+	if s.limit == s.maxLimit {
+		return time.Since(s.stalledSince) >= longestStall
+	}
+	if time.Since(s.stalledSince) >= stallTimeout(s.limit) {
+		s.limit = min(2*s.limit, s.maxLimit)
+		s.grant()
+		s.stalledSince = time.Now()
+	}
+	return false
+}
+
+func (s *slots) release(took time.Duration, failed bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// An event that fails slowly holds up the others like one that hangs.
+	progress := !failed || took < stallPerSlot
+	if progress {
+		s.stalledSince = time.Now()
+	}
+	// The limit shrinks when one of the slow events that raised it is done, or when most slots are unused.
+	slowEventDone := progress && took >= stallTimeout(s.minLimit)
+	mostlyUnused := 2*s.running < s.limit
+	shrink := slowEventDone || mostlyUnused
+	if shrink && s.limit > s.minLimit {
+		s.limit--
+	}
+	s.running--
+	s.grant()
+}
+
+// share returns the duration of an attempt divided by the number of slots, which is its share of the app's capacity.
+func (s *slots) share(took time.Duration) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return took / time.Duration(s.limit)
+}
+
+// slotBounds returns how many events of the subscription the app gets at the same time. The limit is usually
+// minLimit, and grows to maxLimit while all of them are slow.
+func slotBounds(br *broker.Broker, s *subscription.Subscription) (minLimit, maxLimit int) {
+	minLimit = cmp.Or(br.Parallel, maxHeld)
+	if most := s.Limits.MaxConcurrent; most > 0 && (br.ParallelSetting == "" || most < minLimit) {
+		most = min(most, subscription.MaxBatch)
+		return most, most
+	}
+	if br.ParallelSetting != "" {
+		return minLimit, minLimit
+	}
+	if s.Internal && br.SerialInternal {
+		return 1, maxSlots
+	}
+	if s.OrderedBy != nil {
+		minLimit = max(minLimit, maxSlots)
+	}
+	if s.BulkSubscribe.Enabled {
+		minLimit = max(minLimit, s.BatchSize())
+		return minLimit, max(2*minLimit, maxSlots)
+	}
+	return minLimit, max(minLimit, maxSlots)
+}

@@ -1,0 +1,198 @@
+package delivery
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+)
+
+// One actor or workflow instance must not hold up the events of others. So only the first events in its queue make
+// attempts. The others wait without a slot or a permit, and return to the broker before they fill the sidecar's memory.
+
+// targetKey identifies an actor by its type, or an instance by its route. An instance has a queue for each event name,
+// because it may refuse one name until it gets another.
+type targetKey struct{ name, id string }
+
+// targetQueues has a queue for each target with events in the sidecar. Its zero value works.
+type targetQueues struct {
+	// size counts the events of all queues.
+	size atomic.Int64
+
+	mu  sync.Mutex
+	all map[targetKey]*targetQueue
+}
+
+type targetQueue struct {
+	key targetKey
+	// active counts the events that may make attempts.
+	active  int
+	waiting []*ticket
+	// moved is when the queue began, or when the target last took or failed an event.
+	moved time.Time
+	// blocked says that an attempt since then has found the target unavailable.
+	blocked bool
+}
+
+// ticket is the place of an event in a queue. ready is closed when the event may make attempts.
+type ticket struct {
+	queue *targetQueue
+	ready chan struct{}
+}
+
+// join does not block. At most width events of the queue are active.
+func (qs *targetQueues) join(key targetKey, width int) *ticket {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	if qs.all == nil {
+		qs.all = make(map[targetKey]*targetQueue)
+	}
+	q := qs.all[key]
+	if q == nil {
+		q = &targetQueue{key: key, moved: time.Now()}
+		qs.all[key] = q
+	}
+	qs.size.Add(1)
+	t := &ticket{q, make(chan struct{})}
+	q.waiting = append(q.waiting, t)
+	if !q.blocked {
+		q.activate(width)
+	}
+	return t
+}
+
+func (q *targetQueue) activate(width int) {
+	for q.active < width && len(q.waiting) > 0 {
+		close(q.waiting[0].ready)
+		q.waiting = q.waiting[1:]
+		q.active++
+	}
+}
+
+func (qs *targetQueues) leave(t *ticket) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	qs.size.Add(-1)
+	q := t.queue
+	if !isClosed(t.ready) {
+		q.waiting = slices.DeleteFunc(q.waiting, func(other *ticket) bool { return other == t })
+		return
+	}
+	q.moved = time.Now()
+	q.blocked = false
+	q.active--
+	q.activate(q.active + 1)
+	if q.active == 0 {
+		delete(qs.all, q.key)
+	}
+}
+
+// stepBack makes an active event wait again, unless it is the only active one. One event is enough to find out when a
+// blocked target is back.
+func (qs *targetQueues) stepBack(t *ticket) bool {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	if t == nil {
+		return false
+	}
+	t.queue.blocked = true
+	if t.queue.active == 1 {
+		return false
+	}
+	t.ready = make(chan struct{})
+	t.queue.active--
+	t.queue.waiting = slices.Insert(t.queue.waiting, 0, t)
+	return true
+}
+
+// stoppedFor returns how long the queue of a ticket has not moved, or 0 for nil.
+func (qs *targetQueues) stoppedFor(t *ticket) time.Duration {
+	if t == nil {
+		return 0
+	}
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	return time.Since(t.queue.moved)
+}
+
+// joinQueue gives the event a ticket, if its rule names an actor or an instance. It does not block.
+func (e *event) joinQueue(ctx context.Context) {
+	if e.ticket != nil {
+		return
+	}
+	r := e.targetRoute()
+	if r == nil || r.ID == nil {
+		return
+	}
+	id, err := r.ID.Text(ctx, e.ForTargets().At)
+	if err != nil {
+		return // the attempt reports it
+	}
+	c := e.consumer
+	if r.Target.Kind == eventrule.InvokeActor { // a second call would only wait in the mailbox
+		e.ticket = c.queues.join(targetKey{r.Target.Name, id}, 1)
+		return
+	}
+	// An instance can store several events in one commit.
+	slots, _ := c.slots.bounds()
+	e.ticket = c.queues.join(targetKey{r.Path, id}, max(slots/2, 1))
+}
+
+func (e *event) leaveQueue() {
+	if e.ticket != nil {
+		e.consumer.queues.leave(e.ticket)
+		e.ticket = nil
+	}
+}
+
+// awaitTarget waits until the event may make an attempt. It returns false if ctx has ended, or if the broker has the
+// event again.
+func (e *event) awaitTarget(ctx context.Context) bool {
+	e.joinQueue(ctx)
+	if e.ticket == nil || isClosed(e.ticket.ready) {
+		return true
+	}
+	c := e.consumer
+	e.releaseSlot(false)
+	c.tracker.setAdmitted(e, false)
+	if c.batcher != nil {
+		c.batcher.stopWaitingFor(e.Arrival)
+	}
+	for !e.makeRoom() {
+		select {
+		case <-e.ticket.ready:
+			return true
+		case <-ctx.Done():
+			return false
+		case <-time.After(blockedAfter):
+		}
+	}
+	return false
+}
+
+// makeRoom returns a waiting event to the broker if its target has stopped and room is short, and reports whether it
+// has. That is the last resort, because the broker counts it as a failure.
+func (e *event) makeRoom() bool {
+	c := e.consumer
+	// Other brokers may give up on an event that returns often.
+	returnable := c.broker.Redelivery == broker.Counted && c.current.Load().OrderedBy == nil
+	allWait := c.slots.waitingForApp.Load() > 0
+	if !returnable || allWait || c.queues.stoppedFor(e.ticket) < blockedAfter || !c.isHalfFull() {
+		return false
+	}
+	delay := c.slots.retries.reserve(retryID{}, max(blockedAfter, resiliency.Persistent.Wait(e.delivery.Failures+1)), 0)
+	return e.delivery.Postpone(delay) == nil
+}
+
+// isHalfFull reports whether events take more than half of the broker's window, or of the consumer's memory.
+func (c *Consumer) isHalfFull() bool {
+	if window := windowOf(c.broker, c.current.Load()); window > 0 && c.queues.size.Load() > int64(window/2) {
+		return true
+	}
+	return c.reserved.Load() > maxHeldBytes/2
+}

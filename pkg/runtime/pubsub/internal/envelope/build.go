@@ -1,0 +1,141 @@
+package envelope
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/dapr/components-contrib/contenttype"
+	contribmetadata "github.com/dapr/components-contrib/metadata"
+	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/google/uuid"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
+)
+
+// OverridePrefix begins the names of metadata that replace fields of the envelope.
+const OverridePrefix = "cloudevent."
+
+// Options has the fields of an envelope that do not come from the publisher.
+type Options struct {
+	AppID, PubSub, Topic string
+	// Now becomes the time of the event.
+	Now time.Time
+	// Due is zero unless the event is delayed. The time to live of a delayed event counts from Due.
+	Due time.Time
+	// BrokerExpires says that the broker enforces the time to live, so the envelope needs no expiration.
+	BrokerExpires bool
+}
+
+// New returns the event as a CloudEvent. If the app has sent a CloudEvent, only
+// missing fields are added. The app's JSON is not decoded, so numbers keep their digits.
+func New(e *Event, o Options) ([]byte, error) {
+	parent := cmp.Or(e.Metadata[OverridePrefix+TraceParentKey], e.Trace.Parent, noTrace)
+	state := cmp.Or(e.Metadata[OverridePrefix+TraceStateKey], e.Trace.State)
+	eventBaggage := joinapi.Carry(e.Baggage, cmp.Or(e.Metadata[OverridePrefix+BaggageKey], e.Baggage))
+	expiration := ""
+	if ttl, ok, _ := contribmetadata.TryGetTTL(e.Metadata); ok && !o.BrokerExpires {
+		expiration = cmp.Or(o.Due, o.Now).UTC().Add(ttl).Format(time.RFC3339)
+	}
+	if IsCloudEvent(e.ContentType) {
+		defaults := map[string]string{
+			contrib.SourceField: contrib.DefaultCloudEventSource, contrib.TypeField: contrib.DefaultCloudEventType,
+			contrib.SpecVersionField: contrib.CloudEventsSpecVersion, contrib.IDField: uuid.NewString(),
+			contrib.TimeField: o.Now.Format(time.RFC3339), contrib.TraceIDField: parent, contrib.TraceParentField: parent, contrib.TraceStateField: state,
+		}
+		if eventBaggage != "" {
+			defaults[BaggageKey] = eventBaggage
+		}
+		return completeEnvelope(e.Data, defaults, map[string]string{contrib.TopicField: o.Topic, contrib.PubsubField: o.PubSub, contrib.ExpirationField: expiration})
+	}
+	object := append(make([]byte, 0, len(e.Data)+512), '{')
+	object = appendData(object, e)
+	for _, field := range [...]struct{ name, value string }{
+		{BaggageKey, eventBaggage},
+		{contrib.DataContentTypeField, cmp.Or(e.ContentType, contrib.DefaultCloudEventDataContentType)},
+		{contrib.ExpirationField, expiration},
+		{contrib.IDField, cmp.Or(e.Metadata[OverridePrefix+contrib.IDField], uuid.NewString())},
+		{contrib.PubsubField, o.PubSub},
+		{contrib.SourceField, cmp.Or(e.Metadata[OverridePrefix+contrib.SourceField], o.AppID)},
+		{contrib.SpecVersionField, contrib.CloudEventsSpecVersion},
+		{contrib.SubjectField, e.Metadata[OverridePrefix+contrib.SubjectField]},
+		{contrib.TimeField, o.Now.Format(time.RFC3339)},
+		{contrib.TopicField, o.Topic},
+		{contrib.TraceIDField, parent},
+		{contrib.TraceParentField, parent},
+		{contrib.TraceStateField, state},
+		{contrib.TypeField, cmp.Or(e.Metadata[OverridePrefix+contrib.TypeField], contrib.DefaultCloudEventType)},
+	} {
+		if field.value != "" || field.name == contrib.TraceStateField {
+			object = appendMember(object, field.name, field.value)
+		}
+	}
+	object[len(object)-1] = '}' // instead of a comma
+	return object, nil
+}
+
+// appendData adds the event's data and a comma to the text of an object: as base64, as JSON or as a string.
+func appendData(object []byte, e *Event) []byte {
+	if !utf8.Valid(e.Data) || contenttype.IsBinaryContentType(e.ContentType) || contenttype.IsCloudEventProtobuf(e.ContentType, e.Data) {
+		return appendMember(object, contrib.DataBase64Field, base64.StdEncoding.EncodeToString(e.Data))
+	}
+	if jsontext.IsType(e.ContentType) {
+		withData := bytes.NewBuffer(append(object, `"data":`...))
+		if err := json.Compact(withData, e.Data); err == nil {
+			return append(withData.Bytes(), ',')
+		}
+	}
+	return appendMember(object, contrib.DataField, string(e.Data))
+}
+
+// IsCloudEvent reports whether the app has sent a complete CloudEvent.
+func IsCloudEvent(contentType string) bool {
+	mediaType, _, _ := strings.Cut(contentType, ";")
+	mediaType = strings.TrimSpace(mediaType)
+	return strings.EqualFold(mediaType, contenttype.CloudEventContentType) || strings.EqualFold(mediaType, "application/cloudevents")
+}
+
+// WithID returns the CloudEvent with another ID. It returns the data unchanged if that is not a JSON object.
+func WithID(data []byte, id string) []byte {
+	changed, err := completeEnvelope(data, nil, map[string]string{contrib.IDField: id})
+	if err != nil {
+		return data
+	}
+	return changed
+}
+
+// completeEnvelope adds the defaults for missing fields to an app's CloudEvent, and overwrites fields with
+// the values of set that are not empty. The mark of a session is also added to baggage that the event has.
+func completeEnvelope(data []byte, defaults, set map[string]string) ([]byte, error) {
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(data, &fields); err != nil {
+		return nil, err
+	}
+	if fields == nil {
+		return nil, errors.New("the event is null, not a JSON object")
+	}
+	if _, traced := fields[contrib.TraceIDField]; traced {
+		delete(defaults, contrib.TraceParentField)
+	}
+	if joinapi.Marked(defaults[BaggageKey]) != "" && len(fields[BaggageKey]) > 0 {
+		marked := joinapi.Carry(defaults[BaggageKey], text(fields[BaggageKey]))
+		fields[BaggageKey], _ = json.Marshal(marked)
+	}
+	for name, value := range defaults {
+		if old := fields[name]; len(old) == 0 || string(old) == "null" {
+			fields[name], _ = json.Marshal(value)
+		}
+	}
+	for name, value := range set {
+		if value != "" {
+			fields[name], _ = json.Marshal(value)
+		}
+	}
+	return json.Marshal(fields)
+}

@@ -1,0 +1,35 @@
+// Package envelope converts between the forms of an event: what an app publishes, the CloudEvent or raw payload that a broker
+// stores, and the headers and gRPC messages that a subscriber gets. The package does no I/O.
+package envelope
+
+// Event is what an app publishes.
+type Event struct {
+	Data []byte
+	// ContentType is the media type of Data. A CloudEvent has its own type. Empty means text.
+	ContentType string
+	// Metadata has options, such as rawPayload and ttlInSeconds. It is also passed to the
+	// driver.
+	Metadata map[string]string
+	// Trace is the trace context of the publisher.
+	Trace Trace
+	// Baggage is the publisher's W3C baggage, or empty.
+	Baggage string
+}
+
+// Trace is a W3C trace context.
+type Trace struct{ Parent, State string }
+
+// The names of the trace context in headers, metadata and events.
+const (
+	TraceParentKey = "traceparent"
+	TraceStateKey  = "tracestate"
+	BaggageKey     = "baggage"
+)
+
+// noTrace is what Dapr writes if the publisher has no trace.
+const noTrace = "00-00000000000000000000000000000000-0000000000000000-00"
+
+// ContentType is the content type of a CloudEvent.
+const ContentType = "application/cloudevents+json"
+
+const OctetStream = "application/octet-stream"

@@ -1,0 +1,35 @@
+package envelope
+
+import (
+	"cmp"
+	"net/http"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventmetadata"
+)
+
+// BatchHeader returns the part of an event's header that is also right for a batch that begins with it.
+func (e *CloudEvent) BatchHeader(pubsub string) http.Header {
+	h := make(http.Header, 2*len(e.Message.Metadata)+5)
+	app.SetHeader(h, "Pubsubname", pubsub)
+	app.SetHeader(h, TraceParentKey, cmp.Or(e.Trace.Parent, noTrace))
+	app.SetHeader(h, TraceStateKey, e.Trace.State)
+	if e.Wildcard != "" {
+		app.SetHeader(h, eventmetadata.TopicKey, e.Topic)
+		app.SetHeader(h, eventmetadata.Prefix+eventmetadata.TopicKey, e.Topic)
+	}
+	return h
+}
+
+// Header returns the header of a call for the event, and the names of the metadata for which it has no room.
+func (e *CloudEvent) Header(pubsub string, raw bool, protocol app.Protocol) (h http.Header, omitted []string) {
+	h = e.BatchHeader(pubsub)
+	app.SetHeader(h, BaggageKey, e.Baggage)
+	omitted = eventmetadata.AddPrefixed(h, e.Metadata(), protocol)
+	if raw && h.Get(contrib.TraceIDField) == "" {
+		app.SetHeader(h, contrib.TraceIDField, e.Message.Metadata[TraceParentKey])
+	}
+	return h, omitted
+}

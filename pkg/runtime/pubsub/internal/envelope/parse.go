@@ -1,0 +1,174 @@
+package envelope
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/dapr/components-contrib/contenttype"
+	contribmetadata "github.com/dapr/components-contrib/metadata"
+	contrib "github.com/dapr/components-contrib/pubsub"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventmetadata"
+	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
+)
+
+// CloudEvent is a message of a broker as a CloudEvent.
+type CloudEvent struct {
+	Message *contrib.NewMessage
+	Body    []byte // the CloudEvent as JSON
+	// Topic is the one to which the message was published. The subscription can have a wildcard instead.
+	Topic string
+	// Wildcard is the subscription's topic, if that is another one and the broker has Behaviour.ReportsWildcard.
+	Wildcard string
+	// expiration, baggage and trace are fields of the event. They are empty if it does not have them.
+	expiration string
+	Baggage    string
+	Trace      Trace
+	fields     map[string]any // nil until decoded is called
+	// MessageID is Delivery.ID. GeneratedID says that the event's own ID does not come from its publisher.
+	MessageID   string
+	GeneratedID bool
+	withData    *CloudEvent // nil until ForTargets is called
+}
+
+// Parse returns the message as a CloudEvent. A message that is not a JSON object comes
+// from another program: the app gets it like a raw payload. The other fields of the event can be
+// in the headers of the message, which is the binary mode of CloudEvents.
+func Parse(m *contrib.NewMessage, messageID, pubsub, topic string, raw bool) (*CloudEvent, error) {
+	e := &CloudEvent{Message: m, Body: m.Data, Topic: strings.ToValidUTF8(topic, "\uFFFD"), MessageID: messageID}
+	isObject := !raw && ObjectOf(m.Data) != nil
+	if !isObject || e.isBinaryMode() {
+		e.GeneratedID = raw || m.Metadata["ce_id"] == ""
+		var err error
+		e.Body, err = wrap(m, messageID, pubsub, topic, raw)
+		if err != nil {
+			return nil, err
+		}
+	}
+	e.readFields()
+	return e, nil
+}
+
+// readFields sets the expiration, the trace context and the baggage in one pass over the body. The metadata of the
+// message supplies a trace context or baggage that the body lacks.
+func (e *CloudEvent) readFields() {
+	m := e.Message
+	var traceID json.RawMessage
+	for name, value := range members(e.Body) {
+		switch string(name) {
+		case contrib.ExpirationField:
+			e.expiration = text(value)
+		case contrib.TraceIDField:
+			traceID = value
+		case contrib.TraceParentField:
+			e.Trace.Parent = text(value)
+		case contrib.TraceStateField:
+			e.Trace.State = text(value)
+		case BaggageKey:
+			e.Baggage = text(value)
+		}
+	}
+	if e.Trace.Parent == "" {
+		e.Trace.Parent = cmp.Or(text(traceID), m.Metadata[TraceParentKey])
+	}
+	// An event from an older sidecar, or with an envelope of the app, can still name the turn that has published it.
+	e.Trace.State = turntrace.Without(cmp.Or(e.Trace.State, m.Metadata[TraceStateKey]))
+	e.Baggage = joinapi.Carry(m.Metadata[BaggageKey], cmp.Or(e.Baggage, m.Metadata[BaggageKey]))
+}
+
+// isBinaryMode reports whether the headers of a message have the fields of its CloudEvent, so that the JSON
+// object in its body is only the data.
+func (e *CloudEvent) isBinaryMode() bool {
+	headers := e.Message.Metadata
+	if headers["ce_specversion"] == "" || IsCloudEvent(headers["content-type"]) {
+		return false
+	}
+	// An app can publish a complete event with the metadata of another one.
+	return e.At(contrib.SpecVersionField) == nil || contenttype.IsBinaryContentType(headers["content-type"])
+}
+
+// At returns the field at a path as JSON, or nil.
+func (e *CloudEvent) At(path ...string) json.RawMessage {
+	found := json.RawMessage(e.Body)
+	for _, wanted := range path {
+		object := found
+		found = nil
+		for name, value := range members(object) {
+			if string(name) == wanted {
+				found = value // the last one counts, as in encoding/json
+			}
+		}
+	}
+	return found
+}
+
+// Text returns a field that is a string, or "" if its value is something else.
+func (e *CloudEvent) Text(name string) string { return text(e.At(name)) }
+
+// ID returns the event's ID for logs.
+func (e *CloudEvent) ID() string { return e.Text(contrib.IDField) }
+
+// Expired reports whether the event is past its expiration. It reads the clock only for an event that has one.
+func (e *CloudEvent) Expired(now func() time.Time) bool {
+	if e.expiration == "" {
+		return false
+	}
+	end, err := time.Parse(time.RFC3339, e.expiration)
+	return err == nil && end.Before(now())
+}
+
+// Decoded returns all fields as Go values.
+func (e *CloudEvent) Decoded() (map[string]any, error) {
+	if e.fields != nil {
+		return e.fields, nil
+	}
+	err := json.Unmarshal(e.Body, &e.fields)
+	return e.fields, err
+}
+
+// Data returns the event's data as the publisher has sent it.
+func (e *CloudEvent) Data() []byte {
+	if encoded := e.Text(contrib.DataBase64Field); encoded != "" {
+		if data, err := base64.StdEncoding.DecodeString(encoded); err == nil {
+			return data
+		}
+	}
+	data := e.At(contrib.DataField)
+	contentType := e.Text(contrib.DataContentTypeField)
+	if !bytes.HasPrefix(data, []byte(`"`)) || contenttype.IsJSONContentType(contentType) {
+		return data
+	}
+	inner := unquote(data)
+	// Some publishers write the other JSON types, such as application/problem+json, as text.
+	if !jsontext.IsType(contentType) || isObjectOrArray(inner) {
+		return inner
+	}
+	return data
+}
+
+// Metadata returns the metadata for the app. The caller must not change it.
+func (e *CloudEvent) Metadata() map[string]string {
+	if e.Wildcard == "" {
+		return e.Message.Metadata
+	}
+	all := make(map[string]string, len(e.Message.Metadata)+1)
+	maps.Copy(all, e.Message.Metadata)
+	all[eventmetadata.TopicKey] = e.Topic
+	return all
+}
+
+// ParsePublished returns a published message as a subscriber gets it. topic is the name that apps use.
+func ParsePublished(req *contrib.PublishRequest, pubsub, topic string) (*CloudEvent, error) {
+	raw, _ := contribmetadata.IsRawPayload(req.Metadata) // encode has checked it
+	return Parse(&contrib.NewMessage{Data: req.Data}, "", pubsub, topic, raw)
+}
+
+// FieldOf returns a string field of a message's data, or "" if the data is no JSON object or lacks such a field.
+func FieldOf(data []byte, name string) string { return (&CloudEvent{Body: ObjectOf(data)}).Text(name) }

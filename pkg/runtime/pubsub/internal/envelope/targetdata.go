@@ -1,0 +1,46 @@
+package envelope
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"unicode/utf8"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+)
+
+// ForTargets returns the event as the expressions of a target see it: "data" has the payload, however that has arrived.
+func (e *CloudEvent) ForTargets() *CloudEvent {
+	if e.withData != nil {
+		return e.withData
+	}
+	e.withData = e
+	data := e.hiddenData()
+	var fields map[string]json.RawMessage
+	if data == nil || json.Unmarshal(e.Body, &fields) != nil {
+		return e
+	}
+	fields[contrib.DataField] = data
+	if body, err := json.Marshal(fields); err == nil {
+		e.withData = &CloudEvent{Body: body}
+	}
+	return e.withData
+}
+
+// hiddenData returns the payload as JSON, or nil if "data" has it in that form already.
+func (e *CloudEvent) hiddenData() json.RawMessage {
+	if data := e.At(contrib.DataField); data != nil {
+		// Some SDKs and the outbox publish JSON as text by default.
+		if inner := unquote(data); isObjectOrArray(inner) {
+			return inner
+		}
+		return nil
+	}
+	data := e.At(contrib.DataBase64Field)
+	if data == nil && e.At(contrib.SpecVersionField) == nil { // another program has published plain JSON
+		return e.Body
+	}
+	if decoded, err := base64.StdEncoding.DecodeString(text(data)); err == nil && utf8.Valid(decoded) && isObjectOrArray(decoded) {
+		return decoded
+	}
+	return data
+}

@@ -1,0 +1,78 @@
+package inspect
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/delivery"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
+)
+
+func Status(ctx context.Context, c *delivery.Consumer) topicapi.Subscription {
+	s := c.Subscription()
+	status := topicapi.Subscription{PubSub: c.Broker().Name, Topic: c.Topic(), Consumer: c.Broker().ConsumerID, DeadLetterTopic: s.DeadLetterTopic, Internal: s.Internal}
+	in, ok := c.Broker().PubSub.(broker.Inspector)
+	if !ok {
+		status.Problem = CannotInspect
+		return status
+	}
+	CountWaiting(ctx, c.Broker(), in, &status)
+	if s.DeadLetterTopic == "" {
+		return status
+	}
+	count, err := countDeadLetters(ctx, c, in)
+	if err == nil {
+		status.DeadLetters = &count
+	} else if status.Problem == "" {
+		status.Problem = "cannot count the dead letters: " + c.Broker().Secrets.Text(err.Error())
+	}
+	return status
+}
+
+func countDeadLetters(ctx context.Context, c *delivery.Consumer, in broker.Inspector) (topicapi.Count, error) {
+	d, err := OpenDeadLetters(ctx, c, in)
+	if err != nil {
+		return topicapi.Count{}, err
+	}
+	return d.count(ctx)
+}
+
+// CountWaiting sets the backlog in s, or else the reason why it is unknown.
+func CountWaiting(ctx context.Context, br *broker.Broker, in broker.Inspector, s *topicapi.Subscription) {
+	count, err := in.Backlog(ctx, broker.Subscriber{Topic: br.Prefix + s.Topic, Consumer: s.Consumer})
+	if err != nil {
+		s.Problem = "cannot count the waiting events: " + br.Secrets.Text(err.Error())
+		return
+	}
+	s.Waiting = &count
+}
+
+// StrandedEvents returns the subscriptions for which events wait under their broker.FormerNames.
+func StrandedEvents(ctx context.Context, consumers []*delivery.Consumer) (found []symptom.Symptom) {
+	for _, c := range consumers {
+		if events := countStranded(ctx, c); events > 0 {
+			found = append(found, diagnostics.Setting("the consumer "+c.Broker().Former.ConsumerID+" of "+c.Topic()+" in "+c.Broker().Name,
+				"%d events wait under the topic's name of earlier releases, without the prefix %q: to get them, %s", events, broker.DefaultNamespace, broker.KeepFormerNames))
+		}
+	}
+	return found
+}
+
+// countStranded returns 0 if the broker cannot tell. A broker that fails is a symptom of its own.
+func countStranded(ctx context.Context, c *delivery.Consumer) int64 {
+	former := c.Broker().Former
+	inspector, ok := c.Broker().PubSub.(broker.Inspector)
+	if former == nil || !ok {
+		return 0
+	}
+	subscriber := broker.Subscriber{Topic: former.Prefix + c.Topic(), Consumer: former.ConsumerID}
+	all, err := inspector.Subscribers(ctx, subscriber.Topic)
+	if err != nil || !slices.Contains(all, subscriber) {
+		return 0
+	}
+	backlog, _ := inspector.Backlog(ctx, subscriber)
+	return backlog.Events
+}

@@ -1,0 +1,160 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"strings"
+	"time"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/delivery"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
+)
+
+const (
+	// maxScanned is how many events of a topic one request reads.
+	maxScanned = 10_000
+	// recountAfter is when a count of dead letters begins again, because the broker may have removed old ones.
+	recountAfter = time.Minute
+)
+
+// DeadLetters gives one request access to the dead letters of a running subscription.
+type DeadLetters struct {
+	consumer  *delivery.Consumer
+	broker    *broker.Broker
+	topic     string
+	inspector broker.Inspector
+	s         *subscription.Subscription
+	replayed  *replayRecord
+}
+
+// deadLetterEvent is a dead letter as the event that the app has failed.
+type deadLetterEvent struct {
+	*envelope.CloudEvent
+	stored *broker.Stored
+	origin topicapi.Origin
+	// traceParent identifies the span of the failure.
+	traceParent string
+}
+
+func OpenDeadLetters(ctx context.Context, c *delivery.Consumer, in broker.Inspector) (*DeadLetters, error) {
+	d := &DeadLetters{consumer: c, broker: c.Broker(), topic: c.Topic(), inspector: in, s: c.Subscription()}
+	if !c.Broker().MayRead(d.s.DeadLetterTopic) {
+		return nil, d.broker.Forbidden(d.s.DeadLetterTopic)
+	}
+	note, err := in.Note(ctx, d.deadLetterTopic(), d.noteName())
+	if err != nil {
+		return nil, err
+	}
+	d.replayed, err = parseReplayRecord(note)
+	return d, err
+}
+
+func (d *DeadLetters) deadLetterTopic() string { return d.broker.Prefix + d.s.DeadLetterTopic }
+
+func (d *DeadLetters) noteName() string { return d.broker.ConsumerID + "||" + d.topic }
+
+// scan calls visit with the dead letters after a position until it returns false. It returns the position that it
+// has reached, and whether more can follow.
+func (d *DeadLetters) scan(ctx context.Context, after broker.Position, visit func(*deadLetterEvent) bool) (reached broker.Position, more bool, err error) {
+	scanned := 0
+	for {
+		inSpan := false
+		for stored, err := range d.inspector.Stored(ctx, d.deadLetterTopic(), after) {
+			if err != nil {
+				return after, false, err
+			}
+			after, inSpan = d.replayed.spanEnd(stored.Position)
+			if inSpan {
+				break // reading begins again behind the span of replayed events
+			}
+			l, err := d.decode(stored)
+			if err != nil {
+				return after, false, err
+			}
+			scanned++
+			wantsMore := true
+			if l != nil {
+				wantsMore = visit(l)
+			}
+			if !wantsMore || scanned == maxScanned {
+				return after, true, nil
+			}
+		}
+		if !inSpan {
+			return after, false, nil
+		}
+	}
+}
+
+// decode restores the event that the app has failed. It returns nil for a dead letter that is known to come from
+// another subscription.
+func (d *DeadLetters) decode(stored *broker.Stored) (*deadLetterEvent, error) {
+	br := d.broker
+	o := envelope.OriginOf(stored.Metadata)
+	if o == nil {
+		// Without an origin, only the topic in the CloudEvent can show that the dead letter is not ours.
+		published := envelope.FieldOf(stored.Data, contrib.TopicField)
+		if published != "" && !d.consumer.SubscribesTo(published) {
+			return nil, nil
+		}
+		o = &envelope.Origin{Consumer: br.ConsumerID, Subscribed: d.topic, Topic: published}
+	}
+	topic := cmp.Or(o.Topic, d.topic)
+	if o.Consumer != br.ConsumerID || o.Subscribed != d.topic || !br.Scopes.MayReceive(topic, br.Matches) {
+		return nil, nil
+	}
+	m := *stored.NewMessage
+	m.Topic = br.Prefix + topic
+	m.Metadata = maps.Clone(m.Metadata)
+	delete(m.Metadata, envelope.OriginKey)
+	if br.IgnoresKnownIDs && !d.s.Raw { // event.deadLetterData has changed the ID
+		changedID := envelope.FieldOf(m.Data, contrib.IDField)
+		if id, ok := strings.CutSuffix(changedID, "-"+d.s.DeadLetterTopic); ok {
+			m.Data = envelope.WithID(m.Data, id)
+		}
+	}
+	e, err := envelope.Parse(&m, cmp.Or(o.Delivery, stored.ID), br.Name, topic, d.s.Raw)
+	if err != nil {
+		return nil, err
+	}
+	e.Wildcard = d.consumer.ReportedWildcard(topic)
+	return &deadLetterEvent{e, stored, o.Describe(), o.TraceParent}, nil
+}
+
+// count counts the dead letters. It continues a recent count, so that polling reads only the new ones.
+func (d *DeadLetters) count(ctx context.Context) (topicapi.Count, error) {
+	t := delivery.DeadLetterCount{Key: d.s.DeadLetterTopic + " " + d.replayed.note(), Begun: time.Now()}
+	if old := d.consumer.LastCount.Load(); old != nil && old.Key == t.Key && time.Since(old.Begun) < recountAfter {
+		t = *old
+	}
+	var err error
+	t.Scanned, t.AtLeast, err = d.scan(ctx, t.Scanned, func(l *deadLetterEvent) bool {
+		t.Events++
+		if t.Events == 1 {
+			t.Oldest = l.stored.Time
+		}
+		return true
+	})
+	if err == nil {
+		d.consumer.LastCount.Store(&t)
+	}
+	return t.Count, err
+}
+
+func (d *DeadLetters) Peek(ctx context.Context, after broker.Position, p *Pager) error {
+	reached, more, err := d.scan(ctx, after, func(l *deadLetterEvent) bool {
+		e := describeEvent(l.CloudEvent, l.stored, l.traceParent)
+		e.Origin = &l.origin
+		return p.add(e)
+	})
+	if more && p.Next == "" {
+		p.Next = reached.String()
+	}
+	return err
+}

@@ -1,0 +1,112 @@
+package inspect
+
+import (
+	"cmp"
+	"encoding/json"
+	"iter"
+	"strings"
+	"unicode/utf8"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
+)
+
+// maxPageBytes is the size of data after which a page ends.
+const maxPageBytes = 8 << 20
+
+// Pager fills a page.
+type Pager struct {
+	topicapi.Page
+	Limit, size int
+}
+
+// add returns false if the page is full, so that the event begins the next one.
+func (p *Pager) add(e topicapi.Event) bool {
+	if len(p.Events) == p.Limit || p.size >= maxPageBytes {
+		p.Next = p.Events[len(p.Events)-1].Position
+		return false
+	}
+	p.Events = append(p.Events, e)
+	p.size += len(e.Data) + len(e.Binary)
+	return true
+}
+
+// Peek fills the page with those events of a topic that the app may see.
+func Peek(br *broker.Broker, topic string, events iter.Seq2[*broker.Stored, error], p *Pager) error {
+	scanned := 0
+	for stored, err := range events {
+		if err != nil {
+			return err
+		}
+		published := strings.TrimPrefix(stored.Topic, br.Prefix)
+		if published == topic || br.Scopes.MayReceive(published, br.Matches) {
+			e, err := describeStored(br, stored, published)
+			if err != nil {
+				return err
+			}
+			added := p.add(e)
+			if !added {
+				break
+			}
+		}
+		scanned++
+		if scanned == maxScanned {
+			p.Next = stored.Position.String()
+			break
+		}
+	}
+	return nil
+}
+
+// describeStored returns an event of the topic for a page. That of a dead letter also says where it comes from.
+func describeStored(br *broker.Broker, stored *broker.Stored, topic string) (topicapi.Event, error) {
+	e, err := envelope.Parse(stored.NewMessage, stored.ID, br.Name, topic, false)
+	if err != nil {
+		return topicapi.Event{}, err
+	}
+	d := describeEvent(e, stored, "")
+	if o := envelope.OriginOf(stored.Metadata); o != nil {
+		d.TraceID = cmp.Or(traceID(o.TraceParent), d.TraceID)
+		d.Origin = new(o.Describe())
+	} else if first := e.Text(contrib.TopicField); first != "" && first != topic {
+		d.Origin = &topicapi.Origin{Topic: first}
+	}
+	return d, nil
+}
+
+// describeEvent returns the event for a page. A traceParent that is not "" takes the place of the event's.
+func describeEvent(e *envelope.CloudEvent, stored *broker.Stored, traceParent string) topicapi.Event {
+	d := topicapi.Event{
+		Position: stored.Position.String(), ID: e.ID(), Time: stored.Time, Topic: e.Topic, MaybeDone: stored.MaybeDone,
+		Source: e.Text(contrib.SourceField), Type: e.Text(contrib.TypeField), ContentType: e.Text(contrib.DataContentTypeField),
+		TraceID: traceID(cmp.Or(traceParent, e.Trace.Parent)), Data: e.At(contrib.DataField),
+	}
+	if d.Data != nil {
+		return d
+	}
+	data := e.Data()
+	if e.At(contrib.SpecVersionField) == nil { // a JSON object that was published as a raw payload
+		data = e.Body
+	}
+	switch {
+	case len(data) == 0:
+	case !utf8.Valid(data):
+		d.Binary = data
+	case envelope.ObjectOf(data) != nil:
+		d.Data = data
+	default:
+		d.Data, _ = json.Marshal(string(data)) // a string cannot fail
+	}
+	return d
+}
+
+// traceID returns the trace ID in a traceparent, or "" if there is no trace.
+func traceID(parent string) string {
+	if parts := strings.Split(parent, "-"); len(parts) >= 4 && len(parts[1]) == 32 && strings.Trim(parts[1], "0") != "" {
+		return parts[1]
+	}
+	return ""
+}

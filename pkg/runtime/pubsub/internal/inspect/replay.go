@@ -1,0 +1,127 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/delivery"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
+)
+
+// maxReplayed is how many dead letters one request replays.
+const maxReplayed = 100
+
+// ReplayDeadLetters sends the selected dead letters behind a position to the app again, or discards them. The replays of
+// one consumer take turns, because each replay rewrites the consumer's replayRecord.
+func ReplayDeadLetters(ctx context.Context, c *delivery.Consumer, in broker.Inspector, req *topicapi.Replay, after broker.Position) (topicapi.Replayed, error) {
+	if err := c.Replaying.Acquire(ctx, 1); err != nil {
+		return topicapi.Replayed{}, fmt.Errorf("wait for another replay: %w", err)
+	}
+	defer c.Replaying.Release(1)
+	d, err := OpenDeadLetters(ctx, c, in)
+	if err != nil {
+		return topicapi.Replayed{}, err
+	}
+	if req.By == "" && req.After == "" { // later pages have been checked with the first
+		if err := d.checkUnambiguous(ctx, req.IDs); err != nil {
+			return topicapi.Replayed{}, err
+		}
+	}
+	return d.replay(ctx, req, after)
+}
+
+// replay sends dead letters to the app. Each is recorded only after the app has processed it, so that an
+// interruption can repeat one, but not lose it.
+func (d *DeadLetters) replay(ctx context.Context, req *topicapi.Replay, after broker.Position) (topicapi.Replayed, error) {
+	response := topicapi.Replayed{Results: []topicapi.Result{}}
+	lastKept := after // is the last event that remains a dead letter, so a span of replayed ones begins behind it
+	reached, more, err := d.scan(ctx, after, func(l *deadLetterEvent) bool {
+		at := l.stored.Position
+		result := topicapi.Result{Position: at.String(), ID: l.ID()}
+		if !selects(req, result.ID, result.Position) {
+			lastKept = at
+			return true
+		}
+		var failure error
+		if !req.Discard {
+			l.Trace.Parent = cmp.Or(l.traceParent, l.Trace.Parent)
+			failure = d.consumer.Resend(ctx, d.s, l.CloudEvent)
+		}
+		if delivery.AppUnavailable(failure) {
+			response.Stopped = failure.Error()
+			return false
+		}
+		if failure != nil {
+			lastKept = at
+			result.Error = failure.Error()
+		} else if err := d.markReplayed(ctx, lastKept, at); err != nil {
+			response.Stopped = fmt.Sprintf("the event %s is done, but stays a dead letter: %v", result.ID, d.broker.Secrets.Err(err))
+			return false
+		}
+		response.Results = append(response.Results, result)
+		return len(response.Results) < maxReplayed && ctx.Err() == nil
+	})
+	if more {
+		response.Next = reached.String()
+	}
+	if err != nil && len(response.Results) > 0 {
+		response.Stopped = d.broker.Secrets.Text(err.Error())
+		err = nil // the client needs the results so far
+	}
+	return response, err
+}
+
+// selects reports whether a request for a replay includes the dead letter. One without IDs includes all.
+func selects(req *topicapi.Replay, id, position string) bool {
+	byID := req.By != topicapi.ByPosition && slices.Contains(req.IDs, id)
+	byPosition := req.By != topicapi.ByID && slices.Contains(req.IDs, position)
+	return len(req.IDs) == 0 || byID || byPosition
+}
+
+// checkUnambiguous returns an error if one of the names is the position of a dead letter and the id of another. Brokers
+// number their events, and so do many apps.
+func (d *DeadLetters) checkUnambiguous(ctx context.Context, names []string) (err error) {
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isPosition(name) })
+	positions := make(map[string]bool)
+	ids := make(map[string]bool)
+	var after broker.Position
+	more := len(names) > 0
+	for more && err == nil {
+		after, more, err = d.scan(ctx, after, func(l *deadLetterEvent) bool {
+			position := l.stored.Position.String()
+			id := l.ID()
+			if slices.Contains(names, position) {
+				positions[position] = true
+			}
+			if id != position && slices.Contains(names, id) {
+				ids[id] = true
+			}
+			return true
+		})
+	}
+	for _, name := range names {
+		if positions[name] && ids[name] {
+			return Errorf(http.StatusConflict, "%s is the position of one dead letter and the id of another: choose with --by position or --by id", name)
+		}
+	}
+	return err
+}
+
+func isPosition(text string) bool {
+	_, err := ParsePosition(text)
+	return err == nil
+}
+
+// markReplayed stores that the positions behind after, up to last, are done. It does so even if the request has ended.
+func (d *DeadLetters) markReplayed(ctx context.Context, after, last broker.Position) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), Timeout)
+	defer cancel()
+	if err := d.replayed.add(after, last); err != nil {
+		return err
+	}
+	return d.inspector.SetNote(ctx, d.deadLetterTopic(), d.noteName(), d.replayed.note())
+}

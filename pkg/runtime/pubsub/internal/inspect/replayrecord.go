@@ -1,0 +1,73 @@
+package inspect
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+)
+
+const (
+	replayRecordVersion = 1
+	// maxSpans keeps the record within the size of a note.
+	maxSpans = 2000
+)
+
+// replayRecord records which dead letters of a subscription were replayed or discarded. They stay in their topic,
+// because other apps may subscribe to it.
+type replayRecord struct {
+	Version int `json:"version"`
+	// Spans are sorted and do not touch. Each has the positions after its first one, up to its second one. All
+	// events there were replayed or discarded, or belong to other subscriptions.
+	Spans [][2]broker.Position `json:"spans"`
+}
+
+func parseReplayRecord(note string) (*replayRecord, error) {
+	r := &replayRecord{Version: replayRecordVersion}
+	if note == "" {
+		return r, nil
+	}
+	if err := json.Unmarshal([]byte(note), r); err != nil {
+		return nil, fmt.Errorf("the record of replayed dead letters is damaged: %w", err)
+	}
+	if r.Version != replayRecordVersion {
+		return nil, fmt.Errorf("the record of replayed dead letters has the version %d: upgrade this sidecar", r.Version)
+	}
+	return r, nil
+}
+
+func (r *replayRecord) note() string {
+	text, _ := json.Marshal(r) // positions cannot fail
+	return string(text)
+}
+
+// spanEnd returns the last position of the span that contains p. If no span does, it returns p and false.
+func (r *replayRecord) spanEnd(p broker.Position) (last broker.Position, ok bool) {
+	for _, span := range r.Spans {
+		if span[0].Compare(p) < 0 && p.Compare(span[1]) <= 0 {
+			return span[1], true
+		}
+	}
+	return p, false
+}
+
+// add adds the positions behind after, up to last, and merges spans that touch. After an error, the record must not be stored.
+func (r *replayRecord) add(after, last broker.Position) error {
+	all := append(slices.Clone(r.Spans), [2]broker.Position{after, last})
+	slices.SortFunc(all, func(a, b [2]broker.Position) int { return a[0].Compare(b[0]) })
+	r.Spans = nil
+	for _, span := range all {
+		n := len(r.Spans) - 1
+		switch {
+		case n < 0 || r.Spans[n][1].Compare(span[0]) < 0:
+			r.Spans = append(r.Spans, span)
+		case r.Spans[n][1].Compare(span[1]) < 0:
+			r.Spans[n][1] = span[1]
+		}
+	}
+	if len(r.Spans) > maxSpans {
+		return fmt.Errorf("more than %d dead letters are left between replayed ones: replay or discard the oldest first", maxSpans)
+	}
+	return nil
+}

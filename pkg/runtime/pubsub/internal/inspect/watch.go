@@ -1,0 +1,177 @@
+package inspect
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
+)
+
+// Watchers are clients that see the events of a topic as they pass through the sidecar. They
+// get copies: brokers do not know them, and the app still gets every event.
+type Watchers struct {
+	all atomic.Pointer[[]*watcher] // nil if nobody watches, so that events cost nothing
+
+	mu sync.Mutex // held while a field changes
+	// subscribed counts the running subscriptions of each topic.
+	subscribed map[broker.TopicName]int
+}
+
+type watcher struct {
+	broker.TopicName
+	events  chan []byte
+	waiting atomic.Int64 // the size of all events in the channel, in bytes
+	missed  atomic.Int64 // events that found no room
+}
+
+// The limits of the events that wait for a slow watcher.
+const (
+	maxWaitingEvents = 1000
+	maxWaitingBytes  = 8 << 20
+)
+
+func (l *Watchers) add(name broker.TopicName) (w *watcher, remove func()) {
+	w = &watcher{TopicName: name, events: make(chan []byte, maxWaitingEvents)}
+	l.change(func(all []*watcher) []*watcher { return append(all, w) })
+	return w, func() {
+		l.change(func(all []*watcher) []*watcher {
+			return slices.DeleteFunc(all, func(other *watcher) bool { return other == w })
+		})
+	}
+}
+
+func (l *Watchers) change(f func([]*watcher) []*watcher) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var all []*watcher
+	if old := l.all.Load(); old != nil {
+		all = slices.Clone(*old)
+	}
+	all = f(all)
+	if len(all) == 0 {
+		l.all.Store(nil)
+		return
+	}
+	l.all.Store(&all)
+}
+
+// AddSubscriber notes that the app receives the events of the topic, until remove is called.
+func (l *Watchers) AddSubscriber(name broker.TopicName) (remove func()) {
+	count := func(n int) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.subscribed == nil {
+			l.subscribed = make(map[broker.TopicName]int)
+		}
+		l.subscribed[name] += n
+		if l.subscribed[name] == 0 {
+			delete(l.subscribed, name)
+		}
+	}
+	count(1)
+	return func() { count(-1) }
+}
+
+// Received shows an event that arrives for the app.
+func (l *Watchers) Received(name broker.TopicName, e *envelope.CloudEvent) {
+	if all := l.all.Load(); all != nil {
+		broadcast(*all, name, e.Body)
+	}
+}
+
+// Published shows an event that the app has published. If the app is subscribed to the topic,
+// the event is shown when it arrives.
+func (l *Watchers) Published(name broker.TopicName, req *contrib.PublishRequest) {
+	all := l.all.Load()
+	if all == nil {
+		return
+	}
+	l.mu.Lock()
+	arrives := l.subscribed[name] > 0
+	l.mu.Unlock()
+	if arrives {
+		return
+	}
+	if e, err := envelope.ParsePublished(req, name.PubSub, name.Topic); err == nil {
+		broadcast(*all, name, e.Body)
+	}
+}
+
+// broadcast gives the watchers of a topic a copy of an event, in one line. It never waits for them.
+func broadcast(all []*watcher, name broker.TopicName, event []byte) {
+	for _, w := range all {
+		if w.TopicName != name {
+			continue
+		}
+		var line bytes.Buffer
+		if err := json.Compact(&line, event); err != nil {
+			continue
+		}
+		line.WriteByte('\n')
+		w.offer(line.Bytes())
+	}
+}
+
+// offer queues a line for the watcher, or counts it as missed if the queue is full.
+func (w *watcher) offer(line []byte) {
+	size := int64(len(line))
+	total := w.waiting.Add(size)
+	if total-size < maxWaitingBytes { // a line of any size fits into an empty queue
+		select {
+		case w.events <- line:
+			return
+		default:
+		}
+	}
+	w.waiting.Add(-size)
+	w.missed.Add(1)
+}
+
+// Serve writes the events of a topic to the response, until the client leaves or shutdown ends.
+func (l *Watchers) Serve(shutdown context.Context, w http.ResponseWriter, r *http.Request, name broker.TopicName) {
+	watcher, remove := l.add(name)
+	defer remove()
+	control := http.NewResponseController(w)
+	// A client that reads nothing must not keep the server from stopping.
+	deadlineSet := make(chan struct{})
+	stop := context.AfterFunc(shutdown, func() {
+		defer close(deadlineSet)
+		_ = control.SetWriteDeadline(time.Now().Add(time.Second))
+	})
+	defer func() {
+		stopped := stop()
+		if !stopped {
+			<-deadlineSet // the deadline must not hit the next request that gets the writer
+		}
+	}()
+	w.Header().Set("Content-Type", "application/x-ndjson")
+	w.WriteHeader(http.StatusOK)
+	for {
+		if err := control.Flush(); err != nil {
+			return // the client is gone
+		}
+		select {
+		case event := <-watcher.events:
+			watcher.waiting.Add(-int64(len(event)))
+			missed := watcher.missed.Swap(0)
+			if missed > 0 {
+				fmt.Fprintf(w, "%d\n", missed)
+			}
+			_, _ = w.Write(event) // Flush returns the error
+		case <-r.Context().Done():
+			return
+		case <-shutdown.Done():
+			return
+		}
+	}
+}

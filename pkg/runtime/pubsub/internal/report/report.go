@@ -1,0 +1,63 @@
+// Package report has the metrics of publish and subscribe, and tells the user about each dropped event.
+package report
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/trace"
+	"golang.org/x/time/rate"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
+	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
+)
+
+// Reporter has the places in which a user learns what has happened to events. Tracer and Symptoms may be nil.
+type Reporter struct {
+	Log      *slog.Logger
+	Metrics  *Metrics
+	Tracer   *tracing.Tracer
+	Symptoms *diagnostics.Recorder
+	// dropLogLimit keeps a subscription whose rules filter a busy topic from flooding the log.
+	dropLogLimit *rate.Limiter
+}
+
+// New returns a Reporter, which is safe for concurrent use.
+func New(log *slog.Logger, m *Metrics, tracer *tracing.Tracer, symptoms *diagnostics.Recorder) *Reporter {
+	return &Reporter{Log: log, Metrics: m, Tracer: tracer, Symptoms: symptoms, dropLogLimit: rate.NewLimiter(10, 1000)}
+}
+
+// Drop writes the log line, the span and the metric for a dropped event. A cause without a drop reason is the
+// error of the last attempt, after the retries were exhausted.
+func (r *Reporter) Drop(ctx context.Context, name broker.TopicName, id string, parent envelope.Trace, cause error) {
+	message := "event dropped"
+	reason := eventdrop.ReasonOf(cause)
+	if reason == "" {
+		message = "event dropped after all declared retries"
+		reason = eventdrop.RetriesExhausted
+	}
+	r.Metrics.drop(name.PubSub, name.Topic, reason, eventdrop.CountOf(cause))
+	r.Symptoms.Dropped(name.PubSub, name.Topic, string(reason), cause)
+	r.TraceFailure(ctx, name.Topic, parent, fmt.Errorf("event dropped (%s): %w", reason, cause), attribute.String("dapr.drop_reason", string(reason)))
+	level := slog.LevelDebug
+	if r.dropLogLimit.Allow() {
+		level = slog.LevelWarn
+	}
+	r.Log.Log(ctx, level, message, "component", name.PubSub, "topic", name.Topic, "id", id, "reason", string(reason), "error", cause)
+}
+
+// TraceFailure records a failed span for an event, and returns its traceparent. That is empty without tracing.
+func (r *Reporter) TraceFailure(ctx context.Context, topic string, parent envelope.Trace, err error, attributes ...attribute.KeyValue) string {
+	if !r.Tracer.On() {
+		return ""
+	}
+	attributes = append(attributes, attribute.String("messaging.system", "pubsub"), attribute.String("messaging.destination.name", topic))
+	_, link, span := r.Tracer.Start(ctx, trace.SpanKindConsumer, "pubsub/"+topic, tracing.Link(parent), attributes...)
+	tracing.End(span, err)
+	return link.Parent
+}

@@ -1,0 +1,43 @@
+package subscription
+
+import (
+	"fmt"
+
+	"github.com/hyperdapr/dapr/pkg/catalog"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+)
+
+// Refusal says why the app must not have the subscription, or returns "".
+func Refusal(br *broker.Broker, s *Subscription) string {
+	if err := CheckNames(br, s); err != nil {
+		return err.Error()
+	}
+	switch {
+	case !br.MayRead(s.Topic):
+		return fmt.Sprintf("the component does not allow it for app id %s: see its subscriptionScopes, allowedTopics and protectedTopics", br.AppID)
+	case s.DeadLetterTopic != "" && !br.Scopes.MayPublish(s.DeadLetterTopic):
+		return fmt.Sprintf("the component does not allow app id %s to publish to the dead-letter topic %s", br.AppID, s.DeadLetterTopic)
+	case s.OrderedBy != nil && !br.KeepsOrder:
+		return fmt.Sprintf("this broker cannot keep events in order: remove %s from its metadata", OrderedByKey)
+	case len(s.RouteTable) == 0:
+		return "it has no route: write the path that receives the events"
+	}
+	return ""
+}
+
+// CheckNames returns an error if the broker cannot have a topic of the subscription, or a setting that protects its events.
+func CheckNames(br *broker.Broker, s *Subscription) error {
+	if err := catalog.CheckSubscription(br.Type, s.Metadata); err != nil {
+		return err
+	}
+	if err := br.ValidateTopic(s.Topic, true); err != nil {
+		return err
+	}
+	if s.DeadLetterTopic == "" {
+		return nil
+	}
+	if err := br.ValidateTopic(s.DeadLetterTopic, false); err != nil {
+		return fmt.Errorf("deadLetterTopic: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,82 @@
+package subscription
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/celexpr"
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
+)
+
+// Route sends matching events to a path of the app, or to a target.
+type Route struct {
+	eventrule.Rule
+	MatchText string
+	// Path describes the target if there is one.
+	Path string
+}
+
+// ErrNoRoute means that the event matches no rule and there is no default.
+var ErrNoRoute = eventdrop.New(eventdrop.NoRoute, "no rule matches the event, and the subscription has no default route")
+
+// Route returns the route for the event. It calls failed for each rule that cannot be evaluated. That rule counts as
+// false, unless failed returns an error. A rule that times out fails the attempt, because a busy machine must not
+// change an event's route.
+func (s *Subscription) Route(ctx context.Context, e *envelope.CloudEvent, failed func(*Route, error) error) (*Route, error) {
+	for i := range s.RouteTable {
+		r := &s.RouteTable[i]
+		if r.Match == nil {
+			return r, nil
+		}
+		seen := e
+		if r.Target != nil {
+			seen = e.ForTargets()
+		}
+		fields, err := seen.Decoded()
+		if err != nil {
+			return nil, err
+		}
+		matches, err := r.Matches(ctx, fields)
+		if errors.Is(err, celexpr.ErrInterrupted) {
+			return nil, fmt.Errorf("the rule %.200s: %w", r.MatchText, err)
+		}
+		if err != nil {
+			err = failed(r, err)
+		}
+		if matches || err != nil {
+			return r, err
+		}
+	}
+	return nil, ErrNoRoute
+}
+
+// TakesUnwanted reports whether an event of the topic can become a dead letter without an attempt. One that has come
+// from the dead-letter topic through a wildcard would loop forever.
+func (s *Subscription) TakesUnwanted(topic string) bool {
+	return s.DeadLetterTopic != "" && s.DeadLetterTopic != topic
+}
+
+// HasTargets reports whether an event can go to an actor or a workflow.
+func (s *Subscription) HasTargets() bool {
+	return slices.ContainsFunc(s.RouteTable, func(r Route) bool { return r.Target != nil })
+}
+
+// OnlyTargets reports whether the subscription works without the app's port.
+func (s *Subscription) OnlyTargets() bool {
+	return s.HasTargets() && !slices.ContainsFunc(s.RouteTable, func(r Route) bool { return r.Target == nil })
+}
+
+// RoutesLike reports whether both subscriptions send each event to the same path and dead-letter topic.
+func (s *Subscription) RoutesLike(other *Subscription) bool {
+	return slices.EqualFunc(s.Routes.Rules, other.Routes.Rules, sameRule) &&
+		s.Routes.Default == other.Routes.Default &&
+		s.DeadLetterTopic == other.DeadLetterTopic
+}
+
+func sameRule(a, b resource.Rule) bool { return reflect.DeepEqual(a, b) }

@@ -1,0 +1,135 @@
+// Package subscription checks subscriptions, chooses the one that counts for each topic, and finds the route of an event.
+// The package does no I/O.
+package subscription
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	contribmetadata "github.com/dapr/components-contrib/metadata"
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/deliverylimit"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
+)
+
+// The three ways to subscribe.
+const (
+	Declared     = runtimev1.PubsubSubscriptionType_DECLARATIVE
+	Programmatic = runtimev1.PubsubSubscriptionType_PROGRAMMATIC
+	Streaming    = runtimev1.PubsubSubscriptionType_STREAMING
+)
+
+// Subscription is a checked subscription. It never changes.
+type Subscription struct {
+	resource.SubscriptionSpec
+	Type       runtimev1.PubsubSubscriptionType
+	RouteTable []Route
+	// Source is the file and line of a declared subscription.
+	Source string
+	// Unscoped says that the subscription is declared for every app.
+	Unscoped bool
+	// Internal says that the subscription is that of another block.
+	Internal bool
+	// Raw says that the messages of the topic are not CloudEvents.
+	Raw bool
+	// OrderedBy is the path of the field whose value events must share to stay in order. It is
+	// empty if events can arrive in any order.
+	OrderedBy []string
+	Limits    deliverylimit.Limits
+}
+
+// OrderedByKey is the name of the subscription's metadata for orderedBy.
+const OrderedByKey = "orderedBy"
+
+// MetadataNames has the names that the sidecar reads in the metadata of a subscription. A similar name causes a warning.
+var MetadataNames = nearmiss.Names{
+	Of:    "the metadata of a subscription",
+	Exact: []string{contribmetadata.RawPayloadKey, "isRawPayload", OrderedByKey, deliverylimit.MaxConcurrentKey, deliverylimit.RateKey},
+}
+
+// FieldError is a mistake in a subscription.
+type FieldError struct{ Field, Message string }
+
+func (e *FieldError) Error() string { return e.Field + ": " + e.Message }
+
+// New checks a subscription. The error is a *FieldError.
+func New(spec resource.SubscriptionSpec, typ runtimev1.PubsubSubscriptionType) (*Subscription, error) {
+	s := &Subscription{SubscriptionSpec: spec, Type: typ}
+	for i, rule := range spec.Routes.Rules {
+		compiled, mistakes := eventrule.Compile(rule)
+		if len(mistakes) > 0 {
+			return nil, &FieldError{fmt.Sprintf("spec.routes.rules[%d].%s", i, mistakes[0].Field), mistakes[0].Message}
+		}
+		r := Route{Rule: compiled, MatchText: rule.Match, Path: rule.Path}
+		if r.Target != nil {
+			r.Path = r.Target.String()
+		}
+		s.RouteTable = append(s.RouteTable, r)
+	}
+	if spec.Routes.Default != "" {
+		s.RouteTable = append(s.RouteTable, Route{Path: spec.Routes.Default})
+	}
+	for _, name := range []string{contribmetadata.RawPayloadKey, "isRawPayload"} {
+		raw, err := contribmetadata.IsRawPayload(map[string]string{contribmetadata.RawPayloadKey: spec.Metadata[name]})
+		if err != nil && spec.Metadata[name] != "" {
+			return nil, &FieldError{"spec.metadata", fmt.Sprintf("%s is %q; write true or false", name, spec.Metadata[name])}
+		}
+		s.Raw = s.Raw || raw
+	}
+	if field := spec.Metadata[OrderedByKey]; field != "" {
+		s.OrderedBy = strings.Split(field, ".")
+		if slices.Contains(s.OrderedBy, "") {
+			return nil, &FieldError{"spec.metadata", fmt.Sprintf("%s is %q; write a field of the event, such as subject or data.orderId", OrderedByKey, field)}
+		}
+	}
+	var err error
+	if s.Limits, err = deliverylimit.Parse(spec.Metadata); err != nil {
+		return nil, &FieldError{"spec.metadata", err.Error()}
+	}
+	return s, nil
+}
+
+func (s *Subscription) TopicName() broker.TopicName {
+	return broker.TopicName{PubSub: s.PubsubName, Topic: s.Topic}
+}
+
+// NeedsRestart reports whether the broker must know about the change from s to other.
+func (s *Subscription) NeedsRestart(other *Subscription) bool {
+	return !maps.Equal(s.brokerMetadata(), other.brokerMetadata()) || s.BulkSubscribe != other.BulkSubscribe
+}
+
+// brokerMetadata returns the metadata without the limits, which only the sidecar applies.
+func (s *Subscription) brokerMetadata() map[string]string {
+	metadata := maps.Clone(s.Metadata)
+	delete(metadata, deliverylimit.MaxConcurrentKey)
+	delete(metadata, deliverylimit.RateKey)
+	return metadata
+}
+
+// describe returns the subscription for the metadata API.
+func (s *Subscription) describe() *runtimev1.PubsubSubscription {
+	d := &runtimev1.PubsubSubscription{
+		PubsubName: s.PubsubName, Topic: s.Topic, Metadata: s.Metadata, DeadLetterTopic: s.DeadLetterTopic, Type: s.Type,
+		Rules: new(runtimev1.PubsubSubscriptionRules),
+	}
+	for _, r := range s.RouteTable {
+		d.Rules.Rules = append(d.Rules.Rules, &runtimev1.PubsubSubscriptionRule{Match: r.MatchText, Path: r.Path})
+	}
+	return d
+}
+
+// Label tells the user which subscription is meant.
+func (s *Subscription) Label() string {
+	var paths []string
+	for _, r := range s.RouteTable {
+		paths = append(paths, r.Path)
+	}
+	return fmt.Sprintf("%s, route %.300s", cmp.Or(s.Source, "listed by the app"), cmp.Or(strings.Join(paths, " or "), "missing"))
+}
