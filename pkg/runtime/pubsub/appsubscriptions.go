@@ -34,7 +34,7 @@ type appList struct {
 	mistakes []string
 }
 
-// newListing returns the question for the app's subscriptions, or nil if the app is not asked.
+// newListing returns the discovery.Question that asks the app for its subscriptions, or nil if the app is never asked.
 func (b *Block) newListing() *discovery.Question {
 	if b.o.OnlyDeclared || b.o.App == nil {
 		return nil
@@ -46,8 +46,8 @@ func (b *Block) newListing() *discovery.Question {
 	return discovery.New(discovery.Options{App: b.o.App, Request: request, Subject: "its subscriptions", Log: b.log, Symptoms: b.o.Symptoms})
 }
 
-// followList keeps the programmatic subscriptions equal to the app's list, until ctx ends. It calls tried after each
-// request, so that declared subscriptions wait only for the first.
+// followList keeps the programmatic subscriptions equal to the app's list, until ctx ends. tried is called after each
+// request, even a failed request, so declared subscriptions do not wait for an app that cannot list.
 func (b *Block) followList(ctx context.Context, tried func()) {
 	defer tried()
 	if b.listing == nil {
@@ -171,7 +171,7 @@ func (b *Block) listGRPC(ctx context.Context, _ http.Header) (appList, error) {
 			spec.Routes.Rules = append(spec.Routes.Rules, resource.Rule{Match: r.GetMatch(), Path: r.GetPath()})
 		}
 		if len(spec.Routes.Rules) == 0 && spec.Routes.Default == "" {
-			spec.Routes.Rules = []resource.Rule{{}} // all events, with an empty path: SDKs find the handler by it
+			spec.Routes.Rules = []resource.Rule{{}} // all events, with an empty path: SDKs find the handler by the path
 		}
 		specs = append(specs, spec)
 	}

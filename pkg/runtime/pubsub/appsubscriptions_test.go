@@ -22,7 +22,7 @@ import (
 )
 
 func TestNonsenseInTheListOfSubscriptions(t *testing.T) {
-	for answer, want := range map[string]string{
+	for response, want := range map[string]string{
 		"hello":                "responded to GET /dapr/subscribe with \\\"text/plain; charset=utf-8\\\", not with a JSON list",
 		`{"topic":"t"}`:        "not with a JSON list",
 		`["t"]`:                "with a list whose item 1 has a mistake",
@@ -30,8 +30,8 @@ func TestNonsenseInTheListOfSubscriptions(t *testing.T) {
 		`[{"pubsubname":"p"}]`: "topic: missing",
 		`[{"pubsubname":"p","topic":"t","routes":{"rules":[{"match":"a =","path":"/"}]}}]`: "column 3 of",
 	} {
-		t.Run(answer, func(t *testing.T) {
-			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, answer) }))
+		t.Run(response, func(t *testing.T) {
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, response) }))
 			defer server.Close()
 			address, err := url.Parse(server.URL)
 			require.NoError(t, err)

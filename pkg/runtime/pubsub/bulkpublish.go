@@ -21,12 +21,12 @@ type Entry struct {
 	Event
 }
 
-// BulkPublish sends several events to a topic, in order. The error means that none was sent. Delayed events go to the
-// scheduler, after the others. An invalid delay fails only its entry, unless all entries have one.
+// BulkPublish sends several events to a topic, in order. An error means that no event was sent. Delayed events go to the
+// scheduler after the other events. An invalid delay fails only its entry, unless the delays of all entries are invalid.
 //
-// A driver that is a contrib.BulkPublisher gets them in batches, one after the other, and the component's timeout is
-// for each batch. All metadata is in the entries. The driver sends them in their order, and names those that the broker
-// may not have. An error without such names fails the whole batch. A declared retry has only the failed entries.
+// A driver that is a contrib.BulkPublisher gets one batch after the other, each with the component's timeout, and with
+// all metadata in the entries. The driver sends the entries in order, and names the entries that the broker may lack. An
+// error that names no entry fails the whole batch. A declared retry has only the failed entries.
 func (b *Block) BulkPublish(ctx context.Context, pubsub, topic string, entries []Entry) ([]Failure, error) {
 	open, err := b.openTopic(pubsub, topic)
 	if err != nil {

@@ -20,11 +20,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
-// bulkFake is a broker that keeps the IDs of each batch, and lets the test answer.
+// bulkFake is a broker that keeps the IDs of each batch, and lets the test respond.
 type bulkFake struct {
 	fake
 	batches [][]string
-	answer  func(ctx context.Context, ids []string) (contrib.BulkPublishResponse, error)
+	respond func(ctx context.Context, ids []string) (contrib.BulkPublishResponse, error)
 }
 
 func (f *bulkFake) BulkPublish(ctx context.Context, req *contrib.BulkPublishRequest) (contrib.BulkPublishResponse, error) {
@@ -33,7 +33,7 @@ func (f *bulkFake) BulkPublish(ctx context.Context, req *contrib.BulkPublishRequ
 		ids = append(ids, e.EntryId)
 	}
 	f.batches = append(f.batches, ids)
-	return f.answer(ctx, ids)
+	return f.respond(ctx, ids)
 }
 
 func init() {
@@ -66,7 +66,7 @@ func publishNumbers(t *testing.T, b *Block, n, size int) []Failure {
 func TestTheTimeLimitIsForEachBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, br, f := openBulk(t)
-		f.answer = func(ctx context.Context, _ []string) (contrib.BulkPublishResponse, error) {
+		f.respond = func(ctx context.Context, _ []string) (contrib.BulkPublishResponse, error) {
 			time.Sleep(br.PublishTarget.Timeout - time.Second)
 			return contrib.BulkPublishResponse{}, ctx.Err()
 		}
@@ -80,7 +80,7 @@ func TestTheTimeLimitIsForEachBatch(t *testing.T) {
 		require.Len(t, f.published, 1, "the last event is alone")
 
 		f.batches = nil
-		f.answer = func(ctx context.Context, ids []string) (contrib.BulkPublishResponse, error) {
+		f.respond = func(ctx context.Context, ids []string) (contrib.BulkPublishResponse, error) {
 			<-ctx.Done()
 			return contrib.BulkPublishResponse{FailedEntries: []contrib.BulkPublishResponseFailedEntry{{EntryId: ids[1]}}}, ctx.Err()
 		}
@@ -108,7 +108,7 @@ func TestEachEntryOfABatchHasItsResult(t *testing.T) {
 		"unknown name":  {failures{{EntryId: "x"}}, errAll, []Failure{{ID: "0", Err: errAll}, {ID: "1", Err: errAll}, {ID: "2", Err: errAll}}},
 	} {
 		b, _, f := openBulk(t)
-		f.answer = func(context.Context, []string) (contrib.BulkPublishResponse, error) {
+		f.respond = func(context.Context, []string) (contrib.BulkPublishResponse, error) {
 			return contrib.BulkPublishResponse{FailedEntries: tt.named}, tt.err
 		}
 		require.Equal(t, tt.want, publishNumbers(t, b, 3, 1), name)
@@ -119,7 +119,7 @@ func TestARetryHasOnlyTheFailedEntries(t *testing.T) {
 	b, br, f := openBulk(t)
 	br.PublishTarget.Declared = func() *resiliency.Policies { return &resiliency.Policies{Retry: &resiliency.Policy{MaxRetries: 1}} }
 	errFull := errors.New("full")
-	f.answer = func(_ context.Context, ids []string) (res contrib.BulkPublishResponse, err error) {
+	f.respond = func(_ context.Context, ids []string) (res contrib.BulkPublishResponse, err error) {
 		for _, id := range ids[1:] {
 			res.FailedEntries = append(res.FailedEntries, contrib.BulkPublishResponseFailedEntry{EntryId: id})
 		}

@@ -18,7 +18,7 @@ import (
 // countTimeout is how long a listing waits for the scheduler.
 const countTimeout = 5 * time.Second
 
-// countDelayed adds the app's delayed events to a listing, also those for components that it no longer has.
+// countDelayed adds the app's delayed events to a listing, including the events for components that were removed.
 func (b *Block) countDelayed(ctx context.Context, l *topicapi.Listing, wanted string) {
 	l.CanDelay, l.AppStopped = true, b.o.Kept != nil
 	if b.o.Scheduler == nil || l.AppStopped || !b.o.Scheduler.InUse() { // a count is no reason to connect
@@ -81,7 +81,7 @@ func (b *Block) cancelDelayed(r *http.Request) (any, error) {
 	return done, errScheduler(err)
 }
 
-// errScheduler returns nil for nil.
+// errScheduler turns an error of the scheduler into an error of the API, and returns nil for nil.
 func errScheduler(err error) error {
 	if err == nil {
 		return nil

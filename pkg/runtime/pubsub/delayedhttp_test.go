@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
-// absentScheduler does not answer.
+// absentScheduler does not respond.
 type absentScheduler struct {
 	Scheduler
 	inUse bool
@@ -29,7 +29,7 @@ func (absentScheduler) List(context.Context, *schedulerv1.ListJobsRequest) ([]*s
 	return nil, status.Error(codes.Unavailable, "not available")
 }
 
-func TestASchedulerThatHasNeverAnsweredMayHaveEvents(t *testing.T) {
+func TestASchedulerThatHasNeverRespondedMayHaveEvents(t *testing.T) {
 	b := New(Options{AppID: "app1", Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app1"), Scheduler: absentScheduler{}})
 	_, err := b.cancelDelayed(httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", strings.NewReader(`{"topic": "t", "all": true}`)))
 	require.ErrorContains(t, err, "not available")

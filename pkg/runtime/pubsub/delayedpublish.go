@@ -23,8 +23,9 @@ import (
 // Scheduler keeps delayed events. *schedulerclient.Client implements the interface, and describes the methods.
 type Scheduler = delayed.Scheduler
 
-// prepare returns the message for the broker, or else what the scheduler gets in its place. It removes the options of
-// package delayedevent from the event's metadata, unless the broker delays the event itself.
+// prepare returns either the message for the broker, or a request for the scheduler if the metadata delays or cancels
+// the event. Options such as deliverAfter are removed from the event's metadata, unless the broker delays the event
+// itself.
 func (b *Block) prepare(br *broker.Broker, topic string, e *Event) (message []byte, l *delayed.Request, err error) {
 	b.publishSpelling.Check(e.Metadata)
 	var r delayedevent.Request
@@ -53,7 +54,8 @@ func (b *Block) prepare(br *broker.Broker, topic string, e *Event) (message []by
 	}}, nil
 }
 
-// delaysItself is false under "dapr test", because a broker does not follow the virtual clock.
+// delaysItself reports whether the broker, in place of the scheduler, delays an event with this metadata. Under "dapr
+// test" no broker does, because brokers do not follow the virtual clock.
 func delaysItself(br *broker.Broker, metadata map[string]string) bool {
 	return br.Delays != nil && br.Hooks == nil && br.Delays(metadata)
 }
@@ -66,9 +68,10 @@ func (b *Block) publishLater(ctx context.Context, br *broker.Broker, l *delayed.
 	return nil
 }
 
-// PublishEventually stores a CloudEvent as a delayed event that is due now, and replaces the one with its key. Unlike
-// Publish, it succeeds while the component is missing or forbids the topic: the event then waits for that to change.
-// It fails once half of the namespace's quota is used, so that the events for a dead broker keep no other work out.
+// PublishEventually stores a CloudEvent as a delayed event that is due at once, and replaces any event with the same
+// key. Unlike Publish, the call succeeds while the component is missing or forbids the topic: the event then waits in
+// the scheduler. The call fails once half of the namespace's quota is used, so that the events for a dead broker leave
+// room for other work.
 func (b *Block) PublishEventually(ctx context.Context, pubsub, topic, key string, e Event) error {
 	unopened := &broker.Broker{Name: pubsub, Hooks: b.o.Hooks}
 	message, err := b.encode(unopened, topic, &e, time.Time{})

@@ -81,7 +81,8 @@ func errPublish(pubsub, topic string, err error) *apierror.Error {
 			"error when publish to topic %s in pubsub %s: %w", topic, pubsub, err))
 }
 
-// errInvalidDelay is in the errors of errDelayMetadata.
+// errInvalidDelay marks the errors of errDelayMetadata, so that a bulk request can fail only the entry with the invalid
+// delay.
 var errInvalidDelay = errors.New("invalid metadata")
 
 func errDelayMetadata(pubsub string, err error) *apierror.Error {
@@ -112,7 +113,7 @@ func errList(pubsub, topic, appID string, err error) *apierror.Error {
 			"error when unmarshaling the request for topic %s pubsub %s: %w", topic, pubsub, err))
 }
 
-// errDelay converts an error with a gRPC status.
+// errDelay turns the gRPC status of a failure to store or cancel a delayed event into an error of the API.
 func errDelay(l *delayed.Request, err error) *apierror.Error {
 	s := status.Convert(err)
 	code, httpStatus := s.Code(), http.StatusInternalServerError

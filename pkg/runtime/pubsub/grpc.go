@@ -66,8 +66,9 @@ func (r rpc) BulkPublishEventAlpha1(ctx context.Context, in *runtimev1.BulkPubli
 	return r.BulkPublishEvent(ctx, in)
 }
 
-// merge returns the metadata of an event in a bulk request. That of the event takes
-// precedence over that of the request. Its own time, or its cancellation, replaces the time of the request.
+// merge returns the metadata of an entry in a bulk request. The entry's metadata overrides the request's metadata. The
+// options for a delay count as one option: an entry with deliverAt, or one that cancels an event, does not inherit the
+// request's deliverAfter.
 func merge(request, event map[string]string) map[string]string {
 	all := make(map[string]string, len(request)+len(event))
 	maps.Copy(all, request)

@@ -88,7 +88,7 @@ func (b *Block) serve(server runtimev1.Dapr_SubscribeTopicEventsAlpha1Server, s 
 	defer stop(nil)
 	stream := delivery.NewStream(server, ctx.Done())
 	go func() {
-		err := stream.Read() // it returns at the latest when the gRPC method has returned
+		err := stream.Read() // Read returns at the latest when the gRPC method has returned
 		stop(err)
 	}()
 
@@ -143,7 +143,7 @@ func (b *Block) outsidePauses(ctx context.Context, paused func(), receive func(c
 		active, pause := context.WithCancel(ctx)
 		go func() {
 			defer pause()
-			_ = b.o.WaitPaused(ctx, true) // it fails only if ctx ends
+			_ = b.o.WaitPaused(ctx, true) // the wait fails only if ctx ends
 		}()
 		receive(active)
 		if ctx.Err() == nil {

@@ -18,7 +18,8 @@ import (
 type ignoredWarnings struct {
 	mu   sync.Mutex
 	last map[string]bool
-	// brokers is true for the names of the brokers in the settings, which are opened later.
+	// brokers has the names of the pub/sub components in the settings. The open components would not do, because
+	// components open after Apply.
 	brokers map[string]bool
 }
 
@@ -31,7 +32,8 @@ func (w *ignoredWarnings) setBrokers(set *resource.Settings) {
 	}
 }
 
-// warnIgnored logs one warning for each subscription that gets no events, or whose targets may get each one from several apps.
+// warnIgnored logs one warning for each subscription that gets no events. A subscription with targets but without scopes
+// also gets a warning, because each app would deliver the same event to the target.
 func (b *Block) warnIgnored() {
 	b.ignored.mu.Lock()
 	defer b.ignored.mu.Unlock()
@@ -79,8 +81,8 @@ func (b *Block) whyIgnored(s, used *subscription.Subscription, hasBroker bool) s
 	return ""
 }
 
-// idleSubscriptions returns the app's subscriptions that cannot get events. It leaves out those without scopes, which
-// may be meant for other apps.
+// idleSubscriptions returns a symptom for each subscription that cannot get events. A subscription without scopes is
+// left out, because it may be meant for other apps.
 func (b *Block) idleSubscriptions(context.Context) (found []symptom.Symptom) {
 	for _, s := range b.subscriptions.Effective() {
 		if s.Unscoped || s.Internal {

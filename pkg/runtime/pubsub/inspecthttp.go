@@ -44,7 +44,7 @@ func (b *Block) operatorRoutes() []httpapi.Route {
 		}
 	}
 	cancel := route("CancelDelayedEvents", http.MethodPost, "/{pubsub}/cancel", b.cancelDelayed)
-	cancel.Group = group // it changes what the app has published
+	cancel.Group = group // canceling changes what the app has published
 	return []httpapi.Route{
 		route("ListTopics", http.MethodGet, "", b.listOwn),
 		route("ListTopicSubscribers", http.MethodGet, "/{pubsub}", b.inspecting(b.listAll)),
@@ -91,8 +91,8 @@ func checkRead(br *broker.Broker, topic string) error {
 	return nil
 }
 
-// visibleConsumers returns the running consumers of a broker by topic. For the subscriptions of a kept app, it adds consumers
-// that never run and have no sender.
+// visibleConsumers returns the running consumers of a broker by topic. A stopped app has no running consumers, so each
+// of its recorded subscriptions gets a consumer that never runs, through which the dead letters can be read.
 func (b *Block) visibleConsumers(br *broker.Broker) map[string][]*delivery.Consumer {
 	all := b.delivery.ConsumersOf(br)
 	if b.o.Kept == nil {
@@ -107,7 +107,8 @@ func (b *Block) visibleConsumers(br *broker.Broker) map[string][]*delivery.Consu
 	return all
 }
 
-// listOwn lists the subscriptions of this app, on all brokers, or else its delayed events.
+// listOwn lists the app's subscriptions on all brokers. With ?delayed=true, the listing has the counts of delayed events
+// instead.
 func (b *Block) listOwn(r *http.Request) (any, error) {
 	l := topicapi.Listing{Subscriptions: []topicapi.Subscription{}}
 	wanted := httpapi.Query(r, "topic")
@@ -118,7 +119,7 @@ func (b *Block) listOwn(r *http.Request) (any, error) {
 	for _, name := range b.brokers.Names() {
 		open, err := b.brokers.Get(name)
 		if err != nil {
-			continue // it has no running subscriptions
+			continue // a broker that is not open has no running subscriptions
 		}
 		br := open.Component
 		_, inspectable := br.PubSub.(Inspector)

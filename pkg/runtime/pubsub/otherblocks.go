@@ -29,9 +29,9 @@ func (b *Block) PublishCloudEvent(ctx context.Context, pubsub, topic string, eve
 	return b.Publish(ctx, pubsub, topic, Event{Data: event, ContentType: envelope.ContentType})
 }
 
-// SendInternal sends a JSON object to the sidecars of this app. Scopes do not matter, because apps
-// do not see the message. It waits until ReceiveInternal has subscribed to the topic, because many
-// brokers drop messages that come before the first subscription.
+// SendInternal sends a JSON object to the sidecars of this app. Scopes do not apply, because no app sees the message.
+// The call waits until ReceiveInternal has subscribed to the topic, because many brokers drop messages that come before
+// the first subscription.
 func (b *Block) SendInternal(ctx context.Context, pubsub, topic string, data []byte) error {
 	open, err := b.open(pubsub)
 	if err != nil {
@@ -49,9 +49,8 @@ func (b *Block) SendInternal(ctx context.Context, pubsub, topic string, data []b
 	return nil
 }
 
-// ReceiveInternal calls handle with the messages that SendInternal sends, until ctx ends. Each
-// message arrives at one sidecar of the app. It arrives again if handle returns an error, unless that
-// has an eventdrop.Reason.
+// ReceiveInternal calls handle with the messages that SendInternal sends, until ctx ends. Each message arrives at one
+// sidecar of the app. If handle returns an error, the message arrives again, unless the error has an eventdrop.Reason.
 func (b *Block) ReceiveInternal(ctx context.Context, pubsub, topic string, handle func(context.Context, []byte) error) {
 	s := &subscription.Subscription{SubscriptionSpec: resource.SubscriptionSpec{PubsubName: pubsub, Topic: topic}, RouteTable: []subscription.Route{{Path: "/"}}, Internal: true}
 	b.brokers.Follow(ctx, func(receiving context.Context, name string, br *broker.Broker) {

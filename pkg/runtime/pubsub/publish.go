@@ -33,7 +33,8 @@ var publishMetadata = nearmiss.Names{
 	AnyCase: []string{delayedevent.After, delayedevent.At, delayedevent.Key, delayedevent.Cancel, contribmetadata.TTLInSecondsMetadataKey, "partitionKey"},
 }
 
-// Publish sends an event to a topic. It returns when the broker has the event, or the scheduler if the metadata delays it.
+// Publish sends an event to a topic, and returns when the broker has the event. For a delayed event, Publish returns
+// when the scheduler has the event.
 func (b *Block) Publish(ctx context.Context, pubsub, topic string, e Event) error {
 	open, err := b.openTopic(pubsub, topic)
 	if err != nil {
@@ -76,8 +77,8 @@ func (b *Block) openTopic(pubsub, topic string) (*component.Instance[*broker.Bro
 	return nil, err
 }
 
-// checkMetadata refuses metadata that the broker cannot carry. It removes an origin, with which an event could pass for
-// the dead letter of another app.
+// checkMetadata refuses metadata that the broker cannot carry. OriginKey is removed, because an event with an origin
+// could pass for the dead letter of another app.
 func (b *Block) checkMetadata(br *broker.Broker, topic string, e *Event) error {
 	_, keepsOrigins := br.PubSub.(Inspector)
 	if _, set := e.Metadata[OriginKey]; set && keepsOrigins {

@@ -120,7 +120,7 @@ type Block struct {
 	originLog rate.Sometimes
 
 	// shutdown is canceled when the sidecar shuts down, which ends all streams.
-	shutdown      context.Context //nolint:containedctx // it ends with the block
+	shutdown      context.Context //nolint:containedctx // the context ends with the block
 	beginShutdown context.CancelFunc
 }
 

@@ -38,8 +38,9 @@ func (b *Block) Receive(ctx context.Context) {
 	})
 }
 
-// awaitTargets keeps a sidecar without an app port from being ready until it has subscribed, if its first settings have a
-// subscription for it. Only Receive makes it ready, and only once.
+// awaitTargets keeps a sidecar without an app port from being ready until the sidecar has subscribed for its actors and
+// workflows. Only the first settings count: Receive reports readiness only once, so after a reload the sidecar would
+// never become ready again.
 func (b *Block) awaitTargets(declared []*subscription.Subscription) {
 	b.firstApply.Do(func() {
 		if b.o.App == nil && b.o.Kept == nil && slices.ContainsFunc(declared, (*subscription.Subscription).OnlyTargets) {

@@ -35,7 +35,7 @@ func (b *Block) Apply(_ context.Context, set *resource.Settings) error {
 	for _, r := range resource.Select[*resource.Subscription](set.Resources) {
 		s, err := subscription.New(r.Spec, subscription.Declared)
 		if err != nil {
-			return err // CheckResource has removed those with a mistake
+			return err // CheckResource has removed the subscriptions with a mistake
 		}
 		s.Source = r.Source.String()
 		s.Unscoped = len(r.Scopes) == 0
@@ -59,8 +59,8 @@ func (b *Block) Describe(res *runtimev1.GetMetadataResponse) {
 	b.delivery.Describe(res)
 }
 
-// Targets returns the actor types that the rules of subscriptions call, and the workflows that they start. Each has
-// one of its topics.
+// Targets returns the actor types that the rules of subscriptions call, and the workflows that the rules start. Each
+// name maps to one of the topics that lead to it.
 func (b *Block) Targets() (actors, workflows map[string]string) {
 	actors, workflows = make(map[string]string), make(map[string]string)
 	for _, s := range b.subscriptions.Effective() {
@@ -79,8 +79,8 @@ func (b *Block) Targets() (actors, workflows map[string]string) {
 	return actors, workflows
 }
 
-// WorkflowEventsSince returns since when all subscriptions that start or signal workflows have been receiving. That is
-// the zero time if there are none, and ok is false while one does not receive.
+// WorkflowEventsSince returns since when all subscriptions that start or signal workflows have been receiving. Without
+// such subscriptions, latest is the zero time. ok is false while one of the subscriptions should receive but does not.
 func (b *Block) WorkflowEventsSince() (latest time.Time, ok bool) {
 	reachesWorkflows := func(r subscription.Route) bool { return r.Target != nil && r.Target.Kind != eventrule.InvokeActor }
 	for _, s := range b.subscriptions.Effective() {

@@ -16,28 +16,27 @@ type Declarer interface {
 type Behaviour struct {
 	// Redelivery says what the driver can do with a failed event.
 	Redelivery Redelivery
-	// Volatile says that the broker does not store events. So an event can end with the retries
-	// that the user has declared.
+	// Volatile says that the broker does not store events. A failing event is then dropped after the retries that the
+	// user has declared.
 	Volatile bool
-	// Durable says that the broker surely keeps all events while the sidecar is not subscribed. So a sidecar whose
-	// app is down can leave them to the other instances.
+	// Durable says that the broker is certain to keep all events while the sidecar is not subscribed. A sidecar whose
+	// app is down can then unsubscribe, and leave the events to other instances of the app.
 	Durable bool
-	// IgnoresKnownIDs says that the broker drops a CloudEvent if its topic had one with the same source
-	// and ID. So those in a dead-letter topic get another ID, and the app can publish them to their
-	// first topic again.
+	// IgnoresKnownIDs says that the broker drops a CloudEvent if the topic has had an event with the same source and ID.
+	// A dead letter then gets another ID, so that the app can publish the dead letter to the original topic again.
 	IgnoresKnownIDs bool
 	// KeepsOrder says that the driver returns the events of an ordered subscription in their order.
 	KeepsOrder bool
 
-	// NoReadAhead says that the broker stops redelivering an event after a number of deliveries, and that the driver fetches one
-	// only on request. The block then requests an event when the app has room for the event.
+	// NoReadAhead says that the broker gives an event up after a number of deliveries, and that the driver fetches
+	// events only on request. The block then requests an event only when the app has room.
 	NoReadAhead bool
 
 	// Parallel is how many events of a topic the app gets at the same time. 0 means as many as the driver
 	// delivers.
 	Parallel int
-	// ParallelSetting names the setting with which the user has chosen Parallel. If it is empty, the app
-	// gets more events while all running ones are slow.
+	// ParallelSetting names the setting with which the user has chosen Parallel. Without such a setting, the app gets
+	// more than Parallel events while all running events are slow.
 	ParallelSetting string
 	// SerialInternal says that the messages of other blocks, such as an outbox, are processed one after the other
 	// while they are quick, so that they stay in order.
@@ -54,25 +53,27 @@ type Behaviour struct {
 	// OrderedReason is not empty if one unacknowledged event stops an ordered subscription, and says why.
 	OrderedReason string
 
-	// BatchLen returns how many of the first entries, at most all, a contrib.BulkPublisher can send in one round trip. With less than
-	// two, the block calls Publish for the first one. It does not block. Nil leaves the size to the block.
+	// BatchLen returns how many of the first entries a contrib.BulkPublisher can send in one round trip, at most
+	// len(entries). For a result below 2, the block calls Publish with the first entry. BatchLen must not block. Nil
+	// leaves the size to the block.
 	BatchLen func(entries []contrib.BulkMessageEntry) int
 
 	// MaxSize returns the size in bytes above which the broker refuses a message, or 0 if that is unknown. It does not
 	// block, and may be nil.
 	MaxSize func() int
-	// Delays reports whether the broker itself delays an event with this metadata, which names deliverAfter or one of its
-	// kind. Otherwise the scheduler does. It may be nil.
+	// Delays reports whether the broker itself delays an event whose metadata has an option such as deliverAfter. If
+	// Delays is nil or returns false, the scheduler delays the event.
 	Delays func(metadata map[string]string) bool
 
-	// MessageID returns what Delivery.ID would be, for a driver that calls a handler, or "". It does not block. It may be nil.
+	// MessageID returns the broker's ID of a message, or "", for a driver that calls a handler and so cannot set
+	// Delivery.ID. MessageID must not block, and may be nil.
 	MessageID func(m *contrib.NewMessage) string
 
 	// CheckTopic returns an error that states the broker's rule for names, if the topic breaks it. Only
 	// a subscription can have wildcards. Nil allows all names.
 	CheckTopic func(topic string, subscribe bool) error
-	// Matches reports whether a subscription to the pattern receives the events of the topic. It is nil
-	// if only equal names match. Otherwise each message has the topic to which it was published.
+	// Matches reports whether a subscription to the pattern receives the events of the topic, and is nil if the broker
+	// has no wildcards. A driver that sets Matches gives each message the topic to which the message was published.
 	Matches func(pattern, topic string) bool
 	// ReportsWildcard says that a gRPC app gets the subscription's wildcard in place of the event's topic, as with Dapr's
 	// driver for the broker. The SDKs find the handler by that name, and can match only the wildcards of MQTT themselves.

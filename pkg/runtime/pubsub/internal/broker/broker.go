@@ -35,7 +35,8 @@ type Broker struct {
 	AppID         string
 	// ConsumerID is the app's name at the broker.
 	ConsumerID string
-	// Prefix is put before the names of topics.
+	// Prefix is put before the name of each topic at the broker. With the namespace "shop", the app's topic "orders" can
+	// be "shoporders" there.
 	Prefix string
 	// Former is nil unless earlier releases had other names for the component's topics and consumer.
 	Former *FormerNames
@@ -43,7 +44,7 @@ type Broker struct {
 	internalTopics sync.Map
 	// Hooks is nil outside "dapr test".
 	Hooks testhooks.Hooks
-	// NATSURL distinguishes the broker of a test run from others. It may be empty.
+	// NATSURL is the component's setting natsURL, or "". "dapr test" recognizes its own broker by this URL.
 	NATSURL string
 	// VirtualTime says that this is the broker of a test run, whose retries follow the clock of the test.
 	VirtualTime bool
@@ -71,7 +72,7 @@ type Options struct {
 
 // Open initializes a new driver with the settings of the component. After an error, the driver is closed.
 func Open(ctx context.Context, driver contrib.PubSub, spec component.Spec, o Options) (*Broker, error) {
-	// The instances of an app share its events.
+	// The consumer ID defaults to the app ID, so that the instances of an app share the app's events.
 	properties := WithDefaults(spec.Metadata, map[string]string{contrib.RuntimeConsumerIDKey: o.AppID})
 	if err := driver.Init(ctx, contrib.Metadata{Base: contribmetadata.Base{Name: spec.Name, Properties: properties}}); err != nil {
 		component.CloseFailed(driver)
@@ -126,8 +127,10 @@ func (br *Broker) DeclaredRetries() *resiliency.Policy {
 	return nil
 }
 
+// Has reports whether the driver declares the feature.
 func (br *Broker) Has(f contrib.Feature) bool { return slices.Contains(br.features, f) }
 
+// Capabilities returns the driver's features for the metadata API.
 func (br *Broker) Capabilities() []string {
 	names := make([]string, 0, len(br.features))
 	for _, f := range br.features {

@@ -21,5 +21,6 @@ func WithDetails(pubsub, reason string, metadata map[string]string, e *apierror.
 	return e.WithReason(reason, metadata).WithResource("pubsub", pubsub, "", Truncated(e))
 }
 
-// Truncated returns the text of an error for a detail. gRPC sends details in a header, and many clients take only 8 KiB of these.
+// Truncated returns the first 500 characters of an error, for a detail. gRPC sends details in a header, and many clients
+// accept only 8 KiB of headers.
 func Truncated(err error) string { return fmt.Sprintf("%.500s", err) }

@@ -25,14 +25,14 @@ func (br *Broker) InternalTopic(name string) *InternalTopic {
 	return t.(*InternalTopic)
 }
 
-// Tried takes the result of an attempt to subscribe.
+// Tried takes the result of an attempt to subscribe. The first success ends all calls of Wait.
 func (t *InternalTopic) Tried(err error) {
 	if err == nil {
 		t.once.Do(func() { close(t.subscribed) })
 	}
 }
 
-// Wait returns nil as soon as this sidecar has subscribed.
+// Wait returns nil as soon as this sidecar has subscribed to the topic, or an error after subscribeTimeout.
 func (t *InternalTopic) Wait(ctx context.Context) error {
 	select {
 	case <-t.subscribed: // the usual case needs no timer

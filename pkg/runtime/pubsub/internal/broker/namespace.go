@@ -9,13 +9,14 @@ import (
 // DefaultNamespace is the namespace of an app that has none.
 const DefaultNamespace = "default"
 
-// KeepFormerNames says how a component gets its FormerNames.
+// KeepFormerNames tells the user how to keep the names of earlier releases.
 const KeepFormerNames = `replace {namespace} with .{appID} in the component`
 
-// FormerNames are what earlier releases used in place of broker.prefix and broker.consumerID for an app without a namespace.
+// FormerNames are what earlier releases used as Broker.Prefix and Broker.ConsumerID for an app without a namespace.
 type FormerNames struct{ Prefix, ConsumerID string }
 
-// addNamespace gives the topics of a component with the template {namespace} the prefix that Dapr gives them.
+// addNamespace puts the namespace before the topics of a component that uses the template {namespace}, as Dapr does.
+// Without a namespace, "orders" becomes "defaultorders".
 func (br *Broker) addNamespace(spec component.Spec, o Options) {
 	if o.Namespace != "" {
 		br.Prefix += o.Namespace

@@ -14,9 +14,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
-// handlerCall is one call that a push-based driver makes to the subscription's handler. It blocks until it has a result.
+// handlerCall is one call that a push-based driver makes to the subscription's handler. The call blocks until the event
+// is settled.
 type handlerCall struct {
-	Ctx    context.Context //nolint:containedctx // the driver ends it when it wants the event back
+	Ctx    context.Context //nolint:containedctx // the driver ends the context to take the event back
 	result chan error
 }
 
@@ -72,10 +73,11 @@ func PullBatches(ctx context.Context, subscribe func(context.Context, contrib.Bu
 
 // puller turns the calls of a handler into deliveries.
 type puller struct {
-	subscribed   context.Context //nolint:containedctx // it ends with the subscription at the driver
+	subscribed   context.Context //nolint:containedctx // the context ends with the subscription at the driver
 	deliveries   chan *Delivery
 	acknowledged component.Events
-	// offering is held while a batch is handed over. Interleaved batches could each get only a part of the slots that they need.
+	// offering is held while a batch is handed over. If two batches of 100 events interleaved for 100 slots, each batch
+	// could get 50 slots and wait for the rest.
 	offering sync.Mutex
 }
 
@@ -166,13 +168,14 @@ func Channel(ctx context.Context, deliveries <-chan *Delivery, failed <-chan err
 	}
 }
 
-// DriverBatch is a batch that a driver has collected, such as from a partition of Kafka. Its events share requests only
-// with each other. The batcher's lock guards it.
+// DriverBatch is a batch that a driver has collected, such as from a partition of Kafka. A request to the app never
+// mixes these events with others. The lock of the consumer's batcher guards the fields.
 type DriverBatch struct {
-	// Missing has the messages whose first attempt has neither reached the batcher nor ended without it.
+	// Missing has the messages for which the batcher still waits: their first attempt has neither reached the batcher
+	// nor ended.
 	Missing map[*contrib.NewMessage]bool
-	// LastDone is the done channel of the batch's latest request, or nil. If routes or retries make several requests, they
-	// do not overlap.
+	// LastDone is closed when the batch's latest request to the app is done, and is nil before the first request. Routes
+	// and retries can split a batch into several requests, which must not overlap.
 	LastDone <-chan struct{}
 }
 

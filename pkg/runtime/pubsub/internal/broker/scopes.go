@@ -14,12 +14,14 @@ func newScopes(spec component.Spec, appID string) Scopes {
 	return Scopes{topicscope.Of(appID, spec.Property)}
 }
 
+// MayPublish reports whether the app may publish to the topic.
 func (s *Scopes) MayPublish(topic string) bool { return s.Allows(s.Publish, topic) }
 
 func (s *Scopes) maySubscribe(topic string) bool { return s.Allows(s.Subscribe, topic) }
 
-// MayReceive reports whether a subscription that the app may have can get an event of the topic. With wildcards,
-// that is another name than that of the subscription. matches is Behaviour.Matches.
+// MayReceive reports whether an allowed subscription may get an event of the topic. A wildcard must not bypass
+// protectedTopics: if "pay.card" is protected, a subscription to "pay.*" gets the events of "pay.card" only if the app's
+// subscriptionScopes name "pay.card". matches is Behaviour.Matches.
 func (s *Scopes) MayReceive(topic string, matches func(pattern, topic string) bool) bool {
 	if slices.Contains(s.Subscribe.Topics, topic) {
 		return true

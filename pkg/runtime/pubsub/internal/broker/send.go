@@ -13,7 +13,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
-// Send publishes a message. The topic in the request is the one that apps use.
+// Send publishes a message with the component's policies. The request names the topic as apps do, and Send adds the
+// Prefix.
 func (br *Broker) Send(ctx context.Context, req *contrib.PublishRequest) error {
 	p := br.newPublication(req.Topic)
 	return p.send(ctx, req)
@@ -26,8 +27,8 @@ func (br *Broker) SendOnce(ctx context.Context, req *contrib.PublishRequest) err
 	return p.send(ctx, req)
 }
 
-// withoutRetries keeps the declared timeout and circuit breaker. Declared retries can go on without end, and the event
-// would meanwhile hold up others, miss its cancellation, and keep the sidecar from stopping.
+// withoutRetries returns the target with only the declared timeout and circuit breaker. Declared retries can be endless,
+// and a delayed event would meanwhile hold up other events, miss its cancellation, and keep the sidecar from stopping.
 func withoutRetries(t outbound.Target) *outbound.Target {
 	if declared := t.Declared(); declared != nil {
 		once := *declared
@@ -45,11 +46,13 @@ type deadLetterPublisher interface {
 	PublishDeadLetter(ctx context.Context, req *contrib.PublishRequest) error
 }
 
+// IsRefusedDeadLetter reports whether an error of SendDeadLetter means that the broker will never accept the message.
 func IsRefusedDeadLetter(err error) bool {
 	return eventdrop.ReasonOf(err) == eventdrop.DeadLetterRefused
 }
 
-// SendDeadLetter publishes a dead letter. A declared policy does not retry one that the broker will never accept.
+// SendDeadLetter is Send for a dead letter. If the broker will never accept the dead letter, the declared retries are
+// skipped.
 func (br *Broker) SendDeadLetter(ctx context.Context, req *contrib.PublishRequest) error {
 	p := br.newPublication(req.Topic)
 	target := *p.target
@@ -71,7 +74,8 @@ type publication struct {
 	target *outbound.Target
 	topic  string // the name that apps use
 	start  time.Time
-	// testStart is by the clock of "dapr test". The record of an event must be older than those of the events that it causes.
+	// testStart is the start by the clock of "dapr test". An event is recorded with the start of its publish, because a
+	// subscriber can publish further events before that publish returns.
 	testStart time.Time
 }
 
@@ -128,7 +132,7 @@ func Era(ctx context.Context) string {
 	return era
 }
 
-// InEra extends the result of Era.
+// InEra returns a context in which the result of Era has era appended.
 func InEra(ctx context.Context, era string) context.Context {
 	return context.WithValue(ctx, eraKey{}, Era(ctx)+era)
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
-// MaxPublishBatch and MaxPublishBytes limit a batch for a driver, so that a timeout that suits one event also suits it.
+// MaxPublishBatch and MaxPublishBytes limit a batch for a driver, so that the timeout for one event is also enough for a
+// batch.
 const (
 	MaxPublishBatch = 1000
 	MaxPublishBytes = 1 << 20
@@ -24,6 +25,7 @@ type Failure struct {
 	Err error
 }
 
+// SendInBatches publishes the messages in order, in batches if the driver takes batches, and returns the failed entries.
 func (br *Broker) SendInBatches(ctx context.Context, topic string, messages []contrib.BulkMessageEntry) (failed []Failure) {
 	for len(messages) > 0 {
 		n := br.batchLen(messages)
@@ -42,7 +44,7 @@ func (br *Broker) SendInBatches(ctx context.Context, topic string, messages []co
 	return failed
 }
 
-// batchLen returns how many of the first messages the driver gets in one call. That is at least one.
+// batchLen returns how many of the first messages the driver gets in one call, which is at least 1.
 func (br *Broker) batchLen(messages []contrib.BulkMessageEntry) int {
 	_, takesBatches := br.PubSub.(contrib.BulkPublisher)
 	if !takesBatches || br.Hooks != nil { // a fault of "dapr test" hits single events
@@ -93,7 +95,8 @@ type outgoingBatch struct {
 	broker   *Broker
 	topic    string
 	messages []contrib.BulkMessageEntry
-	// published is atomic, because an attempt can go on after its timeout.
+	// published says which messages the broker has. The flags are atomic, because an attempt that has timed out can
+	// still run during the next attempt.
 	published []atomic.Bool
 }
 
@@ -134,7 +137,8 @@ func (b *outgoingBatch) attempt(ctx context.Context) error {
 	return failed
 }
 
-// result returns the result of a message, given that of the last attempt.
+// result returns the error of message i, or nil if any attempt has published the message. last is the error of the
+// batch's last attempt.
 func (b *outgoingBatch) result(i int, last error) error {
 	if b.published[i].Load() {
 		return nil
@@ -146,9 +150,11 @@ func (b *outgoingBatch) result(i int, last error) error {
 	return b.broker.Secrets.Err(cmp.Or(failed.byID[b.messages[i].EntryId], last))
 }
 
+// ErrNoReason stands in for the error of an entry that the driver reports as failed without an error.
 var ErrNoReason = errors.New("the component's driver has refused the event, and gives no reason")
 
-// entryErrors are the errors of the failed entries of a batch. Policies see the first one.
+// entryErrors has the error of each failed entry of a batch. Retry policies and circuit breakers see only the first
+// error.
 type entryErrors struct {
 	first error
 	byID  map[string]error

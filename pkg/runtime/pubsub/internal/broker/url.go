@@ -19,8 +19,9 @@ func ParseURL(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// ConnectError returns the error of a failed connection in a form that can be logged. A password that
-// has one of / ? # ends the host early, so the address in the error would be a part of it.
+// ConnectError returns the error of a failed connection in a form that can be logged. One of / ? # in a password ends
+// the host early: in amqp://ann:12/34@host, the address is "ann:12", so the dialer's error would show part of the
+// password.
 func ConnectError(u *url.URL, err error) error {
 	if strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
 		return &hiddenError{errors.New("the connection has failed, and the URL has an @ after its host: " + encodingAdvice), err}

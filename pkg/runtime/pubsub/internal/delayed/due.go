@@ -20,11 +20,11 @@ import (
 )
 
 const (
-	// A failed event is retried here quickRetries times, with backoff delays that double from firstBackoff. Then the
-	// scheduler retries it.
+	// The sidecar retries a failed publish quickRetries times, after 250 ms, 500 ms and 1 s, which bridges a short
+	// outage. Then the event goes back to the scheduler, which fires the event again later.
 	quickRetries = 3
 	firstBackoff = 250 * time.Millisecond
-	// confirmTimeout limits how long a retry waits for the scheduler to confirm its event.
+	// confirmTimeout limits how long a retry waits for the scheduler to say whether the event was canceled or replaced.
 	confirmTimeout = 2 * time.Second
 )
 
@@ -35,11 +35,16 @@ func (p *Publisher) Run(ctx context.Context) {
 	})
 }
 
-// fire publishes a delayed event. Canceling the context working ends the backoff delays, but not an attempt.
+// fire publishes a delayed event. After an error, the scheduler keeps the event. An event of a topic that was failing
+// already gets one attempt, without quick retries.
+//
+// ctx ends with the connection to the scheduler. working ends when the sidecar stops, which interrupts the waits, but no
+// running attempt.
 func (p *Publisher) fire(ctx, working context.Context, firing *schedulerv1.WatchJobsResponse) error {
 	var name broker.TopicName
 	name.PubSub, name.Topic = delayedevent.TopicOf(firing.GetMetadata().GetTarget().GetActor().GetId())
-	// It would pass the scopes as this app. Dapr's scheduler, and an older one of ours, accept it.
+	// Another app must not store events for this app, because they would be published under this app's scopes. Dapr's
+	// scheduler and older versions of our scheduler accept such events.
 	if by := firing.GetMetadata().GetAppId(); by != "" && by != p.o.AppID {
 		cause := eventdrop.New(eventdrop.Foreign, "a delayed event that another app has stored for this one is ignored: it comes from "+by)
 		p.o.Report.Drop(ctx, name, firing.GetName(), envelope.Trace{}, cause)
@@ -87,7 +92,9 @@ func (p *Publisher) fire(ctx, working context.Context, firing *schedulerv1.Watch
 
 var errEarly = errors.New("the clock of the scheduler is ahead")
 
-// awaitDue keeps an event from being early when the scheduler's clock is ahead of this one.
+// awaitDue keeps an event from being early when the scheduler's clock is ahead of the sidecar's clock. An event that
+// fires 2 s early waits here for 2 s. An event that is early by more than delayedevent.RetryInterval goes back to the
+// scheduler.
 func (p *Publisher) awaitDue(ctx context.Context, due time.Time) (waited bool, err error) {
 	left := due.Sub(testhooks.Now(p.o.Hooks))
 	switch {
@@ -107,21 +114,24 @@ func (p *Publisher) awaitDue(ctx context.Context, due time.Time) (waited bool, e
 	return true, nil
 }
 
-// withdrawn reports whether the event was canceled or replaced since its firing. If that is unknown, it returns false.
+// withdrawn reports whether the event was canceled or replaced since its firing. If the scheduler does not respond, the
+// result is false, because a guess must not drop the event.
 func (p *Publisher) withdrawn(ctx context.Context, firing *schedulerv1.WatchJobsResponse) bool {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	return p.o.Scheduler.Outdated(ctx, &schedulerv1.GetJobRequest{Name: firing.GetName(), Metadata: firing.GetMetadata()}, schedulerext.StampOf(firing))
 }
 
-// publishDue checks the topic's name and scopes only if the publish has not.
+// publishDue makes one attempt to publish the event.
 func (p *Publisher) publishDue(ctx context.Context, e *delayedevent.Event) error {
 	open, err := p.o.Open(e)
 	if err != nil {
 		return err
 	}
 	defer open.Release()
-	// The due time tells a new delay from a repeated firing. An unchecked event repeats a publish that may have succeeded.
+	// Some brokers ignore an ID that they know. With the due time in the era, such a broker ignores a repeated firing,
+	// but accepts the same event with a new delay. An unchecked event gets no era, because the event repeats a direct
+	// publish that may have succeeded.
 	if !e.Unchecked {
 		ctx = broker.InEra(ctx, e.Due.UTC().Format(time.RFC3339Nano))
 	}
@@ -129,7 +139,7 @@ func (p *Publisher) publishDue(ctx context.Context, e *delayedevent.Event) error
 	return open.Component.SendOnce(ctx, &contrib.PublishRequest{Data: e.Data, Topic: e.Topic, Metadata: maps.Clone(e.Metadata), ContentType: &e.ContentType})
 }
 
-// noteDue records the result of an attempt, and logs it if the topic's last one was different.
+// noteDue records the result of an attempt, and logs when a topic begins or ceases to fail.
 func (p *Publisher) noteDue(name broker.TopicName, err error) {
 	switch changed := p.failing.set(name, err); {
 	case changed && err != nil:

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// maxProbes is how many events of a failing topic wait for its broker at a time. The others go back to the scheduler
-	// at once, so they do not hold up the events of other topics.
+	// maxProbes is how many events of a failing topic wait for the broker at a time. Further events go back to the
+	// scheduler at once, and so do not hold up the events of other topics.
 	maxProbes = 4
-	// maxSilentProbes is the same for all topics of an unresponsive broker.
+	// maxSilentProbes is how many events of all topics together wait for a broker that has timed out.
 	maxSilentProbes = 16
 	// maxFailing is for how many topics the last error is kept.
 	maxFailing = 1000
@@ -28,8 +28,9 @@ type failingTopics struct {
 
 func wholeBroker(n broker.TopicName) broker.TopicName { return broker.TopicName{PubSub: n.PubSub} }
 
-// admit returns the last error of a topic or broker that has too many running attempts. Otherwise the caller makes one,
-// and calls end after it.
+// admit decides whether an event of the topic may make an attempt, after which the caller calls end. failing says that
+// the topic's last attempt has failed. If a failing topic or broker has too many running attempts, err is its last
+// error, and the caller makes no attempt.
 func (f *failingTopics) admit(name broker.TopicName) (end func(), failing bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -58,7 +59,7 @@ func (f *failingTopics) count(name broker.TopicName, attempts int) {
 	}
 }
 
-// set reports whether the topic has begun or ceased to fail.
+// set records the result of an attempt, and reports whether the topic has begun or ceased to fail.
 func (f *failingTopics) set(name broker.TopicName, err error) (changed bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

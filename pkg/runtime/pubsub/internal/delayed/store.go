@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// maxStoring is how many entries of a bulk request are on their way to the scheduler, which writes them together.
+	// maxStoring is how many entries of a bulk request are sent to the scheduler concurrently, so that the scheduler can
+	// write several entries together.
 	maxStoring = 64
 	// headerRoom is what a message needs at its broker beside its data and its metadata, in bytes.
 	headerRoom = 256
@@ -54,7 +55,8 @@ func (p *Publisher) Store(ctx context.Context, br *broker.Broker, r *Request) er
 	return err
 }
 
-// checkSize refuses an event now that the broker would refuse when it is due.
+// checkSize refuses an event that is too large for the broker. At the due time, the publisher could not be told any
+// more.
 func checkSize(br *broker.Broker, e *delayedevent.Event) error {
 	if br.MaxSize == nil {
 		return nil
@@ -69,8 +71,9 @@ func checkSize(br *broker.Broker, e *delayedevent.Event) error {
 	return nil
 }
 
-// StoreAll stores the entries of a bulk request, whose keys differ. When the scheduler does not respond, the remaining
-// entries fail with the same error, because each would take as long.
+// StoreAll stores the entries of a bulk request, whose keys must differ, and returns an error or nil for each entry.
+// Once the scheduler has not responded, the remaining entries fail with the same error, because each entry would wait
+// just as long.
 func (p *Publisher) StoreAll(ctx context.Context, br *broker.Broker, all []*Request) []error {
 	responding, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)

@@ -23,30 +23,32 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
-// event is a delivery on its way to the app. One goroutine uses it at a time.
+// event is a delivery on its way to the app. Only one goroutine at a time uses an event, so the fields need no lock.
 type event struct {
 	Arrival
 	consumer *Consumer
 	delivery *broker.Delivery
-	// recipient is the process whose slot the event has, or last had. acquireSlot sets it.
+	// recipient is the process whose slot the event holds, or has held last. acquireSlot chooses the recipient.
 	recipient recipient
-	// release frees the slot of the event. It is nil while the event has none.
+	// release frees the event's slot, and is nil while the event holds no slot.
 	release func(failed bool)
-	// permits admit the next attempt under the subscription's limits. An event holds them only while it has a slot.
+	// permits admit the next attempt under the subscription's limits. An event holds permits only while holding a slot.
 	permits limiter.Permits
-	// permitsOf are the limits that have given the permits, or nil.
+	// permitsOf is the set of limits that has granted the permits, or nil. After a change of the limits, the event needs
+	// new permits.
 	permitsOf *limitSet
 	// ticket is nil unless the event is in the queue of its actor or instance.
 	ticket *ticket
 	// unsubscribe hands all events of the subscription back to the broker.
 	unsubscribe context.CancelCauseFunc
-	// lastTraceParent is the traceparent of the last attempt, if that had a span.
+	// lastTraceParent identifies the span of the last attempt, and is empty if no attempt had a span.
 	lastTraceParent string
 	// outage counts the attempts in a row that have not reached the app.
 	outage appOutage
-	// routed says that an attempt has evaluated the rules.
+	// routed says that an attempt has evaluated the rules, so later attempts do not report the same failing rule again.
 	routed bool
-	// leftToPod says that a session has no route for the event.
+	// leftToPod says that a session of "dapr run --join" has no route for the event, so the pod's own app gets the
+	// event.
 	leftToPod bool
 }
 
@@ -82,8 +84,8 @@ func (e *event) process(ctx context.Context) {
 	e.settle(ctx, o, start)
 }
 
-// deliver sends the event to the app if the scopes allow that. No attempt begins after eventCtx has ended, which can
-// be earlier than ctx.
+// deliver sends the event to the app, unless a wildcard has matched a protected topic. ctx ends with the subscription.
+// eventCtx also ends when the driver takes this event back, and no attempt begins after that.
 func (e *event) deliver(ctx, eventCtx context.Context) outcome {
 	c := e.consumer
 	if e.Topic != c.topic && !c.broker.Scopes.MayReceive(e.Topic, c.broker.Matches) {
@@ -165,8 +167,8 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) out
 	}
 }
 
-// attempt sends the event to the app once, in a span that continues the trace of the publisher. The call goes
-// on after ctx has ended.
+// attempt sends the event once, in a span that continues the publisher's trace. When ctx ends, a running call is
+// canceled only after a grace period, so that the app can finish its work.
 func (e *event) attempt(ctx context.Context, s *subscription.Subscription) (err error) {
 	c := e.consumer
 	if e.Expired(c.hooks.now) {
@@ -211,14 +213,17 @@ func (e *event) attempt(ctx context.Context, s *subscription.Subscription) (err 
 		callCtx, policies = e.recipient.prepareCall(callCtx, policies)
 		send = func(ctx context.Context) error { return c.send(ctx, s, r.Path, Arrival{&sent, e.number, e.source}) }
 	} else if c.batcher != nil {
-		c.batcher.stopWaitingFor(e.Arrival) // it joins no batch
+		c.batcher.stopWaitingFor(e.Arrival) // an event for a target joins no batch
 	}
 	policies.Fault = c.hooks.beforeCall(e)
 	return outbound.Do(callCtx, policies, 0, send)
 }
 
-// waitForApp waits before the next attempt. The event keeps its slot, so that no more events are read, unless
-// those may have another destination that works.
+// waitForApp waits after an attempt that has not reached its destination. The event usually keeps its slot, so that the
+// consumer stops reading events that could not be delivered either.
+//
+// An unavailable actor or workflow is different if the subscription has other routes, or if only that one instance is
+// blocked. Later events may then succeed, so the event frees its slot.
 func (e *event) waitForApp(ctx context.Context, err error) {
 	if errors.Is(err, eventtarget.ErrUnavailable) {
 		e.consumer.tracker.setOutage(e, err)
@@ -237,7 +242,8 @@ func (e *event) waitForApp(ctx context.Context, err error) {
 	e.recipient.waitInOutage(ctx, e, err)
 }
 
-// retryDelay returns the time until the next attempt, and reports the retry to the policy.
+// retryDelay returns the time until the next attempt, and reports the retry to the policy. took is the duration of the
+// failed attempt.
 func (e *event) retryDelay(f failure, declared bool, took time.Duration) time.Duration {
 	policy := &resiliency.Persistent
 	switch {
@@ -254,8 +260,9 @@ func (e *event) retryDelay(f failure, declared bool, took time.Duration) time.Du
 	return delay
 }
 
-// retryID identifies the attempt that follows the given number of failures. Retries on virtual time get the zero ID,
-// because their delays say nothing about their cost.
+// retryID identifies the attempt that follows the given number of failures. A first attempt gets the zero ID, which
+// retrySchedule does not measure. So does a retry on the virtual time of "dapr test", whose delay says nothing about
+// real costs.
 func (e *event) retryID(r *retrySchedule, failures int) retryID {
 	if failures == 0 || e.consumer.broker.VirtualTime {
 		return retryID{}
@@ -267,8 +274,8 @@ func (e *event) retryID(r *retrySchedule, failures int) retryID {
 	return r.id(id, failures)
 }
 
-// acquireSlot waits for a slot of the event's recipient, and for its permits. It picks the recipient again after each
-// wait, because that can change meanwhile. It fails only if ctx ends.
+// acquireSlot waits until the event has a slot of its recipient, and the permits of the subscription's limits. A session
+// can begin or end during each wait, so the loop picks the recipient again. The only error is that of ctx.
 func (e *event) acquireSlot(ctx context.Context) error {
 	c := e.consumer
 	for ctx.Err() == nil {
@@ -314,7 +321,8 @@ func (e *event) logRetry(f failure) {
 	}
 }
 
-// warn logs a warning. Above a rate limit it uses the debug level, because every event of a topic can cause the same one.
+// warn logs a warning about the event. Every event of a topic can cause the same warning, so warnings above a rate limit
+// get the debug level.
 func (e *event) warn(message string, args ...any) {
 	level := slog.LevelDebug
 	withinLimit := e.consumer.warnLimit.Allow()
@@ -332,8 +340,8 @@ func (e *event) log(level slog.Level, message string, args ...any) {
 	}
 }
 
-// attemptPolicies returns the target for one attempt to send an event to the app. It has the declared timeout
-// and circuit breaker, but no retries: decide is in charge of those.
+// attemptPolicies returns the policies for one attempt: the declared timeout and circuit breaker. The declared retries
+// are removed, because decide applies them and may leave the retry to the broker.
 func attemptPolicies(br *broker.Broker, s *subscription.Subscription) *outbound.Target {
 	target := &outbound.Target{Final: concernsOnlyTheEvent}
 	if s.OrderedBy == nil {
@@ -347,8 +355,11 @@ func attemptPolicies(br *broker.Broker, s *subscription.Subscription) *outbound.
 	return target
 }
 
-// graceOf returns how long an attempt may go on after its subscription has ended. period is Options.Grace, after which
-// a sidecar that ends reports an app that has not responded. An attempt that only waits for its target must end before.
+// graceOf returns how long an attempt on the route may go on after its subscription has ended. period is Options.Grace,
+// after which a stopping sidecar reports that the app has not responded. An attempt that only waits for a target must
+// end earlier, or the report would blame the app.
+//
+// With a period of 8 s, a call of the app gets 9 s, an actor 6 s, and a workflow 1 s.
 func graceOf(r *subscription.Route, period time.Duration) time.Duration {
 	switch {
 	case r.Target == nil:

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
 )
 
-func TestTheLogNamesAnAppThatDoesNotAnswer(t *testing.T) {
+func TestTheLogNamesAnAppThatDoesNotRespond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log lockedbuffer.Buffer
 		mgr := managerWith(Options{}, telemetry.NewLogger(&log, telemetry.LogOptions{}))
@@ -30,7 +30,7 @@ func TestTheLogNamesAnAppThatDoesNotAnswer(t *testing.T) {
 	})
 }
 
-func TestAnAppThatNeverAnswersDoesNotBlockTheNextSubscription(t *testing.T) {
+func TestAnAppThatNeverRespondsDoesNotBlockTheNextSubscription(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mgr := managerWith(Options{Grace: 5 * time.Second}, telemetry.Discard())
 		s, err := subscription.New(resource.SubscriptionSpec{PubsubName: "p", Topic: "t", DeadLetterTopic: "dead", Routes: resource.Routes{Default: "/t"}}, subscription.Declared)

@@ -19,11 +19,12 @@ import (
 // event with the same key comes only after the app's response.
 const orderedWait = 5 * time.Millisecond
 
-// batcher passes events to the app several at a time.
+// batcher collects the events of a bulk subscription, and passes several to the app in one request.
 type batcher struct {
 	call func(ctx context.Context, s *subscription.Subscription, path string, entries []*entry) error
-	// maxSize is how many events a batch can have. It is no more than the sidecar gets before it acknowledges one.
-	// It does not limit a broker.DriverBatch. mu guards it.
+	// maxSize is how many events a batch can have. maxSize never exceeds the number of events that the sidecar can hold
+	// unacknowledged, because a larger batch would never fill. A batch that the driver has collected is exempt. mu
+	// guards the field.
 	maxSize int
 
 	mu      sync.Mutex
@@ -44,13 +45,14 @@ type batch struct {
 	done    chan struct{} // closed when each entry has its result
 	// wait is how long the batch waits for more events.
 	wait time.Duration
-	// after is closed when the batch may be sent. It is nil if it follows no other one.
+	// after is closed when the previous request of the same driver's batch is done, and is nil if there is no such
+	// request.
 	after <-chan struct{}
 }
 
 // entry is an event in a batch.
 type entry struct {
-	// id is unique beyond the batch, because SDKs take it for the ID of a raw payload.
+	// id is unique among all batches, because SDKs use an entry's ID as the ID of a raw payload.
 	id     string
 	event  Arrival
 	result error
@@ -65,7 +67,7 @@ func (a *appCaller) newBatcher(br *broker.Broker, s *subscription.Subscription) 
 	return q
 }
 
-// resize follows the concurrency limit of the subscription.
+// resize sets maxSize. For example, maxMessagesCount 100 with a concurrency of 10 gives batches of 10 events.
 func (q *batcher) resize(br *broker.Broker, s *subscription.Subscription) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -73,8 +75,8 @@ func (q *batcher) resize(br *broker.Broker, s *subscription.Subscription) {
 	q.maxSize = min(s.BatchSize(), parallel, cmp.Or(windowOf(br, s), subscription.MaxBatch))
 }
 
-// send implements sender. The first event of a batch waits for others, then it calls the app for
-// all of them.
+// send implements Sender. The goroutine of a batch's first event waits for more events, and then calls the app for the
+// whole batch. The other goroutines only wait for their results.
 func (q *batcher) send(ctx context.Context, s *subscription.Subscription, path string, e Arrival) error {
 	item := &entry{id: uuid.NewString(), event: e}
 	key := batchKey{path, e.Topic, sessiondelivery.Session(ctx), e.source}
@@ -143,13 +145,14 @@ func newBatch(s *subscription.Subscription, source *broker.DriverBatch) *batch {
 	switch {
 	case s.OrderedBy != nil:
 		b.wait = min(b.wait, orderedWait)
-	case source != nil && len(source.Missing) > 0: // the others are on their way, so a short wait would only split them
+	case source != nil && len(source.Missing) > 0: // the missing events are on their way, so a short wait would only split the batch
 		b.wait = max(b.wait, subscription.DefaultWait)
 	}
 	return b
 }
 
-// stopWaitingFor is called after each attempt, because an event can fail or be dropped before it reaches the batcher.
+// stopWaitingFor tells the batcher not to expect an event of a driver's batch. Otherwise an event that expires, or goes
+// to an actor, would hold up the rest of that batch.
 func (q *batcher) stopWaitingFor(e Arrival) {
 	if e.source == nil {
 		return
@@ -159,7 +162,8 @@ func (q *batcher) stopWaitingFor(e Arrival) {
 	q.markArrived(e)
 }
 
-// markArrived sends the events of a broker.DriverBatch if this was the last missing one. The caller holds the lock.
+// markArrived removes the event from the missing events of its driver's batch. When no event is missing any more, the
+// pending requests of that batch are sent. The caller holds the lock.
 func (q *batcher) markArrived(e Arrival) {
 	missing := e.source.Missing
 	last := len(missing) == 1 && missing[e.Message]

@@ -132,7 +132,7 @@ func TestNoEventOvertakesOneThatTheDriverHasTakenBack(t *testing.T) {
 	})
 }
 
-// The driver delivers no other event before the app has answered these.
+// The driver delivers no other event before the app has responded to these.
 func TestABulkRequestDoesNotWaitForEventsThatCannotArrive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const parallel = 10

@@ -34,7 +34,8 @@ type Consumer struct {
 	send    Sender
 	// batcher is nil unless the subscription is a bulk one.
 	batcher *batcher
-	// current can be replaced while events are processed.
+	// current is the subscription for the next attempt. A reload can replace the subscription while events are
+	// processed.
 	current atomic.Pointer[subscription.Subscription]
 
 	slots *slots
@@ -45,13 +46,13 @@ type Consumer struct {
 	sessionSlots *sessionSlots
 	// memory limits the size of the events in memory, in bytes. Each event counts as at least limitSet.minSize.
 	memory *semaphore.Weighted
-	// reserved is how much of memory is taken.
+	// reserved is how many bytes of memory are taken, which the semaphore does not reveal.
 	reserved atomic.Int64
 	// delivered counts the events that the driver has delivered.
 	delivered atomic.Uint64
 	// overdue counts the events that the sidecar has had for longer than blockedAfter.
 	overdue atomic.Int64
-	// hooks is never nil.
+	// hooks is where "dapr test" changes a delivery. Outside a test, the value is noHooks.
 	hooks deliveryHooks
 	// tracker is nil outside "dapr test".
 	tracker *tracker
@@ -60,7 +61,8 @@ type Consumer struct {
 	unsubscribe atomic.Pointer[context.CancelCauseFunc]
 	// Replaying is held during a replay of dead letters.
 	Replaying *semaphore.Weighted
-	// LastCount is the last count of dead letters, or nil.
+	// LastCount is the last count of dead letters, or nil. Package inspect keeps the count here, so that the count ends
+	// with the consumer.
 	LastCount atomic.Pointer[DeadLetterCount]
 
 	// These fields rate-limit the log messages about failures.
@@ -69,10 +71,12 @@ type Consumer struct {
 	noIDLog    rate.Sometimes
 
 	progress progress
-	// reception reports whether the consumer is subscribed. It is nil until the consumer runs.
+	// reception says whether the consumer is subscribed at the broker, and is nil until Run is called.
 	reception atomic.Pointer[receiving.Status]
 }
 
+// NewConsumer returns a consumer that passes the subscription's events to send, once Run is called. send may be nil if
+// no route has a path, or if the consumer never runs.
 func (m *Manager) NewConsumer(br *broker.Broker, s *subscription.Subscription, send Sender) *Consumer {
 	m.spelling.Check(s.Metadata)
 	c := &Consumer{
@@ -114,9 +118,9 @@ func (c *Consumer) Topic() string { return c.topic }
 // Subscription returns the subscription that applies to the next attempt.
 func (c *Consumer) Subscription() *subscription.Subscription { return c.current.Load() }
 
-// Run subscribes to the topic and retries until that succeeds. It calls tried with the result of each attempt. If
-// the connection to the broker fails, it resubscribes, starting with the unacknowledged events.
-// It returns when the context has ended and the running events are processed.
+// Run subscribes to the topic, and delivers events until ctx ends and the running events are processed. tried gets the
+// result of each attempt to subscribe. After a failure, Run subscribes again, and the broker starts with the
+// unacknowledged events.
 func (c *Consumer) Run(ctx context.Context, tried func(error)) {
 	removeSubscriber := c.manager.o.Tap.AddSubscriber(broker.TopicName{PubSub: c.broker.Name, Topic: c.topic})
 	defer removeSubscriber()
@@ -136,8 +140,8 @@ func (c *Consumer) Run(ctx context.Context, tried func(error)) {
 	}
 }
 
-// consume subscribes and processes events until that subscription ends. After a failure, it backs off or waits for the
-// app.
+// consume subscribes once, and processes events until that subscription ends. Before returning, consume backs off after
+// a failure of the broker, or waits for an app that is away.
 func (c *Consumer) consume(ctx context.Context, status *receiving.Status, tried func(error)) {
 	subscriptionCtx, cancel := status.Begin(ctx)
 	c.unsubscribe.Store(&cancel)
@@ -167,7 +171,7 @@ func (c *Consumer) consume(ctx context.Context, status *receiving.Status, tried 
 	if errors.Is(cause, errAppUnavailable) {
 		status.Set(cause)
 		c.report.Log.Warn("the app is away, so its events wait at the broker", "component", c.broker.Name, "topic", c.topic)
-		_ = c.manager.o.App.WaitListening(ctx) // it fails only if ctx ends
+		_ = c.manager.o.App.WaitListening(ctx) // the wait fails only if ctx ends
 		return
 	}
 	if !errors.Is(cause, context.Canceled) { // the driver has requested a restart
@@ -179,8 +183,8 @@ func (c *Consumer) consume(ctx context.Context, status *receiving.Status, tried 
 	backoff.Sleep(ctx, backoff.Jitter(time.Second))
 }
 
-// dispatch sends events to the app until there are no more, or until an error. It returns when no event is
-// processed any more. Events that have not reached the app by then stay unacknowledged.
+// dispatch starts the processing of each event, until the events end or the driver fails, and then waits for the started
+// events. An event that has not reached the app by then stays unacknowledged.
 func (c *Consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc, events iter.Seq2[*broker.Delivery, error]) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -216,7 +220,7 @@ func (c *Consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc,
 			running.Go(process)
 		}
 		if session := e.pickSession(); session != nil {
-			bySession.add(session.Name, start) // the events behind it must not wait for a breakpoint
+			bySession.add(session.Name, start) // the events of other people must not wait for a breakpoint
 			continue
 		}
 		start() // the next event stays at the broker until the app is ready for this one
@@ -241,7 +245,8 @@ func (c *Consumer) awaitFreeSlot(ctx context.Context) {
 	}
 }
 
-// newEvent converts a message of the broker. With a wildcard, its topic can differ from that of the subscription.
+// newEvent converts a message of the broker. With a wildcard, the event keeps its own topic: a subscription to
+// "orders.*" gets events of "orders.paid".
 func (c *Consumer) newEvent(d *broker.Delivery) (*event, error) {
 	s := c.current.Load()
 	topic := c.topic
@@ -256,7 +261,8 @@ func (c *Consumer) newEvent(d *broker.Delivery) (*event, error) {
 	return &event{Arrival: Arrival{r, c.delivered.Add(1), broker.BatchOf(d)}, consumer: c, delivery: d}, nil
 }
 
-// ReportedWildcard returns envelope.CloudEvent.wildcard for an event of the topic.
+// ReportedWildcard returns the subscription's wildcard if the app must see the wildcard in place of the event's topic,
+// and otherwise "". See Behaviour.ReportsWildcard.
 func (c *Consumer) ReportedWildcard(topic string) string {
 	if c.broker.ReportsWildcard && topic != c.topic {
 		return c.topic
@@ -284,7 +290,7 @@ func openSubscription(ctx context.Context, br *broker.Broker, s *subscription.Su
 	return broker.Pull(ctx, func(ctx context.Context, handler contrib.Handler) error { return br.Subscribe(ctx, req, handler) })
 }
 
-// SubscribesTo reports whether the consumer's topic is that one, or a pattern that matches it.
+// SubscribesTo reports whether the consumer receives the events of the topic, by name or through a wildcard.
 func (c *Consumer) SubscribesTo(topic string) bool {
 	if topic == c.topic {
 		return true
@@ -294,7 +300,8 @@ func (c *Consumer) SubscribesTo(topic string) bool {
 
 var errPurged = errors.New("the waiting events were purged")
 
-// Resubscribe subscribes again, and so drops the events in memory that the broker does not deliver again.
+// Resubscribe ends the subscription at the broker, so that Run subscribes again. After a purge, the consumer thereby
+// forgets the purged events that are still in memory.
 func (c *Consumer) Resubscribe() {
 	if unsubscribe := c.unsubscribe.Load(); unsubscribe != nil {
 		(*unsubscribe)(errPurged)

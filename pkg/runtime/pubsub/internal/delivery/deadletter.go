@@ -15,8 +15,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
-// deadLetter publishes the message to the dead-letter topic, or drops it if the broker will never accept it there. It
-// retries until one of these happens, and fails only if ctx ends or the driver takes the event back.
+// deadLetter publishes the message to the dead-letter topic, and retries until the broker accepts the message. A message
+// that the broker will never accept, such as one that is too large, is reported as dropped. The error means that ctx has
+// ended, or that the driver has taken the event back.
 func (e *event) deadLetter(ctx context.Context, s *subscription.Subscription, reason error) error {
 	c := e.consumer
 	if e.lastTraceParent == "" { // no attempt has a span that shows the failure
@@ -35,8 +36,8 @@ func (e *event) deadLetter(ctx context.Context, s *subscription.Subscription, re
 	}
 	data := e.deadLetterData(s)
 	err := outbound.Do(retrying, &outbound.Target{Retry: policy}, 0, func(context.Context) error {
-		// A running attempt is not canceled with the retries, because the app would otherwise get the event again after each
-		// rebalance.
+		// A running publish uses ctx, so taking the event back ends only the retries. Otherwise each rebalance of Kafka
+		// could cancel the publish, and the app would get the event again.
 		return c.broker.SendDeadLetter(ctx, &contrib.PublishRequest{
 			Data: data, Topic: s.DeadLetterTopic, Metadata: e.withOrigin(reason), ContentType: e.Message.ContentType,
 		})
@@ -46,15 +47,16 @@ func (e *event) deadLetter(ctx context.Context, s *subscription.Subscription, re
 		e.log(slog.LevelWarn, "event moved to the dead-letter topic "+s.DeadLetterTopic, "reason", reason)
 		c.report.Metrics.DeadLetter(c.broker.Name, c.topic)
 	case broker.IsRefusedDeadLetter(err):
-		// err comes first, because it has the reason of the drop.
+		// err is wrapped first, because the first drop reason in the chain is the one that is reported.
 		e.reportDrop(ctx, fmt.Errorf("the dead-letter topic %s does not accept the event: %w; it has failed with: %w", s.DeadLetterTopic, err, reason))
 		return nil
 	}
 	return err
 }
 
-// deadLetterData returns the message for the dead-letter topic. For a broker that ignores known IDs, the name of that
-// topic is appended to the ID of a CloudEvent.
+// deadLetterData returns the message for the dead-letter topic. For a broker that ignores known IDs, a CloudEvent with
+// the ID "7" gets the ID "7-dead" in the topic "dead". The app can then publish the dead letter to the original topic
+// without the broker ignoring it.
 func (e *event) deadLetterData(s *subscription.Subscription) []byte {
 	data := e.Message.Data
 	if !e.consumer.broker.IgnoresKnownIDs || s.Raw {
@@ -67,8 +69,8 @@ func (e *event) deadLetterData(s *subscription.Subscription) []byte {
 	return envelope.WithID(data, id+"-"+s.DeadLetterTopic)
 }
 
-// withOrigin returns the metadata for the event's dead letter. Brokers without an Inspector may give metadata a
-// meaning, or limit it, so they get only what the event had.
+// withOrigin returns the metadata for the event's dead letter, with the subscription and the reason of the failure. A
+// broker without an Inspector may interpret or limit metadata, and so gets only the event's own metadata.
 func (e *event) withOrigin(reason error) map[string]string {
 	c := e.consumer
 	if _, ok := c.broker.PubSub.(broker.Inspector); !ok {

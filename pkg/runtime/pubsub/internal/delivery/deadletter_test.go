@@ -145,20 +145,20 @@ func TestEventsThatTheAppNeverGetsAreNoDeadLetters(t *testing.T) {
 		require.NoError(t, err)
 		f := new(recordingDriver)
 		br := &broker.Broker{PubSub: f, Name: "p", PublishTarget: new(outbound.Target), AppTarget: outbound.FromComponent(rules, component.Spec{Name: "p", Type: "pubsub.fake"}, nil)}
-		var answer error
-		c := mgr.NewConsumer(br, s, func(context.Context, *subscription.Subscription, string, Arrival) error { return answer })
+		var response error
+		c := mgr.NewConsumer(br, s, func(context.Context, *subscription.Subscription, string, Arrival) error { return response })
 		acknowledged := func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			return handle(ctx, t, c, `{"id":"1"}`)
 		}
-		for _, answer = range []error{errAppUnavailable, errStreamEnded, classifyCallError(t.Context(), app.ErrBusy), errUnimplemented} {
+		for _, response = range []error{errAppUnavailable, errStreamEnded, classifyCallError(t.Context(), app.ErrBusy), errUnimplemented} {
 			require.False(t, acknowledged())
 		}
 		require.Empty(t, f.published)
 
 		require.NoError(t, rules.Apply(t.Context(), &resource.Settings{Resources: breaker}))
-		answer = errors.New("failed")
+		response = errors.New("failed")
 		require.True(t, acknowledged())
 		require.Len(t, f.published, 1, "the app had this event")
 		require.False(t, acknowledged(), "the circuit breaker is open")

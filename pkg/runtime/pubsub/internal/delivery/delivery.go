@@ -85,8 +85,8 @@ type Arrival struct {
 	source *broker.DriverBatch
 }
 
-// Sender passes an event to the app and waits for the response. The error is nil if the app
-// has processed the event. Otherwise it can wrap one of the errors below.
+// Sender passes an event to the app and waits for the response. A nil error means that the app has processed the event.
+// response.go has the errors with a special meaning.
 type Sender func(ctx context.Context, s *subscription.Subscription, path string, e Arrival) error
 
 func isClosed(c <-chan struct{}) bool {

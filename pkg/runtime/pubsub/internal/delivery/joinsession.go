@@ -55,8 +55,9 @@ func (e *event) leaveToPod(session *sessions.Session) {
 	session.WarnNoRoute(what, what)
 }
 
-// sessionLacksTopic reports whether the gRPC app of a session has failed with err, or has dropped what it got, because it
-// does not subscribe to the topic. An app that lists no topics may still handle a declared subscription.
+// sessionLacksTopic reports whether a session's gRPC app has failed or dropped an event only because that app does not
+// subscribe to the topic. The response does not say so, so the app is asked for its subscriptions. An empty list proves
+// nothing for a declared subscription, which apps need not list.
 func sessionLacksTopic(ctx context.Context, s *subscription.Subscription, err error, dropped bool) bool {
 	session := sessiondelivery.Session(ctx)
 	suspect := dropped || sessiondelivery.MayLackRoute(ctx, err)
@@ -91,21 +92,22 @@ func (a sessionApp) waitInOutage(ctx context.Context, _ *event, _ error) {
 	sessiondelivery.Wait(ctx, a.session)
 }
 
-// holderApp is the recipient of a sidecar whose own app is a session.
+// holderApp is the recipient in a sidecar that has a developer's session in place of an app of its own.
 type holderApp struct{ ownApp }
 
-// prepareCall marks the call, so that it counts as a failure only if the developer's app has responded to it.
+// prepareCall marks the call as one to a session. Such a call counts as a failure of the event only if the developer's
+// app has responded.
 func (holderApp) prepareCall(ctx context.Context, target *outbound.Target) (context.Context, *outbound.Target) {
 	return sessiondelivery.With(ctx, nil), target
 }
 
-// sessionSlots has the slots of each session, so that a breakpoint takes none from the pod's app.
+// sessionSlots has separate slots for each session, so that an event at a breakpoint takes no slot from the pod's app.
 type sessionSlots struct {
 	mu  sync.Mutex
 	all map[*sessions.Session]*slots
 }
 
-// of returns the slots of a session. They have the same limits as those of the pod's app.
+// of returns the slots of a session. New slots get the bounds of the pod's slots.
 func (s *sessionSlots) of(session *sessions.Session, pod *slots) *slots {
 	s.mu.Lock()
 	defer s.mu.Unlock()

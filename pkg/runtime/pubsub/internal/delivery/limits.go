@@ -18,7 +18,8 @@ import (
 // Each attempt of an event needs a slot of this sidecar, and then a permit of each of the subscription's limits, rate and
 // maxConcurrent. The consumer reads the next event only when the last event has both, so a backlog waits at the broker.
 
-// limitsOf returns the limits of a subscription. The rate is first, because its permit costs nothing until it begins.
+// limitsOf returns the limits of a subscription in the order in which an event acquires them. The rate is first, because
+// a permit of the rate costs nothing until the attempt begins, whereas a permit of maxConcurrent keeps other events out.
 func limitsOf(s *subscription.Subscription) (limits []limiter.Limit) {
 	key := fmt.Sprintf("subscription %q %q", s.PubsubName, s.Topic)
 	if rate := s.Limits.Rate; rate.Count > 0 {
@@ -30,23 +31,26 @@ func limitsOf(s *subscription.Subscription) (limits []limiter.Limit) {
 	return limits
 }
 
-// limitSet is the limits of a subscription until they change.
+// limitSet is one version of a subscription's limits. A reload that changes the limits expires the set and makes a new
+// set.
 type limitSet struct {
 	all []limiter.Limit
 	// minSize is how many bytes of the consumer's memory an event takes at least.
 	minSize int
-	valid   context.Context //nolint:containedctx // it ends the waits for these limits when they change
+	valid   context.Context //nolint:containedctx // a change of the limits ends the context, and so all waits for the old limits
 	expire  context.CancelFunc
 }
 
-// switchTo applies a subscription to the events that wait, and leaves the running ones alone. Its calls must not overlap.
+// switchTo applies a changed subscription to the waiting events. Running attempts finish with the old subscription.
+// Calls of switchTo must not overlap.
 func (c *Consumer) switchTo(s *subscription.Subscription) {
 	c.current.Store(s)
 	limits := &limitSet{all: limitsOf(s)}
 	minLimit, maxLimit := slotBounds(c.broker, s)
 	callsForEach := c.callsApp() && !s.HasTargets() && !s.BulkSubscribe.Enabled
 	if most := c.manager.o.AppConcurrency; most > 0 && callsForEach && len(limits.all) > 0 {
-		// Further events would hold their permits while they wait for the app.
+		// With maxConcurrent 50 and an app that takes 2 calls at a time, 48 events would hold permits that other
+		// replicas could use. So the consumer gets only 2 slots.
 		minLimit, maxLimit = min(minLimit, most), min(maxLimit, most)
 	}
 	if old := c.limits.Load(); old == nil || !slices.Equal(old.all, limits.all) {
@@ -68,14 +72,15 @@ func (c *Consumer) callsApp() bool {
 	return c.manager.o.App != nil && c.current.Load().Type != subscription.Streaming
 }
 
-// lacksPermits reports whether the event must wait for the subscription's limits. Those do not apply to a session,
-// whose breakpoint would hold up all replicas.
+// lacksPermits reports whether the event must wait for the subscription's limits. The limits do not apply to a session
+// of "dapr run --join", because a permit held at a breakpoint would hold up all replicas.
 func (e *event) lacksPermits() bool {
 	limits := e.consumer.limits.Load()
 	return len(limits.all) > 0 && e.permitsOf != limits && e.recipient == ownApp{}
 }
 
-// renewPermits waits for the permits of the current limits. The event has none if ctx ends or the limits change first.
+// renewPermits waits for the permits of the current limits. If ctx ends or the limits change first, the event is left
+// without permits.
 func (e *event) renewPermits(ctx context.Context) {
 	c := e.consumer
 	e.releasePermits()
@@ -86,8 +91,10 @@ func (e *event) renewPermits(ctx context.Context) {
 	}
 }
 
-// acquirePermits returns a permit of each limit, or nil if ctx ends or the limits change first. With forApp, it leaves
-// the permits to other replicas until the app has room for a call.
+// acquirePermits returns a permit of each limit, or nil if ctx ends or the limits change first.
+//
+// With forApp, the permits are requested only when the app has room for a call, so that a busy replica leaves the
+// permits to idle replicas. The room is not kept: if another call takes the room, the event waits with its permits.
 func (c *Consumer) acquirePermits(ctx context.Context, limits *limitSet, forApp bool) (permits limiter.Permits) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -124,7 +131,9 @@ func (c *Consumer) acquirePermit(ctx context.Context, limit limiter.Limit) (*lim
 	if c.tracker == nil || limit.Period == 0 {
 		return c.manager.o.Limiter.Acquire(ctx, limit)
 	}
-	// A test may count as idle only if the rate has no room until a known time, and not while the scheduler is being connected.
+	// "dapr test" treats a wait for the rate as idle time. That is right only if the rate has no room until a known
+	// time, and wrong while the limiter still connects to the scheduler. So the loop polls until the limiter names a
+	// time.
 	for ; ctx.Err() == nil; backoff.Sleep(ctx, 10*time.Millisecond) {
 		permit, until, err := c.manager.o.Limiter.Try(ctx, limit)
 		if permit != nil || err != nil {
@@ -139,7 +148,8 @@ func (c *Consumer) acquirePermit(ctx context.Context, limit limiter.Limit) (*lim
 	return c.manager.o.Limiter.Acquire(ctx, limit)
 }
 
-// beginPermits counts the attempt for the rate, until refund is called. After an error, the event has not failed, but waits.
+// beginPermits counts the attempt against the rate. refund undoes the count. An error is an ErrUnavailable, so the event
+// waits and uses up no retry.
 func (e *event) beginPermits(ctx context.Context) (refund func(), err error) {
 	refund, err = e.permits.BeginRefundable(ctx)
 	if err != nil {
@@ -148,8 +158,11 @@ func (e *event) beginPermits(ctx context.Context) (refund func(), err error) {
 	return refund, nil
 }
 
-// followLimits makes a concurrency limit that is added during a call count that call, until ctx ends. Otherwise the other
-// replicas would not know of it. Call stop after the call.
+// followLimits counts a running call against a concurrency limit that a reload adds during the call. For example, if
+// maxConcurrent 3 is added while 10 calls run, each call takes a permit by force, and no replica starts another call
+// until 8 have ended.
+//
+// The permit is released when ctx ends. The caller calls stop after the call.
 func (e *event) followLimits(ctx context.Context) (stop func() bool) {
 	c, held, isLimited := e.consumer, e.permits, e.recipient == ownApp{}
 	return context.AfterFunc(c.limits.Load().valid, func() {
@@ -169,7 +182,8 @@ func (e *event) followLimits(ctx context.Context) (stop func() bool) {
 	})
 }
 
-// hasReached reports whether an attempt with this result may have given the app work, and so counts for the rate.
+// hasReached reports whether an attempt with this result may have given the app work. Only such attempts count against
+// the rate, so an outage of the app does not use up a rate such as 20 per hour.
 func hasReached(r *subscription.Route, err error) bool {
 	switch {
 	case err == nil, errors.Is(err, errNoResponse):
@@ -197,7 +211,8 @@ func (p *progress) awaitLimits() (end func()) {
 	}
 }
 
-// whyLimitsStall returns "" if the events that wait for the limits may still be expected to get their permits.
+// whyLimitsStall explains to the user that no event has got its permits for too long, or returns "". Too long is one
+// period of the rate plus slowHandler: 65 minutes for a rate of 1 per hour.
 func (c *Consumer) whyLimitsStall() string {
 	patience := c.current.Load().Limits.Rate.Period + slowHandler
 	if time.Since(time.Unix(0, c.progress.limitMoved.Load())) < patience {

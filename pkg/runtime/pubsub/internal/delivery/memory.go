@@ -10,16 +10,19 @@ import (
 )
 
 const (
-	// maxHeld and maxHeldBytes limit the events of a topic that the sidecar keeps in memory, because they are
-	// slow, wait for a retry that the broker cannot make, or wait for an earlier one with their key.
+	// maxHeld and maxHeldBytes limit the events of a topic in the sidecar's memory. An event stays there while the app
+	// is slow, while waiting for a retry that the broker cannot make, or behind an earlier event with the same key.
 	maxHeld      = 1000
 	maxHeldBytes = 64 << 20
 	// blockedAfter is how long a topic may be blocked before the sidecar logs the reason.
 	blockedAfter = 5 * time.Second
 )
 
-// reserveMemory waits until the sidecar has memory for an event. It returns nil if ctx ends first.
-// Until release is called, the event also counts for the warning that slow events fill the broker's window.
+// reserveMemory waits until the consumer has memory for an event, and returns nil if ctx ends first. A small event
+// counts as limitSet.minSize, usually 64 MiB / 1000, so one semaphore limits both size and number.
+//
+// An event that is not released within blockedAfter is overdue. When overdue events fill the broker's window, the log
+// says that the topic is blocked.
 func (c *Consumer) reserveMemory(ctx context.Context, d *broker.Delivery) (release func()) {
 	weight := int64(min(max(len(d.Data), c.limits.Load().minSize), maxHeldBytes))
 	acquired := c.memory.TryAcquire(weight)

@@ -7,12 +7,12 @@ type keyedQueues struct {
 	running *sync.WaitGroup
 
 	mu sync.Mutex
-	// waiting has the next events by key. There is an entry while an event with the key is
-	// processed.
+	// waiting has the queued events of each key. A key is in the map, even with an empty queue, while a goroutine
+	// processes its events.
 	waiting map[string][]func()
 }
 
-// add returns before the event has been processed.
+// add runs process after the earlier events with the key, in another goroutine. add does not block.
 func (q *keyedQueues) add(key string, process func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -11,19 +11,21 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
 )
 
-// slowHandler is how long the app may work on events without finishing one before their backlog counts as stopped.
+// slowHandler is how long the app may work without finishing any event before the topic counts as stopped.
 const slowHandler = 5 * time.Minute
 
-// progress says whether the events of a consumer move. Its zero value works.
+// progress records whether a consumer's events move, so that the symptoms can tell a busy topic from a stopped topic.
+// The zero value works.
 type progress struct {
 	// running counts the attempts that have no result yet.
 	running atomic.Int64
-	// moved is when the consumer began, or last gave an event back as done. began is when running last rose from
-	// zero. Both are in Unix nanoseconds.
+	// moved is when the consumer started, or last settled an event. began is when running last rose from zero. Both
+	// times are Unix nanoseconds.
 	moved, began atomic.Int64
-	// limited counts the waits for the subscription's limits. limitMoved is when it last rose from zero, or fell.
+	// limited counts the waits for the subscription's limits. limitMoved is when that count last rose from zero, or a
+	// wait ended.
 	limited, limitMoved atomic.Int64
-	// failure is the last one since moved, or nil.
+	// failure is the last error since an event was settled, or nil.
 	failure atomic.Pointer[error]
 }
 
@@ -51,7 +53,8 @@ func (e *event) recordedAttempt(ctx context.Context, s *subscription.Subscriptio
 	return err
 }
 
-// recordFailure notes why the event cannot be settled yet.
+// recordFailure notes why the event cannot be settled yet. A workflow with a backlog only slows events down, and becomes
+// a symptom only when its queue has stood still for symptom.Patience.
 func (e *event) recordFailure(err error) {
 	c := e.consumer
 	c.progress.failure.Store(&err)
@@ -61,7 +64,8 @@ func (e *event) recordFailure(err error) {
 	}
 }
 
-// recordSettled ends the failures of an event. Dropped events and dead letters are symptoms of their own.
+// recordSettled notes progress, and removes the event from the failing events in the symptoms. A dropped event or a dead
+// letter is removed too, because each has a symptom of its own.
 func (e *event) recordSettled() {
 	c := e.consumer
 	c.progress.move()

@@ -21,11 +21,11 @@ type recipient interface {
 	slots(c *Consumer) *slots
 	// logSaturated is called from time to time while all those slots are taken and none is released.
 	logSaturated(c *Consumer)
-	// prepareCall returns the context and the target for one call of the process, given those for the sidecar's
-	// own app. The caller may change the target that it gets.
+	// prepareCall returns the context and the policies for one call of the process. The arguments are right for the
+	// sidecar's own app. The caller may change the returned policies.
 	prepareCall(ctx context.Context, target *outbound.Target) (context.Context, *outbound.Target)
-	// waitInOutage waits between two attempts, after one that failed with err and has not reached the process.
-	// It returns early if ctx ends.
+	// waitInOutage waits after an attempt that has failed with err without reaching the process. The wait also ends with
+	// ctx.
 	waitInOutage(ctx context.Context, e *event, err error)
 }
 
@@ -56,14 +56,15 @@ type appOutage struct {
 	since    time.Time
 }
 
-// waitInOutage backs off. After a long outage it leaves the events to a durable broker, so that other instances of
-// the app get them.
+// waitInOutage backs off. When the app's port has been closed for longOutage, the consumer unsubscribes from a durable
+// broker, so that other instances of the app get the events.
 func (ownApp) waitInOutage(ctx context.Context, e *event, err error) {
 	e.outage.attempts++
 	if e.outage.attempts == 1 {
 		e.outage.since = time.Now()
 	}
-	// The consumer subscribes again when the port accepts a connection. After a failed handshake that would be at once,
+	// Only a port that accepts no connection is a reason to unsubscribe, because the consumer subscribes again as soon
+	// as the port accepts one. With an open port and a failing handshake, the consumer would come and go without end,
 	// and the broker would count each round as a delivery.
 	portIsAway := errors.Is(err, app.ErrNotListening) || app.DialFailed(err)
 	if e.consumer.broker.Durable && portIsAway && time.Since(e.outage.since) >= longOutage {

@@ -12,8 +12,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
 )
 
-// Reconcile subscribes to the topics of one broker, and follows changes of the subscriptions.
-// It calls ready when the first ones were tried.
+// Reconcile keeps one consumer running for each subscription of the broker, until ctx ends. ready is called when each
+// initial consumer has tried once to subscribe.
 func (m *Manager) Reconcile(ctx context.Context, br *broker.Broker, ready func()) {
 	r := &reconciler{manager: m, broker: br, ready: ready, tasks: make(map[string]*consumerTask), ended: make(map[string]chan struct{})}
 	defer r.group.Wait()
@@ -41,11 +41,12 @@ type reconciler struct {
 	tasks map[string]*consumerTask
 	// ended has, by topic, a channel that is closed when its last consumer has ended.
 	ended map[string]chan struct{}
-	// logged is closed when the last change is in the log. It is nil before the first one.
+	// logged is closed when the last change of topics is in the log, and is nil before the first change.
 	logged chan struct{}
 }
 
-// apply stops, updates and starts consumers until they match the wanted subscriptions. It changes that map.
+// apply stops, updates and starts consumers until the consumers match the wanted subscriptions. apply deletes entries
+// from wanted.
 func (r *reconciler) apply(ctx context.Context, wanted map[string]*subscription.Subscription) {
 	maps.DeleteFunc(r.ended, func(_ string, c chan struct{}) bool { return isClosed(c) })
 	topicsChanged := false
@@ -60,7 +61,7 @@ func (r *reconciler) apply(ctx context.Context, wanted map[string]*subscription.
 			t.switchTo(s)
 			delete(wanted, topic)
 		default:
-			t.cancel() // the next loop replaces it
+			t.cancel() // the next loop starts a new consumer
 		}
 	}
 	var attempts sync.WaitGroup
@@ -73,7 +74,8 @@ func (r *reconciler) apply(ctx context.Context, wanted map[string]*subscription.
 	}
 }
 
-// start runs a consumer for the subscription, unless that is refused. attempts waits for its first attempt to subscribe.
+// start runs a consumer for the subscription, or logs why the subscription is refused. The consumer counts in attempts
+// until its first attempt to subscribe has ended.
 func (r *reconciler) start(ctx context.Context, topic string, s *subscription.Subscription, attempts *sync.WaitGroup) {
 	t := r.manager.newConsumerTask(ctx, r.broker, s)
 	r.tasks[topic] = t
@@ -125,9 +127,9 @@ func (r *reconciler) announce(ctx context.Context, topicsChanged bool, attempts 
 // consumerTask is a consumer in its own goroutine.
 type consumerTask struct {
 	*Consumer
-	// refusal says why the app must not subscribe. It is empty if the consumer runs.
+	// refusal says why the app must not subscribe, and is empty if the consumer runs.
 	refusal string
-	ctx     context.Context //nolint:containedctx // it ends with the task
+	ctx     context.Context //nolint:containedctx // the context ends with the task
 	cancel  context.CancelFunc
 	ended   chan struct{}
 }

@@ -14,7 +14,8 @@ import (
 // slotTimeout is how long a replay waits while the app is busy with other events.
 const slotTimeout = time.Minute
 
-// Resend makes one attempt, through the routes and within the limits of the subscription.
+// Resend makes one attempt to deliver a dead letter, through the routes and within the limits of the subscription.
+// Nothing is retried or acknowledged.
 func (c *Consumer) Resend(ctx context.Context, s *subscription.Subscription, letter *envelope.CloudEvent) error {
 	e := &event{Arrival: Arrival{CloudEvent: letter}, consumer: c}
 	waiting, cancel := context.WithTimeout(ctx, slotTimeout)
@@ -31,7 +32,7 @@ func (c *Consumer) Resend(ctx context.Context, s *subscription.Subscription, let
 // DeadLetterCount is a count of dead letters that the next request continues.
 type DeadLetterCount struct {
 	topicapi.Count
-	// Key has the dead-letter topic and the replay record. The count is out of date if either changes.
+	// Key has the dead-letter topic and the replay record. A change of either makes the count outdated.
 	Key     string
 	Begun   time.Time
 	Scanned broker.Position

@@ -26,7 +26,8 @@ var (
 	errRouteNotFound = eventdrop.New(eventdrop.RouteNotFound, "the app drops the event")
 	// errRetry means that the app wants the event again.
 	errRetry = errors.New("the app asks for the event again")
-	// errUnimplemented means that a gRPC app has no handler for the event. The next version may have one.
+	// errUnimplemented means that a gRPC app has no handler for the event. The app's next version may have a handler, so
+	// the event is kept.
 	errUnimplemented = errors.New("the app does not implement the callback")
 	// errAppUnavailable means that the app did not get the event, because it is unreachable, not healthy
 	// or busy.
@@ -39,7 +40,8 @@ func droppedByApp(err error) bool {
 	return errors.Is(err, errDropped) || errors.Is(err, errRouteNotFound)
 }
 
-// AppUnavailable reports whether the app's handler or a target did not get the event, or a session has not responded to it.
+// AppUnavailable reports whether an attempt has failed through no fault of the event: the app or the target did not get
+// the event, or a session has not responded. Such an attempt uses up no retry.
 func AppUnavailable(err error) bool {
 	return errors.Is(err, errAppUnavailable) || errors.Is(err, errOutdated) || errors.Is(err, eventtarget.ErrUnavailable) ||
 		errors.Is(err, resiliency.ErrRefused) || errors.Is(err, sessiondelivery.ErrNoAnswer)
@@ -58,8 +60,8 @@ func statusToError(status string) error {
 	return fmt.Errorf("the app responded with the status %.50q: use SUCCESS, RETRY or DROP", status)
 }
 
-// classifyCallError wraps the error of a call that got no response from the app, so that AppUnavailable recognizes it.
-// For a message that is too large, it adds what to change.
+// classifyCallError wraps the error of a call that has not reached the app, so that AppUnavailable recognizes the error.
+// The error for a message that is too large gets the flag to change.
 func classifyCallError(ctx context.Context, err error) error {
 	if status.Code(err) == codes.ResourceExhausted {
 		return fmt.Errorf("%w: raise the limit with --max-body-size", err)
@@ -77,8 +79,9 @@ const (
 	responseWait = time.Second
 )
 
-// responseError is a failure with the start of the app's response body. The error's text omits the body, so it stays
-// out of logs and spans. The error of a gRPC app needs none: it has the message of the status.
+// responseError is a failure with the start of an HTTP app's response body, for the dead letter. The error's text omits
+// the body, which therefore stays out of logs and spans. A gRPC error needs no such wrapper, because its status has the
+// app's message.
 type responseError struct {
 	error
 	body []byte

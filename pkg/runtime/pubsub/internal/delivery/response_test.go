@@ -51,18 +51,18 @@ func deadLetterOf(t *testing.T, protocol app.Protocol, l net.Listener, bulk bool
 	return envelope.OriginOf(f.published[0].Metadata).Describe(), log.String()
 }
 
-func TestADeadLetterHasTheStartOfAnHTTPAnswer(t *testing.T) {
+func TestADeadLetterHasTheStartOfAnHTTPResponse(t *testing.T) {
 	for name, tt := range map[string]struct {
-		status       int
-		body, answer string
-		endless      bool
+		status         int
+		body, response string
+		endless        bool
 	}{
-		"short":        {status: 500, body: "<b>no stock</b>\né\n", answer: "<b>no stock</b>\né"},
-		"no route":     {status: 404, body: "no stock route", answer: "no stock route"},
+		"short":        {status: 500, body: "<b>no stock</b>\né\n", response: "<b>no stock</b>\né"},
+		"no route":     {status: 404, body: "no stock route", response: "no stock route"},
 		"empty":        {status: 503},
-		"long":         {status: 500, body: "x" + strings.Repeat("é", 1<<20), answer: "x" + strings.Repeat("é", maxKeptResponse/2-1) + "\uFFFD"},
-		"never ending": {status: 500, body: "no stock", answer: "no stock", endless: true},
-		"retry":        {status: 200, body: `{"status":"RETRY","why":"no stock"}`, answer: `{"status":"RETRY","why":"no stock"}`},
+		"long":         {status: 500, body: "x" + strings.Repeat("é", 1<<20), response: "x" + strings.Repeat("é", maxKeptResponse/2-1) + "\uFFFD"},
+		"never ending": {status: 500, body: "no stock", response: "no stock", endless: true},
+		"retry":        {status: 200, body: `{"status":"RETRY","why":"no stock"}`, response: `{"status":"RETRY","why":"no stock"}`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -78,7 +78,7 @@ func TestADeadLetterHasTheStartOfAnHTTPAnswer(t *testing.T) {
 			defer server.Close()
 			for _, bulk := range []bool{false, true} {
 				origin, log := deadLetterOf(t, app.HTTP, server.Listener, bulk)
-				require.Equal(t, tt.answer, origin.Answer, "bulk: %v", bulk)
+				require.Equal(t, tt.response, origin.Answer, "bulk: %v", bulk)
 				require.Contains(t, log, "dead-letter topic")
 				require.NotContains(t, origin.Reason+log, "no stock")
 			}
@@ -86,7 +86,7 @@ func TestADeadLetterHasTheStartOfAnHTTPAnswer(t *testing.T) {
 	}
 }
 
-func TestADeadLetterHasTheStartOfAGRPCAnswer(t *testing.T) {
+func TestADeadLetterHasTheStartOfAGRPCResponse(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	server := grpc.NewServer(grpc.UnaryInterceptor(func(context.Context, any, *grpc.UnaryServerInfo, grpc.UnaryHandler) (any, error) {

@@ -11,7 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
-// failure describes a failed delivery attempt. It holds everything that decide needs to choose the next action.
+// failure describes a failed attempt, with everything that decide needs to choose the next action.
 type failure struct {
 	err error
 	// count is how often the event has failed, including this attempt.
@@ -60,14 +60,18 @@ const (
 	postpone
 )
 
-// decide returns what happens to the event, and so who redelivers it. declared says that the backoff delay comes
-// from the user's retry policy, or from awaitInstance.
+// decide returns what happens to a failed event, and so whether the broker, the sidecar or nobody tries again. declared
+// says that the backoff delay comes from the user's retry policy, or from awaitInstance.
+//
+// For example, with 3 declared retries and a dead-letter topic, failures 1 to 3 are retried, and failure 4 makes a dead
+// letter. Without a dead-letter topic, the retries go on with the default backoff, unless the driver can reject the
+// event or the broker is volatile.
 func decide(f failure) (next action, declared bool) {
 	unwanted := eventdrop.ReasonOf(f.err) != ""
 	switch {
 	case AppUnavailable(f.err):
 		return waitForApp, false
-	case unwanted && f.fromDeadLetterTopic, errors.Is(f.err, eventtarget.ErrRunning): // a rule names an id so that it starts only once
+	case unwanted && f.fromDeadLetterTopic, errors.Is(f.err, eventtarget.ErrRunning): // a rule names an id so that the workflow starts only once
 		return drop, false
 	case (unwanted || unusable(f.err)) && f.deadLetters:
 		return deadLetter, false
@@ -75,7 +79,7 @@ func decide(f failure) (next action, declared bool) {
 		return drop, false
 	}
 	declared = f.awaitsInstance() || f.hasDeclaredRetry()
-	// A missing callback never uses up the retries, because the next version of the app may have it.
+	// A missing gRPC callback never uses up the retries, because the next version of the app may have the callback.
 	exhausted := !declared && !errors.Is(f.err, errUnimplemented)
 	switch {
 	case exhausted && f.deadLetters:
@@ -84,7 +88,7 @@ func decide(f failure) (next action, declared bool) {
 		return reject, false
 	case exhausted && f.volatile && f.declared != nil:
 		return drop, false
-	case f.ordered: // later events must not overtake it
+	case f.ordered: // later events must not overtake the failed event
 		return keep, declared
 	case f.redelivery == broker.Never:
 		return keep, declared
@@ -94,16 +98,15 @@ func decide(f failure) (next action, declared bool) {
 	return postpone, declared
 }
 
-// awaitInstance is the retry policy for an event whose workflow instance does not exist yet. Its delays add up to 5
-// minutes.
-// It limits the number of retries, because the event's timestamp says nothing about how long it has waited in a
-// backlog.
+// awaitInstance is the retry policy for an event whose workflow instance does not exist yet. The delays double from 100
+// ms to 10 s, and add up to 5 minutes. The policy counts retries and ignores the event's age, because an event from a
+// backlog can be old at its first attempt.
 var awaitInstance = resiliency.Policy{MaxRetries: 36, Wait: func(retry int) time.Duration {
 	return min(100*time.Millisecond<<min(retry-1, 10), 10*time.Second)
 }}
 
-// quietAwaits is the number of failures from which the sidecar warns of a missing instance. That takes about 13
-// seconds.
+// quietAwaits is the number of failures from which the sidecar warns of a missing instance. With awaitInstance, the
+// warning comes after about 13 seconds.
 const quietAwaits = 8
 
 // awaitsInstance reports whether awaitInstance allows another attempt.

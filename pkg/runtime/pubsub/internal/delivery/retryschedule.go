@@ -10,18 +10,23 @@ const (
 	// minRetryCost and maxRetryCost limit what one retry is assumed to cost apart from the app's time.
 	minRetryCost = 500 * time.Microsecond
 	maxRetryCost = 100 * time.Millisecond
-	// retryInterval is the grid on which delayed retries become due. They come in bursts, because the gaps in a burst
-	// show what a retry costs. A single late retry shows only how far away the broker is.
+	// retryInterval is the grid on which spread retries become due, so that retries come in bursts. The gaps within a
+	// burst show what one retry costs. The lateness of a single retry would show only the latency of the broker.
 	retryInterval = 250 * time.Millisecond
-	// averageOf is roughly the number of samples that an average follows, and maxSample limits each of them.
+	// averageOf is roughly how many recent samples make up a moving average. maxSample limits each sample, so that one
+	// long pause does not dominate.
 	averageOf = 32
 	maxSample = time.Second
-	// maxTimedRetries limits the memory for retries that have not come back, such as from another instance of the app.
+	// maxTimedRetries limits the size of retrySchedule.due. A retry that the broker gives to another instance of the app
+	// never leaves that map.
 	maxTimedRetries = 10_000
 )
 
-// retrySchedule spreads the retries of a topic, so that they take at most half of the time. Brokers send retries first,
-// so new events would starve otherwise.
+// retrySchedule spreads the retries of a topic, so that retries take at most half of the time. Brokers send retries
+// first, so new events would starve otherwise.
+//
+// For example, if 1000 events fail and one retry costs 10 ms, each retry reserves 20 ms. The last retry is then due
+// after about 20 s, even if the policy's delay is 1 s.
 type retrySchedule struct {
 	created time.Time
 	seed    maphash.Seed
@@ -32,9 +37,11 @@ type retrySchedule struct {
 	// due has the times from which the retries may begin.
 	due         map[retryID]time.Time
 	lastAttempt time.Time
-	// cost is the average time in which no attempt began although a retry was due. It includes the broker, the network and a lack of CPU time.
+	// cost estimates what one retry costs outside the app: the average time in which no attempt began although a retry
+	// was due. The broker, the network and a lack of CPU time all add to cost.
 	cost time.Duration
-	// gap is the average time between two attempts. A retry cannot cost more, so it corrects an outdated cost when many events fail at once.
+	// gap is the average time between the starts of two attempts. A retry cannot cost more than gap, so gap caps an
+	// outdated cost when many events fail at once.
 	gap time.Duration
 }
 
@@ -53,7 +60,7 @@ func (r *retrySchedule) id(event string, failures int) retryID {
 	return retryID{maphash.String(r.seed, event), failures}
 }
 
-// begin is called at the start of each attempt, also the first one.
+// begin updates the averages at the start of each attempt, including an event's first attempt.
 func (r *retrySchedule) begin(id retryID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -72,8 +79,8 @@ func average(old, sample time.Duration) time.Duration {
 	return old + (sample-old)/averageOf
 }
 
-// reserve schedules a retry and returns its backoff delay, which is at least the policy's. appCost is the share of the app's time
-// that the last attempt took.
+// reserve schedules a retry behind the retries that are scheduled already, and returns its delay, which is at least
+// policyDelay. appCost is the failed attempt's share of the app's time: see slots.share.
 func (r *retrySchedule) reserve(id retryID, policyDelay, appCost time.Duration) (delay time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -16,8 +16,9 @@ import (
 // errRule means that the match of a rule cannot be evaluated for an event, such as for a field of the wrong type.
 var errRule = errors.New("a rule fails on the event")
 
-// route returns the route for an attempt. A missing field makes a rule false. Any other failure of a rule is an error
-// if the event can become a dead letter, and otherwise a warning. Only the first attempt counts and logs them.
+// route returns the route for an attempt. A rule that reads a missing field is false. A rule that fails otherwise, such
+// as by comparing "5000" with 1000, fails the attempt if the event can become a dead letter, and is else false with a
+// warning. Only an event's first attempt counts a failing rule and warns.
 func (e *event) route(ctx context.Context, s *subscription.Subscription) (*subscription.Route, error) {
 	c := e.consumer
 	first := !e.routed && e.delivery != nil && e.delivery.Failures == 0
@@ -40,7 +41,8 @@ func (e *event) route(ctx context.Context, s *subscription.Subscription) (*subsc
 	})
 }
 
-// targetRoute returns the event's route if that has a target at this moment, and otherwise nil.
+// targetRoute returns the event's route under the current subscription if the route leads to an actor or a workflow, and
+// otherwise nil.
 func (e *event) targetRoute() *subscription.Route {
 	s := e.consumer.current.Load()
 	if !s.HasTargets() {
@@ -53,9 +55,11 @@ func (e *event) targetRoute() *subscription.Route {
 	return r
 }
 
-// attemptAsListed is attempt, for an app that may have restarted with other routes. An event is not sent by a
-// subscription that may be outdated. A 404 drops it only if the app still lists that subscription afterwards, because
-// the sidecar does not notice every restart.
+// attemptAsListed is attempt for an app that may have restarted with other routes. After a known restart, the app's list
+// of subscriptions is read again before the attempt.
+//
+// The sidecar can miss a restart, so the list is also read after a 404. If the app has moved from /orders to /v2/orders,
+// the event then waits for the new route, and is not dropped.
 func (e *event) attemptAsListed(ctx context.Context, s *subscription.Subscription) error {
 	m := e.consumer.manager
 	listedByRecipient := s.Type == subscription.Programmatic && e.recipient == ownApp{} && !s.OnlyTargets()
@@ -72,7 +76,8 @@ func (e *event) attemptAsListed(ctx context.Context, s *subscription.Subscriptio
 	return err
 }
 
-// confirmListed returns nil if the app lists the subscription after refresh. Its error uses up no retry of an event.
+// confirmListed returns nil if the app still lists the subscription after refresh. Each error satisfies AppUnavailable,
+// and so uses up no retry.
 func (m *Manager) confirmListed(ctx context.Context, s *subscription.Subscription, refresh func(context.Context) error) error {
 	switch err := refresh(ctx); {
 	case app.NotSent(err):

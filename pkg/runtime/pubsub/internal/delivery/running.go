@@ -25,7 +25,8 @@ func (r *runningConsumers) add(c *Consumer) (remove func()) {
 	}
 }
 
-// ConsumersOf returns the consumers of a broker by topic. Of several for one topic, those with a dead-letter topic are first.
+// ConsumersOf returns the running consumers of a broker by topic. Streams can give a topic several consumers. Consumers
+// with a dead-letter topic come first.
 func (m *Manager) ConsumersOf(br *broker.Broker) map[string][]*Consumer {
 	m.running.mu.Lock()
 	defer m.running.mu.Unlock()
@@ -43,7 +44,8 @@ func (m *Manager) ConsumersOf(br *broker.Broker) map[string][]*Consumer {
 	return byTopic
 }
 
-// ReceivingSince returns since when a topic's events can arrive without an interruption, or the zero time if they cannot.
+// ReceivingSince returns since when the topic's consumer has been subscribed without an interruption, or the zero time
+// if no consumer is subscribed.
 func (m *Manager) ReceivingSince(name broker.TopicName) time.Time {
 	m.running.mu.Lock()
 	defer m.running.mu.Unlock()

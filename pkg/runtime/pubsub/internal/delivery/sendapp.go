@@ -56,7 +56,7 @@ func (a *appCaller) sendHTTP(ctx context.Context, s *subscription.Subscription, 
 		return nil
 	}
 	if err := json.Unmarshal(body, &response); err != nil {
-		return nil //nolint:nilerr // many apps answer with text such as OK
+		return nil //nolint:nilerr // many apps respond with text such as OK
 	}
 	return withResponse(statusToError(response.Status), body)
 }
@@ -109,7 +109,8 @@ func (a *appCaller) sendGRPC(ctx context.Context, s *subscription.Subscription, 
 	return statusToError(response.GetStatus().String())
 }
 
-// header returns the header of a call for the event, and warns if that lacks some of the metadata.
+// header returns the header of a call for the event, and warns if some of the event's metadata does not fit into the
+// header.
 func (a *appCaller) header(s *subscription.Subscription, e *envelope.CloudEvent) http.Header {
 	h, omitted := e.Header(s.PubsubName, s.Raw, a.app.Protocol())
 	if omitted != nil {

@@ -21,7 +21,7 @@ import (
 // pubsubNameKey is the metadata of a delivery that names its component.
 const pubsubNameKey = "pubsubName"
 
-// callHTTP sends a batch to an HTTP app. It sets the result of each entry, unless it returns an error.
+// callHTTP sends a batch to an HTTP app, and sets the result of each entry. An error applies to the whole batch.
 func (a *appCaller) callHTTP(ctx context.Context, s *subscription.Subscription, path string, entries []*entry) error {
 	type item struct {
 		EntryID     string            `json:"entryId"`
@@ -73,7 +73,7 @@ func (a *appCaller) callHTTP(ctx context.Context, s *subscription.Subscription, 
 	return nil
 }
 
-// callGRPC sends a batch to a gRPC app. It sets the result of each entry, unless it returns an error.
+// callGRPC sends a batch to a gRPC app, and sets the result of each entry. An error applies to the whole batch.
 func (a *appCaller) callGRPC(ctx context.Context, s *subscription.Subscription, path string, entries []*entry) error {
 	request := &runtimev1.TopicEventBulkRequest{
 		Id: uuid.NewString(), Metadata: map[string]string{pubsubNameKey: s.PubsubName}, Topic: entries[0].event.CallbackTopic(), PubsubName: s.PubsubName,

@@ -52,10 +52,11 @@ func (s *Stream) Start() error {
 // errStreamEnded means that the client left without a response.
 var errStreamEnded = fmt.Errorf("%w: the stream has ended", errAppUnavailable)
 
-// errNoResponse is an errStreamEnded after the event was sent.
+// errNoResponse is an errStreamEnded after the event was sent. The client may have worked on the event, so the attempt
+// counts against the rate.
 var errNoResponse = fmt.Errorf("%w", errStreamEnded)
 
-// Deliver implements sender.
+// Deliver implements Sender.
 func (s *Stream) Deliver(ctx context.Context, sub *subscription.Subscription, path string, e Arrival) error {
 	event := e.StreamedRequest(sub.PubsubName, path)
 	sent, err := s.register(ctx, event.GetId())
@@ -74,7 +75,7 @@ func (s *Stream) Deliver(ctx context.Context, sub *subscription.Subscription, pa
 	})
 	s.sending.Unlock()
 	if err != nil {
-		return fmt.Errorf("%w: %w", errStreamEnded, err) // gRPC ends it after any error of Send
+		return fmt.Errorf("%w: %w", errStreamEnded, err) // gRPC ends the stream after any error of Send
 	}
 	select {
 	case err := <-sent.response:
@@ -86,8 +87,8 @@ func (s *Stream) Deliver(ctx context.Context, sub *subscription.Subscription, pa
 	}
 }
 
-// register waits until the client has no other event with the ID. Events from different sources can share it,
-// but a response has only the ID.
+// register waits until the client has no other event with the ID, and then reserves the ID. Events from different
+// sources can have the same ID, and the client's response names only the ID.
 func (s *Stream) register(ctx context.Context, id string) (*pendingAck, error) {
 	sent := &pendingAck{response: make(chan error, 1), done: make(chan struct{})}
 	for {

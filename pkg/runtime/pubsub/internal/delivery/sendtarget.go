@@ -88,11 +88,13 @@ func (e *event) callTarget(ctx context.Context, r *subscription.Route, id string
 	return targets.Invoke(ctx, eventtarget.Call{Type: t.Name, ID: id, Method: t.Method, Header: header, Input: input})
 }
 
-// key returns a UUID that is the same for each delivery of the event to this subscription, also after a replay, and
-// differs between events. Workflows store it, so the way to compute it must never change.
+// key returns a UUID by which a workflow recognizes a redelivery. The UUID is the same for each delivery or replay of
+// the event to this subscription, and differs between events. Workflows store the UUID, so the computation must never
+// change.
 func (e *event) key() string {
 	c := e.consumer
-	// Some publishers give all events of an order the order's id, so that only their types differ.
+	// The type is part of the key, because some publishers give "order.placed" and "order.paid" the same id, that of the
+	// order.
 	origin, id := fmt.Sprintf("event %q %q", e.Text(contrib.SourceField), e.Text(contrib.TypeField)), e.ID()
 	// In a JSON object that is no CloudEvent, "id" may name an order that has many events.
 	if e.GeneratedID || id == "" || e.Text(contrib.SpecVersionField) == "" {
@@ -105,8 +107,9 @@ func (e *event) key() string {
 	return uuid.NewSHA1(uuid.Nil, name).String()
 }
 
-// stableMessageID returns the broker's ID of the message. Without one it generates an ID that lasts while the sidecar
-// has the event: a hash of the content would deduplicate two distinct events with equal content.
+// stableMessageID returns the broker's ID of the message. If the broker has no IDs, a random ID stands in while the
+// sidecar holds the event. A hash of the content would be wrong, because two distinct events with equal content would
+// count as one event.
 func (e *event) stableMessageID() string {
 	if find := e.consumer.broker.MessageID; e.MessageID == "" && find != nil {
 		e.MessageID = find(e.Message)

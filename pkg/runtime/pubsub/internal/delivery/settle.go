@@ -28,8 +28,8 @@ const (
 	statusDrop    = "drop"
 )
 
-// settle is the only function that acknowledges an event. It first reports or dead-letters an unhandled event. start is
-// when the delivery began.
+// settle is the only function that acknowledges an event. An unhandled event is first reported as dropped, or published
+// as a dead letter, so that no event disappears without a sign. start is when the delivery began.
 func (e *event) settle(ctx context.Context, o outcome, start time.Time) {
 	c := e.consumer
 	status := statusDrop

@@ -52,7 +52,7 @@ func (a failingWorkflows) Raise(_ context.Context, e eventtarget.Event) error {
 	return nil
 }
 
-// droppingApp answers 404 at /missing, and drops each event at /drop, also in a batch.
+// droppingApp responds with 404 at /missing, and drops each event at /drop, also in a batch.
 func droppingApp(t *testing.T) *app.Channel {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

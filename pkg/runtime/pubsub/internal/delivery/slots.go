@@ -16,15 +16,20 @@ const (
 	// maxSlots is how many events of a topic the app gets at the same time if all of them are slow.
 	maxSlots = 100
 	// stallPerSlot and longestStall set how long the app may go without a response before all running events count as
-	// slow. The timeout grows so that an app that processes events serially does not get ever more of them.
+	// slow: 1 s with 2 slots, and 5 s with 10 or more slots. The time grows with the slots, so that an app that
+	// processes events serially does not get ever more events.
 	stallPerSlot = 500 * time.Millisecond
 	longestStall = 5 * time.Second
 )
 
-// slots limits how many events of a topic the app processes concurrently. The limit doubles while all of
-// them are slow, so that they do not hold up quick ones.
+// slots limits how many events of a topic the app processes concurrently. The limit doubles while all running events are
+// slow, so that slow events do not hold up quick events.
+//
+// For example, if 10 events hang in 10 slots, the limit becomes 20 after 5 s. The limit shrinks again by one slot at a
+// time, as events finish.
 type slots struct {
-	// waitingForApp counts the events that keep their slot while they wait for the app. More slots would not help.
+	// waitingForApp counts the events that keep their slot while waiting for the app or for a permit. More slots would
+	// not help such events, so the limit does not grow meanwhile.
 	waitingForApp atomic.Int64
 
 	// retries keeps failed events from taking more than half of the slots, or of the broker's time.
@@ -32,7 +37,7 @@ type slots struct {
 
 	mu                        sync.Mutex
 	minLimit, limit, maxLimit int
-	// running counts the slots in use. It exceeds limit for a while after that was lowered.
+	// running counts the slots in use. After limit was lowered, running exceeds limit until enough events have finished.
 	running int
 	// waiting has a channel for each waiting event, which is closed when the event has its slot.
 	waiting      []chan struct{}
@@ -49,7 +54,7 @@ func (s *slots) bounds() (minLimit, maxLimit int) {
 	return s.minLimit, s.maxLimit
 }
 
-// resize applies other bounds to the waiting events. The running ones keep their slots.
+// resize sets new bounds for the limit. Running events keep their slots, even above the new limit.
 func (s *slots) resize(minLimit, maxLimit int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,8 +67,8 @@ func stallTimeout(limit int) time.Duration {
 	return min(time.Duration(limit)*stallPerSlot, longestStall)
 }
 
-// acquire waits for a slot, and returns the function that releases it, once. It returns nil if ctx ends first. It calls
-// saturated from time to time while the app makes no progress and there cannot be more slots.
+// acquire waits for a slot, and returns nil if ctx ends first. The caller calls release exactly once. During the wait,
+// saturated is called from time to time if the app makes no progress and the limit cannot grow.
 func (s *slots) acquire(ctx context.Context, saturated func()) (release func(failed bool)) {
 	if granted := s.request(); granted != nil {
 		if err := s.wait(ctx, granted, saturated); err != nil {
@@ -75,7 +80,8 @@ func (s *slots) acquire(ctx context.Context, saturated func()) (release func(fai
 	return func(failed bool) { s.release(time.Since(start), failed) }
 }
 
-// request takes a free slot and returns nil, or joins the waiting events.
+// request takes a free slot and returns nil. If no slot is free, request returns a channel that is closed when the
+// caller has a slot.
 func (s *slots) request() (granted chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -157,12 +163,12 @@ func (s *slots) grow() (atMaximum bool) {
 func (s *slots) release(took time.Duration, failed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// An event that fails slowly holds up the others like one that hangs.
+	// A slow failure is no progress: an event that times out again and again occupies its slot like an event that hangs.
 	progress := !failed || took < stallPerSlot
 	if progress {
 		s.stalledSince = time.Now()
 	}
-	// The limit shrinks when one of the slow events that raised it is done, or when most slots are unused.
+	// The limit shrinks when a slow event, for which the limit has grown, is done, or when most slots are unused.
 	slowEventDone := progress && took >= stallTimeout(s.minLimit)
 	mostlyUnused := 2*s.running < s.limit
 	shrink := slowEventDone || mostlyUnused
@@ -173,15 +179,19 @@ func (s *slots) release(took time.Duration, failed bool) {
 	s.grant()
 }
 
-// share returns the duration of an attempt divided by the number of slots, which is its share of the app's capacity.
+// share returns how much of the app's whole capacity an attempt has used. An attempt of 1 s in one of 10 slots has used
+// 100 ms.
 func (s *slots) share(took time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return took / time.Duration(s.limit)
 }
 
-// slotBounds returns how many events of the subscription the app gets at the same time. The limit is usually
-// minLimit, and grows to maxLimit while all of them are slow.
+// slotBounds returns how many events of the subscription the app gets at the same time: minLimit usually, and up to
+// maxLimit while all running events are slow.
+//
+// A limit that the user has set never grows. If the user has set both maxConcurrent and a limit in the component, the
+// lower limit holds.
 func slotBounds(br *broker.Broker, s *subscription.Subscription) (minLimit, maxLimit int) {
 	minLimit = cmp.Or(br.Parallel, maxHeld)
 	if most := s.Limits.MaxConcurrent; most > 0 && (br.ParallelSetting == "" || most < minLimit) {

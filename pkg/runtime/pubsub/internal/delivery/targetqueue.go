@@ -12,11 +12,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
-// One actor or workflow instance must not hold up the events of others. So only the first events in its queue make
-// attempts. The others wait without a slot or a permit, and return to the broker before they fill the sidecar's memory.
+// One actor or workflow instance must not hold up the events of other targets. So each target has a queue, and only the
+// first events of a queue make attempts. The remaining events wait without a slot or a permit, and return to the broker
+// before filling the sidecar's memory.
 
-// targetKey identifies an actor by its type, or an instance by its route. An instance has a queue for each event name,
-// because it may refuse one name until it gets another.
+// targetKey identifies a queue by an actor's type and ID, or by a route and an instance's ID. An instance has a queue
+// for each event name, because an instance may refuse more "item" events until "checkout" arrives.
 type targetKey struct{ name, id string }
 
 // targetQueues has a queue for each target with events in the sidecar. Its zero value works.
@@ -35,7 +36,7 @@ type targetQueue struct {
 	waiting []*ticket
 	// moved is when the queue began, or when the target last took or failed an event.
 	moved time.Time
-	// blocked says that an attempt since then has found the target unavailable.
+	// blocked says that an attempt has found the target unavailable since the queue last moved.
 	blocked bool
 }
 
@@ -45,7 +46,8 @@ type ticket struct {
 	ready chan struct{}
 }
 
-// join does not block. At most width events of the queue are active.
+// join adds an event to the target's queue without blocking. The ticket is ready at once if fewer than width events are
+// active and the target is not blocked.
 func (qs *targetQueues) join(key targetKey, width int) *ticket {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
@@ -92,8 +94,8 @@ func (qs *targetQueues) leave(t *ticket) {
 	}
 }
 
-// stepBack makes an active event wait again, unless it is the only active one. One event is enough to find out when a
-// blocked target is back.
+// stepBack moves an active event back to the front of its queue, and reports whether the event has moved. The last
+// active event stays active, because one event must find out when the blocked target is back.
 func (qs *targetQueues) stepBack(t *ticket) bool {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
@@ -131,14 +133,15 @@ func (e *event) joinQueue(ctx context.Context) {
 	}
 	id, err := r.ID.Text(ctx, e.ForTargets().At)
 	if err != nil {
-		return // the attempt reports it
+		return // the attempt reports the error
 	}
 	c := e.consumer
 	if r.Target.Kind == eventrule.InvokeActor { // a second call would only wait in the mailbox
 		e.ticket = c.queues.join(targetKey{r.Target.Name, id}, 1)
 		return
 	}
-	// An instance can store several events in one commit.
+	// An instance can store several events in one commit, so several events are active. The events of one name take at
+	// most half of the slots, so that other targets keep the rest.
 	slots, _ := c.slots.bounds()
 	e.ticket = c.queues.join(targetKey{r.Path, id}, max(slots/2, 1))
 }
@@ -150,8 +153,8 @@ func (e *event) leaveQueue() {
 	}
 }
 
-// awaitTarget waits until the event may make an attempt. It returns false if ctx has ended, or if the broker has the
-// event again.
+// awaitTarget waits for the event's turn in the queue of its target. The result is false if ctx has ended, or if
+// makeRoom has returned the event to the broker.
 func (e *event) awaitTarget(ctx context.Context) bool {
 	e.joinQueue(ctx)
 	if e.ticket == nil || isClosed(e.ticket.ready) {
@@ -175,11 +178,16 @@ func (e *event) awaitTarget(ctx context.Context) bool {
 	return false
 }
 
-// makeRoom returns a waiting event to the broker if its target has stopped and room is short, and reports whether it
-// has. That is the last resort, because the broker counts it as a failure.
+// makeRoom returns a waiting event to the broker, and reports whether the broker has taken the event. The broker counts
+// a return as a failure, so makeRoom acts only if the target has not moved for blockedAfter and the consumer is half
+// full.
+//
+// For example, 20 events for one hanging actor would fill a window of 20, and the broker would send nothing for other
+// actors. So events return while more than 10 are queued.
 func (e *event) makeRoom() bool {
 	c := e.consumer
-	// Other brokers may give up on an event that returns often.
+	// A broker whose redelivery is not Counted may give up on an event that returns often, and an ordered event would
+	// lose its place.
 	returnable := c.broker.Redelivery == broker.Counted && c.current.Load().OrderedBy == nil
 	allWait := c.slots.waitingForApp.Load() > 0
 	if !returnable || allWait || c.queues.stoppedFor(e.ticket) < blockedAfter || !c.isHalfFull() {

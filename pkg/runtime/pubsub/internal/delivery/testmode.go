@@ -9,8 +9,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
-// deliveryHooks are the points at which "dapr test" changes the delivery of a consumer's events. The goroutine of each
-// event calls them, so they are safe for concurrent use. Only the methods that take a context may block.
+// deliveryHooks are the points at which "dapr test" changes the delivery of a consumer's events. The goroutines of all
+// events call the methods concurrently. Only the methods that take a context may block.
 type deliveryHooks interface {
 	// now returns the time by which events expire.
 	now() time.Time
@@ -18,8 +18,8 @@ type deliveryHooks interface {
 	discardsEvents() bool
 	// beforeCall returns the function that injects faults into one attempt (outbound.Target.Fault), or nil.
 	beforeCall(e *event) func(context.Context) error
-	// afterSuccess is called once, when the app has processed the event, with the contexts of event.deliver. It may
-	// send the event again, and returns its outcome.
+	// afterSuccess is called once, when the app has processed the event, with the contexts of event.deliver. The hook
+	// may send the event again, and returns the final outcome.
 	afterSuccess(ctx, eventCtx context.Context, e *event) outcome
 	// sleep waits before the next attempt of an event that the sidecar keeps, or until ctx ends. failures is how
 	// often the event has failed, and err is the last error.
@@ -83,9 +83,9 @@ func (h testHooks) sleep(ctx context.Context, e *event, failures int, delay time
 	h.tracker.sleepReal(ctx, e, failures, delay, err)
 }
 
-// Drain implements testhooks.Drainer. It resets the dead-letter counts and the rate limits, and ends the backoff delays
-// of the failed events of the run's own broker, so that their next attempt drops them. The events of other brokers go
-// on to the app.
+// Drain serves the reset of a test, and returns how many events are still to be discarded. Drain forgets the dead-letter
+// counts and the used rates. Failed events of the test's own broker stop backing off, and are then discarded. The events
+// of other brokers go on to the app.
 func (m *Manager) Drain() (found int) {
 	m.o.Limiter.Forget()
 	ts := &m.trackers

@@ -21,9 +21,10 @@ type trackers struct {
 	changes uint64
 }
 
-// tracker has the events of a consumer that are not done. Its setters, add and remove do nothing on a nil tracker.
+// tracker has a consumer's unsettled events, so that "dapr test" can wait until the consumer is idle. Outside a test the
+// tracker is nil, and the setters, add and remove do nothing.
 type tracker struct {
-	*trackers // its lock protects the tracker
+	*trackers // the shared lock guards all fields of the tracker
 	consumer  *Consumer
 
 	subscribed bool
@@ -32,7 +33,7 @@ type tracker struct {
 	awaitingRate int
 }
 
-// trackedEvent describes an event, which itself belongs to another goroutine.
+// trackedEvent is what a probe may read about an event. The event itself belongs to another goroutine.
 type trackedEvent struct {
 	id string
 	// key is shared by the events that keep their order, if the subscription is ordered.
@@ -45,8 +46,8 @@ type trackedEvent struct {
 	admitted bool          // is set while the event does not need the subscription's limits to go on
 }
 
-// retryBackoff is the backoff delay of a failed event, during which a test run counts as idle. Its fields are set only
-// on virtual time.
+// retryBackoff is the backoff delay of a failed event, during which a test run counts as idle. On real time, both fields
+// are zero.
 type retryBackoff struct {
 	until time.Time
 	end   context.CancelFunc
@@ -93,7 +94,8 @@ func (t *tracker) setAdmitted(e *event, admitted bool) {
 	})
 }
 
-// awaitsRate reports whether an event cannot go on until the clock does. The caller holds the lock.
+// awaitsRate reports whether the event waits for the subscription's rate, and so for the test to advance the clock. The
+// caller holds the lock.
 func (t *tracker) awaitsRate(held *trackedEvent) bool { return t.awaitingRate > 0 && !held.admitted }
 
 func (t *tracker) add(e *event) {
@@ -139,7 +141,8 @@ func (t *tracker) sleepVirtual(ctx context.Context, e *event, failures int, usua
 	t.change(func() { t.events[e].pause = nil })
 }
 
-// Probe implements testhooks.Prober.
+// Probe adds the unfinished work of all consumers to the status by which "dapr test" decides whether the sidecar is
+// idle.
 func (m *Manager) Probe(ctx context.Context, p testhooks.Probe, s *testhooks.Status) {
 	m.o.Limiter.Probe(ctx, p, s)
 	if p.OnlyWaiters {
@@ -176,7 +179,8 @@ func (t *tracker) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Sta
 	case err != nil:
 		s.Add(testhooks.Running, fmt.Sprintf("the events of %s cannot be counted: %v", topic, err))
 	case t.awaitingRate > 0:
-		// The events at the broker wait for the rate too. Like a timer, that is no work, and the limiter reports when it is due.
+		// The events at the broker wait for the rate too. Like a timer, such a wait is no unfinished work, and the
+		// limiter reports when the wait ends.
 	case unsettled > len(t.events) && !c.broker.VirtualTime: // a real broker may hold a failed event for any time
 		s.Add(testhooks.Waiting, "events of "+topic+" wait at the broker")
 	case unsettled > len(t.events):
@@ -219,8 +223,9 @@ func (e *trackedEvent) endBackoff() {
 	e.pause = nil
 }
 
-// endBackoffs ends the virtual backoff delays that are over, or all. It returns the keys of the ordered events that
-// still back off, and counts the events that neither back off nor wait for such an event. The caller holds the lock.
+// endBackoffs ends the virtual backoff delays that are over, or every virtual delay if all is set. pausedKeys has the
+// keys of the ordered events that still back off. active counts the events that wait neither for a backoff, nor behind a
+// paused key, nor for the rate. The caller holds the lock.
 func (t *tracker) endBackoffs(all bool) (pausedKeys map[string]bool, active int) {
 	now := t.consumer.manager.o.Hooks.Now()
 	pausedKeys = make(map[string]bool)
@@ -243,8 +248,8 @@ func (t *tracker) endBackoffs(all bool) (pausedKeys map[string]bool, active int)
 	return pausedKeys, active
 }
 
-// flushIfCollected reports whether the pending batches hold at least so many events. If they do and flush is set, it
-// sends them.
+// flushIfCollected reports whether the pending batches hold at least the given number of events, so that no further
+// event is on its way. With flush, such batches are sent at once.
 func (q *batcher) flushIfCollected(events int, flush bool) (collected bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

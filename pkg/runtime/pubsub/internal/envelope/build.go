@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
 
-// OverridePrefix begins the names of metadata that replace fields of the envelope.
+// OverridePrefix begins the names of metadata that replace fields of the envelope, such as cloudevent.id.
 const OverridePrefix = "cloudevent."
 
 // Options has the fields of an envelope that do not come from the publisher.
@@ -110,8 +110,9 @@ func WithID(data []byte, id string) []byte {
 	return changed
 }
 
-// completeEnvelope adds the defaults for missing fields to an app's CloudEvent, and overwrites fields with
-// the values of set that are not empty. The mark of a session is also added to baggage that the event has.
+// completeEnvelope returns an app's own CloudEvent with two changes: defaults fill the missing fields, and the non-empty
+// values of set overwrite fields. If the default baggage marks a session of "dapr run --join", the event's own baggage
+// gets the mark too.
 func completeEnvelope(data []byte, defaults, set map[string]string) ([]byte, error) {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(data, &fields); err != nil {

@@ -32,4 +32,5 @@ const noTrace = "00-00000000000000000000000000000000-0000000000000000-00"
 // ContentType is the content type of a CloudEvent.
 const ContentType = "application/cloudevents+json"
 
+// OctetStream is the content type of a raw payload.
 const OctetStream = "application/octet-stream"

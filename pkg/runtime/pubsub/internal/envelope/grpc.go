@@ -33,8 +33,8 @@ func (e *CloudEvent) StreamedRequest(pubsub, path string) *runtimev1.TopicEventR
 	return request
 }
 
-// extensions returns the fields that the messages of the protocol do not have. The topic and the component are among
-// them: those of a dead letter say where it was first published.
+// extensions returns the fields of the CloudEvent for which the gRPC message has no place. The fields topic and
+// pubsubname are included, because in a dead letter they say where the event was first published.
 func (e *CloudEvent) extensions() *structpb.Struct {
 	all, err := e.Decoded()
 	if err != nil {

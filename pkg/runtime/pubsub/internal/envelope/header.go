@@ -10,7 +10,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventmetadata"
 )
 
-// BatchHeader returns the part of an event's header that is also right for a batch that begins with it.
+// BatchHeader returns the header of a request whose batch begins with the event: the component and the trace context,
+// without the event's metadata.
 func (e *CloudEvent) BatchHeader(pubsub string) http.Header {
 	h := make(http.Header, 2*len(e.Message.Metadata)+5)
 	app.SetHeader(h, "Pubsubname", pubsub)
@@ -23,7 +24,8 @@ func (e *CloudEvent) BatchHeader(pubsub string) http.Header {
 	return h
 }
 
-// Header returns the header of a call for the event, and the names of the metadata for which it has no room.
+// Header returns the header of a call for the event. omitted has the names of the metadata that does not fit into the
+// header.
 func (e *CloudEvent) Header(pubsub string, raw bool, protocol app.Protocol) (h http.Header, omitted []string) {
 	h = e.BatchHeader(pubsub)
 	app.SetHeader(h, BaggageKey, e.Baggage)

@@ -9,9 +9,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
 
-// members returns the names and values of the fields of a JSON object, which must be valid. It
-// returns none for other values. encoding/json would also decode the values, which takes much
-// longer.
+// members yields the name and the raw value of each field of a JSON object, and nothing for other JSON values. The JSON
+// must be valid. encoding/json would also decode the values, which takes much longer.
 func members(object []byte) iter.Seq2[[]byte, json.RawMessage] {
 	return func(yield func([]byte, json.RawMessage) bool) {
 		object = bytes.TrimSpace(object)
@@ -69,7 +68,8 @@ func isObjectOrArray(data []byte) bool {
 // text returns the value of a JSON string, or "" for other values.
 func text(value json.RawMessage) string { return string(unquote(value)) }
 
-// unquote returns the content of a valid JSON string, or nil for other values. It copies only if it must.
+// unquote returns the content of a valid JSON string, or nil for other values. A string without escapes is usually not
+// copied.
 func unquote(value []byte) []byte {
 	if len(value) < 2 || value[0] != '"' {
 		return nil
@@ -78,7 +78,7 @@ func unquote(value []byte) []byte {
 		return inner
 	}
 	var s string
-	_ = json.Unmarshal(value, &s) // it is valid
+	_ = json.Unmarshal(value, &s) // the string is valid
 	return []byte(s)
 }
 

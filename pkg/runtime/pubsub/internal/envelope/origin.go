@@ -18,7 +18,8 @@ const (
 	maxReason = 500
 )
 
-// Origin is the value of OriginKey. The dead letters of Dapr and of older sidecars have none.
+// Origin says which subscription has failed a dead letter, and why. The metadata OriginKey stores the origin. The dead
+// letters of Dapr and of older sidecars have no origin.
 type Origin struct {
 	Version  int    `json:"version"`
 	AppID    string `json:"appId"`
@@ -27,7 +28,8 @@ type Origin struct {
 	Subscribed string `json:"subscribed"`
 	Topic      string `json:"topic"`
 	Reason     string `json:"reason"`
-	// Answer is the start of an HTTP app's response. As base64, any bytes fit into a header.
+	// Answer is the start of an HTTP app's response. JSON encodes the bytes as base64, so any response fits into a
+	// header.
 	Answer []byte `json:"answer,omitempty"`
 	// TraceParent identifies the span of the last attempt, even if the publisher had no trace.
 	TraceParent string `json:"traceparent,omitempty"`
@@ -45,6 +47,7 @@ func OriginOf(metadata map[string]string) *Origin {
 	return o
 }
 
+// Describe returns the origin as the CLI and the dashboard show it.
 func (o *Origin) Describe() topicapi.Origin {
 	return topicapi.Origin{AppID: o.AppID, Topic: o.Topic, Reason: o.Reason, Answer: strings.TrimSpace(strings.ToValidUTF8(string(o.Answer), "\uFFFD"))}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
-func TestAnOriginWithoutAnAnswerOpens(t *testing.T) {
+func TestAnOriginWithoutAResponseOpens(t *testing.T) {
 	stored := `{"version":1,"appId":"a","consumer":"a","subscribed":"t","topic":"t","reason":"POST /t responded with 500"}`
 	origin := OriginOf(map[string]string{OriginKey: stored}).Describe()
 	require.Equal(t, topicapi.Origin{AppID: "a", Topic: "t", Reason: "POST /t responded with 500"}, origin)

@@ -23,24 +23,28 @@ import (
 type CloudEvent struct {
 	Message *contrib.NewMessage
 	Body    []byte // the CloudEvent as JSON
-	// Topic is the one to which the message was published. The subscription can have a wildcard instead.
+	// Topic is the topic to which the message was published, even if the subscription has a wildcard.
 	Topic string
-	// Wildcard is the subscription's topic, if that is another one and the broker has Behaviour.ReportsWildcard.
+	// Wildcard is the subscription's pattern if the broker has Behaviour.ReportsWildcard and the pattern differs from
+	// Topic. Otherwise Wildcard is empty.
 	Wildcard string
-	// expiration, baggage and trace are fields of the event. They are empty if it does not have them.
+	// expiration, Baggage and Trace are fields of the event, and empty if the event lacks them.
 	expiration string
 	Baggage    string
 	Trace      Trace
 	fields     map[string]any // nil until decoded is called
-	// MessageID is Delivery.ID. GeneratedID says that the event's own ID does not come from its publisher.
+	// MessageID is the broker's ID of the message, or "". GeneratedID says that the sidecar has made up the CloudEvent's
+	// ID.
 	MessageID   string
 	GeneratedID bool
 	withData    *CloudEvent // nil until ForTargets is called
 }
 
-// Parse returns the message as a CloudEvent. A message that is not a JSON object comes
-// from another program: the app gets it like a raw payload. The other fields of the event can be
-// in the headers of the message, which is the binary mode of CloudEvents.
+// Parse returns a broker's message as a CloudEvent. A JSON object is taken as the CloudEvent itself. Any other message,
+// and every message if raw is set, becomes the data of a new CloudEvent. So does a message in the binary mode of
+// CloudEvents, whose fields are in headers such as ce_id.
+//
+// messageID is the broker's ID of the message, and may be empty.
 func Parse(m *contrib.NewMessage, messageID, pubsub, topic string, raw bool) (*CloudEvent, error) {
 	e := &CloudEvent{Message: m, Body: m.Data, Topic: strings.ToValidUTF8(topic, "\uFFFD"), MessageID: messageID}
 	isObject := !raw && ObjectOf(m.Data) != nil
@@ -78,7 +82,8 @@ func (e *CloudEvent) readFields() {
 	if e.Trace.Parent == "" {
 		e.Trace.Parent = cmp.Or(text(traceID), m.Metadata[TraceParentKey])
 	}
-	// An event from an older sidecar, or with an envelope of the app, can still name the turn that has published it.
+	// A subscriber does not belong to the turn that has published the event. The mark of that turn is still in the trace
+	// state if an older sidecar or the app has made the envelope.
 	e.Trace.State = turntrace.Without(cmp.Or(e.Trace.State, m.Metadata[TraceStateKey]))
 	e.Baggage = joinapi.Carry(m.Metadata[BaggageKey], cmp.Or(e.Baggage, m.Metadata[BaggageKey]))
 }
@@ -90,11 +95,12 @@ func (e *CloudEvent) isBinaryMode() bool {
 	if headers["ce_specversion"] == "" || IsCloudEvent(headers["content-type"]) {
 		return false
 	}
-	// An app can publish a complete event with the metadata of another one.
+	// An app that forwards a complete CloudEvent can copy the ce_ headers of another event. So a body with its own
+	// specversion wins over the headers, unless the content type is binary.
 	return e.At(contrib.SpecVersionField) == nil || contenttype.IsBinaryContentType(headers["content-type"])
 }
 
-// At returns the field at a path as JSON, or nil.
+// At returns the JSON of the field at a path such as "data", "orderId", or nil if the event has no such field.
 func (e *CloudEvent) At(path ...string) json.RawMessage {
 	found := json.RawMessage(e.Body)
 	for _, wanted := range path {
@@ -115,7 +121,7 @@ func (e *CloudEvent) Text(name string) string { return text(e.At(name)) }
 // ID returns the event's ID for logs.
 func (e *CloudEvent) ID() string { return e.Text(contrib.IDField) }
 
-// Expired reports whether the event is past its expiration. It reads the clock only for an event that has one.
+// Expired reports whether the event is past its expiration. now is called only for an event with an expiration.
 func (e *CloudEvent) Expired(now func() time.Time) bool {
 	if e.expiration == "" {
 		return false
@@ -166,7 +172,7 @@ func (e *CloudEvent) Metadata() map[string]string {
 
 // ParsePublished returns a published message as a subscriber gets it. topic is the name that apps use.
 func ParsePublished(req *contrib.PublishRequest, pubsub, topic string) (*CloudEvent, error) {
-	raw, _ := contribmetadata.IsRawPayload(req.Metadata) // encode has checked it
+	raw, _ := contribmetadata.IsRawPayload(req.Metadata) // the publish has checked the value
 	return Parse(&contrib.NewMessage{Data: req.Data}, "", pubsub, topic, raw)
 }
 

@@ -15,8 +15,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
 
-// RawMetadata returns the metadata with the trace context and the baggage, so that the subscriber of a raw
-// payload can read them. The metadata takes precedence, except over the mark of a session.
+// RawMetadata returns the event's metadata with the trace context and the baggage, for which a raw payload has no
+// envelope. Values that the publisher has put into the metadata win, but the baggage keeps the mark of a session of
+// "dapr run --join".
 func RawMetadata(e *Event) map[string]string {
 	metadata := make(map[string]string, len(e.Metadata))
 	maps.Copy(metadata, e.Metadata)

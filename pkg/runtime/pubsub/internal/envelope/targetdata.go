@@ -8,7 +8,9 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 )
 
-// ForTargets returns the event as the expressions of a target see it: "data" has the payload, however that has arrived.
+// ForTargets returns the event as the expressions of a target see it, with the payload as JSON in "data". So
+// event.data.id works whether the payload has arrived as an object, as JSON in a string, as base64, or without an
+// envelope.
 func (e *CloudEvent) ForTargets() *CloudEvent {
 	if e.withData != nil {
 		return e.withData

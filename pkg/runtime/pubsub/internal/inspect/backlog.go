@@ -11,6 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
+// Status counts the waiting events and the dead letters of a consumer. If a count fails, the result's Problem says why.
 func Status(ctx context.Context, c *delivery.Consumer) topicapi.Subscription {
 	s := c.Subscription()
 	status := topicapi.Subscription{PubSub: c.Broker().Name, Topic: c.Topic(), Consumer: c.Broker().ConsumerID, DeadLetterTopic: s.DeadLetterTopic, Internal: s.Internal}
@@ -50,7 +51,8 @@ func CountWaiting(ctx context.Context, br *broker.Broker, in broker.Inspector, s
 	s.Waiting = &count
 }
 
-// StrandedEvents returns the subscriptions for which events wait under their broker.FormerNames.
+// StrandedEvents returns a symptom for each consumer whose events wait under the topic name of an earlier release. See
+// broker.FormerNames.
 func StrandedEvents(ctx context.Context, consumers []*delivery.Consumer) (found []symptom.Symptom) {
 	for _, c := range consumers {
 		if events := countStranded(ctx, c); events > 0 {
@@ -61,7 +63,8 @@ func StrandedEvents(ctx context.Context, consumers []*delivery.Consumer) (found 
 	return found
 }
 
-// countStranded returns 0 if the broker cannot tell. A broker that fails is a symptom of its own.
+// countStranded counts the events that wait under the consumer's former names. An error counts as 0, because a failing
+// broker has a symptom of its own.
 func countStranded(ctx context.Context, c *delivery.Consumer) int64 {
 	former := c.Broker().Former
 	inspector, ok := c.Broker().PubSub.(broker.Inspector)

@@ -19,7 +19,8 @@ import (
 const (
 	// maxScanned is how many events of a topic one request reads.
 	maxScanned = 10_000
-	// recountAfter is when a count of dead letters begins again, because the broker may have removed old ones.
+	// recountAfter is how long a count of dead letters is continued. Then the count starts over, because the broker may
+	// have removed old dead letters.
 	recountAfter = time.Minute
 )
 
@@ -42,6 +43,8 @@ type deadLetterEvent struct {
 	traceParent string
 }
 
+// OpenDeadLetters loads the record of the consumer's replayed dead letters, if the scopes let the app read the
+// dead-letter topic.
 func OpenDeadLetters(ctx context.Context, c *delivery.Consumer, in broker.Inspector) (*DeadLetters, error) {
 	d := &DeadLetters{consumer: c, broker: c.Broker(), topic: c.Topic(), inspector: in, s: c.Subscription()}
 	if !c.Broker().MayRead(d.s.DeadLetterTopic) {
@@ -59,8 +62,9 @@ func (d *DeadLetters) deadLetterTopic() string { return d.broker.Prefix + d.s.De
 
 func (d *DeadLetters) noteName() string { return d.broker.ConsumerID + "||" + d.topic }
 
-// scan calls visit with the dead letters after a position until it returns false. It returns the position that it
-// has reached, and whether more can follow.
+// scan calls visit with each of the subscription's dead letters behind a position, and skips the replayed ones. The scan
+// stops when visit returns false, or after maxScanned events. more says that a scan from reached may find further dead
+// letters.
 func (d *DeadLetters) scan(ctx context.Context, after broker.Position, visit func(*deadLetterEvent) bool) (reached broker.Position, more bool, err error) {
 	scanned := 0
 	for {
@@ -92,13 +96,14 @@ func (d *DeadLetters) scan(ctx context.Context, after broker.Position, visit fun
 	}
 }
 
-// decode restores the event that the app has failed. It returns nil for a dead letter that is known to come from
-// another subscription.
+// decode restores the event that the app has failed. Subscriptions can share a dead-letter topic, so decode returns nil
+// for a dead letter that is known to come from another subscription.
 func (d *DeadLetters) decode(stored *broker.Stored) (*deadLetterEvent, error) {
 	br := d.broker
 	o := envelope.OriginOf(stored.Metadata)
 	if o == nil {
-		// Without an origin, only the topic in the CloudEvent can show that the dead letter is not ours.
+		// Without an origin, only the topic in the CloudEvent can show that the dead letter belongs to another
+		// subscription.
 		published := envelope.FieldOf(stored.Data, contrib.TopicField)
 		if published != "" && !d.consumer.SubscribesTo(published) {
 			return nil, nil
@@ -127,7 +132,7 @@ func (d *DeadLetters) decode(stored *broker.Stored) (*deadLetterEvent, error) {
 	return &deadLetterEvent{e, stored, o.Describe(), o.TraceParent}, nil
 }
 
-// count counts the dead letters. It continues a recent count, so that polling reads only the new ones.
+// count counts the dead letters. A recent count is continued, so a dashboard that polls reads only the new dead letters.
 func (d *DeadLetters) count(ctx context.Context) (topicapi.Count, error) {
 	t := delivery.DeadLetterCount{Key: d.s.DeadLetterTopic + " " + d.replayed.note(), Begun: time.Now()}
 	if old := d.consumer.LastCount.Load(); old != nil && old.Key == t.Key && time.Since(old.Begun) < recountAfter {
@@ -147,6 +152,7 @@ func (d *DeadLetters) count(ctx context.Context) (topicapi.Count, error) {
 	return t.Count, err
 }
 
+// Peek fills the page with the dead letters behind a position.
 func (d *DeadLetters) Peek(ctx context.Context, after broker.Position, p *Pager) error {
 	reached, more, err := d.scan(ctx, after, func(l *deadLetterEvent) bool {
 		e := describeEvent(l.CloudEvent, l.stored, l.traceParent)

@@ -17,13 +17,14 @@ import (
 // maxPageBytes is the size of data after which a page ends.
 const maxPageBytes = 8 << 20
 
-// Pager fills a page.
+// Pager collects events until the page has Limit events or maxPageBytes of data.
 type Pager struct {
 	topicapi.Page
 	Limit, size int
 }
 
-// add returns false if the page is full, so that the event begins the next one.
+// add appends the event to the page. If the page is full, add returns false, and sets Next so that the next page begins
+// with the event.
 func (p *Pager) add(e topicapi.Event) bool {
 	if len(p.Events) == p.Limit || p.size >= maxPageBytes {
 		p.Next = p.Events[len(p.Events)-1].Position
@@ -61,7 +62,7 @@ func Peek(br *broker.Broker, topic string, events iter.Seq2[*broker.Stored, erro
 	return nil
 }
 
-// describeStored returns an event of the topic for a page. That of a dead letter also says where it comes from.
+// describeStored returns a stored event for a page. For a dead letter, the result also has the origin.
 func describeStored(br *broker.Broker, stored *broker.Stored, topic string) (topicapi.Event, error) {
 	e, err := envelope.Parse(stored.NewMessage, stored.ID, br.Name, topic, false)
 	if err != nil {
@@ -77,7 +78,7 @@ func describeStored(br *broker.Broker, stored *broker.Stored, topic string) (top
 	return d, nil
 }
 
-// describeEvent returns the event for a page. A traceParent that is not "" takes the place of the event's.
+// describeEvent returns the event for a page. A non-empty traceParent replaces the event's own trace.
 func describeEvent(e *envelope.CloudEvent, stored *broker.Stored, traceParent string) topicapi.Event {
 	d := topicapi.Event{
 		Position: stored.Position.String(), ID: e.ID(), Time: stored.Time, Topic: e.Topic, MaybeDone: stored.MaybeDone,

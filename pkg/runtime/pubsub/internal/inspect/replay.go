@@ -34,11 +34,11 @@ func ReplayDeadLetters(ctx context.Context, c *delivery.Consumer, in broker.Insp
 	return d.replay(ctx, req, after)
 }
 
-// replay sends dead letters to the app. Each is recorded only after the app has processed it, so that an
-// interruption can repeat one, but not lose it.
+// replay sends one page of dead letters to the app. A dead letter is recorded as done only after the app's response, so
+// an interruption can repeat a dead letter, but never lose one.
 func (d *DeadLetters) replay(ctx context.Context, req *topicapi.Replay, after broker.Position) (topicapi.Replayed, error) {
 	response := topicapi.Replayed{Results: []topicapi.Result{}}
-	lastKept := after // is the last event that remains a dead letter, so a span of replayed ones begins behind it
+	lastKept := after // the last event that remains a dead letter, behind which the next replayed span begins
 	reached, more, err := d.scan(ctx, after, func(l *deadLetterEvent) bool {
 		at := l.stored.Position
 		result := topicapi.Result{Position: at.String(), ID: l.ID()}
@@ -75,15 +75,16 @@ func (d *DeadLetters) replay(ctx context.Context, req *topicapi.Replay, after br
 	return response, err
 }
 
-// selects reports whether a request for a replay includes the dead letter. One without IDs includes all.
+// selects reports whether a request for a replay includes the dead letter. A request without IDs includes all dead
+// letters.
 func selects(req *topicapi.Replay, id, position string) bool {
 	byID := req.By != topicapi.ByPosition && slices.Contains(req.IDs, id)
 	byPosition := req.By != topicapi.ByID && slices.Contains(req.IDs, position)
 	return len(req.IDs) == 0 || byID || byPosition
 }
 
-// checkUnambiguous returns an error if one of the names is the position of a dead letter and the id of another. Brokers
-// number their events, and so do many apps.
+// checkUnambiguous returns an error if a name could mean two dead letters. Brokers number their events, and so do many
+// apps, so "7" can be the position of one dead letter and the id of another.
 func (d *DeadLetters) checkUnambiguous(ctx context.Context, names []string) (err error) {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isPosition(name) })
 	positions := make(map[string]bool)
@@ -116,7 +117,8 @@ func isPosition(text string) bool {
 	return err == nil
 }
 
-// markReplayed stores that the positions behind after, up to last, are done. It does so even if the request has ended.
+// markReplayed stores that the positions behind after, up to last, are done. The write goes on even if the client has
+// left, because the app has already processed the event.
 func (d *DeadLetters) markReplayed(ctx context.Context, after, last broker.Position) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), Timeout)
 	defer cancel()

@@ -10,16 +10,16 @@ import (
 
 const (
 	replayRecordVersion = 1
-	// maxSpans keeps the record within the size of a note.
+	// maxSpans keeps the record within the 100 KiB that Inspector.SetNote stores.
 	maxSpans = 2000
 )
 
-// replayRecord records which dead letters of a subscription were replayed or discarded. They stay in their topic,
-// because other apps may subscribe to it.
+// replayRecord records which dead letters of a subscription were replayed or discarded. The events themselves stay in
+// the dead-letter topic, because other apps may subscribe to that topic.
 type replayRecord struct {
 	Version int `json:"version"`
-	// Spans are sorted and do not touch. Each has the positions after its first one, up to its second one. All
-	// events there were replayed or discarded, or belong to other subscriptions.
+	// Spans are sorted and do not touch. A span excludes its first position: [3, 6] covers 4, 5 and 6. Each event in a
+	// span was replayed or discarded, or belongs to another subscription.
 	Spans [][2]broker.Position `json:"spans"`
 }
 
@@ -52,7 +52,8 @@ func (r *replayRecord) spanEnd(p broker.Position) (last broker.Position, ok bool
 	return p, false
 }
 
-// add adds the positions behind after, up to last, and merges spans that touch. After an error, the record must not be stored.
+// add adds the span [after, last], and merges spans that touch: [0, 3] and [3, 6] become [0, 6]. After an error, the
+// record must not be stored.
 func (r *replayRecord) add(after, last broker.Position) error {
 	all := append(slices.Clone(r.Spans), [2]broker.Position{after, last})
 	slices.SortFunc(all, func(a, b [2]broker.Position) int { return a[0].Compare(b[0]) })

@@ -17,8 +17,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
 )
 
-// Watchers are clients that see the events of a topic as they pass through the sidecar. They
-// get copies: brokers do not know them, and the app still gets every event.
+// Watchers are the clients that see a topic's events pass through the sidecar. A watcher gets copies and is unknown to
+// the broker, so the app still gets every event. The zero value works.
 type Watchers struct {
 	all atomic.Pointer[[]*watcher] // nil if nobody watches, so that events cost nothing
 
@@ -89,8 +89,8 @@ func (l *Watchers) Received(name broker.TopicName, e *envelope.CloudEvent) {
 	}
 }
 
-// Published shows an event that the app has published. If the app is subscribed to the topic,
-// the event is shown when it arrives.
+// Published shows an event that the app has published. If the app also subscribes to the topic, only Received shows the
+// event, so that watchers do not see the event twice.
 func (l *Watchers) Published(name broker.TopicName, req *contrib.PublishRequest) {
 	all := l.all.Load()
 	if all == nil {
@@ -107,7 +107,8 @@ func (l *Watchers) Published(name broker.TopicName, req *contrib.PublishRequest)
 	}
 }
 
-// broadcast gives the watchers of a topic a copy of an event, in one line. It never waits for them.
+// broadcast gives each watcher of the topic a copy of the event, as one line. A slow watcher misses the event, and never
+// holds up a delivery.
 func broadcast(all []*watcher, name broker.TopicName, event []byte) {
 	for _, w := range all {
 		if w.TopicName != name {

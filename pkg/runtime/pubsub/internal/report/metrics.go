@@ -44,6 +44,7 @@ type series struct {
 	latency prometheus.Observer
 }
 
+// NewMetrics registers the metrics of publish and subscribe.
 func NewMetrics(m *telemetry.Metrics, namespace string) *Metrics {
 	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
 		v := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dapr_component_pubsub_" + name, Help: help}, labels)
@@ -78,6 +79,7 @@ func NewMetrics(m *telemetry.Metrics, namespace string) *Metrics {
 	}
 }
 
+// Publish counts a published or failed event, and the time since start.
 func (m *Metrics) Publish(component, topic string, start time.Time, err error) {
 	key := egressLabels{component, strings.ToValidUTF8(topic, "\uFFFD"), err == nil}
 	s := m.published.Get(key, func(p egressLabels) series {
@@ -102,6 +104,7 @@ func (m *Metrics) PublishBulk(component, topic string, start time.Time, events, 
 	}
 }
 
+// Receive counts a delivery that has ended with the status "success", "retry" or "drop", and the time since start.
 func (m *Metrics) Receive(component, topic, status string, start time.Time) {
 	key := ingressLabels{component, strings.ToValidUTF8(topic, "\uFFFD"), status}
 	s := m.received.Get(key, func(r ingressLabels) series {
@@ -120,6 +123,7 @@ func (m *Metrics) drop(component, topic string, reason eventdrop.Reason, events 
 	m.Dropped.WithLabelValues(component, m.namespace, string(reason), m.droppedTopics.Limit(strings.ToValidUTF8(topic, "\uFFFD"))).Add(float64(events))
 }
 
+// RuleError counts a rule that could not be evaluated for an event.
 func (m *Metrics) RuleError(component, topic string, missingField bool) {
 	reason := "failed"
 	if missingField {

@@ -51,7 +51,7 @@ func (r *Reporter) Drop(ctx context.Context, name broker.TopicName, id string, p
 	r.Log.Log(ctx, level, message, "component", name.PubSub, "topic", name.Topic, "id", id, "reason", string(reason), "error", cause)
 }
 
-// TraceFailure records a failed span for an event, and returns its traceparent. That is empty without tracing.
+// TraceFailure records a failed span for an event, and returns the span's traceparent, or "" if tracing is off.
 func (r *Reporter) TraceFailure(ctx context.Context, topic string, parent envelope.Trace, err error, attributes ...attribute.KeyValue) string {
 	if !r.Tracer.On() {
 		return ""

@@ -18,16 +18,16 @@ import (
 type Route struct {
 	eventrule.Rule
 	MatchText string
-	// Path describes the target if there is one.
+	// Path is the path in the app. For a route with a target, Path describes the target for the user.
 	Path string
 }
 
 // ErrNoRoute means that the event matches no rule and there is no default.
 var ErrNoRoute = eventdrop.New(eventdrop.NoRoute, "no rule matches the event, and the subscription has no default route")
 
-// Route returns the route for the event. It calls failed for each rule that cannot be evaluated. That rule counts as
-// false, unless failed returns an error. A rule that times out fails the attempt, because a busy machine must not
-// change an event's route.
+// Route returns the first route that matches the event. failed is called for each rule that cannot be evaluated, and
+// that rule counts as false unless failed returns an error. A rule that times out is always an error, because a busy
+// machine must not change an event's route.
 func (s *Subscription) Route(ctx context.Context, e *envelope.CloudEvent, failed func(*Route, error) error) (*Route, error) {
 	for i := range s.RouteTable {
 		r := &s.RouteTable[i]
@@ -56,8 +56,9 @@ func (s *Subscription) Route(ctx context.Context, e *envelope.CloudEvent, failed
 	return nil, ErrNoRoute
 }
 
-// TakesUnwanted reports whether an event of the topic can become a dead letter without an attempt. One that has come
-// from the dead-letter topic through a wildcard would loop forever.
+// TakesUnwanted reports whether an unwanted event of the topic can become a dead letter. An event of the dead-letter
+// topic itself cannot: a subscription to "orders.*" with the dead-letter topic "orders.dead" would get the event again
+// without end.
 func (s *Subscription) TakesUnwanted(topic string) bool {
 	return s.DeadLetterTopic != "" && s.DeadLetterTopic != topic
 }

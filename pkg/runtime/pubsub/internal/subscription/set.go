@@ -10,7 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 )
 
-// Set are all subscriptions of the app.
+// Set has all subscriptions of the app, and is safe for concurrent use.
 type Set struct {
 	mu                     sync.RWMutex
 	declared, programmatic []*Subscription
@@ -31,7 +31,8 @@ func (l *Set) update(change func()) {
 	l.changed = make(chan struct{})
 }
 
-// oldestFirst moves the subscriptions for new topics behind the others.
+// oldestFirst keeps known topics in their previous order, and puts new topics last. If the topics were c, a and become
+// d, a, c, the result is c, a, d.
 func (l *Set) oldestFirst(all []*Subscription) []*Subscription {
 	// Known topics get negative ranks in their old order, so new ones sort last with the rank 0.
 	ranks := make(map[broker.TopicName]int)
@@ -42,8 +43,10 @@ func (l *Set) oldestFirst(all []*Subscription) []*Subscription {
 	return all
 }
 
+// SetDeclared replaces the subscriptions that come from resources.
 func (l *Set) SetDeclared(all []*Subscription) { l.update(func() { l.declared = all }) }
 
+// SetProgrammatic replaces the subscriptions that the app lists.
 func (l *Set) SetProgrammatic(all []*Subscription) {
 	l.update(func() { l.programmatic = all })
 }
@@ -56,6 +59,7 @@ func (l *Set) Lists(s *Subscription) bool {
 	return slices.Contains(l.programmatic, s) || slices.ContainsFunc(l.programmatic, equal)
 }
 
+// AddStreaming shows the subscription of a stream in the metadata API, until remove is called.
 func (l *Set) AddStreaming(s *Subscription) (remove func()) {
 	l.update(func() { l.streaming = append(l.streaming, s) })
 	return func() {
@@ -65,9 +69,8 @@ func (l *Set) AddStreaming(s *Subscription) (remove func()) {
 	}
 }
 
-// merged returns the subscriptions that the app has listed or declared. If several are
-// for the same topic, the last one that the app lists counts, or else the first one that is
-// declared. The caller holds the lock.
+// merged returns one subscription for each topic. The last subscription that the app lists wins. If the app lists none
+// for the topic, the first declared subscription wins. The caller holds the lock.
 func (l *Set) merged() []*Subscription {
 	var all []*Subscription
 	index := make(map[broker.TopicName]int)
@@ -85,8 +88,7 @@ func (l *Set) merged() []*Subscription {
 	return all
 }
 
-// Of returns the subscriptions of a component by topic. The channel is closed when they
-// may have changed.
+// Of returns the effective subscriptions of a component by topic. changed is closed at the next change of the set.
 func (l *Set) Of(pubsub string) (byTopic map[string]*Subscription, changed <-chan struct{}) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()

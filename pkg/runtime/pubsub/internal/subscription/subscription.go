@@ -26,7 +26,8 @@ const (
 	Streaming    = runtimev1.PubsubSubscriptionType_STREAMING
 )
 
-// Subscription is a checked subscription. It never changes.
+// Subscription is a checked subscription. A Subscription never changes once it is in use, so goroutines share it without
+// a lock.
 type Subscription struct {
 	resource.SubscriptionSpec
 	Type       runtimev1.PubsubSubscriptionType
@@ -39,8 +40,8 @@ type Subscription struct {
 	Internal bool
 	// Raw says that the messages of the topic are not CloudEvents.
 	Raw bool
-	// OrderedBy is the path of the field whose value events must share to stay in order. It is
-	// empty if events can arrive in any order.
+	// OrderedBy is the path of a field, such as data.orderId. Events with the same value in that field stay in order.
+	// OrderedBy is nil if events can arrive in any order.
 	OrderedBy []string
 	Limits    deliverylimit.Limits
 }
@@ -57,6 +58,7 @@ var MetadataNames = nearmiss.Names{
 // FieldError is a mistake in a subscription.
 type FieldError struct{ Field, Message string }
 
+// Error implements error.
 func (e *FieldError) Error() string { return e.Field + ": " + e.Message }
 
 // New checks a subscription. The error is a *FieldError.
@@ -96,11 +98,13 @@ func New(spec resource.SubscriptionSpec, typ runtimev1.PubsubSubscriptionType) (
 	return s, nil
 }
 
+// TopicName returns the subscribed topic with its component.
 func (s *Subscription) TopicName() broker.TopicName {
 	return broker.TopicName{PubSub: s.PubsubName, Topic: s.Topic}
 }
 
-// NeedsRestart reports whether the broker must know about the change from s to other.
+// NeedsRestart reports whether a change from s to other requires a new subscription at the broker. Routes, limits and
+// the dead-letter topic change in place.
 func (s *Subscription) NeedsRestart(other *Subscription) bool {
 	return !maps.Equal(s.brokerMetadata(), other.brokerMetadata()) || s.BulkSubscribe != other.BulkSubscribe
 }
