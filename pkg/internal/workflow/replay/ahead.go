@@ -8,12 +8,15 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
-// turnsAhead limits the turns of LookAhead.
+// turnsAhead is the most future turns that LookAhead simulates.
 const turnsAhead = 10
 
-// LookAhead is Find for the turns that an instance has yet to take, such as the second of two swapped steps. It begins with
-// the answer to the last checkpoint, and pretends that each open step succeeds with an empty result. Code that needs real
-// results fails on these, which ends the search. ask gives a turn to the worker, and the error is that of ask.
+// LookAhead simulates up to turnsAhead future turns, and returns a mismatch if a future step gets a lost input. For
+// example, the history has only pay(A), and new code calls pay(B) and then pay(A), which would pay A twice.
+//
+// The simulation starts from the worker's response to the last checkpoint, and completes each open step with an empty
+// result. Code that needs real results fails, which ends the search. ask runs one turn on the worker, and is the only
+// source of errors.
 func (l Lost) LookAhead(last Checkpoint, answer *protos.WorkflowResponse, ask func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error)) (*Mismatch, error) {
 	past := last.Past
 	for range turnsAhead {
@@ -42,7 +45,8 @@ func (l Lost) LookAhead(last Checkpoint, answer *protos.WorkflowResponse, ask fu
 	return nil, nil
 }
 
-// eventOfAction returns as much of the event that begins an activity, a child or a timer as a worker reads, or nil.
+// eventOfAction returns a minimal history event for an action that begins an activity, a child workflow or a timer. It
+// returns nil for any other action.
 func eventOfAction(a *protos.WorkflowAction) *protos.HistoryEvent {
 	e := &protos.HistoryEvent{EventId: a.GetId()}
 	switch step := stepOfAction(a); step.Kind {
@@ -62,7 +66,7 @@ func eventOfAction(a *protos.WorkflowAction) *protos.HistoryEvent {
 	return e
 }
 
-// emptyResults returns an event that ends each open step.
+// emptyResults invents a successful result without data for each step that still awaits its result.
 func (h history) emptyResults() (results []*protos.HistoryEvent) {
 	var steps workflowhistory.Steps
 	for _, e := range h {

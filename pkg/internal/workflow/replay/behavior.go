@@ -10,11 +10,11 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 )
 
-// behavior is what an answer shows of a workflow.
+// behavior is a comparable summary of a worker's response, which shows whether two replays did the same.
 type behavior struct {
-	// steps has the numbers, kinds and names of the actions, and values their payloads and the custom status.
+	// steps lists the number, kind and name of each action. values lists the actions' payloads and the custom status.
 	steps, values string
-	// fails is also set if the worker lacks the version of the workflow.
+	// fails says that the workflow failed or stalled, for example because the worker lacks the workflow's version.
 	fails bool
 }
 
@@ -34,13 +34,14 @@ func behaviorOf(answer *protos.WorkflowResponse) (b behavior) {
 	return b
 }
 
-// stamps matches times of day, Unix times and long fractions.
+// stamps matches text that probably comes from a clock: a time such as 12:30:05 with an optional date, or 10 or more
+// digits.
 var stamps = regexp.MustCompile(`(\d{4}-\d\d-\d\d.)?\d\d?:\d\d:\d\d(\.\d+)?|\d{10,}(\.\d+)?`)
 
 func withoutStamps(text string) string { return stamps.ReplaceAllString(withoutUUIDs(text), "") }
 
-// differOnlyInStamps reports whether texts are equal apart from their times and UUIDs. Any other value that varies, such
-// as a ciphertext, may hide the effect of an event.
+// differOnlyInStamps reports whether texts are equal apart from times and UUIDs, which are harmless noise between
+// replays. Other noise, such as a random ciphertext, could hide that an event has changed the text.
 func differOnlyInStamps(texts []string) bool {
 	first := withoutStamps(texts[0])
 	return !slices.ContainsFunc(texts[1:], func(text string) bool { return withoutStamps(text) != first })
@@ -54,8 +55,9 @@ func countWords(text string) map[string]int {
 	return counts
 }
 
-// quotes reports whether only the values with an event have a word of its data. Numbers and booleans do not count,
-// because a clock or a random choice could have produced them.
+// quotes reports whether a word of an event's data, such as "alice" in {"user":"alice"}, appears in the workflow's
+// output with the event but not without it. That shows that the workflow has read the event. Numbers, booleans, null and
+// single letters do not count, because they can appear by chance.
 func quotes(with, without, data string) bool {
 	present, others := countWords(with), countWords(without)
 	for word := range countWords(withoutStamps(data)) {
@@ -67,8 +69,9 @@ func quotes(with, without, data string) bool {
 	return false
 }
 
-// differSteadily reports whether two equally long lists of samples differ in something that is constant within each:
-// the whole text, or the count of a word.
+// differSteadily reports whether the outputs of replays with an event differ consistently from those without the event,
+// in the whole text or in the count of a word. For example, ["paid 17", "paid 52"] and ["open 33", "open 80"] do,
+// despite the random numbers. The lists must be equally long.
 func differSteadily(with, without []string) bool {
 	texts := slices.Concat(with, without)
 	if splitsInHalves(texts) {
@@ -91,7 +94,7 @@ func differSteadily(with, without []string) bool {
 	return false
 }
 
-// splitsInHalves reports whether a list changes its value in the middle, and nowhere else.
+// splitsInHalves reports whether a list changes its value in the middle and nowhere else, as [1 1 2 2] does.
 func splitsInHalves[T comparable](list []T) bool {
 	for i := 1; i < len(list); i++ {
 		changes, isMiddle := list[i] != list[i-1], i == len(list)/2

@@ -10,18 +10,19 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
-// Checkpoint is a point of a history at which a worker's answer can be compared with what followed.
+// Checkpoint is a test of workflow code against a history: a worker replays the history up to some point, and must
+// respond with the steps that were recorded next.
 type Checkpoint struct {
-	// Past and New are the events of the request. They share memory with the history.
+	// Past and New are the events to send to the worker. Past shares memory with the history.
 	//
-	// Past includes the events that were new in the recorded turn, and New only begins an empty turn. Otherwise the
-	// code would take each patch that the instance has run without.
+	// All recorded events are in Past, and New is an empty turn. An SDK enables every patch that the code reaches on a new
+	// event, so recorded events in New would send the code down branches that the instance never took.
 	Past, New []*protos.HistoryEvent
 
 	history history
-	// steps is the number of events after Past that begin a step, and before that of those in Past.
+	// steps is how many steps the history begins directly after Past. before is how many steps it begins within Past.
 	steps, before int
-	// patches are those that the code must have asked for.
+	// patches names the patches that the history records up to this point. The worker must report them too.
 	patches []string
 }
 
@@ -53,7 +54,8 @@ func Checkpoints(events []*protos.HistoryEvent) []Checkpoint {
 			continue
 		}
 		if progress.Started != nil && progress.Suspension == nil { // SDKs differ in their answers during a suspension
-			// A rerun has the creation of a child in the middle of a turn, perhaps before the code has come to a patch.
+			// In a rerun, a child's creation can be recorded in the middle of a turn. The code may not have reached the turn's
+			// patches at that point, so this checkpoint requires none.
 			if next := at + steps; next < end && h[next].GetWorkflowStarted() == nil {
 				add(at, steps, nil)
 			} else {
@@ -69,8 +71,8 @@ func Checkpoints(events []*protos.HistoryEvent) []Checkpoint {
 	return all
 }
 
-// Again returns the events of a request that repeats an answered turn. As in a Checkpoint, all events are in the past,
-// so code that logs or counts only outside a replay does not do so again.
+// Again returns the events that make a worker repeat a turn to which it has responded. The turn's events become past
+// events, so code that logs or counts only outside a replay does not do so twice.
 func Again(req *protos.WorkflowRequest, answer *protos.WorkflowResponse) (past, events []*protos.HistoryEvent) {
 	patches := distinct(answer.GetVersion().GetPatches())
 	for _, e := range req.GetPastEvents() {
@@ -85,7 +87,7 @@ func Again(req *protos.WorkflowRequest, answer *protos.WorkflowResponse) (past, 
 	return slices.Concat(req.GetPastEvents(), begin, req.GetNewEvents()[1:]), emptyTurn(first)
 }
 
-// emptyTurn returns the events of a turn that brings nothing new, at the time of another event.
+// emptyTurn returns the events of a turn in which nothing happens, with the timestamp of the event at.
 func emptyTurn(at *protos.HistoryEvent) []*protos.HistoryEvent {
 	return []*protos.HistoryEvent{{EventId: -1, Timestamp: at.GetTimestamp(),
 		EventType: &protos.HistoryEvent_WorkflowStarted{WorkflowStarted: &protos.WorkflowStartedEvent{}}}}
@@ -97,7 +99,8 @@ type Path struct {
 	from, to          Step
 }
 
-// Path returns the place that a checkpoint compares. Instances that have taken the same branch there have the same path.
+// Path returns the steps just before and after the checkpoint, such as "reserve, then charge". Checkpoints of different
+// instances have equal paths if they test the same transition in the same workflow version.
 func (c Checkpoint) Path() Path {
 	path := Path{workflow: c.history.workflow(), version: Version(c.Past)}
 	for _, e := range slices.Backward(c.Past) {
@@ -112,8 +115,8 @@ func (c Checkpoint) Path() Path {
 	return path
 }
 
-// end returns the number of events that the code must get past. That excludes the end of the instance, a suspension
-// that is in force, and a turn that has failed or terminated the instance.
+// end returns how many leading events of the history the code must be able to replay. It leaves out the completion
+// event, everything since a suspension that is still in force, and a last turn that failed or terminated the instance.
 func (h history) end() int {
 	progress := workflowhistory.ProgressOf(h)
 	switch ended := progress.Ended.GetExecutionCompleted(); {
@@ -124,7 +127,8 @@ func (h history) end() int {
 	}
 	end := slices.Index(h, progress.Ended)
 	if progress.Status(nil) == protos.OrchestrationStatus_ORCHESTRATION_STATUS_COMPLETED {
-		// Steps that began together with the end were never replayed, and some SDKs drop them.
+		// Ignore steps that began in the turn that completed the workflow. No worker ever replayed them, and some SDKs omit
+		// them.
 		for end > 0 && h[end-1:end].leadingSteps() > 0 {
 			end--
 		}
@@ -145,16 +149,17 @@ func (h history) leadingSteps() int {
 	return len(h)
 }
 
-// Compare returns how a worker's answer to the checkpoint differs from the history, or nil. It compares no inputs: see
-// Comparison.
+// Compare returns how a worker's response to the checkpoint differs from the history, or nil. It ignores inputs, which
+// Comparison checks.
 //
-// The answer may have more steps than were recorded. If the history has their numbers, a later checkpoint compares
-// them. If not, the instance will simply run them.
+// Extra steps in the response are no mismatch. Either the history records them later, where another checkpoint compares
+// them, or they are new and the instance will run them.
 func (c Checkpoint) Compare(answer *protos.WorkflowResponse) *Mismatch {
 	return c.compare(answer, func(int, *protos.WorkflowAction) {})
 }
 
-// compare calls fitting with the index of each recorded step that fits, and its action.
+// compare is Compare with a callback. For each recorded step that matches, fitting gets the step's index in the history
+// and the worker's action.
 func (c Checkpoint) compare(answer *protos.WorkflowResponse, fitting func(int, *protos.WorkflowAction)) *Mismatch {
 	h, actions := c.history, sorted(answer)
 	if m := h.diagnose(len(c.Past), actions); m != nil {
@@ -186,11 +191,11 @@ func (c Checkpoint) compareSteps(actions []*protos.WorkflowAction, fitting func(
 	for i := range indexes {
 		indexes[i] = len(c.Past) + i
 	}
-	// Dapr records the steps of a turn in the order of the answer.
+	// Sort the steps by number, because Dapr records them in the order of the worker's response, which can be arbitrary.
 	slices.SortStableFunc(indexes, func(a, b int) int { return cmp.Compare(h[a].GetEventId(), h[b].GetEventId()) })
 
-	// Older SDKs record no timer for a wait without a time-out. Newer ones drop theirs when they find another step with
-	// its number in the history, and renumber the later steps.
+	// Newer SDKs create an endless timer for a wait without a timeout, but a history from an older SDK lacks that timer.
+	// So the recorded step 3 can be step 4 of the response. shift counts the timers that were skipped for this reason.
 	var shift int32
 	for _, at := range indexes {
 		id, optional := h[at].GetEventId(), workflowhistory.Endless(h[at])
@@ -199,7 +204,7 @@ func (c Checkpoint) compareSteps(actions []*protos.WorkflowAction, fitting func(
 		}
 		a := byID[id+shift]
 		if optional && !endless(a) {
-			continue // Python lets a step replace it. An SDK that does not says so at the next checkpoint.
+			continue // Python lets a step replace a recorded endless timer. A stricter SDK fails the next checkpoint.
 		}
 		now := absent
 		if a != nil {

@@ -8,25 +8,29 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 )
 
-// maxLost limits the steps of a Lost, which a sidecar keeps in memory between turns.
+// maxLost is how many of the latest changed steps a Lost covers. It bounds the memory that a sidecar keeps between
+// turns.
 const maxLost = 100
 
-// seed is that of all hashes. They are never stored or sent.
+// seed is the seed of this package's hashes. It can differ between processes, because the hashes are never stored or
+// sent.
 var seed = maphash.MakeSeed()
 
-// Comparison compares the answers of one worker with one history, including the inputs and target apps of the steps.
-// Its zero value is ready. It is not safe for concurrent use.
+// Comparison compares the responses of one worker with one history, including the inputs and target apps of the steps.
+// The zero value is ready to use. It is not safe for concurrent use.
 //
-// No SDK compares inputs. So code that swaps two calls of one activity replays without an error, and takes each result
-// for the other. That cannot be seen in one turn: call Add for the checkpoints in their order, and then Moved.
+// No SDK compares inputs. So code that swaps pay(A) and pay(B) replays without an error, and each call gets the other's
+// result. Such a swap can span turns: call Add for each checkpoint in order, and then Moved.
 type Comparison struct {
 	history history
 	copied  copiedPart
-	// same has the steps that get what they have got, and changed the others, whose calls are canonical.
+	// same has the steps whose input and target app equal the recorded ones. changed has the other steps, with inputs in
+	// canonical JSON.
 	same, changed []recorded
 }
 
-// recorded is an activity or a child of the history, with the call that the code makes now.
+// recorded is an activity or a child workflow in the history, with its recorded call (was) and its call in the replay
+// (now).
 type recorded struct {
 	Step
 	at, position int
@@ -36,18 +40,20 @@ type recorded struct {
 // Change is a step whose input or target app differs from the recorded one.
 type Change struct {
 	Step
-	// Position counts the steps of the history from 1.
+	// Position is the step's place in the history: 1 for the first step.
 	Position int
-	// Difference shows a short part of both. It has the app's data.
+	// Difference has excerpts of the recorded and the new call, such as `{"amount":5} → {"amount":7}`. It can contain
+	// sensitive data.
 	Difference string
-	// Stamp says that only times and UUIDs differ.
+	// Stamp says that the inputs differ only in times and UUIDs, or in the instance ID of a rerun.
 	Stamp bool
 
-	// now is the hash of the whole new call.
+	// now is a hash of the whole new call, so that two Changes are unequal even if they differ only outside the excerpt.
 	now uint64
 }
 
-// Add returns what Checkpoint.Compare does, and notes the inputs of the checkpoint's steps.
+// Add compares a worker's response with a checkpoint, like Checkpoint.Compare. It also remembers the steps' inputs for
+// Changes, Moved and Lost.
 func (c *Comparison) Add(point Checkpoint, answer *protos.WorkflowResponse) *Mismatch {
 	if c.history == nil {
 		c.history = point.history
@@ -71,8 +77,8 @@ func (c *Comparison) Add(point Checkpoint, answer *protos.WorkflowResponse) *Mis
 	})
 }
 
-// Changes returns, for each name, the first step that differs only in times and UUIDs, and the first that differs in more.
-// It leaves out the steps of Copied.
+// Changes returns the steps whose input or target app has changed, except those that Copied returns. Each activity or
+// child name appears at most twice: with its first change in only times and UUIDs, and with its first other change.
 func (c *Comparison) Changes() (all []Change) {
 	for _, r := range c.changed {
 		if c.copied.explains(r) {
@@ -86,8 +92,9 @@ func (c *Comparison) Changes() (all []Change) {
 	return all
 }
 
-// Copied returns the steps that a rerun has copied, and whose changes its new IDs can explain. A random UUID looks the
-// same, but only deterministic code gets equal values in every replay.
+// Copied returns the steps that a rerun has copied from its original instance, and whose inputs differ only in UUIDs or
+// the instance ID. That is expected, because a rerun has new IDs. To rule out random UUIDs, check that two replays give
+// equal results.
 func (c *Comparison) Copied() (all []Change) {
 	for _, r := range c.changed {
 		if c.copied.explains(r) {
@@ -101,7 +108,8 @@ func (r recorded) change(stamp bool) Change {
 	return Change{r.Step, r.position, difference(r.was, r.now), stamp, maphash.Comparable(seed, r.now)}
 }
 
-// Loops reports whether two steps of one name have got different calls, as they do in a loop over a collection.
+// Loops reports whether the history calls one activity or child with different inputs or targets, as a loop over a
+// collection does.
 func (c *Comparison) Loops() bool {
 	first := make(map[Step]call)
 	for _, r := range slices.Concat(c.same, c.changed) {
@@ -113,26 +121,27 @@ func (c *Comparison) Loops() bool {
 	return false
 }
 
-// views are the ways in which a call is recognized at another step: as it is, although its target has changed too, and
-// although it has a new time or UUID.
+// views are the three ways to compare calls when looking for an input that has moved to another step: exactly, ignoring
+// the target app, and ignoring times and UUIDs.
 var views = [...]func(call) call{
 	func(c call) call { return c },
 	func(c call) call { return call{input: c.input} },
 	call.masked,
 }
 
-// exactViews is the number of views that keep the whole input.
+// exactViews is the number of leading entries of views that compare the input exactly, including times and UUIDs.
 const exactViews = 2
 
-// key identifies a call of a step in one view.
+// key is a map key for a step's name and call. view is the index of the function in views that has normalized the call.
 type key struct {
 	view int
 	step Step
 	call call
 }
 
-// Moved returns a mismatch if a step now gets the recorded input of another step, which in turn gets something else.
-// Steps of different names often share an input, so those must have exchanged theirs.
+// Moved returns a mismatch if the replay gives a step the recorded input of another step whose own input has changed
+// too, as when pay(A), pay(B) becomes pay(B), pay(C). Steps with different names often share an input, such as an order
+// ID, so between those only a full swap counts.
 func (c *Comparison) Moved() *Mismatch {
 	for _, view := range views {
 		type exchange struct{ was, now call }
@@ -162,24 +171,27 @@ func (c *Comparison) Moved() *Mismatch {
 	return nil
 }
 
-// onlyLater reports whether only the times in a call have advanced. By that, a step for "today" gets yesterday's input
-// of the step for "tomorrow". If dates are really reordered, some step gets an earlier one.
+// onlyLater reports whether a step's input differs from the recorded one only by later times. That is no reordering:
+// code that passed May 1 and May 2 as today and tomorrow passes May 2 and May 3 a day later. A real reordering is still
+// found, because it gives some step an earlier date.
 func (r recorded) onlyLater() bool {
 	return r.now.input > r.was.input && r.was.withoutTimes() == r.now.withoutTimes()
 }
 
-// Lost has the recorded inputs that the code no longer gives to any step of the history. If a later step of the same name
-// gets one, the input has moved there. Lost is small and immutable, and its zero value is empty.
+// Lost has hashes of the recorded inputs that their steps did not get in a replay. If a future step of the same name
+// gets such an input, the steps were reordered. Lost is small and immutable, and its zero value is empty.
 //
-// No history says what the old code would have given to that later step, perhaps the same input. So Lost takes less
-// for a move than Moved does: only the exact input, of a step that has got more than a new time or further fields.
+// The old code might have given that future step the same input, and no history can tell. So Lost needs more evidence
+// than Moved: the input must match exactly, and the original step's input must have changed by more than added fields or
+// a later time.
 type Lost struct {
 	workflow, app string
 	// positions has the steps by the hashes of their keys.
 	positions map[uint64]int
 }
 
-// Lost returns the inputs that the latest changed steps have lost.
+// Lost returns the recorded inputs of the last maxLost changed steps, so that future turns can be searched for them. It
+// omits an input that an unchanged step of the same name also has.
 func (c *Comparison) Lost() Lost {
 	if len(c.changed) == 0 {
 		return Lost{}
@@ -207,7 +219,8 @@ func (c *Comparison) Lost() Lost {
 	return l
 }
 
-// Find returns a mismatch if an answer to the whole history begins a step with a lost input.
+// Find returns a mismatch if a worker's response begins a new step with the recorded input that an earlier step has
+// lost.
 func (l Lost) Find(answer *protos.WorkflowResponse) *Mismatch {
 	if len(l.positions) == 0 {
 		return nil
@@ -232,11 +245,12 @@ func hashes(step Step, c call) (all [exactViews]uint64) {
 	return all
 }
 
-// Digest sums up the answers of a worker, to compare them with those of another replay in this program. It covers the
-// steps with their target apps and inputs, without times and UUIDs, and how the workflow ends. Zero is that of no answer.
+// Digest is a hash of a worker's responses, which shows whether two replays in this process did the same. It covers the
+// steps, their target apps, their inputs without times and UUIDs, and the final status. The zero value covers no
+// response.
 type Digest uint64
 
-// Add returns the digest that also covers an answer.
+// Add returns the digest extended by one more response.
 func (d Digest) Add(answer *protos.WorkflowResponse) Digest {
 	type link struct {
 		previous Digest

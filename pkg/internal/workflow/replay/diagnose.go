@@ -16,14 +16,15 @@ import (
 // maxDetail limits the characters that a Mismatch takes from a worker's message.
 const maxDetail = 300
 
-// The protocol has no code for a mismatch, so the messages of the SDKs are all that a failure reveals.
+// The protocol has no error code for code that does not match its history, so a mismatch is recognized by the SDKs'
+// error messages.
 var (
-	// changedStep has the messages about a step. The group id is its number, detached is the instance that it starts, and
-	// name and other are names of steps.
+	// changedStep matches the SDKs' errors for a step that differs from the history. The capture group id is the step's
+	// number, detached is the ID of a detached workflow, name is the step's recorded name, and other is its new name.
 	changedStep = []*regexp.Regexp{
 		// Go
 		regexp.MustCompile(`a previous execution called \w+ (?:for '.*' and|with) sequence number (?P<id>\d+)`),
-		// Python and JavaScript, which before 3.19 swaps the two names of a child.
+		// Python and JavaScript. Before 3.19, JavaScript swaps the recorded and the new name of a child workflow.
 		regexp.MustCompile(`A previous execution called \w* with name='(?P<name>.*)' and sequence number (?P<id>\d+), but the current execution is instead trying to call (?P<other>.*?)(?: as part of|\.$)`),
 		regexp.MustCompile(`A previous execution called \w* with ID=(?P<id>\d+)`),
 		// JavaScript from 3.19
@@ -32,25 +33,26 @@ var (
 		// Java
 		regexp.MustCompile(`Non-deterministic orchestrator detected: .*? ID (?P<id>\d+)`),
 	}
-	// missingWorkflow has the messages of Go, Python, JavaScript (up to 3.18, and later), Java and .NET, as formats for the workflow's name.
+	// missingWorkflow has the errors for an unregistered workflow in Go, Python, JavaScript up to 3.18, later JavaScript,
+	// Java and .NET. %s is the workflow's name.
 	missingWorkflow = []string{
 		"workflow named '%s' is not registered", "A '%s' orchestrator was not registered.", "Orchestrator '%s' does not exist.",
 		"Orchestrator '%s' is not registered.", "No factory found for orchestrator: %s", "Workflow '%s' is not registered in this app.",
 	}
 )
 
-// Diagnose returns the mismatch that the answer to an ordinary turn reveals, or nil. past and events are the past and
-// the new events of the request. If the answer fails the workflow and the result is nil, the error is the workflow's own.
+// Diagnose returns the mismatch that a worker's response to an ordinary turn reveals, or nil. past and events are the
+// past and the new events of the request. The cost grows with the length of the history.
 //
-// Its time grows with the history. It does not compare the lists of patches: see Patches. It cannot find what an SDK
-// passes over in silence, such as two swapped activities in Go, Java and .NET: see Checkpoints.
+// Nil does not prove that the code matches. Use Patches to compare patches, and Checkpoints for changes that an SDK does
+// not report, such as two swapped activities in Go, Java and .NET.
 func Diagnose(past, events []*protos.HistoryEvent, answer *protos.WorkflowResponse) *Mismatch {
 	h := history(slices.Concat(past, events))
 	return h.diagnose(len(h), sorted(answer))
 }
 
-// Patches returns a description of the difference, unless the patches that a worker reports begin with the recorded ones.
-// Both lists may have repetitions.
+// Patches returns "" if the recorded patches are a prefix of those that a worker reports, as [a] is of [a, b]. Otherwise
+// it describes the difference. Repeated names are ignored.
 func Patches(recorded, reported []string) (difference string) {
 	recorded, reported = distinct(recorded), distinct(reported)
 	if len(reported) >= len(recorded) && slices.Equal(reported[:len(recorded)], recorded) {
@@ -68,7 +70,7 @@ func distinct(names []string) (once []string) {
 	return once
 }
 
-// sorted returns the actions by their ids. Some workers answer in the order of a map.
+// sorted returns the actions of a response in the order of their IDs, because some workers send them in random order.
 func sorted(answer *protos.WorkflowResponse) []*protos.WorkflowAction {
 	return slices.SortedStableFunc(slices.Values(answer.GetActions()), func(a, b *protos.WorkflowAction) int { return cmp.Compare(a.GetId(), b.GetId()) })
 }
@@ -99,7 +101,7 @@ func (h history) mismatch(cause Cause, detail string) *Mismatch {
 	return &Mismatch{Cause: cause, Workflow: h.workflow(), Detail: fmt.Sprintf("%.*s", maxDetail, detail)}
 }
 
-// changed returns the mismatch of the step that the event at an index begins.
+// changed returns a mismatch which says that the code begins the step now in place of the step recorded at h[at].
 func (h history) changed(at int, now Step) *Mismatch {
 	m := h.mismatch(StepChanged, "")
 	m.Was, _ = stepOfEvent(h[at])
@@ -116,7 +118,7 @@ func (h history) changed(at int, now Step) *Mismatch {
 	return m
 }
 
-// diagnose judges the actions of a worker that has got the first n events.
+// diagnose returns the mismatch that a worker's actions reveal after it has replayed the first n events, or nil.
 func (h history) diagnose(n int, actions []*protos.WorkflowAction) *Mismatch {
 	if len(actions) == 0 {
 		return nil
@@ -135,7 +137,8 @@ func (h history) diagnose(n int, actions []*protos.WorkflowAction) *Mismatch {
 		case end != nil:
 			m = h.reported(n, begun, end, actions)
 		default:
-			// A worker repeats no step that it has found in the history. But a step may replace an endless timer.
+			// A different step under the number of a recorded step means that the code has changed. The timer of a wait
+			// without a timeout is exempt, because only some SDK versions create that timer.
 			if at, ok := begun[a.GetId()]; ok && !workflowhistory.Endless(h[at]) && !endless(a) {
 				if was, _ := stepOfEvent(h[at]); !fits(was, stepOfAction(a)) {
 					m = h.changed(at, stepOfAction(a))
@@ -149,9 +152,11 @@ func (h history) diagnose(n int, actions []*protos.WorkflowAction) *Mismatch {
 	return nil
 }
 
-// reported returns the mismatch that an SDK reports by ending the workflow. begun has the indexes of steps by their ids.
+// reported returns the mismatch that an SDK reports by failing or stalling the workflow, or nil. begun maps the ID of
+// each recorded step to its index in the history.
 func (h history) reported(n int, begun map[int32]int, end *protos.CompleteWorkflowAction, actions []*protos.WorkflowAction) *Mismatch {
-	// Java stalls for a version, and .NET with the details of a patch. A stall with a failure is not from an SDK.
+	// The Java SDK reports a missing version as a stall without details, and the .NET SDK a changed patch as a stall with
+	// details. No SDK adds a failure to a stall.
 	if end.GetWorkflowStatus() == protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED && end.GetFailureDetails() == nil {
 		if details := end.GetDetails().GetValue(); details != "" {
 			return h.mismatch(PatchChanged, details)
@@ -192,7 +197,8 @@ func (h history) reported(n int, begun map[int32]int, end *protos.CompleteWorkfl
 	return nil
 }
 
-// stepNamed returns the id of the step that a match of a pattern of changedStep names.
+// stepNamed returns the ID of the step that an SDK's error message is about. groups are the message's submatches for
+// pattern.
 func (h history) stepNamed(pattern *regexp.Regexp, groups []string) (id int32, ok bool) {
 	if i := pattern.SubexpIndex("id"); i >= 0 {
 		number, err := strconv.ParseInt(groups[i], 10, 32)
@@ -206,8 +212,8 @@ func (h history) stepNamed(pattern *regexp.Regexp, groups []string) (id int32, o
 	return 0, false
 }
 
-// hasFailure reports whether a child or an activity has failed with a text. A workflow that passes such an error on has
-// no mismatch of its own.
+// hasFailure reports whether the error of a failed child or activity contains a text. This keeps a parent that only
+// rethrows its child's mismatch error from being blamed for the mismatch.
 func (h history) hasFailure(text string) bool {
 	return slices.ContainsFunc(h, func(e *protos.HistoryEvent) bool {
 		failure := cmp.Or(e.GetChildWorkflowInstanceFailed().GetFailureDetails(), e.GetTaskFailed().GetFailureDetails())

@@ -14,26 +14,28 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
-// A difference shows at most maxShown characters of each input, of which sharedShown precede the first that differs.
+// The description of a changed input shows at most maxShown characters of each version. The excerpt starts sharedShown
+// characters before the first difference, or earlier if the inputs end soon after it.
 const (
 	maxShown    = 60
 	sharedShown = 20
 )
 
-// The values that code takes from a random source or a clock, and that mostly do no harm in an input. The times are
-// those of ISO 8601, and Unix times of the years 2014 to 2033 in seconds, milliseconds, microseconds or nanoseconds.
+// uuids and times match values that often change between replays, and are usually harmless in an input. times covers ISO
+// 8601, and Unix times of the years 2014 to 2033 in seconds, milliseconds, microseconds or nanoseconds.
 var (
 	uuids = regexp.MustCompile(`(?i)[\da-f]{8}(?:-?[\da-f]{4}){3}-?[\da-f]{12}`)
 	times = regexp.MustCompile(`\d{4}-\d\d-\d\d|\d\d:\d\d:\d\d(?:\.\d+)?|\b1[4-9]\d{8}(?:\d{3}){0,3}(?:\.\d+)?\b`)
 )
 
-// call is what an activity or a child workflow gets.
+// call is the target app and the input of an activity or a child workflow.
 type call struct {
 	// app is the target, or empty for the workflow's own app.
 	app, input string
 }
 
-// callOfEvent returns the call that an event records. A rerun may have replaced the input, so its steps have none.
+// callOfEvent returns the target app and input that an event records for an activity or a child. ok is false for other
+// events, and for a step that a rerun has restarted, because the user may have replaced that input.
 func callOfEvent(e *protos.HistoryEvent) (c call, ok bool) {
 	task, child := e.GetTaskScheduled(), e.GetChildWorkflowInstanceCreated()
 	c = call{target(e.GetRouter(), e.GetRouter().GetSourceAppID()), cmp.Or(task.GetInput(), child.GetInput()).GetValue()}
@@ -61,14 +63,14 @@ func (c call) canonical() call {
 	return c
 }
 
-// masked returns a call without its UUIDs and times.
+// masked returns the call with placeholders in place of the UUIDs and times in its input.
 func (c call) masked() call {
 	c.input = times.ReplaceAllLiteralString(withoutUUIDs(c.input), "TIME")
 	return c
 }
 
-// withoutUUIDs returns an input without its UUIDs. Nothing remains of an input in a binary store, because a UUID or a time
-// in the payload changes the hash and the size in its reference.
+// withoutUUIDs replaces the UUIDs in an input with a placeholder. A reference to a payload in a binary store is replaced
+// entirely, because its hash cannot show whether only a UUID in the payload has changed.
 func withoutUUIDs(input string) string {
 	if isStored(input) {
 		return "STORED"
@@ -81,19 +83,20 @@ func isStored(input string) bool {
 	return stored
 }
 
-// withoutTimes returns a call without its times.
+// withoutTimes returns the call with a placeholder in place of each date and time in its input.
 func (c call) withoutTimes() call {
 	c.input = times.ReplaceAllLiteralString(c.input, "TIME")
 	return c
 }
 
-// extends reports whether a canonical call has the target and all fields of another, which is an object or has no input.
+// extends reports whether c has the same target as old and at most adds fields to its input, as {"a":1,"b":2} does to
+// {"a":1}. Any input extends null. Both calls must be canonical.
 func (c call) extends(old call) bool {
 	var was, now map[string]json.RawMessage
 	if c.app != old.app || json.Unmarshal([]byte(old.input), &was) != nil {
 		return false
 	}
-	_ = json.Unmarshal([]byte(c.input), &now) // any other value has no fields
+	_ = json.Unmarshal([]byte(c.input), &now) // An input that is not an object has no fields.
 	for name, value := range was {
 		if !bytes.Equal(value, now[name]) {
 			return false

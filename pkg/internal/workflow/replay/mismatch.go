@@ -1,10 +1,12 @@
-// Package replay finds out whether the code of a workflow fits the history of an instance. It does no I/O.
+// Package replay checks whether the code of a workflow matches the history of an instance. It does no I/O.
 //
-// The SDKs differ in what they make of changed code. Those for Python and JavaScript fail the workflow if a step has
-// another kind or name. Those for Go and Java compare only the kind, and hand the error to the workflow, which may
-// swallow it. The one for .NET compares nothing. So Checkpoints asks a worker for the steps of each recorded turn, and
-// compares them itself, and Comparison adds their inputs. Diagnose has only the answer to an ordinary turn, and
-// finds what that reveals.
+// The SDKs do not detect changed code reliably. Python and JavaScript fail the workflow if a step has another kind or
+// name. Go and Java compare only the kind, and pass the error to the workflow, which may swallow it. .NET compares
+// nothing.
+//
+// So Checkpoints builds requests that make a worker repeat each recorded turn, and this package compares the steps
+// itself. Comparison also compares their inputs. Diagnose needs no extra requests, but finds only what an ordinary turn
+// reveals.
 package replay
 
 import (
@@ -30,21 +32,24 @@ const (
 	VersionMissing Cause = "version"
 	// PatchChanged says that the code does not ask for the recorded patches in their order.
 	PatchChanged Cause = "patch"
-	// Throws says that the code fails on events that the instance has got past. Only a Checkpoint can find that.
+	// Throws says that the code fails on events that the instance once processed without failing. Only a Checkpoint finds
+	// this.
 	Throws Cause = "error"
-	// InputMoved says that the recorded input of a step now belongs to another one. Only a Comparison can find that.
+	// InputMoved says that the code gives the recorded input of one step to another step. Only Comparison and Lost find
+	// this.
 	InputMoved Cause = "moved"
 	// NotDeterministic says that replays of one history get different answers.
 	NotDeterministic Cause = "nondeterministic"
 )
 
-// IsNotDeterministic is in the description of each stall that the same code may have caused, which no rollback heals.
+// IsNotDeterministic is the phrase that marks a stall as possibly caused by nondeterministic code, which a rollback
+// would not fix. `dapr workflow explain` looks for the phrase in the stall's description.
 const IsNotDeterministic = "is not deterministic"
 
 // Kind is what a step does.
 type Kind string
 
-// The kinds of a Step. The last three occur only as the Now of a Mismatch.
+// The kinds of a Step. End, Missing and Other are never recorded steps: they say what the code does in place of one.
 const (
 	Activity Kind = "activity"
 	Child    Kind = "child"
@@ -61,7 +66,8 @@ const (
 	Other Kind = "other"
 )
 
-// Step is what a workflow begins. Timers and detached workflows have no name.
+// Step is an operation that a workflow begins, such as the activity "charge". Timers and detached workflows have no
+// name.
 type Step struct {
 	Kind Kind   `json:"kind"`
 	Name string `json:"name,omitempty"`
@@ -98,13 +104,16 @@ func (s Step) String() string {
 type Mismatch struct {
 	Cause    Cause  `json:"cause"`
 	Workflow string `json:"workflow"`
-	// Position counts the steps of the history from 1. It, Was and Now are set for StepChanged and InputMoved.
+	// Position is the step's place in the history, from 1. Was is the recorded step, and Now is the step that the code
+	// begins instead. All three are set only for StepChanged and InputMoved.
 	Position int  `json:"step,omitempty"`
 	Was      Step `json:"was,omitzero"`
 	Now      Step `json:"now,omitzero"`
-	// Open says that the step has no result yet. The worker must still be able to run such an activity.
+	// Open says that the recorded step has no result yet. If it is an activity, the new code must keep that activity
+	// registered.
 	Open bool `json:"open,omitempty"`
-	// Detail is the version for VersionMissing, and a description for the other causes that have one. It has no input.
+	// Detail is the version's name for VersionMissing, and otherwise an optional description. This package puts no inputs
+	// into it, but for Throws it is the first line of the app's error, which may quote data.
 	Detail string `json:"detail,omitempty"`
 }
 
@@ -172,8 +181,8 @@ func timerStep(wait *protos.TimerOriginExternalEvent) Step {
 	return Step{Kind: Timer}
 }
 
-// fits reports whether the result of a recorded step means the same to the code. Durations may differ, and a
-// Comparison judges inputs and target apps. Older SDKs record the time-out of a wait as a plain timer.
+// fits reports whether the step that the code begins can take the result of a recorded step. Only kinds and names count.
+// A timer and a wait for an event match each other, because older SDKs record a wait's timeout as a plain timer.
 func fits(was, now Step) bool {
 	switch {
 	case was.Kind == Wait && now.Kind == Wait:

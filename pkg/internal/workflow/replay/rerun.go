@@ -10,11 +10,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
-// A rerun has a new instance ID and a new execution ID, from which SDKs derive their deterministic UUIDs. So unchanged
-// code gives other inputs to the steps that the rerun has copied. The former IDs cannot be replayed, because the history
-// lacks the execution ID, and after a rerun of a rerun may lack the instance ID too.
+// A rerun copies the beginning of another instance's history, but has a new instance ID and execution ID. SDKs derive
+// their deterministic UUIDs from those IDs, so even unchanged code gives the copied steps different inputs. Replaying
+// with the original IDs is impossible, because the history does not keep both of them.
 
-// copiedPart is the beginning of a history that a rerun has copied. It is zero for any other instance.
+// copiedPart describes the leading events that a rerun has copied from its original instance. It is zero if the instance
+// is no rerun.
 type copiedPart struct {
 	events int
 	// instance is the ID of the rerun.
@@ -35,12 +36,14 @@ func isRepeatedByRerun(e *protos.HistoryEvent) bool {
 		e.GetChildWorkflowInstanceCreated().GetRerunParentInstanceInfo()) != nil
 }
 
-// explains reports whether a step is copied, and differs only in UUIDs and where the code passes the instance's ID.
+// explains reports whether the rerun's new IDs account for a changed input: the step was copied, and its input differs
+// only in UUIDs and the instance ID. For example, "bill-order1" becomes "bill-order2" in the rerun order2.
 func (p copiedPart) explains(r recorded) bool {
 	if r.at >= p.events || r.was.app != r.now.app {
 		return false
 	}
-	// Splitting at quotes keeps the former ID within one JSON string.
+	// The original instance ID is unknown, so the new ID acts as a wildcard. Splitting at quotes keeps the wildcard from
+	// matching beyond one JSON string.
 	recordedParts := strings.Split(withoutUUIDs(r.was.input), `"`)
 	currentParts := strings.Split(withoutUUIDs(r.now.input), `"`)
 	id := withoutUUIDs(p.instance)

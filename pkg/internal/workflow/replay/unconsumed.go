@@ -9,32 +9,35 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
-// A worker buffers the raised events that its workflow has not asked for, and does not say which those are. So each turn
-// is repeated without the events that have had no effect so far. The earlier turns did not need them, and the steps of
-// this turn are not recorded yet, so the worker finds no mismatch with the history. A worker passes on the events of one
-// name in order, so only the last ones of a name are left out.
+// A worker buffers raised events until the workflow waits for them, and does not report which events were consumed. To
+// find out, this file replays a turn without an event: if the response changes, the workflow has consumed the event.
+//
+// Only events that no earlier turn consumed are left out, so the replay still matches the history. A workflow consumes
+// the events of one name in order, so it is enough to leave out the last ones of each name.
 
 const (
-	// maxProbes limits the replays for one turn. The events that need more are undecided.
+	// maxProbes limits the replays for one turn. Events that would need more replays are reported as Unexamined.
 	maxProbes = 200
-	// maxCuts limits the points within one turn at which its events are compared.
+	// maxCuts limits how many prefixes of one turn's events are examined separately. The longest prefixes are kept.
 	maxCuts = 20
-	// samples is how often a value must be the same with an event, and the same without it, to count as its effect.
+	// samples is how many replays with an event, and how many without it, must show the same difference in a payload
+	// before the difference is attributed to the event and not to chance.
 	samples = 5
 )
 
 // Run gives events to a worker, and returns its answer.
 type Run func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error)
 
-// Consumed returns what an answered turn has done with some raised events. Each queue has the ascending indexes of
-// events with one name, among the past and the new events of the request. The error is that of run.
+// Consumed finds out which raised events a turn has consumed, by replaying the turn without them. Each queue lists the
+// candidate events of one name, as ascending indexes into the request's past events followed by its new events. Errors
+// come only from run.
 func Consumed(req *protos.WorkflowRequest, answer *protos.WorkflowResponse, queues [][]int, run Run) ([]workflowhistory.Receipt, error) {
 	x := experiment{run: run}
 	x.events, x.begin = Again(req, answer)
 	first := len(req.GetPastEvents())
 	actual := behaviorOf(answer)
 	if actual.fails && first > 0 && x.replay(first, nil).fails {
-		// The code does not fit the history, and so has not come to this turn.
+		// The code already fails on the past events alone, so it never reached this turn and consumed nothing.
 		return nil, x.err
 	}
 	x.originals = map[int]behavior{len(x.events): actual}
@@ -60,20 +63,21 @@ func Consumed(req *protos.WorkflowRequest, answer *protos.WorkflowResponse, queu
 	return receipts, x.err
 }
 
-// experiment replays a turn without some events. After an error, its results mean nothing.
+// experiment replays one turn repeatedly with some events left out. Once err is set, all results are meaningless.
 type experiment struct {
 	run           Run
 	events, begin []*protos.HistoryEvent
-	// originals has the behavior with all events before an index.
+	// originals caches the baselines: originals[n] is the behavior on the first n events with none left out.
 	originals map[int]behavior
 	probes    int
-	// doubt is set by a comparison that is not conclusive.
+	// doubt says why a comparison could not tell whether events were consumed. It stays Buffered if there was no doubt.
 	doubt workflowhistory.Fate
 	err   error
 }
 
-// cuts returns the indexes at which the name of the new events changes, and their end. A later event of the turn may
-// overwrite the effect of an earlier one, or may be the timeout that fails the workflow without it.
+// cuts returns the lengths of the prefixes to examine: one wherever the event name changes within the turn, and the
+// whole turn. The whole turn alone could mislead. For example, if the events "scan" and "ship" each set the custom
+// status, leaving out "scan" changes nothing in the end.
 func (x *experiment) cuts(from int) (cuts []int) {
 	for at := from + 1; at < len(x.events); at++ {
 		if workflowhistory.EventName(x.events[at]) != workflowhistory.EventName(x.events[at-1]) {
@@ -84,8 +88,8 @@ func (x *experiment) cuts(from int) (cuts []int) {
 	return cuts[max(len(cuts)-maxCuts, 0):]
 }
 
-// countConsumed returns how many events of a queue have had an effect before the index end. It tries the usual counts
-// first: all, none and one.
+// countConsumed returns how many leading events of queue the workflow consumes when it replays the first end events. To
+// save replays, it tries the common results (all, none, one) before a binary search.
 func (x *experiment) countConsumed(end int, queue []int) int {
 	last := len(queue) - 1
 	if x.needs(end, queue[last:]) {
@@ -99,7 +103,8 @@ func (x *experiment) countConsumed(end int, queue []int) int {
 	return 2 + sort.Search(last-2, func(i int) bool { return !x.needs(end, queue[2+i:]) })
 }
 
-// needs reports whether the workflow is shown to behave differently without the events at some indexes.
+// needs reports whether a replay of the first end events behaves differently without the events at the indexes absent.
+// If the replays are inconclusive, needs returns false and sets x.doubt.
 func (x *experiment) needs(end int, absent []int) bool {
 	if x.probes+2*samples > maxProbes {
 		x.doubt = workflowhistory.Unexamined
@@ -121,7 +126,8 @@ func (x *experiment) needs(end int, absent []int) bool {
 	if changed.steps != original.steps || quotes(original.values, changed.values, x.events[absent[0]].GetEventRaised().GetInput().GetValue()) {
 		return true
 	}
-	// The replays alternate, so that a clock which ticks between two of them does not look like an effect.
+	// Only payloads differ, which may be chance, so take more samples. Replays with and without the events alternate, so
+	// that one tick of a clock cannot look like a consistent difference.
 	with, without := []string{original.values}, []string{changed.values}
 	for range samples - 1 {
 		with = append(with, x.replay(end, nil).values)
@@ -137,7 +143,8 @@ func (x *experiment) needs(end int, absent []int) bool {
 	return true
 }
 
-// hasOtherCode reports whether a replay with all events contradicts the turn, which another worker may have run.
+// hasOtherCode reports whether the replaying worker seems to run other code than the worker of the real turn: given the
+// same events, it begins different steps.
 func (x *experiment) hasOtherCode() bool {
 	actual := x.originals[len(x.events)]
 	return !actual.fails && x.replay(len(x.events), nil).steps != actual.steps

@@ -1,9 +1,10 @@
 // Package limiter enforces concurrency limits and rates, for one sidecar or for all replicas of an app.
 //
-// Both are semaphores. Work holds the permit of a concurrency limit while it runs. It holds that of a rate until it
-// begins, and its start then counts for the rate's period. So no span of that length has more starts than the limit.
+// Both kinds of limit are semaphores. Under a concurrency limit, work occupies a slot while it runs. Under a rate, work
+// occupies a slot until one period after its start: "10 per minute" is 10 slots, each freed a minute after a start.
 //
-// A shared limit is taken in the sidecar first, so that the scheduler has few waiting calls.
+// The scheduler counts the limits that replicas share. Work first passes a local semaphore of the same size, so most
+// waiting happens in the sidecar and not in calls to the scheduler.
 package limiter
 
 import (
@@ -25,17 +26,19 @@ import (
 	"github.com/hyperdapr/dapr/pkg/semaphores"
 )
 
-// tryTimeout limits Try while no scheduler serves, and with an older scheduler, which always waits.
+// tryTimeout limits calls to the scheduler that should not wait. They would otherwise hang while the scheduler is down,
+// or when an older scheduler treats Try like Acquire.
 const tryTimeout = time.Second
 
-// A start counts for marginPercent more than its period, but at most for maxMargin more.
+// A start counts against a rate for marginPercent longer than the period, capped at maxMargin: 1.02 s for a second, and
+// 60.1 s for a minute. The margin absorbs variations in the time that work takes to reach the app.
 const (
 	marginPercent = 2
 	maxMargin     = 100 * time.Millisecond
 )
 
-// Scheduler counts for all replicas. *schedulerclient.Client implements it, and documents the methods. After
-// errors.ErrUnsupported, a limit applies to this sidecar alone.
+// Scheduler counts permits across all replicas. *schedulerclient.Client implements it, and documents the methods. If
+// AcquirePermit returns errors.ErrUnsupported, as with Dapr's scheduler, each sidecar enforces the limit separately.
 type Scheduler interface {
 	AcquirePermit(ctx context.Context, p schedulerext.Permit) (release func(), err error)
 	Hold(ctx context.Context, p schedulerext.Permit) (lost func(), err error)
@@ -43,17 +46,18 @@ type Scheduler interface {
 
 // Limit is a concurrency limit or a rate.
 type Limit struct {
-	// Key names the semaphore among those of the app.
+	// Key identifies the limit within the app.
 	Key string
-	// Size is at least 1.
+	// Size is the number of concurrent permits, or of starts per Period. It is at least 1.
 	Size int
-	// Period makes it a rate of Size starts. It is 0 for a concurrency limit.
+	// Period is the window of a rate, which allows Size starts per Period. It is 0 for a concurrency limit.
 	Period time.Duration
-	// Shared says that it applies to all replicas together.
+	// Shared says that the limit applies to all replicas together, and not to each sidecar.
 	Shared bool
 }
 
-// key has the period, because the starts under another period must not count after a reload.
+// key returns the name of the limit's semaphore. A rate's name includes the period, so that after a change from 10 per
+// hour to 10 per second, the old starts do not block work for an hour.
 func (l Limit) key() string {
 	if l.Period == 0 {
 		return l.Key
@@ -61,7 +65,8 @@ func (l Limit) key() string {
 	return "rate " + l.Period.String() + " " + l.Key
 }
 
-// Limiter gives permits. It is safe for concurrent use, and has no goroutine until a start counts.
+// Limiter hands out permits for concurrency limits and rates. It is safe for concurrent use. An unused Limiter has no
+// goroutine.
 type Limiter struct {
 	scheduler Scheduler
 	clock     clock.PassiveClock
@@ -71,8 +76,8 @@ type Limiter struct {
 	starts    starts
 }
 
-// New returns a Limiter. Without a scheduler, each sidecar has the shared limits for itself. The clock and the log may
-// be nil. End it with Close.
+// New returns a Limiter, which the caller must Close. All arguments may be nil. Without a scheduler, each sidecar
+// enforces the shared limits separately.
 func New(scheduler Scheduler, c clock.PassiveClock, log *slog.Logger) *Limiter {
 	if c == nil {
 		c = clock.RealClock{}
@@ -83,10 +88,12 @@ func New(scheduler Scheduler, c clock.PassiveClock, log *slog.Logger) *Limiter {
 	}
 }
 
-// Close ends the calls of the scheduler in the background. The starts go on counting there.
+// Close cancels the background calls to the scheduler. Recent starts still count against their rates there, except with
+// an older scheduler, which counts a start only while its call is open.
 func (l *Limiter) Close() { l.starts.stop() }
 
-// Acquire waits for a permit, in order of arrival, also while no scheduler serves. ctx ends only the wait.
+// Acquire waits for a permit, first come, first served. For a shared limit, it also waits while the scheduler is down.
+// Cancelling ctx ends the wait, but does not release a granted permit.
 func (l *Limiter) Acquire(ctx context.Context, limit Limit) (*Permit, error) {
 	release, err := l.local.Acquire(ctx, limit.key(), limit.Size)
 	if err != nil {
@@ -127,7 +134,7 @@ func (l *Limiter) Force(limit Limit) *Permit {
 	held, cancel := context.WithCancel(l.starts.life)
 	p.releaseShared = cancel
 	go func() {
-		// After an error, only this sidecar counts the work. The next Acquire reports the same error.
+		// If the scheduler refuses, only this sidecar counts the work. Reporting the error is left to the next Acquire.
 		if release, err := l.scheduler.AcquirePermit(held, schedulerext.Permit{Key: limit.key()}); err == nil {
 			context.AfterFunc(held, release)
 		}
@@ -135,7 +142,8 @@ func (l *Limiter) Force(limit Limit) *Permit {
 	return p
 }
 
-// share adds the scheduler's permit to the local one, which it releases after an error.
+// share turns a slot of the local semaphore into a Permit. For a shared limit, it also acquires a slot from the
+// scheduler, and releases the local slot if that fails.
 func (l *Limiter) share(ctx context.Context, limit Limit, releaseLocal func(), try bool) (*Permit, error) {
 	p := &Permit{limiter: l, limit: limit, releaseLocal: releaseLocal}
 	if !limit.Shared {
@@ -158,16 +166,18 @@ func (l *Limiter) share(ctx context.Context, limit Limit, releaseLocal func(), t
 	return p, nil
 }
 
-// Permit is a share of one limit.
+// Permit is one occupied slot of a limit.
 type Permit struct {
 	limiter *Limiter
 	limit   Limit
-	// releaseShared is nil unless the scheduler counts the permit.
+	// releaseLocal frees the slot in this sidecar. releaseShared frees the slot in the scheduler, and is nil if there is
+	// none.
 	releaseLocal, releaseShared func()
 	released                    atomic.Bool
 }
 
-// Release frees the permit. It does not block, and may be repeated. A rate's permit that has not begun costs no start.
+// Release frees the permit. It does not block, and may be repeated. A permit that is released before Begin does not
+// count against its rate.
 func (p *Permit) Release() {
 	if p.released.Swap(true) {
 		return
@@ -178,16 +188,17 @@ func (p *Permit) Release() {
 	p.releaseLocal()
 }
 
-// Permits are those of one piece of work.
+// Permits has the permits of one piece of work, such as an activity: one for each limit that applies.
 type Permits []*Permit
 
-// Has reports whether one of the permits belongs to a limit, whatever size that had.
+// Has reports whether one of the permits belongs to a limit, even if the limit's size has changed since.
 func (all Permits) Has(limit Limit) bool {
 	return slices.ContainsFunc(all, func(p *Permit) bool { return p.limit.key() == limit.key() })
 }
 
-// Begin counts a start for each rate whose permit is held, and releases that. Call it immediately before the work. It
-// blocks while no scheduler serves. After an error, the work must not begin.
+// Begin records that the work starts: each permit of a rate is exchanged for a start that counts for the rate's period.
+// Permits of concurrency limits stay held. Call Begin immediately before the work, and do not run the work after an
+// error. For a shared rate, Begin blocks while the scheduler is down.
 func (all Permits) Begin(ctx context.Context) error {
 	for _, p := range all {
 		if p.limit.Period == 0 || p.released.Load() {
@@ -206,9 +217,9 @@ func (all Permits) Begin(ctx context.Context) error {
 	return nil
 }
 
-// withMargin returns how long a start counts. The time from Begin to the app varies, so with the exact period the app
-// would see too many starts whenever one is delivered faster than the one whose place it takes. Virtual time has no
-// margin, because a test advances it by exactly the period.
+// withMargin returns how long a start counts against a rate: the period plus 2 %, or plus 100 ms if that is less. The
+// margin covers varying delivery times. At 1 per second, if one start takes 15 ms to reach the app and the next 5 ms,
+// the app would otherwise see them 990 ms apart. Virtual time has no margin, because tests advance it by exact periods.
 func (l *Limiter) withMargin(period time.Duration) time.Duration {
 	if _, isReal := l.clock.(clock.RealClock); !isReal {
 		return period
@@ -223,8 +234,8 @@ func (all Permits) Release() {
 	}
 }
 
-// Probe implements testhooks.Prober. It reports when a rate has room for the work that waits in this sidecar, and the
-// scheduler does so for the work that waits there. So that work need not count as running.
+// Probe implements testhooks.Prober. It tells `dapr test` when a rate next has room for work that waits in this sidecar,
+// so the test treats that work like a pending timer. The scheduler reports the work that waits there.
 func (l *Limiter) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status) {
 	testhooks.ProbeRates(&l.local, s)
 }

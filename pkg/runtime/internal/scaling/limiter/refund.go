@@ -7,8 +7,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
-// BeginRefundable is Begin for work that may fail before it reaches the app. Then call refund once, which takes the
-// starts back, and blocks for at most tryTimeout for each rate. Counting first keeps the rate if the sidecar dies.
+// BeginRefundable is Begin for work that may fail before it reaches the app. After such a failure, call refund once, so
+// that the work does not count against the rates. refund blocks for at most tryTimeout per rate. Counting only after the
+// delivery would let a crash in between exceed the rate.
 func (all Permits) BeginRefundable(ctx context.Context) (refund func(), err error) {
 	if err := all.Begin(ctx); err != nil || len(all) == 0 {
 		return func() {}, err
@@ -35,6 +36,7 @@ func (p *Permit) refund(began time.Time) {
 	}
 	ctx, cancel := context.WithTimeout(l.starts.life, tryTimeout)
 	defer cancel()
-	// A start that stays counted only lowers the rate for one period.
+	// A negative duration asks the scheduler for a refund. If that fails, the rate merely allows one start fewer for one
+	// period.
 	_, _ = l.scheduler.Hold(ctx, schedulerext.Permit{Key: p.limit.key(), Lasts: -left})
 }

@@ -9,26 +9,29 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
-// The scheduler counts a start for its period, also if the sidecar dies, but does not store it. So a sidecar with recent
-// starts holds one more permit, whose loss makes it announce them again.
+// The scheduler keeps the recent starts of each rate only in memory, and forgets them when it restarts. To notice a
+// restart, a sidecar with recent starts holds a sentinel permit. When that permit is lost, the sidecar reports its
+// starts again.
 
-// watchKey is the key of that permit.
+// watchKey is the key of the sentinel permit, whose loss signals that the scheduler may have restarted.
 const watchKey = "starts"
 
-// starts is the state of the goroutine that holds the permit.
+// starts is the state of the goroutine that watches for a restart of the scheduler.
 type starts struct {
 	life context.Context //nolint:containedctx // of the calls in the background; ends with Close
 	stop context.CancelFunc
 
 	mu sync.Mutex
-	// end stops the goroutine at the time until, when no start counts any more.
+	// until is when the last recent start stops counting against its rate. The timer end then stops the goroutine.
 	end   *time.Timer
 	until time.Time
 }
 
-// announce makes the scheduler count a start for some time. ctx ends only the wait for a scheduler.
+// announce makes the scheduler count one start against the rate with a key, for the duration lasts. Cancelling ctx after
+// announce has returned does not take the start back.
 func (l *Limiter) announce(ctx context.Context, key string, lasts time.Duration) error {
-	// Our scheduler ends the call at once. An older one counts the start for as long as the call is open.
+	// A current scheduler remembers the start and ends the call immediately. An older one counts the start only while the
+	// call is open, so the call must outlive ctx.
 	held, release := context.WithCancel(l.starts.life)
 	keep := context.AfterFunc(ctx, release)
 	lost, err := l.scheduler.Hold(held, schedulerext.Permit{Key: key, Lasts: lasts})
@@ -44,7 +47,7 @@ func (l *Limiter) announce(ctx context.Context, key string, lasts time.Duration)
 	return nil
 }
 
-// watch makes sure that the scheduler is watched for some more time.
+// watch makes sure that a goroutine watches for a restart of the scheduler for at least the duration lasts.
 func (l *Limiter) watch(lasts time.Duration) {
 	s := &l.starts
 	s.mu.Lock()
@@ -63,13 +66,14 @@ func (l *Limiter) watch(lasts time.Duration) {
 	go l.announceAfterLoss(ctx)
 }
 
-// announceAfterLoss runs until ctx ends. If only a connection has broken, the scheduler counts the starts twice, which
-// lowers the rate for one period.
+// announceAfterLoss reports this sidecar's recent starts again whenever the connection to the scheduler breaks, until
+// ctx ends. If the scheduler has not restarted, it counts those starts twice, which lowers the rate for one period.
 func (l *Limiter) announceAfterLoss(ctx context.Context) {
 	lost, err := l.scheduler.Hold(ctx, schedulerext.Permit{Key: watchKey})
 	for err == nil {
 		lost()
-		// The starts from now on reach the next scheduler by themselves.
+		// Copy the starts before reconnecting. Begin reports later starts to the new scheduler itself, so they would count
+		// twice.
 		kept, since := l.local.Kept(), time.Now()
 		lost, err = l.scheduler.Hold(ctx, schedulerext.Permit{Key: watchKey})
 		for key, starts := range kept {

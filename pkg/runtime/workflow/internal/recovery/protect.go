@@ -11,40 +11,46 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reminders"
 )
 
-// An instance is protected from before a commit that leaves unfinished work until that work is done, also while it is
-// not in memory. Either the sidecar's reminder protects it, or one of its own, which follows it to its next owner. Each
-// has a random name, so a sidecar that receives a firing with a name that it does not know must take over.
+// An instance is "protected" while a recovery reminder would make another sidecar resume its work after a crash.
+// Protection begins before a commit that leaves unfinished work, and ends when that work is done.
+//
+// The reminder is either the sidecar's, which covers many instances, or the instance's own. Names are random, so a
+// sidecar that receives an unknown name knows that the reminder comes from a former owner, and takes over.
 
-// After slowAfter firings without a commit, the reminder of an instance fires every slowInterval.
+// An instance's own recovery reminder slows down to slowInterval after slowAfter firings without a commit, so that a
+// long activity puts little load on the scheduler.
 const (
 	slowAfter    = 20
 	slowInterval = 30 * time.Second
 )
 
-// ownPrefix begins the name of an instance's reminder. Releases up to cf984108 use only reservedactor.RecoveryPrefix.
+// ownPrefix begins the name of an instance's own recovery reminder. "marked-" says that the record marks its unfinished
+// work, which is not certain for the reminders of releases up to cf984108.
 const ownPrefix = reservedactor.RecoveryPrefix + "marked-"
 
-// protection describes the reminder of a protected instance. The zero value stands for the sidecar's reminder.
+// protection says which recovery reminder protects an instance. An empty name means the sidecar's reminder.
 type protection struct {
 	name string
-	// trusted says that the reminder is younger than the loaded record. Another owner deletes such a reminder only after
-	// a write of its own, which makes this sidecar's next commit fail.
+	// trusted says that the reminder was created after the record was loaded, so a commit can assume that the reminder
+	// exists. Another owner would write the record before deleting the reminder, and the commit would then fail on its
+	// ETag.
 	trusted bool
-	// firings counts those since the last commit.
+	// firings counts how often the reminder has fired since the last Protect, which precedes each commit that leaves work.
 	firings int32
 }
 
 // IsReminder reports whether a name is that of a recovery reminder.
 func IsReminder(name string) bool { return strings.HasPrefix(name, reservedactor.RecoveryPrefix) }
 
-// IsLegacyReminder reports whether a name is that of a recovery reminder whose work the record may not mark.
+// IsLegacyReminder reports whether a recovery reminder has the name that older releases use. Its instance may have
+// unfinished work even though the record is not marked as working.
 func IsLegacyReminder(name string) bool {
 	return IsReminder(name) && !strings.HasPrefix(name, ownPrefix)
 }
 
 func randomName(prefix string) string { return prefix + strings.ToLower(rand.Text()[:12]) }
 
-// Protects reports whether an instance is protected, which means that its unfinished work is sent from this sidecar.
+// Protects reports whether this sidecar is in charge of unfinished work of an instance, under a recovery reminder.
 func (c *Controller) Protects(id string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -52,8 +58,9 @@ func (c *Controller) Protects(id string) bool {
 	return ok
 }
 
-// createReminder returns the name of the instance's new reminder, or "" for the sidecar's. That needs a scan after a
-// crash, so on a store without an index it is used only if the scheduler is short of room.
+// createReminder creates a recovery reminder for one instance and returns its name, or returns "" if the sidecar's
+// reminder covers the instance instead. The sidecar's reminder causes a scan after a crash, which is slow without an
+// index. So on a store without an index, that reminder is only the fallback for a full scheduler.
 func (c *Controller) createReminder(ctx context.Context, id string, hasOwn bool) (name string, _ error) {
 	allScan := c.o.Engine.AllScan(ctx)
 	if hasOwn || !allScan || !c.o.Records.Indexed() {
@@ -65,7 +72,8 @@ func (c *Controller) createReminder(ctx context.Context, id string, hasOwn bool)
 	return "", c.ensureReminder(ctx)
 }
 
-// HandleOwnReminder reports whether a firing is that of the reminder with which this sidecar protects an instance.
+// HandleOwnReminder counts a firing and returns true if this sidecar protects the instance with the named reminder. Such
+// a firing needs no takeover, because the owner is alive.
 func (c *Controller) HandleOwnReminder(ctx context.Context, id, name string) (own bool) {
 	slowsDown := false
 	c.update(id, func(p *protection) {
@@ -76,12 +84,13 @@ func (c *Controller) HandleOwnReminder(ctx context.Context, id, name string) (ow
 		}
 	})
 	if slowsDown {
-		_ = c.o.Instances.Create(ctx, reminders.Reminder{ActorID: id, Name: name, Every: slowInterval}) // It only stays faster.
+		_ = c.o.Instances.Create(ctx, reminders.Reminder{ActorID: id, Name: name, Every: slowInterval}) // After an error, the reminder keeps its short period.
 	}
 	return own
 }
 
-// Forget drops all tasks. It is for a test that resets the store and the scheduler.
+// Forget drops the queued tasks, except deletions of reminders. It is for a test that resets the store and the
+// scheduler.
 func (c *Controller) Forget() { c.queue.cancel(func(task) bool { return true }) }
 
 // update changes the protection of an instance, if it has any.

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// maxWorkers limits the tasks that run at once.
+	// maxWorkers limits the concurrent tasks of a queue, so that recovering thousands of instances does not overload the
+	// store.
 	maxWorkers = 32
 	// The backoff of a task that fails doubles from minRetryDelay to maxRetryDelay.
 	minRetryDelay = 250 * time.Millisecond
@@ -24,14 +25,15 @@ const (
 
 // The kinds of tasks.
 const (
-	// reconcile and reconcileFully call Engine.ReconcileInstance, without and with full.
+	// reconcile resends the unfinished work of an instance. reconcileFully also recreates the instance's reminders.
 	reconcile      = "reconcile"
 	reconcileFully = "reconcile fully"
 	deleteReminder = "delete a reminder"
 	// scanOwn covers the instances of this sidecar, and scanApp all instances.
 	scanOwn = "scan own instances"
 	scanApp = "scan the app"
-	// scanAfterRollout is a scanApp that the next replica to start cancels.
+	// scanAfterRollout is a delayed scan of the whole app. It is cancelled when another replica starts, so that only the
+	// last replica of a rolling update scans.
 	scanAfterRollout = "scan after a rollout"
 	// reviewQueue calls RunQueues.Review, and the other two call RunQueues.ReviewAll.
 	reviewQueue     = "review a queue"
@@ -41,16 +43,18 @@ const (
 
 // task is an item of the queue. Equal tasks that wait are merged.
 type task struct {
-	// id is that of an instance, and reminder is the name of one of its reminders. Each is empty if the kind has none.
+	// id is the instance to work on, and reminder is the name of the reminder to delete. Kinds that need neither leave
+	// them empty.
 	kind, id, reminder string
-	// runQueue is the actor ID for reviewQueue.
+	// runQueue is the actor ID of the run queue that a reviewQueue task reviews.
 	runQueue string
 }
 
 // entry is the state of a task. The queue's lock guards all fields but task.
 type entry struct {
 	task task
-	// next is the earliest time for which a run was requested, or zero. timer waits for it unless the entry is active.
+	// next is the earliest time for which a run is requested, or zero. timer fires at that time, and is nil while the task
+	// is active.
 	next  time.Time
 	timer *time.Timer
 	// last is the latest time for which a run was requested. It is zero after a cancellation.
@@ -60,12 +64,12 @@ type entry struct {
 	retry          backoff.Doubling
 }
 
-// queue runs tasks until they succeed or fail permanently, and never runs equal tasks at once. It is safe for
-// concurrent use. The sidecar must not link client-go, whose work queue does the same.
+// queue retries tasks until they succeed or fail permanently, and never runs equal tasks concurrently. It is safe for
+// concurrent use. It resembles the work queue of client-go, which the sidecar must not link.
 type queue struct {
 	o   *Options
 	run func(context.Context, task) error
-	// wake has an element after ready has grown.
+	// wake signals the dispatching goroutine that ready has new entries.
 	wake chan struct{}
 
 	mu      sync.Mutex
@@ -107,12 +111,13 @@ func (q *queue) takeReady() []*entry {
 	return ready
 }
 
-// add makes sure that a run of a task begins after a delay. Of several waiting requests, the earliest and the latest cause a run.
+// add requests a run of a task after a delay. Requests for equal tasks are merged into the earliest and the latest:
+// delays of 1, 5 and 60 seconds cause runs after 1 and 60 seconds.
 func (q *queue) add(t task, delay time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.entries) == 0 {
-		// A map keeps the memory of its largest size.
+		// A Go map never shrinks, so replacing the empty map frees the memory of a past burst.
 		q.entries = make(map[task]*entry)
 	}
 	e := q.entries[t]
@@ -127,7 +132,8 @@ func (q *queue) add(t task, delay time.Duration) {
 	q.schedule(e, due)
 }
 
-// schedule makes an entry ready no later than at a time, or after its current run. The caller holds mu.
+// schedule hands an entry to the workers at due, or at an earlier time that is already requested. For an active entry,
+// schedule only notes the time, and process schedules the entry after the run. The caller holds mu.
 func (q *queue) schedule(e *entry, due time.Time) {
 	if e.next.IsZero() || due.Before(e.next) {
 		e.next = due
@@ -153,7 +159,8 @@ func (q *queue) schedule(e *entry, due time.Time) {
 	notify.Send(q.wake)
 }
 
-// process runs a task once. A cancelled task counts as a success, so that the report of its last failure is withdrawn.
+// process runs a task once, and then schedules its retry or its next requested run. A cancelled task is skipped but
+// reported as a success, so that users stop seeing its last error.
 func (q *queue) process(ctx context.Context, e *entry) {
 	q.mu.Lock()
 	began, cancelled := time.Now(), e.last.IsZero()
@@ -189,9 +196,11 @@ func (q *queue) process(ctx context.Context, e *entry) {
 	}
 }
 
-// isPermanent reports whether an error is that of an instance which no retry can recover.
+// isPermanent reports whether the task of an instance has failed in a way that retries cannot fix. Scans and reviews are
+// always retried.
 func isPermanent(t task, err error) bool {
-	// Unfinished work waits until the record can be verified again, but a restore must not wait for that.
+	// FailedPrecondition means that the history's signatures cannot be verified at present. A plain reconciliation keeps
+	// retrying. A full one gives up, because it would block Restore indefinitely.
 	unverified := t.kind == reconcileFully && status.Code(err) == codes.FailedPrecondition
 	return t.id != "" && (unverified || permanent.FromInstance(err) || permanent.FromStore(err))
 }
@@ -207,7 +216,7 @@ func (q *queue) cancel(matches func(task) bool) {
 	}
 }
 
-// has reports whether a task that waits or runs matches. It tells matches whether the task's last run has failed.
+// has reports whether matches is true for any waiting or running task. failed says that the task's last run failed.
 func (q *queue) has(matches func(t task, failed bool) bool) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -1,7 +1,7 @@
-// Package recovery makes workflow instances go on after a crash, a move, or a restore of the store or the scheduler.
+// Package recovery resumes workflow instances after a crash, a move, or a restore of the store or the scheduler.
 //
 // It is shaped like a Kubernetes controller, and has three parts:
-//   - The queue has the IDs of instances that may stand still. Workers pass each to Engine.ReconcileInstance until that succeeds.
+//   - The queue has the IDs of instances that may be stuck. Workers retry Engine.ReconcileInstance for each ID.
 //   - A scan finds such instances in the state store.
 //   - A recovery reminder exists while this sidecar has unfinished work. If the sidecar dies, the reminder fires at
 //     another one, which takes the work over.
@@ -25,25 +25,29 @@ import (
 )
 
 const (
-	// Interval is the period of recovery reminders, and of the controller's resync.
+	// Interval is how often a recovery reminder fires, and how often the controller calls Engine.Resync.
 	Interval = 3 * time.Second
-	// CommitTimeout limits a write of the engine. One that has failed cannot reach the store later than that.
+	// CommitTimeout is the deadline of a write to the state store. Recovery assumes that the store never applies a write
+	// later than this, even a write that timed out.
 	CommitTimeout = time.Minute
 )
 
 // Engine is what the controller needs of the workflow engine. It is called from many goroutines.
 type Engine interface {
-	// ReconcileInstance makes the owner of an instance, which may be another sidecar, send the unfinished work that nobody
-	// does. With full, the owner also creates the instance's reminders again. It blocks until the owner has responded.
+	// ReconcileInstance makes the owner of an instance, which may be another sidecar, resend the unfinished work that
+	// nobody is doing, such as the activities of a crashed owner. With full, the owner also recreates the instance's
+	// reminders. The call blocks until the owner has responded.
 	ReconcileInstance(ctx context.Context, id string, full bool) error
-	// Resync returns the protected instances of this sidecar that should be reconciled now. It does not block.
+	// Resync returns the IDs of this sidecar's instances that are worth another attempt, such as a stalled instance after
+	// a new worker has connected. It does not block.
 	Resync() []string
-	// Report gets the result of each attempt at a task, so that one which keeps failing is logged and shown. id is
-	// empty for a task of the whole app. It does not block.
+	// Report receives the result of each attempt at a task, so that the engine can show users a task that keeps failing.
+	// id is the task's instance, if it has one. Report does not block.
 	Report(task, id string, err error)
 	// Owns reports whether placement gives an actor to this sidecar. It must not block or call the controller.
 	Owns(actorType, id string) bool
-	// AllScan reports whether all replicas of the app can handle a sidecar's recovery reminder. Older releases cannot.
+	// AllScan reports whether every replica of the app scans the store when it receives the recovery reminder of a dead
+	// sidecar. Older releases understand only the reminders of single instances.
 	AllScan(ctx context.Context) bool
 }
 
@@ -51,13 +55,13 @@ type Engine interface {
 type Options struct {
 	Engine  Engine
 	Records *record.Store
-	// Instances has the reminders of single instances, and Shared those of the whole app.
+	// Instances manages the reminders of single instances. Shared manages the reminders that cover many instances.
 	Instances, Shared reminders.Client
 	// ExpiryIsScheduled reports whether a reminder is going to purge an ended instance.
 	ExpiryIsScheduled func(context.Context, record.Summary) (bool, error)
-	// RunQueues is a function, because the queues are created with the Controller as one of their options.
+	// RunQueues returns the run queues. They need the Controller, so they do not exist yet when New is called.
 	RunQueues func() RunQueues
-	// Clock is the scheduler's.
+	// Clock is the source of the reminders' due times, and must agree with the scheduler's clock.
 	Clock clock.PassiveClock
 	Log   *slog.Logger
 }
@@ -67,7 +71,8 @@ type Controller struct {
 	o      Options
 	ctx    context.Context //nolint:containedctx // of the workers and the loop
 	cancel context.CancelFunc
-	// deletions has its own workers, so that a scheduler that is down holds up no instance.
+	// deletions has the tasks that delete reminders, and queue has all other tasks. With one queue, deletions could occupy
+	// all workers while the scheduler is down.
 	queue, deletions *queue
 	renewing         singleflight.Group
 	wake             chan struct{}
@@ -77,10 +82,12 @@ type Controller struct {
 	mu        sync.Mutex
 	reminder  sidecarReminder
 	protected map[string]protection
-	// holds counts the callers that are about to add to protected or to the queue. lastUsed is when the last one ended.
+	// holds counts the callers that need the sidecar's reminder for work that is in neither protected nor the queue.
+	// lastUsed is when a hold or a protection last ended.
 	holds    int
 	lastUsed time.Time
-	// nextScan starts the periodic scan, or is nil. A failed write causes no scan before earliestScan.
+	// nextScan is the timer of the periodic scan, or nil. earliestScan is the earliest time for a scan after a failed
+	// write, so that a failing store is not scanned constantly.
 	nextScan     *time.Timer
 	earliestScan time.Time
 }
@@ -94,7 +101,8 @@ func New(ctx context.Context, o Options) *Controller {
 	return c
 }
 
-// Close waits for the goroutines. It leaves the sidecar's reminder if another sidecar has to take something over.
+// Close stops the controller and waits for its goroutines. If work is unfinished, the sidecar's reminder stays in the
+// scheduler, so that another sidecar takes over.
 func (c *Controller) Close() {
 	c.cancel()
 	c.start()
@@ -102,10 +110,10 @@ func (c *Controller) Close() {
 	c.deleteReminderIfIdle(0)
 }
 
-// queueFull asks for a full reconciliation of an instance, whoever owns it.
+// queueFull queues a task that makes an instance's owner resend the unfinished work and recreate the reminders.
 func (c *Controller) queueFull(id string) { c.add(task{kind: reconcileFully, id: id}, 0) }
 
-// Resync queues the instances that Engine.Resync names, as the controller does in each Interval. It does not block.
+// Resync queues the instances that Engine.Resync returns, without waiting for the next Interval. It does not block.
 func (c *Controller) Resync() {
 	for _, id := range c.o.Engine.Resync() {
 		c.add(task{kind: reconcile, id: id}, 0)
@@ -118,7 +126,7 @@ func (c *Controller) add(t task, delay time.Duration) {
 	c.wakeLoop()
 }
 
-// run is what a worker of the queue does.
+// run makes one attempt at a task. The queue retries after an error.
 func (c *Controller) run(ctx context.Context, t task) error {
 	if t.isReview() {
 		return c.review(ctx, t)
@@ -133,7 +141,8 @@ func (c *Controller) run(ctx context.Context, t task) error {
 	}
 	mayBeOlderSidecar := !c.owns(t.id) && !c.o.Engine.AllScan(ctx)
 	if t.kind == reconcile && mayBeOlderSidecar {
-		// Only a recovery reminder makes such an owner send the messages of an instance that has ended.
+		// The owner may run an older release, which resends the messages of an ended instance only when a recovery reminder
+		// fires. So a reminder that is due immediately replaces the call.
 		return c.o.Instances.Create(ctx, reminders.Reminder{ActorID: t.id, Name: randomName(reservedactor.RecoveryPrefix), Due: c.o.Clock.Now()})
 	}
 	return c.o.Engine.ReconcileInstance(ctx, t.id, t.kind == reconcileFully)
@@ -154,7 +163,8 @@ func (c *Controller) wakeLoop() {
 	notify.Send(c.wake)
 }
 
-// runLoop keeps the sidecar's reminder, and resyncs the protected instances. It sleeps while there is no work.
+// runLoop checks the sidecar's reminder and calls Resync once per Interval. When no work is left, the loop deletes the
+// reminder and sleeps until wakeLoop.
 func (c *Controller) runLoop() {
 	var tick <-chan time.Time
 	for {
@@ -168,7 +178,8 @@ func (c *Controller) runLoop() {
 			c.mu.Lock()
 			moved := c.reminder.current.name != "" && c.reminder.confirmed.IsZero()
 			c.mu.Unlock()
-			// A reminder whose actor has moved would make the actor's next host scan.
+			// The sidecar's reminder has moved to another host with its actor. Replace the reminder before it fires there, or
+			// that host would take this sidecar for dead and scan the whole app.
 			if moved && !c.deleteReminderIfIdle(0) {
 				c.keepReminder()
 			}

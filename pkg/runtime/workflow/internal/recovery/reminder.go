@@ -17,12 +17,13 @@ import (
 const (
 	// reminderTrust is how long after its last firing the sidecar's reminder is assumed to exist.
 	reminderTrust = 5 * Interval
-	// maxReminderActors limits the search for an actor of this sidecar. It needs about as many tries as the app has replicas.
+	// maxReminderActors limits the actor IDs ("0", "1", …) that are tried to find one that placement assigns to this
+	// sidecar. With 5 replicas, that takes about 5 tries.
 	maxReminderActors = 10_000
 	// deleteTimeout limits how long the deletion of the sidecar's reminder delays a shutdown.
 	deleteTimeout = time.Second
-	// secondScanAfter is the time from the scan for a sidecar that seems dead to a second one. That sidecar may only have
-	// been slow or paused, but all commits that it has begun while it trusted its reminder are over by then.
+	// secondScanAfter is the time between the two scans for the work of a sidecar that seems dead. A sidecar that was only
+	// paused can still commit after the first scan, but such commits have timed out before the second.
 	secondScanAfter = 2 * CommitTimeout
 
 	sidecarPrefix    = reservedactor.RecoveryPrefix + "sidecar-"
@@ -32,29 +33,33 @@ const (
 // sidecarReminder is the one recovery reminder for all work of a sidecar. It belongs to an actor that placement gives
 // to this sidecar, so it fires here while the sidecar lives.
 type sidecarReminder struct {
-	// retired is the last one that was given up for deletion. A firing of it may still be on its way.
+	// current is the reminder in use. retired is the previous reminder, which is remembered so that a late firing is not
+	// mistaken for the reminder of a dead sidecar.
 	current, retired reminderID
-	// confirmed is when current was last known to exist. It is zero once the actor has moved.
+	// confirmed is when the current reminder was created or last fired. It is zero once the reminder's actor has moved
+	// away.
 	confirmed time.Time
 }
 
-// reminderID names a reminder of Options.Shared. The zero value is none.
+// reminderID identifies a reminder of Options.Shared. The zero value means no reminder.
 type reminderID struct{ actor, name string }
 
-// HandleSharedReminder handles the firing of a recovery reminder of Options.Shared. If that is another sidecar's, this
-// one takes its place: it queues a scan of the whole app, which its own reminder protects.
+// HandleSharedReminder handles the firing of a sidecar's recovery reminder. This sidecar's reminder only proves that it
+// still exists. An unknown reminder means that another sidecar may have died, so the whole app is scanned for unfinished
+// work, immediately and again after secondScanAfter.
 func (c *Controller) HandleSharedReminder(ctx context.Context, actorID, name string) error {
 	fired := reminderID{actorID, name}
 	c.mu.Lock()
 	known := c.reminder
-	// A reminder that is not trusted may be deleted at any moment, whatever still fires.
+	// Once the reminder's actor has moved (confirmed is zero), a firing proves nothing: the other host may be about to
+	// delete the reminder.
 	if fired == known.current && !known.confirmed.IsZero() {
 		c.reminder.confirmed = time.Now()
 	}
 	c.mu.Unlock()
 	switch fired {
 	case known.current:
-		c.wakeLoop() // It deletes a reminder whose creation has outlasted the need for it.
+		c.wakeLoop() // The loop deletes the reminder if the work ended while the reminder was being created.
 		return nil
 	case known.retired:
 		c.deleteShared(fired)
@@ -76,7 +81,7 @@ func (c *Controller) HandleSharedReminder(ctx context.Context, actorID, name str
 	return nil
 }
 
-// hold keeps the sidecar's reminder from being deleted, until release.
+// hold keeps the sidecar's reminder from being deleted as idle until release is called.
 func (c *Controller) hold() (release func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -90,7 +95,8 @@ func (c *Controller) hold() (release func()) {
 	}
 }
 
-// keepReminder creates the sidecar's reminder if something needs it and it is not known to exist.
+// keepReminder makes sure that the sidecar's reminder exists while tasks are queued or an instance relies on that
+// reminder.
 func (c *Controller) keepReminder() {
 	needed := !c.queue.isEmpty()
 	c.mu.Lock()
@@ -104,15 +110,16 @@ func (c *Controller) keepReminder() {
 	if needed {
 		err = c.ensureReminder(c.ctx)
 	}
-	// A sidecar that owns no instances cannot have a reminder.
+	// A sidecar to which placement assigns no actors cannot have a reminder. Neither that nor a shutdown is worth a
+	// report.
 	if errors.Is(err, host.ErrMoved) || c.ctx.Err() != nil {
 		err = nil
 	}
 	c.o.Engine.Report("reminder", "", err)
 }
 
-// deleteReminderIfIdle deletes the sidecar's reminder, so that the app can scale to zero, if no instance has been
-// protected for some time and the queue is empty. It reports whether that is so.
+// deleteReminderIfIdle reports whether the controller is idle: no task is queued, and nothing has been protected or held
+// for the given duration. If so, it deletes the sidecar's reminder, so that the app can scale to zero.
 func (c *Controller) deleteReminderIfIdle(since time.Duration) bool {
 	c.mu.Lock()
 	idle := len(c.protected)+c.holds == 0 && time.Since(c.lastUsed) >= since && c.queue.isEmpty()
@@ -121,7 +128,7 @@ func (c *Controller) deleteReminderIfIdle(since time.Duration) bool {
 		c.o.Engine.Report("reminder", "", nil)
 		unused = c.reminder.current
 		c.reminder = sidecarReminder{retired: cmp.Or(unused, c.reminder.retired)}
-		// A map keeps the memory of its largest size.
+		// A Go map never shrinks, so replacing the empty map frees the memory of a past burst.
 		c.protected = make(map[string]protection)
 	}
 	c.mu.Unlock()
@@ -153,8 +160,8 @@ func (c *Controller) ensureReminder(ctx context.Context) error {
 	}
 }
 
-// renewReminder replaces a reminder that is not valid. The new one has another name, because another sidecar may be
-// about to delete the old one.
+// renewReminder replaces the sidecar's reminder if it may be lost or may fire elsewhere. The new reminder gets a new
+// name, because another sidecar may be about to delete the old name.
 func (c *Controller) renewReminder() error {
 	if c.reminderIsValid() {
 		return nil
@@ -178,7 +185,8 @@ func (c *Controller) renewReminder() error {
 	return nil
 }
 
-// deleteShared ignores errors, because a reminder that is left fires again, and only causes a scan.
+// deleteShared deletes a sidecar's reminder and ignores errors. A leftover reminder fires again and is deleted then, at
+// worst at the cost of needless scans.
 func (c *Controller) deleteShared(r reminderID) {
 	if r.name != "" {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), deleteTimeout)

@@ -11,13 +11,15 @@ import (
 // RunQueues are the queues in which instances wait for their first turn. *runqueue.Queues implements it. Its methods
 // are called from many goroutines, and block.
 type RunQueues interface {
-	// Review makes the queue with an actor ID go on after a lost message or a change of its limits.
+	// Review repairs the run queue with an actor ID, so that waiting instances start after a lost message or a raised
+	// limit.
 	Review(ctx context.Context, actorID string) error
 	// ReviewAll calls Controller.ReviewQueue for the queues that may have waiting instances.
 	ReviewAll(ctx context.Context, onlyOwn bool) error
 }
 
-// ReviewQueue asks for the review of a run queue after a delay, whoever owns the queue. It does not block.
+// ReviewQueue queues a call of RunQueues.Review after a delay, even if another sidecar owns the run queue. It does not
+// block.
 func (c *Controller) ReviewQueue(actorID string, delay time.Duration) {
 	c.add(task{kind: reviewQueue, runQueue: actorID}, delay)
 }
@@ -25,7 +27,8 @@ func (c *Controller) ReviewQueue(actorID string, delay time.Duration) {
 // ReviewOwnQueues asks for the review of this sidecar's run queues. It does not block.
 func (c *Controller) ReviewOwnQueues() { c.add(task{kind: reviewOwnQueues}, 0) }
 
-// Reviewing reports whether a review is due or runs, other than one that has failed before.
+// Reviewing reports whether the review of a run queue is due or running, so that `dapr test` can wait for it. Retries of
+// a failed review do not count, because they may never end.
 func (c *Controller) Reviewing() bool {
 	c.queue.mu.Lock()
 	defer c.queue.mu.Unlock()
@@ -37,7 +40,8 @@ func (c *Controller) Reviewing() bool {
 	return false
 }
 
-// Cover returns once the sidecar's reminder exists, and keeps it until release. It is for work that any scan finds.
+// Cover creates the sidecar's recovery reminder if necessary, and keeps it until release is called. If this sidecar dies
+// in between, another sidecar scans the app and reviews all run queues.
 func (c *Controller) Cover(ctx context.Context) (release func(), _ error) {
 	release = c.hold()
 	if err := c.ensureReminder(ctx); err != nil {

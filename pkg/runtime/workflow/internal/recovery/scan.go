@@ -15,28 +15,32 @@ import (
 )
 
 const (
-	// The time between two periodic scans is minScanInterval, or scanIntervalPerRead for each instance that the last one
-	// has read if that is more. Failed writes can make scans failedWriteSpeedup times as frequent.
+	// The interval of periodic scans is minScanInterval, or scanIntervalPerRead for each instance that the last scan read
+	// if that is longer: 3,600 reads give an hour. Jitter shortens each wait by up to half. A scan for a failed write
+	// waits at least the interval divided by failedWriteSpeedup.
 	minScanInterval     = 10 * time.Minute
 	scanIntervalPerRead = time.Second
 	failedWriteSpeedup  = 10
-	// retryDelayPerRead slows down the retries of a scan that fails only after it has read many instances.
+	// retryDelayPerRead makes an expensive scan retry less often: a scan that fails after 10,000 reads pauses for 20
+	// seconds.
 	retryDelayPerRead = 2 * time.Millisecond
 	// rolloutQuietTime is how long no further replica must start before a rolling update counts as finished.
 	rolloutQuietTime = 30 * time.Second
-	// A scan assumes that the later reminders exist once it has found scanSample future ones in a row.
+	// A scan checks reminders in the order of their due times, and stops once scanSample future reminders in a row exist.
 	scanSample = 32
 	// restorePoll is how often Restore checks the progress of the queue.
 	restorePoll = 20 * time.Millisecond
 )
 
-// Scan looks for the instances of this sidecar that stand still, at once and then periodically. It does not block.
+// Scan searches the store for instances of this sidecar that have abandoned work or a lost reminder, and queues them.
+// The search runs in the background, immediately and then periodically.
 func (c *Controller) Scan() { c.add(task{kind: scanOwn}, 0) }
 
-// HostsChanged scans when this sidecar may have gained instances. It may block while the store's index is created.
+// HostsChanged queues a scan when this sidecar may have gained instances, because it has joined or another replica has
+// left. It may block while the store's index is created.
 //
-// Without an index, a scan reads all instances, and only a restore of the store needs one, because unfinished work has
-// reminders of its own. So only the replica that has started last scans, for the whole app.
+// Without an index, a scan must read every instance, and the instances' own reminders already cover crashes. So a
+// leaving replica causes no scan, and only the last replica to start scans the app, in case the store was restored.
 func (c *Controller) HostsChanged(change placementclient.HostChange) {
 	indexed := c.o.Records.Indexed()
 	switch {
@@ -50,7 +54,7 @@ func (c *Controller) HostsChanged(change placementclient.HostChange) {
 	}
 }
 
-// scan queues the instances that have work which nobody does, or lack a reminder.
+// scan queues the instances that have abandoned work or a lost reminder, and a review of the run queues.
 func (c *Controller) scan(ctx context.Context, kind string) error {
 	if kind == scanOwn {
 		c.ReviewOwnQueues()
@@ -66,7 +70,8 @@ func (c *Controller) scan(ctx context.Context, kind string) error {
 	if kind == scanOwn {
 		c.planNextScan(agenda.Reads)
 	}
-	// On a store that cannot be scanned, each instance has reminders of its own.
+	// A store that cannot list its instances needs no scan after a crash, because each instance has its own reminders
+	// there.
 	if err == nil || errors.Is(err, state.ErrCannotList) || errors.Is(err, state.ErrNoActorStore) {
 		return nil
 	}
@@ -100,8 +105,9 @@ func (c *Controller) queueWorking(ctx context.Context, agenda *record.Agenda, wa
 	return err
 }
 
-// queueWithoutReminder queues the members of ListAlarms or ListExpiring whose reminders the scheduler lacks. It checks
-// all that are overdue, and the later ones as long as it keeps finding some.
+// queueWithoutReminder queues the instances in a list whose timer or expiry has no reminder in the scheduler. It checks
+// all overdue instances, and then later ones until scanSample in a row are intact. With an index, only the first expiry
+// is checked, because its reminder creates the reminder for the next.
 func (c *Controller) queueWithoutReminder(ctx context.Context, agenda *record.Agenda, list record.DueList, wanted func(id string) bool) error {
 	var checkErr error
 	intact, lost := 0, 0
@@ -125,7 +131,8 @@ func (c *Controller) queueWithoutReminder(ctx context.Context, agenda *record.Ag
 	return errors.Join(err, checkErr)
 }
 
-// lacksReminder reports whether the scheduler lacks the alarm of an instance, or else a reminder for its expiry.
+// lacksReminder reports whether the scheduler has lost the reminder for an instance's next timer (its alarm). For an
+// instance without an alarm, it checks the reminder that purges the instance.
 func (c *Controller) lacksReminder(ctx context.Context, s record.Summary) (missing bool, err error) {
 	var exists bool
 	if s.Alarm.IsZero() {
@@ -138,7 +145,7 @@ func (c *Controller) lacksReminder(ctx context.Context, s record.Summary) (missi
 	if exists || err != nil {
 		return false, err
 	}
-	// The reminder may have fired since the record was read.
+	// The reminder may be absent only because it has just fired. It is lost if the record still has the same alarm.
 	current, err := c.o.Records.Get(ctx, s.ID)
 	if errors.Is(err, record.ErrNotFound) {
 		return false, nil
@@ -146,9 +153,9 @@ func (c *Controller) lacksReminder(ctx context.Context, s record.Summary) (missi
 	return err == nil && current.Alarm.ID == s.Alarm.ID, err
 }
 
-// Restore fully reconciles the instances of a query, and returns when that is done. It is for a scheduler that has lost
-// its data: no scan finds the timers in the records of Dapr or of older sidecars. It advances q.Token, so that a call
-// after an error goes on with the same page.
+// Restore recreates the reminders and resends the work of all instances that match q, and blocks until that is done. It
+// is for a scheduler that has lost its data, where a scan would miss the timers in records written by Dapr or older
+// sidecars. Restore advances q.Token, so a call after an error resumes at the unfinished page.
 func (c *Controller) Restore(ctx context.Context, q *record.Query) error {
 	for {
 		page, err := c.o.Records.List(ctx, *q)
@@ -161,7 +168,8 @@ func (c *Controller) Restore(ctx context.Context, q *record.Query) error {
 		for _, s := range page.Instances {
 			c.queueFull(s.ID)
 		}
-		// Adding one page at a time leaves room for other tasks. Instances that fail do not hold up the next page.
+		// Wait for this page before queueing the next, so that other tasks get a turn. Instances that keep failing are
+		// awaited only after the last page.
 		isLast := page.Token == ""
 		for c.queue.has(func(t task, failed bool) bool { return t.kind == reconcileFully && (isLast || !failed) }) {
 			if !backoff.Sleep(ctx, restorePoll) {

@@ -47,7 +47,8 @@ func (q *Queues) run(ctx context.Context, name Name) {
 		if err == nil {
 			requests = b.requests
 		}
-		// After an error, all callers try again. But no caller stands for the slots that an earlier batch has left.
+		// After an error, the callers retry their requests. But no caller would fill the free slots that an earlier batch
+		// had no room for, so a review must do that. The same applies if this sidecar does not own the queue.
 		interrupted := err != nil && unfinished
 		unfinished = err == nil && b.queue.CanStep(b.limits) && b.queue.Waiting > 0
 		if interrupted || unfinished && !b.isOwner {
@@ -67,20 +68,24 @@ func (q *Queues) run(ctx context.Context, name Name) {
 // batch is one transaction of a queue.
 type batch struct {
 	limits Limits
-	// isOwner says that the batch fills slots. Only the settings of the owner count.
+	// isOwner says that this sidecar owns the queue. Only the owner hands out free slots, because replicas can have
+	// different limits during a rollout.
 	isOwner bool
 	head    head
 	queue   *lanes.Queue
-	// requests are those that have fitted.
+	// requests has the requests that fitted into this transaction. The others wait for the next batch.
 	requests []*request
-	// admitted are the members that have got a slot, and do not learn that from a response.
+	// admitted has the members that got a slot and must be told so. A member that joined in this batch is left out,
+	// because the response to its join tells it.
 	admitted []Member
 }
 
-// apply runs the first requests, and fills the free slots, as long as a transaction with room for some rows can take them.
+// apply applies requests in order and hands out free slots, in memory. It stops before the transaction could change more
+// than room rows.
 func (b *batch) apply(requests []*request, room int) {
 	for _, r := range requests {
-		// The directory drops a queue that it cannot find. So a head is stored alone, before any member can wait behind it.
+		// A new queue's first transaction takes only one member. A second member might have to wait, which would list the
+		// queue in the directory before its head is stored, and ReviewAll would remove that entry as stale.
 		createsHead := !b.head.exists() && !b.queue.IsEmpty()
 		if createsHead || !b.queue.HasRoom(room-lanes.MaxChanges) {
 			break
@@ -139,7 +144,8 @@ func (q *Queues) process(ctx context.Context, name Name, b *batch, requests []*r
 
 	rows := b.queue.Changes()
 	changed := len(rows) > 0 || b.queue.Head != b.head.Head
-	// A full reconciliation repeats the joins, and must also repair a directory that the store has lost.
+	// A join that changes nothing may come from recovery after a restore, which may also have lost the queue's entry in
+	// the directory. So such a join lists the queue again.
 	mayBeUnlisted := !b.head.Listed || hasJoin && !changed
 	if b.queue.Waiting > 0 && mayBeUnlisted {
 		if err := q.Hold(ctx, directory, b.head.listing()); err != nil {
@@ -165,7 +171,8 @@ func (q *Queues) commit(ctx context.Context, h head, rows map[string]*lanes.Row,
 	}
 	if err := q.store.commit(ctx, h, rows); err != nil {
 		if h.Name != directory {
-			// The write may have been executed, or may be later, and a repeated request would then admit nobody.
+			// The store may have applied the failed write, or may apply it within CommitTimeout. Instances would then hold
+			// slots without being told, even after a retry. A review at both times tells them.
 			q.o.Recovery.ReviewQueue(h.actorID(), 0)
 			q.o.Recovery.ReviewQueue(h.actorID(), recovery.CommitTimeout)
 		}

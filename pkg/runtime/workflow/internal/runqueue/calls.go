@@ -28,31 +28,34 @@ type request struct {
 	Member Member `json:"member"`
 
 	method string
-	// holds is set before result gets its one value.
+	// holds says whether a joining member has a slot. Read it only after receiving from result.
 	holds  bool
 	result chan error
 }
 
-// Join adds an instance whose committed ticket awaits the queue, and reports whether the instance has a slot. If it has
-// none, Options.Admit follows. As for Hold and Leave, all errors are temporary.
+// Join adds an instance to a queue, and reports whether the instance has a slot. If not, Options.Admit is called when it
+// gets one. The instance's ticket must be committed first, or a review would take the slot away. Every error of Join,
+// Hold and Leave can be retried.
 func (q *Queues) Join(ctx context.Context, name Name, m Member) (bool, error) {
 	return q.call(ctx, methodJoin, name, m)
 }
 
-// Hold makes sure that a queue counts an instance which has passed it.
+// Hold gives a slot to an instance that is already past the queue, even above the limit, as is needed after the queue's
+// rows were lost.
 func (q *Queues) Hold(ctx context.Context, name Name, m Member) error {
 	_, err := q.call(ctx, methodHold, name, m)
 	return err
 }
 
-// Leave removes an instance whose end is committed.
+// Leave removes an instance from a queue and frees its slot. The end of the instance must be committed first.
 func (q *Queues) Leave(ctx context.Context, name Name, m Member) error {
 	_, err := q.call(ctx, methodLeave, name, m)
 	return err
 }
 
-// Purged removes an instance that cannot repeat the call, because its record is deleted. After a failure, a review frees
-// its slot. Without hasOwner, this sidecar writes the queue, which is safe because all writes are conditional.
+// Purged removes a purged instance from a queue. The instance cannot retry, so after a failure a review frees its slot.
+// If no sidecar hosts the queue (hasOwner is false), this sidecar writes the rows itself, which the ETag check makes
+// safe.
 func (q *Queues) Purged(ctx context.Context, name Name, m Member, hasOwner bool) {
 	var err error
 	if hasOwner {
@@ -77,7 +80,8 @@ func (q *Queues) call(ctx context.Context, method string, name Name, m Member) (
 		Request: &app.Request{Verb: http.MethodPost, Path: method, Header: make(http.Header), Data: data, ContentLength: int64(len(data))},
 	})
 	if err != nil {
-		// The cause is not wrapped, because the engine would take some for permanent, and give the message up.
+		// The cause is deliberately not wrapped. The engine treats some causes as permanent, and would stop retrying the
+		// call.
 		return false, errors.New("update " + name.String() + ": " + err.Error())
 	}
 	return strconv.ParseBool(string(res.Data))
@@ -92,7 +96,8 @@ func (q *Queues) Serve(ctx context.Context, c *host.Call) (*app.Response, error)
 		return nil, fmt.Errorf("%w: the queue does not understand the call %.100q: upgrade this sidecar", host.ErrInvalid, r.method)
 	}
 	if r.method == methodLeave && r.Queue != directory {
-		// A restore of the store may have undone the end of the instance while this call was being repeated.
+		// If the store was restored while this Leave was being retried, the instance may be running again, and must keep its
+		// slot.
 		ticket, err := q.o.Records.ActiveTicket(ctx, r.Member.ID)
 		if err != nil {
 			return nil, err

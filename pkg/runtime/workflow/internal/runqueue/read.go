@@ -7,7 +7,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/runqueue/lanes"
 )
 
-// The functions of this file only read the store, while the owner of a queue may write it. They need no worker.
+// The functions in this file read the store directly, so they work in any sidecar, even without a worker. The queue's
+// owner may be writing at the same time.
 
 // Status describes a queue.
 type Status struct {
@@ -23,13 +24,13 @@ func (q *Queues) Describe(ctx context.Context, name Name, maxHolders int) (Statu
 	return Status{Name: name, Waiting: h.Waiting, Running: h.Running, Holders: holders}, err
 }
 
-// Place returns the place of the instance with an ID and a ticket.
+// Place returns where an instance waits in a queue, among the instances with the same key.
 func (q *Queues) Place(ctx context.Context, name Name, id string, ticket uint64) (Place, error) {
 	places, err := q.Places(ctx, name, []Member{{ID: id, Ticket: ticket}})
 	return places[0], err
 }
 
-// Places returns the place of each member, whose Key is not needed. It reads no row twice.
+// Places is Place for many members, and reads each row at most once. The members' Key fields may be empty.
 func (q *Queues) Places(ctx context.Context, name Name, members []Member) ([]Place, error) {
 	places := make([]Place, len(members))
 	_, queue, err := q.store.open(ctx, name)
@@ -57,8 +58,8 @@ func (q *Queues) Contended(ctx context.Context, limit int) (names []Name, _ erro
 	return names, err
 }
 
-// holders returns the head of a queue, and up to limit of its oldest holders. It misses none that stays in the queue
-// during the call, because a holder never moves within the list.
+// holders returns the head of a queue and up to limit members that hold a slot, oldest first. Concurrent writes cannot
+// make it skip a member that keeps its slot, because holders never change their order.
 func (q *Queues) holders(ctx context.Context, actorID string, limit int) (h head, members []Member, err error) {
 	h, err = q.store.head(ctx, actorID)
 	limit = min(limit, h.Running)
@@ -79,7 +80,7 @@ func (q *Queues) holders(ctx context.Context, actorID string, limit int) (h head
 			h, err = q.store.head(ctx, actorID)
 			key = h.Holders.First
 		default:
-			// The holder has left since the link to it was read, so the row before it has a new link.
+			// This holder left after the link to it was read. Step back, and read the previous row again for its new link.
 			missing[key] = true
 			last := len(keys) - 1
 			key = keys[last]

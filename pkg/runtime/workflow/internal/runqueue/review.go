@@ -12,15 +12,17 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
-// A queue is reviewed firstReview after a change, or reviewPerHolder for each holder if that is more. While members
-// wait, further reviews follow at doubling intervals up to lastReview. After that, only ReviewAll finds the queue.
+// A changed queue is reviewed after firstReview, or after reviewPerHolder per holder if that is longer: 50 seconds for
+// 1,000 holders. While members wait, reviews repeat at doubling intervals. Once the interval exceeds lastReview, the
+// queue is left to recovery's periodic scan.
 const (
 	firstReview     = 5 * time.Second
 	reviewPerHolder = 50 * time.Millisecond
 	lastReview      = 5 * time.Minute
 )
 
-// admitAll tells instances that they have a slot, and frees the slots of those that need none.
+// admitAll tells instances that they have a slot. If an instance does not need its slot, for example because it was
+// terminated, the slot is freed.
 func (q *Queues) admitAll(ctx context.Context, name Name, members []Member) error {
 	var group errgroup.Group
 	for _, m := range members {
@@ -42,8 +44,9 @@ func (q *Queues) admitAll(ctx context.Context, name Name, members []Member) erro
 	return group.Wait()
 }
 
-// Review compares the holders of a queue with their records, and applies the current limits. That replaces any lost
-// message but a join. A holder whose record cannot be read keeps its slot. Any sidecar may call Review.
+// Review repairs a queue after lost messages. It frees the slots of ended instances, notifies the holders that are still
+// waiting, and hands out free slots under the current limits. It cannot repair a lost join. A holder whose record cannot
+// be read keeps its slot. Any sidecar may call Review.
 func (q *Queues) Review(ctx context.Context, actorID string) error {
 	h, holders, err := q.holders(ctx, actorID, math.MaxInt)
 	if err != nil {
@@ -56,7 +59,8 @@ func (q *Queues) Review(ctx context.Context, actorID string) error {
 		switch {
 		case err != nil:
 		case !belongs(ticket, h.Name, m):
-			// An instance joins only after the commit of its ticket, so this one has ended or is gone.
+			// The record lacks this ticket. Tickets are committed before the join, so the instance is not just starting: it
+			// has ended or was purged.
 			err = q.Leave(ctx, h.Name, m)
 		case ticket.Awaits == h.Gate:
 			unaware = append(unaware, m)
@@ -69,7 +73,8 @@ func (q *Queues) Review(ctx context.Context, actorID string) error {
 	return cmp.Or(q.admitAll(ctx, h.Name, unaware), failure, err)
 }
 
-// belongs reports whether the active ticket of an instance makes it this member of a queue.
+// belongs reports whether the ticket in an instance's record confirms a queue's member: the ticket numbers are equal,
+// and the instance has reached this queue.
 func belongs(t record.Ticket, name Name, m Member) bool {
 	return t.ID == m.Ticket && t.Reached(name.Gate)
 }
@@ -101,7 +106,8 @@ type watch struct {
 	hasWaiters bool
 }
 
-// watchAfter runs after each commit. A busy queue does not postpone its review.
+// watchAfter schedules a review after a commit of a queue. A first review that is already scheduled keeps its time, or a
+// busy queue would never be reviewed.
 func (q *Queues) watchAfter(h *head) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -135,7 +141,7 @@ func (q *Queues) watchAfter(h *head) {
 	})
 }
 
-// unwatch needs mu.
+// unwatch cancels the scheduled reviews of a queue. The caller holds mu.
 func (q *Queues) unwatch(name Name) {
 	if w := q.watches[name]; w != nil {
 		w.timer.Stop()

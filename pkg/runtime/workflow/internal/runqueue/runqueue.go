@@ -1,8 +1,8 @@
 // Package runqueue has the durable queues in which workflow instances wait for maxRunning or for their ordering key.
 //
-// Each queue is an actor, whose owner applies requests to the rows of package lanes, and tells instances that they have
-// a slot. The instances' records are the truth: a review compares the holders with them. No queue has a reminder.
-// Instead, the directory lists each queue in which instances have waited, so that recovery can review it.
+// Each queue is an actor. Its owner updates the queue's rows (see package lanes), and "admits" an instance by telling it
+// that it has a slot. Messages can be lost, so a "review" corrects the slots against the instances' records. Queues have
+// no reminders: recovery finds them in the "directory", a stored list of the queues in which instances have waited.
 //
 // docs/contributing/workflow-engine.md has the protocol.
 package runqueue
@@ -24,16 +24,16 @@ import (
 )
 
 const (
-	// callTimeout limits a call of a queue or of an instance.
+	// callTimeout is the deadline of a call to the actor of a queue or of an instance.
 	callTimeout = 30 * time.Second
-	// maxAdmitting limits the instances that a sidecar tells of their slots at once.
+	// maxAdmitting limits a sidecar's concurrent calls that tell instances that they have a slot.
 	maxAdmitting = 64
 )
 
 type (
-	// Member is an instance, with the ID of its record.Ticket.
+	// Member is an instance in a queue. Its ticket number distinguishes it from earlier instances with the same ID.
 	Member = lanes.Member
-	// Limits are maxRunning and perKey.maxRunning.
+	// Limits has the values of the settings maxRunning and perKey.maxRunning.
 	Limits = lanes.Limits
 	// Place says where an instance waits among those with its key.
 	Place = lanes.Place
@@ -46,10 +46,12 @@ type Name struct {
 	Of string `json:"of"`
 }
 
-// directory is a queue without limits whose holders are other queues, each with its actor ID and its incarnation.
+// directory names the list of the queues that recovery must review. The list is itself stored as a queue without limits.
+// Each holder stands for one queue, with that queue's actor ID as its ID and the incarnation as its ticket.
 var directory = Name{}
 
-// NameOf returns the queue at a gate for the instance with a start event.
+// NameOf returns the queue that an instance joins at a gate: the queue of its ordering key, or that of its workflow.
+// start is the instance's start event.
 func NameOf(gate record.Gate, start *protos.HistoryEvent) Name {
 	if gate == record.OrderingGate {
 		return Name{gate, workflowkey.OrderingOf(start)}
@@ -68,13 +70,14 @@ func (n Name) String() string {
 	return "the directory of workflow queues"
 }
 
-// actorID is in braces, so that all rows of the queue share a slot of a Redis Cluster.
+// actorID returns the ID of the queue's actor. The braces are a hash tag, which lets Redis Cluster write all rows of the
+// queue in one transaction.
 func (n Name) actorID() string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %s", n.Gate, n.Of))
 	return fmt.Sprintf("{%x}", sum[:12])
 }
 
-// Actors reaches the owners of queues, with the contract of engine.Actors.
+// Actors calls the sidecar that owns a queue. engine.Actors documents the methods.
 type Actors interface {
 	Call(ctx context.Context, c host.Call) (*app.Response, error)
 	Owns(a host.Actor) bool
@@ -82,7 +85,8 @@ type Actors interface {
 
 // Recovery finishes what a failure or a crash interrupts. *recovery.Controller implements it.
 type Recovery interface {
-	// Cover blocks until a reminder makes another sidecar review all queues if this one dies before release.
+	// Cover blocks until a recovery reminder exists. If this sidecar dies before release is called, that reminder makes
+	// another sidecar review all queues.
 	Cover(ctx context.Context) (release func(), err error)
 	// ReviewQueue calls Queues.Review after a delay, until that succeeds. It does not block.
 	ReviewQueue(actorID string, delay time.Duration)
@@ -101,21 +105,23 @@ type Options struct {
 	Admit func(ctx context.Context, gate record.Gate, m Member) (bool, error)
 }
 
-// Queues serves the queues of one app that placement gives to this sidecar, and reaches all others. It keeps no rows in
-// memory between requests, and is safe for concurrent use.
+// Queues serves the run queues that placement assigns to this sidecar, and is the client for all run queues of the app.
+// It caches no rows between requests, and is safe for concurrent use.
 type Queues struct {
 	o         Options
 	store     store
 	admitting chan struct{}
 
 	mu sync.Mutex
-	// ctx is that of all goroutines. running counts them, and idle is signaled when one ends.
+	// ctx is the context of the background goroutines. running counts those goroutines, and idle is signaled when one
+	// ends.
 	ctx     context.Context //nolint:containedctx // ends with Close, and is replaced by Forget
 	cancel  context.CancelFunc
 	running int
 	idle    sync.Cond
 	started uint64
-	// pending has the requests of each queue that has a goroutine.
+	// pending has the unfinished requests of each queue. A queue has an entry exactly while a goroutine processes its
+	// requests.
 	pending map[Name][]*request
 	watches map[Name]*watch
 }
@@ -152,7 +158,8 @@ func (q *Queues) Forget() {
 	q.ctx, q.cancel = context.WithCancel(context.Background())
 }
 
-// Activity reports whether a request or an admission is in progress here, and returns a number that grows with each.
+// Activity reports whether background work is running, and how many goroutines have ever been started for such work.
+// `dapr test` uses both to see whether the sidecar is idle.
 func (q *Queues) Activity() (busy bool, count uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

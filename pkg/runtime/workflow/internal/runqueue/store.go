@@ -18,23 +18,26 @@ import (
 
 const (
 	headKey = "head"
-	// formatVersion is that of the head, and of the rows that it leads to.
+	// formatVersion is the version of a queue's storage format. Only the head stores it, but it applies to all rows.
 	formatVersion = 1
-	// A transaction needs room for the head, a request and a step. maxOperations keeps the requests of a batch from waiting long.
+	// minOperations is the smallest useful transaction: the head, the rows of one request, and the rows for handing out
+	// one slot. maxOperations caps a transaction, so that its requests do not wait long.
 	minOperations = 1 + 2*lanes.MaxChanges
 	maxOperations = 100
 )
 
 var errChanged = errors.New("another sidecar has changed it meanwhile")
 
-// head is the row that each transaction of a queue replaces, on the condition of its ETag.
+// head is the root row of a queue. Every transaction writes the head with an ETag check, so only one of two concurrent
+// writers succeeds.
 type head struct {
 	Version int `json:"version"`
 	Name
 	lanes.Head
-	// Listed says that the directory has the queue.
+	// Listed says that the queue was added to the directory, where recovery finds it.
 	Listed bool `json:"listed,omitempty"`
-	// Write is random, so that no two transactions leave the same head.
+	// Write is a new random number in each transaction, so a reader can tell whether the queue was written between two
+	// reads.
 	Write uint64 `json:"write,string"`
 
 	etag string
@@ -51,7 +54,7 @@ type store struct {
 	actorType string
 }
 
-// head returns the zero value for an empty queue.
+// head reads the root row of a queue. An empty queue has no such row, and gives the zero value.
 func (s store) head(ctx context.Context, actorID string) (h head, _ error) {
 	item, err := s.backend.GetActorKey(ctx, s.actorType, actorID, headKey)
 	if err != nil || len(item.Data) == 0 {
@@ -70,7 +73,7 @@ func (s store) head(ctx context.Context, actorID string) (h head, _ error) {
 	return h, nil
 }
 
-// row returns nil for a missing row.
+// row reads one row of a queue, and returns nil if the row does not exist.
 func (s store) row(ctx context.Context, actorID, key string) (*lanes.Row, error) {
 	item, err := s.backend.GetActorKey(ctx, s.actorType, actorID, key)
 	if err != nil || len(item.Data) == 0 {
@@ -134,7 +137,8 @@ func (s store) commit(ctx context.Context, h head, rows map[string]*lanes.Row) e
 	if creates {
 		fence.Concurrency = contrib.FirstWrite
 	}
-	// Redis would count the ETags of each incarnation from 1, and a late write of a former owner could then pass the fence.
+	// Redis restarts a key's ETags at 1 when the key is deleted and recreated. A delayed write to the deleted queue could
+	// then match the new head's ETag, so ask the store for ETags that never repeat.
 	followsUnique := !creates && store.NextETag(fence.ETag, fence.Metadata) != ""
 	if store.Unique != nil && !followsUnique {
 		maps.Copy(fence.Metadata, store.Unique.UniqueETags())

@@ -11,7 +11,7 @@ const MaxChanges = 12
 type Member struct {
 	ID     string `json:"id,omitempty"`
 	Ticket uint64 `json:"ticket,omitempty,string"`
-	// Key selects the lane.
+	// Key groups the members for Limits.PerKey, for example by customer. Members with one key wait in one lane.
 	Key string `json:"key,omitempty"`
 }
 
@@ -24,22 +24,25 @@ type Limits struct {
 
 // Head is the root of a queue. With only an Incarnation, the queue is empty.
 type Head struct {
-	// Incarnation is part of each row's name, so that a new queue never reads the rows of a lost one.
+	// Incarnation is a random number that is hashed into each row's name, so that a recreated queue never reads rows left
+	// over from its predecessor.
 	Incarnation uint64 `json:"incarnation,string"`
 	Waiting     int    `json:"waiting"`
 	Running     int    `json:"running"`
 	// Holders has the members with a slot, the oldest first.
 	Holders List `json:"holders,omitzero"`
-	// A lane with waiting members is in Full if it is known to have reached PerKey, and otherwise in Ready.
+	// Ready lists the lanes with waiting members, in the order of their turns. A lane that is known to have reached the
+	// limit PerKey is in Full instead.
 	Ready  List `json:"ready,omitzero"`
 	Full   List `json:"full,omitzero"`
 	PerKey int  `json:"perKey,omitempty"`
-	// Epoch counts the changes of PerKey.
+	// Epoch counts the changes of PerKey. Incrementing it invalidates the "full" mark of all lanes without writing their
+	// rows.
 	Epoch int `json:"epoch,omitempty"`
 }
 
-// Queue is a head with the rows that have been read or changed. After a failed read, Err is set, and all results and
-// changes are meaningless. A Queue is not safe for concurrent use.
+// Queue is a working copy of a stored queue, which reads rows on demand and collects changes in memory. After a failed
+// read, Err is set, and all results and changes are meaningless. A Queue is not safe for concurrent use.
 type Queue struct {
 	Head
 	Err error
@@ -49,7 +52,7 @@ type Queue struct {
 	stored, changed map[string]*Row
 }
 
-// New returns the queue with a head.
+// New returns a working copy of the queue with the head h, which loads its other rows through read.
 func New(h Head, read Reader) *Queue {
 	return &Queue{Head: h, read: read, stored: make(map[string]*Row), changed: make(map[string]*Row)}
 }
@@ -106,17 +109,19 @@ func (q *Queue) Leave(m Member) {
 	q.changed[name] = nil
 }
 
-// CanStep reports whether Step has something to do.
+// CanStep reports whether a slot is free while a lane awaits its turn, or the limit per key has changed.
 func (q *Queue) CanStep(l Limits) bool {
 	hasSlot := l.Total == 0 || q.Running < l.Total
 	canAdmit := hasSlot && q.Ready.First != ""
 	return q.Err == nil && (canAdmit || q.PerKey != l.PerKey)
 }
 
-// Step gives a slot to the member whose turn it is, or adapts the lanes to a new limit. CanStep must be true.
+// Step gives a slot to the first member of the next lane. It admits nobody if that lane turns out to be full, or if it
+// first has to apply a changed limit per key. CanStep must be true.
 func (q *Queue) Step(l Limits) (m Member, admitted bool) {
 	if q.PerKey != l.PerKey {
-		// There may be 100,000 full lanes. All become ready at once, and each is checked when its turn comes.
+		// Rechecking 100,000 full lanes against the new limit would not fit into a transaction. So the whole list is
+		// appended to Ready, and each lane is checked when its turn comes.
 		q.splice(&q.Ready, &q.Full)
 		q.PerKey = l.PerKey
 		q.Epoch++
@@ -177,7 +182,8 @@ func (q *Queue) isFull(lane *Row) bool {
 	return lane.Key != "" && q.PerKey > 0 && lane.Running >= q.PerKey
 }
 
-// classify notes in a lane whether it is full, and returns the list into which the caller must put it, or nil.
+// classify marks whether a lane has reached the limit per key, and returns the list where the lane belongs: Full, Ready,
+// or nil if no member waits.
 func (q *Queue) classify(lane *Row) *List {
 	lane.FullIn = 0
 	if q.isFull(lane) {

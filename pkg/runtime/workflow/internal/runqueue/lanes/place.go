@@ -35,7 +35,9 @@ func (q *Queue) Place(m Member) Place {
 		if ahead == nil || ahead.Holds || ahead.Number > row.Number {
 			break
 		}
-		// For example, if the 2nd of 5 has the number 7 and the last has 10, no member between them has left.
+		// Members are numbered on arrival, so subtracting numbers gives an exact position unless a member in between has
+		// left. If the 2nd of 5 waiting members has the number 7 and the latest arrival has 10, none behind the 2nd has
+		// left.
 		noGaps := lane.Number-ahead.Number == lane.Waiting-position
 		p.Position = min(position+row.Number-ahead.Number, lane.Waiting)
 		p.Exact = noGaps || ahead == row

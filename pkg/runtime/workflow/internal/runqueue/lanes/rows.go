@@ -26,7 +26,8 @@ type Row struct {
 	Member
 	Previous string `json:"previous,omitempty"`
 	Next     string `json:"next,omitempty"`
-	// Number counts the arrivals in a lane. A waiting member has the number of its own arrival.
+	// Number is, for a lane, how many members have joined it. For a waiting member, it is the lane's count when the member
+	// joined.
 	Number int `json:"number,omitempty"`
 	// Holds says that a member has a slot.
 	Holds bool `json:"holds,omitempty"`
@@ -46,10 +47,10 @@ func (q *Queue) Changes() map[string]*Row {
 	return changes
 }
 
-// HasRoom reports whether Changes has at most limit rows after one more operation.
+// HasRoom reports whether one more Join, Hold, Leave or Step is certain to keep the number of changed rows within limit.
 func (q *Queue) HasRoom(limit int) bool { return len(q.changed)+MaxChanges <= limit }
 
-// Names are hashes, because stores restrict the length and the characters of their keys.
+// name returns the key of a row. It is a hash, because stores restrict the length and the characters of their keys.
 func (q *Queue) name(kind string, ticket uint64, text string) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %s", q.Incarnation, ticket, text))
 	return kind + hex.EncodeToString(sum[:12])
@@ -59,7 +60,7 @@ func (q *Queue) memberName(m Member) string { return q.name("member-", m.Ticket,
 
 func (q *Queue) laneName(key string) string { return q.name("lane-", 0, key) }
 
-// find returns a row that must not be changed, or nil.
+// find returns the current value of a row, or nil if there is no such row. The caller must not modify the row.
 func (q *Queue) find(name string) *Row {
 	if row, ok := q.changed[name]; ok {
 		return row
@@ -72,7 +73,7 @@ func (q *Queue) find(name string) *Row {
 	return row
 }
 
-// get is find for a row that must exist.
+// get returns a row that must exist. If the row is missing, get sets Err and returns an empty row.
 func (q *Queue) get(name string) *Row {
 	if row := q.find(name); row != nil {
 		return row
@@ -81,7 +82,7 @@ func (q *Queue) get(name string) *Row {
 	return new(Row)
 }
 
-// edit is get for a row that the caller changes.
+// edit returns a modifiable copy of an existing row, and adds the copy to the changes to write.
 func (q *Queue) edit(name string) *Row {
 	if q.changed[name] == nil {
 		q.changed[name] = new(*q.get(name))
