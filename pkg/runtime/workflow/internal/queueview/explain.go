@@ -106,10 +106,11 @@ func heldBy(holders []holder, running int) string {
 	return text
 }
 
-// remedy says how to free the slot of a holder that stands still. The text ends with a command.
+// remedy says how to free the slot of a holder that stands still. Only the final command has the ID, because
+// clients take all text from the first "dapr workflow" on for that command.
 func (h holder) remedy() string {
 	if h.status == "SUSPENDED" {
-		return h.ID + " is suspended, and keeps its slot. Terminate it, or resume it: " + explain.Command("resume", h.ID)
+		return "the holder is suspended, and keeps its slot. Terminate it, or resume it: " + explain.Command("resume", h.ID)
 	}
-	return h.ID + " is stalled, and keeps its slot. Remove the cause of the stall, or end it: " + explain.Command("terminate", h.ID)
+	return "the holder is stalled, and keeps its slot. Remove the cause of the stall, or end it: " + explain.Command("terminate", h.ID)
 }
