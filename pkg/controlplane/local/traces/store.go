@@ -40,12 +40,14 @@ const (
 	cleanEvery, spanSize = 5_000, 4 << 10
 )
 
+// The table has row IDs, so that new spans are appended and the oldest ones share their pages. In files of earlier
+// releases, the table is WITHOUT ROWID, so no statement may name the row ID.
 const schema = `
 PRAGMA journal_mode = WAL;
 CREATE TABLE IF NOT EXISTS spans (
 	trace TEXT, id TEXT, parent TEXT, service TEXT, name TEXT, start INTEGER, duration INTEGER, failed INTEGER, json TEXT,
 	PRIMARY KEY (trace, id, service)
-) WITHOUT ROWID;
+);
 CREATE INDEX IF NOT EXISTS by_start ON spans (start);`
 
 // Store keeps spans in a file. It is safe for concurrent use.
@@ -106,6 +108,13 @@ func (s *Store) add(ctx context.Context, spans []zipkin.Span) error {
 		return err
 	}
 	defer tx.Rollback() //nolint:errcheck // it does nothing after Commit
+	insert, err := tx.PrepareContext(ctx, "INSERT OR REPLACE INTO spans VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)")
+	if err != nil {
+		return err
+	}
+	defer insert.Close()
+	// A context that can end would cost a goroutine for each span. The transaction still ends with ctx.
+	uninterrupted := context.WithoutCancel(ctx)
 	added := 0
 	for i := range spans {
 		span := &spans[i]
@@ -118,7 +127,7 @@ func (s *Store) add(ctx context.Context, spans []zipkin.Span) error {
 		}
 		added += 1 + len(text)/spanSize
 		_, failed := span.Tags[zipkin.ErrorTag]
-		if _, err := tx.ExecContext(ctx, "INSERT OR REPLACE INTO spans VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
+		if _, err := insert.ExecContext(uninterrupted,
 			span.TraceID, span.ID, span.ParentID, span.Service(), span.Name, span.Timestamp, span.Duration, failed, string(text)); err != nil {
 			return err
 		}

@@ -3,11 +3,13 @@ package traces_test
 import (
 	"bytes"
 	"compress/gzip"
+	"database/sql"
 	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -220,4 +222,33 @@ func TestOldSpansAreDeleted(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, found, 1)
 	require.Equal(t, "2", found[0][0].TraceID)
+}
+
+func TestSpansAreReplacedAndDeletedInBothLayouts(t *testing.T) {
+	for name, schema := range map[string]string{
+		"new file": "SELECT 1",
+		"file without row IDs": `CREATE TABLE spans (trace TEXT, id TEXT, parent TEXT, service TEXT, name TEXT, start INTEGER,
+			duration INTEGER, failed INTEGER, json TEXT, PRIMARY KEY (trace, id, service)) WITHOUT ROWID`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			directory := t.TempDir()
+			db, err := sql.Open("sqlite", filepath.Join(directory, "spans.db"))
+			require.NoError(t, err)
+			_, err = db.ExecContext(t.Context(), schema)
+			require.NoError(t, err)
+			require.NoError(t, db.Close())
+			s, err := traces.Open(directory)
+			require.NoError(t, err)
+			defer s.Close()
+
+			expired := span("a", "1", "1", "", nil)
+			expired.Timestamp = time.Now().Add(-48 * time.Hour).UnixMicro()
+			require.NoError(t, s.Add(t.Context(), []zipkin.Span{expired, span("a", "2", "2", "", nil)}))
+			replacement := span("a", "2", "2", "", map[string]string{"attempt": "2"})
+			require.NoError(t, s.Add(t.Context(), []zipkin.Span{replacement}))
+			found, err := s.Traces(t.Context(), traces.Query{Limit: 10})
+			require.NoError(t, err)
+			require.Equal(t, [][]zipkin.Span{{replacement}}, found)
+		})
+	}
 }
