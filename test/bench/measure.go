@@ -409,9 +409,14 @@ func (b *bench) invokeGroup(ctx context.Context) (group, error) {
 
 // tracing writes a Configuration that sends the spans of all calls to an address.
 func (b *bench) tracing(address string) (file string, err error) {
-	file = filepath.Join(b.home, "traces.yaml")
+	// The sidecar watches the file's directory, so a database beside the file would wake it with each write.
+	directory, err := os.MkdirTemp(b.home, "configuration")
+	if err != nil {
+		return "", err
+	}
+	file = filepath.Join(directory, "traces.yaml")
 	return file, os.WriteFile(file, []byte("apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: traces}\n"+
-		"spec: {tracing: {samplingRate: \"1\", zipkin: {endpointAddress: 'http://"+address+"/spans'}}}\n"), 0o600)
+		"spec: {tracing: {samplingRate: \"1\", zipkin: {endpointAddress: 'http://"+address+"/api/v2/spans'}}}\n"), 0o600)
 }
 
 // appID returns the ID of a called app. Sidecars announce their app with mDNS, so each bench needs IDs of its

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +17,8 @@ const (
 	peerTurn = 2 * time.Second
 	// peerWarmUp lets Node compile the SDKs.
 	peerWarmUp = 4 * time.Second
+	// spanDelay covers the second for which a sidecar holds a turn's last spans, and the time to store them.
+	spanDelay = 1200 * time.Millisecond
 )
 
 const restateTitle, dbosTitle = "Restate", "DBOS on PostgreSQL"
@@ -29,6 +32,9 @@ type contender struct {
 	// peer is the title of the contender to compare with, and goal the most that this one should need of its CPU time.
 	peer string
 	goal float64
+	// traced says that the sidecar sends all spans to the local service, which listens at the address collector.
+	traced    bool
+	collector string
 }
 
 // failed stops the contender, and adds the logs of its app and its engine to err.
@@ -75,6 +81,9 @@ func (b *bench) comparePeers(ctx context.Context, other *bench, out io.Writer) e
 			}
 		}
 		for _, c := range contenders {
+			if err := c.checkTraces(ctx); err != nil {
+				return c.failed(err)
+			}
 			rows = append(rows, c.row(callers, callers == slices.Max(b.connections), efforts))
 		}
 	}
@@ -128,8 +137,27 @@ func (c *contender) measure(ctx context.Context, callers int, e effort) (effort,
 	}
 	e.elapsed += time.Since(began)
 	e.steps += workflows * shortChain
+	if c.traced {
+		time.Sleep(spanDelay)
+	}
 	err = add(+1)
 	return e, err
+}
+
+// checkTraces returns an error if a traced contender's store lacks spans of the newest workflow.
+func (c *contender) checkTraces(ctx context.Context) error {
+	if !c.traced {
+		return nil
+	}
+	const stepSpan = "activity||step"
+	trace, err := fetch(ctx, "http://"+c.collector+"/api/v2/traces?limit=1&spanName="+url.QueryEscape(stepSpan))
+	if err != nil {
+		return err
+	}
+	if steps := strings.Count(trace, `"name":"`+stepSpan+`"`); steps != shortChain {
+		return fmt.Errorf("the newest trace has %d of %d steps: %s", steps, shortChain, trace)
+	}
+	return nil
 }
 
 // run lets each caller run workflows for a time, at least one, and returns their number.

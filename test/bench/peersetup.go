@@ -4,6 +4,7 @@ import (
 	"context"
 	_ "embed"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +13,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/hyperdapr/dapr/pkg/localservice"
 )
 
 //go:embed peers.mjs
@@ -48,6 +51,7 @@ func (b *bench) contenders(ctx context.Context, other *bench) (started []*conten
 		start func(context.Context, *contender) error
 	}
 	entries := []entry{
+		{contender{title: "ours after dapr init", peer: restateTitle, goal: 0.9, traced: true}, b.oursOnSQLite("NORMAL")},
 		{contender{title: "ours on SQLite", peer: restateTitle, goal: 0.5}, b.oursOnSQLite("NORMAL")},
 		{contender{title: "ours on SQLite, each commit synced", peer: restateTitle}, b.oursOnSQLite("FULL")},
 		{contender{title: restateTitle}, b.startRestate},
@@ -56,6 +60,7 @@ func (b *bench) contenders(ctx context.Context, other *bench) (started []*conten
 	}
 	if other != nil {
 		entries = append(entries,
+			entry{contender{title: "the other build after dapr init", peer: restateTitle, traced: true}, other.oursOnSQLite("NORMAL")},
 			entry{contender{title: "the other build on SQLite", peer: restateTitle}, other.oursOnSQLite("NORMAL")},
 			entry{contender{title: "the other build on PostgreSQL", peer: dbosTitle}, other.oursOnPostgres})
 	}
@@ -75,6 +80,9 @@ func (b *bench) contenders(ctx context.Context, other *bench) (started []*conten
 func (b *bench) oursOnSQLite(synchronous string) func(context.Context, *contender) error {
 	return func(ctx context.Context, c *contender) error {
 		appID := "bench-sqlite-" + strings.ToLower(synchronous)
+		if c.traced {
+			appID = "bench-sqlite-traced"
+		}
 		metadata := defaultStore(filepath.Join(b.home, appID+".db"))
 		metadata["connectionString"] = strings.Replace(metadata["connectionString"], "(NORMAL)", "("+synchronous+")", 1)
 		return b.startOurs(ctx, c, appID, "state.sqlite", metadata)
@@ -99,12 +107,39 @@ func (b *bench) startOurs(ctx context.Context, c *contender, appID, storeType st
 	if err != nil {
 		return err
 	}
-	sidecar, _, err := b.sidecarOf(ctx, b.daprd, env, appID, "--resources-path", store)
+	args := []string{"--resources-path", store}
+	if c.traced {
+		if c.collector, err = startCollector(ctx, filepath.Join(b.home, appID)); err != nil {
+			return err
+		}
+		configuration, err := b.tracing(c.collector)
+		if err != nil {
+			return err
+		}
+		args = append(args, "--config", configuration)
+	}
+	sidecar, _, err := b.sidecarOf(ctx, b.daprd, env, appID, args...)
 	if _, err = b.keep(sidecar, err); err != nil {
 		return err
 	}
 	c.engine = []*process{sidecar, service}
 	return b.startApp(ctx, c, "dapr", sidecar.grpc)
+}
+
+// startCollector makes the local service of a directory collect traces, as "dapr run" does, and returns the address.
+func startCollector(ctx context.Context, directory string) (string, error) {
+	service, err := localservice.Read(directory)
+	if err != nil {
+		return "", err
+	}
+	ports, err := freePorts(1)
+	if err != nil {
+		return "", err
+	}
+	if _, err := service.Use(ctx); err != nil { // Without a user, the service closes the collector.
+		return "", err
+	}
+	return "127.0.0.1:" + ports[0], service.Call(ctx, http.MethodPut, "/traces/"+ports[0], nil)
 }
 
 func (b *bench) startDBOS(ctx context.Context, c *contender) error {
