@@ -9,21 +9,17 @@ const frameSize = 12 << 10
 
 // Grow makes the caller's stack large enough for a turn or an activity. Call it first in a goroutine, while there is
 // almost nothing to copy. The garbage collector shrinks the stack of a goroutine that then waits.
-func Grow() { useFrame[[frameSize]byte](0) }
-
-// GrowForCommit is Grow for a goroutine that writes to a state store. SQLite runs on its caller's stack, and the commit
-// of a workflow's turn then needs 18 KiB.
-func GrowForCommit() { useFrame[[2 * frameSize]byte](0) }
+func Grow() { useFrame(0) }
 
 // useFrame has a large frame, which the compiler must keep because it does not know i. With 0, no time is spent on
 // clearing it.
 //
 //go:noinline
-func useFrame[Frame [frameSize]byte | [2 * frameSize]byte](i int) byte {
+func useFrame(i int) byte {
 	if i == 0 {
 		return 0
 	}
-	var frame Frame
+	var frame [frameSize]byte
 	frame[i] = 1
 	return frame[frameSize-1]
 }

@@ -11,23 +11,16 @@ import (
 
 // A compiler that drops the unused frame would make Grow do nothing.
 func TestGrowEnlargesTheStack(t *testing.T) {
-	requireGrowth(t, Grow, frameSize)
-	requireGrowth(t, GrowForCommit, 2*frameSize)
-}
-
-func requireGrowth(t *testing.T, grow func(), bytes uint64) {
-	t.Helper()
 	const goroutines = 200
 	var before, after runtime.MemStats
 	var grown, ended sync.WaitGroup
 	end := make(chan struct{})
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection would shrink the stacks
-	runtime.GC()                                     // It frees the stacks of earlier goroutines.
 	runtime.ReadMemStats(&before)
 	grown.Add(goroutines)
 	for range goroutines {
 		ended.Go(func() {
-			grow()
+			Grow()
 			grown.Done()
 			<-end
 		})
@@ -36,5 +29,5 @@ func requireGrowth(t *testing.T, grow func(), bytes uint64) {
 	runtime.ReadMemStats(&after)
 	close(end)
 	ended.Wait()
-	require.GreaterOrEqual(t, after.StackInuse, before.StackInuse+goroutines*bytes)
+	require.GreaterOrEqual(t, after.StackInuse, before.StackInuse+goroutines*frameSize)
 }

@@ -75,7 +75,7 @@ func newInstance(e *Engine, id string) *instance {
 
 // run is the instance's goroutine. It works until the mailbox is empty.
 func (in *instance) run() {
-	stack.GrowForCommit()
+	stack.Grow()
 	e := in.engine
 	for {
 		e.mu.Lock()
