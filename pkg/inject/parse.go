@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/goduration"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 )
@@ -84,7 +84,7 @@ func duration(s string) (string, error) {
 	if d, err := schedule.ParseDuration(s); err != nil || d < 0 {
 		return "", errors.New("must be a duration such as 500ms, 5s or 1m")
 	}
-	return goduration.Of(s), nil
+	return spelling.GoDuration(s), nil
 }
 
 // size keeps the original spelling.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaultfile"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
@@ -61,7 +61,7 @@ func (l *Loaded) declaresActorStore() (_ Source, found bool) {
 		return l.Resources[i].Head().Source, true
 	}
 	for _, c := range l.Ignored {
-		if c.ForActors && !defaultfile.Is(c.source.File) {
+		if c.ForActors && !defaults.IsFile(c.source.File) {
 			return c.source, true
 		}
 	}

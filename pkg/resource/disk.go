@@ -6,7 +6,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaultfile"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/textfile"
 	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
@@ -50,7 +50,7 @@ func readFolders(folders []string, f Filter) (Loaded, error) {
 	first, count := make(map[key]*Header), 0
 	for _, file := range files {
 		docs, text := parseFile(file)
-		isDefault := defaultfile.Is(file)
+		isDefault := defaults.IsFile(file)
 		for _, doc := range docs {
 			if doc.resource != nil && !f.accepts(doc.resource.Head()) {
 				continue
@@ -92,7 +92,7 @@ func parseFile(file string) (_ []document, text []byte) {
 
 // yamlFiles returns the defaults last.
 func yamlFiles(folders []string) ([]string, error) {
-	var files, defaults []string
+	var files, defaultFiles []string
 	var errs []error
 	for i, folder := range folders {
 		if HasFolder(folders[:i], folder) {
@@ -108,14 +108,14 @@ func yamlFiles(folders []string) ([]string, error) {
 			errs = append(errs, fmt.Errorf("resources path: %w", err))
 		}
 		for _, file := range found {
-			if defaultfile.Is(file) {
-				defaults = append(defaults, file)
+			if defaults.IsFile(file) {
+				defaultFiles = append(defaultFiles, file)
 			} else {
 				files = append(files, file)
 			}
 		}
 	}
-	return append(files, defaults...), errors.Join(errs...)
+	return append(files, defaultFiles...), errors.Join(errs...)
 }
 
 // HasFolder reports whether one of the paths leads to the folder, maybe through a link.

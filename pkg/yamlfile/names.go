@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaultfile"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 )
 
@@ -40,7 +40,7 @@ func List(folder string) (files, subfolders []string, err error) {
 		switch {
 		case isFolder && !strings.HasPrefix(e.Name(), ".."):
 			subfolders = append(subfolders, path)
-		case !isFolder && HasEnding(strings.TrimSuffix(path, defaultfile.Ending)) && !IsLeftover(path):
+		case !isFolder && HasEnding(strings.TrimSuffix(path, defaults.FileEnding)) && !IsLeftover(path):
 			files = append(files, path)
 		}
 	}

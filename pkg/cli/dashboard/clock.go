@@ -3,12 +3,12 @@ package dashboard
 import (
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testtime"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // timeline is that of the real time, unless the runtime folder is one of "dapr test".
-func (r *request) timeline() testapi.Timeline { return testtime.Of(r.Source.Layout) }
+func (r *request) timeline() testapi.Timeline { return testclock.TimelineOf(r.Source.Layout) }
 
 // now returns the time of jobs, workflows and state.
 func (r *request) now() time.Time { return time.Now().Add(r.timeline().Offset()) }

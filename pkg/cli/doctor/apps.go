@@ -17,7 +17,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podphase"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -43,7 +43,7 @@ func checkPods(ctx context.Context, s *snapshot) ([]Finding, error) {
 	ready := 0
 	for i := range s.pods {
 		pod := &s.pods[i]
-		if !inject.Enabled(pod.Annotations) || !podphase.Active(pod) {
+		if !inject.Enabled(pod.Annotations) || !podinfo.Active(pod) {
 			continue
 		}
 		if !inject.HasSidecar(pod) {

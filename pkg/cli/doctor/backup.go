@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/scrape"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 
@@ -75,6 +75,6 @@ func (c *Cluster) forwardedMetrics(ctx context.Context, pod *corev1.Pod, port in
 		return "", err
 	}
 	defer forward.Close()
-	page, err := scrape.Metrics(ctx, forward.To(port), maxMetrics)
+	page, err := source.Scrape(ctx, forward.To(port), maxMetrics)
 	return string(page), err
 }

@@ -5,7 +5,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podphase"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/trial"
 	"github.com/hyperdapr/dapr/pkg/inject"
 )
@@ -22,7 +22,7 @@ func (s *snapshot) appWorkloads(ctx context.Context) ([]trial.Workload, error) {
 		known[appName(w.Pod)] = true
 	}
 	for i := range s.pods {
-		if pod := &s.pods[i]; inject.Enabled(pod.Annotations) && podphase.Active(pod) && !known[appName(pod)] {
+		if pod := &s.pods[i]; inject.Enabled(pod.Annotations) && podinfo.Active(pod) && !known[appName(pod)] {
 			known[appName(pod)] = true
 			all = append(all, trial.Workload{Kind: "Pod", Name: pod.Name, Pod: pod})
 		}

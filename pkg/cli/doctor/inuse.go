@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testtime"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -84,7 +84,7 @@ func notOpen(i instances.Instance) []Finding {
 }
 
 // testFolder finds the temporary folder of "dapr test" in the command line of one of its sidecars.
-var testFolder = regexp.MustCompile(`^.* --resources-path (?:\\?")*(.*?` + testtime.Prefix + `\d+)[/\\]`)
+var testFolder = regexp.MustCompile(`^.* --resources-path (?:\\?")*(.*?` + testclock.RunPrefix + `\d+)[/\\]`)
 
 // ofTest returns the finding for a sidecar of "dapr test", which has a registry of its own. command is its command line.
 func (m *Machine) ofTest(pid int, command string) (f Finding, ok bool) {

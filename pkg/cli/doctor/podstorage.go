@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/sidecarmounts"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/trial"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
@@ -46,7 +46,7 @@ func storageRisks(c *resource.Component, workloads []trial.Workload) []Finding {
 			continue
 		}
 		loaded = true
-		if risk, found := podstorage.Check(c, nil, sidecarmounts.Of(w.Pod, w.ClaimTemplates, w.Replicated)); found {
+		if risk, found := podstorage.Check(c, nil, podinfo.SidecarMounts(w.Pod, w.ClaimTemplates, w.Replicated)); found {
 			apps[risk] = append(apps[risk], cmp.Or(id, w.Name))
 		}
 	}

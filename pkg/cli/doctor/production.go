@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podphase"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
 )
@@ -76,7 +76,7 @@ func (s *snapshot) installed() (all []installed) {
 // podsOf returns the pods of a service that have not ended.
 func (s *snapshot) podsOf(service string) (pods []*corev1.Pod) {
 	for i := range s.pods {
-		if pod := &s.pods[i]; pod.Namespace == s.namespace && pod.Labels["app"] == service && podphase.Active(pod) {
+		if pod := &s.pods[i]; pod.Namespace == s.namespace && pod.Labels["app"] == service && podinfo.Active(pod) {
 			pods = append(pods, pod)
 		}
 	}
@@ -117,7 +117,7 @@ func checkSidecarSizes(_ context.Context, s *snapshot) ([]Finding, error) {
 	var apps []string
 	for i := range s.pods {
 		pod := &s.pods[i]
-		if c := containerOf(pod, inject.ContainerName); c != nil && podphase.Active(pod) && c.Resources.Requests.Memory().IsZero() {
+		if c := containerOf(pod, inject.ContainerName); c != nil && podinfo.Active(pod) && c.Resources.Requests.Memory().IsZero() {
 			apps = append(apps, pod.Namespace+"/"+inject.AppID(pod.Annotations))
 		}
 	}

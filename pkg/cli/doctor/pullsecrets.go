@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podphase"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/trial"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
 	"github.com/hyperdapr/dapr/pkg/inject"
@@ -94,7 +94,7 @@ func (s *snapshot) pullSecretUsers(ctx context.Context) (map[types.NamespacedNam
 	}
 	for i := range s.pods {
 		switch pod := &s.pods[i]; {
-		case !podphase.Active(pod):
+		case !podinfo.Active(pod):
 		case inject.Enabled(pod.Annotations):
 			add(appLabel(pod), pod.Namespace, pod.Spec.ImagePullSecrets)
 		case pod.Namespace == s.namespace && controlPlane.Matches(labels.Set(pod.Labels)):

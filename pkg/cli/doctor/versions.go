@@ -9,7 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podphase"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -45,7 +45,7 @@ func (s *snapshot) oldSidecars(current string) []Finding {
 	for i := range s.pods {
 		pod := &s.pods[i]
 		tag, has := kubernetes.SidecarVersion(pod)
-		if has && tag != current && podphase.Active(pod) && pod.Annotations[inject.Prefix+"sidecar-image"] == "" {
+		if has && tag != current && podinfo.Active(pod) && pod.Annotations[inject.Prefix+"sidecar-image"] == "" {
 			pods[tag] = append(pods[tag], pod)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/system/internet"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
 
@@ -26,7 +26,7 @@ import (
 func Push(ctx context.Context, ref name.Tag, index v1.ImageIndex) error {
 	err := remote.WriteIndex(ref, index,
 		remote.WithContext(ctx),
-		remote.WithTransport(internet.Transport()),
+		remote.WithTransport(deadpeer.InternetTransport()),
 		remote.WithAuthFromKeychain(authn.DefaultKeychain),
 		remote.WithUserAgent("dapr-cli/"+version.Version()),
 		remote.WithRetryBackoff(remote.Backoff{Duration: 200 * time.Millisecond, Factor: 3, Jitter: 0.1, Steps: 3}),

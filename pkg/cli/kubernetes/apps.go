@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podphase"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
@@ -106,7 +106,7 @@ func AppOf(pod *corev1.Pod) (App, bool) {
 	_, runs := sidecarID(pod)
 	return App{
 		Namespace: pod.Namespace, Pod: pod.Name, Created: pod.CreationTimestamp.Time,
-		ID: argument(args, "--app-id"), Port: argument(args, "--app-port"), ended: podphase.Ended(pod),
+		ID: argument(args, "--app-id"), Port: argument(args, "--app-port"), ended: podinfo.Ended(pod),
 		running: pod.Status.Phase == corev1.PodRunning, ending: pod.DeletionTimestamp != nil, metricsPort: argument(args, "--metrics-port"),
 		hasScheduler: strings.TrimSpace(argument(args, "--scheduler-host-address")) != "",
 		joinable:     runs && slices.ContainsFunc(container.Env, func(v corev1.EnvVar) bool { return v.Name == joinapi.Variable }),

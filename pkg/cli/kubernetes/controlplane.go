@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podphase"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagetag"
 	build "github.com/hyperdapr/dapr/pkg/version"
 )
@@ -49,7 +49,7 @@ func (c *Client) ControlPlane(ctx context.Context) ([]Service, error) {
 	var all []Service
 	for i := range pods.Items {
 		pod := &pods.Items[i]
-		if !podphase.Active(pod) {
+		if !podinfo.Active(pod) {
 			continue // its replacement counts
 		}
 		at := slices.IndexFunc(all, func(s Service) bool { return s.Name == pod.Labels["app"] && s.Namespace == pod.Namespace })

@@ -15,7 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podphase"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/inject"
 )
 
@@ -161,7 +161,7 @@ func (c *Client) waitFor(ctx context.Context, namespace string, w Workload, unfi
 func (c *Client) hasEndingPods(ctx context.Context, namespace string, w Workload) bool {
 	pods, err := c.Clientset.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(w.selector)})
 	return err == nil && slices.ContainsFunc(pods.Items, func(pod corev1.Pod) bool {
-		return pod.DeletionTimestamp != nil && !podphase.Ended(&pod) && time.Now().Before(pod.DeletionTimestamp.Time)
+		return pod.DeletionTimestamp != nil && !podinfo.Ended(&pod) && time.Now().Before(pod.DeletionTimestamp.Time)
 	})
 }
 

@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/sidecarmounts"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/manifest"
 	"github.com/hyperdapr/dapr/pkg/inject"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/podstorage"
@@ -63,7 +63,7 @@ func workloadOf(o *manifest.Object) (workload, bool) {
 		return workload{}, false
 	}
 	replicated := controller.Spec.Replicas > 1 || o.Kind() == "DaemonSet"
-	return workload{namespace: pod.Namespace, pod: sidecarmounts.Of(pod, controller.Spec.VolumeClaimTemplates, replicated)}, true
+	return workload{namespace: pod.Namespace, pod: podinfo.SidecarMounts(pod, controller.Spec.VolumeClaimTemplates, replicated)}, true
 }
 
 // forCluster reports whether a resource is meant for a cluster, and not for this machine. Its namespace is no sign of

@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/catalog"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaultfile"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/resolvernames"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/valuecheck"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -174,7 +174,7 @@ func (c *checker) checkResource(r resource.Resource) {
 }
 
 func (c *checker) checkResolver(h *resource.Header, name string) {
-	known := resolvernames.Names()
+	known := valuecheck.ResolverNames()
 	isVariable := strings.Contains(name, "$") // the sidecar's environment may set it
 	if name != "" && !isVariable && !slices.Contains(known, strings.ToLower(name)) {
 		c.problem(h, "spec.nameResolution.component", "no name resolution %q; use one of %s", name, strings.Join(known, ", "))
@@ -200,7 +200,7 @@ func (c *checker) checkPipeline(h *resource.Header, pipeline string, p resource.
 
 // sameName reports whether an app could see two resources with the same name.
 func (c *checker) sameName(a, b *resource.Header) bool {
-	oneYields := defaultfile.Is(a.Source.File) || defaultfile.Is(b.Source.File)
+	oneYields := defaults.IsFile(a.Source.File) || defaults.IsFile(b.Source.File)
 	return !oneYields && a.Kind == b.Kind && a.Name() == b.Name() && c.together(a, b) &&
 		(a.InNamespace(b.Namespace()) || b.InNamespace(a.Namespace())) &&
 		(len(a.Scopes) == 0 || len(b.Scopes) == 0 || slices.ContainsFunc(a.Scopes, b.InScope))

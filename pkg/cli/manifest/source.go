@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/system/internet"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/textfile"
 	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
@@ -138,7 +138,7 @@ func download(ctx context.Context, source string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	resp, err := (&http.Client{Transport: internet.Transport()}).Do(req)
+	resp, err := (&http.Client{Transport: deadpeer.InternetTransport()}).Do(req)
 	if err != nil {
 		return nil, err // the error contains the URL
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/internal/observability/logoutput"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/singledash"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/pkg/version"
@@ -96,7 +96,7 @@ func parse(o Options, define func(*pflag.FlagSet) Body) (*flags, Body, error) {
 		fs.Lookup(name).Usage = "no effect: the feature is not available yet"
 	}
 
-	switch err := singledash.Parse(fs, o.Args); {
+	switch err := spelling.ParseFlags(fs, o.Args); {
 	case errors.Is(err, pflag.ErrHelp):
 		about := o.About
 		if about == "" {

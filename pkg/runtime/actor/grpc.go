@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/optionalfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
@@ -111,8 +111,8 @@ func (r rpc) getActorTimer(ctx context.Context, in *proto119.GetActorTimerReques
 	}
 	a := t.registered()
 	return &proto119.GetActorTimerResponse{
-		ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optionalfield.String(a.DueTime), Period: optionalfield.String(a.Period), Ttl: optionalfield.String(a.TTL),
-		Callback: optionalfield.String(t.firing.callback), Data: a.Data,
+		ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: protofield.Optional(a.DueTime), Period: protofield.Optional(a.Period), Ttl: protofield.Optional(a.TTL),
+		Callback: protofield.Optional(t.firing.callback), Data: a.Data,
 	}, nil
 }
 
@@ -122,8 +122,8 @@ func (r rpc) listActorTimers(ctx context.Context, in *proto119.ListActorTimersRe
 	for _, t := range all {
 		a := t.registered()
 		out.Timers = append(out.Timers, &proto119.NamedActorTimer{Name: a.Name, Timer: &proto119.ActorTimer{
-			ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optionalfield.String(a.DueTime), Period: optionalfield.String(a.Period), Ttl: optionalfield.String(a.TTL),
-			Callback: optionalfield.String(t.firing.callback), Data: a.Data,
+			ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: protofield.Optional(a.DueTime), Period: protofield.Optional(a.Period), Ttl: protofield.Optional(a.TTL),
+			Callback: protofield.Optional(t.firing.callback), Data: a.Data,
 		}})
 	}
 	return out, err
@@ -152,7 +152,7 @@ func (r rpc) GetActorReminder(ctx context.Context, in *runtimev1.GetActorReminde
 	}
 	joboptions.ReportCollapse(ctx, a.CollapseMissed)
 	return &runtimev1.GetActorReminderResponse{
-		ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optionalfield.String(a.DueTime), Period: optionalfield.String(a.Period), Ttl: optionalfield.String(a.TTL), Data: a.Data,
+		ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: protofield.Optional(a.DueTime), Period: protofield.Optional(a.Period), Ttl: protofield.Optional(a.TTL), Data: a.Data,
 	}, nil
 }
 
@@ -165,7 +165,7 @@ func (r rpc) ListActorReminders(ctx context.Context, in *runtimev1.ListActorRemi
 	out := new(runtimev1.ListActorRemindersResponse)
 	for _, a := range all {
 		out.Reminders = append(out.Reminders, &runtimev1.NamedActorReminder{Name: a.Name, Reminder: &runtimev1.ActorReminder{
-			ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optionalfield.String(a.DueTime), Period: optionalfield.String(a.Period), Ttl: optionalfield.String(a.TTL), Data: a.Data,
+			ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: protofield.Optional(a.DueTime), Period: protofield.Optional(a.Period), Ttl: protofield.Optional(a.TTL), Data: a.Data,
 		}})
 	}
 	return out, nil

@@ -15,7 +15,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/joboptions"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
@@ -82,7 +81,7 @@ func (b *Block) invoke(w http.ResponseWriter, r *http.Request) error {
 type operationBody struct {
 	Operation string `json:"operation"`
 	Request   struct {
-		Key      jsonkey.Key       `json:"key"`
+		Key      jsonbody.Key      `json:"key"`
 		Value    json.RawMessage   `json:"value"`
 		Metadata map[string]string `json:"metadata"`
 	} `json:"request"`

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/optionalfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
@@ -152,7 +152,7 @@ func (b *Block) keysOf(ctx context.Context, actor Ref) ([]string, error) {
 }
 
 func (b *Block) listReminders(w http.ResponseWriter, r *http.Request) error {
-	all, err := b.ListReminders(r.Context(), httpapi.Param(r, "type"), optionalfield.String(cmp.Or(httpapi.Param(r, "id"), httpapi.Query(r, "id"))))
+	all, err := b.ListReminders(r.Context(), httpapi.Param(r, "type"), protofield.Optional(cmp.Or(httpapi.Param(r, "id"), httpapi.Query(r, "id"))))
 	if err != nil {
 		return err
 	}

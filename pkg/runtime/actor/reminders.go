@@ -16,7 +16,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/optionalfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
@@ -59,7 +59,7 @@ func (b *Block) CreateReminder(ctx context.Context, a Alarm, policy *commonv1.Jo
 		return creating.fail(err)
 	}
 	job := &schedulerv1.Job{
-		DueTime: optionalfield.String(spec.DueTime), Schedule: optionalfield.String(spec.Schedule), Ttl: optionalfield.String(spec.TTL), Repeats: spec.Repeats, Data: a.Data, FailurePolicy: policy,
+		DueTime: protofield.Optional(spec.DueTime), Schedule: protofield.Optional(spec.Schedule), Ttl: protofield.Optional(spec.TTL), Repeats: spec.Repeats, Data: a.Data, FailurePolicy: policy,
 	}
 	if a.CollapseMissed {
 		schedulerapi.SetCollapse(job)

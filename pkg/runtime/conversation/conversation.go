@@ -16,9 +16,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/conversation/internal/tuning"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/tokenlimit"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -112,7 +112,7 @@ func (b *Block) Converse(ctx context.Context, in *runtimev1.ConversationRequestA
 	if err != nil {
 		return nil, err
 	}
-	ctx = tokenlimit.With(ctx, limit)
+	ctx = tuning.WithTokenLimit(ctx, limit)
 	span := startSpan(ctx, b.o.Tracer, open.Component.about, req)
 	cache, key := open.Component.cache, ""
 	if cache != nil {

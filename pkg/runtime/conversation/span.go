@@ -19,8 +19,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/conversation/internal/tuning"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/tokenlimit"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/serveraddress"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -81,7 +81,7 @@ func startSpan(ctx context.Context, t *tracing.Tracer, of about, req *contrib.Re
 	if req.Temperature != 0 {
 		s.SetAttributes(attribute.Float64("gen_ai.request.temperature", req.Temperature))
 	}
-	if most := tokenlimit.Of(ctx); most > 0 {
+	if most := tuning.TokenLimit(ctx); most > 0 {
 		s.SetAttributes(attribute.Int("gen_ai.request.max_tokens", most))
 	}
 	if req.ResponseFormatAsJSONSchema != nil {

@@ -9,7 +9,7 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/daprrelease"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
@@ -38,8 +38,8 @@ func (m *Block) get() *runtimev1.GetMetadataResponse {
 	all := m.extended.all()
 	maps.Copy(all, res.GetExtendedMetadata()) // callers cannot replace what a block says
 	res.ExtendedMetadata = all
-	res.RuntimeVersion = daprrelease.Version
-	res.ExtendedMetadata["daprRuntimeVersion"] = daprrelease.Version
+	res.RuntimeVersion = capability.DaprRelease
+	res.ExtendedMetadata["daprRuntimeVersion"] = capability.DaprRelease
 	res.ExtendedMetadata["implementationVersion"] = version.Version()
 	return res
 }

@@ -12,7 +12,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/nameresolution"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/resolvernames"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/valuecheck"
 )
 
 // NewKubernetes returns a resolver that builds the DNS name of an app's sidecar.
@@ -34,7 +34,7 @@ func (r *kubernetes) Init(_ context.Context, md contrib.Metadata) error {
 		r.template = "{{.ID}}-dapr.{{.Namespace}}.svc." + cmp.Or(domain, "cluster.local") + ":{{.Port}}"
 		return nil
 	}
-	plain, ok := resolvernames.Template(template)
+	plain, ok := valuecheck.ResolverTemplate(template)
 	if !ok {
 		return fmt.Errorf("template %q: only {{.ID}}, {{.Namespace}} and {{.Port}} are possible", template)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/dapr/components-contrib/metadata"
 	componentsv1 "github.com/dapr/dapr/pkg/proto/components/v1"
 
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/optionalfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
@@ -88,7 +88,7 @@ func (b *connector) Invoke(ctx context.Context, r *contrib.InvokeRequest) (*cont
 	if err != nil {
 		return nil, err
 	}
-	return &contrib.InvokeResponse{Data: got.GetData(), Metadata: got.GetMetadata(), ContentType: optionalfield.String(got.GetContentType())}, nil
+	return &contrib.InvokeResponse{Data: got.GetData(), Metadata: got.GetMetadata(), ContentType: protofield.Optional(got.GetContentType())}, nil
 }
 
 // UsesAnswers implements binding.Answered.
@@ -100,7 +100,7 @@ func (b *connector) Read(ctx context.Context, handler contrib.Handler) error {
 		return componentsv1.NewInputBindingClient(s).Read(ctx)
 	}
 	return receive(ctx, b.link, start, func(streamCtx context.Context, event *componentsv1.ReadResponse) *componentsv1.ReadRequest {
-		answer, err := handler(streamCtx, &contrib.ReadResponse{Data: event.GetData(), Metadata: event.GetMetadata(), ContentType: optionalfield.String(event.GetContentType())})
+		answer, err := handler(streamCtx, &contrib.ReadResponse{Data: event.GetData(), Metadata: event.GetMetadata(), ContentType: protofield.Optional(event.GetContentType())})
 		if handedBack(ctx, err) {
 			return nil
 		}

@@ -12,7 +12,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	componentsv1 "github.com/dapr/dapr/pkg/proto/components/v1"
 
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/optionalfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
@@ -145,5 +145,5 @@ func pull(topic string, metadata map[string]string) starter[componentsv1.PullMes
 }
 
 func message(m *componentsv1.PullMessagesResponse) *contrib.NewMessage {
-	return &contrib.NewMessage{Data: m.GetData(), Topic: m.GetTopicName(), Metadata: m.GetMetadata(), ContentType: optionalfield.String(m.GetContentType())}
+	return &contrib.NewMessage{Data: m.GetData(), Topic: m.GetTopicName(), Metadata: m.GetMetadata(), ContentType: protofield.Optional(m.GetContentType())}
 }

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/optionalfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
@@ -89,7 +89,7 @@ func (s *stateStore) Get(ctx context.Context, r *contrib.GetRequest) (*contrib.G
 	if err != nil {
 		return nil, err
 	}
-	return &contrib.GetResponse{Data: got.GetData(), ETag: etagFrom(got.GetEtag()), Metadata: got.GetMetadata(), ContentType: optionalfield.String(got.GetContentType())}, nil
+	return &contrib.GetResponse{Data: got.GetData(), ETag: etagFrom(got.GetEtag()), Metadata: got.GetMetadata(), ContentType: protofield.Optional(got.GetContentType())}, nil
 }
 
 // Set implements contrib.Store.
@@ -122,7 +122,7 @@ func (s *stateStore) BulkGet(ctx context.Context, requests []contrib.GetRequest,
 	for _, item := range got.GetItems() {
 		all = append(all, contrib.BulkGetResponse{
 			Key: item.GetKey(), Data: item.GetData(), ETag: etagFrom(item.GetEtag()), Metadata: item.GetMetadata(),
-			Error: item.GetError(), ContentType: optionalfield.String(item.GetContentType()),
+			Error: item.GetError(), ContentType: protofield.Optional(item.GetContentType()),
 		})
 	}
 	return all, err
@@ -203,7 +203,7 @@ func (s *stateStore) Query(ctx context.Context, r *contrib.QueryRequest) (*contr
 	response := &contrib.QueryResponse{Token: got.GetToken(), Metadata: got.GetMetadata()}
 	for _, item := range got.GetItems() {
 		response.Results = append(response.Results, contrib.QueryItem{
-			Key: item.GetKey(), Data: item.GetData(), ETag: etagFrom(item.GetEtag()), Error: item.GetError(), ContentType: optionalfield.String(item.GetContentType()),
+			Key: item.GetKey(), Data: item.GetData(), ETag: etagFrom(item.GetEtag()), Error: item.GetError(), ContentType: protofield.Optional(item.GetContentType()),
 		})
 	}
 	return response, nil
@@ -257,7 +257,7 @@ func etagTo(etag *string) *componentsv1.Etag {
 	return &componentsv1.Etag{Value: *etag}
 }
 
-func etagFrom(etag *componentsv1.Etag) *string { return optionalfield.String(etag.GetValue()) }
+func etagFrom(etag *componentsv1.Etag) *string { return protofield.Optional(etag.GetValue()) }
 
 // stateError returns the error of the component library that has the meaning of the component's error.
 func stateError(err error) error {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/catalog"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/goduration"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/invoke"
@@ -62,7 +62,7 @@ func (s *Sidecar) declaredComponent(c *resource.Component) opener.Resource {
 		warnOfPodStorage(resolved)
 		resolved.Sockets = s.o.sockets()
 		if catalog.Find(resolved.Type, resolved.Version) != nil { // a pluggable component has its own spellings
-			goduration.InSettings(resolved.Metadata)
+			spelling.RewriteDurations(resolved.Metadata)
 		}
 		openCtx, cancel := context.WithTimeout(ctx, resolved.InitTimeout)
 		defer cancel()

@@ -17,8 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/observability/logoutput"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/prestop"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/goduration"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/singledash"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -317,7 +316,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 
 	services := o.addServiceFlags(f)
 
-	if err := singledash.Parse(f, args); err != nil {
+	if err := spelling.ParseFlags(f, args); err != nil {
 		if errors.Is(err, pflag.ErrHelp) {
 			return nil, &helpRequest{usage: f.FlagUsages()}
 		}
@@ -399,7 +398,7 @@ const secretRefreshFlag = "secret-refresh-interval"
 func (o *Options) readSecretRefresh(f *pflag.FlagSet, env LookupEnv) error {
 	const variable = "DAPR_SECRET_REFRESH_INTERVAL"
 	if text := env.get(variable); text != "" && !f.Changed(secretRefreshFlag) {
-		if err := f.Set(secretRefreshFlag, goduration.Of(text)); err != nil {
+		if err := f.Set(secretRefreshFlag, spelling.GoDuration(text)); err != nil {
 			return &UsageError{fmt.Sprintf("environment variable %s: %q is not a duration such as 30s or 1h", variable, text)}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/resolvernames"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/valuecheck"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/components"
@@ -58,7 +58,7 @@ func needsAll(loaded resource.Loaded) string {
 
 // resolverNeedsAll ignores the version, so that daprd-all reports a wrong one instead of starting itself again.
 func resolverNeedsAll(name string) bool {
-	return resolvernames.OnlyInAll(name) && nameresolution.Drivers.Check(component.Spec{Type: "nameresolution." + strings.ToLower(name)}) != nil
+	return valuecheck.ResolverOnlyInAll(name) && nameresolution.Drivers.Check(component.Spec{Type: "nameresolution." + strings.ToLower(name)}) != nil
 }
 
 // checkProgramEarly calls checkProgram with the resources on disk. That is possible before the

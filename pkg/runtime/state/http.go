@@ -15,7 +15,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/security/keyusage"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
@@ -177,7 +176,7 @@ func (b *Block) get(w http.ResponseWriter, r *http.Request, store string) error 
 
 // saveBody is a SaveRequest as JSON.
 type saveBody struct {
-	Key         jsonkey.Key       `json:"key"`
+	Key         jsonbody.Key      `json:"key"`
 	Value       json.RawMessage   `json:"value"`
 	ETag        string            `json:"etag"`
 	Metadata    map[string]string `json:"metadata"`
@@ -285,7 +284,7 @@ func itemBodies(items []Item) ([]itemBody, error) {
 }
 
 type bulkGetBody struct {
-	Keys        []jsonkey.Key     `json:"keys"`
+	Keys        []jsonbody.Key    `json:"keys"`
 	Parallelism int               `json:"parallelism"`
 	Metadata    map[string]string `json:"metadata"`
 }

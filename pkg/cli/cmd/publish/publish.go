@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/goduration"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 )
 
 // NewCmdPublish returns the command "dapr publish".
@@ -139,7 +139,7 @@ func addDelay(cmd *cobra.Command, event *sidecarapi.Event, now time.Time) (delay
 		}
 		value := cmd.Flag(flag).Value.String()
 		if name == delayedevent.After {
-			value = goduration.Of(value) // for an older sidecar
+			value = spelling.GoDuration(value) // for an older sidecar
 		}
 		event.Metadata[name] = value
 		fromFlags = true

@@ -3,10 +3,10 @@ package scheduler
 import (
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testtime"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
 )
 
 // Now takes the place of the Factory's, because the times in these commands are virtual under "dapr test".
 func (opts *options) Now() time.Time {
-	return opts.Factory.Now().Add(testtime.For(opts.Layout, opts.kubernetes).Offset())
+	return opts.Factory.Now().Add(testclock.TimelineFor(opts.Layout, opts.kubernetes).Offset())
 }

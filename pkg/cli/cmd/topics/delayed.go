@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/sourceflags"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testtime"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/delayedevents"
 	"github.com/hyperdapr/dapr/pkg/cli/topics"
 	"github.com/hyperdapr/dapr/pkg/printable"
@@ -184,7 +184,7 @@ func (opts *options) listDelayed(ctx context.Context, l delayedevents.Listing, k
 
 func (opts *options) showDelayed(all []delayedevents.Topic) error {
 	t := cmdutil.Table{Headers: []string{"PUBSUB", "TOPIC", "PUBLISHER", "INSTANCES", "DELAYED", "NEXT"}}
-	now := opts.Now().Add(testtime.For(opts.Layout, opts.kubernetes).Offset())
+	now := opts.Now().Add(testclock.TimelineFor(opts.Layout, opts.kubernetes).Offset())
 	for _, d := range all {
 		next := "in " + cmdutil.Age(d.Next.Sub(now))
 		if d.Next.Before(now) {

@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/sourceflags"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testtime"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/delayedevents"
 	"github.com/hyperdapr/dapr/pkg/cli/topics"
 	"github.com/hyperdapr/dapr/pkg/instances"
@@ -111,7 +111,7 @@ func (opts *options) list(ctx context.Context) error {
 func (opts *options) showSubscribers(subscribers []topics.Subscriber) error {
 	t := cmdutil.Table{Headers: []string{"PUBSUB", "TOPIC", "APP ID", "INSTANCES", "WAITING", "OLDEST", "DEAD LETTERS", "DEAD-LETTER TOPIC"}}
 	var problems []string
-	clock := testtime.For(opts.Layout, opts.kubernetes)
+	clock := testclock.TimelineFor(opts.Layout, opts.kubernetes)
 	for _, s := range subscribers {
 		oldest, dead := "", ""
 		if s.Waiting != nil && !s.Waiting.Oldest.IsZero() {

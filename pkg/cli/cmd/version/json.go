@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/daprrelease"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
 
@@ -41,5 +41,5 @@ func forExtension(own string) string {
 	if len(identifiers) == 0 {
 		return own
 	}
-	return daprrelease.Version + "+" + strings.Join(identifiers, ".")
+	return capability.DaprRelease + "+" + strings.Join(identifiers, ".")
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/resolvernames"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/valuecheck"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -144,12 +144,12 @@ func checkConfiguration(subject string, c *resource.Configuration, f *Findings) 
 		f.problem("%s: spec.mtls.tokenValidators has no effect here, so only pods of this cluster would get certificates", subject)
 	}
 	resolver := c.Spec.NameResolution
-	if known := resolvernames.Names(); resolver.Component != "" && !slices.Contains(known, strings.ToLower(resolver.Component)) {
+	if known := valuecheck.ResolverNames(); resolver.Component != "" && !slices.Contains(known, strings.ToLower(resolver.Component)) {
 		f.problem("%s: there is no name resolution %q; use one of %s", subject, resolver.Component, strings.Join(known, ", "))
 	}
 	settings, _ := resolver.Configuration.(map[string]any)
 	template, _ := settings["template"].(string)
-	if _, ok := resolvernames.Template(template); !ok {
+	if _, ok := valuecheck.ResolverTemplate(template); !ok {
 		f.problem("%s: the template of spec.nameResolution may use only {{.ID}}, {{.Namespace}} and {{.Port}}", subject)
 	}
 }

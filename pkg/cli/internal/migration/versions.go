@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/daprrelease"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
@@ -35,10 +35,10 @@ func isBefore(version, release string) bool {
 
 // isTooNew reports whether a version of Dapr is known to be later than the one that this program implements.
 func isTooNew(version string) bool {
-	return minorOf(version) != nil && isBefore(daprrelease.Version, version)
+	return minorOf(version) != nil && isBefore(capability.DaprRelease, version)
 }
 
-func newestKnown() string { return minorPattern.FindString(daprrelease.Version) }
+func newestKnown() string { return minorPattern.FindString(capability.DaprRelease) }
 
 func tooNew(what, version string) string {
 	return printable.Sprintf("%s has version %s, and this program knows Dapr only up to %s. It could misread the jobs and workflows that a newer Dapr has stored, "+

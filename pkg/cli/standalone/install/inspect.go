@@ -150,7 +150,7 @@ func RemoveLeftovers(l layout.Layout) (removed []string, err error) {
 
 func unfinished(l layout.Layout) ([]string, error) {
 	var left []string
-	for _, name := range append([]string{l.Relative(l.Inventory())}, defaults...) {
+	for _, name := range append([]string{l.Relative(l.Inventory())}, defaultFiles...) {
 		files, err := atomicfile.Unfinished(l.Absolute(name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err

@@ -23,24 +23,24 @@ import (
 
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaultfile"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
 )
 
 const (
 	configFile     = "config.yaml"
-	statestoreFile = defaultfile.StateStore
-	pubsubFile     = defaultfile.PubSub
+	statestoreFile = defaults.StateStoreFile
+	pubsubFile     = defaults.PubSubFile
 )
 
-// defaults are the templates in embed.Selfhosted, and the paths of their files in the
+// defaultFiles are the templates in embed.Selfhosted, and the paths of their files in the
 // runtime folder.
-var defaults = []string{
+var defaultFiles = []string{
 	configFile, statestoreFile, pubsubFile,
-	"components/binarystore.yaml" + defaultfile.Ending,
-	"components/searchstore.yaml" + defaultfile.Ending,
-	"components/vectorstore.yaml" + defaultfile.Ending,
+	"components/binarystore.yaml" + defaults.FileEnding,
+	"components/searchstore.yaml" + defaults.FileEnding,
+	"components/vectorstore.yaml" + defaults.FileEnding,
 }
 
 // Outcome is the result of Init.
@@ -80,7 +80,7 @@ type InitOptions struct {
 // need. Programs of another version are replaced. Other files that exist are kept. If a
 // step fails, Init restores the previous state.
 func Init(ctx context.Context, l layout.Layout, s Source, opts InitOptions) (*InitReport, error) {
-	templates := defaults
+	templates := defaultFiles
 	if opts.Slim {
 		templates = []string{configFile}
 	}
@@ -337,7 +337,7 @@ func backupName(program string) string {
 // isDeclined reports whether the user has deleted an optional default.
 func (in *installer) isDeclined(name string) bool {
 	_, created := in.inventory.find(name)
-	return strings.HasSuffix(name, defaultfile.Ending) && created && !layout.Exists(in.layout.Absolute(name))
+	return strings.HasSuffix(name, defaults.FileEnding) && created && !layout.Exists(in.layout.Absolute(name))
 }
 
 // render writes one of the files of embed.Selfhosted unless it exists.

@@ -159,7 +159,7 @@ func TestSecondInit(t *testing.T) {
 			require.Equal(t, "mine", files["components/statestore.yaml"])
 			require.Equal(t, "state", files["data/statestore.db"])
 			require.Equal(t, "daprd "+tt.version, files["bin/"+layout.ExecutableName(layout.Daprd)])
-			require.Len(t, files, 3+2+len(defaults)+1+1, "something is left over: %v", files)
+			require.Len(t, files, 3+2+len(defaultFiles)+1+1, "something is left over: %v", files)
 		})
 	}
 }

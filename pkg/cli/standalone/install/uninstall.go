@@ -143,7 +143,7 @@ func (p *planner) wasCreated(rel string) bool {
 // changedDefaults returns the hashes of the files that stay only because they were changed.
 func (p *planner) changedDefaults() map[string]string {
 	changed := make(map[string]string)
-	for _, rel := range defaults {
+	for _, rel := range defaultFiles {
 		path := p.layout.Absolute(rel)
 		if made, _ := p.inventory.find(rel); !p.all && layout.Exists(path) && p.wasCreated(rel) && isChanged(path, made) {
 			changed[rel], _, _ = hashFile(path) // without a hash, a later uninstall keeps the file

@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"github.com/hyperdapr/dapr/pkg/instances"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/defaultfile"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 )
 
@@ -59,7 +59,7 @@ func (l Layout) Data() string { return filepath.Join(l.Root, "data") }
 func (l Layout) StateDB() string { return filepath.Join(l.Data(), "statestore.db") }
 
 // Inventory is the file that lists what Init created.
-func (l Layout) Inventory() string { return filepath.Join(l.Root, defaultfile.Inventory) }
+func (l Layout) Inventory() string { return filepath.Join(l.Root, defaults.InventoryFile) }
 
 // CLIConfig is the configuration file of the CLI.
 func (l Layout) CLIConfig() string { return filepath.Join(l.Root, "cli.yaml") }

@@ -8,7 +8,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/envsubst"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/resolvernames"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/valuecheck"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -30,5 +30,5 @@ func (o *RunOptions) resolverNeedsAll() bool {
 		return false
 	}
 	config, err := resource.LoadConfigurationWith(envsubst.In(o.Env), o.Config) // the sidecar reports the error
-	return err == nil && resolvernames.OnlyInAll(config.Spec.NameResolution.Component)
+	return err == nil && valuecheck.ResolverOnlyInAll(config.Spec.NameResolution.Component)
 }

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/unknownfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 )
 
 // add appends the field with an encoded value to a message.
@@ -17,7 +17,7 @@ func (f field) add(message proto.Message, value []byte) {
 
 // find returns the encoded value of the field, or nil. protowire decodes nil as the zero value.
 func (f field) find(message proto.Message) []byte {
-	return unknownfield.Find(message, fields[f].number, fields[f].kind)
+	return protofield.FindUnknown(message, fields[f].number, fields[f].kind)
 }
 
 // SetCollapse makes a job fire once for all the firings that it has missed.

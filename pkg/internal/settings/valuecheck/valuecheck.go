@@ -1,5 +1,6 @@
 // Package valuecheck finds the values in components that a sidecar rejects. It knows no driver: it asks a daprd, which
-// opens each component in a dry run, and it locates the errors in the files.
+// opens each component in a dry run, and it locates the errors in the files. It also lists the valid settings of
+// name resolution, for programs without its drivers.
 package valuecheck
 
 import (
@@ -13,7 +14,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/resolvernames"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -35,7 +35,7 @@ type Request struct {
 // OnlyInAll reports whether the request needs daprd-all.
 func (r Request) OnlyInAll() bool {
 	if driver, isResolver := strings.CutPrefix(r.Type, ResolverPrefix); isResolver {
-		return resolvernames.OnlyInAll(driver)
+		return ResolverOnlyInAll(driver)
 	}
 	known := catalog.Find(r.Type, r.Version)
 	return known != nil && known.OnlyInAll
@@ -90,8 +90,8 @@ func Check(ctx context.Context, resources []resource.Resource, sidecar Sidecar) 
 func ofResolver(c *resource.Configuration) subject {
 	choice := c.Spec.NameResolution
 	driver := strings.ToLower(choice.Component)
-	text, _ := json.Marshal(choice)                                                             // it was read from YAML
-	if !slices.Contains(resolvernames.Names(), driver) || strings.Contains(string(text), "$") { // the sidecar's environment may have the variable
+	text, _ := json.Marshal(choice)                                                       // it was read from YAML
+	if !slices.Contains(ResolverNames(), driver) || strings.Contains(string(text), "$") { // the sidecar's environment may have the variable
 		return subject{}
 	}
 	return subject{

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/unknownfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 )
 
 const (
@@ -56,7 +56,7 @@ func WithReceipts(turn *protos.HistoryEvent, receipts []Receipt) *protos.History
 
 // receiptsOf returns false unless a turn has valid receipts for the indexes below end.
 func receiptsOf(turn *protos.HistoryEvent, end int) (receipts []Receipt, ok bool) {
-	value, _ := protowire.ConsumeBytes(unknownfield.Find(turn, receiptsField, protowire.BytesType))
+	value, _ := protowire.ConsumeBytes(protofield.FindUnknown(turn, receiptsField, protowire.BytesType))
 	if len(value) == 0 || value[0] != receiptsVersion {
 		return nil, false
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/unknownfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 )
 
 // The kinds of records that an execution leaves under an ID of their own.
@@ -47,7 +47,7 @@ func OriginOf(id string, start *protos.HistoryEvent, kind string) string {
 
 // LastFailedRun returns the ID of the last FailedRun before a start event, or "". start may be nil.
 func LastFailedRun(start *protos.HistoryEvent) string {
-	value, _ := protowire.ConsumeBytes(unknownfield.Find(start, failedRunField, protowire.BytesType))
+	value, _ := protowire.ConsumeBytes(protofield.FindUnknown(start, failedRunField, protowire.BytesType))
 	if len(value) == 0 || value[0] != failedRunVersion {
 		return ""
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/catalog"
-	"github.com/hyperdapr/dapr/pkg/internal/settings/goduration"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/valuecheck"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryopen"
@@ -291,7 +291,7 @@ func (s *closingServer) open(t *testing.T, typ catalog.Component, settings map[s
 	}
 	spec, err := declare(typ, settings).Resolve(ctx, resource.Env{})
 	require.NoError(t, err)
-	goduration.InSettings(spec.Metadata)
+	spelling.RewriteDurations(spec.Metadata)
 	owner := dryopen.Owners()[spec.Category()]
 	require.NotNil(t, owner, "add the building block to dryopen.Owners")
 	before := s.accepted.Load()

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/resolvernames"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/valuecheck"
 	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 )
 
@@ -18,8 +18,8 @@ func TestListOfResolvers(t *testing.T) {
 	var names []string
 	for _, typ := range nameresolution.Drivers.Types() {
 		name := strings.TrimSuffix(strings.TrimPrefix(typ, "nameresolution."), "/v1")
-		require.Equal(t, !slices.Contains(resolversInDaprd, typ), resolvernames.OnlyInAll(name), name)
+		require.Equal(t, !slices.Contains(resolversInDaprd, typ), valuecheck.ResolverOnlyInAll(name), name)
 		names = append(names, name)
 	}
-	require.Equal(t, names, resolvernames.Names())
+	require.Equal(t, names, valuecheck.ResolverNames())
 }

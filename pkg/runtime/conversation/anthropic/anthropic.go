@@ -24,7 +24,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/internal/tuning"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/tokenlimit"
 )
 
 const (
@@ -256,7 +255,7 @@ func (d *driver) thoughts(messages []llms.MessageContent) map[int][]block {
 func isBlank(b block) bool { return b.Type == "text" && strings.TrimSpace(b.Text) == "" }
 
 func (d *driver) request(ctx context.Context, in *contrib.Request, thoughts map[int][]block) (*request, error) {
-	out := &request{Model: d.set.Model, MaxTokens: cmp.Or(tokenlimit.Of(ctx), d.set.MaxTokens, defaultMaxTokens)}
+	out := &request{Model: d.set.Model, MaxTokens: cmp.Or(tuning.TokenLimit(ctx), d.set.MaxTokens, defaultMaxTokens)}
 	var system []string
 	for i, m := range *in.Message {
 		blocks, err := newBlocks(m)

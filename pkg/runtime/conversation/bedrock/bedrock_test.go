@@ -13,7 +13,7 @@ import (
 	"github.com/tmc/langchaingo/llms"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/bedrock"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/tokenlimit"
+	"github.com/hyperdapr/dapr/pkg/runtime/conversation/internal/tuning"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -39,7 +39,7 @@ func send(ctx context.Context, t *testing.T, messages ...llms.MessageContent) st
 }
 
 func TestTheLimitOfARequestReachesTheModel(t *testing.T) {
-	require.Contains(t, send(tokenlimit.With(t.Context(), 17), t, llms.TextParts(llms.ChatMessageTypeHuman, "hi")), `"max_tokens":17`)
+	require.Contains(t, send(tuning.WithTokenLimit(t.Context(), 17), t, llms.TextParts(llms.ChatMessageTypeHuman, "hi")), `"max_tokens":17`)
 }
 
 func TestBlankTextsAreLeftOut(t *testing.T) {

@@ -29,7 +29,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/internal/tuning"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/tokenlimit"
 )
 
 // Product is a product with this API.
@@ -311,7 +310,7 @@ func (d *driver) send(ctx context.Context, req *request, messages []llms.Message
 }
 
 func (d *driver) request(ctx context.Context, in *contrib.Request, v tuning.Values) *request {
-	limit := cmp.Or(tokenlimit.Of(ctx), d.set.MaxTokens)
+	limit := cmp.Or(tuning.TokenLimit(ctx), d.set.MaxTokens)
 	out := &request{Model: d.set.Model, Temperature: v.Temperature, ReasoningEffort: v.Effort, ResponseFormat: responseFormat(in.ResponseFormatAsJSONSchema)}
 	if d.product.Own {
 		out.MaxCompletionTokens = limit

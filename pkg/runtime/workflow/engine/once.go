@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/unknownfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -44,7 +44,7 @@ func newDeliveryKey(text string) deliveryKey {
 
 // addedField returns the bytes of a field that we add to events, after their version. It is nil for another version.
 func addedField(e *event, number protowire.Number, version byte) []byte { //nolint:unparam // each field has its own version
-	value, _ := protowire.ConsumeBytes(unknownfield.Find(e, number, protowire.BytesType))
+	value, _ := protowire.ConsumeBytes(protofield.FindUnknown(e, number, protowire.BytesType))
 	if len(value) == 0 || value[0] != version {
 		return nil
 	}

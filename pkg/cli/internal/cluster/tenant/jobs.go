@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/optionalfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -250,7 +250,7 @@ func (j jobs) listReminders(ctx context.Context, c sidecarapi.Client, app string
 		for i, r := range found {
 			records[i] = schedulerapi.Record{
 				Key: schedulerapi.Key{Namespace: j.namespace, ActorType: t.Type, ActorID: r.ActorID, Name: r.Name},
-				Job: &schedulerv1.Job{Schedule: optionalfield.String(r.Period), DueTime: optionalfield.String(r.DueTime), Ttl: optionalfield.String(r.TTL)},
+				Job: &schedulerv1.Job{Schedule: protofield.Optional(r.Period), DueTime: protofield.Optional(r.DueTime), Ttl: protofield.Optional(r.TTL)},
 			}
 		}
 		s.add(app, records)

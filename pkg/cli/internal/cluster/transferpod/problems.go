@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/wait"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podphase"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
@@ -107,7 +107,7 @@ func (s *Site) whyEnded(ctx context.Context, pod *corev1.Pod) error {
 	if pod == nil || pod.DeletionTimestamp != nil {
 		return fmt.Errorf("the pod of the Job %s was deleted, as happens if its node is drained or this command pauses for %s; run the command again", s.job.Name, lease)
 	}
-	if !podphase.Ended(pod) && sidecarStatus(pod).State.Terminated == nil {
+	if !podinfo.Ended(pod) && sidecarStatus(pod).State.Terminated == nil {
 		return nil
 	}
 	problem, found := s.cluster.SidecarProblem(ctx, pod)

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/sidecarmounts"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/podstorage"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -39,7 +39,7 @@ func (s *Site) readComponents(ctx context.Context) error {
 func (s *Site) checkStorage() error {
 	spec := s.workload.Pod.Spec
 	pinned := spec.NodeName != "" || spec.NodeSelector[corev1.LabelHostname] != ""
-	single := sidecarmounts.Of(s.workload.Pod, s.workload.ClaimTemplates, false)
+	single := podinfo.SidecarMounts(s.workload.Pod, s.workload.ClaimTemplates, false)
 	for i, m := range single.Mounts {
 		if m.Volume == podstorage.OnNode && pinned {
 			single.Mounts[i].Volume = podstorage.Persistent

@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podphase"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/trial"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/statemove"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
@@ -110,7 +110,7 @@ func (s *writerSearch) addPods(ctx context.Context) error {
 		owner := metav1.GetControllerOf(pod)
 		waitForEnd := "wait --for=delete --timeout=5m pod/" + pod.Name
 		switch {
-		case !isApp || podphase.Ended(pod) || !s.appWrites(app.ID):
+		case !isApp || podinfo.Ended(pod) || !s.appWrites(app.ID):
 		case app.Ending():
 			s.add("the terminating pod "+pod.Name, waitForEnd)
 		case owner != nil: // the owner would replace a deleted pod

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podphase"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
 )
@@ -128,7 +128,7 @@ func (w Workload) podsAmong(pods []corev1.Pod) (own []*corev1.Pod) {
 	}
 	for i := range pods {
 		pod := &pods[i]
-		if !podphase.Ended(pod) && selector.Matches(labels.Set(pod.Labels)) {
+		if !podinfo.Ended(pod) && selector.Matches(labels.Set(pod.Labels)) {
 			own = append(own, pod)
 		}
 	}

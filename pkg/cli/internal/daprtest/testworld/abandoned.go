@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testtime"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
 )
@@ -49,7 +49,7 @@ func environmentFolders(temporary string) []string {
 	entries, _ := os.ReadDir(temporary) // Some systems let nobody list it.
 	var folders []string
 	for _, entry := range entries {
-		if strings.HasPrefix(entry.Name(), testtime.Prefix) && entry.IsDir() && belongsToUser(entry) {
+		if strings.HasPrefix(entry.Name(), testclock.RunPrefix) && entry.IsDir() && belongsToUser(entry) {
 			folders = append(folders, filepath.Join(temporary, entry.Name()))
 		}
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/mocks"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/recording"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testtime"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
@@ -168,7 +167,7 @@ func (e *environment) createFolder() (err error) {
 	if err := install.Borrow(e.layout, e.opts.Apps[0].Layout); err != nil {
 		return err
 	}
-	e.testMode, err = testapi.Create(filepath.Join(e.folder, testtime.Folder))
+	e.testMode, err = testapi.Create(filepath.Join(e.folder, testclock.ControlDir))
 	return err
 }
 
@@ -177,7 +176,7 @@ func makeTemporaryFolder() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return os.MkdirTemp(parent, testtime.Prefix)
+	return os.MkdirTemp(parent, testclock.RunPrefix)
 }
 
 // startAndTest starts the local service and the apps, and returns when the tests are over. The apps still run then.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testtime"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
@@ -127,7 +127,7 @@ func changedVariables(before, after []string) map[string]string {
 
 // OuterPath returns the user's runtime path if env has the variables of an environment, which may have ended, or else "".
 func OuterPath(env []string) string {
-	if !strings.HasPrefix(filepath.Base(process.Lookup(env, "DAPR_RUNTIME_PATH")), testtime.Prefix) {
+	if !strings.HasPrefix(filepath.Base(process.Lookup(env, "DAPR_RUNTIME_PATH")), testclock.RunPrefix) {
 		return ""
 	}
 	return process.Lookup(env, OuterPathEnv)

@@ -24,7 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/stores"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/unknownfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
 	"github.com/hyperdapr/dapr/pkg/system/sameuser"
 )
@@ -71,7 +71,7 @@ func (r *reads) beforeGRPC(ctx context.Context, method string, message []byte) {
 func stringField(message []byte, number protowire.Number) string {
 	var untyped emptypb.Empty
 	untyped.ProtoReflect().SetUnknown(message)
-	value, _ := protowire.ConsumeString(unknownfield.Find(&untyped, number, protowire.BytesType)) // "" if the field is missing
+	value, _ := protowire.ConsumeString(protofield.FindUnknown(&untyped, number, protowire.BytesType)) // "" if the field is missing
 	return value
 }
 

@@ -22,7 +22,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
 	"github.com/hyperdapr/dapr/pkg/cli/image"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/system/internet"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
 
@@ -184,7 +184,7 @@ func get(ctx context.Context, reference string) (*remote.Descriptor, error) {
 		return nil, err
 	}
 	found, err := remote.Get(ref, remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain),
-		remote.WithUserAgent("dapr-cli/"+version.Version()), remote.WithTransport(internet.Transport()))
+		remote.WithUserAgent("dapr-cli/"+version.Version()), remote.WithTransport(deadpeer.InternetTransport()))
 	// Without a code, the answer is from another kind of server.
 	if answer := (*transport.Error)(nil); errors.As(err, &answer) && answer.StatusCode == http.StatusNotFound && len(answer.Errors) > 0 {
 		return nil, ErrNotFound

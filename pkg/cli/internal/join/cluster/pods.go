@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podphase"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
 	"github.com/hyperdapr/dapr/pkg/inject"
@@ -130,7 +130,7 @@ func isHolder(pod corev1.Pod) bool { return pod.Labels[joinapi.HolderLabel] != "
 
 // isDeployed reports whether a pod has the app itself, and is meant to run.
 func isDeployed(pod corev1.Pod) bool {
-	return !isHolder(pod) && podphase.Active(&pod)
+	return !isHolder(pod) && podinfo.Active(&pod)
 }
 
 // sidecarState returns the state of the sidecar's container, which may be an init container.

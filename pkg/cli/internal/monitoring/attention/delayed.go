@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testtime"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testclock"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/delayedevents"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
@@ -23,7 +23,7 @@ const OfDelayed = "delayed"
 
 // WhyOverdue says why the first delayed event of a topic is late, or returns "".
 func WhyOverdue(src source.Source, t delayedevents.Topic) string {
-	late := time.Since(t.Next) + testtime.Of(src.Layout).Offset()
+	late := time.Since(t.Next) + testclock.TimelineOf(src.Layout).Offset()
 	switch {
 	case t.Problem != "":
 		return t.Problem

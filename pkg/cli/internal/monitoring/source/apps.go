@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/scrape"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/instances"
@@ -158,7 +157,7 @@ func (r Replica) Metrics(ctx context.Context) (text []byte, err error) {
 }
 
 func readMetrics(ctx context.Context, dial func(context.Context) (net.Conn, error)) ([]byte, error) {
-	text, err := scrape.Metrics(ctx, dial, maxMetrics+1)
+	text, err := Scrape(ctx, dial, maxMetrics+1)
 	if len(text) > maxMetrics {
 		return nil, fmt.Errorf("the metrics are larger than %d MiB: set spec.metrics.http.increasedCardinality to false", maxMetrics>>20)
 	}

@@ -1,4 +1,5 @@
-// Package tuning chooses the reasoning effort and the temperature of a request to a model.
+// Package tuning chooses the reasoning effort and the temperature of a request to a model. It also passes the
+// max_tokens of a request to the driver, whose interface has no field for that limit.
 package tuning
 
 import (

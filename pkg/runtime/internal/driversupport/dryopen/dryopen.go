@@ -16,8 +16,8 @@ import (
 
 	contrib "github.com/dapr/components-contrib/nameresolution"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/goduration"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/valuecheck"
 	"github.com/hyperdapr/dapr/pkg/runtime/binarystore"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding"
@@ -66,7 +66,7 @@ func Check(ctx context.Context, requests []valuecheck.Request) ([]string, error)
 			spec.Metadata = pathsetting.Texts(given) // for its secrets
 			err = spec.HideSecrets(openResolver(ctx, driver, r))
 		} else if owner := owners[spec.Category()]; owner != nil {
-			goduration.InSettings(spec.Metadata)
+			spelling.RewriteDurations(spec.Metadata)
 			secrets := spec.Hider() // before the driver can change the settings
 			if err = secrets.Err(owner.Open(ctx, spec)); err == nil {
 				_ = owner.Close(ctx, name) // that says nothing about the settings

@@ -10,7 +10,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/pubsub"
 
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/optionalfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
@@ -105,7 +105,7 @@ func (p *puller) handle(driver context.Context, m *contrib.NewMessage) error {
 func (p *puller) handleBatch(driver context.Context, bulk *contrib.BulkMessage) (results []contrib.BulkSubscribeResponseEntry, err error) {
 	messages := make([]*contrib.NewMessage, len(bulk.Entries))
 	for i, e := range bulk.Entries {
-		messages[i] = &contrib.NewMessage{Topic: bulk.Topic, Data: e.Event, Metadata: e.Metadata, ContentType: optionalfield.String(e.ContentType)}
+		messages[i] = &contrib.NewMessage{Topic: bulk.Topic, Data: e.Event, Metadata: e.Metadata, ContentType: protofield.Optional(e.ContentType)}
 	}
 	source := newDriverBatch(messages)
 	calls := make([]*handlerCall, len(messages))

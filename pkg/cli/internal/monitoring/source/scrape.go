@@ -1,5 +1,4 @@
-// Package scrape reads the page of metrics of a sidecar or a service.
-package scrape
+package source
 
 import (
 	"context"
@@ -9,8 +8,8 @@ import (
 	"net/http"
 )
 
-// Metrics returns the first limit bytes of the page at the other end of dial, in the text format of Prometheus.
-func Metrics(ctx context.Context, dial func(context.Context) (net.Conn, error), limit int64) ([]byte, error) {
+// Scrape returns the first limit bytes of the metrics at the other end of dial, in the text format of Prometheus.
+func Scrape(ctx context.Context, dial func(context.Context) (net.Conn, error), limit int64) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/metrics", nil)
 	if err != nil {
 		return nil, err

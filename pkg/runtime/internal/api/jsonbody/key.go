@@ -1,5 +1,4 @@
-// Package jsonkey reads the keys of state in JSON without changing them.
-package jsonkey
+package jsonbody
 
 import (
 	"bytes"
@@ -9,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// Key is a key in the body of a request. As a plain string, it would get U+FFFD in place of invalid UTF-8
+// Key is a key of state in the body of a request. As a plain string, it would get U+FFFD in place of invalid UTF-8
 // and of half a surrogate pair, so that different keys would become the same.
 type Key string
 

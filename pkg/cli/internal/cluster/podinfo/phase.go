@@ -1,5 +1,5 @@
-// Package podphase tells the pods that are meant to run from those that have ended or are terminating.
-package podphase
+// Package podinfo reads from a pod whether the pod is meant to run, and which volumes its sidecar has.
+package podinfo
 
 import corev1 "k8s.io/api/core/v1"
 

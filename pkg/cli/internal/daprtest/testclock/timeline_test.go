@@ -1,4 +1,4 @@
-package testtime
+package testclock
 
 import (
 	"path/filepath"
@@ -13,11 +13,11 @@ import (
 )
 
 func TestOnlyATestRunHasAVirtualClock(t *testing.T) {
-	for name, want := range map[string]time.Duration{Prefix + "123": time.Hour, "home": 0} {
+	for name, want := range map[string]time.Duration{RunPrefix + "123": time.Hour, "home": 0} {
 		folder := filepath.Join(t.TempDir(), name)
-		world, err := testapi.Create(filepath.Join(folder, Folder))
+		world, err := testapi.Create(filepath.Join(folder, ControlDir))
 		require.NoError(t, err)
 		require.NoError(t, world.RecordOffset(time.Hour))
-		assert.Equal(t, want, Of(layout.Layout{Root: filepath.Join(folder, layout.FolderName)}).Offset(), name)
+		assert.Equal(t, want, TimelineOf(layout.Layout{Root: filepath.Join(folder, layout.FolderName)}).Offset(), name)
 	}
 }

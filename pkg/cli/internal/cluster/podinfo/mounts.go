@@ -1,5 +1,4 @@
-// Package sidecarmounts reads from the specification of a pod which volumes its sidecar has.
-package sidecarmounts
+package podinfo
 
 import (
 	"slices"
@@ -10,8 +9,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/settings/podstorage"
 )
 
-// Of describes a pod that has a sidecar or requests one. claimTemplates are those of its StatefulSet.
-func Of(pod *corev1.Pod, claimTemplates []corev1.PersistentVolumeClaim, replicated bool) *podstorage.Pod {
+// SidecarMounts describes a pod that has a sidecar or requests one. claimTemplates are those of its StatefulSet.
+func SidecarMounts(pod *corev1.Pod, claimTemplates []corev1.PersistentVolumeClaim, replicated bool) *podstorage.Pod {
 	config, _ := inject.Read(pod.Annotations) // the injector reports mistakes
 	described := &podstorage.Pod{AppID: config.AppID, Replicated: replicated}
 	mounts := slices.Concat(config.VolumeMounts, config.VolumeMountsRW)

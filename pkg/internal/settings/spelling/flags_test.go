@@ -1,4 +1,4 @@
-package singledash_test
+package spelling_test
 
 import (
 	"io"
@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/internal/settings/singledash"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 )
 
 func parse(args ...string) (id string, json bool, err error) {
@@ -16,7 +16,7 @@ func parse(args ...string) (id string, json bool, err error) {
 	flags.SetOutput(io.Discard)
 	flags.StringVar(&id, "id", "default", "")
 	flags.BoolVar(&json, "json", false, "")
-	err = singledash.Parse(flags, args)
+	err = spelling.ParseFlags(flags, args)
 	return id, json, err
 }
 
@@ -58,7 +58,7 @@ func FuzzParse(f *testing.F) {
 func TestDurationsTakeDays(t *testing.T) {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	ttl, name := flags.Duration("ttl", 0, ""), flags.String("name", "", "")
-	require.NoError(t, singledash.Parse(flags, []string{"-ttl", "2d", "--name=2d"}))
+	require.NoError(t, spelling.ParseFlags(flags, []string{"-ttl", "2d", "--name=2d"}))
 	require.Equal(t, "48h0m0s 2d", ttl.String()+" "+*name)
-	require.ErrorContains(t, singledash.Parse(flags, []string{"--ttl=soon"}), `invalid argument "soon" for "--ttl"`)
+	require.ErrorContains(t, spelling.ParseFlags(flags, []string{"--ttl=soon"}), `invalid argument "soon" for "--ttl"`)
 }
