@@ -3,10 +3,13 @@ package inject
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 )
 
 // Prefix begins the key of every annotation.
@@ -134,17 +137,17 @@ var table = []Annotation{
 		read:  into(text, func(c *Config) *string { return &c.AppHealthPath }),
 	},
 	{
-		Name: "app-health-probe-interval", Default: "5", Flag: "--app-health-probe-interval",
+		Name: "app-health-probe-interval", Default: strconv.Itoa(defaults.AppHealthIntervalSeconds), Flag: "--app-health-probe-interval",
 		About: "seconds between probes of the app",
 		read:  into(positive, func(c *Config) *int32 { return &c.AppHealthInterval }),
 	},
 	{
-		Name: "app-health-probe-timeout", Default: "500", Flag: "--app-health-probe-timeout",
+		Name: "app-health-probe-timeout", Default: strconv.Itoa(defaults.AppHealthTimeoutMillis), Flag: "--app-health-probe-timeout",
 		About: "milliseconds that a probe of the app may take",
 		read:  into(positive, func(c *Config) *int32 { return &c.AppHealthTimeout }),
 	},
 	{
-		Name: "app-health-threshold", Default: "3", Flag: "--app-health-threshold",
+		Name: "app-health-threshold", Default: strconv.Itoa(defaults.AppHealthThreshold), Flag: "--app-health-threshold",
 		About: "failed probes in a row that make the app unhealthy",
 		read:  into(positive, func(c *Config) *int32 { return &c.AppHealthThreshold }),
 	},

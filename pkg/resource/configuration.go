@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 )
 
 // Configuration holds the settings of a sidecar or of the control plane. Fields
@@ -415,7 +417,7 @@ type StateRetentionPolicy struct {
 func (c *Configuration) setDefaults() {
 	c.Spec.Tracing.Otel.IsSecure = true
 	c.Spec.MTLS.Enabled = true
-	c.Spec.MTLS.WorkloadCertTTL = Duration(24 * time.Hour)
+	c.Spec.MTLS.WorkloadCertTTL = Duration(defaults.WorkloadCertTTL)
 	c.Spec.MTLS.AllowedClockSkew = Duration(15 * time.Minute)
 	c.Spec.AccessControl.TrustDomain = "public"
 }

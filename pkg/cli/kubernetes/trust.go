@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
 )
@@ -56,7 +57,7 @@ func (c *Client) MTLS(ctx context.Context) (MTLS, error) {
 	if m.TrustDomain == "" {
 		m.TrustDomain = "cluster.local"
 	}
-	m.WorkloadTTL = 24 * time.Hour
+	m.WorkloadTTL = defaults.WorkloadCertTTL
 	for field, into := range map[string]*time.Duration{"allowedClockSkew": &m.ClockSkew, "workloadCertTTL": &m.WorkloadTTL} {
 		text, _, _ := unstructured.NestedString(system.Spec, "mtls", field)
 		if text == "" {

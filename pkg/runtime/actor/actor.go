@@ -18,6 +18,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/hyperdapr/dapr/pkg/internal/daprtest/keptapp"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -141,7 +142,7 @@ var (
 
 // New returns a Block. It opens no connection.
 func New(o Options) *Block {
-	o.Namespace, o.Round, o.MaxBodySize = cmp.Or(o.Namespace, "default"), cmp.Or(o.Round, 30*time.Second), cmp.Or(o.MaxBodySize, 4<<20)
+	o.Namespace, o.Round, o.MaxBodySize = cmp.Or(o.Namespace, "default"), cmp.Or(o.Round, 30*time.Second), cmp.Or(o.MaxBodySize, defaults.MaxBodySize)
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
 	}

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -102,8 +103,6 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-const defaultMaxBodySize = 4 << 20
-
 func (o *Options) setDefaults() error {
 	if o.Protocol == "" {
 		o.Protocol = HTTP
@@ -116,7 +115,7 @@ func (o *Options) setDefaults() error {
 		return fmt.Errorf("app port %d is not between 1 and 65535", o.Port)
 	}
 	if o.MaxBodySize <= 0 {
-		o.MaxBodySize = defaultMaxBodySize
+		o.MaxBodySize = defaults.MaxBodySize
 	}
 	if o.Logger == nil {
 		o.Logger = telemetry.Discard()

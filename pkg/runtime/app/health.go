@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 )
 
 // HealthOptions configures the health checks of the app. The zero value has the
@@ -50,13 +52,13 @@ func (o *HealthOptions) setDefaults() {
 		o.Path = "/healthz"
 	}
 	if o.Interval == 0 {
-		o.Interval = 5 * time.Second
+		o.Interval = defaults.AppHealthIntervalSeconds * time.Second
 	}
 	if o.Timeout == 0 {
-		o.Timeout = 500 * time.Millisecond
+		o.Timeout = defaults.AppHealthTimeoutMillis * time.Millisecond
 	}
 	if o.Threshold == 0 {
-		o.Threshold = 3
+		o.Threshold = defaults.AppHealthThreshold
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
@@ -122,7 +123,7 @@ var _ peer.Handler = (*Block)(nil)
 func New(o Options) *Block {
 	o.Hooks = testhooks.Or(o.Hooks, o.Rules.TestMode()) //nolint:staticcheck // released programs set it
 	if o.MaxBodySize <= 0 {
-		o.MaxBodySize = 4 << 20
+		o.MaxBodySize = defaults.MaxBodySize
 	}
 	o.Namespace = cmp.Or(o.Namespace, "default")
 	b := &Block{

@@ -21,6 +21,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/internal/replicas"
@@ -44,8 +45,6 @@ type ClientOptions struct {
 }
 
 const (
-	defaultMaxBodySize = 4 << 20
-
 	streamWindow = 1 << 20
 	connWindow   = 8 << 20
 	socketBuffer = 64 << 10
@@ -62,7 +61,7 @@ type Client struct {
 // closes connections that are idle for 5 minutes.
 func NewClient(o ClientOptions) *Client {
 	if o.MaxBodySize <= 0 {
-		o.MaxBodySize = defaultMaxBodySize
+		o.MaxBodySize = defaults.MaxBodySize
 	}
 	if o.LookupHost == nil {
 		o.LookupHost = net.DefaultResolver.LookupHost

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 	"github.com/hyperdapr/dapr/pkg/system/idleconn"
@@ -139,7 +140,7 @@ func TestDirectCalls(t *testing.T) {
 // The app has answered, so the code must not be one after which the caller sends the request again.
 func TestDirectResponseIsTooLarge(t *testing.T) {
 	_, c, to := connect(t, "", func(context.Context, *app.Request) (*app.Response, error) {
-		return &app.Response{Status: 200, Header: http.Header{}, Data: make([]byte, defaultMaxBodySize+wire.HeaderRoom)}, nil
+		return &app.Response{Status: 200, Header: http.Header{}, Data: make([]byte, defaults.MaxBodySize+wire.HeaderRoom)}, nil
 	})
 	_, err := c.Invoke(t.Context(), to, request(t, "POST", nil, 0))
 	require.Equal(t, codes.ResourceExhausted, status.Code(err))

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/discovery"
@@ -115,7 +116,7 @@ func (b *Block) listHTTP(ctx context.Context, header http.Header) (appList, erro
 	if err != nil {
 		return appList{}, err
 	}
-	body, err := resp.ReadAll(cmp.Or(b.o.MaxBodySize, 4<<20))
+	body, err := resp.ReadAll(cmp.Or(b.o.MaxBodySize, defaults.MaxBodySize))
 	if err = cmp.Or(discovery.RefusalOf(resp.Status), err); err != nil {
 		return appList{}, err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/observability/logoutput"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/prestop"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/spelling"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -223,9 +224,6 @@ func (s *size) Set(v string) error {
 	return err
 }
 
-// The defaults of the app's health check. They also apply to a flag that is 0.
-const defaultHealthSeconds, defaultHealthMillis, defaultHealthThreshold = 5, 500, 3
-
 // ParseOptions reads the command line and the environment. An error names the
 // flag, its value and the fix.
 func ParseOptions(args []string, env LookupEnv) (*Options, error) {
@@ -241,7 +239,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	}
 	httpPort, grpcPort, profilePort, metricsPort := port(3500), port(50001), port(7777), port(9090)
 	var appPort, internalPort, publicPort port
-	maxBody, readBuffer := size(4<<20), size(4<<10)
+	maxBody, readBuffer := size(defaults.MaxBodySize), size(4<<10)
 	var (
 		componentsPath, logLevel, listenAddresses        string
 		appSSL                                           bool
@@ -279,16 +277,16 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f.StringVar(&o.AllowedOrigins, "allowed-origins", "", "origins whose web pages may call the API (CORS), separated by commas; * means all")
 	f.Var(&maxBody, "max-body-size", "largest request body, such as 4Mi")
 	f.Var(&readBuffer, "read-buffer-size", "largest request header, such as 4Ki")
-	f.IntVar(&maxRequestMB, "dapr-http-max-request-size", 4, "deprecated: use --max-body-size (this flag is in MB)")
+	f.IntVar(&maxRequestMB, "dapr-http-max-request-size", defaults.MaxBodySize>>20, "deprecated: use --max-body-size (this flag is in MB)")
 	f.IntVar(&readBufferKB, "dapr-http-read-buffer-size", 4, "deprecated: use --read-buffer-size (this flag is in KB)")
 	f.IntVar(&graceSeconds, "dapr-graceful-shutdown-seconds", 5, "seconds that running calls may take to finish at shutdown")
 	f.DurationVar(&blockShutdown, "dapr-block-shutdown-duration", 0, "continue to serve for this time after a signal, or until the app is unhealthy")
 	f.BoolVar(&apiLogging, "enable-api-logging", false, "log every API call; the default comes from the Configuration")
 	f.BoolVar(&o.AppHealthCheck, "enable-app-health-check", false, "check the health of the app, and send it no calls while it is unhealthy")
 	f.StringVar(&o.AppHealthPath, "app-health-check-path", "/healthz", "path of the health check, for HTTP apps")
-	f.IntVar(&healthInterval, "app-health-probe-interval", defaultHealthSeconds, "seconds between health checks")
-	f.IntVar(&healthTimeoutMilli, "app-health-probe-timeout", defaultHealthMillis, "milliseconds that a health check may take; must be less than the interval")
-	f.IntVar(&o.AppHealthThreshold, "app-health-threshold", defaultHealthThreshold, "number of health checks in a row that must fail before the app is unhealthy")
+	f.IntVar(&healthInterval, "app-health-probe-interval", defaults.AppHealthIntervalSeconds, "seconds between health checks")
+	f.IntVar(&healthTimeoutMilli, "app-health-probe-timeout", defaults.AppHealthTimeoutMillis, "milliseconds that a health check may take; must be less than the interval")
+	f.IntVar(&o.AppHealthThreshold, "app-health-threshold", defaults.AppHealthThreshold, "number of health checks in a row that must fail before the app is unhealthy")
 	f.StringSliceVar(&o.DisableInitEndpoints, "disable-init-endpoints", nil, "endpoints of the app that the sidecar does not call at startup: subscribe, config")
 	f.DurationVar(&o.BindingOptionsTimeout, "app-binding-options-timeout", defaultBindingOptionsTimeout, "how long the app may take to report which bindings it handles")
 	f.StringVar(&logLevel, "log-level", "info", "debug, info, warn, error or fatal")
@@ -342,9 +340,9 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	if graceSeconds < 0 {
 		o.GracefulShutdown = 5 * time.Second
 	}
-	o.AppHealthInterval = time.Duration(cmp.Or(healthInterval, defaultHealthSeconds)) * time.Second
-	o.AppHealthThreshold = cmp.Or(o.AppHealthThreshold, defaultHealthThreshold)
-	o.AppHealthTimeout = time.Duration(cmp.Or(healthTimeoutMilli, defaultHealthMillis)) * time.Millisecond
+	o.AppHealthInterval = time.Duration(cmp.Or(healthInterval, defaults.AppHealthIntervalSeconds)) * time.Second
+	o.AppHealthThreshold = cmp.Or(o.AppHealthThreshold, defaults.AppHealthThreshold)
+	o.AppHealthTimeout = time.Duration(cmp.Or(healthTimeoutMilli, defaults.AppHealthTimeoutMillis)) * time.Millisecond
 	for _, host := range splitList(listenAddresses) {
 		o.ListenAddresses = append(o.ListenAddresses, strings.Trim(host, "[]"))
 	}

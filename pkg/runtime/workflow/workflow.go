@@ -19,6 +19,7 @@ import (
 	"golang.org/x/time/rate"
 	"k8s.io/utils/clock"
 
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/internal/system/longlock"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -147,7 +148,7 @@ var (
 
 // New returns a Block. End it with Leave and Stop.
 func New(o Options) *Block {
-	o.MaxBodySize, o.Hooks = cmp.Or(o.MaxBodySize, 4<<20), testhooks.Or(o.Hooks, o.Test)
+	o.MaxBodySize, o.Hooks = cmp.Or(o.MaxBodySize, defaults.MaxBodySize), testhooks.Or(o.Hooks, o.Test)
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
 	}

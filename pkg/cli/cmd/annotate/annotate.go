@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/manifest"
 	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
 
@@ -40,7 +41,7 @@ var settings = []struct {
 	{"metrics-port", "", "metrics-port", -1},
 	{"enable-debug", "", "enable-debug", false},
 	{"listen-addresses", "", "sidecar-listen-addresses", ""},
-	{"max-body-size", "", "max-body-size", "4Mi"},
+	{"max-body-size", "", "max-body-size", defaults.MaxBodySizeText()},
 	{"read-buffer-size", "", "read-buffer-size", "4Ki"},
 	{"http-stream-request-body", "", "http-stream-request-body", false},
 	{"graceful-shutdown-seconds", "", "graceful-shutdown-seconds", -1},

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/watchdog"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/system/pathflag"
 )
 
@@ -210,9 +211,12 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 
 	flags.BoolVar(&o.EnableAppHealthCheck, "enable-app-health-check", false, "Check the health of the app, and send it no calls while it is unhealthy")
 	flags.StringVar(&o.AppHealthCheckPath, "app-health-check-path", "", "Path of the health check of HTTP apps (default /healthz)")
-	flags.IntVar(&o.AppHealthProbeInterval, "app-health-probe-interval", 0, "Seconds between health checks (default 5)")
-	flags.IntVar(&o.AppHealthProbeTimeout, "app-health-probe-timeout", 0, "Timeout of a health check in milliseconds (default 500)")
-	flags.IntVar(&o.AppHealthThreshold, "app-health-threshold", 0, "Failed health checks in a row until the app is unhealthy (default 3)")
+	flags.IntVar(&o.AppHealthProbeInterval, "app-health-probe-interval", 0,
+		fmt.Sprintf("Seconds between health checks (default %d)", defaults.AppHealthIntervalSeconds))
+	flags.IntVar(&o.AppHealthProbeTimeout, "app-health-probe-timeout", 0,
+		fmt.Sprintf("Timeout of a health check in milliseconds (default %d)", defaults.AppHealthTimeoutMillis))
+	flags.IntVar(&o.AppHealthThreshold, "app-health-threshold", 0,
+		fmt.Sprintf("Failed health checks in a row until the app is unhealthy (default %d)", defaults.AppHealthThreshold))
 
 	flags.IntVarP(&o.HTTPPort, "dapr-http-port", "H", -1, "Port of the sidecar's HTTP API; -1 chooses a free port")
 	flags.IntVarP(&o.GRPCPort, "dapr-grpc-port", "G", -1, "Port of the sidecar's gRPC API; -1 chooses a free port")
@@ -231,7 +235,7 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 	flags.StringVar(&o.PlacementHostAddress, "placement-host-address", "", "Addresses of a placement service to use instead of the built-in one, separated by commas; empty turns actors off")
 	flags.StringVar(&o.SchedulerHostAddress, "scheduler-host-address", "", "Addresses of a scheduler to use instead of the built-in one, separated by commas; empty turns jobs and reminders off")
 
-	flags.StringVar(&o.MaxBodySize, "max-body-size", "4Mi", "Maximum size of a request body")
+	flags.StringVar(&o.MaxBodySize, "max-body-size", defaults.MaxBodySizeText(), "Maximum size of a request body")
 	flags.StringVar(&o.ReadBufferSize, "read-buffer-size", "4Ki", "Maximum size of the request headers")
 	cmdutil.EnumVar(cmd, &o.LogLevel, "log-level", "", "info", "Lowest level of messages in the sidecar's log", runner.LogLevels()...)
 	flags.BoolVar(&o.EnableAPILogging, "enable-api-logging", false, "Log every call to the sidecar's APIs")

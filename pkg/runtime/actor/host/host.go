@@ -18,6 +18,7 @@ import (
 	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
 	"k8s.io/utils/clock"
 
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
@@ -34,7 +35,6 @@ const (
 	maxWaiting  = 10_000
 	maxDepth    = 32
 	idleTimeout = 60 * time.Minute
-	maxBodySize = 4 << 20
 )
 
 // Actor names an actor.
@@ -193,7 +193,7 @@ func New(o Options) *Host {
 	o.Namespace = cmp.Or(o.Namespace, "default")
 	o.MaxActive, o.MaxWaiting = cmp.Or(o.MaxActive, maxActive), cmp.Or(o.MaxWaiting, maxWaiting)
 	if o.Peers.MaxBodySize <= 0 {
-		o.Peers.MaxBodySize = maxBodySize
+		o.Peers.MaxBodySize = defaults.MaxBodySize
 	}
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}

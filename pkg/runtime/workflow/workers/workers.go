@@ -28,6 +28,7 @@ import (
 	"k8s.io/utils/clock"
 	"k8s.io/utils/lru"
 
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/internal/system/longlock"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
@@ -158,7 +159,7 @@ type worker struct {
 
 // New returns a Pool without workers.
 func New(o Options) *Pool {
-	o.MaxBodySize, o.Log = cmp.Or(o.MaxBodySize, 4<<20), cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	o.MaxBodySize, o.Log = cmp.Or(o.MaxBodySize, defaults.MaxBodySize), cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
 	}
