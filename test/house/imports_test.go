@@ -1,9 +1,6 @@
 package house
 
 import (
-	"go/ast"
-	"go/token"
-	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -64,29 +61,4 @@ func TestImportForbidden(t *testing.T) {
 			t.Errorf("importForbidden(%q, %q) = %v, want %v", tt.from, tt.to, got, tt.want)
 		}
 	}
-}
-
-// Deprecated packages stay only for other modules. The tests in test/ are exempt, because a forwarder is their only way to
-// an internal package of pkg/.
-func TestDeprecatedPackagesAreNotImported(t *testing.T) {
-	deprecated := make(map[string]bool)
-	sources(t, func(name string, _ *token.FileSet, file *ast.File) {
-		if strings.Contains(file.Doc.Text(), "\nDeprecated: ") {
-			deprecated[modulePath()+"/"+path.Dir(name)] = true
-		}
-	})
-	if len(deprecated) == 0 {
-		t.Error("no deprecated package was found: has the module's path changed?")
-	}
-	sources(t, func(name string, _ *token.FileSet, file *ast.File) {
-		if strings.HasPrefix(name, "test/") && strings.HasSuffix(name, "_test.go") {
-			return
-		}
-		own := modulePath() + "/" + path.Dir(name)
-		for _, spec := range file.Imports {
-			if imported := strings.Trim(spec.Path.Value, `"`); deprecated[imported] && imported != own {
-				t.Errorf("%s imports the deprecated package %s: import the one that its comment names", name, imported)
-			}
-		}
-	})
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/google/cel-go/cel"
 	"github.com/sony/gobreaker/v2"
 
+	"github.com/hyperdapr/dapr/pkg/internal/settings/celexpr"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/condition"
 )
 
 // Breaker stops the calls of a target that keeps failing. After a pause it lets some calls
@@ -143,7 +143,7 @@ func newTrip(text string) (func(gobreaker.Counts) bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	program, err := condition.Compile(env, text, "consecutiveFailures >= 5")
+	program, err := celexpr.Condition(env, text, "consecutiveFailures >= 5")
 	if err != nil {
 		return nil, err
 	}

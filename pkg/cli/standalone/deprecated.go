@@ -1,5 +1,7 @@
 // Package standalone has other names for what the packages below it give: these install the runtime on
-// this machine, and run, list and stop apps with their sidecars. New code imports those packages.
+// this machine, and run, list and stop apps with their sidecars.
+//
+// Deprecated: The code is in the packages below this one. This package stays for programs that import it.
 package standalone
 
 import (

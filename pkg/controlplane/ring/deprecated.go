@@ -1,4 +1,6 @@
 // Package ring has aliases of the names in pkg/ring, which sidecars use too.
+//
+// Deprecated: The code is in pkg/ring. This package stays for programs that import it.
 package ring
 
 import "github.com/hyperdapr/dapr/pkg/ring"

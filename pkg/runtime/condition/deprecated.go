@@ -1,4 +1,6 @@
 // Package condition compiles the conditions that users write in the language CEL.
+//
+// Deprecated: The code is in pkg/internal/settings/celexpr. This package stays for programs that import it.
 package condition
 
 import (
