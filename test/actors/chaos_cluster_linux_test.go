@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/hyperdapr/dapr/test/counters"
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/counters"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 // chaosHost is a sidecar with its app.

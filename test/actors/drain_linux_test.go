@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 // shopPod is a sidecar of the app "shop" with a preStop hook. Its app hosts carts, and counts its calls and jobs.

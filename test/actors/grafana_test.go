@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 // schedulerDashboard has the series in the queries of Dapr's Grafana dashboard for the scheduler, but for those of

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/placementapi"
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 func TestTheLeaseOfTheLocalServiceFollowsItsFlag(t *testing.T) {

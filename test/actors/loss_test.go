@@ -16,9 +16,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/kubeapitest"
-	"github.com/hyperdapr/dapr/test/keda"
-	"github.com/hyperdapr/dapr/test/servers"
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/keda"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 // promote makes the call of "dapr scheduler recover".

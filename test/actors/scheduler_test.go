@@ -36,12 +36,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/kubeapitest"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
-	"github.com/hyperdapr/dapr/test/authority"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/keda"
-	"github.com/hyperdapr/dapr/test/rig"
-	"github.com/hyperdapr/dapr/test/servers"
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/authority"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/keda"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 func TestSchedulerKeepsJobsOverRestarts(t *testing.T) {

@@ -19,10 +19,10 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/kubeapitest"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service/servicetest"
-	"github.com/hyperdapr/dapr/test/authority"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/rig"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/authority"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // A target is a pod that Prometheus scrapes.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
-	"github.com/hyperdapr/dapr/test/flows"
+	"github.com/hyperdapr/dapr/test/helpers/flows"
 )
 
 const keyPagesTitle = "pages by key"

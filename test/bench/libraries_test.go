@@ -18,7 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/programs"
+	"github.com/hyperdapr/dapr/test/helpers/programs"
 )
 
 const (

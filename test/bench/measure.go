@@ -15,7 +15,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/hyperdapr/dapr/test/authority"
+	"github.com/hyperdapr/dapr/test/helpers/authority"
 )
 
 // Goals, as multiples of the baseline's CPU per request at the largest number

@@ -29,7 +29,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 var otherOperator = flag.String("other-operator", "", "another build of controlplane, which BenchmarkOperator measures as its baseline")

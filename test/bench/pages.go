@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
-	"github.com/hyperdapr/dapr/test/flows"
+	"github.com/hyperdapr/dapr/test/helpers/flows"
 )
 
 const pagesTitle = "workflow pages"

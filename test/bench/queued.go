@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hyperdapr/dapr/test/flows"
+	"github.com/hyperdapr/dapr/test/helpers/flows"
 )
 
 const queuedTitle = "workflows with a queued activity"

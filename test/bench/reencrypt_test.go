@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 var reencryptedRows = flag.Int("reencrypted-rows", 100_000, "how many values of 1 KB BenchmarkReencrypt rewrites")

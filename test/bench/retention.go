@@ -10,7 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
-	"github.com/hyperdapr/dapr/test/flows"
+	"github.com/hyperdapr/dapr/test/helpers/flows"
 )
 
 const retainedTitle = "workflows under retention"

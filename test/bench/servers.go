@@ -13,7 +13,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/hyperdapr/dapr/test/flows"
+	"github.com/hyperdapr/dapr/test/helpers/flows"
 )
 
 const (

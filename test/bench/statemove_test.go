@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	_ "modernc.org/sqlite"
 
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 var movedRows = flag.Int("moved-rows", 1_000_000, "how many values BenchmarkStateMove moves")

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
-	"github.com/hyperdapr/dapr/test/keda"
+	"github.com/hyperdapr/dapr/test/helpers/keda"
 )
 
 const tenantsTitle = "quotas and the scaler"

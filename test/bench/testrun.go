@@ -14,7 +14,7 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 
-	"github.com/hyperdapr/dapr/test/flows"
+	"github.com/hyperdapr/dapr/test/helpers/flows"
 )
 
 const testRunTitle = "dapr test"

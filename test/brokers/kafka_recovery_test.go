@@ -11,9 +11,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/kafka"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/servers"
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 func TestKafkaRecovers(t *testing.T) {

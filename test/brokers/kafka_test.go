@@ -19,8 +19,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func TestKafka(t *testing.T) {

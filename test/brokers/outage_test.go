@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
-	"github.com/hyperdapr/dapr/test/servers"
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 func TestFailedPublishesAreNotStoredLater(t *testing.T) {

@@ -17,9 +17,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/webservice"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/serviceaccount/serviceaccounttest"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/servers"
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 // The clients share one test, so that they wait at the same time.

@@ -25,7 +25,7 @@ var moreReads = map[string][]string{
 
 // targetInputs lists, for the targets of make in suites, the files and folders that concern them besides their own package.
 var targetInputs = map[string][]string{
-	"test-kubernetes": {"cmd", "embed", "pkg", "go.mod", "samples/hello", "test/cluster", "test/keda", "test/netpolicy"},
+	"test-kubernetes": {"cmd", "embed", "pkg", "go.mod", "samples/hello", "test/cluster", "test/helpers/keda", "test/helpers/netpolicy"},
 	"test-release":    {"cmd", "embed", "pkg", "go.mod", "install", "Makefile"},
 	"test-site":       {"docs", "README.md"},
 }

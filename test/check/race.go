@@ -3,7 +3,7 @@ package main
 import (
 	"runtime"
 
-	"github.com/hyperdapr/dapr/test/programs"
+	"github.com/hyperdapr/dapr/test/helpers/programs"
 )
 
 // costlyLibraries begin the import paths of Helm and of the SDKs of AWS and Google. The race detector needs a second

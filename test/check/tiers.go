@@ -14,12 +14,12 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
-// The programs that tests start. They are linked before the tests run, and test/programs looks for them in .cache/programs.
+// The programs that tests start. They are linked before the tests run, and test/helpers/programs looks for them in .cache/programs.
 var (
-	corePrograms  = []string{"./cmd/dapr", "./cmd/daprd", "./cmd/controlplane", "./test/e2e/testapp", "./test/sdks/orders", "./test/flows/worker"}
+	corePrograms  = []string{"./cmd/dapr", "./cmd/daprd", "./cmd/controlplane", "./test/e2e/testapp", "./test/sdks/orders", "./test/helpers/flows/worker"}
 	plainPrograms = append([]string{"./cmd/daprd-all"}, corePrograms...)
 	racedPrograms = []string{"./cmd/daprd", "./cmd/controlplane"}
 )
@@ -118,7 +118,7 @@ func run(needs []string, compileOnly bool, variants ...variant) error {
 	return errors.Join(all...)
 }
 
-// prebuilt returns the variable that tells test/programs which programs are up to date.
+// prebuilt returns the variable that tells test/helpers/programs which programs are up to date.
 func prebuilt(programs []string) string {
 	return "PREBUILT_PROGRAMS=" + strings.Join(programs, " ")
 }

@@ -52,7 +52,7 @@ func TestSuitesAreTrue(t *testing.T) {
 		}
 	}
 	for dir, p := range tree.packages {
-		if dir != "test/tier" && dir != "test/check" && slices.Contains(p.testImports, "test/tier") {
+		if dir != "test/helpers/tier" && dir != "test/check" && slices.Contains(p.testImports, "test/helpers/tier") {
 			assert.NotEmpty(t, suites[suiteOf(dir)].left, "%s must say in suites.go what make test leaves out", dir)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/testclock"
 	"github.com/hyperdapr/dapr/pkg/testapi"
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 // callback is the gRPC app "late". Its bulk subscription waits an hour for more events.

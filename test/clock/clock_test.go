@@ -20,8 +20,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/testclock"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/pkg/testapi"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 // retries would make a test sleep for hours.

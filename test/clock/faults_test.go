@@ -19,7 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/testops"
 	"github.com/hyperdapr/dapr/pkg/testapi"
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 func (a tested) failingCalls(t *testing.T) {

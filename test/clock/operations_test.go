@@ -19,9 +19,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/testops"
 	"github.com/hyperdapr/dapr/pkg/testapi"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/rig"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // policies are those of mail. The app shop has none.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/testops"
 	"github.com/hyperdapr/dapr/pkg/testapi"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 const realPolicies = `apiVersion: dapr.io/v1alpha1

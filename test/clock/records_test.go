@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/testops"
 	"github.com/hyperdapr/dapr/pkg/testapi"
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 func (a tested) recordedBodies(t *testing.T) {

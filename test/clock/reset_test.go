@@ -14,8 +14,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/testclock"
 	"github.com/hyperdapr/dapr/pkg/cli/testops"
 	"github.com/hyperdapr/dapr/pkg/testapi"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 // resetAll does the same twice, with the same keys and IDs.

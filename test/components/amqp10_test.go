@@ -13,8 +13,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/library"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func TestAMQP(t *testing.T) {

@@ -18,9 +18,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/sentry"
 	"github.com/hyperdapr/dapr/pkg/runtime/sidecar"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/rig"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // programVariable makes this test program run as daprd or sentry. The clients of clouds read the environment of their

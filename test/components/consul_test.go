@@ -17,8 +17,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // healthy registers a sidecar with a check that passes at once, and makes no request.

@@ -24,10 +24,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/operator"
 	"github.com/hyperdapr/dapr/pkg/controlplane/sentry"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
-	"github.com/hyperdapr/dapr/test/rig"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // controlPlane is a certificate authority and an operator, with a fake API

@@ -17,8 +17,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
 	"github.com/hyperdapr/dapr/pkg/system/idleconn"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 // transportName answers calls of sidecars with itself.

@@ -21,9 +21,9 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/rig"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // named is an app that answers with its name.

@@ -25,9 +25,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	_ "modernc.org/sqlite" // to read the database of a store
 
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/rig"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // scene holds the sidecars for the table of calls.

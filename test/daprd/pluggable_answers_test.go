@@ -26,7 +26,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pluggable/pluggabletest"
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 // servePlug serves a pluggable component in this process, and returns the environment of its sidecars.

@@ -16,7 +16,7 @@ import (
 	testgrpc "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 // bank is an app that tells the value of Dapr-Repeated of each payment. It answers no payment while hold is set.

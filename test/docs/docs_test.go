@@ -26,9 +26,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/programs"
-	"github.com/hyperdapr/dapr/test/servers"
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/programs"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 const root = "../.."

@@ -5,7 +5,7 @@ package docs
 import (
 	"testing"
 
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 // TestGoSDKWithActorsAndJobs types a session that is too long for a page.

@@ -5,7 +5,7 @@ package docs
 import (
 	"testing"
 
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 // TestBuildingBlocksWithSDKs calls each building block from JavaScript, Go and Python. The pages show mostly curl.

@@ -5,7 +5,7 @@ package docs
 import (
 	"testing"
 
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 // TestFailedTestsOfEachRunner checks what the files of "dapr test init" show after a failure.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 // TestDashboardReadsStoresInACluster reaches a real sidecar through port forwards, with its API token and read-only.

@@ -14,9 +14,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/programs"
-	"github.com/hyperdapr/dapr/test/signals"
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/programs"
+	"github.com/hyperdapr/dapr/test/helpers/signals"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 // bin is the folder of the programs under test. It has launchers in place of those that dapr installs, and lacks daprd-all.

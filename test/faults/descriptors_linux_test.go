@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/counters"
+	"github.com/hyperdapr/dapr/test/helpers/counters"
 )
 
 const (

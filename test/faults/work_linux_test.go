@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/test/counters"
-	"github.com/hyperdapr/dapr/test/flows"
+	"github.com/hyperdapr/dapr/test/helpers/counters"
+	"github.com/hyperdapr/dapr/test/helpers/flows"
 )
 
 const (

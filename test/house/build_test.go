@@ -12,7 +12,7 @@ import (
 	"golang.org/x/mod/modfile"
 	"golang.org/x/mod/semver"
 
-	"github.com/hyperdapr/dapr/test/programs"
+	"github.com/hyperdapr/dapr/test/helpers/programs"
 )
 
 func readFile(t *testing.T, name string) string {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/programs"
+	"github.com/hyperdapr/dapr/test/helpers/programs"
 )
 
 // TestOneVersion sets the version with the linker flags of the Makefile, and runs a test that

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/signals"
+	"github.com/hyperdapr/dapr/test/helpers/signals"
 )
 
 func TestMain(m *testing.M) {

@@ -20,7 +20,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 // The cluster denies writes in deniedNamespace, as AKS Automatic does, so "dapr init -k" installs into controlPlane.

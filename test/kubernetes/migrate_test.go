@@ -22,7 +22,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	cli "github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 // TestMigration moves a fake Dapr under traffic, to an image in a registry with a password. The command is killed

@@ -20,8 +20,8 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/netpolicy"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/netpolicy"
 )
 
 // policiesAllowAllConnections evaluates the chart's NetworkPolicies for the connections that pods have opened to the

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 // TestOperations makes the mistakes of an operator, and checks that they do not take apps

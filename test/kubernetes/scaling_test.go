@@ -21,9 +21,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/flows"
-	"github.com/hyperdapr/dapr/test/keda"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/flows"
+	"github.com/hyperdapr/dapr/test/helpers/keda"
 )
 
 // These are the settings of the ScaledObject that the test plays.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // shopToken is the API token in testdata/join/shop.yaml.

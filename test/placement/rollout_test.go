@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/placement"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 var fleetSize = flag.Int("hosts", 100, "number of hosts in BenchmarkRollingUpdate")

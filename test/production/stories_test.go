@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/instances"
-	"github.com/hyperdapr/dapr/test/rig"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // startPatterns starts samples/patterns, and waits until it has run a workflow.

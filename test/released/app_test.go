@@ -20,8 +20,8 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/flows"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/flows"
 )
 
 // delay returns the time for which new jobs and timers wait. Those of a fixture are due soon after its recording.

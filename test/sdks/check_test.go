@@ -21,10 +21,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/programs"
-	"github.com/hyperdapr/dapr/test/rig"
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/programs"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 var checkPrograms = sync.OnceValues(func() (string, error) {

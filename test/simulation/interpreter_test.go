@@ -8,7 +8,7 @@ import (
 
 	sdk "github.com/dapr/durabletask-go/task"
 
-	"github.com/hyperdapr/dapr/test/sdkmock"
+	"github.com/hyperdapr/dapr/test/helpers/sdkmock"
 )
 
 // registry has the code of an app's worker: the workflow "run" and the activities "work", "metered" and "paced".

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/hyperdapr/dapr/test/sdkmock"
+	"github.com/hyperdapr/dapr/test/helpers/sdkmock"
 )
 
 // worker is that of one process of a pod's app.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // The connection breaks in the middle of transactions. Each is done or not, and the store works again soon.

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state/cockroachdb"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 type cockroachDriver interface {

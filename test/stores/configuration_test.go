@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // settings is a server with configuration items.

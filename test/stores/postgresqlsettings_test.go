@@ -24,8 +24,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // sqlComponent is a driver without its building block, which would add a time limit and hide secrets.

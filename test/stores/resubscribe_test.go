@@ -18,10 +18,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
-	"github.com/hyperdapr/dapr/test/servers"
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 // sizeWatcher has a subscription to the item size.

@@ -22,7 +22,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 // apiCode has the workflow "greet", which waits for the event "name" and greets it with its input, and "broken",

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
-	"github.com/hyperdapr/dapr/test/rig"
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 func TestAnActivityThatCrashesItsWorkerIsNamedAndGoesOnAfterAFix(t *testing.T) {

@@ -20,8 +20,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pluggable/pluggabletest"
-	"github.com/hyperdapr/dapr/test/flows"
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/flows"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 var fanOut = flag.Int("fan-out", 300, "the number of activities in TestFanOutBeyondOneTransaction")

@@ -7,7 +7,7 @@ import (
 	"github.com/dapr/durabletask-go/api"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 // The names and labels are those in the queries of Dapr's Grafana dashboard for workflows.

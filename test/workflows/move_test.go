@@ -17,9 +17,9 @@ import (
 	_ "modernc.org/sqlite"
 
 	"github.com/hyperdapr/dapr/pkg/localservice"
-	"github.com/hyperdapr/dapr/test/rig"
-	"github.com/hyperdapr/dapr/test/servers"
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 // site is where the app shop runs with one of several SQLite stores.

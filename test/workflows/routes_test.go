@@ -11,7 +11,7 @@ import (
 	"github.com/dapr/durabletask-go/task"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 const routes = `---

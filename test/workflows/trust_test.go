@@ -17,7 +17,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 // withMTLS makes a sidecar get its certificate from the machine's authority, as "dapr run" does.

@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 // settledOverview returns the overview when all has been read.

@@ -27,7 +27,7 @@ import (
 
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/version"
-	"github.com/hyperdapr/dapr/test/golden"
+	"github.com/hyperdapr/dapr/test/helpers/golden"
 )
 
 var target = Target{Release: "dapr", Namespace: "dapr-system"}

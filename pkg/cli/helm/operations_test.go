@@ -21,7 +21,7 @@ import (
 
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/inject"
-	"github.com/hyperdapr/dapr/test/netpolicy"
+	"github.com/hyperdapr/dapr/test/helpers/netpolicy"
 )
 
 // operationsChanges are like changes, for the values at the top of the chart.

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
-	"github.com/hyperdapr/dapr/test/golden"
+	"github.com/hyperdapr/dapr/test/helpers/golden"
 )
 
 // write writes a run file into a folder with the folder of an app, and returns its path.

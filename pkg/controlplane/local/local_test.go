@@ -15,8 +15,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
 	"github.com/hyperdapr/dapr/pkg/localservice"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 const patience = time.Minute

@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/kubeapitest"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 const leasePath = "/apis/coordination.k8s.io/v1/namespaces/dapr-system/leases/" + leaseName

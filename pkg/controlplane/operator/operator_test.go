@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/kubeapitest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 // testCluster is a client of an API server for tests.

@@ -16,8 +16,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/service/servicetest"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // newSidecar returns the client of a sidecar of the app shop/orders that has just got its certificate.

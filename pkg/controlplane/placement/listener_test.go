@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 // exhausted is a listener whose first Accept fails because there are too many open files.

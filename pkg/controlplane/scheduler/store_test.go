@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 func TestWaitingWritesAreStoredTogether(t *testing.T) {

@@ -30,8 +30,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/security/authority"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 const patience = time.Minute

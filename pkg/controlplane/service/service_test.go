@@ -24,7 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/pkg/version"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 func noEnv(string) (string, bool) { return "", false }

@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func TestParseProtocol(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/spantest"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 // In Cairo, 00:00 is skipped on a Friday in April.

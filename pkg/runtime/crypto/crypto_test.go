@@ -38,7 +38,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/crypto"
 	"github.com/hyperdapr/dapr/pkg/runtime/crypto/keyfiles"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 func init() {

@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/spantest"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 // refusingOptions has a guard of each kind. The last segment of a path chooses what its handler does.

@@ -27,7 +27,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 // start runs a server until the test ends. It returns its address, and a

@@ -21,7 +21,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // arrivals has the value of Dapr-Repeated for each request that an app has got.

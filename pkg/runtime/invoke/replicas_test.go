@@ -21,7 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // Calls reach the only replica that works. Another one has no app, and a third one no sidecar.

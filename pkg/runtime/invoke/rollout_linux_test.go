@@ -25,8 +25,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // pod is a replica of the app "shop" with an address of its own. Its app responds with the size of the request.

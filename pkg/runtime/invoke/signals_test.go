@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 var allSignals = []string{"dapr-repeated", "dapr-retries-exhausted", "dapr-failover", "dapr-last-resort", "dapr-injected-fault"}

@@ -26,8 +26,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
 	"github.com/hyperdapr/dapr/pkg/runtime/kafka"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 type values = map[string]string

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/kafka"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // TestSubscriptionsComeAndGo starts and ends subscriptions to one topic while another topic has events.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/kafka"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 const mayBeStored = "the broker may have stored the event"

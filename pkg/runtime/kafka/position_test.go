@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 var newest = values{"initialOffset": "newest"}

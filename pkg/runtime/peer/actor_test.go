@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
 	"github.com/hyperdapr/dapr/pkg/system/idleconn"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 // echoActors answer with what they have got.

@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 	"github.com/hyperdapr/dapr/pkg/system/idleconn"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 // connect returns a server that accepts direct connections, and a client that has one.

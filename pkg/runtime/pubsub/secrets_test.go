@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/inmemory"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 func init() {

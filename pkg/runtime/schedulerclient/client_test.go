@@ -20,7 +20,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 // member is a mock scheduler. The test plays its part through the channels.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 func TestTheTimeOfReceivingWorkflowJobsBeginsAgainAfterAGap(t *testing.T) {

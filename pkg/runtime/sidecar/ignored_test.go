@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 const actorStoreYAML = "---\napiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: orderstore}\n" +

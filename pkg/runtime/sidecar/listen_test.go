@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	testservers "github.com/hyperdapr/dapr/test/servers"
+	testservers "github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func TestBindClosesAllPortsIfOneIsBusy(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 // bodySink starts a server that keeps the bodies of its requests, and may claim to be the local trace store.

@@ -16,9 +16,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func TestExportersNoticeASilentCollector(t *testing.T) {

@@ -25,8 +25,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/mqtt"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/rabbitmq"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // properties are the metadata of a component, a subscription or an event.

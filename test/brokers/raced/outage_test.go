@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func TestRabbitMQForgetsFailedPublishes(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/rabbitmq"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // changedSettings checks that a queue with a failed and a waiting event stays in use when its settings change.

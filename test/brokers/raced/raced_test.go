@@ -11,7 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/mqtt"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/rabbitmq"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func TestMain(m *testing.M) {

@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/mqtt"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/rabbitmq"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func hang(cable *servers.Cable) pubsubtest.Fault {

@@ -23,7 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/version"
-	"github.com/hyperdapr/dapr/test/programs"
+	"github.com/hyperdapr/dapr/test/helpers/programs"
 )
 
 const module = "github.com/" + version.Owner + "/dapr/"

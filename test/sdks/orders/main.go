@@ -18,7 +18,7 @@ import (
 	"github.com/dapr/durabletask-go/workflow"
 	"google.golang.org/grpc"
 
-	"github.com/hyperdapr/dapr/test/flows"
+	"github.com/hyperdapr/dapr/test/helpers/flows"
 )
 
 func main() {

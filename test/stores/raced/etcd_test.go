@@ -11,7 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func TestEtcd(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func TestOneWriter(t *testing.T) {

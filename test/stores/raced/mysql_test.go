@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func TestMySQL(t *testing.T) {

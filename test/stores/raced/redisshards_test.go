@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func TestActorsAndWorkflowsOnRedisWithShards(t *testing.T) {

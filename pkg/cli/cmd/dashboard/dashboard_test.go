@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes/kubetest"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 func start(ctx context.Context, env cmdutil.Env, args ...string) (out *iostreams.Buffer, ended chan error) {

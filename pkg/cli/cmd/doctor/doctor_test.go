@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
-	"github.com/hyperdapr/dapr/test/golden"
+	"github.com/hyperdapr/dapr/test/helpers/golden"
 )
 
 func newOptions(asJSON bool) (*doctorOptions, *iostreams.Buffer, *iostreams.Buffer) {

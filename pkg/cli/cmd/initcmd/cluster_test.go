@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
-	"github.com/hyperdapr/dapr/test/golden"
+	"github.com/hyperdapr/dapr/test/helpers/golden"
 )
 
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)

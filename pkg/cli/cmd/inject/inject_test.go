@@ -9,7 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
-	"github.com/hyperdapr/dapr/test/golden"
+	"github.com/hyperdapr/dapr/test/helpers/golden"
 )
 
 // put runs the command on a manifest.

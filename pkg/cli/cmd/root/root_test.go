@@ -28,7 +28,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/instances"
-	"github.com/hyperdapr/dapr/test/golden"
+	"github.com/hyperdapr/dapr/test/helpers/golden"
 )
 
 // person is somebody who types commands in a home of their own.

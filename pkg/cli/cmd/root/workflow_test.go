@@ -19,7 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
-	"github.com/hyperdapr/dapr/test/golden"
+	"github.com/hyperdapr/dapr/test/helpers/golden"
 )
 
 // workflowHost is a sidecar with the routes for operators. It looks at 700 instances for a page, and notes actions.

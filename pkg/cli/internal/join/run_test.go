@@ -32,9 +32,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 // playApp prints a secret and its token, and serves an app whose name and topic are the content of the file "name".

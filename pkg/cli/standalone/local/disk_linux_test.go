@@ -9,7 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/test/smalldisk"
+	"github.com/hyperdapr/dapr/test/helpers/smalldisk"
 )
 
 func TestStartWaitsForRoom(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/localservice"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 func TestOnlyAServiceWithoutTheSchedulerIsReplaced(t *testing.T) {

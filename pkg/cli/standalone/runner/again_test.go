@@ -13,8 +13,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func TestAbsentAppsAreListedAndStartAgain(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 const running = "You're up and running!"

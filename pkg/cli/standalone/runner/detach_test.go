@@ -15,7 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/instances"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func TestDetachDoesNotWaitForever(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/internal/apiserver"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 var kind = schema.GroupResource{Resource: "toys"}

@@ -11,7 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/boltstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/storetest"
-	"github.com/hyperdapr/dapr/test/smalldisk"
+	"github.com/hyperdapr/dapr/test/helpers/smalldisk"
 )
 
 // smallDisk returns a folder on a disk of its own, and a function that fills the disk with another file.

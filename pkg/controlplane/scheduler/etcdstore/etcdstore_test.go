@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/storetest"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 func next[T any](t *testing.T, c <-chan T) (value T) {

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // staleDNS returns a resolver whose first responses have 127.0.0.2 for every name, and the later ones 127.0.0.1.

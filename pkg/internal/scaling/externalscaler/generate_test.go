@@ -4,7 +4,7 @@ import (
 	"flag"
 	"testing"
 
-	"github.com/hyperdapr/dapr/test/prototest"
+	"github.com/hyperdapr/dapr/test/helpers/prototest"
 )
 
 var update = flag.Bool("update", false, "write the Go code of the .proto file")

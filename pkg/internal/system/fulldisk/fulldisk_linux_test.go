@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
-	"github.com/hyperdapr/dapr/test/smalldisk"
+	"github.com/hyperdapr/dapr/test/helpers/smalldisk"
 )
 
 func TestCheckAndExplain(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/binarystore"
 	"github.com/hyperdapr/dapr/pkg/runtime/binarystore/blobstorage"
 	"github.com/hyperdapr/dapr/pkg/runtime/binarystore/internal/binarystoretest"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 const typ = "binarystore.azure.blobstorage"

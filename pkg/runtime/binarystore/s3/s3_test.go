@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/binarystore"
 	"github.com/hyperdapr/dapr/pkg/runtime/binarystore/internal/binarystoretest"
 	"github.com/hyperdapr/dapr/pkg/runtime/binarystore/s3"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 const typ = "binarystore.aws.s3"

@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryopen"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 // validSettings has NAME=VALUE for each type with a dry run. HOST and PORT are those of the test's server, so that no

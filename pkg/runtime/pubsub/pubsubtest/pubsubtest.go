@@ -25,7 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 // Topics are the topics that the tests use. The broker must have them, if it does not make

@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/retrieval/storeapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/search"
 	"github.com/hyperdapr/dapr/pkg/runtime/search/postgresql"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func TestPostgreSQL(t *testing.T) {

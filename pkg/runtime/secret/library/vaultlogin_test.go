@@ -21,8 +21,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/secret/library"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // Vault is real. The Kubernetes API, which it asks about each login, is a mock.

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/system/sqliteguard"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/lostfiles"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 func asGuarded(t *testing.T, s *Store) guardtest.Store {

@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 func ttl(seconds string) state.Condition {

@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/vector/postgresql"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 func init() { vector.Drivers.Register("vector.postgresql", postgresql.New) }

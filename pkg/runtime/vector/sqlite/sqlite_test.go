@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/vector/sqlite"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 const typ = "vector.sqlite"

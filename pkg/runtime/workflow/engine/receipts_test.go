@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/test/sdkmock"
+	"github.com/hyperdapr/dapr/test/helpers/sdkmock"
 )
 
 func javaScriptSDK(past, news []*protos.HistoryEvent, replay replay) *protos.WorkflowResponse {

@@ -18,7 +18,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps/stepstest"
-	"github.com/hyperdapr/dapr/test/sdkmock"
+	"github.com/hyperdapr/dapr/test/helpers/sdkmock"
 )
 
 // sdk is a mock of the worker of an SDK. It answers a turn with the help of replay, which is the Go SDK.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
-	"github.com/hyperdapr/dapr/test/sdkmock"
+	"github.com/hyperdapr/dapr/test/helpers/sdkmock"
 )
 
 // timers has workflows that wait for timers. Those of "many" are due in another order than that of their creation.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 // crashingApp is a worker that a turn or the activity "poison" crashes after a second. Its other activities take a

@@ -8,7 +8,7 @@ import (
 	_ "github.com/dapr/dapr/pkg/proto/common/v1" // binarystore.proto imports it
 	"github.com/dapr/durabletask-go/api/protos"
 
-	"github.com/hyperdapr/dapr/test/prototest"
+	"github.com/hyperdapr/dapr/test/helpers/prototest"
 )
 
 var update = flag.Bool("update", false, "write the Go code of the .proto files")

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/localservice"
-	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 const holding = joinapi.Variable + "=" + joinapi.ModeHolder

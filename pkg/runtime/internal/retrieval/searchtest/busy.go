@@ -12,7 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/retrieval/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/search"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 // writesBesideQueries keeps slow queries running until a write has ended. So that must not need a moment without one.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/retrieval/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/search"
-	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 // Older is a sidecar that knows only the first format, and has one index.

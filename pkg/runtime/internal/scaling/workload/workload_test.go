@@ -20,7 +20,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 // scheduler notes the calls of a Tracker as texts.

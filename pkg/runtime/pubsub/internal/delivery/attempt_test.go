@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 func TestTheLogNamesAnAppThatDoesNotRespond(t *testing.T) {

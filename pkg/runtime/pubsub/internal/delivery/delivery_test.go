@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/report"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 // recordingDriver keeps what is published.

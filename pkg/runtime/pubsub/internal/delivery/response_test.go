@@ -23,7 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 // deadLetterOf sends an event to an app that fails it, and returns what the dead letter says, and the log.

@@ -12,7 +12,7 @@ func TestBuild(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: links programs")
 	}
-	folder, err := Build("../..", "./embed/pack")
+	folder, err := Build("../../..", "./embed/pack")
 	require.NoError(t, err)
 	entries, err := os.ReadDir(folder)
 	require.NoError(t, err)
@@ -21,7 +21,7 @@ func TestBuild(t *testing.T) {
 	require.NoError(t, err)
 
 	// A second build must not replace programs that another test is using.
-	other, err := Build("../..", "./embed/packchart", "./embed/pack")
+	other, err := Build("../../..", "./embed/packchart", "./embed/pack")
 	require.NoError(t, err)
 	for _, dir := range []string{folder, other} {
 		after, err := os.Stat(filepath.Join(dir, entries[0].Name()))

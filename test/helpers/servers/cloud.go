@@ -33,7 +33,7 @@ func Vault(tb testing.TB) (url, token string) {
 // AMQP starts amqp.js, a mock of Azure Service Bus, Azure Event Hubs and Solace. It returns the address, host:port.
 func AMQP(tb testing.TB) string {
 	tb.Helper()
-	node, program := find(tb, "node"), inProject(tb, "test/servers/amqp.js")
+	node, program := find(tb, "node"), inProject(tb, "test/helpers/servers/amqp.js")
 	return start(tb, "", func(_, port string) *exec.Cmd {
 		return exec.Command(node, program, port)
 	}, func(address string) error {

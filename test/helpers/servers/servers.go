@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hyperdapr/dapr/test/tier"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 // Redis starts a Redis server and returns its address, host:port.
@@ -152,10 +152,10 @@ func createTable(url, table, key string) error {
 	return nil
 }
 
-// nodePackage returns the path of a file in the Node.js packages of test/servers.
+// nodePackage returns the path of a file in the Node.js packages of test/helpers/servers.
 func nodePackage(tb testing.TB, file string) string {
 	tb.Helper()
-	path := inProject(tb, "test/servers/node_modules/"+file)
+	path := inProject(tb, "test/helpers/servers/node_modules/"+file)
 	if _, err := os.Stat(path); err != nil {
 		tb.Fatalf("%v: run make deps", err)
 	}

@@ -3,7 +3,7 @@ package servers_test
 import (
 	"testing"
 
-	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
 // Two servers of the same kind must not share a port or folder.

@@ -6,7 +6,7 @@ import (
 	"log"
 	"os"
 
-	"github.com/hyperdapr/dapr/test/flows"
+	"github.com/hyperdapr/dapr/test/helpers/flows"
 )
 
 func main() {

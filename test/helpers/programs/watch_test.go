@@ -36,7 +36,7 @@ func TestRaceOfKilledProgramFailsTheTest(t *testing.T) {
 }
 
 func TestServersHaveTheDetector(t *testing.T) {
-	folder, err := Build("../..", "./cmd/daprd", "./cmd/controlplane")
+	folder, err := Build("../../..", "./cmd/daprd", "./cmd/controlplane")
 	require.NoError(t, err)
 	for _, name := range []string{"daprd", "controlplane"} {
 		info, err := buildinfo.ReadFile(filepath.Join(folder, name))

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/sentry"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
 
 // Authority is what a sidecar needs to get a certificate.
