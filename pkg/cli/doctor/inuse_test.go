@@ -11,7 +11,7 @@ import (
 )
 
 func TestWhatRunningAppsUse(t *testing.T) {
-	m := ThisMachine(layout.Layout{Root: t.TempDir()}, source(t, "1.2.3"), nil, nil, nil)
+	m := ThisMachine(layout.Layout{Root: t.TempDir()}, installSource(t, "1.2.3"), nil, nil, nil)
 	linted := filepath.Join(m.Layout.Components(), "db.yaml")
 	write(t, linted, yamlOf("db", "state.redsi", "[]"))
 	own := t.TempDir()

@@ -28,7 +28,7 @@ import (
 // program answers with its version, as the real one does.
 func program(version string) string { return "#!/bin/sh\necho " + version + "\n" }
 
-func source(t *testing.T, version string) install.Source {
+func installSource(t *testing.T, version string) install.Source {
 	t.Helper()
 	programs := map[string]string{"daprd": program(version), "controlplane": program(version)}
 	return install.Source{Payload: embedtest.Payload(t, version, programs), Beside: t.TempDir(), Version: version}
@@ -42,7 +42,7 @@ func healthy(t *testing.T) *Machine {
 		t.Skip("the programs of this test are shell scripts")
 	}
 	l := layout.Layout{Root: filepath.Join(t.TempDir(), layout.FolderName)}
-	m := ThisMachine(l, source(t, "1.2.3"), []string{"PATH=" + os.Getenv("PATH")}, func(string) string { return "" }, time.Now)
+	m := ThisMachine(l, installSource(t, "1.2.3"), []string{"PATH=" + os.Getenv("PATH")}, func(string) string { return "" }, time.Now)
 	// Other programs of the machine that runs the test must not show up.
 	m.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		if _, port, err := net.SplitHostPort(address); err == nil {
@@ -184,13 +184,13 @@ func TestEveryCheckFindsItsFault(t *testing.T) {
 				return map[string]string{"http_proxy": "http://proxy:3128", "no_proxy": "localhost,.example.com"}[name]
 			}
 		}, Warning, "http_proxy is set, and NO_PROXY does not exclude 127.0.0.1", "export NO_PROXY=", false},
-		{"another version", "version", func(m testMachine) { m.Source = source(m.t, "1.3.0") },
+		{"another version", "version", func(m testMachine) { m.Source = installSource(m.t, "1.3.0") },
 			Info, "the CLI has version 1.3.0, the runtime 1.2.3", "dapr init", false},
 		{"the daprd of another Dapr", "version", func(m testMachine) {
 			require.NoError(m.t, os.Remove(m.Layout.Inventory()))
 		}, Warning, "has version 1.2.3, and was not installed by this dapr", "dapr init", false},
 		{"a damaged CLI", "payload", func(m testMachine) {
-			m.Source.Payload.(fstest.MapFS)[embed.ProgramsFile] = source(m.t, "6.6.6").Payload.(fstest.MapFS)[embed.ProgramsFile]
+			m.Source.Payload.(fstest.MapFS)[embed.ProgramsFile] = installSource(m.t, "6.6.6").Payload.(fstest.MapFS)[embed.ProgramsFile]
 		}, Error, "a program inside this dapr is damaged: controlplane: ", "install dapr again", false},
 		{"a damaged program", "programs", func(m testMachine) {
 			require.NoError(m.t, os.WriteFile(m.Layout.Daprd(), []byte(program("1.2.4")), 0o700))
