@@ -129,7 +129,7 @@ func TestOnlyBlocksAndDriversMayBeNew(t *testing.T) {
 		"runtime/unused":       block,       // not created by the sidecar
 	})
 	var rejected []string
-	for _, problem := range problems(map[string]*types.Package{"v1": released}, today, mayBeNew) {
+	for _, problem := range problems(released, today, mayBeNew) {
 		folder, _, _ := strings.Cut(problem, " is a new public package")
 		rejected = append(rejected, folder)
 	}

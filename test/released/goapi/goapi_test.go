@@ -3,9 +3,9 @@
 // Package goapi tests with apidiff that Go code which imports pkg/ of a released version still compiles,
 // and that pkg/ gets no new public package except building blocks and drivers.
 //
-// For each released commit, testdata has a stub that ../record.sh has written. A stub is Go source that
-// names the types of other modules, so it outlives updates of Go and of these modules. It has the
-// declarations for Linux.
+// testdata has a stub of the newest release. ../record.sh replaces the stub only with a compatible one, so the stub
+// covers the older releases too. A stub is Go source that names the types of other modules, so it outlives updates of
+// Go and of these modules. It has the declarations for Linux.
 package goapi
 
 import (
@@ -23,18 +23,10 @@ import (
 )
 
 var (
-	record = flag.String("record", "", "write the stub of this commit in place of the comparison; see ../record.sh")
+	record = flag.String("record", "", "after the comparison, replace the stub with that of this commit; see ../record.sh")
 	// From this path, "make check" learns that every change in pkg concerns the test.
 	source = flag.String("source", filepath.Dir("../../../pkg"), "root of the source under test")
 )
-
-// conflicts are the differences between two released commits that no code can satisfy both. The later one holds.
-var conflicts = []string{
-	// 718692ba has the exported field Hosts, which is a slice.
-	"since 0c7786f: Localservice_Service: old is comparable, new is not",
-	// The constant only names a feature of a store, for statetest.Run.
-	`since 0c7786f: Runtime_state_statetest_AnyKeys: value changed from "keys with spaces and other characters than ASCII" to "keys with spaces, slashes and other characters than ASCII"`,
-}
 
 func TestReleasedCodeCompiles(t *testing.T) {
 	l := load(t, *source)
@@ -42,23 +34,15 @@ func TestReleasedCodeCompiles(t *testing.T) {
 	stub, names := writeStub(packages)
 	t.Logf("pkg/ has %d public packages with %d exported names", len(packages), names)
 	today := l.checkStub("today", stub)
-	if *record != "" {
-		require.NoError(t, os.WriteFile(filepath.Join("testdata", *record+".txt"), []byte(stub), 0o644))
-		return
-	}
 	files, err := filepath.Glob("testdata/*.txt")
 	require.NoError(t, err)
-	require.NotEmpty(t, files)
-	released := make(map[string]*types.Package)
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		require.NoError(t, err)
-		released[strings.TrimSuffix(filepath.Base(file), ".txt")] = l.checkStub(file, string(text))
-	}
-	for _, problem := range problems(released, today, l.blocksAndDrivers()) {
-		if !slices.Contains(conflicts, problem) {
-			t.Error(problem)
-		}
+	require.Len(t, files, 1)
+	text, err := os.ReadFile(files[0])
+	require.NoError(t, err)
+	require.Empty(t, problems(l.checkStub(files[0], string(text)), today, l.blocksAndDrivers()), "compared with %s", files[0])
+	if *record != "" {
+		require.NoError(t, os.Remove(files[0]))
+		require.NoError(t, os.WriteFile(filepath.Join("testdata", *record+".txt"), []byte(stub), 0o644))
 	}
 }
 
@@ -71,19 +55,18 @@ clusters: [{name: c, cluster: {server: "https://cluster.invalid"}}]`), 0o600))
 		runGo(t, "run", "./testdata/deprecated", kubeconfig))
 }
 
-// problems compares today's stub with those of the released commits. mayBeNew has the import paths of the public
-// packages that no released commit needs to have.
-func problems(released map[string]*types.Package, today *types.Package, mayBeNew map[string]bool) (all []string) {
-	added := slices.DeleteFunc(today.Scope().Names(), func(name string) bool { return !strings.HasPrefix(name, packagePrefix) })
-	for commit, old := range released {
-		for _, change := range apidiff.Changes(old, today).Changes {
-			if !change.Compatible {
-				all = append(all, "since "+commit+": "+change.Message)
-			}
+// problems compares today's stub with the released one. mayBeNew has the import paths of the public packages that the
+// release need not have.
+func problems(released, today *types.Package, mayBeNew map[string]bool) (all []string) {
+	for _, change := range apidiff.Changes(released, today).Changes {
+		if !change.Compatible {
+			all = append(all, change.Message)
 		}
-		added = slices.DeleteFunc(added, func(name string) bool { return old.Scope().Lookup(name) != nil })
 	}
-	for _, name := range added {
+	for _, name := range today.Scope().Names() {
+		if !strings.HasPrefix(name, packagePrefix) || released.Scope().Lookup(name) != nil {
+			continue
+		}
 		folder := strings.ReplaceAll(strings.TrimPrefix(name, packagePrefix), "_", "/")
 		if !mayBeNew[module+"pkg/"+folder] {
 			all = append(all, "pkg/"+folder+" is a new public package, but neither a building block nor a driver: move it below a directory named internal")
@@ -124,10 +107,10 @@ func First[T any](all []T) T { return all[0] }
 		stub, _ := writeStub(l.publicPackages())
 		return l.checkStub("stub", stub)
 	}
-	released := map[string]*types.Package{"v1": api(t, "shop", "", "")}
+	released := api(t, "shop", "", "")
 	for _, tt := range []struct{ name, folder, old, changed, want string }{
-		{"signature", "shop", "Open(io.Reader)", "Open(io.ReadCloser)", "since v1: Shop_Open: changed from func(io.Reader)"},
-		{"method of an interface", "shop", "error }", "error; Close() }", "since v1: Shop_Store.Close: added"},
+		{"signature", "shop", "Open(io.Reader)", "Open(io.ReadCloser)", "Shop_Open: changed from func(io.Reader)"},
+		{"method of an interface", "shop", "error }", "error; Close() }", "Shop_Store.Close: added"},
 		{"field", "shop", "Owner string", "Owner int", "Shop_Cart.Owner: changed from string to int"},
 		{"promoted field", "shop", "{ Base;", "{ Base Base;", "Shop_Cart.ID: removed"},
 		{"comparable", "shop", "count int", "count []int", "Shop_Cart: old is comparable, new is not"},
