@@ -101,7 +101,7 @@ linters:
         - pattern: ^os\.(Stdin|Stdout|Stderr)$
           msg: take the stream as an argument
         - pattern: ^os\.(Getenv|LookupEnv|Setenv|Unsetenv|ExpandEnv|Chdir)$
-          msg: take the environment or the folder as an argument
+          msg: take the environment or the directory as an argument
         - pattern: ^os\.Rename$
           msg: use atomicfile.Rename, which waits for virus scanners on Windows
         - pattern: ^http\.(DefaultClient|DefaultServeMux|DefaultTransport|Get|Head|Post|PostForm|Handle|HandleFunc|ListenAndServe)$

@@ -72,7 +72,7 @@ payload: $(call installed,$(HOST)) $(LICENSES) $(if $(HOST:linux_%=),payload-lin
 payload-%: programs-%
 	$(RUN) ./embed/pack $(PACK) -version $(VERSION) -licenses $(LICENSES) -out embed/payload/$* $(patsubst %,bin/$*/%$(if $(*:windows_%=),,.exe),$(call installed,$*))
 
-# "dapr image" looks for programs in folders with these names.
+# "dapr image" looks for programs in directories with these names.
 programs-%: $(LICENSES)
 	GOOS=$(word 1,$(subst _, ,$*)) GOARCH=$(word 2,$(subst _, ,$*)) $(GOBUILD) -o bin/$*/ $(addprefix ./cmd/,$(call installed,$*))
 	cp $(LICENSES) bin/$*/
@@ -96,7 +96,7 @@ QUICK := ./test/portable ./pkg/cli/standalone/runner \
 	$(addprefix ./pkg/runtime/,invoke workflow/engine state state/sqlite pubsub actor actor/host binding secret resiliency httpapi grpcapi sidecar) \
 	$(addprefix ./pkg/cli/,cmd/run runfile lint standalone/install standalone/process) ./pkg/resource ./pkg/security
 
-# In the default folder of macOS, the paths of unix domain sockets would be too long.
+# In the default directory of macOS, the paths of unix domain sockets would be too long.
 test-quick: ## test the main packages of all programs, and the main job with real processes (needs only Go)
 	$(if $(filter darwin_%,$(HOST)),TMPDIR=/private/tmp) $(SETTINGS) $(TEST) $(PARALLEL) $(QUICK)
 
@@ -205,7 +205,7 @@ demo: ## run two apps with their sidecars, and kill a third in the middle of a w
 	@test/demo/build.sh env $(GOBUILD) -v -o .cache/demo/ ./cmd/dapr ./cmd/daprd ./cmd/controlplane
 	test/demo/demo.sh .cache/demo
 
-bench: build ## measure latency, throughput, CPU time and memory; PEERS=FOLDER installs Restate and DBOS there, and compares with them too
+bench: build ## measure latency, throughput, CPU time and memory; PEERS=DIRECTORY installs Restate and DBOS there, and compares with them too
 	$(RUN) ./test/bench
 	@.ci/deps test servers bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Files -benchtime 5x ./test/bench

@@ -44,7 +44,7 @@ func Dev() fs.FS { return sub(dev, "dev") }
 
 // Payload returns the compressed programs for the platform of the CLI, and the file
 // ManifestFile, which describes them. It is empty without the build tag "payload".
-func Payload() fs.FS { return sub(payload, payloadFolder(runtime.GOOS, runtime.GOARCH)) }
+func Payload() fs.FS { return sub(payload, payloadDir(runtime.GOOS, runtime.GOARCH)) }
 
 // LinuxPayloads returns the programs for Linux, from which the CLI makes container
 // images. There is one payload for each processor, amd64 first, if it was packed before
@@ -54,15 +54,15 @@ func LinuxPayloads() []fs.FS { return linuxPayloads(forImages) }
 func linuxPayloads(files fs.FS) []fs.FS {
 	var all []fs.FS
 	for _, processor := range []string{"amd64", "arm64"} {
-		folder := payloadFolder("linux", processor)
-		if _, err := fs.Stat(files, path.Join(folder, ManifestFile)); err == nil {
-			all = append(all, sub(files, folder))
+		dir := payloadDir("linux", processor)
+		if _, err := fs.Stat(files, path.Join(dir, ManifestFile)); err == nil {
+			all = append(all, sub(files, dir))
 		}
 	}
 	return all
 }
 
-func payloadFolder(system, processor string) string { return "payload/" + system + "_" + processor }
+func payloadDir(system, processor string) string { return "payload/" + system + "_" + processor }
 
 // Open returns the uncompressed content of a program, or that of Licences. The error wraps
 // fs.ErrNotExist if the payload does not contain it.
@@ -165,10 +165,10 @@ func ReadManifest(payload fs.FS) (*Manifest, error) {
 	return m, nil
 }
 
-func sub(files fs.FS, folder string) fs.FS {
-	s, err := fs.Sub(files, folder)
+func sub(files fs.FS, dir string) fs.FS {
+	s, err := fs.Sub(files, dir)
 	if err != nil {
-		panic(err) // the folder is a constant
+		panic(err) // the directory is a constant
 	}
 	return s
 }

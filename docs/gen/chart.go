@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	chartPage   = "docs/reference/chart-values.md"
-	chartFolder = "embed/chart"
+	chartPage = "docs/reference/chart-values.md"
+	chartDir  = "embed/chart"
 	// withoutEffect begins the comment of a value that the chart accepts and ignores.
 	withoutEffect = "No effect"
 )
@@ -70,7 +70,7 @@ func chartValues(root fs.FS) ([]byte, error) {
 
 // readChart returns the values of the chart and of its sub-charts as one tree.
 func readChart(root fs.FS) (*chartValue, error) {
-	text, err := fs.ReadFile(root, chartFolder+"/values.schema.json")
+	text, err := fs.ReadFile(root, chartDir+"/values.schema.json")
 	if err != nil {
 		return nil, err
 	}
@@ -78,11 +78,11 @@ func readChart(root fs.FS) (*chartValue, error) {
 	if err := json.Unmarshal(text, &top.schema); err != nil {
 		return nil, fmt.Errorf("values.schema.json: %w", err)
 	}
-	subcharts, err := fs.Glob(root, chartFolder+"/charts/*/values.yaml")
+	subcharts, err := fs.Glob(root, chartDir+"/charts/*/values.yaml")
 	if err != nil {
 		return nil, err
 	}
-	if err := top.read(root, chartFolder+"/values.yaml"); err != nil {
+	if err := top.read(root, chartDir+"/values.yaml"); err != nil {
 		return nil, err
 	}
 	top.child("global").comment = "" // it is about the file

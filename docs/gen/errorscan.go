@@ -55,7 +55,7 @@ func scanErrors(root fs.FS) (map[string]*codeUse, error) {
 	return s.uses, nil
 }
 
-// parsePackages returns, by folder, the files that can have a code or the constant for one.
+// parsePackages returns, by directory, the files that can have a code or the constant for one.
 func parsePackages(root fs.FS) (map[string][]sourceFile, error) {
 	packages := make(map[string][]sourceFile)
 	markers := []string{`"ERR_`, "apierror", " code", "(code"}

@@ -20,7 +20,7 @@ func filesOf(texts map[string]string) fs.FS {
 
 func TestChartValues(t *testing.T) {
 	files := map[string]string{
-		chartFolder + "/values.schema.json": `{
+		chartDir + "/values.schema.json": `{
 			"definitions": {"mode": {"enum": ["a", "b"]}},
 			"properties": {
 				"old": {"type": "object", "$comment": "No effect: gone."},
@@ -28,8 +28,8 @@ func TestChartValues(t *testing.T) {
 					"global": {"type": "object"},
 					"backup": {"properties": {"mode": {"$ref": "#/definitions/mode"}, "keep": {"type": ["string", "integer"]}}},
 					"probe": {"properties": {"period": {}, "delay": {}}}}}}}`,
-		chartFolder + "/values.yaml": "# About the file.\nglobal:\n  # Is <name> | *,\n  # or empty.\n  image: \"\"\n",
-		chartFolder + "/charts/sub/values.yaml": `# Backups.
+		chartDir + "/values.yaml": "# About the file.\nglobal:\n  # Is <name> | *,\n  # or empty.\n  image: \"\"\n",
+		chartDir + "/charts/sub/values.yaml": `# Backups.
 backup:
   mode: a
   # The days.
@@ -55,7 +55,7 @@ probe: {period: 1} # A probe.
 		"| `old` |  | map | **No effect**: gone. |",
 	}, rowsOf(page))
 
-	files[chartFolder+"/values.yaml"] += "  silent: true\n"
+	files[chartDir+"/values.yaml"] += "  silent: true\n"
 	_, err = chartValues(filesOf(files))
 	assert.ErrorContains(t, err, "global.silent has no meaning")
 }

@@ -131,11 +131,11 @@ func writeScripts(dir string) error {
 		if err != nil {
 			return fmt.Errorf("write the script for %s: %w", s.shell, err)
 		}
-		folder := filepath.Join(dir, s.shell)
-		if err := os.MkdirAll(folder, 0o755); err != nil {
+		directory := filepath.Join(dir, s.shell)
+		if err := os.MkdirAll(directory, 0o755); err != nil {
 			return err
 		}
-		if err := atomicfile.WriteFile(filepath.Join(folder, s.file), script, 0o644); err != nil {
+		if err := atomicfile.WriteFile(filepath.Join(directory, s.file), script, 0o644); err != nil {
 			return err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// written returns all files in a folder by their slash-separated paths.
+// written returns all files in a directory by their slash-separated paths.
 func written(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := make(map[string]string)

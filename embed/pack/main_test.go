@@ -39,7 +39,7 @@ func TestPackSmall(t *testing.T) {
 	check(t, out, content)
 }
 
-// check tests that the folder has the program daprd with the content.
+// check tests that the directory has the program daprd with the content.
 func check(t *testing.T, out, content string) {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(out, embed.ManifestFile))

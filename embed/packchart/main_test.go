@@ -29,7 +29,7 @@ func write(t *testing.T, version string, flags ...string) []byte {
 	return data
 }
 
-// unpack returns the files in the chart's folder.
+// unpack returns the files in the chart's directory.
 func unpack(t *testing.T, archive []byte) fstest.MapFS {
 	t.Helper()
 	unzipped, err := gzip.NewReader(bytes.NewReader(archive))

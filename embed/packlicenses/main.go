@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
-// copies has a folder for each library of the dashboard's page. Its file VERSION has the name and the version.
+// copies has a directory for each library of the dashboard's page. Its file VERSION has the name and the version.
 const copies = "pkg/cli/dashboard/assets/third_party"
 
 func main() {
@@ -70,7 +70,7 @@ func run(args []string, errOut io.Writer) error {
 	return atomicfile.WriteFile(*out, texts.format(), 0o644)
 }
 
-// linkedPackage is a package of another module. The root is the folder of its module.
+// linkedPackage is a package of another module. The root is the directory of its module.
 type linkedPackage struct{ module, root, dir string }
 
 func linkedPackages(system string) ([]linkedPackage, error) {
@@ -131,14 +131,14 @@ func (l licences) add(module, root, dir string) error {
 	return nil
 }
 
-// addCopies adds the texts of the libraries in a folder such as copies.
-func (l licences) addCopies(folder string) error {
-	entries, err := os.ReadDir(folder)
+// addCopies adds the texts of the libraries in a directory such as copies.
+func (l licences) addCopies(directory string) error {
+	entries, err := os.ReadDir(directory)
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		dir := filepath.Join(folder, e.Name())
+		dir := filepath.Join(directory, e.Name())
 		name, err := os.ReadFile(filepath.Join(dir, "VERSION"))
 		if err != nil {
 			return err

@@ -300,7 +300,7 @@ var table = []Annotation{
 	{
 		Name: "unix-domain-socket-path", Flag: "--unix-domain-socket",
 		About: "a directory in the app's containers; the APIs listen on unix sockets there instead of ports",
-		read:  into(folder, func(c *Config) *string { return &c.UnixDomainSocketPath }),
+		read:  into(dir, func(c *Config) *string { return &c.UnixDomainSocketPath }),
 	},
 
 	// The sidecar's container.
@@ -404,7 +404,7 @@ var table = []Annotation{
 	{
 		Name: "pluggable-components-sockets-folder", Default: "/tmp/dapr-components-sockets", Env: "DAPR_COMPONENTS_SOCKETS_FOLDER",
 		About: "the directory of these sockets",
-		read:  into(folder, func(c *Config) *string { return &c.ComponentsSocketsFolder }),
+		read:  into(dir, func(c *Config) *string { return &c.ComponentsSocketsFolder }),
 	},
 	{
 		Name: "inject-pluggable-components", Default: "false",

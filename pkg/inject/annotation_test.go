@@ -49,7 +49,7 @@ var samples = map[string][2]string{
 	"scheduler-host-address":           {"scheduler:1"},
 	"wake-on-call":                     {"true", ""},
 	"wake-timeout":                     {"9s"},
-	"unix-domain-socket-path":          {"/sockets", socketFolder},
+	"unix-domain-socket-path":          {"/sockets", socketDir},
 }
 
 // Other annotations that must be set for a flag to appear.

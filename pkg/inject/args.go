@@ -91,7 +91,7 @@ func (c *Config) args(s *Settings) []string {
 	a.number("--dapr-http-read-buffer-size", c.HTTPReadBufferSize)
 	a.text("--read-buffer-size", c.ReadBufferSize)
 	if c.UnixDomainSocketPath != "" {
-		a.value("--unix-domain-socket", socketFolder)
+		a.value("--unix-domain-socket", socketDir)
 	}
 	a.text("--dapr-block-shutdown-duration", c.BlockShutdownDuration)
 	a.text("--actors-disseminate-timeout", c.ActorsDisseminateTimeout)

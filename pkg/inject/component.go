@@ -12,7 +12,7 @@ import (
 
 const (
 	componentsVolume = "dapr-components-unix-domain-socket"
-	// The environment variables with the folder of the sockets: the documented name, and
+	// The environment variables with the directory of the sockets: the documented name, and
 	// the one that the SDKs of components read.
 	socketsVariable    = "DAPR_COMPONENTS_SOCKETS_FOLDER"
 	socketsVariableSDK = "DAPR_COMPONENT_SOCKETS_FOLDER"

@@ -104,8 +104,8 @@ func amount(s string) (resource.Quantity, error) {
 	return q, nil
 }
 
-// folder accepts paths where a volume can be mounted.
-func folder(s string) (string, error) {
+// dir accepts paths where a volume can be mounted.
+func dir(s string) (string, error) {
 	if !path.IsAbs(s) || strings.Contains(s, ":") {
 		return "", errors.New("must be an absolute path without a colon, such as /tmp/sockets")
 	}
@@ -191,7 +191,7 @@ func mounts(readOnly bool) func(string) ([]corev1.VolumeMount, error) {
 		var out []corev1.VolumeMount
 		for _, part := range parts {
 			volume, at, _ := strings.Cut(part, ":")
-			at, err := folder(strings.TrimSpace(at))
+			at, err := dir(strings.TrimSpace(at))
 			if volume = strings.TrimSpace(volume); err != nil || volume == "" {
 				return nil, errors.New("must be VOLUME:/PATH,VOLUME:/PATH")
 			}

@@ -5,12 +5,12 @@ import corev1 "k8s.io/api/core/v1"
 const (
 	// tokenVolume has the service account token that proves the pod's identity to sentry.
 	tokenVolume  = "dapr-identity-token"
-	tokenFolder  = "/var/run/secrets/dapr.io/sentrytoken"
+	tokenDir     = "/var/run/secrets/dapr.io/sentrytoken"
 	tokenSeconds = 7200
 
 	// socketVolume is for the unix sockets between the app and its sidecar.
 	socketVolume = "dapr-unix-domain-socket"
-	socketFolder = "/var/run/dapr-sockets"
+	socketDir    = "/var/run/dapr-sockets"
 )
 
 // addVolumes adds the volumes that every sidecar needs.
@@ -22,13 +22,13 @@ func (in *injection) addVolumes(sidecar *corev1.Container) {
 			Path: "token", ExpirationSeconds: &seconds, Audience: in.settings.sentryIdentity(),
 		}}},
 	}}})
-	sidecar.VolumeMounts = []corev1.VolumeMount{{Name: tokenVolume, MountPath: tokenFolder, ReadOnly: true}}
+	sidecar.VolumeMounts = []corev1.VolumeMount{{Name: tokenVolume, MountPath: tokenDir, ReadOnly: true}}
 
 	if in.UnixDomainSocketPath != "" {
 		in.addVolume(corev1.Volume{Name: socketVolume, VolumeSource: corev1.VolumeSource{
 			EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory},
 		}})
-		sidecar.VolumeMounts = append(sidecar.VolumeMounts, corev1.VolumeMount{Name: socketVolume, MountPath: socketFolder})
+		sidecar.VolumeMounts = append(sidecar.VolumeMounts, corev1.VolumeMount{Name: socketVolume, MountPath: socketDir})
 	}
 }
 

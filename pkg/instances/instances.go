@@ -1,5 +1,5 @@
 // Package instances lists the sidecars that run on this machine. Each sidecar
-// writes a file into a shared folder and holds a lock on it while it runs. If the
+// writes a file into a shared directory and holds a lock on it while it runs. If the
 // lock is free, the sidecar has ended, and the next reader removes the file.
 package instances
 
@@ -42,7 +42,7 @@ type Instance struct {
 	MetricsPort int    `json:"metricsPort,omitempty"`
 	// AppPort is 0 if the app does not listen on a port.
 	AppPort int `json:"appPort,omitempty"`
-	// SocketDir is the folder of the unix domain sockets, if the API uses them instead
+	// SocketDir is the directory of the unix domain sockets, if the API uses them instead
 	// of ports.
 	SocketDir      string `json:"socketDir,omitempty"`
 	MetricsEnabled bool   `json:"metricsEnabled,omitempty"`
@@ -75,13 +75,13 @@ type Component struct {
 // Starting is the Problem of a component, and its reason in health checks, until the first attempt to open it has ended.
 const Starting = "starting"
 
-// Folder returns the folder of the instance files in a runtime folder such as
+// Folder returns the directory of the instance files in a runtime directory such as
 // ~/.dapr.
 func Folder(runtimeDir string) string { return filepath.Join(runtimeDir, "run") }
 
-// RuntimeDir returns the folder .dapr in $DAPR_RUNTIME_PATH or, if that is not set,
-// in the user's home folder. It returns "" if neither is known. System services and
-// containers often have no variable for the home folder. Then the user's account
+// RuntimeDir returns the directory .dapr in $DAPR_RUNTIME_PATH or, if that is not set,
+// in the user's home directory. It returns "" if neither is known. System services and
+// containers often have no variable for the home directory. Then the user's account
 // names it.
 func RuntimeDir(lookupEnv func(string) (string, bool)) string {
 	if dir := runtimeDir(runtime.GOOS, lookupEnv); dir != "" {
@@ -116,12 +116,12 @@ const (
 )
 
 // Register adds an entry that exists until Close or the end of the process. It
-// creates the folder if necessary.
-func Register(folder string, inst Instance) (*Registration, error) {
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+// creates the directory if necessary.
+func Register(dir string, inst Instance) (*Registration, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create registry directory: %w", err)
 	}
-	path := filepath.Join(folder, fileName(inst))
+	path := filepath.Join(dir, fileName(inst))
 	release, err := filelock.Acquire(path + lockSuffix)
 	if err != nil {
 		return nil, fmt.Errorf("register sidecar: %w", err)
@@ -178,16 +178,16 @@ func remove(path string, release func() error) error {
 }
 
 // List returns the running sidecars, sorted by app ID and start time. It removes
-// the files of sidecars that have ended. A missing folder is an empty list.
-func List(folder string) ([]Instance, error) {
-	defer removeRequests(folder)
-	return list(folder, func(string) bool { return true })
+// the files of sidecars that have ended. A missing directory is an empty list.
+func List(dir string) ([]Instance, error) {
+	defer removeRequests(dir)
+	return list(dir, func(string) bool { return true })
 }
 
 // Find returns the running sidecars of one app in all namespaces.
-func Find(folder, appID string) ([]Instance, error) {
+func Find(dir, appID string) ([]Instance, error) {
 	prefix := escape(appID) + "@"
-	return list(folder, func(name string) bool { return strings.HasPrefix(name, prefix) })
+	return list(dir, func(name string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // Entry describes a sidecar that may have ended.
@@ -204,14 +204,14 @@ type Entry struct {
 
 // Inspect returns all entries, sorted by name. Unlike List, it does not remove the
 // entries of sidecars that have ended.
-func Inspect(folder string) ([]Entry, error) {
-	names, _, err := entries(folder)
+func Inspect(dir string) ([]Entry, error) {
+	names, _, err := entries(dir)
 	if err != nil {
 		return nil, err
 	}
 	var all []Entry
 	for _, name := range names {
-		e := Entry{Path: filepath.Join(folder, name)}
+		e := Entry{Path: filepath.Join(dir, name)}
 		e.Alive = isHeld(e.Path)
 		if _, err := os.Stat(e.Path + lockSuffix); err != nil {
 			continue // another process has removed the entry
@@ -223,8 +223,8 @@ func Inspect(folder string) ([]Entry, error) {
 }
 
 // entries returns the names of all entries and of all records.
-func entries(folder string) (names, records []string, err error) {
-	files, err := os.ReadDir(folder)
+func entries(dir string) (names, records []string, err error) {
+	files, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, nil
 	}
@@ -256,15 +256,15 @@ func read(path string) (Instance, error) {
 	return inst, nil
 }
 
-func list(folder string, want func(name string) bool) ([]Instance, error) {
-	names, records, err := entries(folder)
+func list(dir string, want func(name string) bool) ([]Instance, error) {
+	names, records, err := entries(dir)
 	if err != nil {
 		return nil, err
 	}
-	removeOrphans(folder, records)
+	removeOrphans(dir, records)
 	var found []Instance
 	for _, name := range names {
-		path := filepath.Join(folder, name)
+		path := filepath.Join(dir, name)
 		if !want(name) || !alive(path) {
 			continue
 		}

@@ -125,7 +125,7 @@ func TestConcurrentRegisterAndList(t *testing.T) {
 	}
 }
 
-func TestListMissingFolder(t *testing.T) {
+func TestListMissingDirectory(t *testing.T) {
 	got, err := List(filepath.Join(t.TempDir(), "none"))
 	require.NoError(t, err)
 	require.Empty(t, got)

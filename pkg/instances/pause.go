@@ -3,7 +3,7 @@ package instances
 import "encoding/json"
 
 // The request that pauses the app of a sidecar is PUT PausePath?stop=WHAT&wait=DURATION, with the key
-// in PauseHeader. The answer comes when the app has finished its running work, or after the duration.
+// in PauseHeader. The response comes when the app has finished its running work, or after the duration.
 // DELETE ends the pause.
 const (
 	PausePath   = "/v1.0-alpha1/pause"

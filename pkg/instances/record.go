@@ -61,8 +61,8 @@ type record struct {
 
 // WriteRecord replaces what the starter of a sidecar adds to its extended metadata. The values exist as
 // long as the entry. It returns an error if no sidecar with this process id is registered.
-func WriteRecord(folder string, pid int, extended map[string]string) error {
-	names, _, err := entries(folder)
+func WriteRecord(dir string, pid int, extended map[string]string) error {
+	names, _, err := entries(dir)
 	if err != nil {
 		return err
 	}
@@ -71,11 +71,11 @@ func WriteRecord(folder string, pid int, extended map[string]string) error {
 		return err
 	}
 	for _, name := range names {
-		if path := filepath.Join(folder, name); strings.HasSuffix(name, "@"+strconv.Itoa(pid)) && isHeld(path) {
+		if path := filepath.Join(dir, name); strings.HasSuffix(name, "@"+strconv.Itoa(pid)) && isHeld(path) {
 			return atomicfile.WriteTemporary(path+recordSuffix, data, 0o600)
 		}
 	}
-	return fmt.Errorf("the sidecar (pid %d) has no entry in %s", pid, folder)
+	return fmt.Errorf("the sidecar (pid %d) has no entry in %s", pid, dir)
 }
 
 // WithRecord returns the extended metadata with the values of WriteRecord for the keys that it lacks.
@@ -102,9 +102,9 @@ func removeRecord(path string) {
 
 // removeOrphans removes the records that have outlived their entries: those that were written while
 // the sidecar ended, and those of sidecars that do not know records.
-func removeOrphans(folder string, records []string) {
+func removeOrphans(dir string, records []string) {
 	for _, name := range records {
-		path := filepath.Join(folder, name)
+		path := filepath.Join(dir, name)
 		if _, err := os.Stat(path + lockSuffix); errors.Is(err, fs.ErrNotExist) {
 			removeRecord(path)
 		}

@@ -12,18 +12,18 @@ import (
 
 func TestListRemovesTheRequestFilesOfEndedSidecars(t *testing.T) {
 	const running, killed, unlisted = 17, 7, 1
-	folder := t.TempDir()
-	r, err := instances.Register(folder, instances.Instance{AppID: "a", PID: running})
+	dir := t.TempDir()
+	r, err := instances.Register(dir, instances.Instance{AppID: "a", PID: running})
 	require.NoError(t, err)
 	defer r.Close()
-	require.NoError(t, os.WriteFile(filepath.Join(folder, "b@@7.lock"), nil, 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "b@@7.lock"), nil, 0o600))
 	for _, pid := range []int{running, killed, unlisted} {
-		require.NoError(t, os.WriteFile(instances.StopFile(folder, pid), nil, 0o600))
-		require.NoError(t, os.WriteFile(instances.RestartFile(folder, pid), nil, 0o600))
+		require.NoError(t, os.WriteFile(instances.StopFile(dir, pid), nil, 0o600))
+		require.NoError(t, os.WriteFile(instances.RestartFile(dir, pid), nil, 0o600))
 	}
-	_, err = instances.List(folder)
+	_, err = instances.List(dir)
 	require.NoError(t, err)
-	left, err := filepath.Glob(filepath.Join(folder, "[0-9]*"))
+	left, err := filepath.Glob(filepath.Join(dir, "[0-9]*"))
 	require.NoError(t, err)
-	require.Equal(t, []string{instances.RestartFile(folder, running), instances.StopFile(folder, running)}, left)
+	require.Equal(t, []string{instances.RestartFile(dir, running), instances.StopFile(dir, running)}, left)
 }

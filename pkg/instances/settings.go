@@ -30,7 +30,7 @@ const (
 	DefaultPubSub     Default = "pubsub"
 )
 
-// DefaultComponent returns the Default that stands for one component in the default folder.
+// DefaultComponent returns the Default that stands for one component in the default directory.
 func DefaultComponent(name string) Default { return Default("component " + name) }
 
 // WhyNo says why the app lacks the first of the defaults that it lacks, and how to get it back, as a sentence. It returns "" if the

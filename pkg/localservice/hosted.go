@@ -31,9 +31,9 @@ const (
 // connectTimeout leaves enough time to start the service.
 const connectTimeout = 40 * time.Second
 
-// Dial returns a connection to Placement or Scheduler of the service in the folder. It does not wait. Whenever
+// Dial returns a connection to Placement or Scheduler of the service in the directory. It does not wait. Whenever
 // the connection is needed and the service does not run, or is too old, it calls start.
-func Dial(folder, name string, start func(context.Context) error) (*grpc.ClientConn, error) {
+func Dial(dir, name string, start func(context.Context) error) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+name,
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithStaticStreamWindowSize(schedulerapi.StreamWindow), grpc.WithStaticConnWindowSize(schedulerapi.ConnWindow),
@@ -42,13 +42,13 @@ func Dial(folder, name string, start func(context.Context) error) (*grpc.ClientC
 			MinConnectTimeout: connectTimeout,
 		}),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			s, ok := hosting(folder, name)
+			s, ok := hosting(dir, name)
 			if !ok {
 				if err := start(ctx); err != nil {
 					return nil, err
 				}
-				if s, ok = hosting(folder, name); !ok {
-					return nil, fmt.Errorf("the local service has no %s: see %s", name, Log(folder))
+				if s, ok = hosting(dir, name); !ok {
+					return nil, fmt.Errorf("the local service has no %s: see %s", name, Log(dir))
 				}
 			}
 			return s.Connect(ctx, name)
@@ -57,9 +57,9 @@ func Dial(folder, name string, start func(context.Context) error) (*grpc.ClientC
 }
 
 // hosting returns the service if it runs and hosts the gRPC service.
-func hosting(folder, name string) (Service, bool) {
-	s, err := Read(folder)
-	return s, err == nil && slices.Contains(s.Hosts, name) && Running(folder)
+func hosting(dir, name string) (Service, bool) {
+	s, err := Read(dir)
+	return s, err == nil && slices.Contains(s.Hosts, name) && Running(dir)
 }
 
 // Connect opens a connection to Placement or Scheduler. The service keeps running while it is open.
@@ -94,7 +94,7 @@ func (s Service) handshake(conn net.Conn, reader *bufio.Reader, name string) err
 	if res.StatusCode == http.StatusSwitchingProtocols {
 		return nil
 	}
-	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	text, err := io.ReadAll(io.LimitReader(res.Body, maxResponse))
 	return errors.Join(errors.New(strings.TrimSpace(string(text))), err)
 }
 

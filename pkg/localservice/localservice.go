@@ -40,7 +40,7 @@ type Service struct {
 	Hosts []string `json:"hosts,omitempty"`
 }
 
-// Status is the answer of the service's API to "GET /status".
+// Status is the response of the service's API to "GET /status".
 type Status struct {
 	Version string    `json:"version"`
 	Started time.Time `json:"started"`
@@ -58,7 +58,7 @@ type Status struct {
 	Lost []string `json:"lost,omitempty"`
 }
 
-// Authority is the answer to "PUT /authority", which starts the certificate authority for mTLS
+// Authority is the response to "PUT /authority", which starts the certificate authority for mTLS
 // between the user's sidecars.
 type Authority struct {
 	Address string `json:"address"`
@@ -68,7 +68,7 @@ type Authority struct {
 	TokenFile string `json:"tokenFile"`
 }
 
-// Server is the answer to "PUT /redis/PORT" and "PUT /traces/PORT", which start an embedded replacement for a
+// Server is the response to "PUT /redis/PORT" and "PUT /traces/PORT", which start an embedded replacement for a
 // Redis server or for a collector of traces.
 type Server struct {
 	// Started is false if the embedded server runs already, or if another program uses the port,
@@ -76,41 +76,41 @@ type Server struct {
 	Started bool `json:"started"`
 }
 
-// Folder returns the folder of the service in the folder of the apps' data.
+// Folder returns the directory of the service in the directory of the apps' data.
 func Folder(data string) string { return filepath.Join(data, "local") }
 
-func file(folder string) string { return filepath.Join(folder, "service.json") }
+func file(dir string) string { return filepath.Join(dir, "service.json") }
 
 // Lock returns the path of the file that the service locks while it runs.
-func Lock(folder string) string { return filepath.Join(folder, "service.lock") }
+func Lock(dir string) string { return filepath.Join(dir, "service.lock") }
 
 // Log returns the path of the service's log.
-func Log(folder string) string { return filepath.Join(folder, "service.log") }
+func Log(dir string) string { return filepath.Join(dir, "service.log") }
 
-// ErrRunning is returned by Claim if another process holds the folder.
+// ErrRunning is returned by Claim if another process holds the directory.
 var ErrRunning = errors.New("the service is already running")
 
-// Claim makes the calling process the service of the folder, until it calls release.
-func Claim(folder string) (release func() error, err error) {
-	if Running(folder) {
+// Claim makes the calling process the service of the directory, until it calls release.
+func Claim(dir string) (release func() error, err error) {
+	if Running(dir) {
 		return nil, ErrRunning
 	}
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the directory of the service: %w", err)
 	}
-	return filelock.Acquire(Lock(folder))
+	return filelock.Acquire(Lock(dir))
 }
 
 // Running reports whether the service runs.
-func Running(folder string) bool {
-	held, err := filelock.Held(Lock(folder))
+func Running(dir string) bool {
+	held, err := filelock.Held(Lock(dir))
 	return held && err == nil
 }
 
 // Read returns the last description. It is empty if the service never ran.
-func Read(folder string) (Service, error) {
+func Read(dir string) (Service, error) {
 	var s Service
-	data, err := atomicfile.ReadFile(file(folder))
+	data, err := atomicfile.ReadFile(file(dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
 	}
@@ -124,50 +124,50 @@ func Read(folder string) (Service, error) {
 }
 
 // Write replaces the description. Only the service calls it, or whoever chooses the broker of a first one.
-func (s Service) Write(folder string) error {
+func (s Service) Write(dir string) error {
 	data, err := json.Marshal(s)
 	if err != nil {
 		return err
 	}
-	return atomicfile.WriteFile(file(folder), data, 0o600)
+	return atomicfile.WriteFile(file(dir), data, 0o600)
 }
 
 // Use keeps the service running until the context ends. wait returns when the context or the
 // service has ended.
 func (s Service) Use(ctx context.Context) (wait func(), err error) {
-	answer, err := s.request(ctx, http.MethodGet, "/use")
+	response, err := s.request(ctx, http.MethodGet, "/use")
 	if err != nil {
 		return nil, err
 	}
 	return func() {
-		_, _ = io.Copy(io.Discard, answer)
-		_ = answer.Close()
+		_, _ = io.Copy(io.Discard, response)
+		_ = response.Close()
 	}, nil
 }
 
-// Call calls the service's API. It decodes a JSON answer into result, unless that is nil.
+// Call calls the service's API. It decodes a JSON response into result, unless that is nil.
 func (s Service) Call(ctx context.Context, method, path string, result any) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	answer, err := s.request(ctx, method, path)
+	response, err := s.request(ctx, method, path)
 	if err != nil {
 		return err
 	}
-	defer answer.Close()
+	defer response.Close()
 	if result == nil {
 		return nil
 	}
-	return json.NewDecoder(io.LimitReader(answer, maxResult)).Decode(result)
+	return json.NewDecoder(io.LimitReader(response, maxResult)).Decode(result)
 }
 
 const (
 	callTimeout = 10 * time.Second
-	maxAnswer   = 1 << 20
+	maxResponse = 1 << 20
 	// maxResult is the limit for the JSON of Call, which can be a thousand traces.
 	maxResult = 64 << 20
 )
 
-func (s Service) request(ctx context.Context, method, path string) (answer io.ReadCloser, err error) {
+func (s Service) request(ctx context.Context, method, path string) (response io.ReadCloser, err error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+s.API+path, nil)
 	if err != nil {
 		return nil, err
@@ -183,6 +183,6 @@ func (s Service) request(ctx context.Context, method, path string) (answer io.Re
 		return res.Body, nil
 	}
 	defer res.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	text, err := io.ReadAll(io.LimitReader(res.Body, maxResponse))
 	return nil, errors.Join(errors.New(strings.TrimSpace(string(text))), err)
 }

@@ -15,17 +15,17 @@ import (
 
 // RedisData returns the path of the file with the data of the embedded Redis on a port. The file
 // is missing or empty if the embedded Redis has never had data.
-func RedisData(folder string, port int) string {
-	return filepath.Join(folder, "redis", strconv.Itoa(port))
+func RedisData(dir string, port int) string {
+	return filepath.Join(dir, "redis", strconv.Itoa(port))
 }
 
-// RedisMark returns the path of the file that exists if a real Redis server has answered on a port.
+// RedisMark returns the path of the file that exists if a real Redis server has responded on a port.
 // No embedded Redis starts there, because apps would not notice that their data has changed.
-func RedisMark(folder string, port int) string { return RedisData(folder, port) + ".real" }
+func RedisMark(dir string, port int) string { return RedisData(dir, port) + ".real" }
 
 // MarkRedis creates the file of RedisMark.
-func MarkRedis(folder string, port int) error {
-	path := RedisMark(folder, port)
+func MarkRedis(dir string, port int) error {
+	path := RedisMark(dir, port)
 	if _, err := os.Stat(path); err == nil {
 		return nil
 	}
@@ -35,12 +35,12 @@ func MarkRedis(folder string, port int) error {
 	return os.WriteFile(path, []byte("A Redis server has answered on this port. Delete this file to allow a stand-in there.\n"), 0o600)
 }
 
-// Redis says what answers on a port.
+// Redis says what responds on a port.
 type Redis int
 
 // The results of ProbeRedis.
 const (
-	// NoRedis means that nothing listens, or that the program does not answer as Redis does.
+	// NoRedis means that nothing listens, or that the program does not respond as Redis does.
 	NoRedis Redis = iota
 	// StandInRedis is an embedded Redis.
 	StandInRedis
@@ -48,7 +48,7 @@ const (
 	RealRedis
 )
 
-// ProbeRedis asks what answers on a port of this machine's loopback addresses.
+// ProbeRedis asks what responds on a port of this machine's loopback addresses.
 func ProbeRedis(port int) Redis {
 	return max(probe("127.0.0.1", port), probe("::1", port))
 }
@@ -64,9 +64,9 @@ func probe(host string, port int) Redis {
 		return NoRedis
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(timeout)) // after these errors, there is no answer
+	_ = conn.SetDeadline(time.Now().Add(timeout)) // after these errors, there is no response
 	_, _ = conn.Write([]byte("*2\r\n$5\r\nHELLO\r\n$1\r\n2\r\n"))
-	// The answer is an error, or an array that begins with "server" and the server's name.
+	// The response is an error, or an array that begins with "server" and the server's name.
 	lines := bufio.NewScanner(conn)
 	for i := 0; i < 5 && lines.Scan(); i++ {
 		switch line := lines.Text(); {
@@ -80,6 +80,6 @@ func probe(host string, port int) Redis {
 			return RealRedis
 		}
 	}
-	_ = lines.Err() // with or without an error, that was no answer of Redis
+	_ = lines.Err() // with or without an error, that was no response of Redis
 	return NoRedis
 }

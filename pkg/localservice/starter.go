@@ -11,7 +11,7 @@ import (
 
 // "dapr run" gives a sidecar these environment variables.
 const (
-	// FolderEnv is the folder of the service.
+	// FolderEnv is the directory of the service.
 	FolderEnv = "DAPR_LOCAL_SERVICE"
 	// StarterEnv is the address for AskToStart. The sidecar cannot start the service itself, because the
 	// processes that it starts end with the run.
@@ -24,7 +24,7 @@ const (
 // an installed runtime of an earlier version must ignore it.
 const DetachEnv = "DAPR_LOCAL_DETACH"
 
-// ServeStarts answers AskToStart until the listener is closed. A connection is a request, and the answer is
+// ServeStarts responds to AskToStart until the listener is closed. A connection is a request, and the response is
 // the text of the error of start.
 func ServeStarts(l net.Listener, start func() error) {
 	for {
@@ -51,7 +51,7 @@ func AskToStart(ctx context.Context, address string) error {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // the read then fails
-	text, err := io.ReadAll(io.LimitReader(conn, maxAnswer))
+	text, err := io.ReadAll(io.LimitReader(conn, maxResponse))
 	if err == nil && len(text) > 0 {
 		err = errors.New(string(text))
 	}

@@ -2,7 +2,7 @@
 // changes in place of whole tables. It uses Dapr's stream and messages.
 //
 // A sidecar offers the extension with a [Hello] in the metadata of its stream. A placement
-// that accepts answers with [Terms] in its header. Without both, Dapr's protocol applies.
+// that accepts responds with [Terms] in its header. Without both, Dapr's protocol applies.
 //
 // With the extension, a round has two orders. [Update] or [Change] announces the next
 // tables: the sidecar holds the calls of the actors that move, deactivates those that it
@@ -10,7 +10,7 @@
 // is not acknowledged.
 //
 // A sidecar serves actors only during a lease. The first lease counts from the sending of
-// its first report, and every answered [Heartbeat] extends it. A lease that has ended cannot
+// its first report, and every acknowledged [Heartbeat] extends it. A lease that has ended cannot
 // be extended: the sidecar drops its tables and opens a new stream. Placement unlocks new
 // tables only when every host has acknowledged them, has closed its sending side, or has
 // been silent for longer than its lease.
@@ -44,7 +44,7 @@ const (
 	Change = "change"
 	// Unlock ends a round.
 	Unlock = "unlock"
-	// Renew answers a Heartbeat and repeats its version.
+	// Renew responds to a Heartbeat and repeats its version.
 	Renew = "renew"
 )
 
@@ -63,9 +63,9 @@ type Hello struct {
 	Tables Digest `json:"tables,omitempty"`
 }
 
-// Terms are placement's answer to a Hello.
+// Terms are placement's response to a Hello.
 type Terms struct {
-	// Lease is how long a sidecar may serve after it has sent a heartbeat that was answered.
+	// Lease is how long a sidecar may serve after it has sent a heartbeat that got a response.
 	Lease time.Duration `json:"lease"`
 	// Resumable is set if a lease outlasts its stream, because the next leader waits for the
 	// end of all leases. Otherwise a sidecar stops serving when its stream ends.

@@ -15,7 +15,7 @@ import (
 // configFile writes a Configuration with the spec, which begins at line 6.
 func configFile(t *testing.T, spec string) string {
 	t.Helper()
-	return filepath.Join(folder(t, map[string]string{
+	return filepath.Join(directory(t, map[string]string{
 		"config.yaml": "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata:\n  name: c\nspec:\n" + spec,
 	}), "config.yaml")
 }
@@ -167,7 +167,7 @@ func TestLoadConfigurationNamesEveryMistake(t *testing.T) {
 }
 
 func TestLoadConfigurationNamesBadFiles(t *testing.T) {
-	dir := folder(t, map[string]string{"a.yaml": store("a", "")})
+	dir := directory(t, map[string]string{"a.yaml": store("a", "")})
 	_, err := LoadConfiguration(filepath.Join(dir, "none.yaml"))
 	require.ErrorIs(t, err, os.ErrNotExist)
 	_, err = LoadConfiguration(filepath.Join(dir, "a.yaml"))
@@ -186,7 +186,7 @@ func TestLoadConfigurationAcceptsIncompleteFiles(t *testing.T) {
 		"empty durations":       {"spec: {mtls: {workloadCertTTL: \"\", allowedClockSkew: \"\"}}\n", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, err := LoadConfiguration(filepath.Join(folder(t, map[string]string{"c.yaml": tt.document}), "c.yaml"))
+			c, err := LoadConfiguration(filepath.Join(directory(t, map[string]string{"c.yaml": tt.document}), "c.yaml"))
 			require.NoError(t, err)
 			assert.Equal(t, tt.rate, c.Spec.Tracing.SamplingRate)
 			assert.Equal(t, Duration(24*time.Hour), c.Spec.MTLS.WorkloadCertTTL)

@@ -24,25 +24,25 @@ func (f Filter) accepts(h *Header) bool {
 	return (f.AllApps || h.InScope(f.AppID)) && h.InNamespace(f.Namespace)
 }
 
-// LoadFolders reads the .yaml and .yml files in the folders, sorted by name, but
-// not in their subfolders. It returns the selected resources that can be used.
+// LoadFolders reads the .yaml and .yml files in the directories, sorted by name, but
+// not in their subdirectories. It returns the selected resources that can be used.
 // The error joins an *Error for each error in the others. Mistakes in resources
 // of other apps and namespaces are ignored. A default of "dapr init" yields to any other
 // resource of the same kind and name, and to any other state store for actors.
-func LoadFolders(folders []string, f Filter) ([]Resource, error) {
-	loaded, err := readFolders(folders, f)
+func LoadFolders(dirs []string, f Filter) ([]Resource, error) {
+	loaded, err := readDirs(dirs, f)
 	return loaded.Resources, errors.Join(err, join(loaded.Mistakes))
 }
 
 const (
-	// maxFiles limits the YAML files in the folders of an app.
+	// maxFiles limits the YAML files in the directories of an app.
 	maxFiles = 10_000
 	// maxResources limits the resources of an app, with those that have mistakes.
 	maxResources = 10_000
 )
 
-func readFolders(folders []string, f Filter) (Loaded, error) {
-	files, err := yamlFiles(folders)
+func readDirs(dirs []string, f Filter) (Loaded, error) {
+	files, err := yamlFiles(dirs)
 	if len(files) > maxFiles {
 		return Loaded{}, fmt.Errorf("resources path: %d YAML files are too many: the limit is %d; move the others away", len(files), maxFiles)
 	}
@@ -66,7 +66,7 @@ func readFolders(folders []string, f Filter) (Loaded, error) {
 				continue
 			}
 			h := doc.resource.Head()
-			// Configurations in a folder are alternatives, of which --config names one.
+			// Configurations in a directory are alternatives, of which --config names one.
 			if other, duplicate := first[h.key()]; duplicate && h.Kind != KindConfiguration {
 				doc.errs = []*Error{{
 					File: file, Line: h.At("metadata.name").Line, Kind: h.Kind, Name: h.Name(), Field: "metadata.name",
@@ -91,18 +91,18 @@ func parseFile(file string) (_ []document, text []byte) {
 }
 
 // yamlFiles returns the defaults last.
-func yamlFiles(folders []string) ([]string, error) {
+func yamlFiles(dirs []string) ([]string, error) {
 	var files, defaultFiles []string
 	var errs []error
-	for i, folder := range folders {
-		if HasFolder(folders[:i], folder) {
+	for i, directory := range dirs {
+		if HasFolder(dirs[:i], directory) {
 			continue
 		}
-		found, _, err := yamlfile.List(folder)
-		if info, statErr := os.Stat(folder); statErr != nil {
+		found, _, err := yamlfile.List(directory)
+		if info, statErr := os.Stat(directory); statErr != nil {
 			err = statErr
 		} else if !info.IsDir() {
-			err = fmt.Errorf("%s is a file; use the directory that contains it", folder)
+			err = fmt.Errorf("%s is a file; use the directory that contains it", directory)
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("resources path: %w", err))
@@ -118,9 +118,9 @@ func yamlFiles(folders []string) ([]string, error) {
 	return append(files, defaultFiles...), errors.Join(errs...)
 }
 
-// HasFolder reports whether one of the paths leads to the folder, maybe through a link.
-func HasFolder(paths []string, folder string) bool {
-	info, err := os.Stat(folder)
+// HasFolder reports whether one of the paths leads to the directory, maybe through a link.
+func HasFolder(paths []string, directory string) bool {
+	info, err := os.Stat(directory)
 	return err == nil && slices.ContainsFunc(paths, func(path string) bool {
 		other, err := os.Stat(path)
 		return err == nil && os.SameFile(info, other)

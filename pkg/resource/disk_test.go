@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// folder writes files into a new folder.
-func folder(t *testing.T, files map[string]string) string {
+// directory writes files into a new directory.
+func directory(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range files {
@@ -36,8 +36,8 @@ func names(all []Resource) []string {
 	return n
 }
 
-func TestLoadFolders(t *testing.T) {
-	first := folder(t, map[string]string{
+func TestLoadDirectories(t *testing.T) {
+	first := directory(t, map[string]string{
 		"b.yml":            store("b", "") + "---\n" + store("c", ""),
 		"a.yaml":           store("a", ""),
 		"upper.YAML":       store("u", ""),
@@ -46,15 +46,15 @@ func TestLoadFolders(t *testing.T) {
 		"nested/deep.yaml": store("deep", ""),
 		"folder.yaml/x":    "",
 	})
-	second := folder(t, map[string]string{"z.yaml": store("z", "")})
+	second := directory(t, map[string]string{"z.yaml": store("z", "")})
 	loaded, err := LoadFolders([]string{second, first, first}, Filter{})
 	require.NoError(t, err)
 	assert.Equal(t, []string{"z", "a", "b", "c", "u"}, names(loaded))
 	assert.Equal(t, Source{filepath.Join(first, "b.yml"), 8}, loaded[3].Head().Source)
 }
 
-func TestLoadFoldersFollowsLinks(t *testing.T) {
-	target := filepath.Join(folder(t, map[string]string{"data": store("a", "")}), "data")
+func TestLoadDirectoriesFollowsLinks(t *testing.T) {
+	target := filepath.Join(directory(t, map[string]string{"data": store("a", "")}), "data")
 	dir := t.TempDir()
 	if err := os.Symlink(target, filepath.Join(dir, "a.yaml")); err != nil {
 		t.Skip("no symbolic links here:", err)
@@ -64,8 +64,8 @@ func TestLoadFoldersFollowsLinks(t *testing.T) {
 	assert.Equal(t, []string{"a"}, names(loaded))
 }
 
-func TestLoadFoldersFilters(t *testing.T) {
-	dir := folder(t, map[string]string{
+func TestLoadDirectoriesFilters(t *testing.T) {
+	dir := directory(t, map[string]string{
 		"1.yaml": store("all", ""),
 		"2.yaml": store("app1", "scopes: [app1]\n"),
 		"3.yaml": store("app2", "scopes: [app2, app3]\n"),
@@ -89,8 +89,8 @@ func TestLoadFoldersFilters(t *testing.T) {
 }
 
 // What is wrong with a resource of another app is that app's business.
-func TestLoadFoldersLeavesMistakesToTheirApp(t *testing.T) {
-	dir := folder(t, map[string]string{"1.yaml": store("mine", ""), "2.yaml": store("broken", "scopes: [app2]\nauth: []\n")})
+func TestLoadDirectoriesLeavesMistakesToTheirApp(t *testing.T) {
+	dir := directory(t, map[string]string{"1.yaml": store("mine", ""), "2.yaml": store("broken", "scopes: [app2]\nauth: []\n")})
 	loaded, err := LoadFolders([]string{dir}, Filter{AppID: "app1"})
 	require.NoError(t, err)
 	assert.Equal(t, []string{"mine"}, names(loaded))
@@ -100,8 +100,8 @@ func TestLoadFoldersLeavesMistakesToTheirApp(t *testing.T) {
 	assert.Equal(t, []string{"mine"}, names(loaded))
 }
 
-func TestLoadFoldersRefusesDuplicates(t *testing.T) {
-	dir := folder(t, map[string]string{
+func TestLoadDirectoriesRefusesDuplicates(t *testing.T) {
+	dir := directory(t, map[string]string{
 		"1.yaml": store("a", ""),
 		"2.yaml": store("other", "") + "---\n" + store("a", ""),
 		"3.yaml": store("a", "scopes: [app2]\n"), // no app uses both
@@ -114,7 +114,7 @@ func TestLoadFoldersRefusesDuplicates(t *testing.T) {
 }
 
 func TestDiskLoadsGoodResourcesBesideBadOnes(t *testing.T) {
-	dir := folder(t, map[string]string{
+	dir := directory(t, map[string]string{
 		"good.yaml":   store("good", ""),
 		"syntax.yaml": "metadata: {name: [ }\n",
 		"typo.yaml":   store("typo", "scope: [a]\n"),
@@ -160,8 +160,8 @@ func TestKeepOld(t *testing.T) {
 	}
 }
 
-func TestLoadFoldersNamesBadPaths(t *testing.T) {
-	dir := folder(t, map[string]string{"a.yaml": store("a", "")})
+func TestLoadDirectoriesNamesBadPaths(t *testing.T) {
+	dir := directory(t, map[string]string{"a.yaml": store("a", "")})
 	loaded, err := LoadFolders([]string{filepath.Join(dir, "none"), filepath.Join(dir, "a.yaml"), dir}, Filter{})
 	require.ErrorIs(t, err, os.ErrNotExist)
 	assert.ErrorContains(t, err, filepath.Join(dir, "a.yaml")+" is a file; use the directory that contains it")
@@ -188,7 +188,7 @@ func TestADefaultYields(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			files := map[string]string{standard: store("docs", "")}
 			maps.Copy(files, tt.beside)
-			all, err := LoadFolders([]string{folder(t, files), folder(t, tt.later)}, Filter{AppID: "shop"})
+			all, err := LoadFolders([]string{directory(t, files), directory(t, tt.later)}, Filter{AppID: "shop"})
 			require.Equal(t, tt.mistake, err != nil, "%v", err)
 			got := ""
 			for _, r := range all {

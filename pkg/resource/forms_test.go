@@ -75,7 +75,7 @@ func TestFormsOfFiles(t *testing.T) {
 		"leftovers":       {"c.yaml": both, "._c.yaml": "\x00\x05\x16\x07", ".#c.yaml": both, "c.yaml~": both, "..2026/c.yaml": both},
 	} {
 		t.Run(name, func(t *testing.T) {
-			loaded, err := Disk{Folders: []string{folder(t, files)}}.Load(t.Context())
+			loaded, err := Disk{Folders: []string{directory(t, files)}}.Load(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, []string{"a", "b"}, names(loaded.Resources))
 			require.Empty(t, loaded.Mistakes)
@@ -86,7 +86,7 @@ func TestFormsOfFiles(t *testing.T) {
 }
 
 func TestResourcesInSubfolders(t *testing.T) {
-	t.Chdir(folder(t, map[string]string{
+	t.Chdir(directory(t, map[string]string{
 		"all/config/c.yaml": "apiVersion: dapr.io/v1alpha1\nkind: Configuration\n",
 		"all/other/c.yaml":  store("a", "scopes: [other]\n"),
 		"all/stores/c.yaml": store("a", ""),
@@ -102,24 +102,24 @@ func TestResourcesInSubfolders(t *testing.T) {
 	require.Empty(t, loaded.Warnings)
 }
 
-func TestLimitsOfFolders(t *testing.T) {
-	_, err := LoadFolders([]string{folder(t, map[string]string{"c.yaml": strings.Repeat(" ", 9<<20)})}, Filter{})
+func TestLimitsOfDirectories(t *testing.T) {
+	_, err := LoadFolders([]string{directory(t, map[string]string{"c.yaml": strings.Repeat(" ", 9<<20)})}, Filter{})
 	require.ErrorContains(t, err, "c.yaml: cannot be read: the file is too large: the limit is 8 MiB")
 
 	many := strings.Repeat("--- {kind: Component}\n", maxResources/2+1)
-	_, err = LoadFolders([]string{folder(t, map[string]string{"a.yaml": many, "b.yaml": many})}, Filter{})
+	_, err = LoadFolders([]string{directory(t, map[string]string{"a.yaml": many, "b.yaml": many})}, Filter{})
 	require.ErrorContains(t, err, "too many resources: the limit is 10000")
 
 	text := store("a", "")
 	for i := range 2 * maxMistakes {
 		text += fmt.Sprintf("unknown%d: 1\n", i)
 	}
-	_, err = LoadFolders([]string{folder(t, map[string]string{"c.yaml": text})}, Filter{})
+	_, err = LoadFolders([]string{directory(t, map[string]string{"c.yaml": text})}, Filter{})
 	require.ErrorContains(t, err, "c.yaml:107: the document has more than 100 mistakes")
 }
 
 func TestWatchFollowsLinks(t *testing.T) {
-	target, dir := filepath.Join(folder(t, map[string]string{"c": store("a", "")}), "c"), t.TempDir()
+	target, dir := filepath.Join(directory(t, map[string]string{"c": store("a", "")}), "c"), t.TempDir()
 	if err := os.Symlink(target, filepath.Join(dir, "c.yaml")); err != nil {
 		t.Skip("no symbolic links here:", err)
 	}

@@ -10,7 +10,7 @@ type Loaded struct {
 	Resources []Resource
 	// Mistakes are the reasons why other resources were not loaded.
 	Mistakes []*Error
-	// Warnings concern no loaded resource, such as resources in a subfolder.
+	// Warnings concern no loaded resource, such as resources in a subdirectory.
 	Warnings []*Error
 	// Ignored are the components among the resources with Mistakes.
 	Ignored []IgnoredComponent

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// operatorServer answers as the operator does.
+// operatorServer responds as the operator does.
 type operatorServer struct {
 	operatorv1.UnimplementedOperatorServer
 	component string

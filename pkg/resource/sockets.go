@@ -6,18 +6,18 @@ import (
 	"strings"
 )
 
-// Sockets is the folder with the unix domain sockets of pluggable components, which are programs of their
+// Sockets is the directory with the unix domain sockets of pluggable components, which are programs of their
 // own. The file orders.sock is the socket of the types state.orders, pubsub.orders and so on.
 type Sockets struct {
 	Folder string
-	// Chosen says that the user has named the folder, and not only uses the default. Then the
-	// programs of other users may serve components there: the user decides who can write to the folder.
+	// Chosen says that the user has named the directory, and not only uses the default. Then the
+	// programs of other users may serve components there: the user decides who can write to the directory.
 	Chosen bool
 	// MaxMessage is the size of the largest message that a component may send, in bytes.
 	MaxMessage int
 }
 
-// Exist reports whether the folder exists.
+// Exist reports whether the directory exists.
 func (s *Sockets) Exist() bool {
 	info, err := os.Stat(s.Folder)
 	return err == nil && info.IsDir()

@@ -24,36 +24,36 @@ type Disk struct {
 }
 
 // Load reads all files. It returns an error if the Configuration has a mistake or a
-// folder is missing.
+// directory is missing.
 func (d Disk) Load(context.Context) (Loaded, error) {
 	config, configErr := LoadConfigurationWith(d.LookupEnv, d.Configurations...)
-	loaded, err := readFolders(d.Folders, d.Filter)
+	loaded, err := readDirs(d.Folders, d.Filter)
 	loaded.Configuration = config
 	loaded.Warnings = append(loaded.Warnings, CheckSubfolders(d.Folders, d.Filter.accepts)...)
 	return loaded, errors.Join(configErr, err)
 }
 
-// linkedFolders returns the folders of the files that links among the files lead to. A change of such
-// a file causes no event in the folder of the link.
-func (d Disk) linkedFolders() []string {
+// linkedDirs returns the directories of the files that links among the files lead to. A change of such
+// a file causes no event in the directory of the link.
+func (d Disk) linkedDirs() []string {
 	files, _ := yamlFiles(d.Folders) // Load reports the error
-	var folders []string
+	var dirs []string
 	for _, file := range slices.Concat(files, d.Configurations) {
 		if _, err := os.Readlink(file); err != nil {
 			continue
 		}
 		if target, err := filepath.EvalSymlinks(file); err == nil {
-			folders = append(folders, filepath.Dir(target))
+			dirs = append(dirs, filepath.Dir(target))
 		}
 	}
-	return folders
+	return dirs
 }
 
 // quietPeriod is the time without changes after which files are read again.
 // Editors write a file in several steps.
 const quietPeriod = 100 * time.Millisecond
 
-// retryPeriod is the time between two searches for a folder that is missing.
+// retryPeriod is the time between two searches for a directory that is missing.
 const retryPeriod = 500 * time.Millisecond
 
 // Watch calls changed after a file may have changed, and once at the start, because a file
@@ -64,7 +64,7 @@ func (d Disk) Watch(ctx context.Context, changed func()) error {
 		return fmt.Errorf("watch resources: %w", err)
 	}
 	defer w.Close()
-	// Watch the folders of the files, because editors and mounted ConfigMaps replace
+	// Watch the directories of the files, because editors and mounted ConfigMaps replace
 	// files instead of writing to them.
 	paths := append([]string(nil), d.Folders...)
 	for _, file := range d.Configurations {
@@ -76,7 +76,7 @@ func (d Disk) Watch(ctx context.Context, changed func()) error {
 				return fmt.Errorf("watch resources: %s: %w", path, err)
 			}
 		}
-		for _, path := range d.linkedFolders() {
+		for _, path := range d.linkedDirs() {
 			_ = w.Add(path) // the next event tries again
 		}
 		return nil
@@ -96,7 +96,7 @@ func (d Disk) Watch(ctx context.Context, changed func()) error {
 				quiet.Reset(quietPeriod)
 			}
 		case <-quiet.C:
-			// A folder that was deleted and created again, for example by git, is a new one.
+			// A directory that was deleted and created again, for example by git, is a new one.
 			wasMissing := missing
 			if missing = add() != nil; missing {
 				quiet.Reset(retryPeriod)

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Tools such as git delete a folder and create it again.
-func TestWatchFollowsANewFolder(t *testing.T) {
+// Tools such as git delete a directory and create it again.
+func TestWatchFollowsANewDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "resources")
 	write := func(name string) {
 		t.Helper()

@@ -20,7 +20,7 @@ func RegisterPermits(server grpc.ServiceRegistrar, hold HoldFunc) {
 }
 
 // Hold waits for a permit, which lasts until ctx ends. lost waits until that happens or the scheduler stops counting
-// it. Dapr's scheduler answers with the code Unimplemented.
+// it. Dapr's scheduler responds with the code Unimplemented.
 func Hold(ctx context.Context, conn grpc.ClientConnInterface, p Permit) (lost func(), err error) {
 	return schedulerext.HoldPermit(ctx, conn, p)
 }

@@ -21,9 +21,9 @@ const (
 	MaxJobSize = 16 << 20
 	// MaxRequestSize is the limit for one message to the scheduler, in bytes.
 	MaxRequestSize = 32 << 20
-	// MaxListSize is the limit for the jobs in one answer of ListJobs, in bytes.
+	// MaxListSize is the limit for the jobs in one response of ListJobs, in bytes.
 	MaxListSize = 1 << 30
-	// MaxUnanswered is how many firings one stream has without an answer: of its app's jobs, and of each actor type.
+	// MaxUnanswered is how many firings one stream has without a response: of its app's jobs, and of each actor type.
 	MaxUnanswered = 1000
 )
 
@@ -50,10 +50,10 @@ func SetCollapse(job *schedulerv1.Job) { schedulerext.SetCollapse(job) }
 func Collapses(job *schedulerv1.Job) bool { return schedulerext.Collapses(job) }
 
 // LeaderOnlyHeader in a call of WatchHosts asks for the leader alone, which spares calls and firings the way through
-// a follower. Without it, the answer has all replicas. Dapr's scheduler has no leader, and ignores it.
+// a follower. Without it, the response has all replicas. Dapr's scheduler has no leader, and ignores it.
 const LeaderOnlyHeader = capability.LeaderOnlyKey
 
-// A scheduler whose answer to WatchJobs has the header TakesBackHeader knows the result GivenBack. It passes that firing to
+// A scheduler whose response to WatchJobs has the header TakesBackHeader knows the result GivenBack. It passes that firing to
 // another stream without counting a failure, and puts no more firings on this one. Dapr's scheduler takes a firing back
 // only when its stream ends.
 const (

@@ -45,7 +45,7 @@ type Provider struct {
 	now     func() time.Time // wallClock, except in tests
 }
 
-// identity is the last answer of the certificate authority.
+// identity is the last response of the certificate authority.
 type identity struct {
 	id      ID
 	svid    *x509svid.SVID

@@ -105,7 +105,7 @@ func (p *Provider) sign(ctx context.Context, ca sentryv1.CAClient, req *sentryv1
 	}
 }
 
-// accept validates the answer. The identity it returns has no key yet.
+// accept validates the response. The identity it returns has no key yet.
 func (p *Provider) accept(resp *sentryv1.SignCertificateResponse) (*identity, []*x509.Certificate, error) {
 	chain, err := pem.DecodePEMCertificates(resp.GetWorkloadCertificate())
 	if err != nil {

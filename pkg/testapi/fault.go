@@ -23,7 +23,7 @@ const (
 	InjectPath = "/faults/inject"
 	// ClearPath removes all faults.
 	ClearPath = "/faults/clear"
-	// UnusedPath answers with the UnusedFaults of the whole run.
+	// UnusedPath responds with the UnusedFaults of the whole run.
 	UnusedPath = "/faults/unused"
 	// drawPath takes a question, and answers with the Fault that hits, or null.
 	drawPath = "/faults/draw"
@@ -198,7 +198,7 @@ func (u UnusedFaults) with(all []*activeFault) UnusedFaults {
 	return u
 }
 
-func (m *Mode) faultsFile() string { return filepath.Join(m.world.folder, faultsFile) }
+func (m *Mode) faultsFile() string { return filepath.Join(m.world.dir, faultsFile) }
 
 func (fs *faults) add(f Fault) error {
 	fs.mu.Lock()

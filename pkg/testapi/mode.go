@@ -34,11 +34,11 @@ type Mode struct {
 }
 
 // Join returns the Mode for the value of Env, and nil if that is empty.
-func Join(folder string) (*Mode, error) {
-	if folder == "" {
+func Join(dir string) (*Mode, error) {
+	if dir == "" {
 		return nil, nil //nolint:nilnil // see above
 	}
-	w, err := open(folder)
+	w, err := open(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func Handle[In, Out any](m *Mode, path string, f func(context.Context, In) (Out,
 		}
 		encoder := json.NewEncoder(w)
 		encoder.SetEscapeHTML(false) // it would rewrite recorded events
-		_ = encoder.Encode(out)      // the caller notices a broken answer
+		_ = encoder.Encode(out)      // the caller notices a broken response
 	})
 }
 
@@ -89,7 +89,7 @@ func (m *Mode) Serve(appID string, parts ...Prober) (stop func() error, err erro
 		return nil, errors.Join(fmt.Errorf("join the test run: %w", err), l.Close())
 	}
 	// In this order, a jump is either in the file or sent to the process.
-	jumps, err := ReadTimeline(m.world.folder)
+	jumps, err := ReadTimeline(m.world.dir)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("join the test run: %w", err), leave(), l.Close())
 	}

@@ -14,11 +14,11 @@ import (
 
 // The routes of a sidecar that say what has happened, and what it has.
 const (
-	// EventsPath answers with a Record[Event].
+	// EventsPath responds with a Record[Event].
 	EventsPath = "/events"
-	// CallsPath answers with a Record[Call].
+	// CallsPath responds with a Record[Call].
 	CallsPath = "/calls"
-	// ComponentsPath answers with a map from the names of the sidecar's components to their categories, such as "state".
+	// ComponentsPath responds with a map from the names of the sidecar's components to their categories, such as "state".
 	ComponentsPath = "/components"
 )
 
@@ -64,7 +64,7 @@ type Call struct {
 	Body       string `json:"body,omitempty"`
 	BodyBase64 []byte `json:"bodyBase64,omitempty"`
 	Truncated  bool   `json:"truncated,omitempty"`
-	// Status is the HTTP status or the gRPC code of the answer, and Error says why there was none. An activity has no
+	// Status is the HTTP status or the gRPC code of the response, and Error says why there was none. An activity has no
 	// status, and Error is its failure.
 	Status *int   `json:"status,omitempty"`
 	Error  string `json:"error,omitempty"`
@@ -113,7 +113,7 @@ func (r *recorder[T]) clear() {
 
 // RecordEvent notes an event of this sidecar's app. It sets App and Truncated, and copies the JSON.
 func (m *Mode) RecordEvent(e Event) {
-	// An answer adds three levels to the event, and encoding/json would refuse the whole record if they are too many.
+	// A response adds three levels to the event, and encoding/json would refuse the whole record if they are too many.
 	if e.Truncated = len(e.CloudEvent) > MaxContent || !json.Valid(fmt.Appendf(nil, "[[[%s]]]", e.CloudEvent)); e.Truncated {
 		e.Data, e.CloudEvent = nil, nil
 	}

@@ -10,12 +10,12 @@ import (
 
 // The steps of a reset.
 const (
-	// DrainPath begins a reset in a process, calls its Drainers, and answers with the sum of what they have found.
+	// DrainPath begins a reset in a process, calls its Drainers, and responds with the sum of what they have found.
 	DrainPath = "/reset/drain"
 	// KeepJobsPath takes names. Until RestoreJobsPath is called, the drains of the local service put the jobs and
 	// reminders with these names aside.
 	KeepJobsPath = "/reset/keep-jobs"
-	// RestoreJobsPath schedules them again, and answers with the names that it has found.
+	// RestoreJobsPath schedules them again, and responds with the names that it has found.
 	RestoreJobsPath = "/reset/restore-jobs"
 	// WipePath empties the stores and the broker of the local service.
 	WipePath = "/reset/wipe"
@@ -56,7 +56,7 @@ const brokerFile = "broker"
 
 // OwnBroker names the broker of the world. The local service calls it before Serve.
 func (m *Mode) OwnBroker(url string) error {
-	return os.WriteFile(filepath.Join(m.world.folder, brokerFile), []byte(url), 0o600)
+	return os.WriteFile(filepath.Join(m.world.dir, brokerFile), []byte(url), 0o600)
 }
 
 // Drops reports whether a reset runs that drops the events of the broker with the URL. It never drops those of
@@ -65,7 +65,7 @@ func (m *Mode) Drops(url string) bool { return m != nil && m.resetting.Load() &&
 
 // OwnsBroker reports whether a URL is the one that OwnBroker was given, in any process.
 func (m *Mode) OwnsBroker(url string) bool {
-	own, err := os.ReadFile(filepath.Join(m.world.folder, brokerFile))
+	own, err := os.ReadFile(filepath.Join(m.world.dir, brokerFile))
 	return err == nil && string(own) == url
 }
 
@@ -87,11 +87,11 @@ const eraFile = "era"
 
 // NewEra changes what Era returns in all processes.
 func (m *Mode) NewEra() error {
-	return os.WriteFile(filepath.Join(m.world.folder, eraFile), []byte(rand.Text()), 0o600)
+	return os.WriteFile(filepath.Join(m.world.dir, eraFile), []byte(rand.Text()), 0o600)
 }
 
 // Era returns a text that differs after each reset.
 func (m *Mode) Era() string {
-	era, _ := os.ReadFile(filepath.Join(m.world.folder, eraFile)) // it is missing before the first one
+	era, _ := os.ReadFile(filepath.Join(m.world.dir, eraFile)) // it is missing before the first one
 	return string(era)
 }

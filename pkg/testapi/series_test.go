@@ -43,11 +43,11 @@ func TestSkipFindsTheLastFiring(t *testing.T) {
 }
 
 func TestTimelineCountsTheJumpsSinceARealTime(t *testing.T) {
-	folder, now := t.TempDir(), time.Now()
+	dir, now := t.TempDir(), time.Now()
 	// The first line is of a release that did not record the time.
 	lines := fmt.Sprintf("%d\n%d %s\n", time.Hour, 25*time.Hour, now.Add(-time.Hour).Format(time.RFC3339Nano))
-	require.NoError(t, os.WriteFile(filepath.Join(folder, "offset"), []byte(lines), 0o600))
-	timeline, err := testapi.ReadTimeline(folder)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "offset"), []byte(lines), 0o600))
+	timeline, err := testapi.ReadTimeline(dir)
 	require.NoError(t, err)
 	assert.Equal(t, 25*time.Hour, timeline.Offset())
 	assert.Equal(t, 26*time.Hour, timeline.Since(now.Add(-2*time.Hour)).Round(time.Hour))

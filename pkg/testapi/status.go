@@ -9,7 +9,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
-// StatusPath takes a Probe, starts what is due, and answers with a Status.
+// StatusPath takes a Probe, starts what is due, and responds with a Status.
 const StatusPath = "/status"
 
 // MaxFirings is how often jobs, reminders, timers and cron bindings may fire in one jump.

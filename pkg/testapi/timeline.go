@@ -17,9 +17,9 @@ type jump struct {
 	at time.Time
 }
 
-// ReadTimeline reads the jumps in the folder of a World, which need not run any more.
-func ReadTimeline(folder string) (t Timeline, err error) {
-	data, err := os.ReadFile(filepath.Join(folder, offsetFile))
+// ReadTimeline reads the jumps in the directory of a World, which need not run any more.
+func ReadTimeline(dir string) (t Timeline, err error) {
+	data, err := os.ReadFile(filepath.Join(dir, offsetFile))
 	for line := range strings.Lines(string(data)) {
 		offset, at, _ := strings.Cut(strings.TrimSpace(line), " ")
 		n, _ := strconv.ParseInt(offset, 10, 64) // a line that is being written is too small

@@ -20,7 +20,7 @@ func (w *World) noteURL(c *Call) {
 	if err != nil || u.Host == "" {
 		return
 	}
-	name, line := filepath.Join(w.folder, urlsFile), "\n"+c.From+" "+u.Scheme+"://"+u.Host+"\n"
+	name, line := filepath.Join(w.dir, urlsFile), "\n"+c.From+" "+u.Scheme+"://"+u.Host+"\n"
 	if known, _ := os.ReadFile(name); len(known) > maxURLsFile || strings.Contains(string(known), line) { // it is missing at first
 		return
 	}
@@ -33,7 +33,7 @@ func (w *World) noteURL(c *Call) {
 
 // InvokedURLs returns the servers that apps have invoked by URL, as pairs of an app id and a URL, the oldest first.
 func (w *World) InvokedURLs() (all [][2]string) {
-	text, _ := os.ReadFile(filepath.Join(w.folder, urlsFile)) // it is missing at first
+	text, _ := os.ReadFile(filepath.Join(w.dir, urlsFile)) // it is missing at first
 	for line := range strings.Lines(string(text)) {
 		if app, server, ok := strings.Cut(line, " "); ok && strings.HasSuffix(server, "\n") {
 			all = append(all, [2]string{app, strings.TrimSpace(server)})

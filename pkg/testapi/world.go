@@ -1,6 +1,6 @@
 // Package testapi joins "dapr test" and the processes of its world: the sidecars and the local service.
 //
-// The command creates a World, which is a folder, and names it in the variable Env. A process that finds this variable
+// The command creates a World, which is a directory, and names it in the variable Env. A process that finds this variable
 // has a Mode: a clock that can jump, and a server of its own for the internal routes, which need the world's secret.
 // Every other process has a nil *Mode and no such server.
 package testapi
@@ -23,7 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
 )
 
-// Env is the variable that puts a sidecar or the local service into test mode. Its value is the folder of a World.
+// Env is the variable that puts a sidecar or the local service into test mode. Its value is the directory of a World.
 const Env = "DAPR_TEST_WORLD"
 
 // TopicPrefixSetting is a setting of a pub/sub component that "dapr test" has written. The sidecar puts its value
@@ -34,43 +34,43 @@ const TopicPrefixSetting = "daprTestTopicPrefix"
 // stores that --real keeps alone.
 const DisposableSetting = "daprTestDisposable"
 
-// The names in the folder of a World.
+// The names in the directory of a World.
 const (
 	secretFile = "secret"
 	// offsetFile has a line for each jump, with the offset in nanoseconds and the real time.
 	offsetFile = "offset"
-	// processFolder has NAME.json for each process, which holds NAME.lock while it runs.
-	processFolder = "processes"
+	// processDir has NAME.json for each process, which holds NAME.lock while it runs.
+	processDir = "processes"
 	// startLock is held while the sidecars must wait for the local service.
 	startLock = "start.lock"
 )
 
-// maxBody limits a request and an answer of an internal route, in bytes.
+// maxBody limits a request and a response of an internal route, in bytes.
 const maxBody = 256 << 20
 
-// World is the folder through which the processes of a test run are found. It is safe for concurrent use.
+// World is the directory through which the processes of a test run are found. It is safe for concurrent use.
 type World struct {
-	folder, secret string
-	client         http.Client
+	dir, secret string
+	client      http.Client
 }
 
-// Create makes a World in a folder that has none. Only the user can read it.
-func Create(folder string) (*World, error) {
-	err := os.MkdirAll(filepath.Join(folder, processFolder), 0o700)
+// Create makes a World in a directory that has none. Only the user can read it.
+func Create(dir string) (*World, error) {
+	err := os.MkdirAll(filepath.Join(dir, processDir), 0o700)
 	if err == nil {
 		err = errors.Join(
-			os.WriteFile(filepath.Join(folder, secretFile), []byte(rand.Text()), 0o600),
-			os.WriteFile(filepath.Join(folder, offsetFile), nil, 0o600),
+			os.WriteFile(filepath.Join(dir, secretFile), []byte(rand.Text()), 0o600),
+			os.WriteFile(filepath.Join(dir, offsetFile), nil, 0o600),
 		)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("create the directory of the test run: %w", err)
 	}
-	return open(folder)
+	return open(dir)
 }
 
-func open(folder string) (*World, error) {
-	secret, err := os.ReadFile(filepath.Join(folder, secretFile))
+func open(dir string) (*World, error) {
+	secret, err := os.ReadFile(filepath.Join(dir, secretFile))
 	if err == nil && len(secret) == 0 {
 		err = errors.New("its secret is empty")
 	}
@@ -79,15 +79,15 @@ func open(folder string) (*World, error) {
 	}
 	// Concurrent calls each ask for a fault. With a connection for each of them, the ports would run out.
 	transport := &http.Transport{MaxIdleConnsPerHost: 1000}
-	return &World{folder: folder, secret: string(secret), client: http.Client{Transport: transport}}, nil
+	return &World{dir: dir, secret: string(secret), client: http.Client{Transport: transport}}, nil
 }
 
 // Env returns NAME=VALUE for the environment of the world's sidecars and of its local service.
-func (w *World) Env() string { return Env + "=" + w.folder }
+func (w *World) Env() string { return Env + "=" + w.dir }
 
 // HoldSidecars makes sidecars wait in Mode.Serve, before they open a component, until release is called.
 func (w *World) HoldSidecars() (release func() error, err error) {
-	return filelock.Acquire(filepath.Join(w.folder, startLock))
+	return filelock.Acquire(filepath.Join(w.dir, startLock))
 }
 
 // awaitRelease waits while somebody holds the sidecars.
@@ -99,7 +99,7 @@ func (w *World) awaitRelease() error {
 	return release()
 }
 
-// Close closes the idle connections. The folder stays.
+// Close closes the idle connections. The directory stays.
 func (w *World) Close() { w.client.CloseIdleConnections() }
 
 // Process is a process in test mode.
@@ -120,14 +120,14 @@ func (p Process) String() string {
 
 // Processes returns the processes that run, in no order.
 func (w *World) Processes() ([]Process, error) {
-	folder := filepath.Join(w.folder, processFolder)
-	entries, err := os.ReadDir(folder)
+	dir := filepath.Join(w.dir, processDir)
+	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("list the processes of the test run: %w", err)
 	}
 	var all []Process
 	for _, e := range entries {
-		name, isLock := strings.CutSuffix(filepath.Join(folder, e.Name()), ".lock")
+		name, isLock := strings.CutSuffix(filepath.Join(dir, e.Name()), ".lock")
 		if !isLock {
 			continue
 		}
@@ -152,7 +152,7 @@ func (w *World) Processes() ([]Process, error) {
 
 // register lists a process until leave is called, or the process ends.
 func (w *World) register(p Process) (leave func() error, err error) {
-	name := filepath.Join(w.folder, processFolder, rand.Text())
+	name := filepath.Join(w.dir, processDir, rand.Text())
 	data, err := json.Marshal(p)
 	if err == nil {
 		err = os.WriteFile(name+".json", data, 0o600)
@@ -169,8 +169,8 @@ type Refusal string
 // Error implements error.
 func (r Refusal) Error() string { return string(r) }
 
-// Call sends in as JSON to an internal route of a process, and decodes the answer into out, unless that is nil. The
-// error is a Refusal if the process has answered with one.
+// Call sends in as JSON to an internal route of a process, and decodes the response into out, unless that is nil. The
+// error is a Refusal if the process has responded with one.
 func (w *World) Call(ctx context.Context, p Process, path string, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -199,7 +199,7 @@ func (w *World) Call(ctx context.Context, p Process, path string, in, out any) e
 
 // RecordOffset notes the offset of the clock for the processes that start later.
 func (w *World) RecordOffset(offset time.Duration) error {
-	file, err := os.OpenFile(filepath.Join(w.folder, offsetFile), os.O_WRONLY|os.O_APPEND, 0)
+	file, err := os.OpenFile(filepath.Join(w.dir, offsetFile), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return err
 	}

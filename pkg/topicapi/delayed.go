@@ -45,7 +45,7 @@ type Cancel struct {
 	All   bool     `json:"all,omitempty"`
 }
 
-// Canceled is the answer to a Cancel.
+// Canceled is the response to a Cancel.
 type Canceled struct {
 	Events int64 `json:"events"`
 	// Missing has the keys without an event.

@@ -39,9 +39,9 @@ const (
 type Listing struct {
 	Subscriptions []Subscription `json:"subscriptions"`
 	Brokers       []Broker       `json:"brokers,omitempty"`
-	// CanDelay is set in the answer about delayed events, except by sidecars of releases without them.
+	// CanDelay is set in the response about delayed events, except by sidecars of releases without them.
 	CanDelay bool `json:"canDelay,omitempty"`
-	// AppStopped is set in that answer by a sidecar of "dapr dashboard --kept", which neither publishes nor counts them.
+	// AppStopped is set in that respond by a sidecar of "dapr dashboard --kept", which neither publishes nor counts them.
 	AppStopped bool `json:"appStopped,omitempty"`
 	// Delayed has the topics for which the app has delayed events. DelayedProblem says why they are not known.
 	Delayed        []Delayed `json:"delayed,omitempty"`
@@ -121,17 +121,17 @@ type Origin struct {
 	Answer string `json:"answer,omitempty"`
 }
 
-// Summary returns the reason and the start of the answer, as one line.
+// Summary returns the reason and the start of the response, as one line.
 func (o Origin) Summary() string {
 	if o.Answer == "" {
 		return o.Reason
 	}
 	const shown = 160 // the error page of a web framework has a head before its message
-	answer := []rune(strings.Join(strings.Fields(o.Answer), " "))
-	if len(answer) > shown {
-		answer = append(answer[:shown-1], '…')
+	response := []rune(strings.Join(strings.Fields(o.Answer), " "))
+	if len(response) > shown {
+		response = append(response[:shown-1], '…')
 	}
-	return o.Reason + ": " + string(answer)
+	return o.Reason + ": " + string(response)
 }
 
 // Replay asks the sidecar to send some dead letters of a subscription to its app.
@@ -155,7 +155,7 @@ const (
 	ByPosition = "position"
 )
 
-// Replayed is the answer to a Replay.
+// Replayed is the response to a Replay.
 type Replayed struct {
 	Results []Result `json:"results"`
 	// Next is "" if there are no more dead letters.
@@ -179,7 +179,7 @@ type Purge struct {
 	OnlyHeld bool `json:"onlyHeld,omitempty"`
 }
 
-// Purged is the answer to a Purge.
+// Purged is the response to a Purge.
 type Purged struct {
 	Removed int64 `json:"removed"`
 	// AtLeast is that of Count.

@@ -37,7 +37,7 @@ const (
 	ExplainPart = "explain"
 )
 
-// The actions on an instance. Each answers when it has taken effect.
+// The actions on an instance. Each responds when it has taken effect.
 const (
 	Suspend   = "suspend"
 	Resume    = "resume"
@@ -95,7 +95,7 @@ type Page struct {
 	Instances []Instance `json:"instances"`
 	// Total is how many instances match, on all pages.
 	Total int `json:"total"`
-	// Counts divides Total by status. It is nil if nothing matches, and in the answer of an older sidecar.
+	// Counts divides Total by status. It is nil if nothing matches, and in the response of an older sidecar.
 	Counts map[string]int `json:"counts,omitempty"`
 	// Token continues the list in the next Query. It is empty at the end.
 	Token string `json:"token,omitempty"`
@@ -193,7 +193,7 @@ type Wait struct {
 	InstanceID string `json:"instanceID,omitempty"`
 }
 
-// StartRequest starts a workflow. The answer comes after its first turn, unless StartTime is set or the app has no worker.
+// StartRequest starts a workflow. The response comes after its first turn, unless StartTime is set or the app has no worker.
 type StartRequest struct {
 	Name string `json:"name"`
 	// ID is chosen by the sidecar if it is empty.

@@ -23,28 +23,28 @@ func IsLeftover(name string) bool {
 	return slices.ContainsFunc([]string{"._", ".#", ".~", "~$"}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-// List returns the paths of the YAML files and of the subfolders in a folder, sorted by name. It
-// follows links. It leaves out leftovers, and the folders such as "..data" behind the links of a
+// List returns the paths of the YAML files and of the subdirectories in a directory, sorted by name. It
+// follows links. It leaves out leftovers, and the directories such as "..data" behind the links of a
 // mounted ConfigMap. A broken link counts as a file, so that reading it gives the error.
 // The files of default components count as YAML files.
-func List(folder string) (files, subfolders []string, err error) {
-	entries, err := os.ReadDir(folder)
+func List(dir string) (files, subdirs []string, err error) {
+	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		path, isFolder := filepath.Join(folder, e.Name()), e.IsDir()
-		if !isFolder && !e.Type().IsRegular() {
+		path, isDir := filepath.Join(dir, e.Name()), e.IsDir()
+		if !isDir && !e.Type().IsRegular() {
 			info, err := os.Stat(path)
-			if isFolder = err == nil && info.IsDir(); err == nil && !isFolder && !info.Mode().IsRegular() {
+			if isDir = err == nil && info.IsDir(); err == nil && !isDir && !info.Mode().IsRegular() {
 				continue // reading a pipe would block
 			}
 		}
 		switch {
-		case isFolder && !strings.HasPrefix(e.Name(), ".."):
-			subfolders = append(subfolders, path)
-		case !isFolder && HasEnding(strings.TrimSuffix(path, defaults.FileEnding)) && !IsLeftover(path):
+		case isDir && !strings.HasPrefix(e.Name(), ".."):
+			subdirs = append(subdirs, path)
+		case !isDir && HasEnding(strings.TrimSuffix(path, defaults.FileEnding)) && !IsLeftover(path):
 			files = append(files, path)
 		}
 	}
-	return files, subfolders, err
+	return files, subdirs, err
 }
 
 // IsExtension reports whether a key starts with "x-". As in Docker Compose, such a key holds anchors

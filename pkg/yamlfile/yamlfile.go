@@ -1,4 +1,4 @@
-// Package yamlfile has the rules that all YAML files of users share: which files of a folder count,
+// Package yamlfile has the rules that all YAML files of users share: which files of a directory count,
 // which documents a file has, how large they may be, and when an unknown field is a typo.
 package yamlfile
 

@@ -67,10 +67,10 @@ func TestList(t *testing.T) {
 			t.Skip("no symbolic links here:", err)
 		}
 	}
-	files, subfolders, err := yamlfile.List(".")
+	files, subdirs, err := yamlfile.List(".")
 	require.NoError(t, err)
 	require.Equal(t, []string{".own.yaml", "B.YAML", "a.yml", "pod.yaml"}, files)
-	require.Equal(t, []string{"linked", "sub.yaml"}, subfolders)
+	require.Equal(t, []string{"linked", "sub.yaml"}, subdirs)
 }
 
 func TestLikely(t *testing.T) {

@@ -36,7 +36,7 @@ const cartTypes = `{"entities":["Cart"]}`
 // cartApp is an HTTP app that records what its actors get.
 type cartApp struct {
 	config string
-	// handle answers the requests below /actors. Without it, they get their own body.
+	// handle responds to the requests below /actors. Without it, they get their own body.
 	handle http.HandlerFunc
 
 	mu       sync.Mutex

@@ -40,7 +40,7 @@ func (c cartStream) receive() *runtimev1.SubscribeActorEventsResponseAlpha1 {
 	return in
 }
 
-// reply sends an answer of the kind that its type has. Reminders and timers share one.
+// reply sends a response of the kind that its type has. Reminders and timers share one.
 func (c cartStream) reply(message any) {
 	c.t.Helper()
 	out := new(runtimev1.SubscribeActorEventsRequestAlpha1)

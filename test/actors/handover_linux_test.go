@@ -59,8 +59,8 @@ func TestCutOffReplicasHandOver(t *testing.T) {
 	t.Logf("the actors have moved after %s", time.Since(began).Round(time.Millisecond))
 	cut[store].WaitLog("this sidecar cannot reach its state store")
 	c.Await("the health says why", func() bool {
-		answer, err := cut[store].Try(http.MethodGet, "/v1.0/healthz", "")
-		return err == nil && answer.Status == http.StatusInternalServerError && strings.Contains(answer.Body, "cut off from its state store")
+		response, err := cut[store].Try(http.MethodGet, "/v1.0/healthz", "")
+		return err == nil && response.Status == http.StatusInternalServerError && strings.Contains(response.Body, "cut off from its state store")
 	})
 
 	ctx, cancel := context.WithTimeout(t.Context(), 4*rig.Deadline)
@@ -88,7 +88,7 @@ type partedCluster struct {
 	actors int
 }
 
-// start starts a replica with a workflow worker. Its actors read their state, and answer with what the replica loses.
+// start starts a replica with a workflow worker. Its actors read their state, and respond with what the replica loses.
 func (c *partedCluster) start(loses string) *rig.Sidecar {
 	t, node, redis := c.T, new(rig.Node), c.redis
 	g := c.Join(node)
@@ -113,8 +113,8 @@ func (c *partedCluster) start(loses string) *rig.Sidecar {
 	app.HandleFunc("GET /dapr/config", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"entities":["Part"]}`) })
 	app.HandleFunc("DELETE /actors/Part/{id}", func(http.ResponseWriter, *http.Request) {})
 	app.HandleFunc("PUT /actors/Part/{id}/method/where", func(w http.ResponseWriter, r *http.Request) {
-		answer, err := rig.Request(c.Client, http.MethodGet, node.URL+"/v1.0/actors/Part/"+r.PathValue("id")+"/state/key", "")
-		if err != nil || answer.Status != http.StatusNoContent {
+		response, err := rig.Request(c.Client, http.MethodGet, node.URL+"/v1.0/actors/Part/"+r.PathValue("id")+"/state/key", "")
+		if err != nil || response.Status != http.StatusNoContent {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
 		fmt.Fprint(w, loses)
@@ -127,27 +127,27 @@ func (c *partedCluster) start(loses string) *rig.Sidecar {
 	return s
 }
 
-// call returns the answer of the API for actors, or "failed".
+// call returns the response of the API for actors, or "failed".
 func (c *partedCluster) call(s *rig.Sidecar, method, path string, limit time.Duration) string {
-	answer, err := rig.Request(&http.Client{Transport: c.Client.Transport, Timeout: limit}, method, s.URL+"/v1.0/actors/Part/"+path, "")
-	if err != nil || answer.Status != http.StatusOK {
+	response, err := rig.Request(&http.Client{Transport: c.Client.Transport, Timeout: limit}, method, s.URL+"/v1.0/actors/Part/"+path, "")
+	if err != nil || response.Status != http.StatusOK {
 		return "failed"
 	}
-	return answer.Body
+	return response.Body
 }
 
-// hostsOfNewActors calls some actors at once, and returns their different answers, sorted.
+// hostsOfNewActors calls some actors at once, and returns their different responses, sorted.
 func (c *partedCluster) hostsOfNewActors(s *rig.Sidecar, limit time.Duration) []string {
-	answers := make([]string, 16)
+	responses := make([]string, 16)
 	var calls sync.WaitGroup
-	for i := range answers {
+	for i := range responses {
 		c.actors++
 		path := strconv.Itoa(c.actors) + "/method/where"
-		calls.Go(func() { answers[i] = c.call(s, http.MethodPut, path, limit) })
+		calls.Go(func() { responses[i] = c.call(s, http.MethodPut, path, limit) })
 	}
 	calls.Wait()
-	slices.Sort(answers)
-	return slices.Compact(answers)
+	slices.Sort(responses)
+	return slices.Compact(responses)
 }
 
 // emptyScheduler returns the address of a server that refuses every call of the scheduler's protocol.

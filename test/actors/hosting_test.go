@@ -73,13 +73,13 @@ func TestActorTypesAreAskedForAgainAfterAFailure(t *testing.T) {
 
 func TestActorsWaitForTheirStore(t *testing.T) {
 	t.Parallel()
-	folder := t.TempDir()
-	s := rig.NewMachine(t).Start("shop", rig.Given{AppPort: rig.ServeApp(t, &cartApp{config: cartTypes}), Args: []string{"--resources-path", folder}})
+	dir := t.TempDir()
+	s := rig.NewMachine(t).Start("shop", rig.Given{AppPort: rig.ServeApp(t, &cartApp{config: cartTypes}), Args: []string{"--resources-path", dir}})
 	for _, path := range []string{"reminders/r", "method/add", "state", "timers/t"} {
 		s.Call("POST", carts+"a/"+path, "null").IsError(t, 500, "ERR_ACTOR_RUNTIME_NOT_FOUND", "add the metadata actorStateStore")
 	}
 	s.WaitLog("which are not hosted")
-	require.NoError(t, os.WriteFile(filepath.Join(folder, "store.yaml"), []byte(memoryForActors), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "store.yaml"), []byte(memoryForActors), 0o600))
 	s.WaitLog("hosting the actor types Cart")
 	s.Call("POST", carts+"a/method/add", "hat").Is(t, 200, "hat")
 }

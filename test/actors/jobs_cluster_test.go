@@ -19,21 +19,21 @@ import (
 func TestJobsFollowTheLeaderWithMTLS(t *testing.T) {
 	tier.Second(t, "is a long kill test")
 	t.Parallel()
-	folder := t.TempDir()
-	sentry, wait, err := authority.Start(t.Context(), folder, "{enabled: true}")
+	dir := t.TempDir()
+	sentry, wait, err := authority.Start(t.Context(), dir, "{enabled: true}")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = wait() })
-	tls := []string{"--tls-enabled", "--sentry-address", sentry.Args[2], "--trust-anchors-file", filepath.Join(folder, "credentials", "ca.crt")}
+	tls := []string{"--tls-enabled", "--sentry-address", sentry.Args[2], "--trust-anchors-file", filepath.Join(dir, "credentials", "ca.crt")}
 	all := newReplicas(t, 3, "https", tls...)
 	startReplicas(t, all...)
 	placementPort := servers.FreePort(t)
-	rig.Spawn(t, folder, "controlplane", append([]string{
+	rig.Spawn(t, dir, "controlplane", append([]string{
 		"placement", "--port", placementPort, "--initial-cluster", "dapr-placement-0=127.0.0.1:" + servers.FreePort(t), "--healthz-port=0", "--metrics-port=0",
 		"--listen-address=127.0.0.1", "--healthz-listen-address=127.0.0.1", "--metrics-listen-address=127.0.0.1",
 	}, tls...), nil)
 
 	app, calls := jobApp(nil)
-	s := rig.StartSidecar(t, "shop", rig.Given{Home: folder, AppPort: rig.ServeApp(t, app), Env: []string{sentry.Env}, Args: append(sentry.Args,
+	s := rig.StartSidecar(t, "shop", rig.Given{Home: dir, AppPort: rig.ServeApp(t, app), Env: []string{sentry.Env}, Args: append(sentry.Args,
 		"--scheduler-host-address", all[0].address+","+all[1].address+","+all[2].address, "--placement-host-address", "127.0.0.1:"+placementPort)})
 	described := func() string { return s.Call(http.MethodGet, "/v1.0/metadata", "").Body }
 	s.Await("placement has accepted the sidecar", func() bool { return strings.Contains(described(), "placement: connected") })

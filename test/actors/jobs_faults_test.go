@@ -31,7 +31,7 @@ func jobsHosted(m *rig.Machine) []string {
 	return status.Hosted
 }
 
-// heldJobs makes an app answer only after release.
+// heldJobs makes an app respond only after release.
 func heldJobs() (reply func(*http.Request) int, release func()) {
 	released := make(chan struct{})
 	return func(r *http.Request) int {
@@ -109,13 +109,13 @@ func TestJobCallsWaitForARestartOfTheService(t *testing.T) {
 	scheduleJob(s, "before", `{"dueTime":"1h"}`)
 	m.Service.Kill()
 	s.WaitLog("jobs and reminders wait")
-	answers, asked := make(chan rig.Answer, 1), time.Now()
+	responses, asked := make(chan rig.Answer, 1), time.Now()
 	go func() {
 		a, _ := s.Try(http.MethodPost, "/v1.0/jobs/meanwhile", `{"dueTime":"1h"}`)
-		answers <- a
+		responses <- a
 	}()
 	m.StartService()
-	if a := rig.Next(t, answers); a.Status != http.StatusNoContent {
+	if a := rig.Next(t, responses); a.Status != http.StatusNoContent {
 		require.Greater(t, time.Since(asked), 10*time.Second, "the call gave up before its time: %s", a.Body)
 		scheduleJob(s, "meanwhile", `{"dueTime":"1h","overwrite":true}`)
 	}

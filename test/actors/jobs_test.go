@@ -32,7 +32,7 @@ type jobCall struct {
 	header     http.Header
 }
 
-// jobApp reports each firing, and then answers with the status that reply returns. reply may be nil.
+// jobApp reports each firing, and then responds with the status that reply returns. reply may be nil.
 func jobApp(reply func(r *http.Request) int) (http.Handler, <-chan jobCall) {
 	calls := make(chan jobCall, 1000)
 	mux := http.NewServeMux()

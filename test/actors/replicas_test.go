@@ -97,7 +97,7 @@ func (r *replica) dial(address string, c credentials.TransportCredentials) *grpc
 	return conn
 }
 
-// waitPage waits until an HTTP server of the scheduler answers with a text.
+// waitPage waits until an HTTP server of the scheduler responds with a text.
 func (r *replica) waitPage(url, text string) {
 	r.T.Helper()
 	client := &http.Client{Transport: &http.Transport{}}
@@ -165,7 +165,7 @@ func (r *replica) names() (names []string) {
 	return names
 }
 
-// receive answers the firings of the app shop until one has the name.
+// receive responds to the firings of the app shop until one has the name.
 func (r *replica) receive(name string) {
 	r.T.Helper()
 	require.NoError(r.T, r.persist(func(ctx context.Context) error {

@@ -130,17 +130,17 @@ func (r *replica) requireSendsSidecarsOn() {
 func (r *replica) resumeWithQuestionsAbout(key schedulerapi.Key) {
 	r.T.Helper()
 	const calls = 20
-	answers := make(chan error, calls)
+	responses := make(chan error, calls)
 	for range calls {
 		go func() {
 			_, err := r.GetJob(r.T.Context(), &schedulerv1.GetJobRequest{Name: key.Name, Metadata: key.Metadata()})
-			answers <- err
+			responses <- err
 		}()
 	}
 	time.Sleep(100 * time.Millisecond) // so that they wait in its socket
 	r.Signal(syscall.SIGCONT)
 	for range calls {
-		require.NotEqual(r.T, codes.NotFound, status.Code(<-answers))
+		require.NotEqual(r.T, codes.NotFound, status.Code(<-responses))
 	}
 }
 
@@ -273,11 +273,11 @@ func TestSchedulersInAnEtcdOfTheUser(t *testing.T) {
 
 func TestSchedulersWithMTLS(t *testing.T) {
 	t.Parallel()
-	folder := t.TempDir()
-	sentry, wait, err := authority.Start(t.Context(), folder, "{enabled: true}")
+	dir := t.TempDir()
+	sentry, wait, err := authority.Start(t.Context(), dir, "{enabled: true}")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = wait() })
-	address, roots := sentry.Args[2], filepath.Join(folder, "credentials", "ca.crt")
+	address, roots := sentry.Args[2], filepath.Join(dir, "credentials", "ca.crt")
 	all := newReplicas(t, 3, "https", "--tls-enabled", "--sentry-address", address, "--trust-anchors-file", roots)
 	for _, r := range all {
 		r.args = append(r.args, "--scaler-port", servers.FreePort(t), "--scaler-wake-after-restore", "0")
@@ -349,11 +349,11 @@ func TestSchedulersWithMTLS(t *testing.T) {
 	require.Error(t, err, "the port for peers takes no app")
 
 	// Members reconnect when a root is added, as before a change of the authority.
-	otherFolder := t.TempDir()
-	other, waitForOther, err := authority.Start(t.Context(), otherFolder, "{enabled: true}")
+	otherDir := t.TempDir()
+	other, waitForOther, err := authority.Start(t.Context(), otherDir, "{enabled: true}")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = waitForOther() })
-	both := filepath.Join(folder, "both.crt")
+	both := filepath.Join(dir, "both.crt")
 	require.NoError(t, os.WriteFile(both, []byte(strings.ReplaceAll(sentry.Env+other.Env, "DAPR_TRUST_ANCHORS=", "")), 0o600))
 	require.NoError(t, os.Rename(both, roots))
 	for _, r := range all {
@@ -380,9 +380,9 @@ func TestSchedulerDeletesTheJobsOfADeletedNamespace(t *testing.T) {
 	require.NoError(t, err)
 	defer conn.Close()
 	recovery := func(method, request string) string {
-		answer := new(wrapperspb.BytesValue)
-		require.NoError(t, conn.Invoke(t.Context(), "/dapr.scheduler.recovery.v1.Recovery/"+method, wrapperspb.Bytes([]byte(request)), answer))
-		return string(answer.GetValue())
+		response := new(wrapperspb.BytesValue)
+		require.NoError(t, conn.Invoke(t.Context(), "/dapr.scheduler.recovery.v1.Recovery/"+method, wrapperspb.Bytes([]byte(request)), response))
+		return string(response.GetValue())
 	}
 	const app = `{"namespace":"shop","appID":"a"}`
 	recovery("Done", strings.TrimSuffix(app, "}")+","+recovery("Check", app)[1:]) // with the time of the data

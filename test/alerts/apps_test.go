@@ -198,9 +198,9 @@ func (in *installation) mustPost(s *rig.Sidecar, path, body string) {
 }
 
 func post(s *rig.Sidecar, path, body string) error {
-	answer, err := s.Try(http.MethodPost, path, body, "Content-Type: application/json")
-	if err == nil && answer.Status != http.StatusNoContent {
-		return fmt.Errorf("%s: %d %s", path, answer.Status, answer.Body)
+	response, err := s.Try(http.MethodPost, path, body, "Content-Type: application/json")
+	if err == nil && response.Status != http.StatusNoContent {
+		return fmt.Errorf("%s: %d %s", path, response.Status, response.Body)
 	}
 	return err
 }

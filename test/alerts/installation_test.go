@@ -47,8 +47,8 @@ func startInstallation(t *testing.T) *installation {
 	t.Helper()
 	in := &installation{t: t}
 	in.failRenewals()
-	folder := in.startSentry()
-	in.startPlacementAndScheduler([]string{"--sentry-address", in.sentry.Args[2], "--trust-anchors-file", filepath.Join(folder, "credentials", "ca.crt")})
+	dir := in.startSentry()
+	in.startPlacementAndScheduler([]string{"--sentry-address", in.sentry.Args[2], "--trust-anchors-file", filepath.Join(dir, "credentials", "ca.crt")})
 	in.startOperatorAndInjector()
 	in.startApps()
 	return in
@@ -82,8 +82,8 @@ func (in *installation) failRenewals() {
 
 // startSentry returns the directory of sentry's files.
 func (in *installation) startSentry() string {
-	folder := in.t.TempDir()
-	sentry, wait, err := authority.Start(in.t.Context(), folder, "{enabled: true}")
+	dir := in.t.TempDir()
+	sentry, wait, err := authority.Start(in.t.Context(), dir, "{enabled: true}")
 	require.NoError(in.t, err)
 	in.t.Cleanup(func() { _ = wait() })
 	in.sentry = sentry
@@ -94,7 +94,7 @@ func (in *installation) startSentry() string {
 	defer conn.Close()
 	_, err = sentryv1.NewCAClient(conn).SignCertificate(in.t.Context(), &sentryv1.SignCertificateRequest{})
 	require.ErrorContains(in.t, err, "CSR is required")
-	return folder
+	return dir
 }
 
 func (in *installation) startPlacementAndScheduler(trust []string) {

@@ -37,7 +37,7 @@ const (
 // actorApp is the app with the actor type Order.
 func actorApp(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/dapr/config" {
-		answer(w, `{"entities":["Order"]}`)
+		respond(w, `{"entities":["Order"]}`)
 		return
 	}
 	if actor, ok := strings.CutSuffix(r.URL.Path, "/method/save"); ok {
@@ -75,27 +75,27 @@ func saveActorState(call *http.Request, actor string) error {
 	return nil
 }
 
-// beside returns the path of a program in the sidecar's folder.
+// beside returns the path of a program in the sidecar's directory.
 func (b *bench) beside(program string) string { return filepath.Join(filepath.Dir(b.daprd), program) }
 
 func (b *bench) controlplane() string { return b.beside("controlplane") }
 
-// localService starts placement and the scheduler in a folder with the name. It returns the variable with which
+// localService starts placement and the scheduler in a directory with the name. It returns the variable with which
 // sidecars find them.
 func (b *bench) localService(ctx context.Context, name string) (p *process, env string, err error) {
-	folder := filepath.Join(b.home, name)
-	cmd := command(ctx, b.controlplane(), "local", "--folder", folder)
+	dir := filepath.Join(b.home, name)
+	cmd := command(ctx, b.controlplane(), "local", "--folder", dir)
 	cmd.Env = append(os.Environ(), "HOME="+b.home)
 	if p, err = b.keep(start(cmd, "")); err != nil {
 		return nil, "", err
 	}
 	if err := p.wait(ctx, func(context.Context) bool {
-		s, err := localservice.Read(folder)
+		s, err := localservice.Read(dir)
 		return err == nil && s.API != ""
 	}); err != nil {
 		return nil, "", p.failed("wait for the local service", err)
 	}
-	return p, localservice.FolderEnv + "=" + folder, nil
+	return p, localservice.FolderEnv + "=" + dir, nil
 }
 
 // measureActors adds the rows about actors to the report. Their baselines are among the other groups.
@@ -126,7 +126,7 @@ func (b *bench) measureActors(ctx context.Context, r *report, others []group) er
 	return err
 }
 
-// actorHost starts the app with actors and its sidecar, and waits until an actor answers.
+// actorHost starts the app with actors and its sidecar, and waits until an actor responds.
 func (b *bench) actorHost(ctx context.Context, s services, store string) (*process, error) {
 	appServer, err := b.keep(startRole(ctx, "actors"))
 	if err != nil {
@@ -199,7 +199,7 @@ func (b *bench) actorGroups(ctx context.Context, s services, others []group) ([]
 	if err != nil {
 		return nil, err
 	}
-	caller, err := b.sidecarWith(ctx, s, "bench-host-caller", "--resources-path", b.emptyFolder())
+	caller, err := b.sidecarWith(ctx, s, "bench-host-caller", "--resources-path", b.emptyDir())
 	if err != nil {
 		return nil, err
 	}

@@ -33,7 +33,7 @@ const (
 	distantName = "distant"
 )
 
-// distant returns an address at which the server answers after serverDelay.
+// distant returns an address at which the server responds after serverDelay.
 func distant(b *testing.B, address string) string {
 	b.Helper()
 	cable := servers.NewCable(b, address)
@@ -92,12 +92,12 @@ func BenchmarkBatches(b *testing.B) {
 		b.Run(driver.typ, func(b *testing.B) {
 			settings := driver.settings(b)
 			require.NoError(b, within(b.Context(), options{daprd: "../../bin/daprd-all"}, io.Discard, func(ctx context.Context, run *bench) error {
-				folder, err := run.component(distantName, driver.typ, settings)
+				dir, err := run.component(distantName, driver.typ, settings)
 				require.NoError(b, err)
 				if strings.HasPrefix(driver.typ, "state.") {
-					compareStateBatches(b, sidecarClient(ctx, b, run, "--resources-path", folder))
+					compareStateBatches(b, sidecarClient(ctx, b, run, "--resources-path", dir))
 				} else {
-					compareEventBatches(ctx, b, run, folder)
+					compareEventBatches(ctx, b, run, dir)
 				}
 				return nil
 			}))
@@ -181,13 +181,13 @@ spec:
   bulkSubscribe: {enabled: true, maxMessagesCount: 500, maxAwaitDurationMs: 10}
 `
 
-func compareEventBatches(ctx context.Context, b *testing.B, run *bench, folder string) {
+func compareEventBatches(ctx context.Context, b *testing.B, run *bench, dir string) {
 	b.Helper()
 	arrived := make(chan struct{}, batchSize)
 	app := httptest.NewServer(acceptBatches(arrived))
 	b.Cleanup(app.Close)
-	require.NoError(b, os.WriteFile(filepath.Join(folder, "subscription.yaml"), []byte(bulkSubscription), 0o600))
-	client := sidecarClient(ctx, b, run, "--resources-path", folder, "--app-port", fmt.Sprint(app.Listener.Addr().(*net.TCPAddr).Port))
+	require.NoError(b, os.WriteFile(filepath.Join(dir, "subscription.yaml"), []byte(bulkSubscription), 0o600))
+	client := sidecarClient(ctx, b, run, "--resources-path", dir, "--app-port", fmt.Sprint(app.Listener.Addr().(*net.TCPAddr).Port))
 
 	var events []*runtimev1.BulkPublishRequestEntry
 	for i := range batchSize {

@@ -15,15 +15,15 @@ import (
 )
 
 func TestReadAnswer(t *testing.T) {
-	for name, tt := range map[string]struct{ answer, err string }{
+	for name, tt := range map[string]struct{ response, err string }{
 		"length":       {"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nabc", ""},
 		"chunks":       {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n", ""},
 		"other status": {"HTTP/1.1 500 Internal Server Error\r\n\r\nwhy", `expected status 200, not "HTTP/1.1 500 Internal Server Error"`},
 		"cut off":      {"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\na", "EOF"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			in := bufio.NewReader(strings.NewReader(tt.answer))
-			err := readAnswer(in, 200)
+			in := bufio.NewReader(strings.NewReader(tt.response))
+			err := readResponse(in, 200)
 			if tt.err != "" {
 				require.ErrorContains(t, err, tt.err)
 				return

@@ -7,17 +7,17 @@ import (
 	"strings"
 )
 
-// encryptedStore returns a folder with a state store that encrypts histories, and with the secret store for its keys.
+// encryptedStore returns a directory with a state store that encrypts histories, and with the secret store for its keys.
 // Each key is one byte in hexadecimal, which is repeated. old may be "".
-func (b *bench) encryptedStore(driver, setting, address, primary, old string) (folder string, err error) {
+func (b *bench) encryptedStore(driver, setting, address, primary, old string) (dir string, err error) {
 	keys := filepath.Join(b.home, "keys.json")
 	if err := os.WriteFile(keys, fmt.Appendf(nil, `{"key":%q,"old":%q}`, strings.Repeat(primary, 32), strings.Repeat(old, 32)), 0o600); err != nil {
 		return "", err
 	}
-	if folder, err = b.component("keys", "secretstores.local.file", map[string]string{"secretsFile": keys}); err != nil {
+	if dir, err = b.component("keys", "secretstores.local.file", map[string]string{"secretsFile": keys}); err != nil {
 		return "", err
 	}
-	return folder, os.WriteFile(filepath.Join(folder, "store.yaml"), fmt.Appendf(nil, `apiVersion: dapr.io/v1alpha1
+	return dir, os.WriteFile(filepath.Join(dir, "store.yaml"), fmt.Appendf(nil, `apiVersion: dapr.io/v1alpha1
 kind: Component
 metadata: {name: statestore}
 auth: {secretStore: keys}

@@ -109,7 +109,7 @@ func copyInRedis(ctx context.Context, addr, id string, n int) error {
 	client := redis.NewClient(&redis.Options{Addr: addr, ReadTimeout: -1})
 	defer client.Close()
 	keys, err := client.Keys(ctx, "*"+id+"*").Result()
-	const step = 1000 // the server answers nobody during a script
+	const step = 1000 // the server responds to nobody during a script
 	for first := 0; err == nil && first < n; first += step {
 		err = client.Eval(ctx, `for i = ARGV[3], ARGV[4] do
 			local id = "||" .. ARGV[2] .. string.sub(redis.sha1hex(ARGV[1] .. i), 10) .. "||"

@@ -106,7 +106,7 @@ func BenchmarkLibraries(b *testing.B) {
 		for build := range builds {
 			appID := run.appID("shop" + strconv.Itoa(build))
 			callee := start(build, appID, "--resources-path", store, "--app-port", appPort)
-			caller := start(build, appID+"-caller", "--resources-path", run.emptyFolder())
+			caller := start(build, appID+"-caller", "--resources-path", run.emptyDir())
 			method, state := "/v1.0/invoke/"+appID+"/method/neworder", "/v1.0/state/statestore"
 			oneSidecar[build] = subject{connect: post(callee.addr, method, order, 200), measured: []*process{callee}}
 			twoSidecars[build] = subject{connect: post(caller.addr, method, order, 200), measured: []*process{caller, callee}}

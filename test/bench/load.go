@@ -31,7 +31,7 @@ func post(addr, path, body string, status int) connector {
 }
 
 // connectHTTP returns a client that does as little as can be: it takes the processor
-// from what is measured. status is that of the expected answer.
+// from what is measured. status is that of the expected response.
 func connectHTTP(addr string, status int, request string) connector {
 	return connectEach(addr, status, func(buffer []byte) []byte { return append(buffer, request...) })
 }
@@ -51,7 +51,7 @@ func connectEach(addr string, status int, next func(buffer []byte) []byte) conne
 			if _, err := conn.Write(raw); err != nil {
 				return err
 			}
-			return readAnswer(in, status)
+			return readResponse(in, status)
 		}, nil
 	}
 }
@@ -83,8 +83,8 @@ func (l load) percentile(p int) time.Duration {
 	return l.latencies[min(len(l.latencies)*p/100, len(l.latencies)-1)]
 }
 
-// send repeats the call on every connection for the duration, and makes at least one. An
-// answer that is not the expected one is an error: nothing else is worth measuring.
+// send repeats the call on every connection for the duration, and makes at least one. A
+// response that is not the expected one is an error: nothing else is worth measuring.
 func send(ctx context.Context, connect connector, connections int, d time.Duration) (load, error) {
 	return sendEvery(ctx, connect, connections, d, 0)
 }
@@ -131,8 +131,8 @@ var (
 	chunked       = []byte("transfer-encoding: chunked")
 )
 
-// readAnswer reads one HTTP response and throws it away.
-func readAnswer(in *bufio.Reader, status int) error {
+// readResponse reads one HTTP response and throws it away.
+func readResponse(in *bufio.Reader, status int) error {
 	line, err := in.ReadSlice('\n')
 	if err != nil {
 		return err

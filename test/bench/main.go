@@ -55,7 +55,7 @@ type options struct {
 	reminders   int // 0: measure
 	waiting     int // workflows
 	finished    int // workflows
-	// peers is the folder for the packages of other workflow engines; "": do not compare with them.
+	// peers is the directory for the packages of other workflow engines; "": do not compare with them.
 	peers string
 	// withoutActors is the sidecar to compare the start of an app without actors with; "" is daprd.
 	withoutActors string

@@ -52,7 +52,7 @@ const (
 	starts = 5 // whose median is the time to ready
 )
 
-// subject is one line of the table: something that answers a request.
+// subject is one line of the table: something that responds to a request.
 type subject struct {
 	title    string
 	connect  connector
@@ -239,9 +239,9 @@ func (b *bench) startUp(ctx context.Context) (ready []time.Duration, idle memory
 	return ready, idle, nil
 }
 
-// component writes a resources folder with one component.
-func (b *bench) component(name, typ string, metadata map[string]string) (folder string, err error) {
-	if folder, err = os.MkdirTemp(b.home, typ); err != nil {
+// component writes a resources directory with one component.
+func (b *bench) component(name, typ string, metadata map[string]string) (dir string, err error) {
+	if dir, err = os.MkdirTemp(b.home, typ); err != nil {
 		return "", err
 	}
 	var y strings.Builder
@@ -252,7 +252,7 @@ func (b *bench) component(name, typ string, metadata map[string]string) (folder 
 	for name, v := range metadata {
 		fmt.Fprintf(&y, "  - {name: %s, value: %q}\n", name, v)
 	}
-	return folder, os.WriteFile(filepath.Join(folder, "component.yaml"), []byte(y.String()), 0o600)
+	return dir, os.WriteFile(filepath.Join(dir, "component.yaml"), []byte(y.String()), 0o600)
 }
 
 type named struct {
@@ -364,7 +364,7 @@ func (b *bench) invokeGroup(ctx context.Context) (group, error) {
 	}
 	pair := func(name string, args ...string) (caller, callee *process, err error) {
 		name = b.appID(name)
-		args = append(args, "--resources-path", b.emptyFolder())
+		args = append(args, "--resources-path", b.emptyDir())
 		callee, _, err = b.sidecar(ctx, name, append(args, "--app-port", appPort)...)
 		if _, err = b.keep(callee, err); err != nil {
 			return nil, nil, err
@@ -373,7 +373,7 @@ func (b *bench) invokeGroup(ctx context.Context) (group, error) {
 		_, err = b.keep(caller, err)
 		return caller, callee, err
 	}
-	traces, err := b.tracing(appServer.addr) // it answers every request
+	traces, err := b.tracing(appServer.addr) // it responds to every request
 	if err != nil {
 		return group{}, err
 	}
@@ -423,9 +423,9 @@ func (b *bench) tracing(address string) (file string, err error) {
 // own, also the two of a comparison.
 func (b *bench) appID(name string) string { return name + "-" + filepath.Base(b.home) }
 
-func (b *bench) emptyFolder() string {
+func (b *bench) emptyDir() string {
 	dir := filepath.Join(b.home, "none")
-	_ = os.Mkdir(dir, 0o755) // a folder that cannot be made is the sidecar's error to tell
+	_ = os.Mkdir(dir, 0o755) // a directory that cannot be made is the sidecar's error to tell
 	return dir
 }
 

@@ -164,14 +164,14 @@ func (c *contender) checkTraces(ctx context.Context) error {
 func (c *contender) run(ctx context.Context, callers int, d time.Duration) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, d+time.Minute)
 	defer cancel()
-	answer, err := fetch(ctx, fmt.Sprintf("http://%s/?callers=%d&ms=%d", c.app.addr, callers, d.Milliseconds()))
+	response, err := fetch(ctx, fmt.Sprintf("http://%s/?callers=%d&ms=%d", c.app.addr, callers, d.Milliseconds()))
 	if err != nil {
 		return 0, err
 	}
-	return strconv.Atoi(answer)
+	return strconv.Atoi(response)
 }
 
-// fetch returns the body of an answer with the status 200.
+// fetch returns the body of a response with the status 200.
 func fetch(ctx context.Context, url string) (string, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {

@@ -27,7 +27,7 @@ var peerPackages = []string{
 
 var restatePackage = "@restatedev/restate-server-linux-" + strings.Replace(runtime.GOARCH, "amd64", "x64", 1)
 
-// installPeers installs the packages and the app in the folder of -peers.
+// installPeers installs the packages and the app in the directory of -peers.
 func (b *bench) installPeers(ctx context.Context) error {
 	fmt.Fprintf(b.progress, "installing with npm, into %s: %s\n", b.peers, strings.Join(peerPackages, " "))
 	if err := os.MkdirAll(b.peers, 0o750); err != nil {

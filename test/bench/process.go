@@ -115,7 +115,7 @@ func startRole(ctx context.Context, role string, args ...string) (*process, erro
 	return p, nil
 }
 
-// sidecar starts the program under test in a home folder of its own and
+// sidecar starts the program under test in a home directory of its own and
 // waits until it is ready; it also returns how long that took.
 func (b *bench) sidecar(ctx context.Context, appID string, args ...string) (*process, time.Duration, error) {
 	return b.sidecarOf(ctx, b.daprd, "", appID, args...)

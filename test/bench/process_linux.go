@@ -15,8 +15,8 @@ func diesWithParent() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 }
 
-// withoutRoot gives a folder and the commands that run in it to an account, if this is root: PostgreSQL refuses root.
-func withoutRoot(account, folder string, commands ...*exec.Cmd) error {
+// withoutRoot gives a directory and the commands that run in it to an account, if this is root: PostgreSQL refuses root.
+func withoutRoot(account, dir string, commands ...*exec.Cmd) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
@@ -30,8 +30,8 @@ func withoutRoot(account, folder string, commands ...*exec.Cmd) error {
 		return err
 	}
 	for _, cmd := range commands {
-		cmd.Dir = folder
+		cmd.Dir = dir
 		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
 	}
-	return errors.Join(os.Chmod(filepath.Dir(folder), 0o711), os.Chown(folder, uid, gid))
+	return errors.Join(os.Chmod(filepath.Dir(dir), 0o711), os.Chown(dir, uid, gid))
 }

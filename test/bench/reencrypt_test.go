@@ -26,9 +26,9 @@ func BenchmarkReencrypt(b *testing.B) {
 		b.Helper()
 		require.NoError(b, within(b.Context(), options{daprd: "../../bin/daprd-all"}, io.Discard, func(ctx context.Context, run *bench) error {
 			start := func(primary, old string) *process {
-				folder, err := run.encryptedStore(driver, setting, address, primary, old)
+				dir, err := run.encryptedStore(driver, setting, address, primary, old)
 				require.NoError(b, err)
-				sidecar, _, err := run.sidecar(ctx, "shop", "--resources-path", folder)
+				sidecar, _, err := run.sidecar(ctx, "shop", "--resources-path", dir)
 				require.NoError(b, err)
 				return sidecar
 			}

@@ -57,9 +57,9 @@ func (b *bench) measureRetained(ctx context.Context, r *report) error {
 	return nil
 }
 
-// countJobs returns the number of jobs and reminders in the local service of a folder.
-func countJobs(ctx context.Context, folder string) (n int, _ error) {
-	conn, err := localservice.Dial(folder, localservice.Scheduler, func(context.Context) error { return errors.New("the local service has ended") })
+// countJobs returns the number of jobs and reminders in the local service of a directory.
+func countJobs(ctx context.Context, dir string) (n int, _ error) {
+	conn, err := localservice.Dial(dir, localservice.Scheduler, func(context.Context) error { return errors.New("the local service has ended") })
 	if err != nil {
 		return 0, err
 	}

@@ -149,9 +149,9 @@ func withSearchStore(b *testing.B, typ, connectionString string, measure func(se
 	b.Helper()
 	program := map[bool]string{true: "daprd", false: "daprd-all"}[typ == "search.sqlite"]
 	require.NoError(b, within(b.Context(), options{daprd: "../../bin/" + program}, io.Discard, func(ctx context.Context, run *bench) error {
-		folder, err := run.component("texts", typ, map[string]string{"connectionString": connectionString, "timeout": "10m"})
+		dir, err := run.component("texts", typ, map[string]string{"connectionString": connectionString, "timeout": "10m"})
 		require.NoError(b, err)
-		sidecar, _, err := run.sidecar(ctx, "shop", "--resources-path", folder)
+		sidecar, _, err := run.sidecar(ctx, "shop", "--resources-path", dir)
 		require.NoError(b, err)
 		defer sidecar.stop()
 		measure(searchClient{"http://" + sidecar.addr + "/v1.0-alpha1/search/texts/indexes/texts"})

@@ -19,7 +19,7 @@ import (
 const (
 	// value is what the state rows save and get.
 	value = `{"orderId":42,"item":"a cup of tea","quantity":2,"note":"with milk, no sugar, at the window"}`
-	// order is what the invocation rows send, reply what the app answers.
+	// order is what the invocation rows send, reply what the app responds.
 	order = `{"data":{"orderId":42}}`
 	reply = `{"accepted":true,"orderId":42}`
 )
@@ -74,10 +74,10 @@ func app(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	answer(w, reply)
+	respond(w, reply)
 }
 
-// bare answers the state API's routes without a state store.
+// bare responds to the state API's routes without a state store.
 func bare(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodPost {
 		if _, err := io.Copy(io.Discard, r.Body); err != nil {
@@ -88,10 +88,10 @@ func bare(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Etag", "1")
-	answer(w, value)
+	respond(w, value)
 }
 
-func answer(w http.ResponseWriter, body string) {
+func respond(w http.ResponseWriter, body string) {
 	w.Header().Set("Content-Type", "application/json")
 	// An error means that the client is gone, and it counts that itself.
 	_, _ = io.WriteString(w, body)

@@ -22,14 +22,14 @@ func (b *bench) sidecarWith(ctx context.Context, s services, appID string, args 
 	return b.keep(p, err)
 }
 
-// isDapr reports whether the sidecar's folder has Dapr's scheduler in place of our control plane.
+// isDapr reports whether the sidecar's directory has Dapr's scheduler in place of our control plane.
 func (b *bench) isDapr() bool {
 	_, ours := os.Stat(b.controlplane())
 	_, theirs := os.Stat(b.beside("scheduler"))
 	return ours != nil && theirs == nil
 }
 
-// startServices starts the services that belong to the sidecar's build, with their data in a folder with the name.
+// startServices starts the services that belong to the sidecar's build, with their data in a directory with the name.
 func (b *bench) startServices(ctx context.Context, name string) (services, error) {
 	if !b.isDapr() {
 		p, env, err := b.localService(ctx, name)

@@ -158,7 +158,7 @@ func (b *bench) soakCalls(ctx context.Context) (calls []subject, sidecars []name
 	}
 	_, appPort, _ := strings.Cut(appServer.addr, ":")
 	calleeID := b.appID("callee")
-	callee, _, err := b.sidecar(ctx, calleeID, "--resources-path", b.emptyFolder(), "--app-port", appPort)
+	callee, _, err := b.sidecar(ctx, calleeID, "--resources-path", b.emptyDir(), "--app-port", appPort)
 	if _, err = b.keep(callee, err); err != nil {
 		return nil, nil, err
 	}
@@ -192,12 +192,12 @@ func invokeGRPC(address, calleeID string) connector {
 		context.AfterFunc(ctx, func() { conn.Close() })
 		client := runtimev1.NewDaprClient(conn)
 		return func() error {
-			answer, err := client.InvokeService(ctx, &runtimev1.InvokeServiceRequest{Id: calleeID, Message: &commonv1.InvokeRequest{
+			response, err := client.InvokeService(ctx, &runtimev1.InvokeServiceRequest{Id: calleeID, Message: &commonv1.InvokeRequest{
 				Method: "neworder", ContentType: "application/json", Data: &anypb.Any{Value: []byte(order)},
 				HttpExtension: &commonv1.HTTPExtension{Verb: commonv1.HTTPExtension_POST},
 			}})
-			if err == nil && string(answer.GetData().GetValue()) != reply {
-				err = fmt.Errorf("expected %s, not %s", reply, answer.GetData().GetValue())
+			if err == nil && string(response.GetData().GetValue()) != reply {
+				err = fmt.Errorf("expected %s, not %s", reply, response.GetData().GetValue())
 			}
 			return err
 		}, nil

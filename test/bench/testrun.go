@@ -49,7 +49,7 @@ func (b *bench) measureTestRun(ctx context.Context, r *report) error {
 		}
 		return out, time.Since(begun), err
 	}
-	defer func() { _, _, _ = dapr("uninstall") }() // it ends the local service, which otherwise ends without its folder
+	defer func() { _, _, _ = dapr("uninstall") }() // it ends the local service, which otherwise ends without its directory
 	times := make(map[string][]time.Duration)
 	for range cliRuns + 1 { // the first installs the runtime and starts the service that later runs share
 		for _, verb := range []string{"run", "test"} {

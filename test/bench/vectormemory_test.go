@@ -49,9 +49,9 @@ func BenchmarkVectorMemory(b *testing.B) {
 				settings["connectionString"], settings["timeout"] = filepath.Join(b.TempDir(), "vectors.db"), "1m"
 			}
 			require.NoError(b, within(b.Context(), options{daprd: "../../bin/daprd"}, io.Discard, func(ctx context.Context, run *bench) error {
-				folder, err := run.component("vectors", "vector."+driver, settings)
+				dir, err := run.component("vectors", "vector."+driver, settings)
 				require.NoError(b, err)
-				sidecar, _, err := run.sidecar(ctx, "shop", "--resources-path", folder)
+				sidecar, _, err := run.sidecar(ctx, "shop", "--resources-path", dir)
 				require.NoError(b, err)
 				defer sidecar.stop()
 				idle, err := memoryOf(sidecar.pid())

@@ -183,9 +183,9 @@ type vectorClient struct{ conn *grpc.ClientConn }
 func withVectorStore(b *testing.B, program, typ string, settings map[string]string, measure func(vectorClient)) {
 	b.Helper()
 	require.NoError(b, within(b.Context(), options{daprd: "../../bin/" + program}, io.Discard, func(ctx context.Context, run *bench) error {
-		folder, err := run.component("vectors", typ, settings)
+		dir, err := run.component("vectors", typ, settings)
 		require.NoError(b, err)
-		sidecar, _, err := run.sidecar(ctx, "shop", "--resources-path", folder)
+		sidecar, _, err := run.sidecar(ctx, "shop", "--resources-path", dir)
 		require.NoError(b, err)
 		defer sidecar.stop()
 		conn, err := grpc.NewClient(sidecar.grpc, grpc.WithTransportCredentials(insecure.NewCredentials()))

@@ -23,7 +23,7 @@ var moreReads = map[string][]string{
 	"test/docs":       {"*.md", "docs/*.md", "docs/*/*.md", "docs/*.svg", "docs/*.png", "docs/session.txt", "samples", "test/*/README.md"},
 }
 
-// targetInputs lists, for the targets of make in suites, the files and folders that concern them besides their own package.
+// targetInputs lists, for the targets of make in suites, the files and directories that concern them besides their own package.
 var targetInputs = map[string][]string{
 	"test-kubernetes": {"cmd", "embed", "pkg", "go.mod", "samples/hello", "test/cluster", "test/helpers/keda", "test/helpers/netpolicy"},
 	"test-release":    {"cmd", "embed", "pkg", "go.mod", "install", "Makefile"},
@@ -100,7 +100,7 @@ func affectedTargets(changed []string) (targets []string) {
 	return targets
 }
 
-// owner returns the folder of the package to which a file belongs, or "." if there is none.
+// owner returns the directory of the package to which a file belongs, or "." if there is none.
 func (t *tree) owner(file string) string {
 	dir := path.Dir(file)
 	if path.Ext(file) == ".go" && !isTestdata(file) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// A suite is a package with tests, or with "/..." all packages below a folder. "make test" runs the core of the
+// A suite is a package with tests, or with "/..." all packages below a directory. "make test" runs the core of the
 // first tier, "make test FULL=1" all of that tier, and "make test-all" everything.
 type suite struct {
 	dir string
@@ -99,8 +99,8 @@ func suiteOf(dir string) int {
 		return own
 	}
 	return slices.IndexFunc(suites, func(s suite) bool {
-		folder, all := strings.CutSuffix(s.dir, "/...")
-		return all && matches(folder, dir)
+		directory, all := strings.CutSuffix(s.dir, "/...")
+		return all && matches(directory, dir)
 	})
 }
 

@@ -129,7 +129,7 @@ func withoutRace(tests, programs, env []string) variant {
 
 // variant is a set of programs and tests that have the same settings.
 type variant struct {
-	// kind is the folder of the programs in .cache/programs.
+	// kind is the directory of the programs in .cache/programs.
 	kind            string
 	env, flags      []string
 	programs, tests []string
@@ -187,7 +187,7 @@ func printLeft(out io.Writer) error {
 	return table.Flush()
 }
 
-// relative returns the folders as the go command takes them.
+// relative returns the directories as the go command takes them.
 func relative(dirs []string) []string {
 	var paths []string
 	for _, dir := range dirs {

@@ -20,16 +20,16 @@ import (
 // tree describes the repository. All paths are relative to its root.
 type tree struct {
 	module   string
-	packages map[string]*goPackage // by folder
+	packages map[string]*goPackage // by directory
 	exists   map[string]bool       // the files
 }
 
-// goPackage is a folder with Go files. Its lists count the files of all platforms.
+// goPackage is a directory with Go files. Its lists count the files of all platforms.
 type goPackage struct {
-	// imports are the folders of the packages that the code uses, testImports those that the tests use.
+	// imports are the directories of the packages that the code uses, testImports those that the tests use.
 	// A program that a test builds, such as "./cmd/daprd", counts as an import.
 	imports, testImports []string
-	// reads are the files, folders and patterns that the tests name by a path that begins with "../".
+	// reads are the files, directories and patterns that the tests name by a path that begins with "../".
 	reads []string
 	// tested and linted say whether "go test" finds a test file, and whether the linters find any file.
 	tested, linted bool
@@ -128,7 +128,7 @@ func (p *goPackage) add(module, file string, syntax *ast.File) {
 		case strings.HasPrefix(text, "./") && strings.HasPrefix(file, "test/"):
 			p.testImports = append(p.testImports, path.Clean(text))
 		case strings.HasPrefix(text, "../"):
-			// A folder above the test is where it looks for something else, or it is bad input for the test.
+			// A directory above the test is where it looks for something else, or it is bad input for the test.
 			if target := path.Join(path.Dir(file), text); target != "." && !matches(target, file) {
 				p.reads = append(p.reads, target)
 			}
@@ -145,7 +145,7 @@ func unquote(literal *ast.BasicLit) string {
 func isTest(file string) bool     { return strings.HasSuffix(file, "_test.go") }
 func isTestdata(file string) bool { return strings.Contains(file, "/testdata/") }
 
-// matches reports whether the pattern matches the file or names a folder above it.
+// matches reports whether the pattern matches the file or names a directory above it.
 func matches(pattern, file string) bool {
 	matched, _ := path.Match(pattern, file) // a malformed pattern matches nothing
 	return matched || strings.HasPrefix(file, pattern+"/")

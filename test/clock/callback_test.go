@@ -64,12 +64,12 @@ func (c callback) OnBulkTopicEvent(_ context.Context, in *runtimev1.TopicEventBu
 	return out, nil
 }
 
-// startCallback starts the app "late" and its sidecar. All methods of other services answer when they get a value.
-func (a *apps) startCallback(t *testing.T, answer <-chan struct{}) *rig.Sidecar {
+// startCallback starts the app "late" and its sidecar. All methods of other services respond when they get a value.
+func (a *apps) startCallback(t *testing.T, response <-chan struct{}) *rig.Sidecar {
 	t.Helper()
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		select {
-		case <-answer:
+		case <-response:
 		case <-stream.Context().Done():
 		}
 		return stream.SendMsg(new(emptypb.Empty))
@@ -91,8 +91,8 @@ func (a *apps) startCallback(t *testing.T, answer <-chan struct{}) *rig.Sidecar 
 }
 
 func (a *apps) lateApp(t *testing.T) {
-	answer := make(chan struct{})
-	late := a.startCallback(t, answer)
+	response := make(chan struct{})
+	late := a.startCallback(t, response)
 
 	t.Run("its events have the time", func(t *testing.T) {
 		a.handle("mail /pong", func(body string) int {
@@ -116,16 +116,16 @@ func (a *apps) lateApp(t *testing.T) {
 	})
 	t.Run("quiet waits for a proxied call", func(t *testing.T) {
 		const method = "/shop.Till/Pay"
-		answered := make(chan error, 1)
+		responded := make(chan error, 1)
 		go func() {
-			answered <- a.shop.Conn.Invoke(metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "late"), method, new(emptypb.Empty), new(emptypb.Empty))
+			responded <- a.shop.Conn.Invoke(metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "late"), method, new(emptypb.Empty), new(emptypb.Empty))
 		}()
 		a.shop.Await("the call is reported", func() bool {
 			err := a.Quiet(t.Context(), 0)
 			return err != nil && strings.Contains(err.Error(), "app shop: the call "+method+" runs")
 		})
-		close(answer)
-		require.NoError(t, rig.Next(t, answered))
+		close(response)
+		require.NoError(t, rig.Next(t, responded))
 	})
 	t.Run("its cron binding fires between jobs", func(t *testing.T) {
 		do(t, late, "POST", "/v1.0-alpha1/jobs/own", `{"dueTime": "3h"}`)

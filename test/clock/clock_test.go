@@ -475,7 +475,7 @@ func (a *apps) skip(t *testing.T) {
 	})
 	do(t, a.shop, "POST", "/v1.0-alpha1/jobs/raise", `{"dueTime": "48h"}`)
 	wait(id)   // only the job can end this
-	a.quiet(t) // the workflow can end before the job's handler has its answer
+	a.quiet(t) // the workflow can end before the job's handler has its response
 }
 
 func (a *apps) secret(t *testing.T) {

@@ -82,13 +82,13 @@ func (a tested) refusedDelays(t *testing.T) {
 			`{"operations": [{"operation": "upsert", "request": {"key": "k", "value": 1, "metadata": {"deliverAfter": "1h"}}}]}`, "cannot delay",
 		},
 	} {
-		answer := a.shop.Call("POST", path, c.body)
-		assert.Equal(t, http.StatusBadRequest, answer.Status, path)
-		assert.Contains(t, answer.Body, c.want)
+		response := a.shop.Call("POST", path, c.body)
+		assert.Equal(t, http.StatusBadRequest, response.Status, path)
+		assert.Contains(t, response.Body, c.want)
 	}
-	answer := a.shop.Call("POST", "/v1.0/publish/bulk/events/paid", `[{"entryId": "a", "event": 1, "contentType": "application/json"},
+	response := a.shop.Call("POST", "/v1.0/publish/bulk/events/paid", `[{"entryId": "a", "event": 1, "contentType": "application/json"},
 		{"entryId": "b", "event": 2, "contentType": "application/json", "metadata": {"deliverAfter": "soon"}}]`)
-	assert.Contains(t, answer.Body, `"failedEntries":[{"entryId":"b","error":"invalid metadata: deliverAfter`)
+	assert.Contains(t, response.Body, `"failedEntries":[{"entryId":"b","error":"invalid metadata: deliverAfter`)
 	a.quiet(t)
 	assert.Equal(t, []string{"pay paid 1"}, a.take())
 	assert.NotContains(t, do(t, a.shop, "GET", countDelayed, ""), "paid")

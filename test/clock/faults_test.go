@@ -230,9 +230,9 @@ func (a tested) failingBulk(t *testing.T) {
 	a.begin(t)
 	a.inject(t, testapi.Fault{Component: "events", Kind: testapi.Error, Count: 1})
 	a.inject(t, testapi.Fault{App: "pay", Name: "batch", Kind: testapi.Error, Count: 1})
-	answer := a.shop.Call("POST", "/v1.0-alpha1/publish/bulk/events/batch", `[{"entryId": "a", "event": 1, "contentType": "application/json"},
+	response := a.shop.Call("POST", "/v1.0-alpha1/publish/bulk/events/batch", `[{"entryId": "a", "event": 1, "contentType": "application/json"},
 		{"entryId": "b", "event": 2, "contentType": "application/json"}, {"entryId": "c", "event": 3, "contentType": "application/json"}]`)
-	assert.Contains(t, answer.Body, `"failedEntries":[{"entryId":"a"`)
+	assert.Contains(t, response.Body, `"failedEntries":[{"entryId":"a"`)
 	a.quiet(t)
 	assert.ElementsMatch(t, []string{"pay batch 2", "pay batch 3"}, a.take())
 	assert.Equal(t, []string{"shop events/batch 2", "shop events/batch 3"}, a.events(t, testops.EventFilter{}))

@@ -97,15 +97,15 @@ spec:
 // start starts an app with its sidecar. The app notes each request as "ID PATH".
 func (w *world) start(t *testing.T, g given) *rig.Sidecar {
 	t.Helper()
-	port := rig.ServeApp(t, http.HandlerFunc(func(answer http.ResponseWriter, r *http.Request) {
+	port := rig.ServeApp(t, http.HandlerFunc(func(response http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path == "/dapr/config":
-			fmt.Fprintf(answer, `{"entities": [%q], "actorIdleTimeout": "10h"}`, g.id)
+			fmt.Fprintf(response, `{"entities": [%q], "actorIdleTimeout": "10h"}`, g.id)
 		case r.URL.Path == "/dapr/subscribe":
-			fmt.Fprintf(answer, "[%s]", g.subscriptions)
+			fmt.Fprintf(response, "[%s]", g.subscriptions)
 		case r.Method != http.MethodOptions:
 			body, _ := io.ReadAll(r.Body)
-			answer.WriteHeader(w.serve(g.id+" "+r.URL.Path, string(body)))
+			response.WriteHeader(w.serve(g.id+" "+r.URL.Path, string(body)))
 		}
 	}))
 	m := *w.machine
@@ -142,7 +142,7 @@ func (w *world) handle(request string, h handler) {
 	w.handlers[request] = h
 }
 
-// take returns and forgets the requests that were answered with 200.
+// take returns and forgets the requests that got 200.
 func (w *world) take() (got []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -162,7 +162,7 @@ func (w *world) quiet(t *testing.T) {
 	require.NoError(t, w.Quiet(t.Context(), patience))
 }
 
-// do makes a call that must succeed, and returns the body of its answer. Other goroutines may use it.
+// do makes a call that must succeed, and returns the body of its response. Other goroutines may use it.
 func do(t *testing.T, s *rig.Sidecar, method, path, body string) string {
 	t.Helper()
 	a, err := s.Try(method, path, body, "Content-Type: application/json")

@@ -39,7 +39,7 @@ func TestServiceBusBinding(t *testing.T) {
 	assert.Equal(t, `"next"`, e.body, "the last event was acknowledged")
 	assert.Equal(t, "paid", e.header.Get("Label"))
 	assert.Equal(t, "eu", e.header.Get("Region"))
-	e.answer(http.StatusOK, "")
+	e.respond(http.StatusOK, "")
 }
 
 func testEventHubsBinding(t *testing.T, storage servers.AzureStorage) {
@@ -55,13 +55,13 @@ func testEventHubsBinding(t *testing.T, storage servers.AzureStorage) {
 		return e
 	}
 	stop, wait := b.receive(t)
-	expect("1").answer(http.StatusInternalServerError, "")
-	expect("1").answer(http.StatusOK, "")
+	expect("1").respond(http.StatusInternalServerError, "")
+	expect("1").respond(http.StatusOK, "")
 	b.logs(t, "the topic is blocked: ")
 	last := expect("2")
 	stop()
-	last.answer(http.StatusInternalServerError, "")
+	last.respond(http.StatusInternalServerError, "")
 	wait()
 	b.receive(t)
-	expect("2").answer(http.StatusOK, "")
+	expect("2").respond(http.StatusOK, "")
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
 
-// event is a request to the app, which waits until the test answers it.
+// event is a request to the app, which waits until the test responds to it.
 type event struct {
-	body   string
-	header http.Header
-	answer func(status int, body string)
+	body    string
+	header  http.Header
+	respond func(status int, body string)
 }
 
 func startApp(t *testing.T) (*app.Channel, <-chan event) {
@@ -28,10 +28,10 @@ func startApp(t *testing.T) (*app.Channel, <-chan event) {
 			return
 		}
 		body, _ := io.ReadAll(r.Body)
-		answers := make(chan func(), 1)
+		responses := make(chan func(), 1)
 		select {
 		case events <- event{string(body), r.Header, func(status int, body string) {
-			answers <- func() {
+			responses <- func() {
 				w.WriteHeader(status)
 				fmt.Fprint(w, body)
 			}
@@ -39,8 +39,8 @@ func startApp(t *testing.T) (*app.Channel, <-chan event) {
 		case <-t.Context().Done():
 		}
 		select {
-		case answer := <-answers:
-			answer()
+		case respond := <-responses:
+			respond()
 		case <-t.Context().Done():
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}

@@ -75,7 +75,7 @@ type request struct {
 	header     http.Header
 }
 
-// webhook returns the URL of a server that answers 200, or 400 if the body is "bad".
+// webhook returns the URL of a server that responds with 200, or 400 if the body is "bad".
 func webhook(t *testing.T) (url string, requests <-chan request) {
 	t.Helper()
 	received := make(chan request, 10)

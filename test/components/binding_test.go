@@ -24,7 +24,7 @@ type bound struct {
 	url    string
 	log    lockedbuffer.Buffer
 	events <-chan event
-	// processed has the events that gets has answered with success.
+	// processed has the events that gets has responded with success.
 	processed []string
 }
 
@@ -54,7 +54,7 @@ func openBindingFor(t *testing.T, channel *app.Channel, typ string, s settings) 
 }
 
 // try calls the binding over HTTP. data is JSON, which is sent as it is, or empty.
-func (b *bound) try(t *testing.T, operation, data string, metadata settings) (status int, answer string) {
+func (b *bound) try(t *testing.T, operation, data string, metadata settings) (status int, response string) {
 	t.Helper()
 	encoded, err := json.Marshal(metadata)
 	require.NoError(t, err)
@@ -70,17 +70,17 @@ const traceParent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 // call is try for a call that must succeed.
 func (b *bound) call(t *testing.T, operation, data string, metadata settings) string {
 	t.Helper()
-	status, answer := b.try(t, operation, data, metadata)
-	require.Less(t, status, http.StatusMultipleChoices, "%s: %s", operation, answer)
-	return answer
+	status, response := b.try(t, operation, data, metadata)
+	require.Less(t, status, http.StatusMultipleChoices, "%s: %s", operation, response)
+	return response
 }
 
 // fails requires that a call fails with an error that contains the text.
 func (b *bound) fails(t *testing.T, operation, data string, metadata settings, text string) {
 	t.Helper()
-	status, answer := b.try(t, operation, data, metadata)
-	require.Equal(t, http.StatusInternalServerError, status, answer)
-	require.Contains(t, answer, text)
+	status, response := b.try(t, operation, data, metadata)
+	require.Equal(t, http.StatusInternalServerError, status, response)
+	require.Contains(t, response, text)
 }
 
 // callWithBytes calls the binding as the gRPC API does.
@@ -131,7 +131,7 @@ func testFiles(t *testing.T, b *bound, file settings) {
 }
 
 // testQueue tests a binding that receives what it sends. The queue must deliver a failed event again soon.
-// The app answers when ready, if given, is true.
+// The app responds when ready, if given, is true.
 func testQueue(t *testing.T, b *bound, ready func() bool) {
 	t.Helper()
 	const order = `{"id": 9007199254740993}`
@@ -146,7 +146,7 @@ func testQueue(t *testing.T, b *bound, ready func() bool) {
 		if status == http.StatusOK { // the caller checks that it is acknowledged nevertheless
 			stop()
 		}
-		e.answer(status, "")
+		e.respond(status, "")
 	}
 	wait()
 }

@@ -44,7 +44,7 @@ func testBroker(t *testing.T, typ string, s settings) {
 		var got struct{ Source, Topic, Data string }
 		require.NoError(t, json.Unmarshal([]byte(e.body), &got))
 		assert.Equal(t, struct{ Source, Topic, Data string }{"shop", "orders", text}, got)
-		e.answer(status, "")
+		e.respond(status, "")
 	}
 }
 

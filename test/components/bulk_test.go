@@ -146,7 +146,7 @@ func TestSNSPublishesBatches(t *testing.T) {
 // requestCounter is a pstest.Reactor.
 type requestCounter struct{ atomic.Int32 }
 
-func (c *requestCounter) React(any) (handled bool, answer any, err error) {
+func (c *requestCounter) React(any) (handled bool, response any, err error) {
 	c.Add(1)
 	return false, nil, nil
 }

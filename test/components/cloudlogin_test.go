@@ -61,12 +61,12 @@ type runningSentry struct {
 
 func startSentry(t *testing.T) *runningSentry {
 	t.Helper()
-	folder, port, oidcPort := t.TempDir(), servers.FreePort(t), servers.FreePort(t)
+	dir, port, oidcPort := t.TempDir(), servers.FreePort(t), servers.FreePort(t)
 	s := &runningSentry{address: "127.0.0.1:" + port, configFile: filepath.Join(t.TempDir(), "config.yaml")}
 	s.setTTL(t, "6s")
 	issuer := "http://127.0.0.1:" + oidcPort
-	p := rig.Spawn(t, folder, thisProgram(t), []string{
-		"--config", s.configFile, "--issuer-credentials", folder, "--port", port, "--listen-address", "127.0.0.1",
+	p := rig.Spawn(t, dir, thisProgram(t), []string{
+		"--config", s.configFile, "--issuer-credentials", dir, "--port", port, "--listen-address", "127.0.0.1",
 		"--metrics-port", servers.FreePort(t), "--metrics-listen-address", "127.0.0.1", "--healthz-port", servers.FreePort(t), "--healthz-listen-address", "127.0.0.1",
 		"--jwt-enabled", "--jwt-issuer", issuer,
 		"--oidc-enabled", "--oidc-server-listen-address", "127.0.0.1", "--oidc-server-listen-port", oidcPort, "--oidc-server-tls-enabled=false",
@@ -79,7 +79,7 @@ func startSentry(t *testing.T) *runningSentry {
 	}
 	require.NoError(t, json.Unmarshal([]byte(must(t, http.MethodGet, issuer+"/.well-known/openid-configuration", "")), &discovered))
 	require.NoError(t, json.Unmarshal([]byte(must(t, http.MethodGet, discovered.Keys, "")), &s.keys))
-	anchors, err := os.ReadFile(filepath.Join(folder, "ca.crt"))
+	anchors, err := os.ReadFile(filepath.Join(dir, "ca.crt"))
 	require.NoError(t, err)
 	s.anchors, s.issuer = string(anchors), discovered.Issuer
 	return s

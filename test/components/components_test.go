@@ -98,7 +98,7 @@ func serveAPI(t *testing.T, routes []httpapi.Route) string {
 }
 
 // send returns the status and the body of the response. Each header is "Name: value".
-func send(t *testing.T, method, url, body string, headers ...string) (status int, answer string) {
+func send(t *testing.T, method, url, body string, headers ...string) (status int, response string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
 	require.NoError(t, err)
@@ -117,9 +117,9 @@ func send(t *testing.T, method, url, body string, headers ...string) (status int
 // must is send for a request that must succeed.
 func must(t *testing.T, method, url, body string, headers ...string) string {
 	t.Helper()
-	status, answer := send(t, method, url, body, headers...)
-	require.Less(t, status, http.StatusMultipleChoices, "%s %s: %s", method, url, answer)
-	return answer
+	status, response := send(t, method, url, body, headers...)
+	require.Less(t, status, http.StatusMultipleChoices, "%s %s: %s", method, url, response)
+	return response
 }
 
 // patience is long, because a busy machine must not make a test fail.

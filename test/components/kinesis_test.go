@@ -45,27 +45,27 @@ func (a aws) putLease(t *testing.T, s settings, attributes string) {
 // lease returns an attribute of the first shard, or "".
 func (a aws) lease(t *testing.T, s settings, attribute string) string {
 	t.Helper()
-	_, answer := send(t, http.MethodPost, string(a), fmt.Sprintf(`{"TableName": %q, "Key": {%s}}`, s["consumerName"], firstShard),
+	_, response := send(t, http.MethodPost, string(a), fmt.Sprintf(`{"TableName": %q, "Key": {%s}}`, s["consumerName"], firstShard),
 		authorization("dynamodb"), "X-Amz-Target: DynamoDB_20120810.GetItem", "Content-Type: application/x-amz-json-1.0")
 	var got struct{ Item map[string]struct{ S string } }
-	_ = json.Unmarshal([]byte(answer), &got) // the emulator can fail while the item changes
+	_ = json.Unmarshal([]byte(response), &got) // the emulator can fail while the item changes
 	return got.Item[attribute].S
 }
 
 // stalled matches the log of a binding whose machine was too slow to write a checkpoint.
 var stalled = regexp.MustCompile("giving up|cannot store the checkpoint")
 
-// gets answers the next event, which must have the body. Events that the app has processed may come again only if the
+// gets responds to the next event, which must have the body. Events that the app has processed may come again only if the
 // binding has stalled.
 func (b *bound) gets(t *testing.T, body string, status int) {
 	t.Helper()
-	b.holds(t, body).answer(status, "")
+	b.holds(t, body).respond(status, "")
 	if status == http.StatusOK {
 		b.processed = append(b.processed, body)
 	}
 }
 
-// holds is gets without the answer.
+// holds is gets without the response.
 func (b *bound) holds(t *testing.T, body string) event {
 	t.Helper()
 	for {
@@ -75,7 +75,7 @@ func (b *bound) holds(t *testing.T, body string) event {
 		}
 		require.Contains(t, b.processed, e.body, "want %s", body)
 		require.Regexp(t, stalled, b.log.String(), "%s has come again without a reason", e.body)
-		e.answer(http.StatusOK, "")
+		e.respond(http.StatusOK, "")
 	}
 }
 
@@ -108,7 +108,7 @@ func (a aws) kinesisRestart(t *testing.T) {
 	require.Contains(t, b.log.String(), "the topic is blocked")
 	running := b.holds(t, "2")
 	stop()
-	running.answer(http.StatusOK, "")
+	running.respond(http.StatusOK, "")
 	wait()
 	eventually.True(t, func() bool { return a.lease(t, s, "AssignedTo") == "" || stalled.MatchString(b.log.String()) }, "the binding releases the shard")
 

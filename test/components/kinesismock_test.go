@@ -17,22 +17,22 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// behind returns the URL of a proxy that passes to the emulator what the function does not answer.
-func (a aws) behind(t *testing.T, answer func(http.ResponseWriter, *http.Request) bool) string {
+// behind returns the URL of a proxy that passes to the emulator what the function does not respond.
+func (a aws) behind(t *testing.T, respond func(http.ResponseWriter, *http.Request) bool) string {
 	t.Helper()
 	target, err := url.Parse(string(a))
 	require.NoError(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	proxy.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
 	return serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !answer(w, r) {
+		if !respond(w, r) {
 			proxy.ServeHTTP(w, r)
 		}
 	}))
 }
 
 // kinesisMock is one stream, with what the emulator lacks: shards that end, and subscriptions. A sequence number counts
-// the records of its shard, and every timestamp is before the first. Each answer has one record at most.
+// the records of its shard, and every timestamp is before the first. Each response has one record at most.
 type kinesisMock struct {
 	url  string
 	puts chan string
@@ -54,7 +54,7 @@ type mockShard struct {
 func newKinesisMock(t *testing.T, dynamoDB aws) *kinesisMock {
 	t.Helper()
 	m := &kinesisMock{puts: make(chan string, 10), shards: []*mockShard{{ShardID: "shardId-000000000000"}}}
-	m.url = dynamoDB.behind(t, m.answer)
+	m.url = dynamoDB.behind(t, m.respond)
 	return m
 }
 
@@ -87,7 +87,7 @@ func (s *mockShard) after(sequence string) (records []object, position *string) 
 	return records, new(strconv.Itoa(n))
 }
 
-func (m *kinesisMock) answer(w http.ResponseWriter, r *http.Request) bool {
+func (m *kinesisMock) respond(w http.ResponseWriter, r *http.Request) bool {
 	operation, isKinesis := strings.CutPrefix(r.Header.Get("X-Amz-Target"), "Kinesis_20131202.")
 	if !isKinesis {
 		return false
@@ -99,36 +99,36 @@ func (m *kinesisMock) answer(w http.ResponseWriter, r *http.Request) bool {
 	_ = json.NewDecoder(r.Body).Decode(&req)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	answer := object{}
+	response := object{}
 	switch {
 	case operation == "PutRecord":
 		m.puts <- fmt.Sprintln(req.PartitionKey, r.Header.Get("X-Amz-Security-Token"), r.Header.Get("Authorization"))
 	case operation == "DescribeStream":
 		i := 1 + slices.IndexFunc(m.shards, func(s *mockShard) bool { return s.ShardID == req.ExclusiveStartShardID })
-		answer["StreamDescription"] = object{"StreamARN": "arn:aws:kinesis:us-east-1:123456789012:stream/s", "Shards": m.shards[i : i+1], "HasMoreShards": i+1 < len(m.shards)}
+		response["StreamDescription"] = object{"StreamARN": "arn:aws:kinesis:us-east-1:123456789012:stream/s", "Shards": m.shards[i : i+1], "HasMoreShards": i+1 < len(m.shards)}
 	case operation == "GetShardIterator":
-		answer["ShardIterator"] = req.ShardID + " " + req.StartingSequenceNumber
+		response["ShardIterator"] = req.ShardID + " " + req.StartingSequenceNumber
 	case operation == "GetRecords":
 		id, sequence, _ := strings.Cut(req.ShardIterator, " ")
 		records, position := m.shard(id).after(sequence)
-		answer["Records"] = records
+		response["Records"] = records
 		if position != nil {
-			answer["NextShardIterator"] = id + " " + *position
+			response["NextShardIterator"] = id + " " + *position
 		}
 	case operation == "RegisterStreamConsumer":
 		m.registered = true
 	case !m.registered:
 		w.WriteHeader(http.StatusBadRequest)
-		answer["__type"] = "ResourceNotFoundException"
+		response["__type"] = "ResourceNotFoundException"
 	case operation == "DeregisterStreamConsumer":
 		m.registered = false
 	case operation == "DescribeStreamConsumer":
-		answer["ConsumerDescription"] = object{"ConsumerARN": "arn:aws:kinesis:us-east-1:123456789012:stream/s/consumer/c:1", "ConsumerStatus": "ACTIVE"}
+		response["ConsumerDescription"] = object{"ConsumerARN": "arn:aws:kinesis:us-east-1:123456789012:stream/s/consumer/c:1", "ConsumerStatus": "ACTIVE"}
 	case operation == "SubscribeToShard":
 		m.push(w, r, m.shard(req.ShardID), req.StartingPosition.SequenceNumber)
 		return true
 	}
-	_ = json.NewEncoder(w).Encode(answer)
+	_ = json.NewEncoder(w).Encode(response)
 	return true
 }
 

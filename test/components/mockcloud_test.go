@@ -57,7 +57,7 @@ type grant struct {
 }
 
 // mockCloud has the logins of Azure, AWS and Google, and services that accept only what these have issued. Some
-// drivers have a fixed host, so it is also the proxy of the sidecar. It answers for every host itself, and
+// drivers have a fixed host, so it is also the proxy of the sidecar. It responds for every host itself, and
 // forwards nothing.
 type mockCloud struct {
 	sentry      sentryKeys
@@ -159,16 +159,16 @@ func acceptEach(t *testing.T, address string, handle func(net.Conn)) string {
 
 func (c *mockCloud) routes() http.Handler {
 	mux := http.NewServeMux()
-	// login serves a function that returns the answer, or why the login is refused.
+	// login serves a function that returns the response, or why the login is refused.
 	login := func(pattern string, f func(*http.Request) (string, error)) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			answer, err := f(r)
+			response, err := f(r)
 			if err != nil {
 				http.Error(w, err.Error(), http.StatusForbidden)
 				return
 			}
 			w.Header().Set("Content-Type", "application/json")
-			fmt.Fprint(w, answer)
+			fmt.Fprint(w, response)
 		})
 	}
 	mux.HandleFunc("login.microsoftonline.com/tenant/v2.0/.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
@@ -289,7 +289,7 @@ func (c *mockCloud) googleMetadata(r *http.Request) (string, error) {
 	return fmt.Sprintf(`{"access_token": %q, "token_type": "Bearer", "expires_in": 3600}`, c.issue("google", ofPlatform)), nil
 }
 
-// service stands for every HTTP service. Its answers have the fields that the drivers of the tests need.
+// service stands for every HTTP service. Its responses have the fields that the drivers of the tests need.
 func (c *mockCloud) service(w http.ResponseWriter, r *http.Request) {
 	if !c.admit(r.Header.Get("Authorization")) {
 		// The client of Key Vault logs in only after this challenge.
@@ -332,7 +332,7 @@ func (c *mockCloud) redis(t *testing.T) string {
 	return server.Addr()
 }
 
-// postgreSQL returns the connection string for a server whose passwords are the tokens. It answers only pings.
+// postgreSQL returns the connection string for a server whose passwords are the tokens. It responds only pings.
 func (c *mockCloud) postgreSQL(t *testing.T) string {
 	t.Helper()
 	address := acceptEach(t, "127.0.0.1:0", func(conn net.Conn) {

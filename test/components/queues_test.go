@@ -30,9 +30,9 @@ func (b *bound) logs(t *testing.T, text string) {
 // refuses requires that a call gets a 400 that states the rule.
 func (b *bound) refuses(t *testing.T, metadata settings, rule string) {
 	t.Helper()
-	code, answer := b.try(t, "create", "0", metadata)
-	require.Equal(t, http.StatusBadRequest, code, answer)
-	require.Contains(t, answer, rule)
+	code, response := b.try(t, "create", "0", metadata)
+	require.Equal(t, http.StatusBadRequest, code, response)
+	require.Contains(t, response, rule)
 }
 
 // testNoLoss checks that a failed event arrives again, also after a stop, and that a processed one does not.
@@ -45,16 +45,16 @@ func testNoLoss(t *testing.T, b *bound, metadata settings) {
 	}
 	b.call(t, "create", "1", metadata)
 	stop, wait := b.receive(t)
-	expect("1").answer(http.StatusInternalServerError, "")
+	expect("1").respond(http.StatusInternalServerError, "")
 	for _, code := range []int{http.StatusInternalServerError, http.StatusOK} {
 		e := expect("1")
 		stop()
-		e.answer(code, "")
+		e.respond(code, "")
 		wait()
 		stop, wait = b.receive(t)
 	}
 	b.call(t, "create", "2", metadata)
-	expect("2").answer(http.StatusOK, "")
+	expect("2").respond(http.StatusOK, "")
 }
 
 func TestKafkaBinding(t *testing.T) {
@@ -91,7 +91,7 @@ func TestMQTTBinding(t *testing.T) {
 	for !strings.Contains(b.log.String(), "the topic is blocked: ") {
 		e := next(t, b.events)
 		require.Equal(t, "orders/eu", e.header.Get("Topic"))
-		e.answer(http.StatusInternalServerError, "")
+		e.respond(http.StatusInternalServerError, "")
 	}
 }
 
@@ -107,9 +107,9 @@ func TestMQTTBindingWithAServerThatRefuses(t *testing.T) {
 				case *packets.PublishPacket:
 					return
 				case *packets.SubscribePacket:
-					answer := packets.NewControlPacket(packets.Suback).(*packets.SubackPacket)
-					answer.MessageID, answer.ReturnCodes = p.MessageID, []byte{0x80}
-					_ = answer.Write(in)
+					response := packets.NewControlPacket(packets.Suback).(*packets.SubackPacket)
+					response.MessageID, response.ReturnCodes = p.MessageID, []byte{0x80}
+					_ = response.Write(in)
 				default:
 					_ = p.Write(out)
 				}

@@ -48,7 +48,7 @@ func init() {
 	})
 }
 
-// bindingRecorder answers a call with all that it has got.
+// bindingRecorder responds to a call with all that it has got.
 type bindingRecorder struct {
 	Settings, Metadata settings
 	Data               []byte

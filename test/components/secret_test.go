@@ -30,7 +30,7 @@ func openSecrets(t *testing.T, typ string, s settings) secrets {
 	return secrets{b, serveAPI(t, b.Routes()) + "/v1.0/secrets/" + name + "/"}
 }
 
-// gives checks the answer to the path, which is a name with a query, or "bulk".
+// gives checks the response to the path, which is a name with a query, or "bulk".
 func (s secrets) gives(t *testing.T, path, want string) {
 	t.Helper()
 	assert.JSONEq(t, want, must(t, http.MethodGet, s.url+path, ""), path)
@@ -39,8 +39,8 @@ func (s secrets) gives(t *testing.T, path, want string) {
 func (s secrets) refuses(t *testing.T, want int, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		status, answer := send(t, http.MethodGet, s.url+url.PathEscape(name), "")
-		assert.Equal(t, want, status, "%s: %s", name, answer)
+		status, response := send(t, http.MethodGet, s.url+url.PathEscape(name), "")
+		assert.Equal(t, want, status, "%s: %s", name, response)
 	}
 }
 
@@ -67,7 +67,7 @@ func TestVault(t *testing.T) {
 	s.refuses(t, http.StatusInternalServerError, "missing")
 	s.refuses(t, http.StatusForbidden, "denied", "/denied", "./denied", "%64enied", "db/../denied")
 	s.refuses(t, http.StatusBadRequest, "denied#", "denied?version=0&", "100%", "../dapr/denied", "%2E%2E/dapr/denied")
-	status, answer := send(t, http.MethodGet, s.url+"db?metadata.version_id=1%26list=true", "")
+	status, response := send(t, http.MethodGet, s.url+"db?metadata.version_id=1%26list=true", "")
 	assert.Equal(t, http.StatusBadRequest, status)
-	assert.Contains(t, answer, "version_id must be a number")
+	assert.Contains(t, response, "version_id must be a number")
 }

@@ -24,9 +24,9 @@ func TestSFTP(t *testing.T) {
 	require.NoError(t, err)
 	block, err := ssh.MarshalPrivateKey(private, "")
 	require.NoError(t, err)
-	folder := t.TempDir()
+	dir := t.TempDir()
 	b := openBinding(t, "bindings.sftp", settings{
-		"address": serveSFTP(t, key), "rootPath": folder, "username": "shop",
+		"address": serveSFTP(t, key), "rootPath": dir, "username": "shop",
 		"privateKey": string(pem.EncodeToMemory(block)), "hostPublicKey": string(ssh.MarshalAuthorizedKey(key.PublicKey())),
 	})
 
@@ -34,7 +34,7 @@ func TestSFTP(t *testing.T) {
 	b.call(t, "create", `"with quotes"`, file)
 	assert.Equal(t, `"with quotes"`, b.call(t, "get", "", file))
 	b.callWithBytes(t, "create", "\x00\xff", file)
-	stored, err := os.ReadFile(filepath.Join(folder, "orders", "a b.txt"))
+	stored, err := os.ReadFile(filepath.Join(dir, "orders", "a b.txt"))
 	require.NoError(t, err)
 	assert.Equal(t, "\x00\xff", string(stored))
 	assert.JSONEq(t, `[{"fileName": "a b.txt", "isDirectory": false}]`, b.call(t, "list", "", settings{"fileName": "orders"}))

@@ -17,7 +17,7 @@ func TestTableStore(t *testing.T) {
 	var row atomic.Value // the only one of the mock server
 	consumed := &ots.ConsumedCapacity{CapacityUnit: &ots.CapacityUnit{Read: proto.Int32(1), Write: proto.Int32(1)}}
 	endpoint := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var answer protoadapt.MessageV1
+		var response protoadapt.MessageV1
 		switch r.URL.Path {
 		case "/PutRow":
 			body, _ := io.ReadAll(r.Body)
@@ -25,14 +25,14 @@ func TestTableStore(t *testing.T) {
 			assert.NoError(t, proto.Unmarshal(body, protoadapt.MessageV2Of(put)))
 			assert.Equal(t, "orders", put.GetTableName())
 			row.Store(put.GetRow())
-			answer = &ots.PutRowResponse{Consumed: consumed}
+			response = &ots.PutRowResponse{Consumed: consumed}
 		case "/DeleteRow":
 			row.Store([]byte{})
-			answer = &ots.DeleteRowResponse{Consumed: consumed}
+			response = &ots.DeleteRowResponse{Consumed: consumed}
 		default:
-			answer = &ots.GetRowResponse{Consumed: consumed, Row: row.Load().([]byte)}
+			response = &ots.GetRowResponse{Consumed: consumed, Row: row.Load().([]byte)}
 		}
-		body, err := proto.Marshal(protoadapt.MessageV2Of(answer))
+		body, err := proto.Marshal(protoadapt.MessageV2Of(response))
 		assert.NoError(t, err)
 		_, _ = w.Write(body)
 	}))

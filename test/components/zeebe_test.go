@@ -78,18 +78,18 @@ func TestZeebeJobWorker(t *testing.T) {
 	g, s := startGateway(t)
 	b := openBinding(t, "bindings.zeebe.jobworker", with(s, settings{"jobType": "pay", "pollInterval": "10ms"}))
 	b.receive(t)
-	work := func(status int, answer string) {
+	work := func(status int, response string) {
 		g.jobs <- &pb.ActivatedJob{Key: 7, Type: "pay", Retries: 3, Variables: `{"id":1}`, CustomHeaders: `{"currency":"EUR"}`}
 		e := next(t, b.events)
 		assert.JSONEq(t, `{"id": 1}`, e.body)
 		assert.Equal(t, "7", e.header.Get("X-Zeebe-Job-Key"))
 		assert.Equal(t, "EUR", e.header.Get("Currency"))
-		e.answer(status, answer)
+		e.respond(status, response)
 	}
 	work(http.StatusInternalServerError, "")
 	assert.Equal(t, int32(2), next(t, g.failed).GetRetries())
-	for answer, variables := range (settings{"": `{}`, "OK": `{}`, `{"paid": true}`: `{"paid": true}`}) {
-		work(http.StatusOK, answer)
-		assert.JSONEq(t, variables, next(t, g.completed).GetVariables(), answer)
+	for response, variables := range (settings{"": `{}`, "OK": `{}`, `{"paid": true}`: `{"paid": true}`}) {
+		work(http.StatusOK, response)
+		assert.JSONEq(t, variables, next(t, g.completed).GetVariables(), response)
 	}
 }

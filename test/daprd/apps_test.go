@@ -33,7 +33,7 @@ func httpApp(t *testing.T, h http.HandlerFunc) (port string) {
 	return portOf(s.URL)
 }
 
-// echo answers with the method, the path, the body and the content type of the
+// echo responds with the method, the path, the body and the content type of the
 // request, and with its header X-In as X-Out. The path /status/N gives the status N.
 func echo(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
@@ -94,7 +94,7 @@ func serveOn(t *testing.T, protocol, port string) (stop func()) {
 	return func() { _ = s.Close() }
 }
 
-// callbacks is a gRPC app that answers with the request, as echo does.
+// callbacks is a gRPC app that responds with the request, as echo does.
 type callbacks struct {
 	runtimev1.UnimplementedAppCallbackServer
 	runtimev1.UnimplementedAppCallbackHealthCheckServer
@@ -154,7 +154,7 @@ func (a *callbacks) FullDuplexCall(stream testgrpc.TestService_FullDuplexCallSer
 	}
 }
 
-// gate is the handler of an app that answers no call before open.
+// gate is the handler of an app that responds to no call before open.
 type gate struct {
 	inside atomic.Int32
 	opened chan struct{}

@@ -148,7 +148,7 @@ func TestAnOutputBindingWhoseServerNeverAnswers(t *testing.T) {
 	require.Equal(t, "through the gate<nil>", <-patient)
 }
 
-func TestLocalStorageStaysInItsFolder(t *testing.T) {
+func TestLocalStorageStaysInItsDirectory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	secret := filepath.Join(dir, "secret")
@@ -344,8 +344,8 @@ func TestEventsPauseWhileTheAppIsUnhealthy(t *testing.T) {
 // bindingApp is a gRPC app that handles the events of the binding "timer".
 type bindingApp struct {
 	runtimev1.UnimplementedAppCallbackServer
-	answer *runtimev1.BindingEventResponse
-	events atomic.Int32
+	response *runtimev1.BindingEventResponse
+	events   atomic.Int32
 }
 
 func (a *bindingApp) ListInputBindings(context.Context, *emptypb.Empty) (*runtimev1.ListInputBindingsResponse, error) {
@@ -357,7 +357,7 @@ func (a *bindingApp) OnBindingEvent(_ context.Context, in *runtimev1.BindingEven
 		return nil, status.Error(codes.InvalidArgument, in.String())
 	}
 	a.events.Add(1)
-	return a.answer, nil
+	return a.response, nil
 }
 
 func TestAGRPCAppAnswersAnEventWithStateAndCalls(t *testing.T) {
@@ -367,7 +367,7 @@ func TestAGRPCAppAnswersAnEventWithStateAndCalls(t *testing.T) {
 	defer server.Close()
 	for _, concurrency := range []runtimev1.BindingEventResponse_BindingEventConcurrency{0, 1} {
 		t.Run(concurrency.String(), func(t *testing.T) {
-			a := &bindingApp{answer: &runtimev1.BindingEventResponse{
+			a := &bindingApp{response: &runtimev1.BindingEventResponse{
 				StoreName: "mem", States: []*commonv1.StateItem{{Key: "k", Value: []byte("v")}},
 				To: []string{"one", "missing", "two"}, Data: []byte("x"), Concurrency: concurrency,
 			}}

@@ -56,16 +56,16 @@ type client interface {
 	unsubscribe(store, id string) (message string, err error)
 	lock(store, resource, owner string, seconds int32) (bool, error)
 	unlock(store, resource, owner string) (int32, error)
-	// converse sends a request in JSON and returns the answer in JSON.
+	// converse sends a request in JSON and returns the response in JSON.
 	converse(component, request string) (string, error)
 	converseAlpha1(component, request string) (string, error)
 	shutdown() error
 }
 
-// refusal is an error that the sidecar answered with.
+// refusal is an error that the sidecar responded with.
 type refusal struct {
 	status  int        // of HTTP
-	errCode string     // of HTTP; empty for an answer that is plain text
+	errCode string     // of HTTP; empty for a response that is plain text
 	code    codes.Code // of gRPC
 	message string
 	details []any

@@ -190,7 +190,7 @@ func TestResourcesOfAClusterThatChangeAreFollowed(t *testing.T) {
 	s := c.sidecar(port, "--enable-mtls")
 	s.WaitLog("HTTP server is running on port")
 	base := "http://127.0.0.1:" + apiPort.FindStringSubmatch(s.Log())[1]
-	answers := func(store string, code int) {
+	responds := func(store string, code int) {
 		t.Helper()
 		eventually.True(t, func() bool {
 			res, err := http.Get(base + "/v1.0/state/" + store + "/k")
@@ -201,21 +201,21 @@ func TestResourcesOfAClusterThatChangeAreFollowed(t *testing.T) {
 			return res.StatusCode == code
 		}, "%s answers with %d", store, code)
 	}
-	answers("mem", http.StatusNoContent)
-	answers("foreign", http.StatusBadRequest)
-	answers("theirs", http.StatusBadRequest)
+	responds("mem", http.StatusNoContent)
+	responds("foreign", http.StatusBadRequest)
+	responds("theirs", http.StatusBadRequest)
 
 	c.component("shop", "more")
-	answers("more", http.StatusNoContent)
+	responds("more", http.StatusNoContent)
 	components := kubeapi.Of[json.RawMessage](c.api.Client(), "dapr.io", "v1alpha1", "components")
 	require.NoError(t, components.Delete(t.Context(), "shop", "more"))
-	answers("more", http.StatusBadRequest)
+	responds("more", http.StatusBadRequest)
 
 	first.stop()
 	c.component("shop", "meanwhile")
-	answers("mem", http.StatusNoContent)
+	responds("mem", http.StatusNoContent)
 	c.operator(port)
-	answers("meanwhile", http.StatusNoContent)
+	responds("meanwhile", http.StatusNoContent)
 	require.True(t, s.Running())
 }
 
@@ -243,7 +243,7 @@ func TestClusterWithoutMTLS(t *testing.T) {
 	require.Equal(t, http.StatusNoContent, res.StatusCode, "the component of the operator")
 	require.Equal(t, "daprd-all", runs(s))
 
-	// The port for other sidecars answers HTTP/2 in plain text.
+	// The port for other sidecars responds to HTTP/2 in plain text.
 	conn, err := net.Dial("tcp", "127.0.0.1:"+internal)
 	require.NoError(t, err)
 	defer conn.Close()

@@ -52,7 +52,7 @@ func redisOn(t *testing.T, port string) {
 	rig.Run(t, exec.Command("redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", t.TempDir(), "--save", ""))
 }
 
-// A server that accepts connections but never answers must not delay the API.
+// A server that accepts connections but never responds must not delay the API.
 func TestComponentWhoseServerHangs(t *testing.T) {
 	t.Parallel()
 	hanging, err := net.Listen("tcp", "127.0.0.1:0")

@@ -40,12 +40,12 @@ func TestSidecarsCallEachOtherThroughConsul(t *testing.T) {
 		resp, err := new(http.Client).Do(req)
 		require.NoError(t, err)
 		defer resp.Body.Close()
-		answer, err := io.ReadAll(resp.Body)
+		response, err := io.ReadAll(resp.Body)
 		require.NoError(t, err)
-		require.Equal(t, http.StatusOK, resp.StatusCode, string(answer))
-		return strings.Join(strings.Fields(string(answer)), "")
+		require.Equal(t, http.StatusOK, resp.StatusCode, string(response))
+		return strings.Join(strings.Fields(string(response)), "")
 	}
-	// Each has a home folder of its own, so nothing but Consul joins them.
+	// Each has a home directory of its own, so nothing but Consul joins them.
 	startApp := func(id string) (*sidecar, string) {
 		port := named(t, id)
 		return start(t, id, rig.Given{

@@ -16,15 +16,15 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
-// An app answers 200, but its answer ends before its announced length. It gets the event again.
+// An app responds with 200, but its response ends before its announced length. It gets the event again.
 func TestCutAnswersToEvents(t *testing.T) {
 	t.Parallel()
 	for name, padding := range map[string]int{"small": 0, "streamed": 1 << 20} {
-		t.Run(name, func(t *testing.T) { cutAnswersToEvents(t, padding) })
+		t.Run(name, func(t *testing.T) { cutResponsesToEvents(t, padding) })
 	}
 }
 
-func cutAnswersToEvents(t *testing.T, padding int) {
+func cutResponsesToEvents(t *testing.T, padding int) {
 	t.Helper()
 	arrived := map[string]chan bool{"/single": make(chan bool, 2), "/bulk": make(chan bool, 2)}
 	app := httpApp(t, func(w http.ResponseWriter, r *http.Request) {
@@ -33,13 +33,13 @@ func cutAnswersToEvents(t *testing.T, padding int) {
 			return
 		}
 		var bulk struct{ Entries []struct{ EntryID string } }
-		answer := `{"status":"SUCCESS"}`
+		response := `{"status":"SUCCESS"}`
 		if json.Unmarshal(body, &bulk) == nil && len(bulk.Entries) > 0 {
-			answer = fmt.Sprintf(`{"statuses":[{"entryId":%q,"status":"SUCCESS"}]}`, bulk.Entries[0].EntryID)
+			response = fmt.Sprintf(`{"statuses":[{"entryId":%q,"status":"SUCCESS"}]}`, bulk.Entries[0].EntryID)
 		}
-		answer += strings.Repeat(" ", padding)
-		w.Header().Set("Content-Length", strconv.Itoa(len(answer)+1))
-		_, _ = io.WriteString(w, answer)
+		response += strings.Repeat(" ", padding)
+		w.Header().Set("Content-Length", strconv.Itoa(len(response)+1))
+		_, _ = io.WriteString(w, response)
 		select {
 		case arrived[r.URL.Path] <- true:
 		default:

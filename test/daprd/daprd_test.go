@@ -1,5 +1,5 @@
 // Package daprd tests the sidecar as a process, with flags, files, signals and
-// ports. Each test has its own home folder.
+// ports. Each test has its own home directory.
 package daprd
 
 import (

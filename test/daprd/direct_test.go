@@ -21,14 +21,14 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
-// transportName answers calls of sidecars with itself.
+// transportName responds to calls of sidecars with itself.
 type transportName string
 
 func (n transportName) ServeInvoke(context.Context, *app.Request) (*app.Response, error) {
 	return &app.Response{Status: http.StatusOK, Header: http.Header{}, Data: []byte(n)}, nil
 }
 
-// registerWitness plays the sidecar of the app "witness", whose answers say how the call came.
+// registerWitness plays the sidecar of the app "witness", whose responses say how the call came.
 func registerWitness(t *testing.T, home string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -26,7 +26,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
-// named is an app that answers with its name.
+// named is an app that responds with its name.
 func named(t *testing.T, name string) (port string) {
 	t.Helper()
 	return httpApp(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, name) })
@@ -113,7 +113,7 @@ func TestNamespaces(t *testing.T) {
 func TestStartWithoutRegistry(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
-	require.NoError(t, os.WriteFile(home+"/.dapr", nil, 0o600)) // a file where a folder must be
+	require.NoError(t, os.WriteFile(home+"/.dapr", nil, 0o600)) // a file where a directory must be
 	port := servers.FreePort(t)
 	p := rig.Spawn(t, home, "daprd", []string{"--app-id", "a", "--dapr-http-port", port, "--dapr-grpc-port", "0", "--metrics-port", "0", "--dapr-listen-addresses", "127.0.0.1"}, nil)
 	eventually.True(t, func() bool {
@@ -128,7 +128,7 @@ func TestStartWithoutRegistry(t *testing.T) {
 // anyUser lets sidecars of other users call a sidecar.
 const anyUser = "DAPR_SAME_USER_ONLY=false"
 
-// Without a home folder in the environment, sidecars register in that of the account.
+// Without a home directory in the environment, sidecars register in that of the account.
 func TestSidecarsWithoutHOME(t *testing.T) {
 	t.Parallel()
 	account, err := user.Current()

@@ -35,28 +35,28 @@ func TestLocalDataOnAFullDisk(t *testing.T) {
 	tracePort := servers.FreePort(t)
 	require.NoError(t, local.Call(t.Context(), http.MethodPut, "/traces/"+tracePort, nil))
 	value := strings.Repeat("x", 20_000)
-	writes := []struct{ url, body, folder string }{
+	writes := []struct{ url, body, directory string }{
 		{s.URL + "/v1.0/publish/pubsub/orders", `"%d` + value + `"`, disk + "/local/broker"},
 		{s.URL + "/v1.0/state/store", `[{"key":"%d","value":"` + value + `"}]`, disk},
 		{"http://127.0.0.1:" + tracePort + "/api/v2/spans", `[{"traceId":"1","id":"%d"}]`, disk + "/local/traces"},
 	}
 	count := 0
-	write := func(url, body string) (stored bool, answer string) {
+	write := func(url, body string) (stored bool, response string) {
 		count++
 		a, err := rig.Request(s.Client, http.MethodPost, url, fmt.Sprintf(body, count), "Content-Type: application/json")
 		require.NoError(t, err)
 		return a.Status < http.StatusMultipleChoices, a.Body
 	}
 	for _, w := range writes {
-		stored, answer := write(w.url, w.body)
-		require.True(t, stored, answer)
+		stored, response := write(w.url, w.body)
+		require.True(t, stored, response)
 	}
 
 	makeRoom := smalldisk.Fill(t, disk)
 	for _, w := range writes {
 		for range 2 { // the broker learns of the disk by the first one
-			_, answer := write(w.url, w.body)
-			require.Contains(t, answer, "the disk of "+w.folder+" is full; free some space there")
+			_, response := write(w.url, w.body)
+			require.Contains(t, response, "the disk of "+w.directory+" is full; free some space there")
 		}
 	}
 

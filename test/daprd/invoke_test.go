@@ -202,7 +202,7 @@ func digest(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// The app answers each line of the request before the client sends the next one.
+// The app responds to each line of the request before the client sends the next one.
 func TestFullDuplex(t *testing.T) {
 	t.Parallel()
 	caller, callee := pair(t, "--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
@@ -221,20 +221,20 @@ func TestFullDuplex(t *testing.T) {
 		in, out := io.Pipe()
 		req, err := http.NewRequest(http.MethodPost, s.URL+"/v1.0/invoke/callee/method/talk", in)
 		require.NoError(t, err)
-		go fmt.Fprintln(out, "first") // Do returns after the first answer
+		go fmt.Fprintln(out, "first") // Do returns after the first response
 		res, err := s.Client.Do(req)
 		require.NoError(t, err)
-		answers := bufio.NewReader(res.Body)
+		responses := bufio.NewReader(res.Body)
 		for _, word := range []string{"first", "second", "third"} {
 			if word != "first" {
 				fmt.Fprintln(out, word)
 			}
-			line, err := answers.ReadString('\n')
+			line, err := responses.ReadString('\n')
 			require.NoError(t, err)
 			require.Equal(t, "got "+word+"\n", line)
 		}
 		require.NoError(t, out.Close())
-		_, err = answers.ReadString('\n')
+		_, err = responses.ReadString('\n')
 		require.ErrorIs(t, err, io.EOF)
 		res.Body.Close()
 	}
@@ -299,10 +299,10 @@ func TestAbortedResponse(t *testing.T) {
 	}
 }
 
-// A client gets the answer although it has not yet sent its whole request.
+// A client gets the response although it has not yet sent its whole request.
 func TestEarlyAnswer(t *testing.T) {
 	t.Parallel()
-	caller, _ := pair(t) // the callee has no app, so it answers at once
+	caller, _ := pair(t) // the callee has no app, so it responds at once
 	for range 3 {
 		conn, err := net.Dial("tcp", strings.TrimPrefix(caller.URL, "http://"))
 		require.NoError(t, err)

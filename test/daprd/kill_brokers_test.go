@@ -32,14 +32,14 @@ func killedRedis(t *testing.T, home string) (resource string, restart func()) {
 func localService(t *testing.T, home string) (service *victim, ready func() localservice.Service) {
 	t.Helper()
 	path := rig.Program(t, "controlplane")
-	folder := filepath.Join(home, "local")
-	require.NoError(t, servers.ReserveLocalPorts(folder))
+	directory := filepath.Join(home, "local")
+	require.NoError(t, servers.ReserveLocalPorts(directory))
 	service = newVictim(t, func() *exec.Cmd {
-		return exec.Command(path, "local", "--folder", folder)
+		return exec.Command(path, "local", "--folder", directory)
 	})
 	return service, func() (s localservice.Service) {
 		eventually.True(t, func() bool {
-			data, err := os.ReadFile(filepath.Join(folder, "service.json"))
+			data, err := os.ReadFile(filepath.Join(directory, "service.json"))
 			return err == nil && json.Unmarshal(data, &s) == nil && s.API != "" && s.PID == service.Cmd.Process.Pid
 		}, "the local service starts")
 		return s

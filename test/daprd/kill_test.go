@@ -43,8 +43,8 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, record(file, os.Getenv("APP_PORT")))
 		os.Exit(1)
 	}
-	if port := os.Getenv(answerOn); port != "" {
-		fmt.Fprintln(os.Stderr, answerWithPort(port))
+	if port := os.Getenv(respondOn); port != "" {
+		fmt.Fprintln(os.Stderr, respondWithPort(port))
 		os.Exit(1)
 	}
 	if socket := os.Getenv(plugSocket); socket != "" {
@@ -63,7 +63,7 @@ const (
 
 var eventData = regexp.MustCompile(`"data":"([0-9 ]+)"`)
 
-// record is an app that writes each event to the file before it answers.
+// record is an app that writes each event to the file before it responds.
 func record(file, port string) error {
 	out, err := os.OpenFile(file, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {

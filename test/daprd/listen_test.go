@@ -61,14 +61,14 @@ func TestSocketOfKilledSidecarIsReused(t *testing.T) {
 	require.Contains(t, out, "dapr-a-http.socket")
 }
 
-func TestASocketsFolderThatDoesNotExist(t *testing.T) {
+func TestASocketsDirectoryThatDoesNotExist(t *testing.T) {
 	t.Parallel()
 	code, out := finished(t, "", []string{"--app-id", "a", "--metrics-port", "0", "--unix-domain-socket", "/no/such/folder"}, nil)
 	require.Equal(t, 1, code)
 	require.Contains(t, out, "unix socket /no/such/folder/dapr-a-http.socket: the directory does not exist: create it or choose another --unix-domain-socket")
 }
 
-// shortDir returns a folder with a short path, because the path of a socket can
+// shortDir returns a directory with a short path, because the path of a socket can
 // have only about 100 bytes.
 func shortDir(t *testing.T) string {
 	t.Helper()
@@ -243,9 +243,9 @@ func TestARequestThatBreaksOff(t *testing.T) {
 	require.NoError(t, err)
 	fmt.Fprint(conn, "POST /v1.0/state/mem HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\n\r\n"+`[{"key":"k","value":1}]`)
 	require.NoError(t, conn.(*net.TCPConn).CloseWrite())
-	answer := new(bytes.Buffer)
-	_, _ = answer.ReadFrom(conn)
-	require.Contains(t, answer.String(), "400 Bad Request")
+	response := new(bytes.Buffer)
+	_, _ = response.ReadFrom(conn)
+	require.Contains(t, response.String(), "400 Bad Request")
 	require.Equal(t, http.StatusNoContent, s.Call(http.MethodGet, "/v1.0/state/mem/k", "").Status)
 }
 

@@ -205,30 +205,30 @@ func TestStreamsPassMiddleware(t *testing.T) {
 	resp, err := s.Client.Do(req)
 	require.NoError(t, err)
 	defer resp.Body.Close()
-	answers := bufio.NewReader(resp.Body)
+	responses := bufio.NewReader(resp.Body)
 	for _, next := range []string{"two\n", "three\n", ""} {
-		answer, err := answers.ReadString('\n')
+		response, err := responses.ReadString('\n')
 		require.NoError(t, err)
-		require.Equal(t, strings.ToUpper(answer), answer)
+		require.Equal(t, strings.ToUpper(response), response)
 		_, err = io.WriteString(lines, next)
 		require.NoError(t, err)
 	}
 	require.NoError(t, lines.Close())
-	_, err = answers.ReadByte()
+	_, err = responses.ReadByte()
 	require.ErrorIs(t, err, io.EOF)
 }
 
 // Running requests keep the middleware with which they began.
 func TestReloadMiddleware(t *testing.T) {
 	t.Parallel()
-	called, answer := make(chan struct{}), make(chan struct{})
+	called, response := make(chan struct{}), make(chan struct{})
 	s := start(t, "shop", rig.Given{
 		Resources: component("upper", "middleware.http.uppercase"),
 		Config:    configuration(pipeline("httpPipeline", "upper uppercase")),
 		Args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/slow" {
 				called <- struct{}{}
-				<-answer
+				<-response
 			}
 			_, _ = io.Copy(w, r.Body)
 		})},
@@ -244,11 +244,11 @@ func TestReloadMiddleware(t *testing.T) {
 	eventually.True(t, func() bool {
 		return s.Call(http.MethodPost, "/v1.0/invoke/shop/method/fast", "a").Body == "a"
 	}, "the new pipeline is in use")
-	close(answer)
+	close(response)
 	require.Equal(t, "A<nil>", rig.Next(t, slow))
 }
 
-// teapot is a WebAssembly module that answers every request with status 418.
+// teapot is a WebAssembly module that responds to every request with status 418.
 const teapot = "\x00asm\x01\x00\x00\x00" +
 	"\x01\x0e\x03" + "\x60\x01\x7f\x00" + "\x60\x02\x7f\x7f\x00" + "\x60\x00\x01\x7e" + // the types of the functions
 	"\x02\x20\x01" + "\x0chttp_handler" + "\x0fset_status_code" + "\x00\x00" + // imports

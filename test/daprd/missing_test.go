@@ -34,7 +34,7 @@ func TestEveryMethodAnswers(t *testing.T) {
 	require.Len(t, availableMethods(start(t, "a", rig.Given{})), len(desc.Methods)+len(desc.Streams)-1, "all but Shutdown")
 }
 
-// availableMethods returns the methods of the Dapr service that do not answer that they are not available yet.
+// availableMethods returns the methods of the Dapr service that do not respond that they are not available yet.
 func availableMethods(s *sidecar) (names []string) {
 	s.T.Helper()
 	desc := runtimev1.Dapr_ServiceDesc

@@ -240,7 +240,7 @@ auth:
 		return err == nil && strings.Count(a.Body, "component ") >= len(down) && !strings.Contains(a.Body, ": starting")
 	}, "every component has failed")
 	token := "dapr-api-token: " + secret
-	answers := []rig.Answer{
+	responses := []rig.Answer{
 		s.Call(http.MethodGet, "/v1.0/healthz", ""),
 		s.Call(http.MethodGet, "/v1.0/metadata", "", token),
 		s.Call(http.MethodPost, "/v1.0/state/good", `[{"key":"k","value":1}]`, token),
@@ -250,7 +250,7 @@ auth:
 		s.Call(http.MethodGet, "/v1.0/state/redis-down/k", "", token),
 		s.Call(http.MethodGet, "/v1.0/state/pg-broken/k", "", token),
 	}
-	for _, a := range answers {
+	for _, a := range responses {
 		require.NotContains(t, a.Body, secret)
 		require.NotContains(t, a.Body, key)
 	}

@@ -102,8 +102,8 @@ func TestOutboxOfTwoProjects(t *testing.T) {
 	require.JSONEq(t, `{"keys":["k"]}`, second.Call(http.MethodGet, "/v1.0-alpha1/state/store/keys", "").Body)
 }
 
-// fuse connects a sidecar to a server. It kills the sidecar when the server has answered a certain
-// request, before the sidecar gets the answer.
+// fuse connects a sidecar to a server. It kills the sidecar when the server has responded to a certain
+// request, before the sidecar gets the response.
 type fuse struct {
 	address string
 	left    atomic.Int64 // requests until then; 0 or less means never

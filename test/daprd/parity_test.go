@@ -538,7 +538,7 @@ func setItems(t *testing.T, address string, keysAndValues ...any) {
 
 // subtleRound calls all operations of the subtle API and returns what comes back in the end.
 func subtleRound(c client) (any, error) {
-	var answer struct {
+	var response struct {
 		Valid                                                                      bool
 		Signature, Tag, Ciphertext, Plaintext, WrappedKey, PlaintextKey, PublicKey string
 	}
@@ -552,16 +552,16 @@ func subtleRound(c client) (any, error) {
 		{"UnwrapKey", `{"keyName":"aes","algorithm":"A256KW","wrappedKey":"WRAPPED"}`},
 		{"GetKey", `{"name":"ed25519.pem"}`},
 	} {
-		request := strings.NewReplacer("SIGNATURE", answer.Signature, "CIPHERTEXT", answer.Ciphertext, "TAG", answer.Tag, "NONCE", nonce, "WRAPPED", answer.WrappedKey).Replace(step.request)
+		request := strings.NewReplacer("SIGNATURE", response.Signature, "CIPHERTEXT", response.Ciphertext, "TAG", response.Tag, "NONCE", nonce, "WRAPPED", response.WrappedKey).Replace(step.request)
 		text, err := c.subtle("keys", step.operation, request)
 		if err == nil {
-			err = json.Unmarshal([]byte(text), &answer)
+			err = json.Unmarshal([]byte(text), &response)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", step.operation, err)
 		}
 	}
-	return []any{answer.Valid, answer.Plaintext, answer.PlaintextKey, strings.HasPrefix(answer.PublicKey, "-----BEGIN PUBLIC KEY-----")}, nil
+	return []any{response.Valid, response.Plaintext, response.PlaintextKey, strings.HasPrefix(response.PublicKey, "-----BEGIN PUBLIC KEY-----")}, nil
 }
 
 func refusedByApp(status int, code codes.Code) parity {

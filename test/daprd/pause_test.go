@@ -145,7 +145,7 @@ func TestAPauseKeepsStreamingSubscriptionsOpen(t *testing.T) {
 		_, err := s.PublishEvent(t.Context(), &runtimev1.PublishEventRequest{PubsubName: "pubsub", Topic: "t", Data: []byte(data)})
 		require.NoError(t, err)
 	}
-	receive := func(data string) (answer func()) {
+	receive := func(data string) (respond func()) {
 		in, err := stream.Recv()
 		require.NoError(t, err)
 		require.Equal(t, data, string(in.GetEventMessage().GetData()))
@@ -156,8 +156,8 @@ func TestAPauseKeepsStreamingSubscriptionsOpen(t *testing.T) {
 		}
 	}
 	publish("first")
-	answer := receive("first")
-	s.pause("stop=calls")(answer)
+	response := receive("first")
+	s.pause("stop=calls")(response)
 
 	publish("second")
 	s.WaitLog("the app is not listening: it is being stopped")

@@ -27,28 +27,28 @@ const plugSocket = "TEST_SERVE_ON"
 // plug is a pluggable component that can be killed and started again. Its types end with ".memory".
 type plug struct {
 	*rig.Process
-	folder, events string
+	directory, events string
 }
 
 // newPlug returns a component that does not run yet.
 func newPlug(t *testing.T) *plug {
 	t.Helper()
-	folder, err := os.MkdirTemp("", "plug") //nolint:usetesting // t.TempDir is too long a path for a socket
+	directory, err := os.MkdirTemp("", "plug") //nolint:usetesting // t.TempDir is too long a path for a socket
 	require.NoError(t, err)
-	t.Cleanup(func() { os.RemoveAll(folder) })
-	return &plug{folder: folder, events: t.TempDir()}
+	t.Cleanup(func() { os.RemoveAll(directory) })
+	return &plug{directory: directory, events: t.TempDir()}
 }
 
 func (p *plug) run(t *testing.T) {
 	t.Helper()
-	socket := filepath.Join(p.folder, "memory.sock")
+	socket := filepath.Join(p.directory, "memory.sock")
 	_ = os.Remove(socket) // a killed program leaves it
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = []string{plugSocket + "=" + socket, "EVENTS=" + p.events}
 	p.Process = rig.Run(t, cmd)
 }
 
-func (p *plug) env() []string { return []string{"DAPR_COMPONENTS_SOCKETS_FOLDER=" + p.folder} }
+func (p *plug) env() []string { return []string{"DAPR_COMPONENTS_SOCKETS_FOLDER=" + p.directory} }
 
 func TestPluggableComponentStartsLaterAndIsKilled(t *testing.T) {
 	t.Parallel()

@@ -74,7 +74,7 @@ func TestProgramTakesInheritedPorts(t *testing.T) {
 	p := rig.Run(t, cmd)
 	release()
 	eventually.True(t, func() bool {
-		// The port is never closed, so each call waits until a server answers.
+		// The port is never closed, so each call waits until a server responds.
 		a, err := rig.Request(http.DefaultClient, http.MethodGet, "http://"+address+"/v1.0/healthz/outbound", "")
 		require.NoError(t, err)
 		return a.Status == http.StatusNoContent

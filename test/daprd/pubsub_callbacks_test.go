@@ -29,7 +29,7 @@ func (a alpha) OnBulkTopicEventAlpha1(ctx context.Context, in *runtimev1.TopicEv
 	return a.app.OnBulkTopicEvent(ctx, in)
 }
 
-// runWithout starts a gRPC app that answers Unimplemented to the methods for which missing is true.
+// runWithout starts a gRPC app that responds with Unimplemented to the methods for which missing is true.
 func (a *subscriber) runWithout(t *testing.T, missing func(method string) bool) (flags []string) {
 	t.Helper()
 	a.events = make(chan delivery, 1000)

@@ -36,10 +36,10 @@ type subscriber struct {
 	runtimev1.UnimplementedAppCallbackServer
 	// subscriptions are those that the app lists.
 	subscriptions []*runtimev1.TopicSubscription
-	// answer returns the status of an event. For HTTP, a number is the status of the
+	// response returns the status of an event. For HTTP, a number is the status of the
 	// response. Nil means success.
-	answer func(delivery) string
-	events chan delivery
+	respond func(delivery) string
+	events  chan delivery
 	// largest is the number of events in the largest request of a bulk subscription.
 	largest atomic.Int32
 }
@@ -67,8 +67,8 @@ func (a *subscriber) run(t *testing.T, protocol string) (flags []string) {
 
 func (a *subscriber) receive(d delivery) string {
 	status := "SUCCESS"
-	if a.answer != nil {
-		status = a.answer(d)
+	if a.respond != nil {
+		status = a.respond(d)
 	}
 	a.events <- d
 	return status
@@ -155,11 +155,11 @@ func (a *subscriber) OnTopicEvent(ctx context.Context, e *runtimev1.TopicEventRe
 	for name, values := range md {
 		header[http.CanonicalHeaderKey(name)] = values
 	}
-	answer := a.receive(delivery{e.GetPath(), e.GetTopic(), string(e.GetData()), e.GetDataContentType(), e.GetId(), header})
-	if answer == "500" {
+	response := a.receive(delivery{e.GetPath(), e.GetTopic(), string(e.GetData()), e.GetDataContentType(), e.GetId(), header})
+	if response == "500" {
 		return nil, status.Error(codes.Internal, "broken")
 	}
-	return &runtimev1.TopicEventResponse{Status: runtimev1.TopicEventResponse_TopicEventResponseStatus(runtimev1.TopicEventResponse_TopicEventResponseStatus_value[answer])}, nil
+	return &runtimev1.TopicEventResponse{Status: runtimev1.TopicEventResponse_TopicEventResponseStatus(runtimev1.TopicEventResponse_TopicEventResponseStatus_value[response])}, nil
 }
 
 func (a *subscriber) OnBulkTopicEvent(ctx context.Context, in *runtimev1.TopicEventBulkRequest) (*runtimev1.TopicEventBulkResponse, error) {
@@ -167,13 +167,13 @@ func (a *subscriber) OnBulkTopicEvent(ctx context.Context, in *runtimev1.TopicEv
 	out := new(runtimev1.TopicEventBulkResponse)
 	for _, e := range in.GetEntries() {
 		event := e.GetCloudEvent()
-		answer, err := a.OnTopicEvent(ctx, &runtimev1.TopicEventRequest{
+		response, err := a.OnTopicEvent(ctx, &runtimev1.TopicEventRequest{
 			Id: event.GetId(), Data: event.GetData(), DataContentType: event.GetDataContentType(), Topic: in.GetTopic(), Path: in.GetPath(),
 		})
 		if err != nil {
 			return nil, err
 		}
-		out.Statuses = append(out.Statuses, &runtimev1.TopicEventBulkResponseEntry{EntryId: e.GetEntryId(), Status: answer.GetStatus()})
+		out.Statuses = append(out.Statuses, &runtimev1.TopicEventBulkResponseEntry{EntryId: e.GetEntryId(), Status: response.GetStatus()})
 	}
 	return out, nil
 }
@@ -254,14 +254,14 @@ func TestEventsAreSentAgainUntilTheAppHasThem(t *testing.T) {
 	t.Parallel()
 	onEveryBroker(t, func(t *testing.T, protocol, resources string) {
 		t.Helper()
-		answers := []string{"RETRY", "500", "NONSENSE", "SUCCESS", "DROP", "SUCCESS"}
+		responses := []string{"RETRY", "500", "NONSENSE", "SUCCESS", "DROP", "SUCCESS"}
 		if protocol == "grpc" {
-			answers[2] = "500" // the type of the status has no other values
+			responses[2] = "500" // the type of the status has no other values
 		}
-		app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{topic("t")}, answer: func(delivery) string {
-			answer := answers[0]
-			answers = answers[1:]
-			return answer
+		app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{topic("t")}, respond: func(delivery) string {
+			response := responses[0]
+			responses = responses[1:]
+			return response
 		}}
 		s := start(t, "a", rig.Given{Args: app.run(t, protocol), Resources: resources})
 		s.WaitFor("/v1.0/healthz")
@@ -307,7 +307,7 @@ func TestTheGraceForEventsBeginsAfterTheBlock(t *testing.T) {
 	t.Parallel()
 	arrived, held := make(chan struct{}, 1), newGate(t)
 	defer held.open()
-	app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{topic("t")}, answer: func(delivery) string {
+	app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{topic("t")}, respond: func(delivery) string {
 		arrived <- struct{}{}
 		<-held.opened
 		return "SUCCESS"
@@ -334,7 +334,7 @@ func TestDeadLetters(t *testing.T) {
 			t.Parallel()
 			orders := topic("orders")
 			orders.DeadLetterTopic = "dead"
-			app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{orders, topic("dead")}, answer: func(d delivery) string {
+			app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{orders, topic("dead")}, respond: func(d delivery) string {
 				if d.path == "/dead" {
 					return "SUCCESS"
 				}
@@ -342,15 +342,15 @@ func TestDeadLetters(t *testing.T) {
 			}}
 			s := start(t, protocol, rig.Given{Args: app.run(t, protocol), Resources: component("pubsub", "pubsub.in-memory")})
 			s.WaitFor("/v1.0/healthz")
-			for _, answer := range []string{"DROP", "RETRY", "500"} {
-				require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/publish/pubsub/orders", answer).Status)
+			for _, response := range []string{"DROP", "RETRY", "500"} {
+				require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/publish/pubsub/orders", response).Status)
 				first, dead := app.next(t), app.next(t)
 				require.Equal(t, "/orders", first.path)
 				require.Equal(t, "/dead", dead.path)
 				require.Equal(t, first.id, dead.id)
 				// The CloudEvent keeps its topic. A gRPC request names the one of the subscription.
 				require.Equal(t, map[string]string{"http": "orders", "grpc": "dead"}[protocol], dead.topic)
-				require.Equal(t, answer, dead.data)
+				require.Equal(t, response, dead.data)
 			}
 		})
 	}
@@ -363,7 +363,7 @@ func TestBulk(t *testing.T) {
 		bulk := topic("t")
 		bulk.BulkSubscribe = &runtimev1.BulkSubscribeConfig{Enabled: true, MaxMessagesCount: 3, MaxAwaitDurationMs: 50}
 		var retried atomic.Bool
-		app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{bulk}, answer: func(d delivery) string {
+		app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{bulk}, respond: func(d delivery) string {
 			if d.data == "two" && !retried.Swap(true) {
 				return "RETRY"
 			}
@@ -424,7 +424,7 @@ func TestStreams(t *testing.T) {
 	require.ErrorIs(t, err, io.EOF)
 
 	var id string
-	for _, answer := range []runtimev1.TopicEventResponse_TopicEventResponseStatus{
+	for _, response := range []runtimev1.TopicEventResponse_TopicEventResponseStatus{
 		runtimev1.TopicEventResponse_SUCCESS, runtimev1.TopicEventResponse_RETRY, runtimev1.TopicEventResponse_SUCCESS, runtimev1.TopicEventResponse_DROP,
 	} {
 		if id == "" {
@@ -437,10 +437,10 @@ func TestStreams(t *testing.T) {
 		require.Equal(t, "x", string(event.GetData()))
 		require.True(t, id == "" || id == event.GetId(), "not sent again")
 		require.NoError(t, stream.Send(&runtimev1.SubscribeTopicEventsRequestAlpha1{SubscribeTopicEventsRequestType: &runtimev1.SubscribeTopicEventsRequestAlpha1_EventProcessed{
-			EventProcessed: &runtimev1.SubscribeTopicEventsRequestProcessedAlpha1{Id: event.GetId(), Status: &runtimev1.TopicEventResponse{Status: answer}},
+			EventProcessed: &runtimev1.SubscribeTopicEventsRequestProcessedAlpha1{Id: event.GetId(), Status: &runtimev1.TopicEventResponse{Status: response}},
 		}}))
 		id = ""
-		if answer == runtimev1.TopicEventResponse_RETRY {
+		if response == runtimev1.TopicEventResponse_RETRY {
 			id = event.GetId()
 		}
 	}

@@ -29,7 +29,7 @@ import (
 // versions are those of every resource in the test below.
 var versions = []string{"old", "new"}
 
-// reloadable is a resource whose version shows in the answer to a call.
+// reloadable is a resource whose version shows in the response to a call.
 type reloadable struct {
 	name string
 	yaml func(version string) string
@@ -38,7 +38,7 @@ type reloadable struct {
 }
 
 // world has what the resources need: a server that is also the app, a Redis server whose databases 0 and 1
-// have other values, and a folder for each version.
+// have other values, and a directory for each version.
 type world struct {
 	url, redis, dir string
 	sidecar         string // the URL of its HTTP API
@@ -63,12 +63,12 @@ func newWorld(t *testing.T) *world {
 			require.NoError(t, c.Set(t.Context(), "lock||which", "bob", 0).Err())
 		}
 		require.NoError(t, c.Close())
-		folder := filepath.Join(w.dir, version)
-		require.NoError(t, os.Mkdir(folder, 0o700))
-		require.NoError(t, os.WriteFile(filepath.Join(folder, "secrets.json"), []byte(`{"which":"`+version+`"}`), 0o600))
+		directory := filepath.Join(w.dir, version)
+		require.NoError(t, os.Mkdir(directory, 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(directory, "secrets.json"), []byte(`{"which":"`+version+`"}`), 0o600))
 		der, err := x509.MarshalPKCS8PrivateKey(keyOf(version))
 		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(filepath.Join(folder, "which.pem"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(directory, "which.pem"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), 0o600))
 	}
 	return w
 }
@@ -205,7 +205,7 @@ func (w *world) fixed() []string {
 	}
 }
 
-// Every kind of resource changes while calls use it. Each answer is that of the old or the new version.
+// Every kind of resource changes while calls use it. Each response is that of the old or the new version.
 func TestEveryKindReloadsUnderLoad(t *testing.T) {
 	t.Parallel()
 	t.Run("from disk", func(t *testing.T) {

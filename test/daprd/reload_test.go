@@ -25,7 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
-// write writes a file into the folder of resources.
+// write writes a file into the directory of resources.
 func (s *sidecar) write(name, text string) {
 	s.T.Helper()
 	replaceFile(s.T, filepath.Join(s.ResourcesFolder, name), text)

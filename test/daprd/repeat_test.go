@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
-// bank is an app that tells the value of Dapr-Repeated of each payment. It answers no payment while hold is set.
+// bank is an app that tells the value of Dapr-Repeated of each payment. It responds to no payment while hold is set.
 type bank struct {
 	testgrpc.UnimplementedTestServiceServer
 	payments chan string

@@ -87,7 +87,7 @@ func TestDeclaredPolicies(t *testing.T) {
 
 func TestDeclaredRetriesOfEvents(t *testing.T) {
 	t.Parallel()
-	app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{topic("t")}, answer: func(delivery) string { return "RETRY" }}
+	app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{topic("t")}, respond: func(delivery) string { return "RETRY" }}
 	s := start(t, "a", rig.Given{Args: app.run(t, "grpc"), Resources: component("pubsub", "pubsub.in-memory") + `
 ---
 apiVersion: dapr.io/v1alpha1

@@ -24,11 +24,11 @@ import (
 // callRate is not 500 by default, because other tests run at the same time.
 var callRate = flag.Int("rate", 100, "calls per second while apps and sidecars are killed")
 
-// answerOn is the environment variable that makes the test program an app on the port. The app answers with
+// respondOn is the environment variable that makes the test program an app on the port. The app responds with
 // its port.
-const answerOn = "TEST_ANSWER_ON"
+const respondOn = "TEST_ANSWER_ON"
 
-func answerWithPort(port string) error {
+func respondWithPort(port string) error {
 	server := &http.Server{Addr: "127.0.0.1:" + port, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		time.Sleep(5 * time.Millisecond) // so that some calls are running at any time
@@ -41,13 +41,13 @@ func answerWithPort(port string) error {
 // timedCall is a call with the times when it began and ended.
 type timedCall struct {
 	began, ended time.Time
-	answer       rig.Answer
+	response     rig.Answer
 	err          error
 }
 
-func (c *timedCall) failed() bool { return c.err != nil || c.answer.Status != http.StatusOK }
+func (c *timedCall) failed() bool { return c.err != nil || c.response.Status != http.StatusOK }
 
-// callSteadily calls the app until stop, at a constant rate, however long the answers take.
+// callSteadily calls the app until stop, at a constant rate, however long the responses take.
 func callSteadily(client *http.Client, url string) (stop func() []*timedCall) {
 	var all []*timedCall
 	var running sync.WaitGroup
@@ -64,7 +64,7 @@ func callSteadily(client *http.Client, url string) (stop func() []*timedCall) {
 			c := &timedCall{began: time.Now()}
 			all = append(all, c)
 			running.Go(func() {
-				c.answer, c.err = rig.Request(client, http.MethodPost, url, "order")
+				c.response, c.err = rig.Request(client, http.MethodPost, url, "order")
 				c.ended = time.Now()
 			})
 		}
@@ -134,7 +134,7 @@ func killWhileCalling(t *testing.T, victim string, replica bool) (checkUsage fun
 	profiles := make(map[*sidecar]string) // the ports
 	runApp := func(port string) *rig.Process {
 		cmd := exec.Command(os.Args[0])
-		cmd.Env = append(os.Environ(), answerOn+"="+port)
+		cmd.Env = append(os.Environ(), respondOn+"="+port)
 		app := rig.Run(t, cmd)
 		eventually.True(t, func() bool {
 			_, err := rig.Request(http.DefaultClient, http.MethodGet, "http://127.0.0.1:"+port, "")

@@ -100,7 +100,7 @@ func (s *sidecar) join(path string, header http.Header) (*websocket.Conn, http.H
 	return ws, a.Header
 }
 
-// dialRaw changes to the protocol "raw". It sends "early " before the answer.
+// dialRaw changes to the protocol "raw". It sends "early " before the response.
 func (s *sidecar) dialRaw(path string) *rawConn {
 	s.T.Helper()
 	conn, err := net.Dial("tcp", strings.TrimPrefix(s.URL, "http://"))

@@ -36,8 +36,8 @@ func TestStories(t *testing.T) {
 	sdk, err := filepath.Abs(root + "/test/docs/node_modules")
 	require.NoError(t, err)
 	require.NoError(t, os.Symlink(sdk, filepath.Join(home, "node_modules")))
-	for _, folder := range []string{".", "stories"} { // so that the go command notices changes of the scripts
-		_, err := os.ReadDir(folder)
+	for _, dir := range []string{".", "stories"} { // so that the go command notices changes of the scripts
+		_, err := os.ReadDir(dir)
 		require.NoError(t, err)
 	}
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "DAPR_") })

@@ -242,10 +242,10 @@ func startCheckout(t *testing.T, starting *sync.Mutex, edits []edit, meanwhile f
 	defer starting.Unlock()
 	// A page with "dapr init" would get the real programs, which each of the many runs of "dapr doctor" hashes for seconds.
 	c := &checkout{newPageFor(t, nil), t}
-	c.folder = filepath.Join(c.home, "dapr", "samples", "checkout")
+	c.dir = filepath.Join(c.home, "dapr", "samples", "checkout")
 	c.addSDKs(t)
 	for _, e := range edits {
-		path := filepath.Join(c.folder, e.file)
+		path := filepath.Join(c.dir, e.file)
 		old, err := os.ReadFile(path)
 		require.NoError(t, err)
 		require.Contains(t, string(old), e.old, e.file)
@@ -266,7 +266,7 @@ func startCheckout(t *testing.T, starting *sync.Mutex, edits []edit, meanwhile f
 
 func (c *checkout) command(script string) *exec.Cmd {
 	cmd := exec.Command("sh", "-c", script)
-	cmd.Dir, cmd.Env = c.folder, c.env
+	cmd.Dir, cmd.Env = c.dir, c.env
 	return cmd
 }
 
@@ -302,7 +302,7 @@ func (c *checkout) doctor() []entry {
 	return slices.DeleteFunc(report.Findings, func(e entry) bool { return e.Check != "attention" || e.Level != "warning" })
 }
 
-// mcp returns the answer of the tool "attention".
+// mcp returns the response of the tool "attention".
 func (c *checkout) mcp() string {
 	c.t.Helper()
 	cmd := c.command("exec dapr mcp")
@@ -313,17 +313,17 @@ func (c *checkout) mcp() string {
 	require.NoError(c.t, cmd.Start())
 	defer cmd.Wait()
 	defer in.Close()
-	answers := json.NewDecoder(bufio.NewReader(out))
-	var answer struct {
+	responses := json.NewDecoder(bufio.NewReader(out))
+	var response struct {
 		Result struct{ Content []struct{ Text string } }
 	}
 	fmt.Fprintln(in, `{"jsonrpc":"2.0","id":1,"method":"initialize","params":{"protocolVersion":"2025-06-18","capabilities":{},"clientInfo":{"name":"test","version":"1"}}}`)
-	require.NoError(c.t, answers.Decode(&answer))
+	require.NoError(c.t, responses.Decode(&response))
 	fmt.Fprintln(in, `{"jsonrpc":"2.0","method":"notifications/initialized"}`)
 	fmt.Fprintln(in, `{"jsonrpc":"2.0","id":2,"method":"tools/call","params":{"name":"attention","arguments":{}}}`)
-	require.NoError(c.t, answers.Decode(&answer))
-	require.Len(c.t, answer.Result.Content, 1)
-	return answer.Result.Content[0].Text
+	require.NoError(c.t, responses.Decode(&response))
+	require.Len(c.t, response.Result.Content, 1)
+	return response.Result.Content[0].Text
 }
 
 // overview returns the dashboard's list, once that has read everything.

@@ -20,7 +20,7 @@ func TestAnOrderOfCheckoutIsOneTrace(t *testing.T) {
 	t.Parallel()
 	const path = "testdata/checkout-trace.md"
 	p := newPage(t, path)
-	p.folder = filepath.Join(p.home, "dapr", "samples", "checkout")
+	p.dir = filepath.Join(p.home, "dapr", "samples", "checkout")
 	p.addSDKs(t)
 	p.run(t, readPage(t, path))
 }
@@ -29,14 +29,14 @@ func TestTheTestsOfCheckout(t *testing.T) {
 	tier.Second(t, "runs examples")
 	t.Parallel()
 	p := newPage(t, filepath.Join(root, "samples", "checkout", "README.md"))
-	p.folder = filepath.Join(p.home, "dapr", "samples", "checkout")
+	p.dir = filepath.Join(p.home, "dapr", "samples", "checkout")
 	p.addSDKs(t)
 	cache, err := filepath.Abs(filepath.Join(root, ".cache"))
 	require.NoError(t, err)
 	require.DirExists(t, cache+"/java/junit/", "run make deps")
 	sh := func(script string) (string, error) {
 		cmd := exec.Command("sh", "-c", script)
-		cmd.Dir, cmd.Env = p.folder, append(slices.Clone(p.env), "CACHE="+cache, "DAPR_START_TIMEOUT=10m")
+		cmd.Dir, cmd.Env = p.dir, append(slices.Clone(p.env), "CACHE="+cache, "DAPR_START_TIMEOUT=10m")
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}

@@ -10,7 +10,7 @@
 //   - A block with {file="shop.py"} is written to that file.
 //   - A block with {from="samples/patterns/python/saga.py"} must be an excerpt of that file.
 //
-// The tests replace the ports and the home folder, so that all pages can run at the same
+// The tests replace the ports and the home directory, so that all pages can run at the same
 // time.
 package docs
 
@@ -44,7 +44,7 @@ var (
 // installation matches the commands whose subject is the installed programs.
 var installation = regexp.MustCompile(`(?m)^\$ dapr (init|doctor)\b`)
 
-// programsFor returns the folder with the programs for the text of a page.
+// programsFor returns the directory with the programs for the text of a page.
 func programsFor(text []byte) (string, error) {
 	if installation.Match(text) {
 		return realPrograms()
@@ -54,8 +54,8 @@ func programsFor(text []byte) (string, error) {
 
 // page is the environment in which the commands of a page run.
 type page struct {
-	home, folder string
-	env          []string
+	home, dir string
+	env       []string
 	// anyNumbers ignores differences between numbers, such as times.
 	anyNumbers bool
 	// ports maps the ports in the page to the ports that the test uses.
@@ -65,7 +65,7 @@ type page struct {
 // portNumber matches the ports in a page.
 var portNumber = regexp.MustCompile(`(?:localhost:|127\.0\.0\.1:|port[= ]|PORT=)(\d{4,5})\b`)
 
-// newPage creates a home folder that contains only the samples, in ~/dapr.
+// newPage creates a home directory that contains only the samples, in ~/dapr.
 func newPage(t *testing.T, path string) *page {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -79,7 +79,7 @@ func newPageFor(t *testing.T, text []byte) *page {
 	bin, err := programsFor(text)
 	require.NoError(t, err)
 	home := t.TempDir()
-	p := &page{home: home, folder: home, ports: make(map[string]string)}
+	p := &page{home: home, dir: home, ports: make(map[string]string)}
 	for _, e := range os.Environ() {
 		name, _, _ := strings.Cut(e, "=")
 		// A reader may not have the variables that the developer has set.
@@ -92,7 +92,7 @@ func newPageFor(t *testing.T, text []byte) *page {
 	p.env = append(p.env, "DAPR_TEST_TIMEOUT=2m")
 	// .ci/deps has compiled the Go SDK with these settings.
 	p.env = append(p.env, programs.Settings()...)
-	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOPATH"} { // by default in the home folder
+	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOPATH"} { // by default in the home directory
 		value, err := exec.Command("go", "env", name).Output()
 		require.NoError(t, err)
 		p.env = append(p.env, name+"="+strings.TrimSpace(string(value)))
@@ -102,7 +102,7 @@ func newPageFor(t *testing.T, text []byte) *page {
 			p.ports[m[1]] = servers.FreePort(t)
 		}
 	}
-	t.Cleanup(func() { // the service that apps have started could write a file while its folder is removed
+	t.Cleanup(func() { // the service that apps have started could write a file while its directory is removed
 		uninstall := exec.Command(filepath.Join(bin, "dapr"), "uninstall")
 		uninstall.Env = p.env
 		out, err := uninstall.CombinedOutput()
@@ -124,7 +124,7 @@ func (p *page) toTest(text string) string {
 	})
 }
 
-// toPage replaces the ports and the home folder of the test with those of the page.
+// toPage replaces the ports and the home directory of the test with those of the page.
 func (p *page) toPage(text string) string {
 	for port, used := range p.ports {
 		text = strings.ReplaceAll(text, used, port)
@@ -169,7 +169,7 @@ func (p *page) run(t *testing.T, blocks []block) {
 // replacePorts replaces the ports in the resources of a sample.
 func (p *page) replacePorts(t *testing.T) {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(p.folder, "*", "*.yaml"))
+	files, err := filepath.Glob(filepath.Join(p.dir, "*", "*.yaml"))
 	require.NoError(t, err)
 	for _, file := range files {
 		text, err := os.ReadFile(file)
@@ -180,7 +180,7 @@ func (p *page) replacePorts(t *testing.T) {
 
 func (p *page) write(t *testing.T, file, text string) {
 	t.Helper()
-	path := filepath.Join(p.folder, file)
+	path := filepath.Join(p.dir, file)
 	if rest, ok := strings.CutPrefix(file, "~/"); ok {
 		path = filepath.Join(p.home, rest)
 	}
@@ -194,11 +194,11 @@ func (p *page) addSDKs(t *testing.T) {
 	t.Helper()
 	here, err := os.Getwd()
 	require.NoError(t, err)
-	require.NoError(t, os.Symlink(filepath.Join(here, "node_modules"), filepath.Join(p.folder, "node_modules")))
+	require.NoError(t, os.Symlink(filepath.Join(here, "node_modules"), filepath.Join(p.dir, "node_modules")))
 	for _, file := range []string{"go.mod", "go.sum"} {
 		text, err := os.ReadFile(filepath.Join("gosdk", file))
 		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(filepath.Join(p.folder, file), text, 0o644))
+		require.NoError(t, os.WriteFile(filepath.Join(p.dir, file), text, 0o644))
 	}
 	// python3 is that of a virtual environment with the SDK, and also finds pytest.
 	python := filepath.Join(here, root, ".cache", "python")
@@ -220,13 +220,13 @@ func TestPages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := newPage(t, filepath.Join(root, name))
-			if folder := filepath.Dir(name); !strings.HasPrefix(folder, "samples/") {
+			if dir := filepath.Dir(name); !strings.HasPrefix(dir, "samples/") {
 				p.addSDKs(t)
 			} else { // the page of a sample
-				p.folder = filepath.Join(p.home, "dapr", folder)
+				p.dir = filepath.Join(p.home, "dapr", dir)
 				p.replacePorts(t)
 				for _, dependencies := range []string{"package.json", "requirements.txt"} {
-					if _, err := os.Stat(filepath.Join(p.folder, dependencies)); err == nil {
+					if _, err := os.Stat(filepath.Join(p.dir, dependencies)); err == nil {
 						p.addSDKs(t)
 						break
 					}
@@ -246,7 +246,7 @@ func TestPicture(t *testing.T) {
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	p := newPage(t, path)
-	p.folder, p.anyNumbers = filepath.Join(p.home, "dapr", "samples", "patterns"), true
+	p.dir, p.anyNumbers = filepath.Join(p.home, "dapr", "samples", "patterns"), true
 	p.addSDKs(t)
 	session := openTerminal(t, p)
 	picture := block{place: "session.txt", lines: strings.Split(string(text), "\n")}

@@ -43,11 +43,11 @@ func TestLimitsMatchCode(t *testing.T) {
 		require.Contains(t, limitUnits, m[2], m[0])
 		var values []int64
 		for _, c := range declared[m[4]] {
-			if c.folder == m[3] { // it hides those of the packages below
+			if c.dir == m[3] { // it hides those of the packages below
 				values = []int64{c.value}
 				break
 			}
-			if strings.HasPrefix(c.folder, m[3]+"/") {
+			if strings.HasPrefix(c.dir, m[3]+"/") {
 				values = append(values, c.value)
 			}
 		}
@@ -55,10 +55,10 @@ func TestLimitsMatchCode(t *testing.T) {
 	}
 }
 
-// constantInCode is a constant of the package in a folder of pkg/.
+// constantInCode is a constant of the package in a directory of pkg/.
 type constantInCode struct {
-	folder string
-	value  int64
+	dir   string
+	value int64
 }
 
 // constants returns, by name, the integer constants in pkg/ that consist of numbers and units of time.

@@ -15,9 +15,9 @@ import (
 func TestPatterns(t *testing.T) {
 	t.Parallel()
 	p := newPage(t, filepath.Join(root, "samples", "patterns", "README.md"))
-	p.folder = filepath.Join(p.home, "dapr", "samples", "patterns")
+	p.dir = filepath.Join(p.home, "dapr", "samples", "patterns")
 	// A developer may have installed the sample's own packages, which the copy would then use.
-	require.NoError(t, os.RemoveAll(filepath.Join(p.folder, "typescript", "node_modules")))
+	require.NoError(t, os.RemoveAll(filepath.Join(p.dir, "typescript", "node_modules")))
 	p.addSDKs(t)
 	tsc, err := filepath.Abs(filepath.Join(root, "test", "dashboard", "node_modules", ".bin", "tsc"))
 	require.NoError(t, err)
@@ -25,7 +25,7 @@ func TestPatterns(t *testing.T) {
 	sh := func(t *testing.T, script string) string {
 		t.Helper()
 		cmd := exec.Command("sh", "-c", script, "sh", tsc)
-		cmd.Dir, cmd.Env = p.folder, p.env
+		cmd.Dir, cmd.Env = p.dir, p.env
 		out, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%s", out)
 		return string(out)

@@ -131,21 +131,21 @@ func TestTextNamesFiles(t *testing.T) {
 func TestArchitectureListsAllPackages(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(root, "docs", "contributing", "architecture.md"))
 	require.NoError(t, err)
-	for _, folder := range []string{"", "cli", "runtime", "controlplane"} {
-		packages, err := os.ReadDir(filepath.Join(root, "pkg", folder))
+	for _, dir := range []string{"", "cli", "runtime", "controlplane"} {
+		packages, err := os.ReadDir(filepath.Join(root, "pkg", dir))
 		require.NoError(t, err)
 		for _, p := range packages {
-			assert.Regexp(t, "[`/]"+p.Name()+"[`/]", string(text), "docs/contributing/architecture.md lacks pkg/%s", filepath.Join(folder, p.Name()))
+			assert.Regexp(t, "[`/]"+p.Name()+"[`/]", string(text), "docs/contributing/architecture.md lacks pkg/%s", filepath.Join(dir, p.Name()))
 		}
 	}
 	tables := strings.Split(string(text), "\n\n| packages |")
 	require.Len(t, tables, 5)
-	for i, folder := range []string{"cli", "runtime", "controlplane", ""} {
-		groups, err := os.ReadDir(filepath.Join(root, "pkg", folder, "internal"))
+	for i, dir := range []string{"cli", "runtime", "controlplane", ""} {
+		groups, err := os.ReadDir(filepath.Join(root, "pkg", dir, "internal"))
 		require.NoError(t, err)
 		for _, group := range groups {
 			assert.Contains(t, tables[i+1], "`internal/"+group.Name()+"`",
-				"move pkg/%s into the group of its feature, or give it a row in docs/contributing/architecture.md", filepath.Join(folder, "internal", group.Name()))
+				"move pkg/%s into the group of its feature, or give it a row in docs/contributing/architecture.md", filepath.Join(dir, "internal", group.Name()))
 		}
 	}
 }
@@ -239,10 +239,10 @@ func TestYAMLIsValid(t *testing.T) {
 			case filepath.Base(page) == "self-hosted.md": // its sessions read the files
 			case strings.HasPrefix(text, "version: 1\napps:"):
 				runFiles++
-				folder := t.TempDir()
-				require.NoError(t, os.Mkdir(filepath.Join(folder, "node"), 0o755))
-				require.NoError(t, os.WriteFile(filepath.Join(folder, "dapr.yaml"), []byte(text), 0o644))
-				_, err := runfile.Source{Path: folder}.Read(nil)
+				dir := t.TempDir()
+				require.NoError(t, os.Mkdir(filepath.Join(dir, "node"), 0o755))
+				require.NoError(t, os.WriteFile(filepath.Join(dir, "dapr.yaml"), []byte(text), 0o644))
+				_, err := runfile.Source{Path: dir}.Read(nil)
 				assert.NoError(t, err, b.place)
 			}
 		}

@@ -37,7 +37,7 @@ func (w *terminal) read() string { return w.page.toPage(w.output.String()) }
 func openTerminal(t *testing.T, p *page) *terminal {
 	t.Helper()
 	w := &terminal{page: p, shell: exec.Command("bash", "--norc")}
-	w.shell.Dir, w.shell.Env = p.folder, p.env
+	w.shell.Dir, w.shell.Env = p.dir, p.env
 	w.shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	w.shell.Stdout, w.shell.Stderr = &w.output, &w.output
 	// Do not wait for background processes after the shell has ended.

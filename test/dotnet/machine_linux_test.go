@@ -138,9 +138,9 @@ func (r *run) awaitLine(t *testing.T, text string) string {
 
 // request returns the status 0 and the error if there is no response.
 func request(method, url, body string) rig.Answer {
-	answer, err := rig.Request(&http.Client{Timeout: 2 * eventually.Limit}, method, url, body, "Content-Type: application/json")
+	response, err := rig.Request(&http.Client{Timeout: 2 * eventually.Limit}, method, url, body, "Content-Type: application/json")
 	if err != nil {
 		return rig.Answer{Body: err.Error()}
 	}
-	return answer
+	return response
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
-// bin is the folder of the programs under test. It has launchers in place of those that dapr installs, and lacks daprd-all.
+// bin is the directory of the programs under test. It has launchers in place of those that dapr installs, and lacks daprd-all.
 var bin string
 
 // usualPrograms are the packages of the programs in bin.
@@ -112,13 +112,13 @@ func TestStories(t *testing.T) {
 	})
 }
 
-// useInstallable returns a command that puts a folder without launchers into PATH, so that dapr installs the real programs.
+// useInstallable returns a command that puts a directory without launchers into PATH, so that dapr installs the real programs.
 func useInstallable(packages ...string) func(*testscript.TestScript, bool, []string) {
 	return func(ts *testscript.TestScript, _ bool, _ []string) {
-		folder, err := programs.Build("../..", packages...)
+		dir, err := programs.Build("../..", packages...)
 		ts.Check(err)
 		ts.Setenv("GOGC", "") // see lessGC
-		ts.Setenv("PATH", folder+string(filepath.ListSeparator)+ts.Getenv("PATH"))
+		ts.Setenv("PATH", dir+string(filepath.ListSeparator)+ts.Getenv("PATH"))
 	}
 }
 

@@ -25,15 +25,15 @@ import (
 //	broker reserve               before its first start: it gets its ports again after a kill
 //	broker kill
 func broker(ts *testscript.TestScript, neg bool, args []string) {
-	folder := localservice.Folder(ts.Getenv("HOME") + "/.dapr/data")
+	dir := localservice.Folder(ts.Getenv("HOME") + "/.dapr/data")
 	if neg || len(args) != 1 && len(args) != 3 {
 		ts.Fatalf("usage: broker publish|receive TOPIC TEXT, or broker reserve|kill")
 	}
 	if args[0] == "reserve" {
-		ts.Check(servers.ReserveLocalPorts(folder))
+		ts.Check(servers.ReserveLocalPorts(dir))
 		return
 	}
-	s, err := localservice.Read(folder)
+	s, err := localservice.Read(dir)
 	ts.Check(err)
 	if args[0] == "kill" {
 		ts.Check(syscall.Kill(s.PID, syscall.SIGKILL))
@@ -69,10 +69,10 @@ func broker(ts *testscript.TestScript, neg bool, args []string) {
 
 // logService ends the local service, and logs its output with the stacks of its goroutines.
 func logService(ts *testscript.TestScript) {
-	folder := localservice.Folder(ts.Getenv("HOME") + "/.dapr/data")
-	if s, err := localservice.Read(folder); err == nil && localservice.Running(folder) && syscall.Kill(s.PID, syscall.SIGQUIT) == nil {
-		eventually.Holds(patience, func() bool { return !localservice.Running(folder) })
-		text, _ := os.ReadFile(localservice.Log(folder))
+	dir := localservice.Folder(ts.Getenv("HOME") + "/.dapr/data")
+	if s, err := localservice.Read(dir); err == nil && localservice.Running(dir) && syscall.Kill(s.PID, syscall.SIGQUIT) == nil {
+		eventually.Holds(patience, func() bool { return !localservice.Running(dir) })
+		text, _ := os.ReadFile(localservice.Log(dir))
 		ts.Logf("the local service:\n%s", text)
 	}
 }

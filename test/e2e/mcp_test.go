@@ -45,23 +45,23 @@ func stopMCP(ts *testscript.TestScript, _ bool, _ []string) {
 	ts.Check(ts.Value(mcpKey{}).(*mcpClient).Close())
 }
 
-// callMCP calls a tool until its answer matches, and prints it: mcp TOOL JSON REGEXP. The expression's named groups
-// become variables. With !, the answer must be an error. Every answer must be short and name a next step, and is added
+// callMCP calls a tool until its response matches, and prints it: mcp TOOL JSON REGEXP. The expression's named groups
+// become variables. With !, the response must be an error. Every response must be short and name a next step, and is added
 // to the file answers.txt.
 func callMCP(ts *testscript.TestScript, neg bool, args []string) {
 	if len(args) != 3 {
 		ts.Fatalf("usage: mcp TOOL JSON REGEXP")
 	}
 	want := regexp.MustCompile("(?m)" + args[2])
-	answers, err := os.OpenFile(ts.MkAbs("answers.txt"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	responses, err := os.OpenFile(ts.MkAbs("answers.txt"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	ts.Check(err)
-	defer answers.Close()
+	defer responses.Close()
 	var text string
 	if !eventually.Holds(patience, func() bool {
 		result, err := ts.Value(mcpKey{}).(*mcpClient).CallTool(context.Background(), &mcp.CallToolParams{Name: args[0], Arguments: json.RawMessage(args[1])})
 		ts.Check(err)
 		text = result.Content[0].(*mcp.TextContent).Text
-		fmt.Fprintln(answers, text)
+		fmt.Fprintln(responses, text)
 		if len(text) > 18<<10 || !strings.Contains(text, "\nNext: ") {
 			ts.Fatalf("the answer has %d bytes, or no next step:\n%s", len(text), text)
 		}

@@ -105,8 +105,8 @@ func (a agent) learn() (files []string) {
 	return files
 }
 
-// answers returns what the sample finds, the nearest records without their scores, and the checksums of the files.
-func (a agent) answers(files []string) string {
+// responds returns what the sample finds, the nearest records without their scores, and the checksums of the files.
+func (a agent) responds(files []string) string {
 	all := a.python("[print(library.find(question)) for question in sys.argv[1:]]", agentQuestions...)
 	for _, question := range agentQuestions {
 		query := map[string]any{"vector": map[string]any{"values": embed(question)}, "includeValues": true, "includePayload": true}
@@ -148,7 +148,7 @@ func TestAgentSampleMovesToPostgreSQLAndS3(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(shell("dapr list -o json")), &apps))
 	laptop := agent{t, apps[0].HTTPPort}
 	files := laptop.learn()
-	want := laptop.answers(files)
+	want := laptop.responds(files)
 	require.Contains(t, want, "['shipping: Shipping takes three to five business days.")
 	require.Contains(t, want, base64.StdEncoding.EncodeToString([]byte("Clean a felt")))
 
@@ -160,6 +160,6 @@ func TestAgentSampleMovesToPostgreSQLAndS3(t *testing.T) {
 		shell(fmt.Sprintf("cmp <(dapr %[1]s export -o - | sort) <(dapr %[1]s export -o - $CLUSTER | sort)", kind))
 	}
 	shell("dapr stop --app-id agent")
-	require.Equal(t, want, agent{t, production.HTTPPort}.answers(files))
+	require.Equal(t, want, agent{t, production.HTTPPort}.responds(files))
 	require.Regexp(t, `\n\S+ +shipping +`, shell("dapr search query shop 'business days' $CLUSTER"))
 }

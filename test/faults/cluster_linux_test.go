@@ -99,7 +99,7 @@ func newCluster(t *testing.T) *cluster {
 
 func program(name string) string { return filepath.Join(os.Getenv(programsVariable), name) }
 
-// write returns the path of a file in a new folder.
+// write returns the path of a file in a new directory.
 func (c *cluster) write(name, content string) string {
 	c.t.Helper()
 	path := filepath.Join(c.t.TempDir(), name)
@@ -192,9 +192,9 @@ func (c *cluster) awaitHealth() {
 			if h != c.front && !slices.Contains(c.replicas, h) {
 				url = "http://" + h.console() + ":8080/healthz"
 			}
-			answer, err := rig.Request(c.client, http.MethodGet, url, "")
-			if err != nil || answer.Status >= http.StatusMultipleChoices {
-				return errors.Join(fmt.Errorf("%s is not healthy: %s", h.Name, answer.Body), err)
+			response, err := rig.Request(c.client, http.MethodGet, url, "")
+			if err != nil || response.Status >= http.StatusMultipleChoices {
+				return errors.Join(fmt.Errorf("%s is not healthy: %s", h.Name, response.Body), err)
 			}
 		}
 		return nil

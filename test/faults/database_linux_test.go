@@ -22,15 +22,15 @@ type database struct {
 func newDatabase(n *network) *database {
 	n.t.Helper()
 	d := &database{network: n, primary: n.add("database-0", "database"), standby: n.add("database-1", "")}
-	d.run(d.primary, "initdb", "--pgdata", dataFolder(d.primary), "--auth", "trust", "--encoding", "UTF8", "--no-sync")
+	d.run(d.primary, "initdb", "--pgdata", dataDir(d.primary), "--auth", "trust", "--encoding", "UTF8", "--no-sync")
 	access := "host all all all trust\nhost replication all all trust\n"
-	require.NoError(n.t, os.WriteFile(filepath.Join(dataFolder(d.primary), "pg_hba.conf"), []byte(access), 0o600))
+	require.NoError(n.t, os.WriteFile(filepath.Join(dataDir(d.primary), "pg_hba.conf"), []byte(access), 0o600))
 	d.serve(d.primary)
 	d.addStandby()
 	return d
 }
 
-func dataFolder(h *host) string { return filepath.Join(scratch, h.Name) }
+func dataDir(h *host) string { return filepath.Join(scratch, h.Name) }
 
 // asPostgres returns a command for the server's account, because PostgreSQL refuses to run as root.
 func asPostgres(h *host, args ...string) *exec.Cmd {
@@ -51,15 +51,15 @@ func (d *database) sql(statement string) string {
 
 func (d *database) serve(h *host) {
 	d.t.Helper()
-	h.Process = rig.Run(d.t, asPostgres(h, "postgres", "-D", dataFolder(h), "-h", "0.0.0.0", "-k", ""))
+	h.Process = rig.Run(d.t, asPostgres(h, "postgres", "-D", dataDir(h), "-h", "0.0.0.0", "-k", ""))
 	h.Process.Await("PostgreSQL is ready", func() bool { return asPostgres(h, "pg_isready", "--host", "127.0.0.1").Run() == nil })
 }
 
 // addStandby copies the primary. Afterwards, a commit returns only when the standby has it.
 func (d *database) addStandby() {
 	d.t.Helper()
-	require.NoError(d.t, os.RemoveAll(dataFolder(d.standby)))
-	d.run(d.standby, "pg_basebackup", "--host", d.primary.Name, "--pgdata", dataFolder(d.standby), "--write-recovery-conf", "--checkpoint", "fast", "--no-sync")
+	require.NoError(d.t, os.RemoveAll(dataDir(d.standby)))
+	d.run(d.standby, "pg_basebackup", "--host", d.primary.Name, "--pgdata", dataDir(d.standby), "--write-recovery-conf", "--checkpoint", "fast", "--no-sync")
 	d.serve(d.standby)
 	d.waitForStandbys("*")
 	eventually.True(d.t, func() bool { return d.sql("select sync_state from pg_stat_replication") == "sync" }, "the standby is synchronous")

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// programsVariable has the folder of the programs. Only the isolated process has it.
+	// programsVariable has the directory of the programs. Only the isolated process has it.
 	programsVariable = "FAULTS_PROGRAMS"
 	// router is the address of the test, which also runs the apps.
 	router = "10.9.0.1"
@@ -33,7 +33,7 @@ func isolated() bool { return os.Getenv(programsVariable) != "" && os.Getpid() =
 // links and files when this process ends in any way.
 func isolate(t *testing.T) {
 	t.Helper()
-	folder, err := programs.BuildPlain("../..", "./cmd/daprd-all", "./cmd/controlplane")
+	dir, err := programs.BuildPlain("../..", "./cmd/daprd-all", "./cmd/controlplane")
 	require.NoError(t, err)
 	self, err := os.Executable()
 	require.NoError(t, err)
@@ -48,7 +48,7 @@ func isolate(t *testing.T) {
 		path = debian[len(debian)-1] + ":" + path
 	}
 	cmd := exec.Command("unshare", args...)
-	cmd.Env = []string{programsVariable + "=" + folder, "PATH=" + path, "TMPDIR=" + scratch}
+	cmd.Env = []string{programsVariable + "=" + dir, "PATH=" + path, "TMPDIR=" + scratch}
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	require.NoError(t, cmd.Run())
@@ -114,7 +114,7 @@ func (h *host) namespace() string { return filepath.Join(scratch, h.Name+".net")
 // console returns the address that only the test uses. It never changes.
 func (h *host) console() string { return h.subnet + "2" }
 
-// renumber gives the host a new address. Packets to the old one get no answer.
+// renumber gives the host a new address. Packets to the old one get no response.
 func (n *network) renumber(h *host) {
 	n.t.Helper()
 	old := h.Address

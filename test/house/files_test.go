@@ -20,12 +20,12 @@ import (
 
 func TestOnePackageComment(t *testing.T) {
 	type docs struct{ code, tests, files []string }
-	folders := make(map[string]*docs)
+	dirs := make(map[string]*docs)
 	sources(t, func(file string, _ *token.FileSet, f *ast.File) {
-		d := folders[path.Dir(file)]
+		d := dirs[path.Dir(file)]
 		if d == nil {
 			d = &docs{}
-			folders[path.Dir(file)] = d
+			dirs[path.Dir(file)] = d
 		}
 		test := strings.HasSuffix(file, "_test.go")
 		if !test {
@@ -46,7 +46,7 @@ func TestOnePackageComment(t *testing.T) {
 			assert.True(t, strings.HasPrefix(f.Doc.Text(), want), "%s: the package comment starts with %q", file, want)
 		}
 	})
-	for dir, d := range folders {
+	for dir, d := range dirs {
 		if len(d.files) == 0 { // only tests
 			assert.Len(t, d.tests, 1, "%s: exactly one test file has the package comment", dir)
 			continue

@@ -98,11 +98,11 @@ func linked(t *testing.T) map[string]linkedPackage {
 	return all
 }
 
-// depsOf returns all that the package in a folder of the module imports, also indirectly.
-func depsOf(t *testing.T, folder string) []string {
+// depsOf returns all that the package in a directory of the module imports, also indirectly.
+func depsOf(t *testing.T, dir string) []string {
 	t.Helper()
-	deps := linked(t)[modulePath()+"/"+folder].Deps
-	require.NotEmpty(t, deps, folder)
+	deps := linked(t)[modulePath()+"/"+dir].Deps
+	require.NotEmpty(t, deps, dir)
 	return deps
 }
 

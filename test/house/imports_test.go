@@ -6,14 +6,14 @@ import (
 	"testing"
 )
 
-// programFolders are the folders of pkg/ that belong to one program each. Every
-// other folder of pkg/ is shared.
-var programFolders = []string{"cli", "runtime", "controlplane"}
+// programDirs are the directories of pkg/ that belong to one program each. Every
+// other directory of pkg/ is shared.
+var programDirs = []string{"cli", "runtime", "controlplane"}
 
-// TestProgramFoldersDoNotImportEachOther holds the one rule of docs/contributing/architecture.md: the
-// program folders never import each other, and shared packages import none of
+// TestProgramDirectoriesDoNotImportEachOther holds the one rule of docs/contributing/architecture.md: the
+// program directories never import each other, and shared packages import none of
 // them. Tests follow the same rule.
-func TestProgramFoldersDoNotImportEachOther(t *testing.T) {
+func TestProgramDirectoriesDoNotImportEachOther(t *testing.T) {
 	prefix := modulePath() + "/pkg/"
 	checked := 0
 	for _, p := range packages(t) {
@@ -40,8 +40,8 @@ func TestProgramFoldersDoNotImportEachOther(t *testing.T) {
 // importForbidden reports whether the package from must not import the package
 // to. Both are paths below pkg/.
 func importForbidden(from, to string) bool {
-	folder, _, _ := strings.Cut(to, "/")
-	return slices.Contains(programFolders, folder) && !strings.HasPrefix(from, folder+"/")
+	dir, _, _ := strings.Cut(to, "/")
+	return slices.Contains(programDirs, dir) && !strings.HasPrefix(from, dir+"/")
 }
 
 func TestImportForbidden(t *testing.T) {

@@ -49,13 +49,13 @@ func TestCmdutilImportsNoHelm(t *testing.T) {
 func TestMonitoringImportsNoHelm(t *testing.T) {
 	var checked []string
 	for _, p := range packages(t) {
-		folder := strings.TrimPrefix(p.ImportPath, modulePath()+"/")
-		if !strings.HasPrefix(folder, "pkg/cli/internal/monitoring/") {
+		dir := strings.TrimPrefix(p.ImportPath, modulePath()+"/")
+		if !strings.HasPrefix(dir, "pkg/cli/internal/monitoring/") {
 			continue
 		}
 		checked = append(checked, p.Name)
-		if strings.Contains(strings.Join(depsOf(t, folder), "\n"), "helm.sh/helm") {
-			t.Errorf("%s imports Helm, which is slow to build: do not import doctor or installer, and let the caller pass a function", folder)
+		if strings.Contains(strings.Join(depsOf(t, dir), "\n"), "helm.sh/helm") {
+			t.Errorf("%s imports Helm, which is slow to build: do not import doctor or installer, and let the caller pass a function", dir)
 		}
 	}
 	require.Contains(t, checked, "commandline")

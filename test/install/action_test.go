@@ -17,7 +17,7 @@ import (
 type job struct {
 	*user
 	url    string // of the releases
-	action string // a copy of the action's folder
+	action string // a copy of the action's directory
 	temp   string
 }
 
@@ -96,9 +96,9 @@ func TestAction(t *testing.T) {
 
 			_, err = j.run(t, nil)
 			require.NoError(t, err)
-			folder := filepath.Join(j.temp, "dapr-bin")
-			assert.Equal(t, folder+"\n", j.file(t, "GITHUB_PATH"))
-			assert.Equal(t, []string{program}, list(t, folder))
+			directory := filepath.Join(j.temp, "dapr-bin")
+			assert.Equal(t, directory+"\n", j.file(t, "GITHUB_PATH"))
+			assert.Equal(t, []string{program}, list(t, directory))
 			assert.Equal(t, "version=1.2.3\n", j.file(t, "GITHUB_OUTPUT"))
 			assert.Contains(t, j.file(t, "DAPR_CALLS"), "\ninit\n")
 		})

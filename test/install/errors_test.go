@@ -66,7 +66,7 @@ func TestWrongChecksum(t *testing.T) {
 func TestNoChecksum(t *testing.T) {
 	t.Parallel()
 	m := newMirror(t)
-	// Some networks answer every request with a login page.
+	// Some networks respond to every request with a login page.
 	m.handle("checksums.txt", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>Log in</html>\n") })
 	out := newUser(t, m, "curl", "sha256sum").installFails(t)
 	assert.Contains(t, out, "ERROR: "+m.url+"/latest/download/checksums.txt has no checksum for "+archiveName+"\n")
@@ -249,7 +249,7 @@ func TestClosedOutput(t *testing.T) {
 			m := newMirror(t)
 			p := newUser(t, m, "curl", "sha256sum")
 			p.installOld(t)
-			// Close the output before the script creates its temporary folder. mktemp is a function here, because the
+			// Close the output before the script creates its temporary directory. mktemp is a function here, because the
 			// shell of busybox prefers its own mktemp to a program in PATH.
 			closed := filepath.Join(t.TempDir(), "closed")
 			wait := "mktemp() { until [ -e " + closed + " ]; do :; done; command mktemp \"$@\"; }; . " + script
@@ -268,7 +268,7 @@ func TestClosedOutput(t *testing.T) {
 	}
 }
 
-// An installer removes the temporary folders of killed installers, but not of running
+// An installer removes the temporary directories of killed installers, but not of running
 // ones.
 func TestKilled(t *testing.T) {
 	t.Parallel()
@@ -318,7 +318,7 @@ func TestProgramDoesNotRun(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMirror(t)
-			publish(t, m.folder, "1.2.4", map[string][]byte{archiveName: archive(t, program)})
+			publish(t, m.directory, "1.2.4", map[string][]byte{archiveName: archive(t, program)})
 			out := newUser(t, m, "curl", "sha256sum").installFails(t)
 			assert.Contains(t, out, "ERROR: the program does not run on this machine; nothing was installed\n")
 		})
@@ -328,7 +328,7 @@ func TestProgramDoesNotRun(t *testing.T) {
 func TestNoArchive(t *testing.T) {
 	t.Parallel()
 	m := newMirror(t)
-	publish(t, m.folder, "1.2.4", map[string][]byte{archiveName: []byte("not an archive")})
+	publish(t, m.directory, "1.2.4", map[string][]byte{archiveName: []byte("not an archive")})
 	for _, name := range downloaders {
 		t.Run(name, func(t *testing.T) {
 			out := newUserWith(t, m, name).installFails(t)
@@ -337,7 +337,7 @@ func TestNoArchive(t *testing.T) {
 	}
 }
 
-func TestDestinationIsAFolder(t *testing.T) {
+func TestDestinationIsADirectory(t *testing.T) {
 	t.Parallel()
 	m := newMirror(t)
 	p := newUser(t, m, "curl", "sha256sum")

@@ -189,7 +189,7 @@ func TestPathAdvice(t *testing.T) {
 		t.Run(tt.shell+" "+tt.system, func(t *testing.T) {
 			files := map[string][]byte{archiveName: archive(t, fakeDapr("1.2.3", nil))}
 			files[strings.Replace(archiveName, "linux", "darwin", 1)] = files[archiveName]
-			publish(t, m.folder, "1.2.3", files)
+			publish(t, m.directory, "1.2.3", files)
 			p := newUser(t, m, "curl", "sha256sum")
 			p.setPlatform(t, tt.system, map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[runtime.GOARCH])
 			p.dir = filepath.Join(filepath.Dir(p.dir), "a \"b\" $c `d` \\e")
@@ -268,7 +268,7 @@ func TestPlatforms(t *testing.T) {
 			files["dapr_"+platform+".tar.gz"] = archive(t, fakeDapr("1.2.3", []byte(platform)))
 		}
 	}
-	publish(t, m.folder, "1.2.3", files)
+	publish(t, m.directory, "1.2.3", files)
 	seen := make(map[string]bool)
 	for _, tt := range []struct {
 		os, processor string

@@ -299,7 +299,7 @@ $`, out)
 	assert.Contains(t, m.run(t, "dapr version"), "Runtime version: n/a")
 }
 
-// The user has no entry in /etc/passwd and no permissions outside the home folder.
+// The user has no entry in /etc/passwd and no permissions outside the home directory.
 func TestFreshMachineForAUser(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)

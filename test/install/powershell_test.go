@@ -34,7 +34,7 @@ func newMirrorForAll(t *testing.T) *mirror {
 	require.NoError(t, w.Close())
 
 	m := newMirror(t)
-	publish(t, m.folder, "1.2.3", map[string][]byte{archiveName: archive(t, []byte(loggingDapr)), "dapr_windows_amd64.zip": zipped.Bytes()})
+	publish(t, m.directory, "1.2.3", map[string][]byte{archiveName: archive(t, []byte(loggingDapr)), "dapr_windows_amd64.zip": zipped.Bytes()})
 	return m
 }
 

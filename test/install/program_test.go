@@ -19,7 +19,7 @@ const maxArchive = 100 << 20
 
 // release publishes the release under test: the files in RELEASE_DIR or, if that is not
 // set, the program in bin.
-func release(t *testing.T, folder string) {
+func release(t *testing.T, directory string) {
 	t.Helper()
 	if snapshot := os.Getenv("RELEASE_DIR"); snapshot != "" {
 		data, err := os.ReadFile(filepath.Join(snapshot, archiveName))
@@ -27,13 +27,13 @@ func release(t *testing.T, folder string) {
 		assert.Less(t, len(data), maxArchive)
 		sums, err := os.ReadFile(filepath.Join(snapshot, "checksums.txt"))
 		require.NoError(t, err)
-		publish(t, folder, "0.0.1", map[string][]byte{archiveName: data})
-		require.NoError(t, os.WriteFile(filepath.Join(folder, "latest", "download", "checksums.txt"), sums, 0o644))
+		publish(t, directory, "0.0.1", map[string][]byte{archiveName: data})
+		require.NoError(t, os.WriteFile(filepath.Join(directory, "latest", "download", "checksums.txt"), sums, 0o644))
 		return
 	}
 	data := builtArchive(t)
 	assert.Less(t, len(data), maxArchive)
-	publish(t, folder, "0.0.1", map[string][]byte{archiveName: data})
+	publish(t, directory, "0.0.1", map[string][]byte{archiveName: data})
 }
 
 // built has the result of builtArchive, which takes seconds.
@@ -58,8 +58,8 @@ func builtArchive(t *testing.T) []byte {
 // TestProgram installs the real program on this machine.
 func TestProgram(t *testing.T) {
 	t.Parallel()
-	m := &mirror{folder: t.TempDir()}
-	release(t, m.folder)
+	m := &mirror{directory: t.TempDir()}
+	release(t, m.directory)
 	server := httptest.NewServer(m)
 	t.Cleanup(server.Close)
 	m.url = server.URL

@@ -217,7 +217,7 @@ func TestPassword(t *testing.T) {
 						w.WriteHeader(http.StatusUnauthorized)
 						return
 					}
-					http.FileServer(http.Dir(m.folder)).ServeHTTP(w, r)
+					http.FileServer(http.Dir(m.directory)).ServeHTTP(w, r)
 				})
 			}
 			p := newUserWith(t, m, name)

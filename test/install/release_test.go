@@ -64,9 +64,9 @@ func fakeDapr(version string, padding []byte) []byte {
 }
 
 // publish writes the files of a release, which also becomes the latest release.
-func publish(t *testing.T, folder, version string, files map[string][]byte) {
+func publish(t *testing.T, directory, version string, files map[string][]byte) {
 	t.Helper()
-	dir := filepath.Join(folder, "download", "v"+version)
+	dir := filepath.Join(directory, "download", "v"+version)
 	require.NoError(t, os.MkdirAll(dir, 0o755))
 	var sums strings.Builder
 	for name, data := range files {
@@ -77,16 +77,16 @@ func publish(t *testing.T, folder, version string, files map[string][]byte) {
 	installer, err := os.ReadFile(script)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "install.sh"), installer, 0o644))
-	require.NoError(t, os.MkdirAll(filepath.Join(folder, "latest"), 0o755))
-	latest := filepath.Join(folder, "latest", "download")
+	require.NoError(t, os.MkdirAll(filepath.Join(directory, "latest"), 0o755))
+	latest := filepath.Join(directory, "latest", "download")
 	_ = os.Remove(latest)
 	require.NoError(t, os.Symlink(filepath.Join("..", "download", "v"+version), latest))
 }
 
 // mirror is a web server with releases.
 type mirror struct {
-	folder string
-	url    string
+	directory string
+	url       string
 
 	mu       sync.Mutex
 	paths    []string
@@ -96,9 +96,9 @@ type mirror struct {
 // newMirror serves the releases 1.2.2 and 1.2.3.
 func newMirror(t *testing.T) *mirror {
 	t.Helper()
-	m := &mirror{folder: t.TempDir(), override: make(map[string]http.HandlerFunc)}
+	m := &mirror{directory: t.TempDir(), override: make(map[string]http.HandlerFunc)}
 	for _, version := range []string{"1.2.2", "1.2.3"} {
-		publish(t, m.folder, version, map[string][]byte{archiveName: archive(t, fakeDapr(version, nil))})
+		publish(t, m.directory, version, map[string][]byte{archiveName: archive(t, fakeDapr(version, nil))})
 	}
 	server := httptest.NewServer(m)
 	t.Cleanup(server.Close)
@@ -112,7 +112,7 @@ func (m *mirror) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	handler := m.override[filepath.Base(r.URL.Path)]
 	m.mu.Unlock()
 	if handler == nil {
-		handler = http.FileServer(http.Dir(m.folder)).ServeHTTP
+		handler = http.FileServer(http.Dir(m.directory)).ServeHTTP
 	}
 	handler(w, r)
 }
@@ -135,8 +135,8 @@ func (m *mirror) requests() []string {
 type user struct {
 	script string
 	shell  []string
-	path   string // the folder with the programs in PATH
-	dir    string // the folder to install to
+	path   string // the directory with the programs in PATH
+	dir    string // the directory to install to
 	env    []string
 	uid    int
 }
@@ -176,7 +176,7 @@ func writeProgram(t *testing.T, file string, data []byte) {
 	require.NoError(t, os.WriteFile(file, data, 0o755))
 }
 
-// installBusybox writes busybox and links for all its programs into a folder.
+// installBusybox writes busybox and links for all its programs into a directory.
 func installBusybox(t *testing.T, dir string) {
 	t.Helper()
 	busybox, err := exec.LookPath("busybox")
@@ -249,7 +249,7 @@ func (p *user) installed(t *testing.T) string {
 	return string(out)
 }
 
-// list returns the names in a folder.
+// list returns the names in a directory.
 func list(t *testing.T, dir string) []string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// newUnprivilegedUser returns a user who may not write to the folder to install to.
+// newUnprivilegedUser returns a user who may not write to the directory to install to.
 func newUnprivilegedUser(t *testing.T, m *mirror) *user {
 	t.Helper()
 	if os.Getuid() != 0 {
@@ -22,7 +22,7 @@ func newUnprivilegedUser(t *testing.T, m *mirror) *user {
 	}
 	p := newUser(t, m, "curl", "sha256sum")
 	p.uid = 65534
-	// Other users cannot open the folders of a test by default.
+	// Other users cannot open the directories of a test by default.
 	for _, dir := range []string{p.path, filepath.Dir(p.dir)} {
 		require.NoError(t, os.Chmod(filepath.Dir(dir), 0o755))
 	}
@@ -40,7 +40,7 @@ func TestNoPermission(t *testing.T) {
 	assert.Empty(t, m.requests(), "the check comes before the download")
 }
 
-func TestNoSudoForOwnFolder(t *testing.T) {
+func TestNoSudoForOwnDirectory(t *testing.T) {
 	t.Parallel()
 	m := newMirror(t)
 	p := newUnprivilegedUser(t, m)
@@ -112,7 +112,7 @@ func TestSudoFails(t *testing.T) {
 	assert.Empty(t, m.requests())
 }
 
-// withRights returns a folder with a program that runs other programs as root, without a
+// withRights returns a directory with a program that runs other programs as root, without a
 // password.
 func withRights(t *testing.T, p *user) string {
 	t.Helper()
@@ -147,7 +147,7 @@ func TestFullDisk(t *testing.T) {
 		for _, name := range downloaders {
 			t.Run(tt.name+" with "+name, func(t *testing.T) {
 				m := newMirror(t)
-				publish(t, m.folder, "1.2.4", map[string][]byte{archiveName: packed})
+				publish(t, m.directory, "1.2.4", map[string][]byte{archiveName: packed})
 				p := newUserWith(t, m, name)
 				disk := t.TempDir()
 				if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, tt.size); err != nil {

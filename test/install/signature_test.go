@@ -40,7 +40,7 @@ func newSigner(t *testing.T) signer {
 // sign signs the latest release.
 func (s signer) sign(t *testing.T, m *mirror) {
 	t.Helper()
-	sums := filepath.Join(m.folder, "latest", "download", "checksums.txt")
+	sums := filepath.Join(m.directory, "latest", "download", "checksums.txt")
 	hash := sha256.Sum256([]byte(readFile(t, sums)))
 	signature, err := rsa.SignPKCS1v15(rand.Reader, s.key, crypto.SHA256, hash[:])
 	require.NoError(t, err)
@@ -65,7 +65,7 @@ func readFile(t *testing.T, file string) string {
 	return string(text)
 }
 
-func answer(status int) http.HandlerFunc {
+func respond(status int) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }
 }
 
@@ -102,7 +102,7 @@ func TestSignature(t *testing.T) {
 					tt.signedBy.sign(t, m)
 				}
 				if tt.status != 0 {
-					m.handle("checksums.txt.sig", answer(tt.status))
+					m.handle("checksums.txt.sig", respond(tt.status))
 				}
 				p := newUser(t, m, "curl", "sha256sum", "openssl")
 				p.script = withKey(t, installer, tt.contains)
@@ -150,10 +150,10 @@ func TestSignatureIsMissingOnlyIfTheServerSaysSo(t *testing.T) {
 	for _, downloader := range downloaders {
 		m := newMirror(t)
 		p := newUserWith(t, m, downloader)
-		m.handle("checksums.txt.sig", answer(http.StatusServiceUnavailable))
+		m.handle("checksums.txt.sig", respond(http.StatusServiceUnavailable))
 		assert.Contains(t, p.installFails(t), "ERROR: could not download "+m.url+"/latest/download/checksums.txt.sig", downloader)
 		for _, status := range []int{http.StatusNotFound, http.StatusForbidden} {
-			m.handle("checksums.txt.sig", answer(status))
+			m.handle("checksums.txt.sig", respond(status))
 			out, err := p.install(t)
 			require.NoError(t, err, downloader)
 			assert.NotContains(t, out, "checksums.txt.sig", downloader)
@@ -162,7 +162,7 @@ func TestSignatureIsMissingOnlyIfTheServerSaysSo(t *testing.T) {
 
 	m := newMirror(t)
 	p := newUser(t, m, "curl", "sha256sum")
-	p.env = []string{"DAPR_INSTALL_BASE_URL=file://" + m.folder}
+	p.env = []string{"DAPR_INSTALL_BASE_URL=file://" + m.directory}
 	_, err := p.install(t)
 	require.NoError(t, err)
 }

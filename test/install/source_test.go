@@ -80,7 +80,7 @@ func TestSourceMakeInstall(t *testing.T) {
 	assert.Contains(t, string(out), "set PREFIX to a directory of your own")
 }
 
-// use does what a new user does with the dapr in the folder bin: it installs the runtime, saves
+// use does what a new user does with the dapr in the directory bin: it installs the runtime, saves
 // state in one run of an app and reads it in the next. It returns the version that all programs have.
 func use(t *testing.T, bin string) string {
 	t.Helper()
@@ -109,7 +109,7 @@ func use(t *testing.T, bin string) string {
 	return version
 }
 
-// run runs a program in a folder, with more variables, and returns its standard output.
+// run runs a program in a directory, with more variables, and returns its standard output.
 func run(t *testing.T, dir string, env []string, name string, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), name, args...)
@@ -121,7 +121,7 @@ func run(t *testing.T, dir string, env []string, name string, args ...string) st
 	return string(out)
 }
 
-// copyCheckout returns a folder with the files that git does not ignore, committed or not.
+// copyCheckout returns a directory with the files that git does not ignore, committed or not.
 func copyCheckout(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -140,7 +140,7 @@ func copyCheckout(t *testing.T) string {
 	return dir
 }
 
-// moduleProxy returns a folder for GOPROXY with the checkout as version sourceTag. The zip file
+// moduleProxy returns a directory for GOPROXY with the checkout as version sourceTag. The zip file
 // is made by the rules of real proxies, which leave out some files and refuse others.
 func moduleProxy(t *testing.T) string {
 	t.Helper()
@@ -169,16 +169,16 @@ func borrowModules(t *testing.T, cache string) string {
 	dir := t.TempDir()
 	host, rest, _ := strings.Cut(module(t), "/")
 	owner, _, _ := strings.Cut(rest, "/")
-	for folder, own := range map[string][]string{
+	for directory, own := range map[string][]string{
 		".":                      {"cache", host},
 		host:                     {owner},
 		"cache/download":         {host},
 		"cache/download/" + host: {owner},
 	} {
-		require.NoError(t, os.MkdirAll(filepath.Join(dir, folder), 0o755))
-		for _, name := range list(t, filepath.Join(cache, folder)) {
+		require.NoError(t, os.MkdirAll(filepath.Join(dir, directory), 0o755))
+		for _, name := range list(t, filepath.Join(cache, directory)) {
 			if !slices.Contains(own, name) {
-				require.NoError(t, os.Symlink(filepath.Join(cache, folder, name), filepath.Join(dir, folder, name)))
+				require.NoError(t, os.Symlink(filepath.Join(cache, directory, name), filepath.Join(dir, directory, name)))
 			}
 		}
 	}

@@ -54,11 +54,11 @@ func threeNodes(t *testing.T, c cluster) {
 	c.kubectl(t, "apply", "-f", sample("redis"))
 	previous := c.previousImage(t)
 	c.load(t, previous)
-	// New workers import the archives in this folder.
-	folder := filepath.Join(c.dir, "images")
-	require.NoError(t, os.Symlink(previous, filepath.Join(folder, "previous.tar")))
-	defer os.Remove(filepath.Join(folder, "previous.tar"))
-	export := []string{"images", "export", filepath.Join(folder, "today.tar"), "localhost/probe:1"}
+	// New workers import the archives in this directory.
+	directory := filepath.Join(c.dir, "images")
+	require.NoError(t, os.Symlink(previous, filepath.Join(directory, "previous.tar")))
+	defer os.Remove(filepath.Join(directory, "previous.tar"))
+	export := []string{"images", "export", filepath.Join(directory, "today.tar"), "localhost/probe:1"}
 	today := c.runtimeImage(t)
 	for name := range strings.FieldsSeq(c.images(t)) {
 		if strings.HasPrefix(name, today) { // a build from source has two tags
@@ -225,7 +225,7 @@ func replacedRoot(t *testing.T, c cluster) {
 // its pod later.
 func watchdogRestarts(t *testing.T, c cluster) {
 	c.kubectl(t, "scale", "deployment/dapr-sidecar-injector", "-n", controlPlane, "--replicas=0")
-	// A terminating injector still answers.
+	// A terminating injector still responds.
 	eventually.NoError(t, time.Minute, func() error {
 		if left := c.kubectl(t, "get", "pods", "-n", controlPlane, "-l", "app=dapr-sidecar-injector", "-o", "name"); left != "" {
 			return fmt.Errorf("there still is %s", left)

@@ -58,8 +58,8 @@ func (f *files) add(from, to string) {
 	require.NoError(f.t, err)
 }
 
-// folder copies a folder with its subfolders, except those named in skip.
-func (f *files) folder(from, to string, skip ...string) {
+// directory copies a directory with its subdirectories, except those named in skip.
+func (f *files) directory(from, to string, skip ...string) {
 	f.t.Helper()
 	err := filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -71,7 +71,7 @@ func (f *files) folder(from, to string, skip ...string) {
 			}
 		}
 		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-			return nil //nolint:nilerr // a dangling link, or a folder
+			return nil //nolint:nilerr // a dangling link, or a directory
 		}
 		f.add(path, to+strings.TrimPrefix(path, from))
 		return nil
@@ -132,7 +132,7 @@ func (f *files) addNode() {
 	f.t.Helper()
 	f.program(find(f.t, "/usr/bin/node"), "/usr/bin/node")
 	if _, err := os.Stat("/usr/share/nodejs"); err == nil {
-		f.folder("/usr/share/nodejs", "/usr/share/nodejs") // Debian keeps parts of Node outside it
+		f.directory("/usr/share/nodejs", "/usr/share/nodejs") // Debian keeps parts of Node outside it
 	}
 }
 
@@ -142,7 +142,7 @@ func (f *files) addPython() {
 	require.NoError(f.t, err)
 	library := filepath.Join("/usr/lib", filepath.Base(interpreter))
 	f.program(interpreter, "/usr/bin/python3")
-	f.folder(library, library, "test", "dist-packages", "idlelib", "tkinter", "__pycache__")
+	f.directory(library, library, "test", "dist-packages", "idlelib", "tkinter", "__pycache__")
 }
 
 // loadApps imports the images of the two sample apps into the node.
@@ -155,7 +155,7 @@ func (c cluster) loadApps(t *testing.T) {
 
 	node := newFiles(t)
 	node.addNode()
-	node.folder(filepath.Join(sample, "node"), "/app")
+	node.directory(filepath.Join(sample, "node"), "/app")
 	c.load(t, node.save("localhost/hello-node:1", "/usr/bin/node", "app.js"))
 
 	python := newFiles(t)

@@ -36,7 +36,7 @@ type cluster struct {
 	cli string
 	// bin contains the cluster's programs, and dir its state.
 	bin, dir string
-	// home is the home folder, and the working directory of the dapr command.
+	// home is the home directory, and the working directory of the dapr command.
 	home string
 	env  []string
 }

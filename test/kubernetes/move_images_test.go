@@ -31,9 +31,9 @@ func checkoutImage(t *testing.T) string {
 	f.addPython()
 	f.add(checkoutSample+"/payment/app.py", "/app/payment.py")
 	f.addNode()
-	f.folder(checkoutSample+"/shop", "/app")
+	f.directory(checkoutSample+"/shop", "/app")
 	f.add("testdata/move/worker.mjs", "/app/worker.mjs")
-	f.folder(find(t, nodeModules), "/app/node_modules")
+	f.directory(find(t, nodeModules), "/app/node_modules")
 	return f.save("localhost/checkout:1")
 }
 
@@ -51,7 +51,7 @@ func postgresImage(t *testing.T) string {
 		f.program(path, path)
 	}
 	f.program(bin+"/psql", "/usr/bin/psql")
-	f.folder(share, share, "man")
+	f.directory(share, share, "man")
 	f.add("/usr/share/zoneinfo/UTC", "/usr/share/zoneinfo/UTC")
 	f.add("testdata/move/passwd", "/etc/passwd") // initdb needs its user to have a name
 	f.add("../../LICENSE", "/app/LICENSE")       // creates the working directory

@@ -32,11 +32,11 @@ func TestRelease(t *testing.T) {
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, file(path.Base(r.URL.Path))) }))
 	defer server.Close()
-	folder := t.TempDir()
-	out, err := cluster{env: []string{"PATH=" + os.Getenv("PATH"), "DAPR_INSTALL_BASE_URL=" + server.URL, "DAPR_INSTALL_DIR=" + folder}}.
+	directory := t.TempDir()
+	out, err := cluster{env: []string{"PATH=" + os.Getenv("PATH"), "DAPR_INSTALL_BASE_URL=" + server.URL, "DAPR_INSTALL_DIR=" + directory}}.
 		run(t, "sh", "-c", `curl -fsSL "$DAPR_INSTALL_BASE_URL/latest/download/install.sh" | sh`)
 	require.NoError(t, err, out)
-	t.Setenv("DAPR", filepath.Join(folder, "dapr"))
+	t.Setenv("DAPR", filepath.Join(directory, "dapr"))
 	c := startedCluster(t)
 	probe := c.loadProbe(t)
 

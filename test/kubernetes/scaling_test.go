@@ -146,12 +146,12 @@ func (s sleeper) called(t *testing.T, route, path string) {
 	s.sleep(t)
 	// The question also shows that an autoscaler watches the app, without which no call is held.
 	eventually.True(t, func() bool { return !s.active(t) }, "%s is idle", s.name)
-	answer := make(chan error, 1)
+	response := make(chan error, 1)
 	go func() {
 		_, err := request(t.Context(), s.caller+"/v1.0/"+route, "", "{}")
-		answer <- err
+		response <- err
 	}()
-	defer func() { assert.NoError(t, <-answer) }()
+	defer func() { assert.NoError(t, <-response) }()
 	require.Equal(t, 1, s.autoscale(t))
 	s.tookOnly(t, path)
 	s.sleep(t)
@@ -200,7 +200,7 @@ func (s sleeper) autoscale(t *testing.T) (replicas int) {
 	return replicas
 }
 
-// active waits for an answer, because a new leader of the schedulers calls no app idle at first.
+// active waits for a response, because a new leader of the schedulers calls no app idle at first.
 func (s sleeper) active(t *testing.T) (active bool) {
 	eventually.NoError(t, time.Minute, func() (err error) {
 		active, err = s.trigger.IsActive(limited(t))
@@ -248,10 +248,10 @@ func (s sleeper) explainFailure(t *testing.T) {
 
 // statusOf returns the status of the instance that flows.Client.Start has started.
 func statusOf(t *testing.T, sidecar string, ids []string) string {
-	answer, err := request(t.Context(), sidecar+workflowapi.InstancePath(ids[len(ids)-1], ""), "", "")
+	response, err := request(t.Context(), sidecar+workflowapi.InstancePath(ids[len(ids)-1], ""), "", "")
 	require.NoError(t, err)
 	var instance workflowapi.Instance
-	require.NoError(t, json.Unmarshal([]byte(answer), &instance))
+	require.NoError(t, json.Unmarshal([]byte(response), &instance))
 	return instance.Status
 }
 

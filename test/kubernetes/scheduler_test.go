@@ -53,7 +53,7 @@ func TestActors(t *testing.T) {
 		{name: "one volume is lost", do: l.reminded(oneVolumeLost)},
 		{name: "two volumes are lost", do: l.reminded(twoVolumesLost)},
 		{name: "a sync of plain manifests goes back to one scheduler", do: l.reminded(oneSchedulerAgain)},
-		// No actor answers without placement, so calls may fail.
+		// No actor responds without placement, so calls may fail.
 		{name: "the control plane is installed again", do: func(t *testing.T, c cluster) {
 			jobsOutliveTheControlPlane(t, c)
 			l.waitForReminders(t)

@@ -169,9 +169,9 @@ func request(ctx context.Context, url, mark, body string) (string, error) {
 		return "", err
 	}
 	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
+	response, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode/100 != 2 {
-		err = fmt.Errorf("%s: %s: %s", url, resp.Status, answer)
+		err = fmt.Errorf("%s: %s: %s", url, resp.Status, response)
 	}
-	return string(answer), err
+	return string(response), err
 }

@@ -164,23 +164,23 @@ func stateStore(t *testing.T, c cluster) {
 	require.Contains(t, c.dapr(t, "components", "-k"), "state.redis")
 }
 
-// deploy is the folder with the sample's manifests.
+// deploy is the directory with the sample's manifests.
 const deploy = "../../samples/hello/deploy"
 
 // sample is returns the path of one of the sample's manifests.
 func sample(name string) string { return filepath.Join(deploy, name+".yaml") }
 
-// apps deploys the two apps in a folder, and checks that they work together.
-func apps(t *testing.T, c cluster, folder, route string) {
+// apps deploys the two apps in a directory, and checks that they work together.
+func apps(t *testing.T, c cluster, directory, route string) {
 	start := time.Now()
-	c.kubectl(t, "apply", "-f", filepath.Join(folder, "node.yaml"))
+	c.kubectl(t, "apply", "-f", filepath.Join(directory, "node.yaml"))
 	c.kubectl(t, "rollout", "status", "deployment/nodeapp", "--timeout=120s")
 	node := c.waitForPod(t, "app=node", "2/2")
 	t.Logf("the pod was 2/2 after %s", time.Since(start).Round(100*time.Millisecond))
 	for pid, name := range c.processes(t, node) {
 		t.Logf("%s %d kB", name, memory(t, pid, "Rss"))
 	}
-	c.kubectl(t, "apply", "-f", filepath.Join(folder, "python.yaml"))
+	c.kubectl(t, "apply", "-f", filepath.Join(directory, "python.yaml"))
 	c.kubectl(t, "rollout", "status", "deployment/pythonapp", "--timeout=120s")
 	c.waitForPod(t, "app=python", "2/2")
 	c.waitForOrders(t)

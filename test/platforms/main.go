@@ -49,10 +49,10 @@ type listed struct {
 	}
 }
 
-// check vets the packages of the module in the folder.
-func check(folder, platform string, out io.Writer) error {
+// check vets the packages of the module in the directory.
+func check(dir, platform string, out io.Writer) error {
 	goos, goarch, _ := strings.Cut(platform, "/")
-	all, err := list(folder, goos, goarch)
+	all, err := list(dir, goos, goarch)
 	if err != nil {
 		return err
 	}
@@ -92,9 +92,9 @@ func check(folder, platform string, out io.Writer) error {
 }
 
 // list returns all packages, their tests and their dependencies. Dependencies come first.
-func list(folder, goos, goarch string) ([]listed, error) {
+func list(dir, goos, goarch string) ([]listed, error) {
 	cmd := exec.Command("go", "list", "-deps", "-test", "-json=ImportPath,Dir,Name,GoFiles,ImportMap,Module", "./...")
-	cmd.Dir = folder
+	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch, "CGO_ENABLED=0")
 	cmd.Stderr = os.Stderr
 	output, err := cmd.StdoutPipe()

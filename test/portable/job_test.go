@@ -13,7 +13,7 @@ import (
 func TestMainJob(t *testing.T) {
 	m := newMachine(t)
 	require.Contains(t, m.succeeds("init"), "Success!")
-	app := []string{targetPath(filepath.Join(programFolder, executable("testapp"))), "say", "marked-main-job", "subscribe", "orders", "actors", "workflows", "serve"}
+	app := []string{targetPath(filepath.Join(programDir, executable("testapp"))), "say", "marked-main-job", "subscribe", "orders", "actors", "workflows", "serve"}
 	stop := func(s *started) {
 		require.Contains(t, m.succeeds("stop", "--app-id", "main-job"), "app stopped successfully")
 		s.waitForExit()

@@ -38,9 +38,9 @@ var (
 	target = os.Getenv("EMULATED_TARGET")
 	// drive has all files of the tests. For Wine, it is drive C:.
 	drive = os.Getenv("EMULATED_DRIVE")
-	// programFolder has the programs under test. For another platform, its path contains a space.
-	programFolder = filepath.Join(drive, "Program Files", "dapr")
-	windows       = strings.HasPrefix(target, "windows_")
+	// programDir has the programs under test. For another platform, its path contains a space.
+	programDir = filepath.Join(drive, "Program Files", "dapr")
+	windows    = strings.HasPrefix(target, "windows_")
 )
 
 func TestMain(m *testing.M) {
@@ -54,18 +54,18 @@ func TestMain(m *testing.M) {
 // install builds the app. For another platform, it takes dapr from the archive in RELEASE_DIR, or else from dist/TARGET.
 func install() (err error) {
 	if target == "" {
-		programFolder, err = programs.Build(root, "./cmd/dapr", "./cmd/daprd", "./cmd/controlplane", "./test/e2e/testapp")
+		programDir, err = programs.Build(root, "./cmd/dapr", "./cmd/daprd", "./cmd/controlplane", "./test/e2e/testapp")
 		return err
 	}
 	goos, goarch, _ := strings.Cut(target, "_")
-	build := exec.Command("go", "build", "-o", filepath.Join(programFolder, executable("testapp")), root+"/test/e2e/testapp")
+	build := exec.Command("go", "build", "-o", filepath.Join(programDir, executable("testapp")), root+"/test/e2e/testapp")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+goos, "GOARCH="+goarch)
 
-	get := exec.Command("cp", filepath.Join(root, "dist", target, executable("dapr")), programFolder)
+	get := exec.Command("cp", filepath.Join(root, "dist", target, executable("dapr")), programDir)
 	if release := os.Getenv("RELEASE_DIR"); release != "" && windows {
-		get = exec.Command("unzip", "-oq", filepath.Join(release, "dapr_"+target+".zip"), "-d", programFolder)
+		get = exec.Command("unzip", "-oq", filepath.Join(release, "dapr_"+target+".zip"), "-d", programDir)
 	} else if release != "" {
-		get = exec.Command("tar", "-xf", filepath.Join(release, "dapr_"+target+".tar.gz"), "-C", programFolder)
+		get = exec.Command("tar", "-xf", filepath.Join(release, "dapr_"+target+".tar.gz"), "-C", programDir)
 	}
 	for _, cmd := range []*exec.Cmd{build, get} {
 		if out, err := cmd.CombinedOutput(); err != nil {
@@ -90,11 +90,11 @@ func targetPath(path string) string {
 	return path
 }
 
-// machine is a runtime folder.
+// machine is a runtime directory.
 type machine struct {
 	t *testing.T
-	// home and folder are the same folder, for the programs and for the test.
-	home, folder string
+	// home and directory are the same directory, for the programs and for the test.
+	home, dir string
 	// races is the variable that makes the test fail on a report of the race detector.
 	races string
 }
@@ -105,9 +105,9 @@ func newMachine(t *testing.T) machine {
 	if target == "" {
 		parent = t.TempDir()
 	}
-	folder := filepath.Join(parent, "Ada "+strings.ReplaceAll(t.Name(), "/", " "))
-	m := machine{t: t, home: targetPath(folder), folder: folder, races: programs.WatchRaces(t)}
-	require.NoError(t, os.Mkdir(m.folder, 0o755))
+	dir := filepath.Join(parent, "Ada "+strings.ReplaceAll(t.Name(), "/", " "))
+	m := machine{t: t, home: targetPath(dir), dir: dir, races: programs.WatchRaces(t)}
+	require.NoError(t, os.Mkdir(m.dir, 0o755))
 	t.Cleanup(func() {
 		for _, i := range m.list() {
 			m.dapr("stop", "--app-id", i.AppID)
@@ -118,15 +118,15 @@ func newMachine(t *testing.T) machine {
 }
 
 func (m machine) command(args ...string) *exec.Cmd {
-	dapr := targetPath(filepath.Join(programFolder, executable("dapr")))
+	dapr := targetPath(filepath.Join(programDir, executable("dapr")))
 	cmd := exec.Command(dapr, args...)
 	if windows {
 		cmd = exec.Command("wine", append([]string{dapr}, args...)...)
 	}
-	cmd.Dir = programFolder
+	cmd.Dir = programDir
 	// The processes of wine keep the pipes open.
 	cmd.WaitDelay = time.Second
-	cmd.Env = append(os.Environ(), "HOME="+m.folder, "DAPR_RUNTIME_PATH="+m.home, m.races)
+	cmd.Env = append(os.Environ(), "HOME="+m.dir, "DAPR_RUNTIME_PATH="+m.home, m.races)
 	return cmd
 }
 

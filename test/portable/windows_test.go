@@ -28,11 +28,11 @@ func TestInitAndUninstall(t *testing.T) {
 	output := m.succeeds("init")
 	require.Contains(t, output, `Created `+m.home+`\.dapr\bin\daprd.exe`)
 	require.Contains(t, output, "\nSuccess! The runtime is installed in "+m.home+`\.dapr`, "the line must not begin with a symbol")
-	require.FileExists(t, filepath.Join(m.folder, ".dapr", "bin", "daprd.exe"))
+	require.FileExists(t, filepath.Join(m.dir, ".dapr", "bin", "daprd.exe"))
 	require.NotContains(t, m.succeeds("version"), "n/a")
 	require.Equal(t, "No Dapr instances found.", lastLine(m.succeeds("list")))
 	m.succeeds("uninstall")
-	require.NoDirExists(t, filepath.Join(m.folder, ".dapr"))
+	require.NoDirExists(t, filepath.Join(m.dir, ".dapr"))
 }
 
 func lastLine(output string) string {
@@ -40,7 +40,7 @@ func lastLine(output string) string {
 	return output[strings.LastIndexByte(output, '\n')+1:]
 }
 
-func TestHomeFolder(t *testing.T) {
+func TestHomeDirectory(t *testing.T) {
 	m := newWindows(t)
 	m.home = "" // DAPR_RUNTIME_PATH is empty
 	require.Contains(t, m.succeeds("init"), `\.dapr`)
@@ -96,7 +96,7 @@ func TestControlC(t *testing.T) {
 // Only Ctrl-C makes the JVM run its shutdown hooks. Wine delivers no Ctrl-Break, so an app that cleans up got Ctrl-C.
 func TestJavaAppShutsDown(t *testing.T) {
 	m := newWindows(t)
-	require.NoError(t, os.Link(filepath.Join(programFolder, "testapp.exe"), filepath.Join(m.folder, "java.exe")))
+	require.NoError(t, os.Link(filepath.Join(programDir, "testapp.exe"), filepath.Join(m.dir, "java.exe")))
 	java := []string{m.home + `\java.exe`, "careful", "130", "say", "marked-java", "serve"}
 	s := m.start(true, "java", java...)
 	m.succeeds("stop", "--app-id", "java")
@@ -134,7 +134,7 @@ func TestExitCode(t *testing.T) {
 // npm and many other commands are batch files.
 func TestBatchFile(t *testing.T) {
 	m := newWindows(t)
-	require.NoError(t, os.WriteFile(filepath.Join(m.folder, "npm start.cmd"), []byte("@\"C:\\Program Files\\dapr\\testapp.exe\" %*\r\n"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(m.dir, "npm start.cmd"), []byte("@\"C:\\Program Files\\dapr\\testapp.exe\" %*\r\n"), 0o600))
 	output, code := m.dapr("run", "--app-id", "batch", "--log-level", "error", "--", m.home+`\npm start.cmd`, "say", "a&echo b", "exit", "4")
 	require.Equal(t, 4, code, output)
 	require.Contains(t, output, "== APP == a&echo b\n")
@@ -144,7 +144,7 @@ func TestBatchFile(t *testing.T) {
 func TestUpgradeWhileAppRuns(t *testing.T) {
 	m := newWindows(t)
 	s := m.start(false, "running", `.\testapp.exe`, "say", "marked-running", "wait")
-	inventory := filepath.Join(m.folder, ".dapr", "inventory.json")
+	inventory := filepath.Join(m.dir, ".dapr", "inventory.json")
 	data, err := os.ReadFile(inventory)
 	require.NoError(t, err)
 	var content struct {
@@ -163,7 +163,7 @@ func TestUpgradeWhileAppRuns(t *testing.T) {
 
 	require.Contains(t, m.succeeds("init"), `.dapr\bin\daprd.exe`)
 	require.Len(t, m.list(), 1, "the app must keep running")
-	renamed := filepath.Join(m.folder, ".dapr", "bin", ".daprd.exe.old0")
+	renamed := filepath.Join(m.dir, ".dapr", "bin", ".daprd.exe.old0")
 	m.succeeds("stop", "--app-id", "running")
 	s.waitForExit()
 	m.succeeds("init")

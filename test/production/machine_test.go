@@ -183,13 +183,13 @@ func (m *machine) dashboardShows(flags string, pages map[string]string) {
 	jar, err := cookiejar.New(nil)
 	require.NoError(m.t, err)
 	for page, text := range pages {
-		var answer rig.Answer
+		var response rig.Answer
 		eventually.Holds(rig.Deadline, func() bool {
-			answer, _ = rig.Request(&http.Client{Jar: jar}, http.MethodGet, address[1]+page+"&_wait=1&"+address[2], "")
-			return strings.Contains(answer.Body, text)
+			response, _ = rig.Request(&http.Client{Jar: jar}, http.MethodGet, address[1]+page+"&_wait=1&"+address[2], "")
+			return strings.Contains(response.Body, text)
 		})
-		require.Contains(m.t, answer.Body, text, page)
-		require.NotContains(m.t, answer.Body, stateKey)
+		require.Contains(m.t, response.Body, text, page)
+		require.NotContains(m.t, response.Body, stateKey)
 	}
 	p.Stop()
 }

@@ -49,9 +49,9 @@ func (m *machine) sidecar() instances.Instance {
 
 func (m *machine) get(url string, headers ...string) rig.Answer {
 	m.t.Helper()
-	answer, err := rig.Request(new(http.Client), http.MethodGet, url, "", headers...)
+	response, err := rig.Request(new(http.Client), http.MethodGet, url, "", headers...)
 	require.NoError(m.t, err)
-	return answer
+	return response
 }
 
 // askAgent calls a tool of "dapr mcp", and returns its result as JSON.

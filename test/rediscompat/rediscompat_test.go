@@ -195,7 +195,7 @@ func (w *world) allEventsProcessed() bool {
 }
 
 // call returns the status, and the etag with the body. The side replaces the first ? of the path.
-func (w *world) call(side, method, path, body string) (status int, answer string) {
+func (w *world) call(side, method, path, body string) (status int, response string) {
 	a, err := w.sidecar.Try(method, strings.Replace(path, "?", side, 1), body, "Content-Type: application/json")
 	if err != nil {
 		return http.StatusServiceUnavailable, err.Error()
@@ -203,7 +203,7 @@ func (w *world) call(side, method, path, body string) (status int, answer string
 	return a.Status, a.Header.Get("ETag") + " " + strings.ReplaceAll(a.Body, "-"+side, "-?")
 }
 
-// both makes a call on each side, and compares the answers.
+// both makes a call on each side, and compares the responses.
 func (w *world) both(method, path, body string) (status int) {
 	wantStatus, want := w.call(genuine, method, path, body)
 	var got string

@@ -219,7 +219,7 @@ func TestReleaseDebianPackage(t *testing.T) {
 	}
 }
 
-// The package must contain the same files as the archive, own its folders, and have no
+// The package must contain the same files as the archive, own its directories, and have no
 // scripts.
 func TestReleaseRPM(t *testing.T) {
 	tool, err := exec.LookPath("rpm")

@@ -102,7 +102,7 @@ func (g *github) contents(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// run runs a script of this repository in a folder, and returns its output.
+// run runs a script of this repository in a directory, and returns its output.
 func (g *github) run(t *testing.T, dir string, env []string, script string, args ...string) (string, error) {
 	t.Helper()
 	path, err := filepath.Abs(filepath.Join(root, script))
@@ -114,7 +114,7 @@ func (g *github) run(t *testing.T, dir string, env []string, script string, args
 	return string(out), err
 }
 
-func folderWith(t *testing.T, files map[string]string) string {
+func dirWith(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range files {
@@ -163,7 +163,7 @@ func TestChecksBeforeTheBuild(t *testing.T) {
 			if tt.public != "" {
 				files["install/release.pub"] = tt.public
 			}
-			dir := folderWith(t, files)
+			dir := dirWith(t, files)
 			env := []string{"GITHUB_REF_NAME=v1.2.3", "GITHUB_REPOSITORY=ann/dapr", "GITHUB_TOKEN=" + token, "PRIVATE=false", "KEY="}
 			if tt.variable != "" {
 				env = append(env, tt.variable)
@@ -187,7 +187,7 @@ func TestChecksBeforeTheBuild(t *testing.T) {
 func TestPackages(t *testing.T) {
 	t.Parallel()
 	const winget = "manifests/a/ann/dapr/1.2.3/ann.dapr"
-	dir := folderWith(t, map[string]string{
+	dir := dirWith(t, map[string]string{
 		"dist/homebrew/Formula/dapr.rb":             "a \"formula\" for $USER, ü\n",
 		"dist/scoop/dapr.json":                      "{}",
 		"dist/winget/" + winget + ".yaml":           "version\n",

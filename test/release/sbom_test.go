@@ -45,11 +45,11 @@ type component struct{ Name, Version string }
 
 func TestSBOM(t *testing.T) {
 	write := sbomCommand(t)
-	folder, err := programs.BuildPlain(root, "./cmd/dapr", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane")
+	directory, err := programs.BuildPlain(root, "./cmd/dapr", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane")
 	require.NoError(t, err)
 	for _, program := range programNames {
 		t.Run(program, func(t *testing.T) {
-			dir, built := t.TempDir(), filepath.Join(folder, program)
+			dir, built := t.TempDir(), filepath.Join(directory, program)
 			document := filepath.Join(dir, "sbom.json")
 			write(t, built, document)
 			checkSBOM(t, document, program, nil)

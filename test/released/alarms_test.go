@@ -68,7 +68,7 @@ func renewal(ctx *task.WorkflowContext) (any, error) {
 	return nil, err
 }
 
-// notedAlarms is what the released programs have answered about an app of alarmsFixture.
+// notedAlarms is what the released programs have responded about an app of alarmsFixture.
 type notedAlarms struct {
 	// Distant are the scheduler's names for the alarms of the instance "distant".
 	Distant []string

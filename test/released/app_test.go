@@ -188,10 +188,10 @@ func (a *durableApp) await(calls ...string) {
 	}
 }
 
-// get decodes the answer to a request that must succeed.
-func (s *sidecar) get(path string, answer any) {
+// get decodes the response to a request that must succeed.
+func (s *sidecar) get(path string, response any) {
 	s.t.Helper()
-	require.NoError(s.t, json.Unmarshal([]byte(s.call(http.MethodGet, path, "").body), answer))
+	require.NoError(s.t, json.Unmarshal([]byte(s.call(http.MethodGet, path, "").body), response))
 }
 
 const instances = "/v1.0-alpha1/workflow-instances"

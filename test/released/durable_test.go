@@ -88,21 +88,21 @@ func (a *durableApp) begin() {
 	a.await("activity slow", "job repeated 2", "job retried 3")
 }
 
-// lasting returns the answers about what stays as it is, by their paths.
+// lasting returns the responses about what stays as it is, by their paths.
 func (a *durableApp) lasting() map[string]any {
-	answers := make(map[string]any)
+	responses := make(map[string]any)
 	for _, path := range []string{"/v1.0/jobs/later", "/v1.0/actors/" + a.id + "/1/reminders/later", instances + "/done/history"} {
-		var answer any
-		a.get(path, &answer)
-		answers[path] = answer
+		var response any
+		a.get(path, &response)
+		responses[path] = response
 	}
-	return answers
+	return responses
 }
 
-// writeRedisResources fills a folder with a store for actors and a broker, both in the embedded Redis.
-func (m *machine) writeRedisResources(folder string) {
+// writeRedisResources fills a directory with a store for actors and a broker, both in the embedded Redis.
+func (m *machine) writeRedisResources(dir string) {
 	for name, kind := range map[string]string{"statestore": "state", "pubsub": "pubsub"} {
-		m.write(folder+"/"+name+".yaml", fmt.Sprintf("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: %s}\nspec:\n  type: %s.redis\n  version: v1\n"+
+		m.write(dir+"/"+name+".yaml", fmt.Sprintf("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: %s}\nspec:\n  type: %s.redis\n  version: v1\n"+
 			"  metadata:\n  - {name: redisHost, value: \"localhost:%s\"}\n%s", name, kind, m.redisPort,
 			map[string]string{"state": "  - {name: actorStateStore, value: \"true\"}\n"}[kind]))
 	}
@@ -115,10 +115,10 @@ func writeDurable(t *testing.T) {
 	m.writeRedisResources("depot")
 	schedulers := make(map[string]*grpc.ClientConn)
 	apps, stop := m.runBoth(before, func(appID string, scheduler *grpc.ClientConn) { schedulers[appID] = scheduler })
-	began, answers := time.Now(), make(map[string]any)
+	began, responses := time.Now(), make(map[string]any)
 	for _, a := range apps {
 		a.begin()
-		answers[a.id] = a.lasting()
+		responses[a.id] = a.lasting()
 	}
 	if afterSecondRelease() {
 		m.writeNotes(schedulers)
@@ -127,7 +127,7 @@ func writeDurable(t *testing.T) {
 	stop()
 	require.Less(t, time.Since(began), delay(), "timers may have fired: record on a machine that is less busy")
 	require.Contains(t, m.read(".dapr/data/statestore.db"), "shop||shop||1||__dapr_owner")
-	text, err := json.MarshalIndent(answers, "", " ")
+	text, err := json.MarshalIndent(responses, "", " ")
 	require.NoError(t, err)
 	m.write("noted.json", string(text))
 	m.pack(durableFixture)
@@ -142,13 +142,13 @@ func TestUnfinishedWorkGoesOn(t *testing.T) {
 		writeDurable(t)
 	}
 	eachFixture(t, durableFixture, func(m *machine) {
-		var answers map[string]map[string]any
-		require.NoError(m.t, json.Unmarshal([]byte(m.read("noted.json")), &answers))
+		var responses map[string]map[string]any
+		require.NoError(m.t, json.Unmarshal([]byte(m.read("noted.json")), &responses))
 		for _, check := range []func(*durableApp) []string{checkFirstStart, checkSecondStart} {
 			apps, stop := m.runBoth(after, m.checkNotes)
 			want := make(map[*durableApp][]string)
 			for _, a := range apps {
-				assert.Subset(m.t, jsonValues("", a.lasting()), jsonValues("", answers[a.id]), a.id)
+				assert.Subset(m.t, jsonValues("", a.lasting()), jsonValues("", responses[a.id]), a.id)
 				want[a] = check(a)
 			}
 			stop()
@@ -164,7 +164,7 @@ func TestUnfinishedWorkGoesOn(t *testing.T) {
 		shop.await(dueCalls...)
 		var later any
 		shop.get("/v1.0/jobs/later", &later)
-		assert.Subset(m.t, jsonValues("", later), jsonValues("", answers["shop"]["/v1.0/jobs/later"]))
+		assert.Subset(m.t, jsonValues("", later), jsonValues("", responses["shop"]["/v1.0/jobs/later"]))
 	})
 }
 
@@ -211,7 +211,7 @@ func (a *durableApp) changeItems(from, to string) {
 	a.call(http.MethodPut, actor+"/state", `[{"operation":"upsert","request":{"key":"items","value":`+to+`}}]`)
 }
 
-// jsonValues lists the values in decoded JSON, each after its path. A later version may answer with more fields.
+// jsonValues lists the values in decoded JSON, each after its path. A later version may respond with more fields.
 func jsonValues(path string, value any) (all []string) {
 	switch v := value.(type) {
 	case map[string]any:

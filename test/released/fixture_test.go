@@ -29,9 +29,9 @@ import (
 
 // eachFixture calls check with the fixture of this name from each released commit, or from the one that is recorded.
 //
-// A fixture is the home folder of a user of the released programs. It is an archive, because it has
+// A fixture is the home directory of a user of the released programs. It is an archive, because it has
 // names that Windows and Go modules do not allow. In its YAML files and its names, placeholders stand for
-// the folder itself and for ports.
+// the directory itself and for ports.
 func eachFixture(t *testing.T, name string, check func(*machine)) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join("testdata", cmp.Or(*record, "*"), name))
@@ -83,7 +83,7 @@ func (m *machine) pack(fixture string) {
 	require.NoError(m.t, errors.Join(w.Close(), zipped.Close(), os.WriteFile(filepath.Join("testdata", *record, fixture), archive.Bytes(), 0o644)))
 }
 
-// unpack fills the home folder from the file of a fixture, as if the released programs had just ended there.
+// unpack fills the home directory from the file of a fixture, as if the released programs had just ended there.
 func (m *machine) unpack(file string) {
 	archive, err := os.ReadFile(file)
 	require.NoError(m.t, err)
@@ -152,7 +152,7 @@ func (m *machine) renewSpans(by time.Duration) {
 	require.NoError(m.t, err)
 }
 
-// moveInventory corrects the checksums of the components of "dapr init", which name the home folder.
+// moveInventory corrects the checksums of the components of "dapr init", which name the home directory.
 func (m *machine) moveInventory() {
 	var inventory map[string]any
 	require.NoError(m.t, json.Unmarshal([]byte(m.read(".dapr/inventory.json")), &inventory))

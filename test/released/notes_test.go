@@ -21,7 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/flows"
 )
 
-// notesFile has the recoveryState of each app of a fixture, as the released scheduler has answered.
+// notesFile has the recoveryState of each app of a fixture, as the released scheduler has responded.
 const notesFile = "notes.json"
 
 // recoveryState is what a scheduler reads from its notes when the sidecar of an app connects.
@@ -51,7 +51,7 @@ func (m *machine) dialLocalScheduler() *grpc.ClientConn {
 func (m *machine) recoveryOf(appID string, scheduler *grpc.ClientConn) (state recoveryState) {
 	request := wrapperspb.Bytes(fmt.Appendf(nil, `{"namespace":"default","appID":%q}`, appID))
 	var response wrapperspb.BytesValue
-	eventually.NoError(m.t, eventually.Limit, func() error { // a scheduler answers once it leads
+	eventually.NoError(m.t, eventually.Limit, func() error { // a scheduler responds once it leads
 		return scheduler.Invoke(m.t.Context(), "/dapr.scheduler.recovery.v1.Recovery/Check", request, &response)
 	})
 	require.NoError(m.t, json.Unmarshal(response.GetValue(), &state))

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package released tests two promises to users of the released versions: the data that their programs
-// wrote opens whole, and what they served is still served. record.sh writes testdata: a folder of
+// wrote opens whole, and what they served is still served. record.sh writes testdata: a directory of
 // data for each released commit, and lists with what any of them served.
 package released
 
@@ -62,14 +62,14 @@ func afterFourthRelease() bool { return afterThirdRelease() && *record != fourth
 // afterFifthRelease reports whether the programs under test are newer than fifthRelease.
 func afterFifthRelease() bool { return afterFourthRelease() && *record != fifthRelease }
 
-var programFolder = sync.OnceValues(func() (string, error) {
+var programDir = sync.OnceValues(func() (string, error) {
 	if *given != "" {
 		return *given, nil
 	}
 	return programs.BuildWithLaunchers("../..", "./cmd/dapr", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane")
 })
 
-// machine is the home folder of a user, and the ports that the files in it name.
+// machine is the home directory of a user, and the ports that the files in it name.
 type machine struct {
 	t                   *testing.T
 	home                string
@@ -100,9 +100,9 @@ func (m *machine) write(name, text string) {
 
 // command returns a command line whose first word is one of the programs under test.
 func (m *machine) command(line ...string) *exec.Cmd {
-	folder, err := programFolder()
+	dir, err := programDir()
 	require.NoError(m.t, err)
-	cmd := exec.Command(filepath.Join(folder, line[0]), line[1:]...)
+	cmd := exec.Command(filepath.Join(dir, line[0]), line[1:]...)
 	cmd.Dir = m.home
 	cmd.Env = append([]string{"HOME=" + m.home, "PATH=" + os.Getenv("PATH"), m.races}, m.env...)
 	return cmd
@@ -119,7 +119,7 @@ func (m *machine) output(line ...string) string {
 	return string(out)
 }
 
-// start starts a command, and waits until a URL answers with success.
+// start starts a command, and waits until a URL responds with success.
 func (m *machine) start(url string, line ...string) (stop func()) {
 	m.t.Helper()
 	var log lockedbuffer.Buffer
@@ -156,10 +156,10 @@ func (m *machine) service() localservice.Service {
 
 // stopService stops the local service if it runs.
 func (m *machine) stopService() {
-	folder := m.path(".dapr/data/local")
-	if localservice.Running(folder) {
-		_ = m.service().Call(context.WithoutCancel(m.t.Context()), http.MethodPost, "/stop", nil) // it may end before it answers
-		eventually.True(m.t, func() bool { return !localservice.Running(folder) }, "the local service ends")
+	dir := m.path(".dapr/data/local")
+	if localservice.Running(dir) {
+		_ = m.service().Call(context.WithoutCancel(m.t.Context()), http.MethodPost, "/stop", nil) // it may end before it responds
+		eventually.True(m.t, func() bool { return !localservice.Running(dir) }, "the local service ends")
 	}
 }
 
@@ -179,13 +179,13 @@ func (m *machine) run(appID string, flags ...string) *sidecar {
 	return s
 }
 
-type answer struct {
+type response struct {
 	status int
 	header http.Header
 	body   string
 }
 
-func (s *sidecar) try(method, path, body string) answer {
+func (s *sidecar) try(method, path, body string) response {
 	s.t.Helper()
 	req, err := http.NewRequest(method, s.url+path, strings.NewReader(body))
 	require.NoError(s.t, err)
@@ -198,11 +198,11 @@ func (s *sidecar) try(method, path, body string) answer {
 	defer res.Body.Close()
 	data, err := io.ReadAll(res.Body)
 	require.NoError(s.t, err)
-	return answer{res.StatusCode, res.Header, string(data)}
+	return response{res.StatusCode, res.Header, string(data)}
 }
 
 // call is try for a request that must succeed.
-func (s *sidecar) call(method, path, body string) answer {
+func (s *sidecar) call(method, path, body string) response {
 	s.t.Helper()
 	a := s.try(method, path, body)
 	require.Less(s.t, a.status, 300, "%s %s: %s", method, path, a.body)

@@ -21,10 +21,10 @@ import (
 )
 
 // rollbackFixture has two projects with the app id shop and different state stores. Each has a reminder, and
-// instances that changed code has stalled. The folder histories has what the first project has saved before that.
+// instances that changed code has stalled. The directory histories has what the first project has saved before that.
 const rollbackFixture = "rollback.tar.gz"
 
-// The projects of rollbackFixture, as the folders of their resources.
+// The projects of rollbackFixture, as the directories of their resources.
 const (
 	// firstProject has run first, so its reminders have no store id in their names. Its store is in SQLite.
 	firstProject = ".dapr/components"

@@ -209,7 +209,7 @@ func methods(m *machine) (all []string) {
 	}
 	for _, service := range []grpc.ServiceDesc{runtimev1.Dapr_ServiceDesc, protos.TaskHubSidecarService_ServiceDesc} {
 		for _, s := range service.Streams {
-			if s.StreamName != "GetWorkItems" { // it never answers; the worker of durableApp calls it
+			if s.StreamName != "GetWorkItems" { // it never responds; the worker of durableApp calls it
 				names = append(names, "/"+service.ServiceName+"/"+s.StreamName)
 			}
 		}
@@ -231,7 +231,7 @@ func methods(m *machine) (all []string) {
 	return all
 }
 
-// output lists the fields of JSON that programs print and answer, with their types, and the variables
+// output lists the fields of JSON that programs print and respond, with their types, and the variables
 // that an app gets.
 func output(m *machine) (all []string) {
 	add := func(name, text string) { all = append(all, m.fieldsOf(name, text)...) }

@@ -33,7 +33,7 @@ func (m *machine) referencePage(name string) string {
 }
 
 // goFiles calls visit with every file in pkg that is not a test.
-func (m *machine) goFiles(visit func(folder string, file *ast.File)) {
+func (m *machine) goFiles(visit func(dir string, file *ast.File)) {
 	require.NoError(m.t, fs.WalkDir(os.DirFS(*source), "pkg", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
 			return err
@@ -70,41 +70,41 @@ func fields(m *machine) (all []string) {
 		all = append(all, "component type: "+name[1])
 	}
 	tags, imports := make(map[string][]string), make(map[string][]string)
-	m.goFiles(func(folder string, file *ast.File) {
-		if path.Dir(folder) == "pkg/cli/standalone" { // the first release has them in one package
-			folder = path.Dir(folder)
+	m.goFiles(func(dir string, file *ast.File) {
+		if path.Dir(dir) == "pkg/cli/standalone" { // the first release has them in one package
+			dir = path.Dir(dir)
 		}
-		if strings.Contains(folder, "/internal/") && definesExport(file) { // the first releases have the export's format in the CLI
-			folder = "pkg/cli/schedules"
+		if strings.Contains(dir, "/internal/") && definesExport(file) { // the first releases have the export's format in the CLI
+			dir = "pkg/cli/schedules"
 		}
 		for _, i := range file.Imports {
 			if _, rest, ok := strings.Cut(strings.Trim(i.Path.Value, `"`), "/pkg/cli/internal/"); ok {
-				imports[folder] = append(imports[folder], "pkg/cli/internal/"+rest)
+				imports[dir] = append(imports[dir], "pkg/cli/internal/"+rest)
 			}
 		}
 		for node := range ast.Preorder(file) {
-			if f, ok := node.(*ast.Field); ok && f.Tag != nil && strings.HasPrefix(folder, "pkg/cli/") {
+			if f, ok := node.(*ast.Field); ok && f.Tag != nil && strings.HasPrefix(dir, "pkg/cli/") {
 				if name, _, _ := strings.Cut(reflect.StructTag(strings.Trim(f.Tag.Value, "`")).Get("json"), ","); name != "" && name != "-" {
-					tags[folder] = append(tags[folder], name)
+					tags[dir] = append(tags[dir], name)
 				}
 			}
 		}
 	})
-	for folder, names := range tags {
-		if strings.Contains(folder, "/internal/") { // such a package may be renamed or split
-			folder = "pkg/cli/internal"
+	for dir, names := range tags {
+		if strings.Contains(dir, "/internal/") { // such a package may be renamed or split
+			dir = "pkg/cli/internal"
 		}
 		for _, name := range names {
-			all = append(all, folder+": "+name)
+			all = append(all, dir+": "+name)
 		}
 	}
 	if *record != "" { // which package imports which is no promise
 		return all
 	}
-	for folder, internal := range imports { // a type may move inward
+	for dir, internal := range imports { // a type may move inward
 		for _, from := range internal {
 			for _, name := range tags[from] {
-				all = append(all, folder+": "+name)
+				all = append(all, dir+": "+name)
 			}
 		}
 	}

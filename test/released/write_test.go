@@ -56,23 +56,23 @@ func (m *machine) writeResources() {
 		"outboxPubsub, value: pubsub", "outboxPublishPubsub, value: redisbus", "outboxPublishTopic, value: booked")
 }
 
-// noted is what the released programs have answered about their data.
+// noted is what the released programs have responded about their data.
 type noted struct {
-	// State has the answer for each store and key, with a slash between them.
-	State map[string]stateAnswer
+	// State has the response for each store and key, with a slash between them.
+	State map[string]stateResponse
 	// Spans are the ids of the spans of all traces.
 	Spans []string
 }
 
-type stateAnswer struct{ ETag, Expires string }
+type stateResponse struct{ ETag, Expires string }
 
-// writeData uses the programs as a user would, and packs the home folder.
+// writeData uses the programs as a user would, and packs the home directory.
 func writeData(t *testing.T) {
 	t.Helper()
 	m := newMachine(t)
 	m.initialise()
 	m.writeResources()
-	n := noted{State: make(map[string]stateAnswer)}
+	n := noted{State: make(map[string]stateResponse)}
 
 	till := m.run("till")
 	shopApp, auditApp := newSubscriber(t, "3 fails", topics...), newSubscriber(t, "", topics[0])
@@ -125,8 +125,8 @@ func writeData(t *testing.T) {
 	m.pack(homeFixture)
 }
 
-func stateOf(a answer) stateAnswer {
-	return stateAnswer{a.header.Get("ETag"), a.header.Get("Metadata.ttlExpireTime")}
+func stateOf(a response) stateResponse {
+	return stateResponse{a.header.Get("ETag"), a.header.Get("Metadata.ttlExpireTime")}
 }
 
 // spans returns the ids of the spans that the running local service has.

@@ -204,7 +204,7 @@ func (s *shop) approve(id string) {
 
 func (s *shop) terminate(id string) {
 	s.t.Helper()
-	answer := s.Call(http.MethodPost, workflowapi.InstancePath(id, workflowapi.Terminate), "{}")
-	require.Less(s.t, answer.Status, http.StatusMultipleChoices, answer.Body)
+	response := s.Call(http.MethodPost, workflowapi.InstancePath(id, workflowapi.Terminate), "{}")
+	require.Less(s.t, response.Status, http.StatusMultipleChoices, response.Body)
 	s.await(id, `"runtimeStatus":"TERMINATED"`)
 }

@@ -156,8 +156,8 @@ func TestCheck(t *testing.T) {
 	s.start("refund", "refund", "tea", "refund", "timerCreated")
 	s.start("parent", "parent", "tea", "child", "timerCreated")
 	post := func(path, body string) {
-		answer := s.Call(http.MethodPost, path, body)
-		require.Less(t, answer.Status, http.StatusMultipleChoices, answer.Body)
+		response := s.Call(http.MethodPost, path, body)
+		require.Less(t, response.Status, http.StatusMultipleChoices, response.Body)
 	}
 	post(workflowapi.InstancePath("suspended", workflowapi.Suspend), "{}")
 	post(workflowapi.InstancePath("done", workflowapi.Terminate), "{}")

@@ -74,7 +74,7 @@ func (a *app) spawn(t *testing.T, command []string, env ...string) *rig.Process 
 	return rig.Spawn(t, a.home, command[0], command[1:], slices.Concat(a.env, env))
 }
 
-// installed returns the absolute path of a file that .ci/deps installs in the folder .cache.
+// installed returns the absolute path of a file that .ci/deps installs in the directory .cache.
 func installed(t *testing.T, path string) string {
 	t.Helper()
 	path, err := filepath.Abs(filepath.Join("..", "..", ".cache", path))
@@ -83,7 +83,7 @@ func installed(t *testing.T, path string) string {
 	return path
 }
 
-// python returns the command that runs a script of the folder python with the packages of requirements-NAME.txt.
+// python returns the command that runs a script of the directory python with the packages of requirements-NAME.txt.
 func python(t *testing.T, name, script string, args ...string) []string {
 	t.Helper()
 	if name != "1.19" {

@@ -38,7 +38,7 @@ func (s *story) overtake() {
 	s.expect(notHandled, func() string {
 		attempts := w.attemptsAt(s.id)
 		if len(attempts) > 0 {
-			w.noteDelay(delay{what: "the event " + s.id, span: span{last.answered, attempts[0].began}, apps: []*app{s.app}})
+			w.noteDelay(delay{what: "the event " + s.id, span: span{last.responded, attempts[0].began}, apps: []*app{s.app}})
 		}
 		return unless(len(attempts) > 0 || !last.kept() || w.mayLoseRequests(s.app), "%s has had no attempt", s.id)
 	})

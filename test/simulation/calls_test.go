@@ -137,8 +137,8 @@ func (s *story) cycle() {
 	across := s.callActor(s.app, other, id+"-other", task{ID: id + "-1", Next: back})
 	o := s.deliver(s.callActor(s.app, s.app, id, task{ID: id + "-0", Next: across}), other)
 	// A cycle through an actor that is moving lasts until its turn is cut off.
-	if w.isFaultless(o.answered, rollouts) && (o.acknowledged() || o.answered.Sub(o.sent) > 4*drainTimeout) {
-		w.violate(deadlocked, "%s has got %d at %s", id, o.status, w.clock(o.answered))
+	if w.isFaultless(o.responded, rollouts) && (o.acknowledged() || o.responded.Sub(o.sent) > 4*drainTimeout) {
+		w.violate(deadlocked, "%s has got %d at %s", id, o.status, w.clock(o.responded))
 	}
 }
 
@@ -154,7 +154,7 @@ func (s *story) deliver(c *call, needed ...*app) outcome {
 		w.note(s.id, "to %s: %s with %s", p.name, c.Path, c.Task.ID)
 		o.status, o.body = p.send(http.MethodPost, c.Path, toJSON(c.Task))
 	}
-	o.answered = time.Now()
+	o.responded = time.Now()
 	w.note(s.id, "gets %d for %s: %.400s", o.status, c.Task.ID, strings.TrimSpace(o.body))
 	return o
 }
@@ -168,13 +168,13 @@ func (s *story) send(c *call, needed ...*app) {
 		ids, mustFail, mayBeCutOff = append(ids, t.ID), mustFail || t.Failures > 0, mayBeCutOff || t.Takes > shortTurn
 	}
 	// Without a hook, the sidecar ends while its app still waits for a response.
-	outlastsSidecar := !w.settings.hasHooks() && o.answered.Sub(o.sent) >= sidecarGrace && !w.isFaultless(o.answered)
-	isProtected := w.isFaultless(o.answered, rollouts) && !outlastsSidecar || w.isCalm(o.sent, o.answered)
+	outlastsSidecar := !w.settings.hasHooks() && o.responded.Sub(o.sent) >= sidecarGrace && !w.isFaultless(o.responded)
+	isProtected := w.isFaultless(o.responded, rollouts) && !outlastsSidecar || w.isCalm(o.sent, o.responded)
 	switch {
 	case o.acknowledged() && (mustFail || o.body != strings.Join(ids, " ")):
 		w.violate(wrongResponse, "%s has got %.200q", c.Task.ID, o.body)
 	case !o.acknowledged() && !mustFail && !mayBeCutOff && isProtected:
-		w.violate(callFailed, "%s has got %d at %s: %.400s", c.Task.ID, o.status, w.clock(o.answered), o.body)
+		w.violate(callFailed, "%s has got %d at %s: %.400s", c.Task.ID, o.status, w.clock(o.responded), o.body)
 	}
 	s.expect(ranTwice, func() string {
 		for _, id := range ids {

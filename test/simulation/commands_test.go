@@ -58,16 +58,16 @@ func (s *story) act(action string, request workflowapi.ActionRequest) outcome {
 // mayBeMissing reports whether the store may have lacked the story's instance at some time during a request.
 func (s *story) mayBeMissing(o outcome) bool {
 	root := s.world.ledger.get(s.id)
-	return root == nil || !root.exists() || !root.started.Before(o.sent) || s.world.mayHaveForgotten(theStore, o.sent, o.answered)
+	return root == nil || !root.exists() || !root.started.Before(o.sent) || s.world.mayHaveForgotten(theStore, o.sent, o.responded)
 }
 
 // mayMissDescendants reports whether a fault, the quota or an app that sleeps may have kept a request from reaching them.
 func (s *story) mayMissDescendants(o outcome) bool {
-	w, during := s.world, span{o.sent, o.answered}
+	w, during := s.world, span{o.sent, o.responded}
 	inSleepingApp := func(next step) bool {
 		return next.App != "" && next.App != s.app.id && w.app(s.app.namespace+"."+next.App).wasAsleep(during)
 	}
-	return !w.isCalm(o.sent, o.answered) || w.wasCrowded(s.app.namespace, during) ||
+	return !w.isCalm(o.sent, o.responded) || w.wasCrowded(s.app.namespace, during) ||
 		count(w.treeOf(s.id).program.Steps, inSleepingApp) > 0
 }
 
@@ -127,7 +127,7 @@ func (s *story) inspect() {
 	o := s.try(http.MethodGet, workflowapi.InstancePath(s.id, ""), "")
 	root := w.ledger.get(s.id)
 	switch {
-	case root != nil && (before == nil || before.commits != root.commits) || w.mayHaveForgotten(theStore, w.treeOf(s.id).began, o.answered):
+	case root != nil && (before == nil || before.commits != root.commits) || w.mayHaveForgotten(theStore, w.treeOf(s.id).began, o.responded):
 		s.expectStatus(o, http.StatusOK, http.StatusNotFound)
 	case root == nil || !root.exists():
 		s.expectStatus(o, http.StatusNotFound)
@@ -150,11 +150,11 @@ func (s *story) suspend() {
 	time.Sleep(s.between(0, 15*time.Second))
 	s.inspect()
 	if after := w.ledger.get(s.id); s.keptByStore(suspended) && before != nil && after != nil && before.end == nil && after.status() != "TERMINATED" {
-		if s.startsActivityAfter(suspended.answered) {
-			w.violate(notSuspended, "%s has started an activity since %s", after, w.clock(suspended.answered))
+		if s.startsActivityAfter(suspended.responded) {
+			w.violate(notSuspended, "%s has started an activity since %s", after, w.clock(suspended.responded))
 		}
 		if after.turns != before.turns || after.shownStatus() != "SUSPENDED" {
-			w.violate(notSuspended, "%s is %s, and has had %d turns since %s", after, after.shownStatus(), after.turns-before.turns, w.clock(suspended.answered))
+			w.violate(notSuspended, "%s is %s, and has had %d turns since %s", after, after.shownStatus(), after.turns-before.turns, w.clock(suspended.responded))
 		}
 	}
 	if !suspended.acknowledged() { // it may take effect as long as a fault holds it up

@@ -176,7 +176,7 @@ func withholdKeys(o *outage) {
 // mayLackKey reports whether the fault was in effect at some time of a request.
 func (w *world) mayLackKey(request outcome) bool {
 	return w.anyOutage(func(o outage) bool {
-		return o.name == keyIsMissing && span{o.began, o.ended}.overlaps(span{request.sent, request.answered})
+		return o.name == keyIsMissing && span{o.began, o.ended}.overlaps(span{request.sent, request.responded})
 	})
 }
 

@@ -119,7 +119,7 @@ func (s *story) sendToEntity(event string, input program) {
 		refused = !slices.ContainsFunc(tries, func(o outcome) bool { return !o.refused() })
 		// A repetition is acknowledged for the commit of the first try.
 		kept = func() bool {
-			return slices.ContainsFunc(tries, outcome.acknowledged) && !w.mayHaveForgotten(theStore, tries[0].sent, tries[len(tries)-1].answered)
+			return slices.ContainsFunc(tries, outcome.acknowledged) && !w.mayHaveForgotten(theStore, tries[0].sent, tries[len(tries)-1].responded)
 		}
 	}
 	s.expect(notConsumed, func() string {

@@ -206,7 +206,7 @@ func (e entry) change(first *series) {
 func (e entry) createDuplicate(first *series) {
 	duplicate := &series{entry: e, plan: e.drawPlan(e.id + "-duplicate")}
 	o := e.try(http.MethodPost, e.path, toJSON(e.prepare(duplicate.plan, false)))
-	if o.answered.Before(first.due().from) && !e.world.mayHaveForgotten(theScheduler, first.created.sent, o.answered) {
+	if o.responded.Before(first.due().from) && !e.world.mayHaveForgotten(theScheduler, first.created.sent, o.responded) {
 		e.expectStatus(o, http.StatusConflict)
 	}
 	duplicate.created = o
@@ -232,7 +232,7 @@ type series struct {
 
 // dueAfter returns the earliest and the latest time at which a delay ends that has begun during a request.
 func (o outcome) dueAfter(delay time.Duration) span {
-	return span{o.sent.Add(delay).Truncate(time.Microsecond), o.answered.Add(delay)} // the precision of the scheduler
+	return span{o.sent.Add(delay).Truncate(time.Microsecond), o.responded.Add(delay)} // the precision of the scheduler
 }
 
 // mayHaveActed is false for the zero value.
@@ -286,7 +286,7 @@ func (r *series) checkBounds(attempts []attempt) {
 		w.noteDelay(delay{what: "the first firing of " + id, span: span{r.due().to, first}, apps: []*app{r.app}})
 	}
 	// Only a fault keeps a firing on its way for more than a moment.
-	gone := r.withdrawn.answered
+	gone := r.withdrawn.responded
 	if r.kept(r.withdrawn, theScheduler) && (gone.Before(due) || last.After(gone.Add(time.Second)) && w.isFaultless(last)) {
 		w.violate(firedAfterEnd, "%s was withdrawn at %s, and handled at %s", id, w.clock(gone), w.clock(last))
 	}

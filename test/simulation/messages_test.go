@@ -173,8 +173,8 @@ func (e *sentEvent) checkPublished() {
 		w.violate(refusedButDone, "%s", id)
 	case first.Before(due.from):
 		w.violate(firedEarly, "%s was due at %s, and published at %s", id, w.clock(due.from), w.clock(first))
-	case e.story.kept(e.withdrawn, theScheduler) && e.withdrawn.answered.Before(due.from):
-		w.violate(firedAfterEnd, "%s was withdrawn at %s, and published at %s", id, w.clock(e.withdrawn.answered), w.clock(first))
+	case e.story.kept(e.withdrawn, theScheduler) && e.withdrawn.responded.Before(due.from):
+		w.violate(firedAfterEnd, "%s was withdrawn at %s, and published at %s", id, w.clock(e.withdrawn.responded), w.clock(first))
 	case first.After(limit) && w.isFaultless(limit):
 		w.violate(handledLate, "%s was due at %s, and published at %s", id, w.clock(due.from), w.clock(first))
 	case len(copies) > 1 && w.isFaultless(copies[1].at):

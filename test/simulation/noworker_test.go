@@ -34,9 +34,9 @@ func stopWorkers(o *outage) {
 	started := fresh.launchAt(fresh.adopt(program{Steps: fresh.healthyActivities(1, 0)}), time.Time{})
 	raised := waiting.act(workflowapi.Raise, workflowapi.ActionRequest{Event: signal, Data: new(toJSON(signal + "0"))})
 	for _, request := range []outcome{started, raised} {
-		isPrompt := request.acknowledged() && request.answered.Sub(request.sent) <= promptBound
+		isPrompt := request.acknowledged() && request.responded.Sub(request.sent) <= promptBound
 		if !isPrompt && o.isOnlyObstacle() {
-			w.violate(needsWorker, "%s has responded with %d at %s: %.400s", a.name(), request.status, w.clock(request.answered), request.body)
+			w.violate(needsWorker, "%s has responded with %d at %s: %.400s", a.name(), request.status, w.clock(request.responded), request.body)
 		}
 	}
 	w.clients.Go(func() {

@@ -121,7 +121,7 @@ func (s *story) checkQuotaRefusal(o outcome, size int) {
 
 // wasFull reports whether the sidecars had to know throughout a request that its namespace has no room.
 func (s *story) wasFull(o outcome) bool {
-	w, known := s.world, span{o.sent.Add(-quotaDelay), o.answered}
+	w, known := s.world, span{o.sent.Add(-quotaDelay), o.responded}
 	w.mu.Lock()
 	full := w.usageOf(s.app.namespace).full.extended(0)
 	w.mu.Unlock()

@@ -10,9 +10,9 @@ import (
 )
 
 var (
-	errDown       = errors.New("the server is down")
-	errReadOnly   = errors.New("the server refuses writes")
-	errAnswerLost = errors.New("the connection was reset")
+	errDown         = errors.New("the server is down")
+	errReadOnly     = errors.New("the server refuses writes")
+	errResponseLost = errors.New("the connection was reset")
 )
 
 // server is the machine of the state store or the broker. The counters are those of the faults that are in effect.
@@ -21,7 +21,7 @@ type server struct {
 	dice    *dice
 	latency time.Duration
 
-	down, refusesWrites, losesAnswers, lags atomic.Int32
+	down, refusesWrites, losesResponses, lags atomic.Int32
 	// If somebody waits, senders gets the client of a write that is on its way, and writers that of one whose response is.
 	senders, writers chan *host
 }
@@ -56,8 +56,8 @@ func (s *server) call(ctx context.Context, from *host, writes bool, operation fu
 	if writes && result == nil {
 		report(s.writers, from)
 	}
-	if result == nil && s.losesAnswers.Load() > 0 && s.dice.chance(50) { // also of the read that would tell whether a write has arrived
-		result = errAnswerLost
+	if result == nil && s.losesResponses.Load() > 0 && s.dice.chance(50) { // also of the read that would tell whether a write has arrived
+		result = errResponseLost
 	}
 	if err := s.travel(ctx, from); err != nil {
 		return err

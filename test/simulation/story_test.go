@@ -113,9 +113,9 @@ func (s *story) padding() string {
 // outcome is what a client knows of its request.
 type outcome struct {
 	// status is 0 without a response.
-	status         int
-	body           string
-	sent, answered time.Time
+	status          int
+	body            string
+	sent, responded time.Time
 }
 
 func (o outcome) acknowledged() bool { return o.status/100 == 2 }
@@ -151,15 +151,15 @@ func (s *story) try(method, path, body string) outcome {
 	p := s.app.readyPod(s.dice)
 	if p == nil {
 		s.world.note(s.id, "finds no ready pod of %s", s.app.name())
-		o.answered = time.Now()
+		o.responded = time.Now()
 		return o
 	}
 	s.world.note(s.id, "to %s: %s %s %.8000s", p.name, method, path, withoutPadding.Replace(body))
 	o.sent = time.Now()
 	o.status, o.body = p.send(method, path, body)
-	o.answered = time.Now()
+	o.responded = time.Now()
 	s.world.note(s.id, "gets %d %.400s", o.status, strings.TrimSpace(o.body))
-	s.world.noteDelay(delay{span: span{o.sent, o.answered}, what: "the response to " + method + " " + path, apps: s.app.neighbours()})
+	s.world.noteDelay(delay{span: span{o.sent, o.responded}, what: "the response to " + method + " " + path, apps: s.app.neighbours()})
 	if o.status == http.StatusTooManyRequests {
 		s.checkQuotaRefusal(o, len(body))
 	}
@@ -176,16 +176,16 @@ func (s *story) expectStatus(o outcome, permitted ...int) {
 		return
 	}
 	// A commit waits while the workflows of a full namespace have used up their reserve.
-	waitsForSpace := (o.status == 0 || strings.Contains(o.body, "used up their reserve")) && w.wasCrowded(s.app.namespace, span{o.sent, o.answered})
-	if o.acknowledged() || o.refused() || w.isCalm(o.sent, o.answered) && !waitsForSpace {
-		w.violate(wrongStatus, "%s has got %d at %s, and not one of %v: %.400s", s.id, o.status, w.clock(o.answered), permitted, o.body)
+	waitsForSpace := (o.status == 0 || strings.Contains(o.body, "used up their reserve")) && w.wasCrowded(s.app.namespace, span{o.sent, o.responded})
+	if o.acknowledged() || o.refused() || w.isCalm(o.sent, o.responded) && !waitsForSpace {
+		w.violate(wrongStatus, "%s has got %d at %s, and not one of %v: %.400s", s.id, o.status, w.clock(o.responded), permitted, o.body)
 	}
 }
 
 // kept reports whether a request was acknowledged, and no fault may have lost it. The first keeper has stored it before
 // the response. The others get it at some later time.
 func (s *story) kept(o outcome, first keeper, later ...keeper) bool {
-	lost := s.world.mayHaveForgotten(first, o.sent, o.answered)
+	lost := s.world.mayHaveForgotten(first, o.sent, o.responded)
 	for _, k := range later {
 		lost = lost || s.world.mayHaveForgotten(k, o.sent, time.Now())
 	}

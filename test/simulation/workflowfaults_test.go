@@ -49,7 +49,7 @@ func loseResponses(o *outage) {
 			s.remark()
 		}
 	})
-	o.raise(&o.world.storeServer.losesAnswers)
+	o.raise(&o.world.storeServer.losesResponses)
 }
 
 // pauseOwner gives instances two owners. It pauses a pod whose write is on its way, until another one has taken over.

@@ -29,7 +29,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// built is the folder of the website.
+// built is the directory of the website.
 const built = "../../site"
 
 var (

@@ -40,7 +40,7 @@ func TestAzureStorage(t *testing.T) {
 	t.Run("blobs v2", func(t *testing.T) {
 		statetest.Run(t, blobs("v2"), lacks...)
 		statetest.RunDurable(t, blobs("v2"))
-		loseAnswers(t, blobs("v2"), "endpoint")
+		loseResponses(t, blobs("v2"), "endpoint")
 
 		var attempts atomic.Int32
 		c := newClient(t, behindProxy(t, with(blobs("v2"), "retryCount", "5"), "endpoint", func(r *http.Request, forward func() int) int {
@@ -70,7 +70,7 @@ func TestAzureStorage(t *testing.T) {
 		statetest.Run(t, s, append(lacks, statetest.LargeValues)...)
 		wantCapacity(t, s, sized(32<<10), sized(32<<10+1))
 		statetest.RunDurable(t, s)
-		loseAnswers(t, s, "serviceURL")
+		loseResponses(t, s, "serviceURL")
 
 		c, dapr := newClient(t, s), openLibrary(t, tablestorage.NewAzureTablesStateStore, s)
 		shareValues(t, c, dapr)
@@ -99,7 +99,7 @@ func TestCosmosDB(t *testing.T) {
 	statetest.RunDurable(t, s)
 
 	t.Run("query suite", func(t *testing.T) { statetest.RunQueries(t, s, statetest.FastQueries) })
-	t.Run("lost answers", func(t *testing.T) { loseAnswers(t, s, "url") })
+	t.Run("lost answers", func(t *testing.T) { loseResponses(t, s, "url") })
 	t.Run("shares a container with Dapr", func(t *testing.T) {
 		c, dapr := newClient(t, s), openLibrary(t, cosmosdb.NewCosmosDBStateStore, s)
 		shareValues(t, c, dapr)

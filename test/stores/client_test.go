@@ -88,12 +88,12 @@ func (c client) keys(prefix string) (keys []string) {
 // query returns the results as key=value, and the token.
 func (c client) query(query string) (results []string, token string) {
 	c.t.Helper()
-	answer, err := c.Query(c.t.Context(), "statestore", []byte(query), nil)
+	response, err := c.Query(c.t.Context(), "statestore", []byte(query), nil)
 	require.NoError(c.t, err)
-	for _, item := range answer.Items {
+	for _, item := range response.Items {
 		results = append(results, item.Key+"="+string(item.Data))
 	}
-	return results, answer.Token
+	return results, response.Token
 }
 
 // wantRule checks that err has the status 400 and states the rule.

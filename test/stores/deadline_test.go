@@ -18,7 +18,7 @@ import (
 )
 
 // freezer passes connections on to a server until it is frozen: then it takes
-// every byte and answers nothing.
+// every byte and responds to nothing.
 type freezer struct {
 	address string
 	frozen  atomic.Bool

@@ -34,7 +34,7 @@ func TestDynamoDB(t *testing.T) {
 	statetest.RunDurable(t, s)
 	cable := servers.NewCable(t, strings.TrimPrefix(s.Metadata["endpoint"], "http://"))
 	statetest.RunBatches(t, with(s, "endpoint", "http://"+cable.Address), cable.RoundTrips, 50)
-	loseAnswers(t, s, "endpoint")
+	loseResponses(t, s, "endpoint")
 
 	c := newClient(t, s)
 	shareValues(t, c, openLibrary(t, dynamodb.NewDynamoDBStateStore, s))

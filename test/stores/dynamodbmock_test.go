@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
-// dynamoMock gives the answers that no emulator gives.
+// dynamoMock gives the responses that no emulator gives.
 type dynamoMock struct {
 	mu         sync.Mutex
 	operations []string
@@ -27,7 +27,7 @@ type dynamoMock struct {
 
 // newDynamoMock returns a mock that calls answer with the operation, the request and how many came before. It
 // answers the read with which a store opens by itself.
-func newDynamoMock(t *testing.T, answer func(operation, body string, before int) (int, string)) (*dynamoMock, component.Spec) {
+func newDynamoMock(t *testing.T, respond func(operation, body string, before int) (int, string)) (*dynamoMock, component.Spec) {
 	t.Helper()
 	m, opened := new(dynamoMock), false
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -37,7 +37,7 @@ func newDynamoMock(t *testing.T, answer func(operation, body string, before int)
 		status, text := http.StatusOK, "{}"
 		if opened {
 			_, operation, _ := strings.Cut(r.Header.Get("X-Amz-Target"), ".")
-			status, text = answer(operation, string(body), len(m.operations))
+			status, text = respond(operation, string(body), len(m.operations))
 			m.operations = append(m.operations, operation)
 		}
 		opened, m.header, m.body = true, r.Header, string(body)

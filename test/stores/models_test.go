@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
-// All models call a tool, get its result and answer.
+// All models call a tool, get its result and response.
 func TestModels(t *testing.T) {
 	t.Parallel()
 	url := servers.Models(t, `{"fixtures":[

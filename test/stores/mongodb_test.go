@@ -85,7 +85,7 @@ func TestMongoDB(t *testing.T) {
 		c.want("k", `{"a":2}`)
 	})
 	t.Run("strong reads ignore the read preference", func(t *testing.T) {
-		// The set has no secondary, so only a read of the primary gets an answer.
+		// The set has no secondary, so only a read of the primary gets a response.
 		b := open(t, with(in("strong"), "params", "?replicaSet=tests&readPreference=secondary"))
 		require.NoError(t, b.Save(t.Context(), "statestore", []state.SaveRequest{jsonValue("k", `1`)}))
 		item, err := b.Get(t.Context(), "statestore", state.GetRequest{Key: "k", Consistency: "strong"})

@@ -47,7 +47,7 @@ func (m mySQLServer) store(schema string) component.Spec {
 	return spec("state.mysql", "v1", map[string]string{"connectionString": m.source, "schemaName": schema})
 }
 
-// The shared suite runs in the folder raced.
+// The shared suite runs in the directory raced.
 //
 // Settings of state.mysql: connectionString, schemaName, tableName, metadataTableName, cleanupInterval, timeoutInSeconds, pemPath.
 // Settings of bindings.mysql: url, pemPath, maxIdleConns, maxOpenConns, connMaxLifetime, connMaxIdleTime.
@@ -67,15 +67,15 @@ func TestMySQLSettings(t *testing.T) {
 		wantCapacity(t, m.store("capacity"), lasting("3000000"), lasting("2000000000"))
 	}
 	t.Run("folded keys", func(t *testing.T) {
-		type folder interface {
+		type dir interface {
 			FoldsKeys() bool
 			FoldKey(string) string
 		}
 		s := m.store("folded")
-		require.False(t, openChecked(t, s).(folder).FoldsKeys())
+		require.False(t, openChecked(t, s).(dir).FoldsKeys())
 		require.NoError(t, newClient(t, s).save(jsonValue("k", `1`)))
 		m.exec(t, "ALTER TABLE folded.state MODIFY id VARCHAR(255) COLLATE utf8mb4_general_ci NOT NULL")
-		driver := openChecked(t, s).(folder)
+		driver := openChecked(t, s).(dir)
 		require.True(t, driver.FoldsKeys())
 		require.Equal(t, "cafe", driver.FoldKey("Café"))
 	})

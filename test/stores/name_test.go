@@ -19,7 +19,7 @@ type serverName struct {
 
 type namedServer struct {
 	address string
-	hangs   atomic.Bool // it takes connections and bytes, and answers nothing
+	hangs   atomic.Bool // it takes connections and bytes, and responds to nothing
 }
 
 // newName returns a name for the server whose address is in the text.

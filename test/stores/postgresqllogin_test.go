@@ -72,8 +72,8 @@ func refusePGLogins(t *testing.T, secure *tls.Config) (port string) {
 		}
 		backend.Send(&pgproto3.AuthenticationCleartextPassword{})
 		backend.Flush()
-		answer, _ := backend.Receive()
-		if password, ok := answer.(*pgproto3.PasswordMessage); ok {
+		response, _ := backend.Receive()
+		if password, ok := response.(*pgproto3.PasswordMessage); ok {
 			backend.Send(&pgproto3.ErrorResponse{Severity: "FATAL", Code: "28P01", Message: fmt.Sprintf("%v <%s>", startup.Parameters, password.Password)})
 			backend.Flush()
 		}

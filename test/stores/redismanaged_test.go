@@ -192,8 +192,8 @@ func TestRedisWithEntraID(t *testing.T) {
 			{http.MethodGet, "/v1.0/configuration/configuration?key=k"},
 			{http.MethodPost, "/v1.0/bindings/bindings", `{"operation": "increment", "metadata": {"key": "n"}}`},
 		} {
-			answer := sidecar.Call(r[0], r[1], r[2])
-			require.Less(t, answer.Status, http.StatusMultipleChoices, "%s: %s", r[1], answer.Body)
+			response := sidecar.Call(r[0], r[1], r[2])
+			require.Less(t, response.Status, http.StatusMultipleChoices, "%s: %s", r[1], response.Body)
 		}
 		renew(n)
 	}

@@ -196,13 +196,13 @@ func testStrong(t *testing.T, b *state.Block, prefix string, pair servers.RedisP
 	require.NoError(t, saveText(t, b, "eventual", "1"))
 }
 
-// loser is a relay to a Redis server that can lose an answer.
+// loser is a relay to a Redis server that can lose a response.
 type loser struct {
 	address string
 	word    atomic.Pointer[string]
 }
 
-// lose makes the relay close the connection when the server answers the next command with the word.
+// lose makes the relay close the connection when the server responds to the next command with the word.
 func (l *loser) lose(word string) { l.word.Store(&word) }
 
 func newLoser(t *testing.T, server string) *loser {
@@ -234,7 +234,7 @@ func newLoser(t *testing.T, server string) *loser {
 	return l
 }
 
-// If the answer to a write is lost, the app must not hear that it has failed for good: it would apply its change twice.
+// If the response to a write is lost, the app must not hear that it has failed for good: it would apply its change twice.
 func TestRedisWriteWithLostAnswer(t *testing.T) {
 	t.Parallel()
 	for name, setup := range map[string]func(*testing.T) (*loser, component.Spec){

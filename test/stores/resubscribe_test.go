@@ -76,7 +76,7 @@ func (w *sizeWatcher) says(reason string) {
 	require.Contains(w.t, w.problems(), `"component":"statestore","kind":"configuration store"`)
 }
 
-// In each of these, the connection of the subscription would stay open and answer pings, or the server refuses a new one.
+// In each of these, the connection of the subscription would stay open and respond to pings, or the server refuses a new one.
 func TestSubscriptionAtAChangedServer(t *testing.T) {
 	tier.Second(t, "waits for the checks of subscriptions")
 	t.Parallel()

@@ -65,12 +65,12 @@ func throughSidecar(t *testing.T, s component.Spec, path, settings string) func(
 
 	kind, _, _ := strings.Cut(s.Type, ".")
 	post := func(tail, body string) (string, error) {
-		answer, err := rig.Request(client, http.MethodPost, "http://127.0.0.1:"+port+"/v1.0-alpha1/"+kind+"/store"+path+tail, body)
-		created := answer.Status == http.StatusConflict // by an earlier sidecar
-		if err == nil && answer.Status >= http.StatusBadRequest && !created {
-			return "", errors.New(answer.Body)
+		response, err := rig.Request(client, http.MethodPost, "http://127.0.0.1:"+port+"/v1.0-alpha1/"+kind+"/store"+path+tail, body)
+		created := response.Status == http.StatusConflict // by an earlier sidecar
+		if err == nil && response.Status >= http.StatusBadRequest && !created {
+			return "", errors.New(response.Body)
 		}
-		return answer.Body, err
+		return response.Body, err
 	}
 	eventually.NoError(t, eventually.Limit, func() error { return errorOf(post("", settings)) })
 	return post

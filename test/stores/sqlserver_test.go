@@ -204,23 +204,23 @@ func (s *sqlServer) serve(conn net.Conn) {
 		if _, err := io.ReadFull(conn, body); err != nil {
 			return
 		}
-		answer := doneOneRow
+		response := doneOneRow
 		switch step := s.record(header[0], body); {
 		case step == "lock z":
-			answer = doneError
+			response = doneError
 		case step == "write" && s.readOnly.Load():
-			answer = slices.Concat(error3906, doneError)
+			response = slices.Concat(error3906, doneError)
 		case header[1]&lastPacket == 0:
 			continue
 		case bytes.Contains(body, wide("@after")):
-			answer = slices.Concat(textRows("app||c"), doneOneRow)
+			response = slices.Concat(textRows("app||c"), doneOneRow)
 		case bytes.Contains(body, wide("@limit")):
-			answer = slices.Concat(textRows("app||a", "app||b"), doneOneRow)
+			response = slices.Concat(textRows("app||a", "app||b"), doneOneRow)
 		case header[0] == prelogin:
-			answer = noEncryption
+			response = noEncryption
 		case header[0] == login:
-			answer = slices.Concat(loginAck, doneOneRow)
+			response = slices.Concat(loginAck, doneOneRow)
 		}
-		conn.Write(append([]byte{reply, lastPacket, 0, byte(len(header) + len(answer)), 0, 0, 1, 0}, answer...))
+		conn.Write(append([]byte{reply, lastPacket, 0, byte(len(header) + len(response)), 0, 0, 1, 0}, response...))
 	}
 }

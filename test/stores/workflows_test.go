@@ -21,7 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
-// The shared suite runs for these stores in the folder raced.
+// The shared suite runs for these stores in the directory raced.
 func TestWorkflowsOnMySQLAndEtcd(t *testing.T) {
 	t.Parallel()
 	runWorkflows(t, spec("state.mysql", "v1", map[string]string{"connectionString": servers.MySQL(t)}))
@@ -53,15 +53,15 @@ func runWorkflows(t *testing.T, s component.Spec, lacks ...string) {
 
 		wantListed := func(want bool) {
 			t.Helper()
-			answer := sidecar.Call(http.MethodGet, workflowapi.Path, "")
+			response := sidecar.Call(http.MethodGet, workflowapi.Path, "")
 			if slices.Contains(lacks, statetest.KeyLists) {
-				require.Contains(t, answer.Body, "cannot list its keys")
+				require.Contains(t, response.Body, "cannot list its keys")
 				return
 			}
 			var page workflowapi.Page
-			require.Equal(t, http.StatusOK, answer.Status, answer.Body)
-			require.NoError(t, json.Unmarshal([]byte(answer.Body), &page))
-			require.Equal(t, want, slices.ContainsFunc(page.Instances, func(i workflowapi.Instance) bool { return i.ID == id }), answer.Body)
+			require.Equal(t, http.StatusOK, response.Status, response.Body)
+			require.NoError(t, json.Unmarshal([]byte(response.Body), &page))
+			require.Equal(t, want, slices.ContainsFunc(page.Instances, func(i workflowapi.Instance) bool { return i.ID == id }), response.Body)
 		}
 		wantListed(true)
 		purged := sidecar.Call(http.MethodPost, "/v1.0/workflows/dapr/"+id+"/purge", "")

@@ -47,12 +47,12 @@ var apiCode = code{
 	}},
 }
 
-// getJSON decodes the answer of a GET that must succeed.
+// getJSON decodes the response of a GET that must succeed.
 func getJSON[T any](a *app, path string) (value T) {
 	a.T.Helper()
-	answer := a.Call(http.MethodGet, path, "")
-	require.Equal(a.T, http.StatusOK, answer.Status, answer.Body)
-	require.NoError(a.T, json.Unmarshal([]byte(answer.Body), &value))
+	response := a.Call(http.MethodGet, path, "")
+	require.Equal(a.T, http.StatusOK, response.Status, response.Body)
+	require.NoError(a.T, json.Unmarshal([]byte(response.Body), &value))
 	return value
 }
 
@@ -268,9 +268,9 @@ func TestTokenAndAPIListsGuardWorkflows(t *testing.T) {
 	require.ErrorContains(t, err, "API lists do not allow it")
 	assert.Equal(t, http.StatusUnauthorized, a.Call(http.MethodGet, workflowapi.Path, "").Status)
 	for _, path := range []string{workflowapi.Path, "/v1.0/workflows/dapr/a"} {
-		answer := a.Call(http.MethodGet, path, "", "dapr-api-token: secret")
-		assert.Equal(t, http.StatusNotFound, answer.Status, path)
-		assert.NotContains(t, answer.Body, workflowapi.CodeNotFound)
+		response := a.Call(http.MethodGet, path, "", "dapr-api-token: secret")
+		assert.Equal(t, http.StatusNotFound, response.Status, path)
+		assert.NotContains(t, response.Body, workflowapi.CodeNotFound)
 	}
 }
 

@@ -40,10 +40,10 @@ func TestFanOutBeyondOneTransaction(t *testing.T) {
 // if a transaction has more.
 func limitedStore(t *testing.T, g *rig.Given, operations int, more ...grpc.UnaryServerInterceptor) {
 	t.Helper()
-	folder, err := os.MkdirTemp("", "store") //nolint:usetesting // t.TempDir is too long a path for a socket
+	dir, err := os.MkdirTemp("", "store") //nolint:usetesting // t.TempDir is too long a path for a socket
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = os.RemoveAll(folder) })
-	l, err := net.Listen("unix", filepath.Join(folder, "limited.sock"))
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	l, err := net.Listen("unix", filepath.Join(dir, "limited.sock"))
 	require.NoError(t, err)
 	limit := func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 		switch req := req.(type) {
@@ -59,7 +59,7 @@ func limitedStore(t *testing.T, g *rig.Given, operations int, more ...grpc.Unary
 	server := new(pluggabletest.Component).Server(grpc.ChainUnaryInterceptor(limit), grpc.ChainUnaryInterceptor(more...), grpc.WaitForHandlers(true))
 	go server.Serve(l)
 	t.Cleanup(server.Stop)
-	g.Resources, g.Env = rig.ActorStore("limited", "database", "workflows"), append(g.Env, "DAPR_COMPONENTS_SOCKETS_FOLDER="+folder)
+	g.Resources, g.Env = rig.ActorStore("limited", "database", "workflows"), append(g.Env, "DAPR_COMPONENTS_SOCKETS_FOLDER="+dir)
 }
 
 // followPlans connects the worker of package flows to a sidecar, and returns a client.

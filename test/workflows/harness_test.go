@@ -22,7 +22,7 @@ import (
 // patience limits each wait for a workflow.
 const patience = time.Minute
 
-// sqliteStore returns a store for workflows in the machine's home folder. All sidecars of the machine share it.
+// sqliteStore returns a store for workflows in the machine's home directory. All sidecars of the machine share it.
 func sqliteStore(m *rig.Machine) string {
 	return fmt.Sprintf(`apiVersion: dapr.io/v1alpha1
 kind: Component

@@ -92,12 +92,12 @@ func TestAnAcceptedIDWorksForTheWholeLifeOfItsInstance(t *testing.T) {
 
 func (a *app) listedIDs() (ids []string) {
 	a.T.Helper()
-	answer := a.Call(http.MethodGet, "/v1.0-alpha1/workflow-instances", "")
-	require.Equal(a.T, http.StatusOK, answer.Status, answer.Body)
+	response := a.Call(http.MethodGet, "/v1.0-alpha1/workflow-instances", "")
+	require.Equal(a.T, http.StatusOK, response.Status, response.Body)
 	var page struct {
 		Instances []struct{ InstanceID string }
 	}
-	require.NoError(a.T, json.Unmarshal([]byte(answer.Body), &page))
+	require.NoError(a.T, json.Unmarshal([]byte(response.Body), &page))
 	for _, instance := range page.Instances {
 		ids = append(ids, instance.InstanceID)
 	}

@@ -46,9 +46,9 @@ func TestJobsStartWorkflows(t *testing.T) {
 	}
 
 	for body, why := range map[string]string{`{}`: "name is empty", `{"name": "report", "overlap": "queue"}`: "use skip or start"} {
-		answer := a.Call(http.MethodPost, "/v1.0/jobs/bad", `{"dueTime": "1h", "data": {"dapr.io/startWorkflow": `+body+`}}`)
-		assert.Equal(t, http.StatusBadRequest, answer.Status)
-		assert.Contains(t, answer.Body, why)
+		response := a.Call(http.MethodPost, "/v1.0/jobs/bad", `{"dueTime": "1h", "data": {"dapr.io/startWorkflow": `+body+`}}`)
+		assert.Equal(t, http.StatusBadRequest, response.Status)
+		assert.Contains(t, response.Body, why)
 	}
 
 	// A firing waits for a worker. The first of three missed ones starts an instance, which the others find running.

@@ -28,7 +28,7 @@ import (
 )
 
 // TestKillBetweenEveryTwoWrites runs a workflow twice for each of its writes to the store and the scheduler. One run
-// is held before that write, and the other after it, without the answer. Then the sidecar is killed, which for each
+// is held before that write, and the other after it, without the response. Then the sidecar is killed, which for each
 // run is a kill at its own point. A new sidecar must finish all of them unasked.
 func TestKillBetweenEveryTwoWrites(t *testing.T) {
 	tier.Second(t, "is a long kill test")
@@ -165,7 +165,7 @@ func (g *killGate) scheduler(t *testing.T, address string) string {
 		ctx := in.Context()
 		method, _ := grpc.Method(ctx)
 		switch method {
-		case schedulerv1.Scheduler_WatchHosts_FullMethodName: // the answer would lead the sidecar past the proxy
+		case schedulerv1.Scheduler_WatchHosts_FullMethodName: // the response would lead the sidecar past the proxy
 			return status.Error(codes.Unimplemented, "use this address")
 		case schedulerv1.Scheduler_WatchJobs_FullMethodName:
 			out, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, method)

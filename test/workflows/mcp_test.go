@@ -50,9 +50,9 @@ func completedWith(text string) string {
 
 func TestMCPServerFollowsItsFile(t *testing.T) {
 	t.Parallel()
-	folder := t.TempDir()
-	file := filepath.Join(folder, "tools.yaml")
-	a := startApp(rig.NewMachine(t), "agent", rig.Given{Args: []string{"--resources-path", folder}})
+	dir := t.TempDir()
+	file := filepath.Join(dir, "tools.yaml")
+	a := startApp(rig.NewMachine(t), "agent", rig.Given{Args: []string{"--resources-path", dir}})
 	const listed = `"mcpServers":[{"name":"tools"}]`
 	replaceFile(t, file, mcpServer(serveGreet(t, hello), ""))
 	a.waitMetadata(listed, true)
@@ -75,13 +75,13 @@ func TestMCPServerFollowsItsFile(t *testing.T) {
 func TestMCPServerThatIsDown(t *testing.T) {
 	t.Parallel()
 	down := rig.ServeApp(t, http.NotFoundHandler())
-	folder := t.TempDir()
+	dir := t.TempDir()
 	write := func(more string) {
 		text := strings.Replace(mcpServer(down, more), "'}", "', timeout: 1s}", 1)
-		replaceFile(t, filepath.Join(folder, "tools.yaml"), text)
+		replaceFile(t, filepath.Join(dir, "tools.yaml"), text)
 	}
 	write("ignoreErrors: true")
-	a := startApp(rig.NewMachine(t), "agent", rig.Given{Args: []string{"--resources-path", folder}})
+	a := startApp(rig.NewMachine(t), "agent", rig.Given{Args: []string{"--resources-path", dir}})
 	require.Contains(t, a.result(a.run(listTools)), "FAILED the MCPServer tools: not connected after 1s")
 	write("")
 	a.Await("the sidecar is not ready", func() bool {

@@ -35,7 +35,7 @@ var (
 	oddInstances = flag.Int("odd-instances", 40, "the number of instances in TestOddInput")
 )
 
-// The limit is 64 KiB. oddWorker turns <a> into half an emoji, and spoils an answer that has <b>.
+// The limit is 64 KiB. oddWorker turns <a> into half an emoji, and spoils a response that has <b>.
 var (
 	oddNames    = []string{"größe 😀", "a:0001", "a::1::1", `[*%_'"`, "a\x00b", "a\nb", "a||b", "a/b", "..", " ", "half <a>", strings.Repeat("n", 250), strings.Repeat("n", 5000)}
 	oddPayloads = []string{"", "\x00", "{", "half <a>", "<b>", strings.Repeat("<a>", 100), strings.Repeat("x", 40<<10), strings.Repeat("x", 63<<10), strings.Repeat("x", 300<<10)}
@@ -68,13 +68,13 @@ func oddWorkflow(c *task.WorkflowContext) (any, error) {
 	return nil, nil
 }
 
-// oddWorker answers each item once, whatever the sidecar says to that, as the SDKs do.
+// oddWorker responds to each item once, whatever the sidecar says to that, as the SDKs do.
 func (a *app) oddWorker(ctx context.Context, random *rand.Rand) {
 	registry := task.NewTaskRegistry()
 	assert.NoError(a.T, registry.AddWorkflowN("*", oddWorkflow))
 	assert.NoError(a.T, registry.AddWorkflowN("leaf", func(*task.WorkflowContext) (any, error) { return nil, nil }))
-	send := func(method string, answer proto.Message) {
-		data, err := proto.Marshal(answer)
+	send := func(method string, response proto.Message) {
+		data, err := proto.Marshal(response)
 		assert.NoError(a.T, err)
 		if bytes.Contains(data, []byte("<b>")) {
 			data = append(data, 0xff)

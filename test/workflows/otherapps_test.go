@@ -34,13 +34,13 @@ type operationsOf map[string]func(id string) error
 func overHTTP(a *app) operationsOf {
 	do := func(method, path string) func(string) error {
 		return func(id string) error {
-			switch answer := a.Call(method, "/v1.0/workflows/dapr/"+strings.ReplaceAll(path, "{id}", id)+"appID=bank", ""); {
-			case answer.Status == http.StatusForbidden:
-				return status.Error(codes.PermissionDenied, answer.Body)
-			case answer.Status >= http.StatusMultipleChoices:
-				return status.Error(codes.Unknown, answer.Body)
+			switch response := a.Call(method, "/v1.0/workflows/dapr/"+strings.ReplaceAll(path, "{id}", id)+"appID=bank", ""); {
+			case response.Status == http.StatusForbidden:
+				return status.Error(codes.PermissionDenied, response.Body)
+			case response.Status >= http.StatusMultipleChoices:
+				return status.Error(codes.Unknown, response.Body)
 			case method == http.MethodGet:
-				require.Contains(a.T, answer.Body, `"workflowName":"wait"`)
+				require.Contains(a.T, response.Body, `"workflowName":"wait"`)
 			}
 			return nil
 		}
@@ -117,12 +117,12 @@ func overTaskHub(a *app) operationsOf {
 
 func TestRequestsAboutAnotherApp(t *testing.T) {
 	t.Parallel()
-	m, folder := rig.NewMachine(t), t.TempDir()
-	replaceFile(t, filepath.Join(folder, "bank.yaml"), accessPolicy("bank", `
+	m, dir := rig.NewMachine(t), t.TempDir()
+	replaceFile(t, filepath.Join(dir, "bank.yaml"), accessPolicy("bank", `
   {callers: [{appID: shop}], workflows: [{name: "*", operations: [schedule, get, raise, pause, resume, terminate, purge, rerun]}]},
   {callers: [{appID: kiosk}], workflows: [{name: quick, operations: [schedule]}]}`))
 	shop := startApp(m, "shop", withMTLS(m, rig.Given{}))
-	bank := startApp(m, "bank", withMTLS(m, rig.Given{Args: []string{"--resources-path", folder}}))
+	bank := startApp(m, "bank", withMTLS(m, rig.Given{Args: []string{"--resources-path", dir}}))
 	kiosk := appOf(m.Start("kiosk", withMTLS(m, rig.Given{}))) // without a store and a worker
 	shop.work(trustCode())
 	bank.work(trustCode())

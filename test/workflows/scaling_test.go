@@ -77,8 +77,8 @@ func (s scaled) start(t *testing.T, appID string, g rig.Given) *app {
 func (s scaled) await(t *testing.T, appID string, active bool) {
 	t.Helper()
 	eventually.Within(t, patience, func() bool {
-		answer, err := keda.NewTrigger(s.scaler, appID, nil).IsActive(t.Context())
-		return err == nil && answer == active
+		response, err := keda.NewTrigger(s.scaler, appID, nil).IsActive(t.Context())
+		return err == nil && response == active
 	}, "the scaler says that %s is active: %t", appID, active)
 }
 
@@ -91,12 +91,12 @@ func inBackground(call func() string) <-chan string {
 
 func (a *app) post(path string) func() string {
 	return func() string {
-		answer, err := a.Try(http.MethodPost, path, "hello")
-		return fmt.Sprint(answer.Status, " ", answer.Body, " ", err)
+		response, err := a.Try(http.MethodPost, path, "hello")
+		return fmt.Sprint(response.Status, " ", response.Body, " ", err)
 	}
 }
 
-// A new leader calls no app idle for some seconds, so the parts that need that answer come last.
+// A new leader calls no app idle for some seconds, so the parts that need that response come last.
 func TestScalerAndQuotas(t *testing.T) {
 	t.Parallel()
 	s := newScaled(t, "0")
@@ -237,8 +237,8 @@ func (s scaled) wakeByCalls(t *testing.T, web *app) {
 	defer server.Stop()
 	proxied := func() string {
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "ledger")
-		answer, err := healthv1.NewHealthClient(web.Conn).Check(ctx, new(healthv1.HealthCheckRequest))
-		return fmt.Sprint(answer.GetStatus(), " ", err)
+		response, err := healthv1.NewHealthClient(web.Conn).Check(ctx, new(healthv1.HealthCheckRequest))
+		return fmt.Sprint(response.GetStatus(), " ", err)
 	}
 	bank := rig.Given{AppPort: echo, Args: []string{"--wake-on-call"}}
 	ledger := rig.Given{AppPort: listener.Addr().(*net.TCPAddr).Port, Args: []string{"--wake-on-call", "--app-protocol", "grpc"}}
@@ -264,7 +264,7 @@ func (s scaled) wakeByCalls(t *testing.T, web *app) {
 	}
 	require.EqualValues(t, 2, calls.Load(), "a held call is sent once")
 
-	answer := web.post("/v1.0/invoke/plain/method/echo")()
-	require.Contains(t, answer, "ERR_DIRECT_INVOKE")
-	require.NotContains(t, answer, "asleep", "the app has not opted in")
+	response := web.post("/v1.0/invoke/plain/method/echo")()
+	require.Contains(t, response, "ERR_DIRECT_INVOKE")
+	require.NotContains(t, response, "asleep", "the app has not opted in")
 }

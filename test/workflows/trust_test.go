@@ -39,7 +39,7 @@ func replaceFile(t *testing.T, path, content string) {
 	require.NoError(t, os.Rename(path+".new", path))
 }
 
-// waitMetadata waits until the answer of the metadata API has a text, or does not have it.
+// waitMetadata waits until the response of the metadata API has a text, or does not have it.
 func (a *app) waitMetadata(text string, present bool) {
 	a.T.Helper()
 	a.Await(fmt.Sprintf("the metadata has %s: %t", text, present), func() bool {
@@ -222,10 +222,10 @@ func TestAccessPolicyAndActorsWithMTLS(t *testing.T) {
 		return policy(name, `scopes: [bank]
 spec: {rules: [{callers: [{appID: shop}], activities: [{name: "ch*"}], workflows: [{name: wait, operations: [`+operations+`]}]}]}`)
 	}
-	folder := t.TempDir()
-	file := filepath.Join(folder, "bank.yaml")
+	dir := t.TempDir()
+	file := filepath.Join(dir, "bank.yaml")
 	replaceFile(t, file, allow("first", "schedule"))
-	replaceFile(t, filepath.Join(folder, "shop.yaml"), policy("nobody", "scopes: [shop]\nspec: {}"))
+	replaceFile(t, filepath.Join(dir, "shop.yaml"), policy("nobody", "scopes: [shop]\nspec: {}"))
 	accounts := rig.ServeApp(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/dapr/config" {
 			fmt.Fprint(w, `{"entities":["Account"]}`)
@@ -233,8 +233,8 @@ spec: {rules: [{callers: [{appID: shop}], activities: [{name: "ch*"}], workflows
 			fmt.Fprint(w, r.Header.Get("Dapr-Caller-App-Id"))
 		}
 	}))
-	shop := startApp(m, "shop", withMTLS(m, rig.Given{Args: []string{"--resources-path", folder}}))
-	bank := startApp(m, "bank", withMTLS(m, rig.Given{Args: []string{"--resources-path", folder}, AppPort: accounts}))
+	shop := startApp(m, "shop", withMTLS(m, rig.Given{Args: []string{"--resources-path", dir}}))
+	bank := startApp(m, "bank", withMTLS(m, rig.Given{Args: []string{"--resources-path", dir}, AppPort: accounts}))
 	shop.work(trustCode())
 	bank.work(trustCode())
 

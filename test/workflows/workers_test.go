@@ -107,7 +107,7 @@ func TestActivitiesOnReplicas(t *testing.T) {
 	assert.Equal(t, "COMPLETED 20", survivor.result(id))
 }
 
-// A worker with a stream to one replica answers through the other one, without tokens. It keeps histories.
+// A worker with a stream to one replica responds through the other one, without tokens. It keeps histories.
 func TestWorkerBehindALoadBalancer(t *testing.T) {
 	t.Parallel()
 	m := rig.NewMachine(t)

@@ -23,7 +23,7 @@ type Actor struct {
 	Host
 }
 
-// Listing is the answer of List.
+// Listing is the response of List.
 type Listing struct {
 	// Actors is sorted by type and id.
 	Actors []Actor
@@ -45,13 +45,13 @@ type Hosted struct {
 // List returns at most limit active actors of one type, or of all if actorType is "". If some sidecars fail, it
 // returns what the others have, and an error.
 func (s Sidecars) List(ctx context.Context, actorType string, limit int) (Listing, error) {
-	answers, err := sidecars.AskAll(ctx, s.Set, func(c sidecarapi.Client) (sidecarapi.Actors, error) { return c.Actors(ctx, actorType, limit) })
-	l := Listing{Actors: []Actor{}, Types: typesOf(answers)}
-	for i, answer := range answers {
-		for _, a := range answer.Active {
+	responses, err := sidecars.AskAll(ctx, s.Set, func(c sidecarapi.Client) (sidecarapi.Actors, error) { return c.Actors(ctx, actorType, limit) })
+	l := Listing{Actors: []Actor{}, Types: typesOf(responses)}
+	for i, response := range responses {
+		for _, a := range response.Active {
 			l.Actors = append(l.Actors, Actor{a, s.Set[i].Host})
 		}
-		for _, t := range answer.Types {
+		for _, t := range response.Types {
 			l.Total += t.Count
 			l.Hosted = append(l.Hosted, Hosted{s.Set[i].Host, t.Type, t.Count})
 		}
@@ -65,10 +65,10 @@ func (s Sidecars) List(ctx context.Context, actorType string, limit int) (Listin
 	return l, err
 }
 
-func typesOf(answers []sidecarapi.Actors) []string {
+func typesOf(responses []sidecarapi.Actors) []string {
 	var types []string
-	for _, answer := range answers {
-		for _, t := range answer.Types {
+	for _, response := range responses {
+		for _, t := range response.Types {
 			types = append(types, t.Type)
 		}
 	}
@@ -92,17 +92,17 @@ func (s Sidecars) notHosted(actorType string, types []string) error {
 	return fmt.Errorf("no sidecar that was asked hosts the actor type %q; %s", actorType, hint)
 }
 
-// hosting returns the sidecars that host a type. The error has those that did not answer, and says so if none hosts it.
+// hosting returns the sidecars that host a type. The error has those that did not respond, and says so if none hosts it.
 func (s Sidecars) hosting(ctx context.Context, actorType string) (sidecars.Set, error) {
-	answers, err := sidecars.AskAll(ctx, s.Set, func(c sidecarapi.Client) (sidecarapi.Actors, error) { return c.Actors(ctx, "", 1) })
+	responses, err := sidecars.AskAll(ctx, s.Set, func(c sidecarapi.Client) (sidecarapi.Actors, error) { return c.Actors(ctx, "", 1) })
 	var hosts sidecars.Set
-	for i := range answers {
-		if slices.Contains(typesOf(answers[i:i+1]), actorType) {
+	for i := range responses {
+		if slices.Contains(typesOf(responses[i:i+1]), actorType) {
 			hosts = append(hosts, s.Set[i])
 		}
 	}
 	if len(hosts) == 0 {
-		err = errors.Join(s.notHosted(actorType, typesOf(answers)), err)
+		err = errors.Join(s.notHosted(actorType, typesOf(responses)), err)
 	}
 	return hosts, err
 }
@@ -135,7 +135,7 @@ func (s Sidecars) Reminders(ctx context.Context, actorType, id string) ([]sideca
 	})
 }
 
-// Invoke calls a method of an actor through a sidecar that hosts its type, and returns the answer.
+// Invoke calls a method of an actor through a sidecar that hosts its type, and returns the response.
 func (s Sidecars) Invoke(ctx context.Context, actorType, id, method string, data []byte) ([]byte, error) {
 	hosts, err := s.hosting(ctx, actorType)
 	if len(hosts) == 0 {
@@ -153,5 +153,5 @@ func (s Sidecars) Deactivate(ctx context.Context, actorType, id string) (*Host, 
 	if i := slices.Index(wasActive, true); i >= 0 {
 		return &hosts[i].Host, nil
 	}
-	return nil, errors.Join(unknown, err) // it may be active on a sidecar that did not answer
+	return nil, errors.Join(unknown, err) // it may be active on a sidecar that did not respond
 }

@@ -88,7 +88,7 @@ func BindFlags(cmd *cobra.Command, env Env, configPath func() (string, error)) e
 	// The path depends on --runtime-path, which the environment may have set.
 	path, err := configPath()
 	if err != nil {
-		return nil //nolint:nilerr // a command that needs the runtime folder reports it
+		return nil //nolint:nilerr // a command that needs the runtime directory reports it
 	}
 	config, err := readConfig(cmd, path)
 	if config == nil || err != nil {

@@ -31,9 +31,9 @@ func (e Env) Get(name string) string {
 	return v
 }
 
-// Home returns the user's home folder and the name of the variable that holds it.
-// The folder is "" when the variable is not set.
-func (e Env) Home() (folder, variable string) {
+// Home returns the user's home directory and the name of the variable that holds it.
+// The directory is "" when the variable is not set.
+func (e Env) Home() (dir, variable string) {
 	variable = home.Variable(runtime.GOOS)
 	return e.Get(variable), variable
 }

@@ -11,7 +11,7 @@ import (
 var ErrSilent = errors.New("failed")
 
 // ErrNoHome is wrapped by the error of Factory.Layout when neither a flag nor the
-// environment says where the runtime folder is. Some commands work without one.
+// environment says where the runtime directory is. Some commands work without one.
 var ErrNoHome = errors.New("no directory for the runtime")
 
 // ExitError ends a command with the given exit code, such as the code of the app

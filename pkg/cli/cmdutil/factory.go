@@ -31,8 +31,8 @@ type Factory struct {
 	Kubeconfig  string
 	KubeContext string
 
-	// Layout returns the runtime folder: below --runtime-path, else below
-	// DAPR_RUNTIME_PATH, else below the home folder.
+	// Layout returns the runtime directory: below --runtime-path, else below
+	// DAPR_RUNTIME_PATH, else below the home directory.
 	Layout func() (layout.Layout, error)
 	// TakeSignals returns the signals that ask the program to end, and leaves it to
 	// the caller to handle them. Unless a command calls it, the first signal cancels
@@ -102,7 +102,7 @@ func (f *Factory) layout() (layout.Layout, error) {
 	return layout.Layout{Root: filepath.Join(parent, layout.FolderName)}, nil
 }
 
-// RunFile returns the run file with the path that the user gave: a file, a folder, or "-".
+// RunFile returns the run file with the path that the user gave: a file, a directory, or "-".
 func (f *Factory) RunFile(path string) runfile.Source {
 	home, _ := f.Env.Home()
 	return runfile.Source{Path: path, Home: home, Stdin: f.IOStreams.In, Env: f.Env}

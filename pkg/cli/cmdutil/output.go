@@ -55,16 +55,16 @@ func (f *Factory) Done(output string, result any, format string, args ...any) er
 	return nil
 }
 
-// WriteAnswer is WriteData for the answer of an app. It is the field "data" if it is JSON, else the field "dataBase64".
-func WriteAnswer(w io.Writer, format string, answer []byte) error {
+// WriteAnswer is WriteData for the response of an app. It is the field "data" if it is JSON, else the field "dataBase64".
+func WriteAnswer(w io.Writer, format string, response []byte) error {
 	var shown struct {
 		Data   json.RawMessage `json:"data,omitempty"`
 		Binary []byte          `json:"dataBase64,omitempty"`
 	}
-	if json.Valid(answer) && utf8.Valid(answer) {
-		shown.Data = answer
+	if json.Valid(response) && utf8.Valid(response) {
+		shown.Data = response
 	} else {
-		shown.Binary = answer
+		shown.Binary = response
 	}
 	return WriteData(w, format, shown)
 }

@@ -125,8 +125,8 @@ func planActorCall(r *request) (plan, error) {
 				return outcome{}, err
 			}
 			start := time.Now()
-			answer, err := sidecars.Invoke(ctx, r.Get("type"), r.Get("id"), method, []byte(r.Get("data")))
-			return outcome{Message: fmt.Sprintf("The actor responded in %s.", duration(time.Since(start))), Output: answer}, err
+			response, err := sidecars.Invoke(ctx, r.Get("type"), r.Get("id"), method, []byte(r.Get("data")))
+			return outcome{Message: fmt.Sprintf("The actor responded in %s.", duration(time.Since(start))), Output: response}, err
 		},
 	}, nil
 }

@@ -63,11 +63,11 @@ func (s *Server) loadFacts(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	sidecars := found[0].Sidecars
-	answered := max(slices.IndexFunc(sidecars, func(s traffic.Sidecar) bool { return s.Metadata.Version != "" }), 0)
+	responded := max(slices.IndexFunc(sidecars, func(s traffic.Sidecar) bool { return s.Metadata.Version != "" }), 0)
 	return struct {
 		traffic.Sidecar
 		All []traffic.Sidecar
-	}{sidecars[answered], sidecars}, nil
+	}{sidecars[responded], sidecars}, nil
 }
 
 func planInvoke(r *request) (plan, error) {
@@ -94,12 +94,12 @@ func planInvoke(r *request) (plan, error) {
 		}
 		defer stop()
 		start := time.Now()
-		answer, err := client.Invoke(ctx, call)
+		response, err := client.Invoke(ctx, call)
 		if err != nil {
 			return outcome{}, err
 		}
-		defer answer.Close()
-		body, err := io.ReadAll(io.LimitReader(answer, maxShown))
+		defer response.Close()
+		body, err := io.ReadAll(io.LimitReader(response, maxShown))
 		o := outcome{Message: fmt.Sprintf("%s responded in %s.", call.AppID, duration(time.Since(start))), Output: body}
 		if len(body) == maxShown {
 			o.Message += " The response is truncated; the command prints it in full."

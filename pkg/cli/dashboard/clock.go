@@ -7,7 +7,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
-// timeline is that of the real time, unless the runtime folder is one of "dapr test".
+// timeline is that of the real time, unless the runtime directory is one of "dapr test".
 func (r *request) timeline() testapi.Timeline { return testclock.TimelineOf(r.Source.Layout) }
 
 // now returns the time of jobs, workflows and state.

@@ -13,7 +13,7 @@ import (
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
-// fromThisPage sets the headers that protect every answer, and refuses requests that another site has made.
+// fromThisPage sets the headers that protect every response, and refuses requests that another site has made.
 func (s *Server) fromThisPage(w http.ResponseWriter, r *http.Request) bool {
 	h := w.Header()
 	h.Set("Content-Security-Policy", policy)
@@ -51,7 +51,7 @@ func ownHost(r *http.Request) bool {
 	return ip.IsLoopback() || ok && local.AddrPort().Addr().Unmap() == ip
 }
 
-// admitted reports whether the request has the cookie. It answers all others, and those with a token.
+// admitted reports whether the request has the cookie. It responds to all others, and those with a token.
 func (s *Server) admitted(w http.ResponseWriter, r *http.Request) bool {
 	// Cookies know no ports, and two dashboards may run at once.
 	name := "dapr-dashboard-" + (&url.URL{Host: r.Host}).Port()
@@ -79,7 +79,7 @@ func (s *Server) admitted(w http.ResponseWriter, r *http.Request) bool {
 
 func same(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
-// refuse answers with a page that has nothing but the notice.
+// refuse responds with a page that has nothing but the notice.
 func (s *Server) refuse(w http.ResponseWriter, status int, n notice) {
 	writeHTML(w, status, s.render("refusal", n))
 }

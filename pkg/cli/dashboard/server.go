@@ -90,7 +90,7 @@ func (s *Server) Path() string { return "/?token=" + s.token }
 // PathForOneUse is like Path, but works only once. It is for the arguments of a browser, which other users can read.
 func (s *Server) PathForOneUse() string { return "/?token=" + s.ticket }
 
-// Serve answers requests until ctx ends.
+// Serve responds to requests until ctx ends.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	server := &http.Server{Handler: s, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, BaseContext: func(net.Listener) context.Context { return ctx }}
 	defer context.AfterFunc(ctx, func() { server.Close() })()

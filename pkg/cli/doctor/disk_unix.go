@@ -18,5 +18,5 @@ func ownerOf(info fs.FileInfo) (int, bool) {
 	return int(s.Uid), true
 }
 
-// writable reports whether the user may create files in a folder.
-func writable(folder string) bool { return unix.Access(folder, unix.W_OK|unix.X_OK) == nil }
+// writable reports whether the user may create files in a directory.
+func writable(dir string) bool { return unix.Access(dir, unix.W_OK|unix.X_OK) == nil }

@@ -83,12 +83,12 @@ func notOpen(i instances.Instance) []Finding {
 	return found
 }
 
-// testFolder finds the temporary folder of "dapr test" in the command line of one of its sidecars.
-var testFolder = regexp.MustCompile(`^.* --resources-path (?:\\?")*(.*?` + testclock.RunPrefix + `\d+)[/\\]`)
+// testDir finds the temporary directory of "dapr test" in the command line of one of its sidecars.
+var testDir = regexp.MustCompile(`^.* --resources-path (?:\\?")*(.*?` + testclock.RunPrefix + `\d+)[/\\]`)
 
 // ofTest returns the finding for a sidecar of "dapr test", which has a registry of its own. command is its command line.
 func (m *Machine) ofTest(pid int, command string) (f Finding, ok bool) {
-	match := testFolder.FindStringSubmatch(command)
+	match := testDir.FindStringSubmatch(command)
 	if match == nil {
 		return Finding{}, false
 	}

@@ -36,13 +36,13 @@ func TestWhatRunningAppsUse(t *testing.T) {
 }
 
 func TestSidecarsOfATest(t *testing.T) {
-	folder := filepath.Join(t.TempDir(), "my files", "dapr-test-123")
-	register(t, &Machine{Layout: layout.Layout{Root: filepath.Join(folder, layout.FolderName)}}, instances.Instance{AppID: "a", PID: 7})
-	resources := filepath.Join(folder, "resources", "0")
+	dir := filepath.Join(t.TempDir(), "my files", "dapr-test-123")
+	register(t, &Machine{Layout: layout.Layout{Root: filepath.Join(dir, layout.FolderName)}}, instances.Instance{AppID: "a", PID: 7})
+	resources := filepath.Join(dir, "resources", "0")
 	for _, argument := range []string{resources, `"` + resources + `"`} {
 		for abandoned, want := range map[bool]Level{false: OK, true: Warning} {
 			m := &Machine{Abandoned: func(instances.Instance) bool { return abandoned }}
-			f, ok := m.ofTest(7, "daprd --resources-path "+argument+" --app-id a --config "+filepath.Join(folder, "config.yaml"))
+			f, ok := m.ofTest(7, "daprd --resources-path "+argument+" --app-id a --config "+filepath.Join(dir, "config.yaml"))
 			require.True(t, ok)
 			require.Equal(t, want, f.Level, f.Found)
 		}

@@ -13,19 +13,19 @@ import (
 
 func TestLostFilesOfTheLocalService(t *testing.T) {
 	m := healthy(t)
-	folder := m.Layout.LocalService()
+	dir := m.Layout.LocalService()
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		json.NewEncoder(w).Encode(localservice.Status{Lost: []string{localservice.JobsData(folder)}})
+		json.NewEncoder(w).Encode(localservice.Status{Lost: []string{localservice.JobsData(dir)}})
 	}))
 	defer api.Close()
-	release, err := localservice.Claim(folder)
+	release, err := localservice.Claim(dir)
 	require.NoError(t, err)
 	defer release()
-	require.NoError(t, localservice.Service{PID: 7, API: api.Listener.Addr().String()}.Write(folder))
+	require.NoError(t, localservice.Service{PID: 7, API: api.Listener.Addr().String()}.Write(dir))
 
 	found := of(t, m, "local")
 	require.Len(t, found, 1)
 	require.Equal(t, Error, found[0].Level)
-	require.Contains(t, found[0].Found, "deleted or replaced while it was using them: "+localservice.JobsData(folder))
+	require.Contains(t, found[0].Found, "deleted or replaced while it was using them: "+localservice.JobsData(dir))
 	require.Contains(t, found[0].Fix, "kill 7")
 }

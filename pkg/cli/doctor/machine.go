@@ -63,7 +63,7 @@ const dialTimeout = 2 * time.Second
 
 // machineChecks are the checks of a machine. Each may depend on those before it.
 var machineChecks = []check[*Machine]{
-	{"folder", checkFolder},
+	{"folder", checkDir},
 	{"disk", checkDisk},
 	{"clock", checkClock},
 	{"loopback", checkLoopback},
@@ -90,8 +90,8 @@ var machineChecks = []check[*Machine]{
 // Examine runs all checks.
 func (m *Machine) Examine(ctx context.Context) []Finding { return examine(ctx, m, machineChecks) }
 
-// answers reports whether a server accepts connections at an address.
-func (m *Machine) answers(ctx context.Context, address string) bool {
+// responds reports whether a server accepts connections at an address.
+func (m *Machine) responds(ctx context.Context, address string) bool {
 	return m.connect(ctx, address) == nil
 }
 

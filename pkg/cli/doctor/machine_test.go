@@ -25,7 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
-// program answers with its version, as the real one does.
+// program responds with its version, as the real one does.
 func program(version string) string { return "#!/bin/sh\necho " + version + "\n" }
 
 func installSource(t *testing.T, version string) install.Source {
@@ -115,10 +115,10 @@ func register(t *testing.T, m *Machine, i instances.Instance) {
 // abandon leaves what a killed sidecar does.
 func abandon(t *testing.T, m *Machine, i instances.Instance) {
 	t.Helper()
-	folder := m.Layout.Instances()
+	dir := m.Layout.Instances()
 	data, err := json.Marshal(i)
 	require.NoError(t, err)
-	name := filepath.Join(folder, i.AppID+"@@"+strconv.Itoa(i.PID))
+	name := filepath.Join(dir, i.AppID+"@@"+strconv.Itoa(i.PID))
 	write(t, name+".json", string(data))
 	write(t, name+".lock", "")
 }
@@ -371,7 +371,7 @@ func TestFew(t *testing.T) {
 	require.Equal(t, "a, b, c, d, e and 2 more", few([]string{"g", "f", "e", "d", "c", "b", "a"}))
 }
 
-func TestARuntimeFolderThatCannotBeMade(t *testing.T) {
+func TestARuntimeDirectoryThatCannotBeMade(t *testing.T) {
 	m := healthy(t)
 	home := t.TempDir()
 	m.Layout.Root = filepath.Join(home, layout.FolderName)
@@ -393,7 +393,7 @@ func TestARuntimeFolderThatCannotBeMade(t *testing.T) {
 	}
 }
 
-func TestAFolderThatIsAFile(t *testing.T) {
+func TestADirectoryThatIsAFile(t *testing.T) {
 	m := healthy(t)
 	require.NoError(t, os.RemoveAll(m.Layout.Instances()))
 	write(t, m.Layout.Instances(), "x")
@@ -408,7 +408,7 @@ func TestAFolderThatIsAFile(t *testing.T) {
 	}
 }
 
-func TestReadOnlyFolder(t *testing.T) {
+func TestReadOnlyDirectory(t *testing.T) {
 	m := healthy(t)
 	require.NoError(t, os.Chmod(m.Layout.Root, 0o555))
 	found := of(t, m, "folder")

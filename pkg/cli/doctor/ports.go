@@ -39,7 +39,7 @@ func checkPorts(ctx context.Context, m *Machine) ([]Finding, error) {
 	for _, w := range wellKnown {
 		app, isOurs := ours[w.port]
 		switch {
-		case !m.answers(ctx, onLoopback(w.port)):
+		case !m.responds(ctx, onLoopback(w.port)):
 			free = append(free, strconv.Itoa(w.port))
 		case isOurs:
 			found = append(found, info("the sidecar of %s has port %d (%s)", app, w.port, w.use))
@@ -143,7 +143,7 @@ func (m *Machine) listens(ctx context.Context, i instances.Instance) []Finding {
 		case known && pid != i.PID:
 			found = append(found, problem("the sidecar of %s (process %d) should listen on port %d (%s), but %s (process %d) does", i.AppID, i.PID, c.port, c.use, name, pid).
 				WithEffect("calls reach the wrong program").WithFix("dapr stop --app-id %s, and run it again", i.AppID))
-		case !known && !m.answers(ctx, onLoopback(c.port)):
+		case !known && !m.responds(ctx, onLoopback(c.port)):
 			found = append(found, problem("the sidecar of %s (process %d) does not respond on port %d (%s)", i.AppID, i.PID, c.port, c.use).
 				WithEffect("it hangs, or has not finished starting").WithFix("dapr logs --app-id %s; dapr stop --app-id %s, and run it again", i.AppID, i.AppID))
 		}

@@ -11,24 +11,24 @@ import (
 // checkVersion compares the versions of the installed runtime and of the CLI.
 func checkVersion(ctx context.Context, m *Machine) ([]Finding, error) {
 	if m.Layout.CheckOwner() != nil && exists(m.Layout.Daprd()) {
-		return nil, nil // checkFolder reports it
+		return nil, nil // checkDir reports it
 	}
 	found, err := install.Inspect(m.Layout, m.Source)
 	if err != nil {
 		return nil, err
 	}
 	cli := m.Source.Version
-	answer := install.RuntimeVersion(ctx, m.Layout, m.Env)
+	response := install.RuntimeVersion(ctx, m.Layout, m.Env)
 	switch {
-	case found.Version == "" && answer == "n/a":
+	case found.Version == "" && response == "n/a":
 		return []Finding{info("the CLI has version %s, and no runtime is installed", cli).WithFix("dapr init")}, nil
 	case found.Version == "":
-		return []Finding{warn("%s has version %s, and was not installed by this dapr (%s)", m.Layout.Daprd(), answer, cli).
+		return []Finding{warn("%s has version %s, and was not installed by this dapr (%s)", m.Layout.Daprd(), response, cli).
 			WithEffect("\"dapr init\" replaces it").WithFix("dapr init")}, nil
-	case answer == "n/a":
+	case response == "n/a":
 		return []Finding{problem("the installed %s does not run", m.Layout.Daprd()).WithFix(fixCommand)}, nil
-	case answer != cli:
-		return []Finding{info("the CLI has version %s, the runtime %s", cli, answer).
+	case response != cli:
+		return []Finding{info("the CLI has version %s, the runtime %s", cli, response).
 			WithEffect("the next \"dapr run\" installs the CLI's version; running apps use it after a restart").WithFix("dapr init")}, nil
 	}
 	return []Finding{okay("the CLI and the runtime have version %s", cli)}, nil

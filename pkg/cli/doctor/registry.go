@@ -64,7 +64,7 @@ func entriesOf(n int) string {
 // pidOf returns the process id in the name of a registry entry.
 func pidOf(path string) string { return path[strings.LastIndex(path, "@")+1:] }
 
-// staleSockets returns the sockets of a sidecar that do not answer.
+// staleSockets returns the sockets of a sidecar that do not respond.
 func staleSockets(i instances.Instance) []string {
 	if i.SocketDir == "" {
 		return nil

@@ -27,7 +27,7 @@ func checkDisk(_ context.Context, m *Machine) ([]Finding, error) {
 	// The runtime may not be installed yet.
 	where := m.Layout.Root
 	if _, err := os.Stat(where); err != nil {
-		where = nearestFolder(where)
+		where = nearestDir(where)
 	}
 	free, err := m.DiskFree(where)
 	if err != nil {

@@ -452,7 +452,7 @@ func TestRegistry(t *testing.T) {
 	require.Equal(t, "ghcr.io/"+version.Owner, loadChart(t).Defaults().Text("global", "registry"))
 }
 
-// The helm program must be able to read the folder.
+// The helm program must be able to read the directory.
 func TestChartFiles(t *testing.T) {
 	require.NoError(t, fs.WalkDir(embed.Chart(), ".", func(path string, d fs.DirEntry, err error) error {
 		require.NoError(t, err)

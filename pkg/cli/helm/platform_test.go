@@ -35,7 +35,7 @@ func (c clusterScoped) GetClientFor(version, kind string) (dynamic.Namespaceable
 	return client, false, err
 }
 
-// render returns the rendered files by their paths below the folder of the sub-charts.
+// render returns the rendered files by their paths below the directory of the sub-charts.
 func (p platform) render(t *testing.T, expressions ...string) map[string]string {
 	t.Helper()
 	const webhook = `{apiVersion: v1, kind: MutatingWebhookConfiguration, metadata: {name: dapr-sidecar-injector}, webhooks: [{namespaceSelector: {%s}}]}`

@@ -174,7 +174,7 @@ func TestEveryServicePortNamesItsProtocol(t *testing.T) {
 	}
 }
 
-// The folder is what "helm template --include-crds" and "helm install" take: as
+// The directory is what "helm template --include-crds" and "helm install" take: as
 // it lies there, without anything that this package does to it.
 func TestThePlainChart(t *testing.T) {
 	plain, err := loader.Load(filepath.Join("..", "..", "..", "embed", "chart"))

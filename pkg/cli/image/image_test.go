@@ -52,8 +52,8 @@ func program(t *testing.T, machine elf.Machine, parts ...elf.ProgType) []byte {
 	return b.Bytes()
 }
 
-// folder holds programs for both processors.
-func folder(t *testing.T) string {
+// directory holds programs for both processors.
+func directory(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	for platform, machine := range map[string]elf.Machine{"linux_amd64": elf.EM_X86_64, "linux_arm64": elf.EM_AARCH64} {
@@ -81,7 +81,7 @@ func buildIn(t *testing.T, dir string) v1.ImageIndex {
 }
 
 func TestWhatIsInTheImage(t *testing.T) {
-	index := buildIn(t, folder(t))
+	index := buildIn(t, directory(t))
 	architectures, err := Architectures(index)
 	require.NoError(t, err)
 	require.Equal(t, []string{"amd64", "arm64"}, architectures)
@@ -144,7 +144,7 @@ func unpack(t *testing.T, img v1.Image) (files map[string][]byte, links map[stri
 }
 
 func TestTheSameProgramsMakeTheSameImage(t *testing.T) {
-	dir := folder(t)
+	dir := directory(t)
 	ref, err := Reference("example.com/team", false)
 	require.NoError(t, err)
 	var first, second bytes.Buffer
@@ -212,7 +212,7 @@ func TestReference(t *testing.T) {
 }
 
 func TestArchiveWorksWithDockerAndContainerd(t *testing.T) {
-	index := buildIn(t, folder(t))
+	index := buildIn(t, directory(t))
 	ref, err := Reference("team", false)
 	require.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "dapr.tar")
@@ -258,7 +258,7 @@ func TestArchiveWorksWithDockerAndContainerd(t *testing.T) {
 }
 
 func TestPush(t *testing.T) {
-	index := buildIn(t, folder(t))
+	index := buildIn(t, directory(t))
 	var uploads atomic.Int32
 	store := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -290,8 +290,8 @@ func TestPush(t *testing.T) {
 func TestWhatCannotBePushed(t *testing.T) {
 	t.Setenv("DOCKER_CONFIG", t.TempDir())
 	t.Setenv("HOME", t.TempDir())
-	index := buildIn(t, folder(t))
-	answer := func(status int, code string) http.Handler {
+	index := buildIn(t, directory(t))
+	respond := func(status int, code string) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/v2/" && status != http.StatusUnauthorized {
 				return
@@ -307,9 +307,9 @@ func TestWhatCannotBePushed(t *testing.T) {
 		return server.Listener.Addr().String()
 	}
 	for what, tt := range map[string]struct{ address, want string }{
-		"no login":  {serve(answer(http.StatusUnauthorized, "UNAUTHORIZED")), " requires authentication: run \"docker login 127.0.0.1:"},
-		"no right":  {serve(answer(http.StatusForbidden, "DENIED")), " does not let this user write to team/dapr: "},
-		"too big":   {serve(answer(http.StatusRequestEntityTooLarge, "SIZE_INVALID")), " responds: "},
+		"no login":  {serve(respond(http.StatusUnauthorized, "UNAUTHORIZED")), " requires authentication: run \"docker login 127.0.0.1:"},
+		"no right":  {serve(respond(http.StatusForbidden, "DENIED")), " does not let this user write to team/dapr: "},
+		"too big":   {serve(respond(http.StatusRequestEntityTooLarge, "SIZE_INVALID")), " responds: "},
 		"not there": {"127.0.0.1:" + servers.FreePort(t), " does not respond: "},
 	} {
 		t.Run(what, func(t *testing.T) {

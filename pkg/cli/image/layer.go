@@ -17,9 +17,9 @@ import (
 // nonroot is the id of the user and the group that run the programs.
 const nonroot = 65532
 
-// entry is a file, folder or symbolic link in the image.
+// entry is a file, directory or symbolic link in the image.
 type entry struct {
-	// path has no leading slash. The path of a folder ends in a slash.
+	// path has no leading slash. The path of a directory ends in a slash.
 	path    string
 	mode    int64
 	content []byte

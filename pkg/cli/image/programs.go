@@ -74,29 +74,29 @@ func check(program []byte) (architecture string, err error) {
 	return architecture, nil
 }
 
-// In finds programs in a folder. The folder contains either the programs of one
-// platform, or the folders linux_amd64 and linux_arm64.
-func In(folder string) ([]Programs, error) {
-	info, err := os.Stat(folder)
+// In finds programs in a directory. The directory contains either the programs of one
+// platform, or the directories linux_amd64 and linux_arm64.
+func In(directory string) ([]Programs, error) {
+	info, err := os.Stat(directory)
 	if err != nil {
 		return nil, err
 	}
 	if !info.IsDir() {
-		return nil, &fs.PathError{Op: "read", Path: folder, Err: errors.New("it is not a directory")}
+		return nil, &fs.PathError{Op: "read", Path: directory, Err: errors.New("it is not a directory")}
 	}
 	var all []Programs
 	for _, platform := range []string{"linux_amd64", "linux_arm64"} {
-		below := filepath.Join(folder, platform)
+		below := filepath.Join(directory, platform)
 		if info, err := os.Stat(below); err == nil && info.IsDir() {
-			all = append(all, inFolder(below))
+			all = append(all, inDir(below))
 		}
 	}
 	if len(all) == 0 {
-		all = append(all, inFolder(folder))
+		all = append(all, inDir(directory))
 	}
 	return all, nil
 }
 
-func inFolder(folder string) Programs {
-	return func(program string) (io.ReadCloser, error) { return os.Open(filepath.Join(folder, program)) }
+func inDir(directory string) Programs {
+	return func(program string) (io.ReadCloser, error) { return os.Open(filepath.Join(directory, program)) }
 }

@@ -43,7 +43,7 @@ func explain(ref name.Tag, err error) error {
 		return nil
 	}
 	var (
-		answer    *transport.Error
+		response  *transport.Error
 		lookup    *net.DNSError
 		request   *url.Error
 		network   *net.OpError
@@ -51,12 +51,12 @@ func explain(ref name.Tag, err error) error {
 	)
 	registry := ref.RegistryStr()
 	switch {
-	case errors.As(err, &answer) && answer.StatusCode == http.StatusUnauthorized:
+	case errors.As(err, &response) && response.StatusCode == http.StatusUnauthorized:
 		return fmt.Errorf("the registry %s requires authentication: run \"docker login %[1]s\", or another tool that writes ~/.docker/config.json", registry)
-	case errors.As(err, &answer) && answer.StatusCode == http.StatusForbidden:
-		return fmt.Errorf("the registry %s does not let this user write to %s: %w", registry, ref.RepositoryStr(), answer)
-	case errors.As(err, &answer):
-		return fmt.Errorf("the registry %s responds: %w", registry, answer)
+	case errors.As(err, &response) && response.StatusCode == http.StatusForbidden:
+		return fmt.Errorf("the registry %s does not let this user write to %s: %w", registry, ref.RepositoryStr(), response)
+	case errors.As(err, &response):
+		return fmt.Errorf("the registry %s responds: %w", registry, response)
 	case errors.As(err, &lookup):
 		return fmt.Errorf("the registry %s cannot be found: %w; check its name", registry, lookup)
 	case errors.As(err, &unknownCA):

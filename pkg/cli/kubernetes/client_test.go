@@ -120,11 +120,11 @@ func TestInvalidKubeconfigs(t *testing.T) {
 }
 
 func TestReach(t *testing.T) {
-	answer := func(w http.ResponseWriter, _ *http.Request) {
+	response := func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Warning", `299 - "this version is old"`)
 		_, _ = w.Write([]byte(`{"gitVersion":"v1.33.13"}`))
 	}
-	server := httptest.NewServer(http.HandlerFunc(answer))
+	server := httptest.NewServer(http.HandlerFunc(response))
 	defer server.Close()
 	var warned []string
 	c, err := Connect(Options{Kubeconfig: kubeconfig(t, "test", server.URL), Warn: func(s string) { warned = append(warned, s) }})

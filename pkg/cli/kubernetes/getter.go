@@ -37,7 +37,7 @@ func (g *getter) ToRESTConfig() (*rest.Config, error) { return rest.CopyConfig(g
 
 func (g *getter) ToRawKubeConfigLoader() clientcmd.ClientConfig { return g.loader }
 
-// ToDiscoveryClient returns a client that caches its answers until it is invalidated.
+// ToDiscoveryClient returns a client that caches its responses until it is invalidated.
 func (g *getter) ToDiscoveryClient() (discovery.CachedDiscoveryInterface, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -43,11 +43,11 @@ func (o Options) files() []string {
 	if list := o.getenv(clientcmd.RecommendedConfigPathEnvVar); list != "" {
 		return slices.DeleteFunc(filepath.SplitList(list), func(s string) bool { return s == "" })
 	}
-	folder := o.getenv(home.Variable(runtime.GOOS))
-	if folder == "" {
+	dir := o.getenv(home.Variable(runtime.GOOS))
+	if dir == "" {
 		return nil
 	}
-	return []string{filepath.Join(folder, clientcmd.RecommendedHomeDir, clientcmd.RecommendedFileName)}
+	return []string{filepath.Join(dir, clientcmd.RecommendedHomeDir, clientcmd.RecommendedFileName)}
 }
 
 func (o Options) getenv(name string) string {

@@ -75,8 +75,8 @@ func TestWhySidecarLogsAreNotThere(t *testing.T) {
 func TestFollowSidecars(t *testing.T) {
 	var mu sync.Mutex
 	containers := map[string]string{"cart-1": "a", "cart-2": "b"}
-	answer := http.NewServeMux()
-	answer.HandleFunc("GET /api/v1/namespaces/shop/pods", func(w http.ResponseWriter, _ *http.Request) {
+	response := http.NewServeMux()
+	response.HandleFunc("GET /api/v1/namespaces/shop/pods", func(w http.ResponseWriter, _ *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
 		list := corev1.PodList{}
@@ -90,12 +90,12 @@ func TestFollowSidecars(t *testing.T) {
 		w.Header().Set("Content-Type", "application/json")
 		assert.NoError(t, json.NewEncoder(w).Encode(list))
 	})
-	answer.HandleFunc("GET /api/v1/namespaces/shop/pods/{pod}/log", func(w http.ResponseWriter, r *http.Request) {
+	response.HandleFunc("GET /api/v1/namespaces/shop/pods/{pod}/log", func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
 		_, _ = io.WriteString(w, "container "+containers[r.PathValue("pod")]+", tail "+r.FormValue("tailLines")+"\n")
 	})
-	c, next, stop := followCart(t, answer, 5)
+	c, next, stop := followCart(t, response, 5)
 	require.ElementsMatch(t, []string{"cart-1: container a, tail 5", "cart-2: container b, tail 5"}, []string{next(), next()})
 	mu.Lock()
 	containers["cart-1"] = "c"
@@ -109,8 +109,8 @@ func TestFollowSidecars(t *testing.T) {
 // API server.
 func TestFollowSidecarsContinuesAfterALostConnection(t *testing.T) {
 	t.Parallel()
-	answer := http.NewServeMux()
-	answer.HandleFunc("GET /api/v1/namespaces/shop/pods", func(w http.ResponseWriter, _ *http.Request) {
+	response := http.NewServeMux()
+	response.HandleFunc("GET /api/v1/namespaces/shop/pods", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		assert.NoError(t, json.NewEncoder(w).Encode(corev1.PodList{Items: []corev1.Pod{{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "cart-1"},
@@ -120,20 +120,20 @@ func TestFollowSidecarsContinuesAfterALostConnection(t *testing.T) {
 			}}},
 		}}}))
 	})
-	answer.HandleFunc("GET /api/v1/namespaces/shop/pods/{pod}/log", func(w http.ResponseWriter, r *http.Request) {
+	response.HandleFunc("GET /api/v1/namespaces/shop/pods/{pod}/log", func(w http.ResponseWriter, r *http.Request) {
 		_, _ = fmt.Fprintln(w, "all:", r.FormValue("sinceTime") == "")
 	})
-	_, next, stop := followCart(t, answer, -1)
+	_, next, stop := followCart(t, response, -1)
 	require.Equal(t, "cart-1: all: true", next())
 	require.Equal(t, "cart-1: all: false", next())
 	stop()
 }
 
-// followCart follows the sidecars of the app "cart" through an API server with these answers. next returns
+// followCart follows the sidecars of the app "cart" through an API server with these responses. next returns
 // the next line. stop ends it, which is no error.
-func followCart(t *testing.T, answer http.Handler, tail int) (c *Client, next func() string, stop func()) {
+func followCart(t *testing.T, response http.Handler, tail int) (c *Client, next func() string, stop func()) {
 	t.Helper()
-	server := httptest.NewServer(answer)
+	server := httptest.NewServer(response)
 	t.Cleanup(server.Close)
 	c, err := Connect(Options{Kubeconfig: kubeconfig(t, "test", server.URL)})
 	require.NoError(t, err)

@@ -29,7 +29,7 @@ func CreatedHere(o *unstructured.Unstructured) bool {
 	return o.GetLabels()[ManagedByLabel] == FieldManager
 }
 
-// ReadObjects returns the objects in all YAML files of a folder, sorted by file name.
+// ReadObjects returns the objects in all YAML files of a directory, sorted by file name.
 func ReadObjects(files fs.FS) ([]*unstructured.Unstructured, error) {
 	var objects []*unstructured.Unstructured
 	err := fs.WalkDir(files, ".", func(path string, d fs.DirEntry, err error) error {

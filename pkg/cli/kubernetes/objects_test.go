@@ -45,7 +45,7 @@ func theCRDs(t *testing.T) []*unstructured.Unstructured {
 // definitions is a cluster that takes CustomResourceDefinitions, says the same
 // condition of each, and has one resource of every kind. The fake of the library
 // does not know what it is to apply something.
-// It calls onRequest before each answer.
+// It calls onRequest before each response.
 func definitions(t *testing.T, condition map[string]any, onRequest func()) *Client {
 	t.Helper()
 	const path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/"

@@ -18,7 +18,7 @@ const probeApp = "doctor-probe"
 type Injection struct {
 	// Injected reports whether the pod gets a sidecar.
 	Injected bool
-	// UserIgnored reports that the injector answered, but does not inject pods created
+	// UserIgnored reports that the injector responded, but does not inject pods created
 	// by this user.
 	UserIgnored bool
 	// Image is the image of the sidecar.
@@ -27,7 +27,7 @@ type Injection struct {
 
 // TryInjection asks for a sidecar in a dry run, which creates no pod. An error means
 // that the cluster refuses the pod, or that the injector is required and does not
-// answer.
+// respond.
 func (c *Client) TryInjection(ctx context.Context, namespace string) (Injection, error) {
 	no, yes := false, true
 	listens := &corev1.Probe{ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(8080)}}}

@@ -21,7 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/security/authority"
 )
 
-// refusing is a cluster whose answer to every request is an error.
+// refusing is a cluster whose response to every request is an error.
 func refusing(err error) *Client {
 	refuse := func(k8stesting.Action) (bool, runtime.Object, error) { return true, nil, err }
 	set := fake.NewClientset()

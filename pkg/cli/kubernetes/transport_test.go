@@ -26,7 +26,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
-func answerVersion(w http.ResponseWriter, _ *http.Request) {
+func responseVersion(w http.ResponseWriter, _ *http.Request) {
 	io.WriteString(w, `{"gitVersion":"v1.33.0"}`)
 }
 
@@ -36,7 +36,7 @@ func withLogin(t *testing.T, script string) *Client {
 	if runtime.GOOS == "windows" {
 		t.Skip("the login program needs sh")
 	}
-	server := httptest.NewTLSServer(http.HandlerFunc(answerVersion))
+	server := httptest.NewTLSServer(http.HandlerFunc(responseVersion))
 	t.Cleanup(server.Close)
 	const version = "client.authentication.k8s.io/v1beta1"
 	script += `; echo '{"apiVersion": "` + version + `", "kind": "ExecCredential", "status": {"token": "t"}}'`
@@ -65,7 +65,7 @@ func TestTheLoginComesBeforeTheTimeLimit(t *testing.T) {
 }
 
 func TestAnInterruptEndsTheWaitForALogin(t *testing.T) {
-	waiting := filepath.Join(t.TempDir(), "waiting") // the program ends when the folder is removed
+	waiting := filepath.Join(t.TempDir(), "waiting") // the program ends when the directory is removed
 	c := withLogin(t, fmt.Sprintf("touch '%s'; while test -e '%[1]s'; do sleep 0.1; done", waiting))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -87,7 +87,7 @@ func TestClientsShareTheirConnections(t *testing.T) {
 	var clients sync.Map
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		clients.Store(r.RemoteAddr, true)
-		answerVersion(w, r)
+		responseVersion(w, r)
 	}))
 	server.EnableHTTP2 = true
 	server.StartTLS()
@@ -116,7 +116,7 @@ func TestAStreamNoticesASilentAPIServer(t *testing.T) {
 	}
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		answerVersion(w, r)
+		responseVersion(w, r)
 		if strings.HasSuffix(r.URL.Path, "/log") {
 			http.NewResponseController(w).Flush()
 			<-t.Context().Done()

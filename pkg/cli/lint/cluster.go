@@ -19,9 +19,9 @@ import (
 
 // workload is a manifest whose pods request a sidecar.
 type workload struct {
-	// folder is the real path of its file's directory.
-	folder, namespace string
-	pod               *podstorage.Pod
+	// directory is the real path of its file's directory.
+	directory, namespace string
+	pod                  *podstorage.Pod
 }
 
 // readManifest notes the workloads in a file, and the files that it lists if it is a Kustomization. Mistakes in
@@ -41,7 +41,7 @@ func (c *checker) readManifest(path string, text []byte) {
 	for _, d := range documents {
 		for _, o := range d.Objects() {
 			if w, ok := workloadOf(o); ok {
-				w.folder = c.folderOf(path)
+				w.directory = c.dirOf(path)
 				c.workloads = append(c.workloads, w)
 			}
 		}
@@ -69,22 +69,22 @@ func workloadOf(o *manifest.Object) (workload, bool) {
 // forCluster reports whether a resource is meant for a cluster, and not for this machine. Its namespace is no sign of
 // that, because self-hosted apps have namespaces too.
 func (c *checker) forCluster(h *resource.Header) bool {
-	folder := c.folderOf(h.Source.File)
+	directory := c.dirOf(h.Source.File)
 	switch {
 	case c.allForCluster:
 		return true
-	case slices.ContainsFunc(c.uses, func(u use) bool { return slices.Contains(u.folders, folder) }):
+	case slices.ContainsFunc(c.uses, func(u use) bool { return slices.Contains(u.dirs, directory) }):
 		return false
 	}
-	return c.kustomized[realPath(h.Source.File)] || isChartTemplates(folder) ||
-		slices.ContainsFunc(c.workloads, func(w workload) bool { return w.folder == folder })
+	return c.kustomized[realPath(h.Source.File)] || isChartTemplates(directory) ||
+		slices.ContainsFunc(c.workloads, func(w workload) bool { return w.directory == directory })
 }
 
-func isChartTemplates(folder string) bool {
-	if filepath.Base(folder) != "templates" {
+func isChartTemplates(directory string) bool {
+	if filepath.Base(directory) != "templates" {
 		return false
 	}
-	_, err := os.Stat(filepath.Join(folder, "..", "Chart.yaml"))
+	_, err := os.Stat(filepath.Join(directory, "..", "Chart.yaml"))
 	return err == nil
 }
 
@@ -95,7 +95,7 @@ func (c *checker) workloadsOf(h *resource.Header) []workload {
 	for _, w := range c.workloads {
 		switch {
 		case !h.InScope(w.pod.AppID), w.namespace != "" && !h.InNamespace(w.namespace):
-		case w.folder == c.folderOf(h.Source.File):
+		case w.directory == c.dirOf(h.Source.File):
 			beside = append(beside, w)
 		default:
 			elsewhere = append(elsewhere, w)

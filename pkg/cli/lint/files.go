@@ -22,8 +22,8 @@ import (
 type origin int
 
 const (
-	below  origin = iota // in a subfolder of a folder that the user has named
-	inside               // in a folder that the user has named
+	below  origin = iota // in a subdirectory of a directory that the user has named
+	inside               // in a directory that the user has named
 	loaded               // in a resources path of a run file
 	named
 )
@@ -39,7 +39,7 @@ type file struct {
 
 // read reads the run files and the resources in the paths, and the files that the run files refer to.
 func (c *checker) read(paths []string) error {
-	var plain []string // folders without a run file, which the user may pass as a resources path
+	var plain []string // dirs without a run file, which the user may pass as a resources path
 	for _, path := range paths {
 		info, err := os.Stat(path)
 		if err != nil {
@@ -65,33 +65,33 @@ func (c *checker) read(paths []string) error {
 	return nil
 }
 
-// walk notes the files in a folder and below it. It follows links, but enters no folder twice.
-func (c *checker) walk(folder string, o origin) {
-	if place := realPath(folder); !c.walked[place] {
+// walk notes the files in a directory and below it. It follows links, but enters no directory twice.
+func (c *checker) walk(directory string, o origin) {
+	if place := realPath(directory); !c.walked[place] {
 		c.walked[place] = true
-		for _, subfolder := range c.list(folder, o) {
-			if !resource.IsForeignFolder(subfolder) {
-				c.walk(subfolder, below)
+		for _, subdir := range c.list(directory, o) {
+			if !resource.IsForeignFolder(subdir) {
+				c.walk(subdir, below)
 			}
 		}
 	}
 }
 
-// list notes the files in a folder, and returns its subfolders.
-func (c *checker) list(folder string, o origin) []string {
-	files, subfolders, err := yamlfile.List(folder)
+// list notes the files in a directory, and returns its subdirectories.
+func (c *checker) list(directory string, o origin) []string {
+	files, subdirs, err := yamlfile.List(directory)
 	if err != nil {
-		c.add(folder, cannotRead(err))
+		c.add(directory, cannotRead(err))
 	}
 	for _, path := range files {
 		c.note(path, o)
 	}
-	return subfolders
+	return subdirs
 }
 
 // note returns the file with the path. A link to a file is a file of its own, as it is for a sidecar.
 func (c *checker) note(path string, o origin) *file {
-	place := filepath.Join(c.folderOf(path), filepath.Base(path))
+	place := filepath.Join(c.dirOf(path), filepath.Base(path))
 	f := c.byPlace[place]
 	if f == nil {
 		f = &file{path: path}
@@ -101,13 +101,13 @@ func (c *checker) note(path string, o origin) *file {
 	return f
 }
 
-// folderOf returns the folder of a file, in the same spelling for all paths that lead to it.
-func (c *checker) folderOf(path string) string {
-	folder := filepath.Dir(path)
-	if c.realPaths[folder] == "" {
-		c.realPaths[folder] = realPath(folder)
+// dirOf returns the directory of a file, in the same spelling for all paths that lead to it.
+func (c *checker) dirOf(path string) string {
+	directory := filepath.Dir(path)
+	if c.realPaths[directory] == "" {
+		c.realPaths[directory] = realPath(directory)
 	}
-	return c.realPaths[folder]
+	return c.realPaths[directory]
 }
 
 func realPath(path string) string {
@@ -120,7 +120,7 @@ func realPath(path string) string {
 	return path
 }
 
-// short returns an absolute path relative to the current folder, if it is inside.
+// short returns an absolute path relative to the current directory, if it is inside.
 func short(path string) string {
 	if current, err := os.Getwd(); err == nil {
 		if relative, err := filepath.Rel(current, path); err == nil && filepath.IsLocal(relative) {
@@ -161,11 +161,11 @@ func (c *checker) readRunFile(f *file) {
 	for _, app := range run.Apps {
 		c.apps = append(c.apps, app.AppID)
 		use := use{app: app.AppID, dir: app.Dir}
-		for _, folder := range app.ResourcesPaths {
-			use.folders = append(use.folders, realPath(folder))
-			if folder = short(folder); !slices.Contains(c.resourcesPaths, folder) {
-				c.resourcesPaths = append(c.resourcesPaths, folder)
-				c.list(folder, loaded)
+		for _, directory := range app.ResourcesPaths {
+			use.dirs = append(use.dirs, realPath(directory))
+			if directory = short(directory); !slices.Contains(c.resourcesPaths, directory) {
+				c.resourcesPaths = append(c.resourcesPaths, directory)
+				c.list(directory, loaded)
 			}
 		}
 		if app.Config != "" {
@@ -204,7 +204,7 @@ func (c *checker) text(f *file) ([]byte, error) {
 }
 
 // readResources reads the files that are no run files. A file that does not name the group of Dapr can
-// belong to another program, so its mistakes count only in a folder that a sidecar may load.
+// belong to another program, so its mistakes count only in a directory that a sidecar may load.
 func (c *checker) readResources() {
 	type doubt struct {
 		*file

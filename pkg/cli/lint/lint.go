@@ -30,9 +30,9 @@ type Result struct {
 	Mistakes []*resource.Error
 }
 
-// Check reads files, and folders with their subfolders. In folders, it ignores files that are
+// Check reads files, and directories with their subdirectories. In directories, it ignores files that are
 // neither resource files nor run files. It also reads the resources and the Configurations that run
-// files refer to. home is the folder that "~/" means. The error says that a path cannot
+// files refer to. home is the directory that "~/" means. The error says that a path cannot
 // be read.
 func Check(paths []string, home string) (*Result, error) { return CheckWith(nil, paths, home) }
 
@@ -109,18 +109,18 @@ type checker struct {
 type use struct {
 	app string
 	// dir is the working directory of the sidecar.
-	dir     string
-	folders []string
+	dir  string
+	dirs []string
 	// config is the real path of the Configuration, or empty.
 	config string
 }
 
 // loads reports whether the app loads the resource.
 func (c *checker) loads(u use, h *resource.Header) bool {
-	return h.InScope(u.app) && slices.Contains(u.folders, c.folderOf(h.Source.File))
+	return h.InScope(u.app) && slices.Contains(u.dirs, c.dirOf(h.Source.File))
 }
 
-// together reports whether a sidecar that loads the folder of one resource also loads that of the other.
+// together reports whether a sidecar that loads the directory of one resource also loads that of the other.
 func (c *checker) together(a, b *resource.Header) bool {
 	return filepath.Dir(a.Source.File) == filepath.Dir(b.Source.File) ||
 		slices.ContainsFunc(c.uses, func(u use) bool { return c.loads(u, a) && c.loads(u, b) })

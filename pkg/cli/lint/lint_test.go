@@ -16,7 +16,7 @@ func component(name, typ, metadata, rest string) string {
 	return "apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: " + name + "}\nspec:\n  type: " + typ + "\n  metadata: " + metadata + "\n" + rest
 }
 
-// check writes the files into the current folder and returns the mistakes there, one per line.
+// check writes the files into the current directory and returns the mistakes there, one per line.
 func check(t *testing.T, files map[string]string) string {
 	t.Helper()
 	t.Chdir(t.TempDir())

@@ -16,7 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
-// checkPaths checks the settings that have paths. The files and folders that a sidecar would not find are no errors,
+// checkPaths checks the settings that have paths. The files and directories that a sidecar would not find are no errors,
 // because a build or a volume can add them later.
 func (c *checker) checkPaths(component *resource.Component) {
 	for i, item := range component.Spec.Metadata {
@@ -69,10 +69,10 @@ func (c *checker) checkPath(r resource.Resource, field, typ, name, value string)
 	}
 }
 
-// users returns the apps that load a resource. If no run file has its folder, "dapr run" is assumed to start in the
+// users returns the apps that load a resource. If no run file has its directory, "dapr run" is assumed to start in the
 // current one.
 func (c *checker) users(h *resource.Header) []use {
-	if !slices.ContainsFunc(c.uses, func(u use) bool { return slices.Contains(u.folders, c.folderOf(h.Source.File)) }) {
+	if !slices.ContainsFunc(c.uses, func(u use) bool { return slices.Contains(u.dirs, c.dirOf(h.Source.File)) }) {
 		return []use{{dir: "."}}
 	}
 	return slices.DeleteFunc(slices.Clone(c.uses), func(u use) bool { return !c.loads(u, h) })
@@ -83,7 +83,7 @@ var hasTemplate = regexp.MustCompile(`\{.*\}`)
 
 // pathProblem says why an app cannot open a path in a resource file, or returns "".
 func pathProblem(p pathsetting.Path, u use, file string) string {
-	path, folder := p.Name, p.Need != pathsetting.File
+	path, directory := p.Name, p.Need != pathsetting.File
 	if p.Need == pathsetting.Parent {
 		path = filepath.Dir(path)
 	}
@@ -96,9 +96,9 @@ func pathProblem(p pathsetting.Path, u use, file string) string {
 	}
 	info, err := os.Stat(full)
 	switch {
-	case err == nil && info.IsDir() == folder:
+	case err == nil && info.IsDir() == directory:
 		return ""
-	case err == nil && folder:
+	case err == nil && directory:
 		return full + " is a file, but must be a directory"
 	case err == nil:
 		return full + " is a directory, but must be a file"

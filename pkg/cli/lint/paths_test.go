@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/lint"
 )
 
-func TestEachAppOpensAPathFromItsOwnFolder(t *testing.T) {
+func TestEachAppOpensAPathFromItsOwnDirectory(t *testing.T) {
 	got := check(t, map[string]string{
 		"dapr.yaml": "version: 1\ncommon: {resourcesPaths: [res]}\napps:\n" +
 			"- {appID: top, appDirPath: .}\n- {appID: shop, appDirPath: shop}\n- {appID: other, appDirPath: shop}\n",

@@ -25,11 +25,11 @@ const (
 	downloadLimit   = 16 << 20
 )
 
-// extensions are the file names that are read in a folder.
+// extensions are the file names that are read in a directory.
 var extensions = []string{".yaml", ".yml", ".json"}
 
 // Read reads the documents of a source: "-" for standard input, an http or https URL, a
-// file, or a folder with its subfolders.
+// file, or a directory with its subdirectories.
 func Read(ctx context.Context, source string, stdin io.Reader) ([]*Document, error) {
 	switch {
 	case source == "-":
@@ -52,7 +52,7 @@ func Read(ctx context.Context, source string, stdin io.Reader) ([]*Document, err
 	case err != nil:
 		return nil, err
 	case info.IsDir():
-		return readFolder(source)
+		return readDir(source)
 	}
 	return readFile(source)
 }
@@ -79,8 +79,8 @@ func readFile(path string) ([]*Document, error) {
 	return parseNonEmpty(path, text)
 }
 
-// readTree reads a manifest or the manifests below a folder. It follows links, and reads each of their
-// targets once. The folders that begin with ".." are those behind the links of a mounted ConfigMap.
+// readTree reads a manifest or the manifests below a directory. It follows links, and reads each of their
+// targets once. The directories that begin with ".." are those behind the links of a mounted ConfigMap.
 func readTree(path string, seen map[string]bool) ([]*Document, error) {
 	isManifest := slices.Contains(extensions, strings.ToLower(filepath.Ext(path)))
 	info, err := os.Stat(path)
@@ -123,10 +123,10 @@ func readTree(path string, seen map[string]bool) ([]*Document, error) {
 	return docs, nil
 }
 
-func readFolder(folder string) ([]*Document, error) {
-	docs, err := readTree(folder, make(map[string]bool))
+func readDir(dir string) ([]*Document, error) {
+	docs, err := readTree(dir, make(map[string]bool))
 	if err == nil && len(docs) == 0 {
-		err = fmt.Errorf("directory %s contains no manifest: it has no file that ends in %s", folder, strings.Join(extensions, ", "))
+		err = fmt.Errorf("directory %s contains no manifest: it has no file that ends in %s", dir, strings.Join(extensions, ", "))
 	}
 	return docs, err
 }

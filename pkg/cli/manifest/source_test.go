@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/manifest"
 )
 
-func TestFolderWithLinks(t *testing.T) {
+func TestDirectoryWithLinks(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("links need a privilege")
 	}

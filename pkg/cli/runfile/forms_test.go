@@ -43,10 +43,10 @@ func TestFormsOfRunFiles(t *testing.T) {
 
 func TestOtherNamesOfRunFiles(t *testing.T) {
 	for _, name := range []string{"dapr.yml", "Dapr.YAML"} {
-		folder := filepath.Dir(write(t, oneApp))
-		path := filepath.Join(folder, name)
-		require.NoError(t, os.Rename(filepath.Join(folder, Name), path))
-		for _, given := range []string{folder, path} {
+		dir := filepath.Dir(write(t, oneApp))
+		path := filepath.Join(dir, name)
+		require.NoError(t, os.Rename(filepath.Join(dir, Name), path))
+		for _, given := range []string{dir, path} {
 			file, err := Source{Path: given}.Read(nil)
 			require.NoError(t, err)
 			require.Equal(t, path, file.Path)

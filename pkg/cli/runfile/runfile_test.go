@@ -13,12 +13,12 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/golden"
 )
 
-// write writes a run file into a folder with the folder of an app, and returns its path.
+// write writes a run file into a directory with the directory of an app, and returns its path.
 func write(t *testing.T, text string) string {
 	t.Helper()
-	folder := t.TempDir()
-	require.NoError(t, os.Mkdir(filepath.Join(folder, "node"), 0o755))
-	path := filepath.Join(folder, Name)
+	dir := t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "node"), 0o755))
+	path := filepath.Join(dir, Name)
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
@@ -91,10 +91,10 @@ apps:
 - appDirPath: ~/cart
   metricsPort: -1
 `)
-	folder, home := filepath.Dir(path), t.TempDir()
-	node, python, cart := filepath.Join(folder, "node"), filepath.Join(folder, "python"), filepath.Join(home, "cart")
+	dir, home := filepath.Dir(path), t.TempDir()
+	node, python, cart := filepath.Join(dir, "node"), filepath.Join(dir, "python"), filepath.Join(home, "cart")
 	create(t, filepath.Join(node, "a"), filepath.Join(home, "b"), filepath.Join(node, "old"), filepath.Join(node, "own.yaml"),
-		filepath.Join(folder, "shared"), filepath.Join(folder, "shared.yaml"), cart,
+		filepath.Join(dir, "shared"), filepath.Join(dir, "shared.yaml"), cart,
 		filepath.Join(python, ".dapr", "resources"), filepath.Join(python, ".dapr", "config.yaml"))
 	require.NoError(t, os.WriteFile(filepath.Join(node, ".env"), []byte("# comment\nA=file\nexport SECRET='a b'\n"), 0o600))
 	file, err := Source{Path: path, Home: home}.Read(nil)
@@ -131,16 +131,16 @@ apps:
 		PullPolicy: "Always",
 	}, file.Apps[2])
 	require.Equal(t, "cart", file.Apps[0].AppID, "the others depend on it")
-	require.Equal(t, filepath.Join(folder, "shared.yaml"), file.Apps[0].Config)
-	require.Equal(t, []string{filepath.Join(folder, "shared")}, file.Apps[0].ResourcesPaths)
+	require.Equal(t, filepath.Join(dir, "shared.yaml"), file.Apps[0].Config)
+	require.Equal(t, []string{filepath.Join(dir, "shared")}, file.Apps[0].ResourcesPaths)
 }
 
 func TestPathsOfRunFiles(t *testing.T) {
 	path := write(t, "version: 1\napps: [{appDirPath: node}]")
-	folder := filepath.Dir(path)
-	create(t, filepath.Join(folder, "file.txt"))
-	t.Chdir(folder)
-	for _, given := range []string{folder, path, ".", "./node/..", "dapr.yaml"} {
+	dir := filepath.Dir(path)
+	create(t, filepath.Join(dir, "file.txt"))
+	t.Chdir(dir)
+	for _, given := range []string{dir, path, ".", "./node/..", "dapr.yaml"} {
 		file, err := Source{Path: given}.Read(nil)
 		require.NoError(t, err)
 		require.Equal(t, path, file.Path)
@@ -148,7 +148,7 @@ func TestPathsOfRunFiles(t *testing.T) {
 	file, err := Source{Path: "-", Stdin: strings.NewReader("version: 1\napps: [{appDirPath: node}]")}.Read(nil)
 	require.NoError(t, err)
 	require.Equal(t, "-", file.Path)
-	require.Equal(t, filepath.Join(folder, "node"), file.Apps[0].Dir)
+	require.Equal(t, filepath.Join(dir, "node"), file.Apps[0].Dir)
 
 	for given, want := range map[string]string{
 		"none.yaml": "there is no run file none.yaml: give a file, a directory with a dapr.yaml, or - for standard input",
@@ -181,10 +181,10 @@ apps:
 - appDirPath: ~/x
   env: [A]
 `)
-	folder := filepath.Dir(path)
-	t.Chdir(folder)
+	dir := filepath.Dir(path)
+	t.Chdir(dir)
 	_, err := Source{Path: "."}.Read(func(app *App) error {
-		app.Layout.Root = filepath.Join(folder, ".dapr")
+		app.Layout.Root = filepath.Join(dir, ".dapr")
 		return app.Complete()
 	})
 	require.EqualError(t, err, strings.ReplaceAll(`dapr.yaml:3: common.logLevl: unknown field; did you mean logLevel?
@@ -199,7 +199,7 @@ dapr.yaml:14: apps[2].appPort: must be a whole number, not a string
 dapr.yaml:15: apps[3].appDirPath: missing
 dapr.yaml:16: apps[3].command: must be a list, not a string
 dapr.yaml:17: apps[4].appDirPath: ~/x is in the home directory, but the environment does not name one: set HOME
-dapr.yaml:18: apps[4].env: must be a mapping, not a list`, "FOLDER", folder))
+dapr.yaml:18: apps[4].env: must be a mapping, not a list`, "FOLDER", dir))
 }
 
 func TestInvalidRunFiles(t *testing.T) {

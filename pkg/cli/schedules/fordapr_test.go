@@ -18,14 +18,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
-// listing is a scheduler that answers each call with one page of records.
+// listing is a scheduler that responds to each call with one page of records.
 type listing struct {
 	grpc.ClientConnInterface
 	records []schedulerapi.Record
 }
 
-func (l listing) Invoke(_ context.Context, _ string, _, answer any, _ ...grpc.CallOption) (err error) {
-	answer.(*wrapperspb.BytesValue).Value, err = json.Marshal(schedulerapi.Page{Records: l.records})
+func (l listing) Invoke(_ context.Context, _ string, _, response any, _ ...grpc.CallOption) (err error) {
+	response.(*wrapperspb.BytesValue).Value, err = json.Marshal(schedulerapi.Page{Records: l.records})
 	return err
 }
 

@@ -69,10 +69,10 @@ func (w warning) List(ctx context.Context, req schedulerapi.ListRequest) (schedu
 
 type limited struct{ grpc.ClientConnInterface }
 
-func (c limited) Invoke(ctx context.Context, method string, request, answer any, options ...grpc.CallOption) error {
+func (c limited) Invoke(ctx context.Context, method string, request, response any, options ...grpc.CallOption) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return c.ClientConnInterface.Invoke(ctx, method, request, answer, options...)
+	return c.ClientConnInterface.Invoke(ctx, method, request, response, options...)
 }
 
 // explain turns the error of a call into one for users.

@@ -28,7 +28,7 @@ type Query struct {
 	Limit int
 }
 
-// Page is the answer of Peek.
+// Page is the response of Peek.
 type Page struct {
 	// Of is the set that the events are of.
 	Of string `json:"of"`
@@ -70,7 +70,7 @@ func Peek(ctx context.Context, all actors.Sidecars, q Query) (Page, error) {
 // selected. If there are several, the error names them.
 func Find(ctx context.Context, all actors.Sidecars, sel Selection, deadLetters bool) (Subscriber, error) {
 	s := collect(ctx, all.Set, sel)
-	if s.err != nil && sel.AppID == "" { // the user may mean an app that has not answered
+	if s.err != nil && sel.AppID == "" { // the user may mean an app that has not responded
 		return Subscriber{}, errors.Join(errors.New("not all sidecars have responded, so choose the subscriber with --app-id"), s.err)
 	}
 	if deadLetters {

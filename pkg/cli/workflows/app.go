@@ -54,11 +54,11 @@ func (a *App) Start(ctx context.Context, req workflowapi.StartRequest) (string, 
 }
 
 // call calls the route for a part of an instance.
-func (a *App) call(ctx context.Context, method, id, part string, request, answer any) error {
+func (a *App) call(ctx context.Context, method, id, part string, request, response any) error {
 	if id == "." || id == ".." { // the path would be that of another route, or of another instance
 		return fmt.Errorf("no workflow instance can have the id %q", id)
 	}
-	return a.client.Workflows(ctx, method, workflowapi.InstancePath(id, part), request, answer)
+	return a.client.Workflows(ctx, method, workflowapi.InstancePath(id, part), request, response)
 }
 
 // Get returns an instance with its input and output.

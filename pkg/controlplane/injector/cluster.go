@@ -136,7 +136,7 @@ func (c *cluster) workload(ctx context.Context, namespace string, owner metav1.O
 // mtls reports whether sidecars must use mTLS. The control plane's Configuration can
 // turn it off.
 func (c *cluster) mtls(ctx context.Context) (bool, error) {
-	answer, err := c.client.Get(ctx, "/apis/"+resource.Group+"/v1alpha1/namespaces/"+c.namespace+"/configurations/"+systemConfiguration)
+	response, err := c.client.Get(ctx, "/apis/"+resource.Group+"/v1alpha1/namespaces/"+c.namespace+"/configurations/"+systemConfiguration)
 	if apierrors.IsNotFound(err) {
 		return true, nil
 	}
@@ -148,7 +148,7 @@ func (c *cluster) mtls(ctx context.Context) (bool, error) {
 		} `json:"spec"`
 	}
 	if err == nil {
-		err = json.Unmarshal(answer, &configuration)
+		err = json.Unmarshal(response, &configuration)
 	}
 	if m := configuration.Spec.MTLS; err == nil && m != nil && m.Enabled != nil {
 		return *m.Enabled, nil
@@ -187,12 +187,12 @@ func (c *cluster) hasLimitRange(ctx context.Context, namespace string) (bool, er
 // nativeSidecars reports whether the cluster supports native sidecars, which are init
 // containers with a restart policy. Kubernetes 1.29 and later has them.
 func (c *cluster) nativeSidecars(ctx context.Context) (bool, error) {
-	answer, err := c.client.Get(ctx, "/version")
+	response, err := c.client.Get(ctx, "/version")
 	if err != nil {
 		return false, err
 	}
 	var v apiversion.Info
-	if err := json.Unmarshal(answer, &v); err != nil {
+	if err := json.Unmarshal(response, &v); err != nil {
 		return false, err
 	}
 	major, err := strconv.Atoi(v.Major)

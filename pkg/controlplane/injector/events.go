@@ -46,7 +46,7 @@ func newRecorder(c *cluster, log *slog.Logger) *recorder {
 	return &recorder{cluster: c, log: log, queue: make(chan notice, eventQueue), sent: make(map[notice]time.Time)}
 }
 
-// record does not block. Pods without a controller get no event: whoever creates them sees the answer
+// record does not block. Pods without a controller get no event: whoever creates them sees the response
 // of the webhook.
 func (r *recorder) record(pod *corev1.Pod, severity, reason, text string) {
 	owner := metav1.GetControllerOf(pod)
@@ -56,7 +56,7 @@ func (r *recorder) record(pod *corev1.Pod, severity, reason, text string) {
 	n := notice{pod.Namespace, metav1.OwnerReference{APIVersion: owner.APIVersion, Kind: owner.Kind, Name: owner.Name, UID: owner.UID}, severity, reason, text}
 	select {
 	case r.queue <- n:
-	default: // the webhook must answer in time
+	default: // the webhook must respond in time
 	}
 }
 

@@ -23,7 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
-// stopDelay is how long the webhook still answers after the request to stop. The API
+// stopDelay is how long the webhook still responds after the request to stop. The API
 // server needs this time to notice that the replica is gone; a pod created meanwhile
 // would start without a sidecar.
 const stopDelay = 3 * time.Second
@@ -37,7 +37,7 @@ func Main(ctx context.Context, args []string, env service.LookupEnv, stdout, std
 	return serve(ctx, args, env, stdout, stderr, func() { time.Sleep(stopDelay) })
 }
 
-// serve is Main. After the request to stop, the webhook answers until linger returns.
+// serve is Main. After the request to stop, the webhook responds until linger returns.
 func serve(ctx context.Context, args []string, env service.LookupEnv, stdout, stderr io.Writer, linger func()) error {
 	return service.Run(ctx, service.Options{
 		Name: "injector", About: "The injector adds the sidecar to pods.",

@@ -62,21 +62,21 @@ func newAPIServer(t *testing.T) *apiServer {
 	mux := http.NewServeMux()
 	mux.HandleFunc("PATCH /apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations/dapr-sidecar-injector", a.patch)
 	mux.HandleFunc("GET /apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations/dapr-sidecar-injector", a.configuration)
-	mux.HandleFunc("GET /apis/apps/v1/namespaces/shop/replicasets/orders-1", a.answer(&a.replicaSet))
+	mux.HandleFunc("GET /apis/apps/v1/namespaces/shop/replicasets/orders-1", a.respond(&a.replicaSet))
 	mux.HandleFunc("POST /api/v1/namespaces/shop/events", func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		a.set(func() { a.events = append(a.events, string(body)) })
 		_, _ = w.Write(body)
 	})
-	mux.HandleFunc("GET /api/v1/namespaces/shop/configmaps/dapr-join", a.answer(&a.optIn))
+	mux.HandleFunc("GET /api/v1/namespaces/shop/configmaps/dapr-join", a.respond(&a.optIn))
 	mux.HandleFunc("GET /api/v1/namespaces/closed/configmaps/dapr-join", func(w http.ResponseWriter, _ *http.Request) {
 		status(w, http.StatusForbidden, "Forbidden", "it cannot get")
 	})
-	mux.HandleFunc("GET /api/v1/namespaces/shop/limitranges", a.answer(new(`{"items":[]}`)))
-	mux.HandleFunc("GET /api/v1/namespaces/limited/limitranges", a.answer(new(`{"items":[{"metadata":{"name":"small"}}]}`)))
-	mux.HandleFunc("GET /version", a.answer(&a.version))
-	mux.HandleFunc("GET /apis/dapr.io/v1alpha1/namespaces/dapr-system/configurations/daprsystem", a.answer(&a.mtls))
-	mux.HandleFunc("GET /apis/dapr.io/v1alpha1/namespaces/shop/components", a.answer(&a.components))
+	mux.HandleFunc("GET /api/v1/namespaces/shop/limitranges", a.respond(new(`{"items":[]}`)))
+	mux.HandleFunc("GET /api/v1/namespaces/limited/limitranges", a.respond(new(`{"items":[{"metadata":{"name":"small"}}]}`)))
+	mux.HandleFunc("GET /version", a.respond(&a.version))
+	mux.HandleFunc("GET /apis/dapr.io/v1alpha1/namespaces/dapr-system/configurations/daprsystem", a.respond(&a.mtls))
+	mux.HandleFunc("GET /apis/dapr.io/v1alpha1/namespaces/shop/components", a.respond(&a.components))
 	a.Server = httptest.NewTLSServer(mux)
 	t.Cleanup(a.Close)
 	return a
@@ -128,7 +128,7 @@ func (a *apiServer) configuration(w http.ResponseWriter, _ *http.Request) {
 	})
 }
 
-func (a *apiServer) answer(text *string) http.HandlerFunc {
+func (a *apiServer) respond(text *string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
@@ -177,7 +177,7 @@ type running struct {
 	port, healthz, metrics int
 	out                    *lockedbuffer.Buffer
 	stop                   context.CancelFunc
-	release                context.CancelFunc // ends the time in which the webhook answers after stop
+	release                context.CancelFunc // ends the time in which the webhook responds after stop
 	done                   chan error
 }
 
@@ -247,8 +247,8 @@ func TestInjectorService(t *testing.T) {
 	pod := podJSON(t, map[string]string{"dapr.io/enabled": "true", "dapr.io/app-id": "orders", "dapr.io/inject-pluggable-components": "true"})
 	pod = bytes.Replace(pod, []byte(`"metadata":{`), []byte(`"metadata":{"ownerReferences":[{"apiVersion":"apps/v1","kind":"ReplicaSet","name":"orders-1","uid":"rs","controller":true}],`), 1)
 	url := fmt.Sprintf("https://127.0.0.1:%d/mutate", r.port)
-	answer := ask(t, client(a), url, question(t, controller, pod))
-	got := patched(t, pod, answer.Response.Patch)
+	response := ask(t, client(a), url, question(t, controller, pod))
+	got := patched(t, pod, response.Response.Patch)
 	require.Len(t, got.Spec.Containers, 2)
 	require.Equal(t, "cache", got.Spec.Containers[1].Name)
 	require.Len(t, got.Spec.InitContainers, 1, "the cluster has native sidecars")
@@ -272,7 +272,7 @@ func TestInjectorService(t *testing.T) {
 		return len(a.events) == 1 && strings.Contains(a.events[0], `"kind":"Deployment"`) && strings.Contains(a.events[0], "SidecarInjected")
 	}, patience, 5*time.Millisecond)
 
-	// The webhook still answers for a while after the request to stop.
+	// The webhook still responds for a while after the request to stop.
 	r.stop()
 	r.waitHealth(t, "stopping")
 	require.True(t, ask(t, client(a), url, question(t, controller, pod)).Response.Allowed)
@@ -294,8 +294,8 @@ func TestOptInForJoining(t *testing.T) {
 		pod := podJSON(t, map[string]string{"dapr.io/enabled": "true", "dapr.io/app-id": "orders"})
 		review := question(t, controller, pod)
 		review.Request.Namespace = namespace
-		answer := ask(t, client(a), fmt.Sprintf("https://127.0.0.1:%d/mutate", r.port), review)
-		return slices.Contains(patched(t, pod, answer.Response.Patch).Spec.InitContainers[0].Env, corev1.EnvVar{Name: "DAPR_JOIN", Value: "true"})
+		response := ask(t, client(a), fmt.Sprintf("https://127.0.0.1:%d/mutate", r.port), review)
+		return slices.Contains(patched(t, pod, response.Response.Patch).Spec.InitContainers[0].Env, corev1.EnvVar{Name: "DAPR_JOIN", Value: "true"})
 	}
 	require.False(t, joinable("shop"))
 	a.set(func() { a.optIn = `{"metadata":{"name":"dapr-join"}}` })

@@ -29,7 +29,7 @@ const maxReview = 8 << 20
 // creates the pod without a sidecar. A rejected pod is better, because its controller tries again.
 const reviewTimeout = 9 * time.Second
 
-// webhook answers the API server's admission reviews of new pods.
+// webhook responds to the API server's admission reviews of new pods.
 type webhook struct {
 	log        *slog.Logger
 	metrics    *metrics
@@ -45,7 +45,7 @@ type webhook struct {
 	record func(pod *corev1.Pod, severity, reason, text string)
 }
 
-// ServeHTTP answers an AdmissionReview in its own version. v1 and v1beta1 have the
+// ServeHTTP responds to an AdmissionReview in its own version. v1 and v1beta1 have the
 // same fields.
 func (w *webhook) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	w.metrics.requests.Inc()

@@ -85,9 +85,9 @@ func ask(t *testing.T, client *http.Client, url string, review admissionv1.Admis
 	require.NoError(t, err)
 	defer resp.Body.Close()
 	require.Equal(t, http.StatusOK, resp.StatusCode)
-	var answer admissionv1.AdmissionReview
-	require.NoError(t, json.NewDecoder(resp.Body).Decode(&answer))
-	return answer
+	var response admissionv1.AdmissionReview
+	require.NoError(t, json.NewDecoder(resp.Body).Decode(&response))
+	return response
 }
 
 // admitted returns a pod as the webhook leaves it.
@@ -182,15 +182,15 @@ func TestDecisions(t *testing.T) {
 			if tt.change != nil {
 				tt.change(&review)
 			}
-			answer := ask(t, server.Client(), server.URL, review)
-			require.Nil(t, answer.Request)
-			require.EqualValues(t, "uid-1", answer.Response.UID)
-			require.Equal(t, tt.denied == "", answer.Response.Allowed)
+			response := ask(t, server.Client(), server.URL, review)
+			require.Nil(t, response.Request)
+			require.EqualValues(t, "uid-1", response.Response.UID)
+			require.Equal(t, tt.denied == "", response.Response.Allowed)
 			if tt.denied != "" {
-				require.Contains(t, answer.Response.Result.Message, tt.denied)
+				require.Contains(t, response.Response.Result.Message, tt.denied)
 			}
-			require.Equal(t, tt.patched, len(answer.Response.Patch) > 0)
-			require.Contains(t, strings.Join(answer.Response.Warnings, "\n"), tt.warning)
+			require.Equal(t, tt.patched, len(response.Response.Patch) > 0)
+			require.Contains(t, strings.Join(response.Response.Warnings, "\n"), tt.warning)
 			require.Contains(t, log.String(), tt.log)
 			require.Contains(t, log.String(), tt.user.Username, "who asked")
 
@@ -241,9 +241,9 @@ func TestOldReviewVersion(t *testing.T) {
 	defer server.Close()
 	review := question(t, controller, podJSON(t, map[string]string{"dapr.io/enabled": "true", "dapr.io/app-id": "orders"}))
 	review.APIVersion = "admission.k8s.io/v1beta1"
-	answer := ask(t, server.Client(), server.URL, review)
-	require.Equal(t, "admission.k8s.io/v1beta1", answer.APIVersion)
-	require.Equal(t, admissionv1.PatchTypeJSONPatch, *answer.Response.PatchType)
+	response := ask(t, server.Client(), server.URL, review)
+	require.Equal(t, "admission.k8s.io/v1beta1", response.APIVersion)
+	require.Equal(t, admissionv1.PatchTypeJSONPatch, *response.Response.PatchType)
 }
 
 // The pods of the walkthrough, as their Deployments create them.
@@ -257,10 +257,10 @@ func TestTheWalkthrough(t *testing.T) {
 			require.NoError(t, err)
 			pod, err := yaml.YAMLToJSON(text)
 			require.NoError(t, err)
-			answer := ask(t, server.Client(), server.URL, question(t, controller, pod))
-			require.True(t, answer.Response.Allowed)
-			require.Empty(t, answer.Response.Warnings)
-			got := patched(t, pod, answer.Response.Patch)
+			response := ask(t, server.Client(), server.URL, question(t, controller, pod))
+			require.True(t, response.Response.Allowed)
+			require.Empty(t, response.Response.Warnings)
+			got := patched(t, pod, response.Response.Patch)
 			require.Len(t, got.Spec.Containers, 1)
 			sidecar := got.Spec.InitContainers[len(got.Spec.InitContainers)-1]
 			require.Equal(t, "daprd", sidecar.Name)

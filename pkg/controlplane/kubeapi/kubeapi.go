@@ -68,7 +68,7 @@ func (c *Client) Get(ctx context.Context, path string) ([]byte, error) {
 	return body(c.rest.Get().AbsPath(path).Do(ctx))
 }
 
-// body returns the body of the answer. Result.Raw alone would hide the error that
+// body returns the body of the response. Result.Raw alone would hide the error that
 // the API server sends.
 func body(r rest.Result) ([]byte, error) {
 	if err := r.Error(); err != nil {

@@ -30,7 +30,7 @@ func (l *List[T]) DeepCopyObject() runtime.Object {
 }
 
 // List reads the objects of a namespace, or one page of them if options.Limit is
-// set. It decodes the answer while it arrives, to save memory.
+// set. It decodes the response while it arrives, to save memory.
 func (o Objects[T]) List(ctx context.Context, namespace string, options metav1.ListOptions) (*List[T], error) {
 	text, err := o.listRequest(namespace, options).Stream(ctx)
 	if err != nil {

@@ -21,9 +21,9 @@ const virtualTimeSpan = 101 * 365 * 24 * time.Hour
 
 // authority starts the certificate authority when the first sidecar needs it.
 type authority struct {
-	ctx    context.Context //nolint:containedctx // it ends with the service
-	p      *service.Process
-	folder string
+	ctx context.Context //nolint:containedctx // it ends with the service
+	p   *service.Process
+	dir string
 	// description has the address of the last authority. Running sidecars renew their
 	// certificates there.
 	description localservice.Service
@@ -45,13 +45,13 @@ func (a *authority) start(w http.ResponseWriter, _ *http.Request) {
 			return
 		}
 	}
-	answer(w, a.running)
+	respond(w, a.running)
 }
 
 func (a *authority) launch() error {
 	if a.user == nil {
 		var err error
-		if a.user, err = sentry.NewUser(a.p, filepath.Join(a.folder, "authority")); err != nil {
+		if a.user, err = sentry.NewUser(a.p, filepath.Join(a.dir, "authority")); err != nil {
 			return err
 		}
 		if a.virtualTime {
@@ -67,7 +67,7 @@ func (a *authority) launch() error {
 		return err
 	}
 	a.description.Authority = l.Addr().String()
-	if err := a.description.Write(a.folder); err != nil {
+	if err := a.description.Write(a.dir); err != nil {
 		_ = l.Close() // nobody knows the port
 		return err
 	}

@@ -50,7 +50,7 @@ type broker struct {
 	own nkeys.KeyPair
 	// failed has an element after the server has logged an error.
 	failed chan struct{}
-	// refuser is the connection that answers messages while they cannot be stored, or nil. refusal is its response.
+	// refuser is the connection that responds to messages while they cannot be stored, or nil. refusal is its response.
 	refuser atomic.Pointer[nats.Conn]
 	refusal atomic.Pointer[[]byte]
 
@@ -69,13 +69,13 @@ type broker struct {
 
 // startBroker starts a broker on a port of the loopback address, or on any free port if it is
 // 0. Clients need the key.
-func startBroker(ctx context.Context, folder string, port int, key nkeys.KeyPair, log *slog.Logger) (*broker, error) {
+func startBroker(ctx context.Context, dir string, port int, key nkeys.KeyPair, log *slog.Logger) (*broker, error) {
 	own, err := nkeys.CreateUser()
 	if err != nil {
 		return nil, err
 	}
 	// By default, the server refuses a stream that may outgrow the free disk space.
-	storage := natsserver.JetStreamConfig{StoreDir: folder, MaxStore: 2 * maxBytes}
+	storage := natsserver.JetStreamConfig{StoreDir: dir, MaxStore: 2 * maxBytes}
 	server, err := natsserver.NewServer(&natsserver.Options{
 		ServerName: localbroker.ServerName, DontListen: true,
 		CustomClientAuthentication: signers{key, own}, AlwaysEnableNonce: true, AuthTimeout: brokerTimeout.Seconds(),

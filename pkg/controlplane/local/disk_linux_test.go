@@ -15,22 +15,22 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/smalldisk"
 )
 
-// smallDisk returns a folder with room for 2 MB, and a function that makes more room.
-func smallDisk(t *testing.T) (folder string, grow func()) {
+// smallDisk returns a directory with room for 2 MB, and a function that makes more room.
+func smallDisk(t *testing.T) (dir string, grow func()) {
 	t.Helper()
-	folder = smalldisk.New(t, 2)
-	return folder, func() {
+	dir = smalldisk.New(t, 2)
+	return dir, func() {
 		t.Helper()
-		require.NoError(t, syscall.Mount("tmpfs", folder, "tmpfs", syscall.MS_REMOUNT, "size=20m"))
+		require.NoError(t, syscall.Mount("tmpfs", dir, "tmpfs", syscall.MS_REMOUNT, "size=20m"))
 	}
 }
 
 var large = strings.Repeat("x", 300_000)
 
 func TestBrokerOnAFullDisk(t *testing.T) {
-	folder, grow := smallDisk(t)
+	dir, grow := smallDisk(t)
 	key, signed := newKey(t)
-	b, err := startBroker(t.Context(), folder, 0, key, slog.New(slog.DiscardHandler))
+	b, err := startBroker(t.Context(), dir, 0, key, slog.New(slog.DiscardHandler))
 	require.NoError(t, err, "it must start although the messages of a week may need more room")
 	defer b.close()
 	conn, err := dial(b, signed)
@@ -41,7 +41,7 @@ func TestBrokerOnAFullDisk(t *testing.T) {
 	events, err := js.PullSubscribe("a", "app", nats.BindStream(streamName))
 	require.NoError(t, err)
 
-	// The broker does not answer to the message that it cannot store.
+	// The broker does not respond to the message that it cannot store.
 	published := 0
 	for full := false; !full; {
 		ack, err := js.PublishAsync("a", []byte(large))
@@ -60,7 +60,7 @@ func TestBrokerOnAFullDisk(t *testing.T) {
 	require.Positive(t, published)
 	b.repair()
 	_, err = js.Publish("a", []byte("refused"))
-	require.ErrorContains(t, err, "the disk of "+folder+" is full; free some space there")
+	require.ErrorContains(t, err, "the disk of "+dir+" is full; free some space there")
 	require.Equal(t, 1, b.clients())
 
 	grow()
@@ -75,15 +75,15 @@ func TestBrokerOnAFullDisk(t *testing.T) {
 
 func TestRedisOnAFullDisk(t *testing.T) {
 	ctx := t.Context()
-	folder, grow := smallDisk(t)
-	file := filepath.Join(folder, "6379")
+	dir, grow := smallDisk(t)
+	file := filepath.Join(dir, "6379")
 	c := openRedis(t, file)
 	require.NoError(t, c.Set(ctx, "before", 1, 0).Err())
 	var err error
 	for err == nil {
 		err = c.RPush(ctx, "list", large).Err()
 	}
-	require.ErrorContains(t, err, "is the disk full? Free some space in "+folder)
+	require.ErrorContains(t, err, "is the disk full? Free some space in "+dir)
 	require.ErrorContains(t, c.Set(ctx, "before", 2, 0).Err(), "is the disk full?")
 	require.Equal(t, "1", c.Get(ctx, "before").Val())
 

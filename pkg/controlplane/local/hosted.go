@@ -89,7 +89,7 @@ func (l *local) connect(h *hosted) http.HandlerFunc {
 			http.Error(w, fmt.Sprintf("start the %s: %v", h.name, err), http.StatusInternalServerError)
 			return
 		}
-		conn, _, err := http.NewResponseController(w).Hijack() // the client sends nothing more before the answer
+		conn, _, err := http.NewResponseController(w).Hijack() // the client sends nothing more before the response
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return

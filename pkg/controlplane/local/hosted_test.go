@@ -18,7 +18,7 @@ func TestAConnectionToPlacementKeepsTheServiceRunning(t *testing.T) {
 	b, err := startBroker(t.Context(), t.TempDir(), 0, key, log)
 	require.NoError(t, err)
 	defer b.close()
-	l := &local{broker: b, folder: t.TempDir()}
+	l := &local{broker: b, dir: t.TempDir()}
 	h := &hosted{open: func(s *grpc.Server) (func(), error) { return openPlacement(s, 0, log), nil }}
 	server := httptest.NewServer(l.connect(h))
 	defer server.Close()

@@ -47,39 +47,39 @@ func Main(ctx context.Context, args []string, env service.LookupEnv, stdout, std
 		Name: "local", About: "Local has a message broker, the embedded Redis, placement and the scheduler, for the apps on a developer's machine. \"dapr run\" starts it.",
 		Args: append(defaults, args...), Env: env, Stdout: stdout, Stderr: stderr,
 	}, func(fs *pflag.FlagSet) service.Body {
-		folder := fs.String("folder", "", "directory of the service's data (required)")
+		dir := fs.String("folder", "", "directory of the service's data (required)")
 		idle := fs.Duration("idle", 10*time.Minute, "end when it was not used for this time")
 		placementTimeout := fs.Duration("placement-timeout", 0, "how long placement waits for a silent sidecar (default: 5s for a heartbeat, 8s for an acknowledgement)")
 		return func(ctx context.Context, p *service.Process) error {
 			switch {
-			case !filepath.IsAbs(*folder):
-				return service.Usagef("--folder %q must be an absolute path, such as ~/.dapr/data/local", *folder)
+			case !filepath.IsAbs(*dir):
+				return service.Usagef("--folder %q must be an absolute path, such as ~/.dapr/data/local", *dir)
 			case *idle <= 0:
 				return service.Usagef("--idle %s must be more than 0", *idle)
 			case *placementTimeout != 0 && *placementTimeout < time.Second:
 				return service.Usagef("--placement-timeout %s must be at least 1s", *placementTimeout)
 			}
-			return run(ctx, p, *folder, *idle, *placementTimeout)
+			return run(ctx, p, *dir, *idle, *placementTimeout)
 		}
 	})
 }
 
-func run(ctx context.Context, p *service.Process, folder string, idle, placementTimeout time.Duration) (err error) {
-	release, err := localservice.Claim(folder)
+func run(ctx context.Context, p *service.Process, dir string, idle, placementTimeout time.Duration) (err error) {
+	release, err := localservice.Claim(dir)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, release()) }()
-	lock, err := fileguard.New(fileguard.RestartLocalService(), fileguard.Target{Path: localservice.Lock(folder)})
+	lock, err := fileguard.New(fileguard.RestartLocalService(), fileguard.Target{Path: localservice.Lock(dir)})
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
-	if err := fulldisk.Check(folder, fulldisk.Room); err != nil { // the broker would start without some of its data
+	if err := fulldisk.Check(dir, fulldisk.Room); err != nil { // the broker would start without some of its data
 		return err
 	}
 
-	last, err := localservice.Read(folder)
+	last, err := localservice.Read(dir)
 	if err != nil {
 		p.Log.Warn(err.Error() + ": making a new one")
 	}
@@ -88,10 +88,10 @@ func run(ctx context.Context, p *service.Process, folder string, idle, placement
 		return err
 	}
 	// Until the service is ready, nobody may call an address of the last one.
-	if err := (localservice.Service{PID: os.Getpid(), Broker: last.Broker, BrokerKey: last.BrokerKey, Authority: last.Authority}).Write(folder); err != nil {
+	if err := (localservice.Service{PID: os.Getpid(), Broker: last.Broker, BrokerKey: last.BrokerKey, Authority: last.Authority}).Write(dir); err != nil {
 		return err
 	}
-	b, err := startBroker(ctx, filepath.Join(folder, "broker"), port, key, p.Log)
+	b, err := startBroker(ctx, filepath.Join(dir, "broker"), port, key, p.Log)
 	if err != nil {
 		return err
 	}
@@ -107,12 +107,12 @@ func run(ctx context.Context, p *service.Process, folder string, idle, placement
 
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	store, err := traces.Open(filepath.Join(folder, "traces"))
+	store, err := traces.Open(filepath.Join(dir, "traces"))
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	l := &local{broker: b, traces: store, folder: folder, lock: lock, started: time.Now(), used: time.Now(), servers: make(map[int]portServer), ending: ctx.Done(), log: p.Log}
+	l := &local{broker: b, traces: store, dir: dir, lock: lock, started: time.Now(), used: time.Now(), servers: make(map[int]portServer), ending: ctx.Done(), log: p.Log}
 	leave, err := l.joinTest(p.Env.Get(testapi.Env))
 	if err != nil {
 		return err
@@ -125,10 +125,10 @@ func run(ctx context.Context, p *service.Process, folder string, idle, placement
 	p.Handle("GET /status", l.authorized(now.Secret, l.status))
 	p.Handle("GET /use", l.authorized(now.Secret, l.use))
 	p.Handle("PUT /redis/{port}", l.authorized(now.Secret, l.serve(func(port int) (portServer, error) {
-		return startRedis(localservice.RedisData(folder, port), port, p.Log, l.test.Now)
+		return startRedis(localservice.RedisData(dir, port), port, p.Log, l.test.Now)
 	})))
 	p.Handle("PUT /traces/{port}", l.authorized(now.Secret, l.serve(func(port int) (portServer, error) { return startCollector(store, port, p.Log) })))
-	ca := authority{ctx: ctx, p: p, folder: folder, description: now, virtualTime: l.test != nil}
+	ca := authority{ctx: ctx, p: p, dir: dir, description: now, virtualTime: l.test != nil}
 	defer func() {
 		stop()
 		ca.ended.Wait()
@@ -147,7 +147,7 @@ func run(ctx context.Context, p *service.Process, folder string, idle, placement
 	}
 	p.Handle("GET /api/v2/", l.authorized(now.Secret, store.API().ServeHTTP))
 	p.Handle("POST /stop", l.authorized(now.Secret, func(http.ResponseWriter, *http.Request) { stop() }))
-	if err := now.Write(folder); err != nil {
+	if err := now.Write(dir); err != nil {
 		return err
 	}
 	p.Ready()
@@ -178,7 +178,7 @@ func identity(last localservice.Service) (port int, key nkeys.KeyPair, err error
 type local struct {
 	broker  *broker
 	traces  *traces.Store
-	folder  string
+	dir     string
 	started time.Time
 	ending  <-chan struct{}
 	log     *slog.Logger
@@ -217,7 +217,7 @@ func (l *local) authorized(secret string, h http.HandlerFunc) http.Handler {
 	})
 }
 
-// use keeps the service running as long as the caller is connected. The answer ends when the
+// use keeps the service running as long as the caller is connected. The response ends when the
 // service does.
 func (l *local) use(w http.ResponseWriter, r *http.Request) {
 	if !l.count(1) {
@@ -262,19 +262,19 @@ func (l *local) start(w http.ResponseWriter, r *http.Request, start func(port in
 		return
 	}
 	if l.servers[n] != nil {
-		answer(w, localservice.Server{})
+		respond(w, localservice.Server{})
 		return
 	}
 	started, err := start(n)
 	switch {
 	case errors.Is(err, freeport.ErrInUse):
-		answer(w, localservice.Server{})
+		respond(w, localservice.Server{})
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	default:
 		l.servers[n] = started
 		l.log.Info(fmt.Sprintf("%s on port %d", started, n))
-		answer(w, localservice.Server{Started: true})
+		respond(w, localservice.Server{Started: true})
 	}
 }
 
@@ -291,7 +291,7 @@ func (l *local) closeServers() {
 func (l *local) status(w http.ResponseWriter, _ *http.Request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	answer(w, localservice.Status{
+	respond(w, localservice.Status{
 		Version: version.Version(), Started: l.started, Clients: l.clients(), Messages: l.broker.messages(),
 		Redis: portsOf[*embeddedRedis](l.servers), Traces: portsOf[*collector](l.servers), Hosted: running(l.hosted),
 		Lost: l.lostFiles(),
@@ -307,7 +307,7 @@ func portsOf[S portServer](all map[int]portServer) []int {
 	})
 }
 
-func answer(w http.ResponseWriter, value any) {
+func respond(w http.ResponseWriter, value any) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(value)
 }

@@ -37,9 +37,9 @@ func dial(b *broker, options ...nats.Option) (*nats.Conn, error) {
 }
 
 func TestBroker(t *testing.T) {
-	folder, log := t.TempDir(), slog.New(slog.DiscardHandler)
+	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
 	key, signed := newKey(t)
-	b, err := startBroker(t.Context(), folder, servers.FreePortNumber(t), key, log)
+	b, err := startBroker(t.Context(), dir, servers.FreePortNumber(t), key, log)
 	require.NoError(t, err)
 	_, err = dial(b)
 	require.ErrorIs(t, err, nats.ErrAuthorization)
@@ -72,7 +72,7 @@ func TestBroker(t *testing.T) {
 	last := localservice.Service{Broker: address, BrokerKey: string(seed)}
 	port, key, err := identity(last)
 	require.NoError(t, err)
-	b, err = startBroker(t.Context(), folder, port, key, log)
+	b, err = startBroker(t.Context(), dir, port, key, log)
 	require.NoError(t, err)
 	defer b.close()
 	require.Equal(t, address, b.address())
@@ -96,19 +96,19 @@ func TestBroker(t *testing.T) {
 }
 
 func TestService(t *testing.T) {
-	folder := filepath.Join(t.TempDir(), "local")
+	dir := filepath.Join(t.TempDir(), "local")
 	var out lockedbuffer.Buffer
 	start := func(idle string) <-chan error {
 		ended := make(chan error, 1)
 		go func() {
-			ended <- Main(t.Context(), []string{"--folder", folder, "--idle", idle}, func(string) (string, bool) { return "", false }, &out, &out)
+			ended <- Main(t.Context(), []string{"--folder", dir, "--idle", idle}, func(string) (string, bool) { return "", false }, &out, &out)
 		}()
 		return ended
 	}
 	ended := start("1h")
 	var s localservice.Service
 	require.Eventually(t, func() bool {
-		s, _ = localservice.Read(folder)
+		s, _ = localservice.Read(dir)
 		return s.API != ""
 	}, patience, 5*time.Millisecond, "%s", &out)
 	require.ErrorIs(t, <-start("1h"), localservice.ErrRunning)
@@ -123,7 +123,7 @@ func TestService(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, s.Call(t.Context(), http.MethodPost, "/stop", nil))
 	require.NoError(t, <-ended)
-	require.False(t, localservice.Running(folder))
+	require.False(t, localservice.Running(dir))
 	wait()
 
 	require.NoError(t, <-start("10ms"), "nobody uses it")
@@ -134,7 +134,7 @@ func TestUnused(t *testing.T) {
 	b, err := startBroker(t.Context(), t.TempDir(), 0, key, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 	defer b.close()
-	l := &local{broker: b, folder: t.TempDir(), used: time.Now()}
+	l := &local{broker: b, dir: t.TempDir(), used: time.Now()}
 	require.False(t, l.unused(time.Minute))
 
 	conn, err := dial(b, signed)
@@ -153,10 +153,10 @@ func TestUnused(t *testing.T) {
 	require.False(t, l.count(1), "it ends")
 
 	l.used, l.stopping = time.Now(), false
-	l.lock, err = fileguard.New("", fileguard.Target{Path: l.folder})
+	l.lock, err = fileguard.New("", fileguard.Target{Path: l.dir})
 	require.NoError(t, err)
 	defer l.lock.Close()
 	require.False(t, l.unused(time.Minute))
-	require.NoError(t, os.Remove(l.folder))
+	require.NoError(t, os.Remove(l.dir))
 	require.True(t, l.unused(time.Minute), "the folder is gone")
 }

@@ -25,10 +25,10 @@ import (
 )
 
 // openBroker starts a broker with one client.
-func openBroker(t *testing.T, folder string) (b *broker, js nats.JetStreamContext, stop func()) {
+func openBroker(t *testing.T, dir string) (b *broker, js nats.JetStreamContext, stop func()) {
 	t.Helper()
 	key, signed := newKey(t)
-	b, err := startBroker(t.Context(), folder, 0, key, slog.New(slog.DiscardHandler))
+	b, err := startBroker(t.Context(), dir, 0, key, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 	conn, err := dial(b, signed)
 	require.NoError(t, err)
@@ -63,7 +63,7 @@ func TestBrokerLosesItsFiles(t *testing.T) {
 // The position of a consumer outlives the messages, and must not make it skip new ones.
 func TestAConsumerGetsNewEventsAfterTheOldOnesAreLost(t *testing.T) {
 	guardtest.SkipOnWindows(t)
-	folder := t.TempDir()
+	dir := t.TempDir()
 	exchange := func(js nats.JetStreamContext, text string) {
 		t.Helper()
 		events, err := js.PullSubscribe("orders", "app", nats.BindStream(streamName))
@@ -75,12 +75,12 @@ func TestAConsumerGetsNewEventsAfterTheOldOnesAreLost(t *testing.T) {
 		require.Equal(t, text, string(got[0].Data))
 		require.NoError(t, got[0].AckSync(nats.AckWait(patience)))
 	}
-	_, js, stop := openBroker(t, folder)
+	_, js, stop := openBroker(t, dir)
 	exchange(js, "first")
 	exchange(js, "second")
-	require.NoError(t, os.RemoveAll(filepath.Dir(filepath.Join(folder, firstBlock))))
+	require.NoError(t, os.RemoveAll(filepath.Dir(filepath.Join(dir, firstBlock))))
 	stop()
-	_, js, stop = openBroker(t, folder)
+	_, js, stop = openBroker(t, dir)
 	defer stop()
 	exchange(js, "third")
 }
@@ -144,15 +144,15 @@ func TestTracesLoseTheirFiles(t *testing.T) {
 }
 
 // startService returns when the service is ready.
-func startService(t *testing.T, folder string) (s localservice.Service, ended <-chan error) {
+func startService(t *testing.T, dir string) (s localservice.Service, ended <-chan error) {
 	t.Helper()
 	var out lockedbuffer.Buffer
 	result := make(chan error, 1)
 	go func() {
-		result <- Main(t.Context(), []string{"--folder", folder}, func(string) (string, bool) { return "", false }, &out, &out)
+		result <- Main(t.Context(), []string{"--folder", dir}, func(string) (string, bool) { return "", false }, &out, &out)
 	}()
 	eventually.True(t, func() bool {
-		s, _ = localservice.Read(folder)
+		s, _ = localservice.Read(dir)
 		return s.API != ""
 	}, "the service starts: %s", &out)
 	return s, result
@@ -160,14 +160,14 @@ func startService(t *testing.T, folder string) (s localservice.Service, ended <-
 
 func TestTheServiceReportsLostFilesUntilNobodyUsesIt(t *testing.T) {
 	guardtest.SkipOnWindows(t)
-	folder, port := t.TempDir(), servers.FreePortNumber(t)
-	s, ended := startService(t, folder)
+	dir, port := t.TempDir(), servers.FreePortNumber(t)
+	s, ended := startService(t, dir)
 	using, leave := context.WithCancel(t.Context())
 	defer leave()
 	_, err := s.Use(using)
 	require.NoError(t, err)
 	require.NoError(t, s.Call(t.Context(), http.MethodPut, "/redis/"+strconv.Itoa(port), nil))
-	conn, err := localservice.Dial(folder, localservice.Scheduler, nil)
+	conn, err := localservice.Dial(dir, localservice.Scheduler, nil)
 	require.NoError(t, err)
 	defer conn.Close()
 	schedule := func(app string) error {
@@ -181,7 +181,7 @@ func TestTheServiceReportsLostFilesUntilNobodyUsesIt(t *testing.T) {
 
 	parts := []string{"broker", "traces", "scheduler", "redis"}
 	for _, part := range parts {
-		require.NoError(t, os.RemoveAll(filepath.Join(folder, part)))
+		require.NoError(t, os.RemoveAll(filepath.Join(dir, part)))
 	}
 	for _, app := range []string{"shop", "new"} {
 		err := schedule(app)
@@ -202,14 +202,14 @@ func TestTheServiceReportsLostFilesUntilNobodyUsesIt(t *testing.T) {
 
 func TestTheServiceEndsWhenNobodyCanFindIt(t *testing.T) {
 	guardtest.SkipOnWindows(t)
-	folder := t.TempDir()
-	s, ended := startService(t, folder)
+	dir := t.TempDir()
+	s, ended := startService(t, dir)
 	_, err := s.Use(t.Context())
 	require.NoError(t, err)
-	require.NoError(t, os.Remove(localservice.Lock(folder)))
-	release, err := localservice.Claim(folder)
+	require.NoError(t, os.Remove(localservice.Lock(dir)))
+	release, err := localservice.Claim(dir)
 	require.NoError(t, err)
 	require.NoError(t, <-ended)
-	require.True(t, localservice.Running(folder), "it leaves the lock of its successor")
+	require.True(t, localservice.Running(dir), "it leaves the lock of its successor")
 	require.NoError(t, release())
 }

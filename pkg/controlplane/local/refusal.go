@@ -14,8 +14,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
 )
 
-// After a failed write, the server neither stores nor answers any message until it opens its files again. While the
-// disk is full, the broker answers in its place. It also does so after the files are lost, which the server does not notice.
+// After a failed write, the server neither stores nor responds to any message until it opens its files again. While the
+// disk is full, the broker responds in its place. It also does so after the files are lost, which the server does not notice.
 const (
 	// refusedPrefix replaces prefix while the broker refuses messages.
 	refusedPrefix = "refused."
@@ -104,17 +104,17 @@ func (b *broker) reopen() error {
 
 func (b *broker) refuses() bool { return b.refuser.Load() != nil }
 
-// refuse answers all further messages with an error, and tells the clients whose messages are on their way.
+// refuse responds to all further messages with an error, and tells the clients whose messages are on their way.
 func (b *broker) refuse(cause error) (err error) {
 	reason := "the local broker cannot store events, because " + cause.Error()
 	b.log.Error(reason)
-	answer, err := json.Marshal(map[string]jetstream.APIError{"error": {
+	response, err := json.Marshal(map[string]jetstream.APIError{"error": {
 		Code: http.StatusServiceUnavailable, ErrorCode: jetstream.ErrorCode(natsserver.JSStreamStoreFailedF), Description: reason,
 	}})
 	if err != nil {
 		return err
 	}
-	b.refusal.Store(&answer)
+	b.refusal.Store(&response)
 	if b.refuses() {
 		return nil
 	}
@@ -127,7 +127,7 @@ func (b *broker) refuse(cause error) (err error) {
 			conn.Close()
 		}
 	}()
-	_, err = conn.Subscribe(refusedPrefix+">", func(m *nats.Msg) { _ = m.Respond(*b.refusal.Load()) }) // its sender may want no answer
+	_, err = conn.Subscribe(refusedPrefix+">", func(m *nats.Msg) { _ = m.Respond(*b.refusal.Load()) }) // its sender may want no response
 	if err := errors.Join(err, conn.FlushTimeout(brokerTimeout)); err != nil {
 		return err
 	}

@@ -22,18 +22,18 @@ import (
 
 // openScheduler starts the scheduler on the server, and returns when it has loaded the jobs.
 func (l *local) openScheduler(ctx context.Context, server *grpc.Server) (stop func(), err error) {
-	folder, log := l.folder, l.log
-	if err := os.MkdirAll(localservice.JobsMarks(folder), 0o700); err != nil {
+	dir, log := l.dir, l.log
+	if err := os.MkdirAll(localservice.JobsMarks(dir), 0o700); err != nil {
 		return nil, err
 	}
-	store, err := boltstore.Open(localservice.JobsData(folder))
+	store, err := boltstore.Open(localservice.JobsData(dir))
 	if err != nil {
 		return nil, err
 	}
 	if l.test != nil {
 		store.SkipSync()
 	}
-	s := scheduler.New(&markingStore{Store: store, folder: folder}, scheduler.Options{Clock: l.test.Clock(), Log: log, Notes: store})
+	s := scheduler.New(&markingStore{Store: store, dir: dir}, scheduler.Options{Clock: l.test.Clock(), Log: log, Notes: store})
 	s.Register(server, store)
 
 	ctx, cancel := context.WithCancel(ctx)
@@ -69,7 +69,7 @@ func (l *local) openScheduler(ctx context.Context, server *grpc.Server) (stop fu
 // markingStore keeps the files of localservice.JobsMarks, by which a sidecar knows whether it must connect.
 type markingStore struct {
 	*boltstore.Store
-	folder string
+	dir    string
 	marked map[app]bool
 }
 
@@ -87,9 +87,9 @@ func (s *markingStore) Load(ctx context.Context, visit func(key, value []byte) e
 	}
 	current := make(map[string]bool, len(s.marked))
 	for a := range s.marked {
-		current[localservice.JobsMark(s.folder, a.namespace, a.id)] = true
+		current[localservice.JobsMark(s.dir, a.namespace, a.id)] = true
 	}
-	marks := localservice.JobsMarks(s.folder)
+	marks := localservice.JobsMarks(s.dir)
 	entries, _ := os.ReadDir(marks) // an outdated mark only costs its sidecar a connection
 	for _, e := range entries {
 		if path := filepath.Join(marks, e.Name()); !current[path] {
@@ -123,14 +123,14 @@ func (s *markingStore) mark(text string) error {
 	if err != nil || key.ActorType != "" && !isEvent || s.marked[a] {
 		return nil //nolint:nilerr // the scheduler judges the keys
 	}
-	if path := localservice.JobsMark(s.folder, a.namespace, a.id); !localservice.HasJobs(s.folder, a.namespace, a.id) {
+	if path := localservice.JobsMark(s.dir, a.namespace, a.id); !localservice.HasJobs(s.dir, a.namespace, a.id) {
 		if err := atomicfile.WriteFile(path, nil, 0o600); err != nil {
 			return err
 		}
 		// The name must survive a power failure, as the job does.
-		if folder, err := os.Open(filepath.Dir(path)); err == nil {
-			_ = folder.Sync() // Windows cannot
-			_ = folder.Close()
+		if dir, err := os.Open(filepath.Dir(path)); err == nil {
+			_ = dir.Sync() // Windows cannot
+			_ = dir.Close()
 		}
 	}
 	s.marked[a] = true

@@ -13,7 +13,7 @@ import (
 // and drop their timers.
 const testPlacementTimeout = time.Minute
 
-// joinTest puts the service into test mode, unless the folder of the world is empty.
+// joinTest puts the service into test mode, unless the directory of the world is empty.
 func (l *local) joinTest(world string) (leave func() error, err error) {
 	if l.test, err = testapi.Join(world); l.test == nil {
 		return func() error { return nil }, err

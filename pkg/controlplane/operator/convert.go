@@ -24,7 +24,7 @@ const (
 	maxReview = 64 << 20
 )
 
-// conversionReview is the request of the API server and, with a response, the answer.
+// conversionReview is the request of the API server and, with a response, the response.
 // The type from Kubernetes would link the types of all CustomResourceDefinitions.
 type conversionReview struct {
 	metav1.TypeMeta `json:",inline"`
@@ -44,7 +44,7 @@ type conversionResponse struct {
 	Result           metav1.Status     `json:"result"`
 }
 
-// convert answers the API server's conversion requests: it stores Subscriptions in one
+// convert responds to the API server's conversion requests: it stores Subscriptions in one
 // version and serves two.
 func convert(w http.ResponseWriter, r *http.Request) {
 	var review conversionReview

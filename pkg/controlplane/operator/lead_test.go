@@ -112,7 +112,7 @@ func (e *election) pass(d time.Duration) {
 	synctest.Wait()
 }
 
-func (e *election) answer(h http.HandlerFunc) {
+func (e *election) respond(h http.HandlerFunc) {
 	e.api.Answer(http.MethodGet, leasePath, h)
 	e.api.Answer(http.MethodPut, leasePath, h)
 }
@@ -163,12 +163,12 @@ func TestLeaderThatCannotRenewCampaignsAgain(t *testing.T) {
 		testElection(t, func(e *election) {
 			a := e.start("a")
 			e.pass(time.Minute)
-			e.answer(outage)
+			e.respond(outage)
 			e.pass(operatorLease.duration - time.Millisecond)
 			require.False(e.t, a.leads.Load(), "another replica may lead from now on")
 			require.Regexp(e.t, "could not be renewed for 10s: this replica keeps serving sidecars.*"+cause, a.out.String())
 			e.pass(time.Hour)
-			e.answer(nil)
+			e.respond(nil)
 			e.pass(operatorLease.deadline + operatorLease.retry)
 			require.True(e.t, a.leads.Load())
 			require.Contains(e.t, a.metrics(), "dapr_operator_lease_lost_total{reason=\"not_renewed\"} 1\ndapr_operator_lease_lost_total{reason=\"taken\"} 0\n")
@@ -219,7 +219,7 @@ func TestTakenLeaseEndsWork(t *testing.T) {
 
 func TestReplicaWaitsForTheRightToLead(t *testing.T) {
 	testElection(t, func(e *election) {
-		e.answer(kubeapitest.Refuse(http.StatusForbidden, "Forbidden", "no rights"))
+		e.respond(kubeapitest.Refuse(http.StatusForbidden, "Forbidden", "no rights"))
 		a := e.start("a")
 		e.pass(time.Minute)
 		a.stop()

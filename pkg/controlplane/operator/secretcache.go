@@ -36,7 +36,7 @@ func newSecretCache(c *cluster, log *slog.Logger) *secretCache {
 }
 
 // get returns the data of a Secret, from a read that has not begun before since. The caller must not change it.
-// While the API server fails, its last answer counts.
+// While the API server fails, its last response counts.
 func (s *secretCache) get(key types.NamespacedName, since time.Time) (map[string][]byte, error) {
 	recently := time.Now().Add(-s.recent)
 	data, err := s.read(key, since).result()

@@ -27,7 +27,7 @@ func keyOf(plural string, o *unstructured.Unstructured) resourceKey {
 type digest [sha256.Size]byte
 
 // encode returns the resource as JSON. References to secrets of the store "kubernetes" are replaced by the
-// secrets, which were not read before since. It fails if the API server does not answer: a component
+// secrets, which were not read before since. It fails if the API server does not respond: a component
 // without its secret could not be opened.
 func (r *resources) encode(ctx context.Context, plural string, o *unstructured.Unstructured, since time.Time) ([]byte, error) {
 	in := inliner{get: r.secretsSince(ctx, since), log: r.log, o: o}

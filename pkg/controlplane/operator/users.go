@@ -82,7 +82,7 @@ func (r *resources) readUsers(namespace string) (*users, error) {
 	defer cancel()
 	u := &users{listed: time.Now(), uses: make(map[use]bool), byHand: make(map[string]bool)}
 	// Only the metadata of the pods is kept: a namespace can have thousands. Version 0 lets
-	// the API server answer from its cache.
+	// the API server respond from its cache.
 	pods, err := kubeapi.Of[metav1.PartialObjectMetadata](r.c.client, "", "v1", "pods").
 		List(ctx, r.c.namespace, metav1.ListOptions{FieldSelector: "metadata.namespace=" + namespace, ResourceVersion: "0"})
 	if err != nil {

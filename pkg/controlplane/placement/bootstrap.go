@@ -23,7 +23,7 @@ import (
 const (
 	// probeInterval is how often a replica without a leader probes the others.
 	probeInterval = 250 * time.Millisecond
-	// maxProbe limits a probe and its answer, in bytes.
+	// maxProbe limits a probe and its response, in bytes.
 	maxProbe = 4 << 10
 )
 
@@ -33,8 +33,8 @@ type probe struct {
 	ID raft.ServerID `json:"id"`
 }
 
-// probeAnswer is the answer to a probe.
-type probeAnswer struct {
+// probeResponse is the response to a probe.
+type probeResponse struct {
 	// Group is set if the replica is in a group, and Member if the group contains the
 	// replica that asks.
 	Group  bool `json:"group"`
@@ -42,7 +42,7 @@ type probeAnswer struct {
 }
 
 // sendProbe probes one replica.
-func sendProbe(layer *peerLayer, address raft.ServerAddress, p probe) (a probeAnswer, err error) {
+func sendProbe(layer *peerLayer, address raft.ServerAddress, p probe) (a probeResponse, err error) {
 	conn, err := layer.Dial(address, peerTimeout)
 	if err != nil {
 		return a, err
@@ -76,9 +76,9 @@ func (c *candidate) bootstrap(ctx context.Context, self raft.ServerID) {
 
 func (c *candidate) probeOthers(self raft.ServerID) {
 	var (
-		wg      sync.WaitGroup
-		mu      sync.Mutex
-		answers []probeAnswer
+		wg        sync.WaitGroup
+		mu        sync.Mutex
+		responses []probeResponse
 	)
 	for _, p := range c.peers {
 		if p.ID == self {
@@ -92,16 +92,16 @@ func (c *candidate) probeOthers(self raft.ServerID) {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			answers = append(answers, a)
+			responses = append(responses, a)
 		})
 	}
 	wg.Wait()
-	group := slices.ContainsFunc(answers, func(a probeAnswer) bool { return a.Group })
-	member := slices.ContainsFunc(answers, func(a probeAnswer) bool { return a.Member })
+	group := slices.ContainsFunc(responses, func(a probeResponse) bool { return a.Group })
+	member := slices.ContainsFunc(responses, func(a probeResponse) bool { return a.Member })
 	if c.waiting.Swap(group && !member) != (group && !member) {
 		c.updateHealth()
 	}
-	if group || c.hasGroup() || len(answers)+1 <= len(c.peers)/2 {
+	if group || c.hasGroup() || len(responses)+1 <= len(c.peers)/2 {
 		return
 	}
 	// All replicas start with the same list, so several of them may do this.
@@ -125,15 +125,15 @@ func (c *candidate) members() []raft.Server {
 	return f.Configuration().Servers
 }
 
-// answerProbe fails as long as raft has not started.
-func (c *candidate) answerProbe(p probe) (a probeAnswer, ok bool) {
+// respondToProbe fails as long as raft has not started.
+func (c *candidate) respondToProbe(p probe) (a probeResponse, ok bool) {
 	select {
 	case <-c.started:
 	default:
 		return a, false
 	}
 	members := c.members()
-	return probeAnswer{
+	return probeResponse{
 		Group:  len(members) > 0,
 		Member: slices.ContainsFunc(members, func(s raft.Server) bool { return s.ID == p.ID }),
 	}, true

@@ -95,7 +95,7 @@ type member struct {
 	silence *time.Timer
 	// acknowledged is the version of the last tables that it has acknowledged.
 	acknowledged uint64
-	// heartbeat is the version of a heartbeat that has no answer yet.
+	// heartbeat is the version of a heartbeat that has no response yet.
 	heartbeat *uint64
 	// standing is nil for a sidecar that takes no checks of package reachability. It is set before the first report.
 	standing *standing
@@ -304,7 +304,7 @@ func (d *directory) resign(err error) {
 	}
 }
 
-// serveState answers GET /placement/state.
+// serveState responds to GET /placement/state.
 func (d *directory) serveState(w http.ResponseWriter, _ *http.Request) {
 	text, err := json.Marshal(d.state()) // protojson would write numbers as strings
 	if err != nil {

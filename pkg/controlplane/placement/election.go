@@ -98,7 +98,7 @@ func (c *candidate) run(ctx context.Context) error {
 		c.successor = c.successor || leader != "" && string(leader) != c.directory.id
 		select {
 		case <-ctx.Done():
-			confirming.Wait() // raft does not answer after its shutdown
+			confirming.Wait() // raft does not respond after its shutdown
 			return c.leave()
 		case leads := <-c.raft.LeaderCh():
 			// The channel may have skipped values: another replica may have led since

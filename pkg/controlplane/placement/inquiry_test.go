@@ -28,7 +28,7 @@ type faults struct {
 	store, scheduler string
 	// cuts has pairs such as "ab", which means that a cannot reach b.
 	cuts string
-	// idle sidecars raise no alarms, and busy ones answer late.
+	// idle sidecars raise no alarms, and busy ones respond late.
 	idle, busy string
 }
 
@@ -98,7 +98,7 @@ func (n *network) start(name, app string, s *standing, types ...string) *member 
 					send(&placementv1.Host{Operation: placementv1.HostOperation_UPDATE, Version: new(o.GetVersion())})
 				case reachability.CheckOrder:
 					assert.NotNil(n.t, s, "a sidecar gets a check that it has not offered to take")
-					go func() { send(n.answer(name, o).Message()) }()
+					go func() { send(n.respond(name, o).Message()) }()
 				}
 			}
 		}
@@ -123,7 +123,7 @@ func (n *network) probe(name string, parts reachability.Parts, peers []string) (
 	return f, n.faults
 }
 
-func (n *network) answer(name string, order *placementv1.PlacementOrder) reachability.Finding {
+func (n *network) respond(name string, order *placementv1.PlacementOrder) reachability.Finding {
 	check, err := reachability.ReadCheck(order)
 	assert.NoError(n.t, err)
 	var peers []string

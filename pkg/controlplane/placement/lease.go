@@ -67,7 +67,7 @@ func (d *directory) awaitHosts() {
 	})
 }
 
-// renew answers the last heartbeat of a member, if it has no answer yet.
+// renew responds to the last heartbeat of a member, if it has no response yet.
 func (d *directory) renew(m *member) {
 	if m.heartbeat == nil || !d.surelyLeads() {
 		return

@@ -36,7 +36,7 @@ func TestUnconfirmedLeaderNeitherRenewsNorUnlocks(t *testing.T) {
 		time.Sleep(time.Second) // as if the process was paused
 		a := joinWithLease(t, d, "a", placementapi.Hello{})
 		a.beat(7)
-		d.confirm(asked) // a late answer proves nothing
+		d.confirm(asked) // a late response proves nothing
 		receiveAll(a)
 		require.Equal(t, "update 1", a.take())
 

@@ -17,13 +17,13 @@ import (
 // probeMark is the first byte of a connection with a probe. Raft uses smaller values.
 const probeMark = 0xd0
 
-// peerListener accepts connections of other replicas. It answers probes itself and returns the
+// peerListener accepts connections of other replicas. It responds to probes itself and returns the
 // connections of raft from Accept.
 type peerListener struct {
 	net.Listener
-	answer func(probe) (probeAnswer, bool)
-	// isPeer reports whether raft connections from an address are accepted. Probes are always
-	// answered, because they change nothing.
+	respond func(probe) (probeResponse, bool)
+	// isPeer reports whether raft connections from an address are accepted. Probes always
+	// get a response, because they change nothing.
 	isPeer func(net.Addr) bool
 
 	raft   chan net.Conn
@@ -31,8 +31,8 @@ type peerListener struct {
 	conns  sync.WaitGroup
 }
 
-func newPeerListener(l net.Listener, answer func(probe) (probeAnswer, bool), isPeer func(net.Addr) bool) *peerListener {
-	p := &peerListener{Listener: l, answer: answer, isPeer: isPeer, raft: make(chan net.Conn), closed: make(chan struct{})}
+func newPeerListener(l net.Listener, respond func(probe) (probeResponse, bool), isPeer func(net.Addr) bool) *peerListener {
+	p := &peerListener{Listener: l, respond: respond, isPeer: isPeer, raft: make(chan net.Conn), closed: make(chan struct{})}
 	p.conns.Go(func() {
 		defer close(p.closed)
 		for {
@@ -53,7 +53,7 @@ func newPeerListener(l net.Listener, answer func(probe) (probeAnswer, bool), isP
 // acceptPause is how long to wait after an error of Accept.
 const acceptPause = 50 * time.Millisecond
 
-// handle answers a probe, or passes the connection on to raft.
+// handle responds to a probe, or passes the connection on to raft.
 func (p *peerListener) handle(conn net.Conn) {
 	r := bufio.NewReaderSize(conn, maxProbe)
 	_ = conn.SetDeadline(time.Now().Add(peerTimeout)) // only fails if the connection is closed
@@ -75,7 +75,7 @@ func (p *peerListener) handle(conn net.Conn) {
 	if json.NewDecoder(io.LimitReader(r, maxProbe)).Decode(&question) != nil {
 		return
 	}
-	if a, ok := p.answer(question); ok {
+	if a, ok := p.respond(question); ok {
 		_ = json.NewEncoder(conn).Encode(a) // after an error the other replica asks again
 	}
 }

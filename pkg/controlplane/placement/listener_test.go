@@ -35,7 +35,7 @@ func (e *exhausted) Accept() (net.Conn, error) {
 
 func listen(t *testing.T, l net.Listener, c *candidate) *peerListener {
 	t.Helper()
-	p := newPeerListener(l, c.answerProbe, c.isPeer)
+	p := newPeerListener(l, c.respondToProbe, c.isPeer)
 	t.Cleanup(func() { require.NoError(t, p.Close()) })
 	return p
 }

@@ -164,7 +164,7 @@ func (r *replica) waitForMembership(t *testing.T, other *replica, member bool) {
 	layer := &peerLayer{dial: new(net.Dialer).DialContext}
 	eventually.True(t, func() bool {
 		a, err := sendProbe(layer, raft.ServerAddress(r.peerAddress()), probe{raft.ServerID(other.id)})
-		return err == nil && a == probeAnswer{Group: true, Member: member}
+		return err == nil && a == probeResponse{Group: true, Member: member}
 	}, "%s says that %s is a member: %t", r.id, other.id, member)
 }
 
@@ -381,7 +381,7 @@ func TestThreeReplicasSurviveTheLossOfAnyOne(t *testing.T) {
 		{"killed", (*replica).kill, func(*testing.T) []string { return nil }},
 		{"asked to end", (*replica).stop, func(t *testing.T) []string {
 			t.Helper()
-			// Each replica has its own folder.
+			// Each replica has its own directory.
 			return []string{"--inmem-store-enabled=false", "--raft-logstore-path=" + t.TempDir() + "/ID"}
 		}},
 	} {

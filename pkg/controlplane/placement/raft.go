@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
-// peerTimeout limits how long another replica may take to connect and to answer.
+// peerTimeout limits how long another replica may take to connect and to respond.
 const peerTimeout = 5 * time.Second
 
 // startRaft starts raft. The caller must call end after it has shut raft down.
@@ -77,7 +77,7 @@ func newPeerLayer(self raft.ServerAddress, l net.Listener, c *candidate, identit
 	l = deadpeer.Listener(l)
 	isPeer := func(a net.Addr) bool { return len(c.peers) > 1 && (identity != nil || c.isPeer(a)) }
 	if identity == nil {
-		p.Listener = newPeerListener(l, c.answerProbe, isPeer)
+		p.Listener = newPeerListener(l, c.respondToProbe, isPeer)
 		return p
 	}
 	server := security.ServerConfig(identity, identity.Anchors())
@@ -87,7 +87,7 @@ func newPeerLayer(self raft.ServerAddress, l net.Listener, c *candidate, identit
 		}
 		return nil
 	}
-	p.Listener = newPeerListener(tls.NewListener(l, server), c.answerProbe, isPeer)
+	p.Listener = newPeerListener(tls.NewListener(l, server), c.respondToProbe, isPeer)
 	expect := func(got security.ID) error { return security.Exactly(identity.ID())(got) }
 	p.dial = (&tls.Dialer{NetDialer: deadpeer.Dialer(0), Config: security.ClientConfig(identity, identity.Anchors(), expect)}).DialContext
 	return p

@@ -24,7 +24,7 @@ type logStore interface {
 	raft.StableStore
 }
 
-// openLog opens the raft log in a folder, or in memory if path is empty. It waits for room on a full disk, and so do
+// openLog opens the raft log in a directory, or in memory if path is empty. It waits for room on a full disk, and so do
 // some writes of the log, until ctx ends.
 func openLog(ctx context.Context, path string, health *service.Health, log *slog.Logger) (logStore, func(), error) {
 	if path == "" {
@@ -51,14 +51,14 @@ func openLog(ctx context.Context, path string, health *service.Health, log *slog
 	return s, func() { _ = s.Close() }, nil
 }
 
-func openLogFile(folder string) (*raftboltdb.BoltStore, error) {
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+func openLogFile(dir string) (*raftboltdb.BoltStore, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	file := filepath.Join(folder, "raft.db")
+	file := filepath.Join(dir, "raft.db")
 	if _, err := os.Stat(file); err != nil {
 		// bbolt cannot open a new file that a full disk has cut short.
-		if err := fulldisk.Check(folder, fulldisk.Room); err != nil {
+		if err := fulldisk.Check(dir, fulldisk.Room); err != nil {
 			return nil, err
 		}
 	}

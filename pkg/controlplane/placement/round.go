@@ -43,7 +43,7 @@ type phase int
 
 const (
 	idle    phase = iota
-	lockNew       // lock new members first: if one never answers, it delays nobody else
+	lockNew       // lock new members first: if one never responds, it delays nobody else
 	lock          // lock the other members
 	update
 	unlock

@@ -75,7 +75,7 @@ func (s *placementServer) ReportDaprStatus(stream placementv1.Placement_ReportDa
 	}
 }
 
-// negotiate answers the first report with the terms, so that a refused sidecar gets none.
+// negotiate responds to the first report with the terms, so that a refused sidecar gets none.
 func (s *placementServer) negotiate(stream placementv1.Placement_ReportDaprStatusServer, m *member, md metadata.MD, caller *security.ID) error {
 	header := placementapi.Metadata(s.directory.terms())
 	if aside, offered := reachability.Offered(md); offered {

@@ -70,7 +70,7 @@ func (s *standing) setAside(parts reachability.Parts, now time.Time) {
 
 func (m *member) isAside() bool { return m.standing != nil && m.standing.aside != 0 }
 
-// judge updates the standing of an app's replicas after a survey. lacks has those whose answer counts.
+// judge updates the standing of an app's replicas after a survey. lacks has those whose response counts.
 func judge(replicas []*member, lacks map[*member]reachability.Parts, began, now time.Time) {
 	// A witness is in the tables, and has just shown what it can reach.
 	type witness struct {
@@ -80,9 +80,9 @@ func judge(replicas []*member, lacks map[*member]reachability.Parts, began, now 
 	var witnesses []witness
 	served := false
 	for _, m := range replicas {
-		parts, answered := lacks[m]
+		parts, responded := lacks[m]
 		m.standing.fail(parts, now)
-		if answered && !m.isAside() {
+		if responded && !m.isAside() {
 			// Peers need no calm: their probes use new connections, and an earlier blame may have been wrong.
 			lately := m.standing.failedAfter(now.Add(-calm)) &^ reachability.Peers
 			witnesses = append(witnesses, witness{m, parts | lately})
@@ -91,7 +91,7 @@ func judge(replicas []*member, lacks map[*member]reachability.Parts, began, now 
 	}
 	for _, m := range replicas {
 		s := m.standing
-		parts, answered := lacks[m]
+		parts, responded := lacks[m]
 		var worse reachability.Parts
 		for _, w := range witnesses {
 			better := w.failed&^parts == 0
@@ -112,7 +112,7 @@ func judge(replicas []*member, lacks map[*member]reachability.Parts, began, now 
 		if !served { // a replica that relapses is better than none
 			hold = calm
 		}
-		recovered := answered && worse == 0 && s.failedAfter(now.Add(-hold))&s.aside == 0
+		recovered := responded && worse == 0 && s.failedAfter(now.Add(-hold))&s.aside == 0
 		if m.isAside() && recovered {
 			s.aside, s.returned = 0, now
 		}
@@ -132,7 +132,7 @@ func blame(replicas []*member, findings map[*member]reachability.Finding) map[*m
 	lacks := make(map[*member]reachability.Parts)
 	byAddress := make(map[string]*member)
 	for _, m := range replicas {
-		if f, answered := findings[m]; answered {
+		if f, responded := findings[m]; responded {
 			lacks[m], byAddress[m.host.GetName()] = f.Lacks, m
 		}
 	}
@@ -143,7 +143,7 @@ func blame(replicas []*member, findings map[*member]reachability.Finding) map[*m
 		_, isReplica := lacks[from]
 		for _, address := range f.Unreached {
 			switch to := byAddress[address]; {
-			case to == nil, to == from: // one that has not answered placement either may only be busy
+			case to == nil, to == from: // one that has not responded to placement either may only be busy
 			case isReplica:
 				cuts = append(cuts, cut{from, to})
 			default:

@@ -16,7 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
-// lister passes the lists of a delayedevent.Store to the scheduler, and keeps the last answer.
+// lister passes the lists of a delayedevent.Store to the scheduler, and keeps the last response.
 type lister struct {
 	delayedevent.Scheduler
 	w    *world

@@ -48,11 +48,11 @@ func TestFiresWhenTheClockJumps(t *testing.T) {
 	w.schedule(job("far"), in("2552-01-01T00:00:00Z"))
 	w.schedule(job("never"), &pb.Job{Schedule: new("@yearly"), Ttl: new("P1D")})
 	w.clock.Step(3 * time.Hour)
-	s.answer(s.next(), true)
+	s.respond(s.next(), true)
 	assert.WithinDuration(t, epoch.Add(24*time.Hour), w.status().Next, time.Millisecond)
 	assert.Len(t, w.keys(), 3)
 	w.clock.Step(3 * 24 * time.Hour)
-	assert.Equal(t, []string{"noon", "noon", "noon"}, s.answerAll(true))
+	assert.Equal(t, []string{"noon", "noon", "noon"}, s.respondToAll(true))
 	assert.Equal(t, []string{job("far").String(), job("noon").String()}, w.keys())
 	assert.Equal(t, 2552, w.records()[0].Next.Year())
 }
@@ -67,7 +67,7 @@ func TestFailurePolicies(t *testing.T) {
 		w.schedule(job("a"), &pb.Job{DueTime: new("0s"), FailurePolicy: policy})
 		var eachSecond string
 		for range 6 {
-			eachSecond += strconv.Itoa(len(s.answerAll(false)))
+			eachSecond += strconv.Itoa(len(s.respondToAll(false)))
 			w.clock.Step(time.Second)
 		}
 		assert.Equal(t, want, eachSecond)
@@ -79,13 +79,13 @@ func TestOverdueJobPausesBetweenRetries(t *testing.T) {
 	w.schedule(job("a"), in("0s"))
 	w.clock.Step(time.Hour)
 	for range schedulerapi.DefaultRetries {
-		require.Len(t, w.connect(shop()).answerAll(false), 1)
+		require.Len(t, w.connect(shop()).respondToAll(false), 1)
 		require.NoError(t, w.stop())
 		w.run()
 		require.Equal(t, w.clock.Now().Add(time.Second), w.status().Next, "a restart keeps the pause")
 		w.clock.Step(time.Second)
 	}
-	assert.Len(t, w.connect(shop()).answerAll(false), 1)
+	assert.Len(t, w.connect(shop()).respondToAll(false), 1)
 	assert.Empty(t, w.keys())
 }
 
@@ -100,9 +100,9 @@ func TestFiringsWaitForTheirStream(t *testing.T) {
 	w.connect(&pb.WatchJobsRequestInitial{Namespace: "other", AppId: "shop", ActorTypes: []string{"Cart"}})
 	w.connect(&pb.WatchJobsRequestInitial{Namespace: "default", AppId: "shop2"})
 	assert.Equal(t, 3, w.status().Waiting)
-	assert.Equal(t, []string{"cart"}, w.connect(onlyReminders).answerAll(true))
+	assert.Equal(t, []string{"cart"}, w.connect(onlyReminders).respondToAll(true))
 	w.schedule(reminder("Cart2", "1", "other"), in("0s"))
-	assert.Equal(t, []string{"job"}, w.connect(onlyJobs).answerAll(true))
+	assert.Equal(t, []string{"job"}, w.connect(onlyJobs).respondToAll(true))
 	assert.Equal(t, 1, w.status().Waiting)
 }
 
@@ -111,7 +111,7 @@ func TestStreamsTakeTurns(t *testing.T) {
 	sidecars := []*sidecar{w.connect(shop()), w.connect(shop()), w.connect(shop())}
 	w.schedule(job("a"), &pb.Job{DueTime: new("0s"), Schedule: new("@every 0s")})
 	for i := range 7 {
-		sidecars[i%3].answer(sidecars[i%3].next(), true)
+		sidecars[i%3].respond(sidecars[i%3].next(), true)
 	}
 }
 
@@ -121,11 +121,11 @@ func TestStuckStreamHoldsOneFiringUntilItEnds(t *testing.T) {
 	w.schedule(job("first"), in("0s"))
 	for i := range 20 {
 		w.schedule(job(strconv.Itoa(i)), in("0s"))
-		healthy.answer(healthy.next(), true)
+		healthy.respond(healthy.next(), true)
 	}
 	healthy.tell(result(1, true)) // not its own
 	stuck.close()
-	assert.Equal(t, []string{"first"}, healthy.answerAll(true))
+	assert.Equal(t, []string{"first"}, healthy.respondToAll(true))
 }
 
 func TestFiringThatIsGivenBackGoesToAnotherStream(t *testing.T) {
@@ -139,8 +139,8 @@ func TestFiringThatIsGivenBackGoesToAnotherStream(t *testing.T) {
 	first.tell(back)
 	w.schedule(job("new"), in("0s"))
 	assert.Equal(t, 2, w.status().Waiting, "the stream gets no more")
-	first.answer(slow, true)
-	assert.ElementsMatch(t, []string{"back", "new"}, w.connect(shop()).answerAll(true))
+	first.respond(slow, true)
+	assert.ElementsMatch(t, []string{"back", "new"}, w.connect(shop()).respondToAll(true))
 	assert.Empty(t, w.keys())
 }
 
@@ -190,10 +190,10 @@ func TestConcurrencyLimits(t *testing.T) {
 		"concurrency_inflight Work:mail": 1, "concurrency_pending Work:mail": 2, "concurrency_throttled_total Work:mail": 2,
 	})
 
-	s.answer(sum, true)
+	s.respond(sum, true)
 	assert.Equal(t, "sum-3", s.next().GetName())
 	require.NoError(t, w.delete(reminder("Work", "mail-2", "mail-2")))
-	s.answer(mail, false)
+	s.respond(mail, false)
 	assert.Equal(t, "mail-3", s.next().GetName())
 
 	w.clock.Step(time.Second)
@@ -233,9 +233,9 @@ func TestMetrics(t *testing.T) {
 	require.NoError(t, err)
 	s := w.connect(shop())
 	w.clock.Step(time.Second)
-	s.answer(s.next(), false)
+	s.respond(s.next(), false)
 	w.clock.Step(time.Second)
-	s.answerAll(true)
+	s.respondToAll(true)
 	assert.Subset(t, gather(t, registry), map[string]float64{
 		"jobs_created_total job": 1, "jobs_created_total actor": 1, "jobs_created_failed_total job": 1, "jobs_deleted_total job": 1,
 		"jobs_bulk_deleted_total": 1, "jobs_undelivered_total job": 1, "jobs_undelivered_total actor": 1, "jobs_failed_total job": 1,

@@ -40,9 +40,9 @@ func pass(d time.Duration) {
 
 func (w *world) report(r schedulerext.Report) schedulerext.ReportAnswer {
 	w.t.Helper()
-	answer, err := w.Demand().Report(w.t.Context(), r)
+	response, err := w.Demand().Report(w.t.Context(), r)
 	require.NoError(w.t, err)
-	return answer
+	return response
 }
 
 func (w *world) state(appID string) schedulerext.DemandState {
@@ -146,7 +146,7 @@ func TestRunningWorkIsNeverIdle(t *testing.T) {
 		firing := s.next()
 		pass(time.Hour)
 		require.Equal(t, busy(1), w.state("shop"), "a firing is unanswered")
-		s.answer(firing, true)
+		s.respond(firing, true)
 		require.Zero(t, w.state("shop"))
 
 		w.report(working("shop", "one", 2))

@@ -259,7 +259,7 @@ func (s *sidecar) tell(message *pb.WatchJobsRequest) {
 	}
 }
 
-func (s *sidecar) answer(firing *pb.WatchJobsResponse, succeeded bool) {
+func (s *sidecar) respond(firing *pb.WatchJobsResponse, succeeded bool) {
 	s.tell(result(firing.GetId(), succeeded))
 }
 
@@ -274,11 +274,11 @@ func (s *sidecar) next() *pb.WatchJobsResponse {
 	}
 }
 
-// answerAll answers until nothing is due, and returns the names. The sidecar must be the only one.
-func (s *sidecar) answerAll(succeeded bool) (names []string) {
+// respondToAll responds until nothing is due, and returns the names. The sidecar must be the only one.
+func (s *sidecar) respondToAll(succeeded bool) (names []string) {
 	for s.w.status().Unanswered > 0 {
 		firing := s.next()
-		s.answer(firing, succeeded)
+		s.respond(firing, succeeded)
 		names = append(names, firing.GetName())
 	}
 	return names

@@ -110,7 +110,7 @@ func (m *model) step(data string) {
 		m.sidecar.close()
 		m.sidecar, m.firings = nil, nil
 	case len(m.firings) > 0:
-		m.answer(m.random.IntN(len(m.firings)), m.random.IntN(3) > 0)
+		m.respond(m.random.IntN(len(m.firings)), m.random.IntN(3) > 0)
 	}
 }
 
@@ -146,10 +146,10 @@ func (m *model) schedule(name, data string) {
 	m.jobs[name], m.history[name] = j, []modelJob{j}
 }
 
-func (m *model) answer(i int, succeeded bool) {
+func (m *model) respond(i int, succeeded bool) {
 	f := m.firings[i]
 	m.firings = slices.Delete(m.firings, i, i+1)
-	m.sidecar.answer(f.WatchJobsResponse, succeeded)
+	m.sidecar.respond(f.WatchJobsResponse, succeeded)
 	name := f.GetName()
 	if m.jobs[name].data != string(f.GetData().GetValue()) {
 		return // deleted or replaced

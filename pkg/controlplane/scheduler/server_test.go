@@ -183,7 +183,7 @@ func TestStreamsEndWithRun(t *testing.T) {
 	assertStatus(t, w.delete(job("a")), codes.Unavailable, "does not lead")
 
 	w.run()
-	assert.Equal(t, []string{"a"}, w.connect(shop()).answerAll(true))
+	assert.Equal(t, []string{"a"}, w.connect(shop()).respondToAll(true))
 }
 
 func TestExportAndImportKeepTheProgress(t *testing.T) {
@@ -199,7 +199,7 @@ func TestExportAndImportKeepTheProgress(t *testing.T) {
 	from.schedule(job("tick"), &pb.Job{Schedule: new("@every 1m"), DueTime: new("30s"), Ttl: new("1h"), Repeats: new(uint32(5))})
 	from.schedule(job("never"), &pb.Job{Schedule: new("@yearly"), Ttl: new("1h")})
 	from.clock.Step(2 * time.Minute)
-	require.Len(t, from.connect(shop()).answerAll(true), 2)
+	require.Len(t, from.connect(shop()).respondToAll(true), 2)
 
 	var exported []schedulerapi.Record
 	for r, err := range schedulerapi.All(ctx, schedulerapi.NewAdminClient(from.dial()), schedulerapi.ListRequest{WithData: true}) {

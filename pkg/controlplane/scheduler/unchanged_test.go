@@ -52,7 +52,7 @@ func TestAnUnchangedJobKeepsItsScheduleAndAMissedFiring(t *testing.T) {
 			s := w.connect(shop())
 			missed := s.next()
 			w.schedule(job("a"), definition())
-			s.answer(missed, true)
+			s.respond(missed, true)
 			w.schedule(job("a"), definition())
 			now := w.records()[0]
 			require.Equal(t, []any{uint32(1), epoch.Add(2 * time.Hour)}, []any{now.Count, now.Next})
@@ -75,7 +75,7 @@ func TestRegisteringAJobAgainRenewsItsTTL(t *testing.T) {
 	missed := s.next()
 	w.clock.Step(time.Minute)
 	w.schedule(job("a"), expiring)
-	s.answer(missed, true)
+	s.respond(missed, true)
 	require.Equal(t, epoch.Add(151*time.Minute), w.records()[0].Next)
 }
 
@@ -84,7 +84,7 @@ func TestAJobThatIsDueAtOnceFiresAtEachRegistration(t *testing.T) {
 	s := w.connect(shop())
 	for range 2 {
 		w.schedule(job("a"), &pb.Job{Schedule: new("@every 1h"), DueTime: new("0s")})
-		s.answer(s.next(), true)
+		s.respond(s.next(), true)
 		w.clock.Step(time.Minute)
 	}
 }
@@ -123,7 +123,7 @@ func TestAJobThatIsRegisteredDuringItsLastFiringStartsOver(t *testing.T) {
 	require.Equal(t, 1, w.status().Unanswered)
 	last := s.next()
 	w.schedule(job("a"), once)
-	s.answer(last, true)
+	s.respond(last, true)
 	records := w.records()
 	require.Len(t, records, 1)
 	require.Equal(t, epoch.Add(2*time.Hour), records[0].Next)

@@ -26,8 +26,8 @@ func TestAJobWithAWorkflowReachesOnlyStreamsThatAskForIt(t *testing.T) {
 	older := w.connect(shop())
 	plain := older.next()
 	assert.Equal(t, "plain", plain.GetName())
-	older.answer(plain, true)
-	assert.Empty(t, older.answerAll(true))
+	older.respond(plain, true)
+	assert.Empty(t, older.respondToAll(true))
 
 	asking := shop()
 	asking.AcceptJobTypes = append(asking.AcceptJobTypes, schedulerext.WorkflowJobs)
@@ -38,7 +38,7 @@ func TestAJobWithAWorkflowReachesOnlyStreamsThatAskForIt(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, &report, got)
 		assert.WithinDuration(t, epoch.Add(time.Hour), schedulerext.Planned(firing), 0)
-		s.answer(firing, false)
+		s.respond(firing, false)
 		w.clock.Step(time.Minute)
 	}
 }

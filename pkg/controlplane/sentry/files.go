@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
-// fileStore stores the key material as files in a folder.
+// fileStore stores the key material as files in a directory.
 type fileStore struct {
 	dir   string
 	names names
@@ -26,7 +26,7 @@ func (s fileStore) load(_ context.Context, complete func(material) (material, bo
 	}
 	m, changed, failure := complete(have)
 	if failure == nil && !changed {
-		return m, nil // without changes the folder may be read-only
+		return m, nil // without changes the directory may be read-only
 	}
 	// If parts are missing, another process may be writing them. create waits for its end.
 	m, err = s.create(complete)

@@ -376,9 +376,9 @@ func TestKeysAreReadAgain(t *testing.T) {
 	hour := time.Now().Add(time.Hour)
 	file := filepath.Join(t.TempDir(), "set.json")
 	require.NoError(t, os.WriteFile(file, before.set, 0o600))
-	answer := atomic.Pointer[[]byte]{} // nil: the server is down
+	response := atomic.Pointer[[]byte]{} // nil: the server is down
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if set := answer.Load(); set != nil {
+		if set := response.Load(); set != nil {
 			_, _ = w.Write(*set)
 			return
 		}
@@ -390,13 +390,13 @@ func TestKeysAreReadAgain(t *testing.T) {
 
 	require.NoError(t, ofFile.check(t, before.token(t, ordersID, self.String(), hour)))
 	require.Equal(t, codes.Unavailable, status.Code(ofURL.check(t, before.token(t, ordersID, self.String(), hour))))
-	answer.Store(&before.set)
+	response.Store(&before.set)
 	accepts := func(v *jwks, s signer) func() bool {
 		return func() bool { return v.check(t, s.token(t, ordersID, self.String(), hour)) == nil }
 	}
 	require.Eventually(t, accepts(ofURL, before), patience, 10*time.Millisecond)
 
-	answer.Store(&after.set)
+	response.Store(&after.set)
 	require.NoError(t, os.WriteFile(file, after.set, 0o600))
 	for _, v := range []*jwks{ofFile, ofURL} {
 		require.Eventually(t, accepts(v, after), patience, 10*time.Millisecond)
@@ -404,7 +404,7 @@ func TestKeysAreReadAgain(t *testing.T) {
 	}
 
 	// An invalid key set changes nothing.
-	answer.Store(nil)
+	response.Store(nil)
 	require.NoError(t, os.WriteFile(file, []byte("{"), 0o600))
 	require.Never(t, func() bool { return !accepts(ofFile, after)() || !accepts(ofURL, after)() }, 300*time.Millisecond, 20*time.Millisecond)
 }

@@ -293,12 +293,12 @@ func TestWaitsForConfiguration(t *testing.T) {
 	c.api.Answer(http.MethodGet, path+"/daprsystem", func(w http.ResponseWriter, _ *http.Request) {
 		looks++
 		w.Header().Set("Content-Type", "application/json")
-		var answer any = config.Object
+		var response any = config.Object
 		if looks < 3 {
 			w.WriteHeader(http.StatusNotFound)
-			answer = apierrors.NewNotFound(schema.GroupResource{Group: "dapr.io", Resource: "configurations"}, "daprsystem").Status()
+			response = apierrors.NewNotFound(schema.GroupResource{Group: "dapr.io", Resource: "configurations"}, "daprsystem").Status()
 		}
-		_ = json.NewEncoder(w).Encode(answer) // a client that left
+		_ = json.NewEncoder(w).Encode(response) // a client that left
 	})
 	read := settingsFromCluster(c.cluster, &service.Process{Log: discard(), Health: &service.Health{}}, controlPlane, "daprsystem")
 	s, err := read(t.Context())

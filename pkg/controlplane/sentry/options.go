@@ -26,7 +26,7 @@ type options struct {
 	mode             string
 	config           string // a file or, in Kubernetes, the name of a Configuration
 	configGiven      bool
-	credentials      string // folder
+	credentials      string // directory
 	names            names
 	trustDomain      string
 	trustDomainGiven bool

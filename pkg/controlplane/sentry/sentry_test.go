@@ -167,7 +167,7 @@ func anchorsOf(t *testing.T, dir string) *security.Anchors {
 	return a
 }
 
-// serve starts a gRPC server that answers health checks with the caller's id.
+// serve starts a gRPC server that responds to health checks with the caller's id.
 func serve(t *testing.T, p *security.Provider) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -351,7 +351,7 @@ func TestARestartKeepsTheRoot(t *testing.T) {
 	require.Equal(t, before, read(t, dir, authority.AnchorsKey))
 }
 
-func TestTwoProcessesShareOneFolder(t *testing.T) {
+func TestTwoProcessesShareOneDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new", "folder")
 	first, second := standalone(t, dir), standalone(t, dir)
 	first.ready()
@@ -363,7 +363,7 @@ func TestTwoProcessesShareOneFolder(t *testing.T) {
 	require.Len(t, entries, 3, "no lock is left behind")
 }
 
-// A process that reads the folder while another one writes the files waits for the last file.
+// A process that reads the directory while another one writes the files waits for the last file.
 func TestReadWhileAnotherProcessWrites(t *testing.T) {
 	s := fileStore{dir: t.TempDir(), names: testNames}
 	made, err := authority.New(authority.Options{ID: self, Now: time.Now()})

@@ -29,11 +29,11 @@ type User struct {
 	sentry    *sentry
 }
 
-// NewUser returns an authority that keeps its keys and its secret in the folder. A process can
+// NewUser returns an authority that keeps its keys and its secret in the directory. A process can
 // have only one.
-func NewUser(p *service.Process, folder string) (*User, error) {
-	u := &User{TokenFile: filepath.Join(folder, "token")}
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+func NewUser(p *service.Process, dir string) (*User, error) {
+	u := &User{TokenFile: filepath.Join(dir, "token")}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
 	secret, err := atomicfile.ReadFile(u.TokenFile)
@@ -44,7 +44,7 @@ func NewUser(p *service.Process, folder string) (*User, error) {
 	if err != nil {
 		return nil, err
 	}
-	files := fileStore{folder, names{anchors: authority.AnchorsKey, issuer: authority.IssuerKey, key: authority.SecretKey, jwtKey: "jwt.key", jwks: "jwks.json"}}
+	files := fileStore{dir, names{anchors: authority.AnchorsKey, issuer: authority.IssuerKey, key: authority.SecretKey, jwtKey: "jwt.key", jwks: "jwks.json"}}
 	self := security.ID{TrustDomain: "localhost", Namespace: "default", AppID: security.Sentry}
 	u.sentry = assemble(&options{mode: modeStandalone}, p, self, files, func(context.Context) (settings, error) {
 		return newSettings(resource.NewConfiguration())

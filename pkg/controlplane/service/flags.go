@@ -72,10 +72,10 @@ type flags struct {
 	warnings         []string
 }
 
-// answerError carries the text that --help, --version or --build-info print.
-type answerError struct{ text string }
+// responseError carries the text that --help, --version or --build-info print.
+type responseError struct{ text string }
 
-func (*answerError) Error() string { return "print a text and exit" }
+func (*responseError) Error() string { return "print a text and exit" }
 
 func parse(o Options, define func(*pflag.FlagSet) Body) (*flags, Body, error) {
 	c := &flags{}
@@ -102,15 +102,15 @@ func parse(o Options, define func(*pflag.FlagSet) Body) (*flags, Body, error) {
 		if about == "" {
 			about = fmt.Sprintf("%s is a service of the control plane.", o.Name)
 		}
-		return nil, nil, &answerError{fmt.Sprintf("%s\n\nUsage:\n  %s [flags]\n\nFlags:\n%s", about, o.Name, fs.FlagUsages())}
+		return nil, nil, &responseError{fmt.Sprintf("%s\n\nUsage:\n  %s [flags]\n\nFlags:\n%s", about, o.Name, fs.FlagUsages())}
 	case err != nil:
 		return nil, nil, usage(fs, err)
 	case fs.NArg() > 0:
 		return nil, nil, Usagef("unexpected argument %q: %s takes flags only; run %[2]s --help for them", fs.Arg(0), o.Name)
 	case *printVersion:
-		return nil, nil, &answerError{version.Version() + "\n"}
+		return nil, nil, &responseError{version.Version() + "\n"}
 	case *buildInfo:
-		return nil, nil, &answerError{fmt.Sprintf("Version: %s\nGit Commit: %s\nGit Version: %s\n", version.Version(), version.Commit(), version.GitVersion())}
+		return nil, nil, &responseError{fmt.Sprintf("Version: %s\nGit Commit: %s\nGit Version: %s\n", version.Version(), version.Commit(), version.GitVersion())}
 	}
 
 	c.metricsPort, c.metricsPortGiven, c.healthzPort = *metricsPort, fs.Changed("metrics-port"), *healthzPort

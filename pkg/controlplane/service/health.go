@@ -43,9 +43,9 @@ func (h *Health) NotReady() []string {
 	return list
 }
 
-// ServeHTTP answers 200 when every part is ready, else 500 with the reasons.
+// ServeHTTP responds with 200 when every part is ready, else 500 with the reasons.
 //
-// With the query probe=liveness it always answers 200, because a restart does not help a service that waits for
+// With the query probe=liveness it always responds with 200, because a restart does not help a service that waits for
 // another one. That is no path of its own, so that the chart's probe also works with an image that lacks it.
 func (h *Health) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	liveness := r.URL.Query().Get("probe") == "liveness"

@@ -21,7 +21,7 @@
 //
 // The context of the Body ends with the first SIGINT or SIGTERM. The Body then
 // finishes its work and returns. Metrics and healthz are served until it returns;
-// healthz answers "not ready" meanwhile. A second signal ends Run at once.
+// healthz responds with "not ready" meanwhile. A second signal ends Run at once.
 package service
 
 import (
@@ -77,7 +77,7 @@ type Process struct {
 	Log *slog.Logger
 	// Metrics is where the service registers its collectors.
 	Metrics *telemetry.Metrics
-	// Health decides what /healthz answers.
+	// Health decides how /healthz responds.
 	Health *Health
 	Env    LookupEnv
 	// Address is where /healthz and the handlers of Handle are served.
@@ -87,7 +87,7 @@ type Process struct {
 	mux  *http.ServeMux
 }
 
-// Ready marks the service as started: /healthz may answer 200 from now on.
+// Ready marks the service as started: /healthz may respond with 200 from now on.
 func (p *Process) Ready() { p.Health.Set(p.name, "") }
 
 // Handle adds a handler, such as one for "GET /placement/state", to the port of
@@ -100,10 +100,10 @@ func (p *Process) Handle(pattern string, h http.Handler) { p.mux.Handle(pattern,
 // ExitCode for the exit code.
 func Run(ctx context.Context, o Options, define func(fs *pflag.FlagSet) Body) error {
 	c, body, err := parse(o, define)
-	var answer *answerError
+	var response *responseError
 	switch {
-	case errors.As(err, &answer):
-		_, err := io.WriteString(o.Stdout, answer.text)
+	case errors.As(err, &response):
+		_, err := io.WriteString(o.Stdout, response.text)
 		return err
 	case err != nil:
 		fmt.Fprintf(o.Stderr, "%s: %v\n", o.Name, err)

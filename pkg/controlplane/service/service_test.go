@@ -202,14 +202,14 @@ func TestServeGRPCDrains(t *testing.T) {
 	conn, err := grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
-	answer := make(chan error, 1)
+	response := make(chan error, 1)
 	go func() {
 		_, err := healthv1.NewHealthClient(conn).Check(context.WithoutCancel(ctx), &healthv1.HealthCheckRequest{})
-		answer <- err
+		response <- err
 	}()
 	<-entered
 	cancel()
 	close(leave)
-	require.NoError(t, <-answer, "a call that has begun is answered")
+	require.NoError(t, <-response, "a call that has begun is answered")
 	require.NoError(t, <-done)
 }

@@ -153,7 +153,7 @@ func TestInvokeHTTPStreams(t *testing.T) {
 	resp, err := channelTo(t, server.URL, Options{}).Invoke(t.Context(), req)
 	require.NoError(t, err)
 	buf := make([]byte, 16)
-	for _, word := range []string{"one", "two"} { // the app answers each word before the next one is sent
+	for _, word := range []string{"one", "two"} { // the app responds to each word before the next one is sent
 		_, err = io.WriteString(out, word)
 		require.NoError(t, err)
 		n, err := resp.Body.Read(buf)

@@ -65,8 +65,8 @@ func TestConnectionsAreReused(t *testing.T) {
 	require.EqualValues(t, 1, opened.Load())
 }
 
-// rawApp is an app that reads each request and answers it as it is told.
-func rawApp(t *testing.T, answer func(conn net.Conn, path string)) *Channel {
+// rawApp is an app that reads each request and responds to it as it is told.
+func rawApp(t *testing.T, respond func(conn net.Conn, path string)) *Channel {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -86,7 +86,7 @@ func rawApp(t *testing.T, answer func(conn net.Conn, path string)) *Channel {
 						return
 					}
 					_, _ = io.Copy(io.Discard, req.Body)
-					answer(conn, req.URL.Path)
+					respond(conn, req.URL.Path)
 				}
 			}()
 		}
@@ -96,7 +96,7 @@ func rawApp(t *testing.T, answer func(conn net.Conn, path string)) *Channel {
 
 func TestOddApps(t *testing.T) {
 	const ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
-	answers := map[string]string{
+	responses := map[string]string{
 		"/ok":       ok,
 		"/twice":    ok + "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nwrong",
 		"/old":      "HTTP/1.0 200 OK\r\n\r\nok",
@@ -108,7 +108,7 @@ func TestOddApps(t *testing.T) {
 		"/upgrade":  "HTTP/1.1 101 Switching Protocols\r\nUpgrade: x\r\n\r\nxxx",
 	}
 	c := rawApp(t, func(conn net.Conn, path string) {
-		_, _ = io.WriteString(conn, answers[path])
+		_, _ = io.WriteString(conn, responses[path])
 		if path != "/ok" && path != "/twice" {
 			conn.Close()
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 func TestCutResponses(t *testing.T) {
-	answers := map[string]string{
+	responses := map[string]string{
 		"/header":  "Content-Length: 1000\r\n\r\n",
 		"/small":   "Content-Length: 1000\r\n\r\nthe beginning",
 		"/large":   "Content-Length: 100000\r\n\r\n" + strings.Repeat("x", 99999),
@@ -20,10 +20,10 @@ func TestCutResponses(t *testing.T) {
 		"/whole":   "Transfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n",
 	}
 	c := rawApp(t, func(conn net.Conn, path string) {
-		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nConnection: close\r\n"+answers[path])
+		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nConnection: close\r\n"+responses[path])
 		conn.Close()
 	})
-	for path := range answers {
+	for path := range responses {
 		resp, err := post(t.Context(), c, path)
 		if err == nil {
 			err = resp.Discard()

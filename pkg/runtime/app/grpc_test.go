@@ -160,7 +160,7 @@ func TestRestartedGRPCApp(t *testing.T) {
 	}
 }
 
-// The app accepts 100 calls on a connection and answers none before all 150 arrive.
+// The app accepts 100 calls on a connection and responds to none before all 150 arrive.
 func TestManyCallsOfGRPCApp(t *testing.T) {
 	const calls = 150
 	var arrived sync.WaitGroup

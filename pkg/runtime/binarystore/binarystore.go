@@ -148,7 +148,7 @@ func (b *Block) open(storeName, name string) (*component.Instance[*store], error
 	return open, nil
 }
 
-// call is outbound.Do, but a mistake of the caller counts as a correct answer of the store. So it is not retried, does not
+// call is outbound.Do, but a mistake of the caller counts as a correct response of the store. So it is not retried, does not
 // open a circuit breaker, and does not make the store look unhealthy.
 func call(ctx context.Context, target *outbound.Target, operation int, f func(context.Context) error) error {
 	var mistake error

@@ -50,8 +50,8 @@ type Undecided interface {
 	Directions() (contrib.InputBinding, contrib.OutputBinding)
 }
 
-// Answered is an input binding that passes the app's answer to an event on to its system. The handlers
-// of other drivers return no answer.
+// Answered is an input binding that passes the app's response to an event on to its system. The handlers
+// of other drivers return no response.
 type Answered interface{ UsesAnswers() }
 
 // Checker is an output binding whose system has rules for names. Invoke is not called for a call that breaks one.
@@ -76,7 +76,7 @@ type Options struct {
 	App *app.Channel
 	// Sessions are those of "dapr run --join". It is nil unless the sidecar has opted in.
 	Sessions *sessions.Registry
-	// SaveState saves what a gRPC app returns as its answer to an event.
+	// SaveState saves what a gRPC app returns as its response to an event.
 	SaveState func(ctx context.Context, store string, items []*commonv1.StateItem) error
 	// DiscoveryTimeout is how long the app may take to say whether it handles a binding.
 	DiscoveryTimeout time.Duration

@@ -99,9 +99,9 @@ func TestWebService(t *testing.T) {
 	mux := http.NewServeMux()
 	route := b.Routes()[0]
 	mux.HandleFunc(route.Path, func(w http.ResponseWriter, r *http.Request) { require.NoError(t, route.Handler(w, r)) })
-	answer := httptest.NewRecorder()
-	mux.ServeHTTP(answer, httptest.NewRequest(http.MethodPost, "/v1.0/bindings/web", strings.NewReader(`{"operation":"get"}`)))
-	require.Equal(t, "text/csv", answer.Header().Get("Content-Type"))
+	response := httptest.NewRecorder()
+	mux.ServeHTTP(response, httptest.NewRequest(http.MethodPost, "/v1.0/bindings/web", strings.NewReader(`{"operation":"get"}`)))
+	require.Equal(t, "text/csv", response.Header().Get("Content-Type"))
 
 	server.Close()
 	_, err := b.Invoke(t.Context(), "web", contrib.InvokeRequest{Operation: "get"})

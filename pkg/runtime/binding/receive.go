@@ -36,9 +36,9 @@ const (
 	// parallelCalls is the number of output bindings that are called at the same time, if
 	// the app asks for that.
 	parallelCalls = 16
-	// maxAnswer is the size limit, in bytes, of the answer of an HTTP app for an Answered binding.
-	maxAnswer = 4 << 20
-	// maxReason is how many bytes of a failed answer an Answered binding gets in the error.
+	// maxResponse is the size limit, in bytes, of the response of an HTTP app for an Answered binding.
+	maxResponse = 4 << 20
+	// maxReason is how many bytes of a failed response an Answered binding gets in the error.
 	maxReason = 1 << 10
 )
 
@@ -73,25 +73,25 @@ func (b *Block) keepReading(ctx context.Context, name string, in *binding) {
 	}
 }
 
-// read subscribes with the driver. It returns when the context has ended and the app has answered the running events.
+// read subscribes with the driver. It returns when the context has ended and the app has responded to the running events.
 func (b *Block) read(ctx context.Context, name string, in *binding, state *receiving.Status) {
 	r := &receiver{block: b, name: name, in: in, running: make(chan struct{}, maxEvents), waitingLog: rate.Sometimes{Interval: time.Minute}}
-	// An app that never answers must not block a new version of the component. When the
+	// An app that never responds must not block a new version of the component. When the
 	// sidecar ends, it notices such an app itself after the grace period.
 	eventCtx, cut := context.WithCancel(context.WithoutCancel(ctx))
 	defer cut()
 	defer context.AfterFunc(ctx, func() { b.o.AfterGrace(b.o.Grace+time.Second, cut) })()
 	err := outbound.Do(ctx, &outbound.Target{Retry: resiliency.Persistent}, 0, func(context.Context) error {
 		err := in.input.Read(b.reportingDrops(ctx, name, in), func(_ context.Context, event *contrib.ReadResponse) ([]byte, error) {
-			var answer []byte
+			var response []byte
 			err := r.events.Process(func() (err error) {
-				answer, err = r.handle(ctx, eventCtx, event)
+				response, err = r.handle(ctx, eventCtx, event)
 				return err
 			})
 			if err != nil && ctx.Err() == nil {
 				b.log.Warn("event failed", "component", name, "error", err)
 			}
-			return answer, err
+			return response, err
 		})
 		if err != nil && ctx.Err() == nil {
 			b.log.Error("cannot receive events; trying again", "component", name, "error", in.spec.HideSecrets(err))
@@ -118,7 +118,7 @@ type receiver struct {
 
 // handle passes an event to the app. The driver acknowledges the event if the error is nil.
 // No event starts after ctx has ended, but running events go on until eventCtx ends.
-func (r *receiver) handle(ctx, eventCtx context.Context, event *contrib.ReadResponse) (answer []byte, err error) {
+func (r *receiver) handle(ctx, eventCtx context.Context, event *contrib.ReadResponse) (response []byte, err error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -132,11 +132,11 @@ func (r *receiver) handle(ctx, eventCtx context.Context, event *contrib.ReadResp
 		defer hooks.Begin("an event of the binding " + r.name + " runs")()
 	}
 	send := func(ctx context.Context) ([]byte, error) { return r.block.send(ctx, r.name, r.in, event) }
-	answer, err = r.deliver(ctx, eventCtx, event, send)
+	response, err = r.deliver(ctx, eventCtx, event, send)
 	if hooks := r.block.o.Hooks; err == nil && hooks != nil && hooks.Duplicates(eventCtx, testhooks.Site{Component: r.name, Name: r.name}) {
 		return outbound.Call(eventCtx, r.in.events, 0, send)
 	}
-	return answer, err
+	return response, err
 }
 
 // deliver calls send for the session of "dapr run --join" that wants the event, or else for the pod's app.
@@ -150,14 +150,14 @@ func (r *receiver) deliver(ctx, eventCtx context.Context, event *contrib.ReadRes
 		if session == nil {
 			return r.callApp(ctx, eventCtx, send)
 		}
-		answer, err := outbound.Call(sessiondelivery.With(eventCtx, session), r.sessionTarget(), 0, send)
+		response, err := outbound.Call(sessiondelivery.With(eventCtx, session), r.sessionTarget(), 0, send)
 		if errors.Is(err, sessiondelivery.ErrNoRoute) {
 			what := "events of the binding " + r.name
 			session.WarnNoRoute(what, what)
 			return r.callApp(ctx, eventCtx, send)
 		}
 		if !errors.Is(err, sessiondelivery.ErrNoAnswer) {
-			return answer, err
+			return response, err
 		}
 		sessiondelivery.Wait(ctx, session)
 	}
@@ -168,10 +168,10 @@ func (r *receiver) deliver(ctx, eventCtx context.Context, event *contrib.ReadRes
 // failure, and some give an event up after ten. The events of a timer would only pile up.
 func (r *receiver) callApp(ctx, eventCtx context.Context, send func(context.Context) ([]byte, error)) ([]byte, error) {
 	for attempt := 1; ; attempt++ {
-		answer, err := outbound.Call(eventCtx, r.in.events, 0, send)
+		response, err := outbound.Call(eventCtx, r.in.events, 0, send)
 		unseen := app.NotSent(err) || errors.Is(err, resiliency.ErrRefused)
 		if !unseen || r.in.spec.Type == cronType {
-			return answer, err
+			return response, err
 		}
 		r.waitingLog.Do(func() { r.block.log.Warn("events wait for the app", "component", r.name, "error", err) })
 		if !backoff.Sleep(ctx, resiliency.Persistent.Wait(attempt)) {
@@ -200,14 +200,14 @@ func succeeded(r *app.Response) bool { return r.Status >= 200 && r.Status <= 299
 func (b *Block) send(ctx context.Context, name string, in *binding, event *contrib.ReadResponse) (_ []byte, err error) {
 	ctx, link, span := b.o.Tracer.Start(ctx, trace.SpanKindConsumer, "bindings/"+name, tracing.Link{})
 	defer func() { tracing.End(span, err) }()
-	_, answered := in.input.(Answered)
+	_, responded := in.input.(Answered)
 	if b.o.App.Protocol().IsHTTP() {
-		return b.sendHTTP(ctx, in.route, event, link, answered)
+		return b.sendHTTP(ctx, in.route, event, link, responded)
 	}
 	md := metadata.MD{}
 	link.WriteMetadata(md)
 	ctx = metadata.NewOutgoingContext(ctx, md)
-	answer, err := app.Callback(ctx, sessiondelivery.App(ctx, b.o.App), runtimev1.AppCallbackClient.OnBindingEvent,
+	response, err := app.Callback(ctx, sessiondelivery.App(ctx, b.o.App), runtimev1.AppCallbackClient.OnBindingEvent,
 		&runtimev1.BindingEventRequest{Name: name, Data: event.Data, Metadata: forGRPC(event.Metadata, event.ContentType)})
 	if sessiondelivery.MayLackRoute(ctx, err) && leavesOut(ctx, sessiondelivery.Session(ctx).App, name) {
 		return nil, sessiondelivery.ErrNoRoute
@@ -215,13 +215,13 @@ func (b *Block) send(ctx context.Context, name string, in *binding, event *contr
 	if err != nil {
 		return nil, sessiondelivery.Explain(ctx, err)
 	}
-	if err := b.follow(ctx, answer); err != nil || !answered {
+	if err := b.follow(ctx, response); err != nil || !responded {
 		return nil, err
 	}
-	return answer.GetData(), nil
+	return response.GetData(), nil
 }
 
-func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadResponse, link tracing.Link, answered bool) ([]byte, error) {
+func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadResponse, link tracing.Link, responded bool) ([]byte, error) {
 	header := make(http.Header, len(event.Metadata)+4)
 	for name, value := range event.Metadata {
 		if !strings.HasPrefix(strings.ToLower(name), "dapr-") { // these come only from the sidecar
@@ -248,19 +248,19 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 	}
 	if !succeeded(resp) {
 		err := fmt.Errorf("the app responds to POST %s with %d", route, resp.Status)
-		if answered {
+		if responded {
 			return nil, withReason(err, resp)
 		}
 		return nil, err
 	}
-	if answered {
-		answer, err := resp.ReadAll(maxAnswer)
-		return answer, sessiondelivery.Explain(ctx, err)
+	if responded {
+		response, err := resp.ReadAll(maxResponse)
+		return response, sessiondelivery.Explain(ctx, err)
 	}
 	return nil, sessiondelivery.Explain(ctx, resp.Discard())
 }
 
-// withReason adds the start of the app's answer to the error of a failed event.
+// withReason adds the start of the app's response to the error of a failed event.
 func withReason(err error, resp *app.Response) error {
 	reason, _ := io.ReadAll(io.LimitReader(resp.Reader(), maxReason)) // the event has failed in any case
 	if len(reason) == 0 {
@@ -269,25 +269,25 @@ func withReason(err error, resp *app.Response) error {
 	return fmt.Errorf("%w: %q", err, reason)
 }
 
-// follow does what a gRPC app asks for in its answer to an event: it saves state and calls
+// follow does what a gRPC app asks for in its response to an event: it saves state and calls
 // output bindings.
-func (b *Block) follow(ctx context.Context, answer *runtimev1.BindingEventResponse) error {
-	if len(answer.GetStates()) > 0 {
-		if err := b.o.SaveState(ctx, answer.GetStoreName(), answer.GetStates()); err != nil {
+func (b *Block) follow(ctx context.Context, response *runtimev1.BindingEventResponse) error {
+	if len(response.GetStates()) > 0 {
+		if err := b.o.SaveState(ctx, response.GetStoreName(), response.GetStates()); err != nil {
 			return err
 		}
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(1)
-	if answer.GetConcurrency() == runtimev1.BindingEventResponse_PARALLEL {
+	if response.GetConcurrency() == runtimev1.BindingEventResponse_PARALLEL {
 		group.SetLimit(parallelCalls)
 	}
-	for _, name := range answer.GetTo() {
+	for _, name := range response.GetTo() {
 		group.Go(func() error {
 			if ctx.Err() != nil {
 				return ctx.Err() // another call has failed
 			}
-			_, err := b.Invoke(ctx, name, contrib.InvokeRequest{Operation: contrib.CreateOperation, Data: answer.GetData()})
+			_, err := b.Invoke(ctx, name, contrib.InvokeRequest{Operation: contrib.CreateOperation, Data: response.GetData()})
 			return err
 		})
 	}

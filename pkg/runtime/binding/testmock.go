@@ -71,7 +71,7 @@ func (m *testMock) Invoke(ctx context.Context, call *contrib.InvokeRequest) (*co
 	case result.Error != "":
 		return &contrib.InvokeResponse{Metadata: result.Metadata}, errors.New(result.Error)
 	case len(result.Data)+len(result.Metadata) == 0:
-		return nil, nil //nolint:nilnil // as drivers without an answer do
+		return nil, nil //nolint:nilnil // as drivers without a response do
 	}
 	return &contrib.InvokeResponse{Data: result.Data, Metadata: result.Metadata, ContentType: result.ContentType}, nil
 }

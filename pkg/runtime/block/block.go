@@ -31,7 +31,7 @@ type (
 	GRPCServices interface{ Services() []grpcapi.Service }
 )
 
-// Describer has fields in the answer of the metadata API.
+// Describer has fields in the response of the metadata API.
 type Describer interface {
 	// Describe sets the block's fields in a message that has those of the sidecar already. It is
 	// called for each request, concurrently, and must not block. The message is read after Describe
@@ -62,7 +62,7 @@ type (
 	// Receiver receives events from outside and passes them to the app.
 	Receiver interface {
 		// Receive passes events to the app until the context ends. Then it takes no
-		// new events, and returns after the app has answered the running ones. The
+		// new events, and returns after the app has responded to the running ones. The
 		// sidecar calls it again when the app is healthy again.
 		Receive(context.Context)
 	}

@@ -118,7 +118,7 @@ func (r *Registry[T]) Check(s Spec) error {
 }
 
 // canBePluggable reports whether a component without a driver can be pluggable. Its program may start later, so
-// a folder for sockets is enough, unless the type looks like a misspelled one. Without the folder, the
+// a directory for sockets is enough, unless the type looks like a misspelled one. Without the directory, the
 // component is left out: it may be of a type that only Dapr has.
 func (r *Registry[T]) canBePluggable(s Spec, likely string) bool {
 	if r.pluggable == nil || s.Sockets == nil || strings.EqualFold(likely, s.Type) {

@@ -29,7 +29,7 @@ func TestRegistry(t *testing.T) {
 	require.ErrorIs(t, r.Check(Spec{Name: "s", Type: "state.MySQL"}), ErrOnlyInAll)
 	require.EqualError(t, r.Check(Spec{Name: "s", Type: "state.mysq"}), "component s: no driver for type state.mysq; did you mean state.mysql?")
 
-	// A type that nobody knows can be pluggable if there is a folder for sockets.
+	// A type that nobody knows can be pluggable if there is a directory for sockets.
 	r.RegisterPluggable(func(Spec, *slog.Logger) string { return "pluggable" })
 	require.NoError(t, r.Check(Spec{Name: "s", Type: "state.aerospike", Sockets: &resource.Sockets{Folder: t.TempDir()}}))
 	require.ErrorContains(t, r.Check(Spec{Name: "s", Type: "state.aerospike", Sockets: &resource.Sockets{Folder: "missing"}}), "no driver for type state.aerospike")

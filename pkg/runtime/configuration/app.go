@@ -28,7 +28,7 @@ type callers struct {
 
 func (c *callers) init() { c.life, c.end = context.WithCancel(context.Background()) }
 
-// Close waits until the app has answered the running calls, or the context ends.
+// Close waits until the app has responded to the running calls, or the context ends.
 func (b *Block) Close(ctx context.Context) error {
 	defer context.AfterFunc(ctx, b.callers.end)()
 	b.callers.Wait()
@@ -96,7 +96,7 @@ func (b *Block) tellApp(subscribed context.Context, store, id string, items Item
 	}
 }
 
-// refusal is the error for an answer of the app that is no success.
+// refusal is the error for a response of the app that is no success.
 type refusal struct {
 	path   string
 	status int

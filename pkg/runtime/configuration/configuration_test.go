@@ -347,9 +347,9 @@ func TestHTTPSubscription(t *testing.T) {
 	for _, query := range []string{"?key=a&key=b+c", "?key=b%20c&key=a"} { // the app has started again
 		code, body := httpGet(t, api.URL+"/v1.0/configuration/settings/subscribe"+query)
 		require.Equal(t, http.StatusOK, code, body)
-		var answer struct{ ID string }
-		require.NoError(t, json.Unmarshal([]byte(body), &answer))
-		ids = append(ids, answer.ID)
+		var response struct{ ID string }
+		require.NoError(t, json.Unmarshal([]byte(body), &response))
+		ids = append(ids, response.ID)
 	}
 	require.Eventually(t, func() bool { return server.watching() == 1 }, time.Minute, time.Millisecond)
 	for _, value := range []string{"1", "2"} {

@@ -67,5 +67,5 @@ func errEnding() *apierror.Error {
 	return apierror.New(codeSubscribe, http.StatusServiceUnavailable, codes.Unavailable, "the sidecar is shutting down")
 }
 
-// unknownID is the message of an answer that has no error code.
+// unknownID is the message of a response that has no error code.
 func unknownID(id string) string { return "subscription with id " + id + " does not exist" }

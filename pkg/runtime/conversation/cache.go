@@ -14,20 +14,20 @@ import (
 	"github.com/hyperdapr/dapr/pkg/schedule"
 )
 
-// maxCached is the size of all answers in one cache, in bytes.
+// maxCached is the size of all responses in one cache, in bytes.
 const maxCached = 16 << 20
 
-// cache keeps the answers of a model, so that the same request is not paid twice. All answers
+// cache keeps the responses of a model, so that the same request is not paid twice. All responses
 // expire after the same time, so the oldest expires first. It is safe for concurrent use.
 //
 // The caches of the component library grow without a limit.
 type cache struct {
 	ttl time.Duration
 
-	mu      sync.Mutex
-	answers map[string]*runtimev1.ConversationResponseAlpha2
-	order   []cached // the oldest first
-	size    int
+	mu        sync.Mutex
+	responses map[string]*runtimev1.ConversationResponseAlpha2
+	order     []cached // the oldest first
+	size      int
 }
 
 type cached struct {
@@ -51,7 +51,7 @@ func newCache(spec component.Spec) (*cache, error) {
 	if ttl == 0 {
 		return nil, nil
 	}
-	return &cache{ttl: ttl, answers: make(map[string]*runtimev1.ConversationResponseAlpha2)}, nil
+	return &cache{ttl: ttl, responses: make(map[string]*runtimev1.ConversationResponseAlpha2)}, nil
 }
 
 // keyOf returns a hash of the whole request.
@@ -64,34 +64,34 @@ func keyOf(in *runtimev1.ConversationRequestAlpha2) string {
 	return string(hash[:])
 }
 
-// get returns nil if there is no answer. Nobody may change the answer.
+// get returns nil if there is no response. Nobody may change the response.
 func (c *cache) get(key string) *runtimev1.ConversationResponseAlpha2 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.drop(maxCached)
-	return c.answers[key]
+	return c.responses[key]
 }
 
-func (c *cache) put(key string, answer *runtimev1.ConversationResponseAlpha2) {
+func (c *cache) put(key string, response *runtimev1.ConversationResponseAlpha2) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	size := proto.Size(answer) + 200 // for the entry itself
-	if _, known := c.answers[key]; known || key == "" || size > maxCached {
+	size := proto.Size(response) + 200 // for the entry itself
+	if _, known := c.responses[key]; known || key == "" || size > maxCached {
 		return
 	}
 	c.drop(maxCached - size)
-	c.answers[key] = answer
+	c.responses[key] = response
 	c.order = append(c.order, cached{key, time.Now().Add(c.ttl), size})
 	c.size += size
 }
 
-// drop deletes what has expired, and the oldest answers until the others fit into the limit.
+// drop deletes what has expired, and the oldest responses until the others fit into the limit.
 func (c *cache) drop(limit int) {
 	now := time.Now()
 	for len(c.order) > 0 && (c.size > limit || !now.Before(c.order[0].expires)) {
 		oldest := c.order[0]
 		c.order = c.order[1:]
 		c.size -= oldest.size
-		delete(c.answers, oldest.key)
+		delete(c.responses, oldest.key)
 	}
 }

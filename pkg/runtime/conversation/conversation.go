@@ -96,7 +96,7 @@ func (b *Block) openModel(ctx context.Context, spec component.Spec) (*model, err
 	return &model{driver, target, cache, describe(spec)}, nil
 }
 
-// Converse sends the messages of all inputs to a model, and returns its answer.
+// Converse sends the messages of all inputs to a model, and returns its response.
 func (b *Block) Converse(ctx context.Context, in *runtimev1.ConversationRequestAlpha2) (*runtimev1.ConversationResponseAlpha2, error) {
 	b.spelling.Check(in.GetMetadata())
 	open, err := b.models.Get(in.GetName())
@@ -117,16 +117,16 @@ func (b *Block) Converse(ctx context.Context, in *runtimev1.ConversationRequestA
 	cache, key := open.Component.cache, ""
 	if cache != nil {
 		key = keyOf(in)
-		if answer := cache.get(key); answer != nil {
-			span.answered(answer, in.GetScrubPii(), true)
-			return answer, nil
+		if response := cache.get(key); response != nil {
+			span.responded(response, in.GetScrubPii(), true)
+			return response, nil
 		}
 	}
 	resp, err := outbound.Call(ctx, open.Component.target, opConverse, func(ctx context.Context) (*contrib.Response, error) {
 		attempt := *req // drivers change the request
 		attempt.Metadata = maps.Clone(req.Metadata)
 		resp, err := open.Component.Converse(ctx, &attempt)
-		b.tokens.count(open.Component.about, resp) // a useless answer is paid too
+		b.tokens.count(open.Component.about, resp) // a useless response is paid too
 		if err == nil && in.GetToolChoice() == "required" && isEmpty(resp) {
 			err = errors.New("the model returned neither a text nor a tool call, although it must call a tool")
 		}
@@ -137,11 +137,11 @@ func (b *Block) Converse(ctx context.Context, in *runtimev1.ConversationRequestA
 		span.failed(err)
 		return nil, errInvoke(in.GetName(), err)
 	}
-	answer := newResponse(resp, in.GetScrubPii())
-	answer.ContextId = cmp.Or(answer.ContextId, in.ContextId)
-	span.answered(answer, in.GetScrubPii(), false)
+	response := newResponse(resp, in.GetScrubPii())
+	response.ContextId = cmp.Or(response.ContextId, in.ContextId)
+	span.responded(response, in.GetScrubPii(), false)
 	if cache != nil {
-		cache.put(key, answer)
+		cache.put(key, response)
 	}
-	return answer, nil
+	return response, nil
 }

@@ -62,7 +62,7 @@ func serveGRPC(t *testing.T, b *conversation.Block) runtimev1.DaprClient {
 	return runtimev1.NewDaprClient(conn)
 }
 
-func post(t *testing.T, url, body string) (status int, answer string) {
+func post(t *testing.T, url, body string) (status int, response string) {
 	t.Helper()
 	res, err := http.Post(url, "application/json", strings.NewReader(body))
 	require.NoError(t, err)
@@ -76,8 +76,8 @@ const tools = `"tools":[{"function":{"name":"weather","parameters":{"type":"obje
 
 func user(text string) string { return `{"ofUser":{"content":[{"text":"` + text + `"}]}}` }
 
-// answered is the answer of the model "echo" to a text with that many words.
-func answered(text, words, twice string) string {
+// responded is the response of the model "echo" to a text with that many words.
+func responded(text, words, twice string) string {
 	return `{"outputs":[{"choices":[{"finishReason":"stop","message":{"content":"` + text + `"}}],` +
 		`"usage":{"completionTokens":"` + words + `","promptTokens":"` + words + `","totalTokens":"` + twice + `"}}]}`
 }
@@ -89,17 +89,17 @@ func TestConverse(t *testing.T) {
 	b.Components().NotOpen("late", errors.New("connection refused"))
 	for name, tt := range map[string]struct {
 		component, body string
-		want            string // the answer, or the error code and message
+		want            string // the response, or the error code and message
 		status          int
 	}{
-		"one message": {"echo", `{"inputs":[{"messages":[` + user("hello there") + `]}]}`, answered("hello there", "2", "4"), 200},
+		"one message": {"echo", `{"inputs":[{"messages":[` + user("hello there") + `]}]}`, responded("hello there", "2", "4"), 200},
 		"all roles": {
 			"echo", `{"inputs":[{"messages":[{"ofSystem":{"content":[{"text":"a"}]}},{"ofDeveloper":{"content":[{"text":"b"}]}}]},` +
-				`{"messages":[` + user("c") + `,{"ofAssistant":{"name":"x","content":[{"text":"d"},{"text":"e"}]}}]}]}`, answered(`a\nb\nc\nd\ne`, "5", "10"), 200,
+				`{"messages":[` + user("c") + `,{"ofAssistant":{"name":"x","content":[{"text":"d"},{"text":"e"}]}}]}]}`, responded(`a\nb\nc\nd\ne`, "5", "10"), 200,
 		},
 		"the result of a tool": {
 			"echo", `{"inputs":[{"messages":[{"ofTool":{"toolId":"7","name":"time","content":[{"text":"noon"}]}}]}]}`,
-			answered(`Tool Response for tool ID '7' with name 'time': noon`, "10", "20"), 200,
+			responded(`Tool Response for tool ID '7' with name 'time': noon`, "10", "20"), 200,
 		},
 		"everything": {
 			"echo", `{"contextId":"chat-1","inputs":[{"messages":[` + user("hi") + `]}],"metadata":{"a":"b"},"temperature":0.7,"responseFormat":{"type":"object"},` +
@@ -119,8 +119,8 @@ func TestConverse(t *testing.T) {
 			"echo", `{"inputs":[{"messages":[{"ofAssistant":{"toolCalls":[{"id":"1"}]}}]}]}`,
 			`ERR_CONVERSATION_INVALID_PARMS failed conversing with component echo: invalid params: tool types cannot be nil: a tool call needs a function`, 400,
 		},
-		"a tool of no kind":    {"echo", `{"inputs":[{"messages":[` + user("hi") + `]}],"tools":[{}]}`, answered("hi", "1", "2"), 200},
-		"a name without tools": {"echo", `{"inputs":[{"messages":[` + user("hi") + `]}],"toolChoice":"time"}`, answered("hi", "1", "2"), 200},
+		"a tool of no kind":    {"echo", `{"inputs":[{"messages":[` + user("hi") + `]}],"tools":[{}]}`, responded("hi", "1", "2"), 200},
+		"a name without tools": {"echo", `{"inputs":[{"messages":[` + user("hi") + `]}],"toolChoice":"time"}`, responded("hi", "1", "2"), 200},
 		"a choice without tools": {
 			"echo", `{"inputs":[{"messages":[` + user("hi") + `]}],"toolChoice":"required"}`,
 			`ERR_CONVERSATION_INVALID_PARMS failed conversing with component echo: invalid params: tool choice must be 'auto', 'none', 'required', or a specific tool name matching the tools available to be used`, 400,
@@ -132,20 +132,20 @@ func TestConverse(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			code, answer := post(t, url+"/v1.0-alpha2/conversation/"+tt.component+"/converse", tt.body)
-			require.Equal(t, tt.status, code, answer)
+			code, response := post(t, url+"/v1.0-alpha2/conversation/"+tt.component+"/converse", tt.body)
+			require.Equal(t, tt.status, code, response)
 			var in runtimev1.ConversationRequestAlpha2
 			require.NoError(t, protojson.Unmarshal([]byte(tt.body), &in))
 			in.Name = tt.component
 			out, err := c.ConverseAlpha2(t.Context(), &in)
 			if tt.status == http.StatusOK {
 				require.NoError(t, err)
-				require.JSONEq(t, tt.want, answer)
+				require.JSONEq(t, tt.want, response)
 				require.JSONEq(t, tt.want, protojson.Format(out))
 				return
 			}
 			errorCode, message, _ := strings.Cut(tt.want, " ")
-			require.JSONEq(t, `{"errorCode":"`+errorCode+`","message":"`+message+`"}`, answer)
+			require.JSONEq(t, `{"errorCode":"`+errorCode+`","message":"`+message+`"}`, response)
 			require.Equal(t, message, status.Convert(err).Message())
 			require.Equal(t, tt.status == http.StatusBadRequest, status.Code(err) == codes.InvalidArgument)
 		})
@@ -164,9 +164,9 @@ func TestConverseAlpha1(t *testing.T) {
 		"hidden":     {`{"inputs":[{"content":"ann@example.com","scrubPII":true},{"content":"bob@example.com"}]}`, `{"outputs":[{"result":"<EMAIL_ADDRESS>\nbob@example.com"}]}`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			code, answer := post(t, url, tt.body)
-			require.Equal(t, http.StatusOK, code, answer)
-			require.JSONEq(t, tt.want, answer)
+			code, response := post(t, url, tt.body)
+			require.Equal(t, http.StatusOK, code, response)
+			require.JSONEq(t, tt.want, response)
 			in := runtimev1.ConversationRequest{}
 			require.NoError(t, protojson.Unmarshal([]byte(tt.body), &in))
 			in.Name = "echo"
@@ -177,9 +177,9 @@ func TestConverseAlpha1(t *testing.T) {
 			require.True(t, proto.Equal(&want, out), "%v", out)
 		})
 	}
-	code, answer := post(t, url, `{"metadata":{"model":"x"}}`)
+	code, response := post(t, url, `{"metadata":{"model":"x"}}`)
 	require.Equal(t, http.StatusBadRequest, code)
-	require.Contains(t, answer, "ERR_CONVERSATION_MISSING_INPUTS")
+	require.Contains(t, response, "ERR_CONVERSATION_MISSING_INPUTS")
 }
 
 func TestMaxTokensOfARequest(t *testing.T) {
@@ -191,14 +191,14 @@ func TestMaxTokensOfARequest(t *testing.T) {
 		b := openModel(t, specOf(tt.typ, map[string]string{"key": "any", "endpoint": api, "api": tt.api, "maxTokens": "50", "responseCacheTTL": "1h"}))
 		url := serveHTTP(t, b) + "/v1.0-alpha2/conversation/model/converse"
 		for fields, want := range map[string]string{`"maxTokens":17`: "17", `"max_tokens":"99"`: "99", `"maxTokens":0`: "50"} {
-			code, answer := post(t, url, withFields("hi", fields))
-			require.Equal(t, http.StatusOK, code, answer)
+			code, response := post(t, url, withFields("hi", fields))
+			require.Equal(t, http.StatusOK, code, response)
 			require.Len(t, requests, 1, "an answer with another limit is not taken from the cache")
 			require.Contains(t, <-requests, tt.field+want)
 		}
-		code, answer := post(t, url, withFields("hi", `"maxTokens":-1`))
+		code, response := post(t, url, withFields("hi", `"maxTokens":-1`))
 		require.Equal(t, http.StatusBadRequest, code)
-		require.Contains(t, answer, "maxTokens is -1")
+		require.Contains(t, response, "maxTokens is -1")
 
 		req := new(runtimev1.ConversationRequestAlpha2)
 		require.NoError(t, protojson.Unmarshal([]byte(`{"name":"model","inputs":[{"messages":[`+user("hi")+`]}]}`), req))
@@ -215,12 +215,12 @@ func TestEverySpellingHidesPersonalData(t *testing.T) {
 	url := serveHTTP(t, newBlock(t))
 	for _, flag := range []string{"scrubPII", "scrubPii", "scrub_pii"} {
 		for _, body := range []string{`{"inputs":[{"messages":[` + user("ann@example.com") + `],"` + flag + `":true}]}`, `{"inputs":[{"messages":[` + user("ann@example.com") + `]}],"` + flag + `":true}`} {
-			_, answer := post(t, url+"/v1.0-alpha2/conversation/echo/converse", body)
-			require.Contains(t, answer, "\"<EMAIL_ADDRESS>\"", body)
+			_, response := post(t, url+"/v1.0-alpha2/conversation/echo/converse", body)
+			require.Contains(t, response, "\"<EMAIL_ADDRESS>\"", body)
 		}
 	}
-	_, answer := post(t, url+"/v1.0-alpha1/conversation/echo/converse", `{"inputs":[{"content":"ann@example.com"}],"scrubPii":true}`)
-	require.Contains(t, answer, "\"<EMAIL_ADDRESS>\"")
+	_, response := post(t, url+"/v1.0-alpha1/conversation/echo/converse", `{"inputs":[{"content":"ann@example.com"}],"scrubPii":true}`)
+	require.Contains(t, response, "\"<EMAIL_ADDRESS>\"")
 	code, _ := post(t, url+"/v1.0-alpha2/conversation/echo/converse", `{"inputs":[{"messages":[`+user("a")+`]}],"Inputs":[]}`)
 	require.Equal(t, http.StatusOK, code)
 }

@@ -251,7 +251,7 @@ func TestCache(t *testing.T) {
 	require.Len(t, server.Requests, 4)
 }
 
-// slow answers after the time in the message.
+// slow responds after the time in the message.
 type slow struct{ contrib.Conversation }
 
 func (slow) Converse(ctx context.Context, in *contrib.Request) (*contrib.Response, error) {

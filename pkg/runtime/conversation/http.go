@@ -69,7 +69,7 @@ func (b *Block) converseAlpha1(w http.ResponseWriter, r *http.Request) error {
 		input.ScrubPII = cmp.Or(f.input(i), input.ScrubPII)
 	}
 	out, err := b.ConverseText(r.Context(), in)
-	return answer(w, out, err)
+	return respond(w, out, err)
 }
 
 func (b *Block) converseAlpha2(w http.ResponseWriter, r *http.Request) error {
@@ -86,7 +86,7 @@ func (b *Block) converseAlpha2(w http.ResponseWriter, r *http.Request) error {
 		input.ScrubPii = cmp.Or(f.input(i), input.ScrubPii)
 	}
 	out, err := b.Converse(r.Context(), in)
-	return answer(w, out, err)
+	return respond(w, out, err)
 }
 
 // metadata adds the query's metadata to that of the body.
@@ -99,7 +99,7 @@ func metadata(r *http.Request, body map[string]string) map[string]string {
 	return body
 }
 
-func answer(w http.ResponseWriter, out proto.Message, err error) error {
+func respond(w http.ResponseWriter, out proto.Message, err error) error {
 	if err != nil {
 		for _, detail := range apierror.From(err).Details {
 			if info, ok := detail.(*errdetails.RetryInfo); ok {

@@ -51,22 +51,22 @@ func TestScrubJSON(t *testing.T) {
 
 func TestCacheIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cache{ttl: time.Minute, answers: make(map[string]*runtimev1.ConversationResponseAlpha2)}
-		answer := func(size int) *runtimev1.ConversationResponseAlpha2 {
+		c := &cache{ttl: time.Minute, responses: make(map[string]*runtimev1.ConversationResponseAlpha2)}
+		respond := func(size int) *runtimev1.ConversationResponseAlpha2 {
 			id := strings.Repeat("x", size)
 			return &runtimev1.ConversationResponseAlpha2{ContextId: &id}
 		}
 		for i := range 40 {
-			c.put(strconv.Itoa(i), answer(1<<20))
+			c.put(strconv.Itoa(i), respond(1<<20))
 		}
-		require.Len(t, c.answers, 15)
+		require.Len(t, c.responses, 15)
 		require.NotNil(t, c.get("39"))
 		require.Nil(t, c.get("0"))
-		c.put("too large", answer(maxCached))
-		require.Len(t, c.answers, 15)
+		c.put("too large", respond(maxCached))
+		require.Len(t, c.responses, 15)
 		time.Sleep(time.Minute)
 		require.Nil(t, c.get("39"))
-		require.Empty(t, c.answers)
+		require.Empty(t, c.responses)
 		require.Zero(t, c.size)
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 )
 
-// maxTokens returns the request's own limit for the answer, or 0. The field is one that Dapr 1.19 adds.
+// maxTokens returns the request's own limit for the response, or 0. The field is one that Dapr 1.19 adds.
 func maxTokens(in *runtimev1.ConversationRequestAlpha2) (int, error) {
 	more := new(proto119.ConversationRequestAlpha2)
 	if err := proto119.Read(in, more); err != nil {

@@ -122,7 +122,7 @@ func newTools(in *runtimev1.ConversationRequestAlpha2) (tools []llms.Tool, mista
 	return tools, ""
 }
 
-// isEmpty reports whether an answer has neither a text nor a tool call.
+// isEmpty reports whether a response has neither a text nor a tool call.
 func isEmpty(resp *contrib.Response) bool {
 	return resp == nil || !slices.ContainsFunc(resp.Outputs, func(o contrib.Result) bool {
 		return slices.ContainsFunc(o.Choices, func(c contrib.Choice) bool {
@@ -131,7 +131,7 @@ func isEmpty(resp *contrib.Response) bool {
 	})
 }
 
-// newResponse translates the answer of a driver.
+// newResponse translates the response of a driver.
 func newResponse(resp *contrib.Response, scrubbed bool) *runtimev1.ConversationResponseAlpha2 {
 	out := &runtimev1.ConversationResponseAlpha2{}
 	if resp == nil {
@@ -160,7 +160,7 @@ func newResponse(resp *contrib.Response, scrubbed bool) *runtimev1.ConversationR
 	return out
 }
 
-// finishReason returns the model's reason, except that a complete answer with tool calls always has "tool_calls".
+// finishReason returns the model's reason, except that a complete response with tool calls always has "tool_calls".
 // Ollama and Gemini may say "stop" then, and agents would end their loop.
 func finishReason(c contrib.Choice) string {
 	callsTools := c.Message.ToolCallRequest != nil && len(*c.Message.ToolCallRequest) > 0

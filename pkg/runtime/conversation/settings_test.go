@@ -17,15 +17,15 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
-// recorder starts an API that gives every request the same answer. It records the address, the key and the body.
-func recorder(t *testing.T, status int, answer string) (url string, requests chan string) {
+// recorder starts an API that gives every request the same response. It records the address, the key and the body.
+func recorder(t *testing.T, status int, response string) (url string, requests chan string) {
 	t.Helper()
 	requests = make(chan string, 10)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		requests <- r.RequestURI + " " + r.Header.Get("Authorization") + r.Header.Get("Api-Key") + r.Header.Get("X-Api-Key") + " " + string(body)
 		w.WriteHeader(status)
-		_, _ = io.WriteString(w, answer)
+		_, _ = io.WriteString(w, response)
 	}))
 	t.Cleanup(server.Close)
 	return server.URL, requests
@@ -162,8 +162,8 @@ func TestResponsesAPI(t *testing.T) {
 func TestErrorsWithTheStatus200(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
-		answer, want string
-		final        bool
+		response, want string
+		final          bool
 	}{
 		{`{"error":"no such model"}`, "(status 200): no such model", true},
 		{`{"error":{"code":402,"message":"no credits"}}`, "(status 402): no credits", true},
@@ -173,11 +173,11 @@ func TestErrorsWithTheStatus200(t *testing.T) {
 		{`{"message":"quota used up"}`, "the model returned no answer: quota used up", false},
 		{`maintenance`, ": maintenance", false},
 	} {
-		url, _ := recorder(t, http.StatusOK, tt.answer)
+		url, _ := recorder(t, http.StatusOK, tt.response)
 		for _, typ := range []string{"openai", "anthropic"} {
 			_, err := converse(t.Context(), t, openModel(t, specOf(typ, map[string]string{"key": "any", "endpoint": url})), only(user("hi")))
 			require.ErrorContains(t, err, tt.want)
-			require.Equal(t, tt.final, modelapi.IsFinal(err), tt.answer)
+			require.Equal(t, tt.final, modelapi.IsFinal(err), tt.response)
 		}
 	}
 }

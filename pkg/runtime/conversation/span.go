@@ -71,7 +71,7 @@ type span struct {
 	attempts     atomic.Int64 // an attempt can outlive its time limit
 }
 
-// startSpan returns nil if the call is not traced. End the span with answered or failed.
+// startSpan returns nil if the call is not traced. End the span with responded or failed.
 func startSpan(ctx context.Context, t *tracing.Tracer, of about, req *contrib.Request) *span {
 	_, started, limit := t.StartGenAI(ctx, strings.TrimSpace(genai.Chat+" "+of.model), of.attributes...)
 	if !started.IsRecording() {
@@ -138,16 +138,16 @@ func errorType(err error) string {
 	return genai.OtherError
 }
 
-// answered ends the span. scrubbed says that the app has asked to redact the answer. A cached answer has used no tokens.
-func (s *span) answered(answer *runtimev1.ConversationResponseAlpha2, scrubbed, cached bool) {
+// responded ends the span. scrubbed says that the app has asked to redact the response. A cached response has used no tokens.
+func (s *span) responded(response *runtimev1.ConversationResponseAlpha2, scrubbed, cached bool) {
 	if s == nil {
 		return
 	}
 	defer s.End()
-	if len(answer.GetOutputs()) == 0 {
+	if len(response.GetOutputs()) == 0 {
 		return
 	}
-	first := answer.GetOutputs()[0] // all outputs have the same model and usage
+	first := response.GetOutputs()[0] // all outputs have the same model and usage
 	s.setText(genai.ResponseModel, first.GetModel())
 	if s.of.model == "" && first.GetModel() != "" {
 		s.SetName(genai.Chat + " " + s.short(first.GetModel()))
@@ -158,7 +158,7 @@ func (s *span) answered(answer *runtimev1.ConversationResponseAlpha2, scrubbed, 
 		s.setUsage(usage)
 	}
 	var choices []*runtimev1.ConversationResultChoices
-	for _, output := range answer.GetOutputs() {
+	for _, output := range response.GetOutputs() {
 		choices = slices.Concat(choices, output.GetChoices())
 	}
 	reasons := make([]string, len(choices))

@@ -47,18 +47,18 @@ func (*mockedModel) Close() error { return nil }
 
 // Converse implements contrib.Conversation.
 func (m *mockedModel) Converse(ctx context.Context, req *contrib.Request) (*contrib.Response, error) {
-	answer, err := m.client.Ask(ctx, questionOf(req))
+	response, err := m.client.Ask(ctx, questionOf(req))
 	switch {
 	case err != nil:
 		return nil, err
-	case answer.Status != 0:
-		seconds, _ := strconv.Atoi(answer.Headers[retryAfterHeader]) // without a number, there is no pause
-		return nil, mockedError{&modelapi.StatusError{Status: answer.Status, Message: answer.Error}, time.Duration(seconds) * time.Second}
-	case answer.Error != "":
-		return nil, errors.New(answer.Error)
+	case response.Status != 0:
+		seconds, _ := strconv.Atoi(response.Headers[retryAfterHeader]) // without a number, there is no pause
+		return nil, mockedError{&modelapi.StatusError{Status: response.Status, Message: response.Error}, time.Duration(seconds) * time.Second}
+	case response.Error != "":
+		return nil, errors.New(response.Error)
 	}
 	var output contrib.Result
-	for i, c := range answer.Choices {
+	for i, c := range response.Choices {
 		var calls []llms.ToolCall
 		for _, call := range c.ToolCalls {
 			calls = append(calls, llms.ToolCall{ID: call.ID, Type: toolKind, FunctionCall: &llms.FunctionCall{Name: call.Name, Arguments: string(call.Arguments)}})
@@ -68,8 +68,8 @@ func (m *mockedModel) Converse(ctx context.Context, req *contrib.Request) (*cont
 			Index: int64(i), FinishReason: c.FinishReason, Message: contrib.Message{Content: c.Content, ToolCallRequest: &calls},
 		})
 	}
-	resp := &contrib.Response{Outputs: []contrib.Result{output}, Model: cmp.Or(answer.Model, m.name)}
-	if u := answer.Usage; u != nil {
+	resp := &contrib.Response{Outputs: []contrib.Result{output}, Model: cmp.Or(response.Model, m.name)}
+	if u := response.Usage; u != nil {
 		resp.Usage = &contrib.Usage{PromptTokens: u.PromptTokens, CompletionTokens: u.CompletionTokens, TotalTokens: u.PromptTokens + u.CompletionTokens}
 		if u.CachedTokens > 0 {
 			resp.Usage.PromptTokensDetails = &contrib.PromptTokensDetails{CachedTokens: u.CachedTokens}
@@ -108,14 +108,14 @@ func (m *recordedModel) Converse(ctx context.Context, req *contrib.Request) (*co
 	} else if err != nil {
 		x.Response.Error = err.Error()
 	} else if resp != nil {
-		x.Response = recordedAnswer(resp)
+		x.Response = recordedResponse(resp)
 	}
 	m.client.Record(ctx, x)
 	return resp, err
 }
 
-func recordedAnswer(resp *contrib.Response) mockapi.Response {
-	answer := mockapi.Response{Model: resp.Model}
+func recordedResponse(resp *contrib.Response) mockapi.Response {
+	response := mockapi.Response{Model: resp.Model}
 	for _, output := range resp.Outputs {
 		for _, c := range output.Choices {
 			choice := mockapi.Choice{Content: c.Message.Content, FinishReason: c.FinishReason}
@@ -124,16 +124,16 @@ func recordedAnswer(resp *contrib.Response) mockapi.Response {
 					choice.ToolCalls = append(choice.ToolCalls, mockCall(call))
 				}
 			}
-			answer.Choices = append(answer.Choices, choice)
+			response.Choices = append(response.Choices, choice)
 		}
 	}
 	if u := newUsage(resp.Usage); u != nil {
-		answer.Usage = &mockapi.Usage{
+		response.Usage = &mockapi.Usage{
 			PromptTokens: u.GetPromptTokens(), CompletionTokens: u.GetCompletionTokens(),
 			CachedTokens: u.GetPromptTokensDetails().GetCachedTokens(), ReasoningTokens: u.GetCompletionTokensDetails().GetReasoningTokens(),
 		}
 	}
-	return answer
+	return response
 }
 
 // questionOf describes a request that newRequest has made.

@@ -18,12 +18,12 @@ func (b *Block) ConverseText(ctx context.Context, in *runtimev1.ConversationRequ
 			ScrubPii: input.ScrubPII,
 		})
 	}
-	answer, err := b.Converse(ctx, full)
+	response, err := b.Converse(ctx, full)
 	if err != nil {
 		return nil, err
 	}
-	out := &runtimev1.ConversationResponse{ContextID: answer.ContextId}
-	for _, output := range answer.GetOutputs() {
+	out := &runtimev1.ConversationResponse{ContextID: response.ContextId}
+	for _, output := range response.GetOutputs() {
 		text := ""
 		if choices := output.GetChoices(); len(choices) > 0 {
 			text = choices[0].GetMessage().GetContent()

@@ -14,28 +14,28 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation"
 )
 
-// scripted is a model whose API gives the answers that the test says.
+// scripted is a model whose API gives the responses that the test says.
 type scripted struct {
-	t                 *testing.T
-	block             *conversation.Block
-	answers, requests chan string
+	t                   *testing.T
+	block               *conversation.Block
+	responses, requests chan string
 }
 
-// refused is an answer with the status 400.
+// refused is a response with the status 400.
 const refused = `{"error":{"message":"no"}}`
 
 func newScripted(t *testing.T, typ, model string) *scripted {
 	t.Helper()
-	s := &scripted{t: t, answers: make(chan string, 10), requests: make(chan string, 10)}
+	s := &scripted{t: t, responses: make(chan string, 10), requests: make(chan string, 10)}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		s.requests <- string(body)
 		select {
-		case answer := <-s.answers:
-			if answer == refused {
+		case response := <-s.responses:
+			if response == refused {
 				w.WriteHeader(http.StatusBadRequest)
 			}
-			_, _ = io.WriteString(w, answer)
+			_, _ = io.WriteString(w, response)
 		default:
 			http.Error(w, "one request too many", http.StatusInternalServerError)
 		}
@@ -46,15 +46,15 @@ func newScripted(t *testing.T, typ, model string) *scripted {
 }
 
 // ask sends messages with more fields of the request. It returns the result and the last request to the API.
-func (s *scripted) ask(messages, more string, answers ...string) (choice *runtimev1.ConversationResultChoices, sent string) {
+func (s *scripted) ask(messages, more string, responses ...string) (choice *runtimev1.ConversationResultChoices, sent string) {
 	s.t.Helper()
-	for _, a := range answers {
-		s.answers <- a
+	for _, a := range responses {
+		s.responses <- a
 	}
 	out, err := converse(s.t.Context(), s.t, s.block, strings.TrimSuffix(only(messages), "}")+more+"}")
 	require.NoError(s.t, err)
-	require.Len(s.t, s.requests, len(answers))
-	for range answers {
+	require.Len(s.t, s.requests, len(responses))
+	for range responses {
 		sent = <-s.requests
 	}
 	return out.GetOutputs()[0].GetChoices()[0], sent
@@ -68,7 +68,7 @@ const (
 	anthropicText = `{"stop_reason":"end_turn","content":[{"type":"text","text":"ok"}]}`
 )
 
-// openAICall is an answer that calls a tool, with more fields of the message and of the call.
+// openAICall is a response that calls a tool, with more fields of the message and of the call.
 func openAICall(ofMessage, ofCall string) string {
 	return `{"choices":[{"finish_reason":"tool_calls","message":{"tool_calls":[{"id":"c1","type":"function","function":{"name":"weather","arguments":"{\"city\":\"Rome\"}"}` + ofCall + `}]` + ofMessage + `}}]}`
 }
@@ -168,14 +168,14 @@ func TestSchemasForAnthropic(t *testing.T) {
 		"properties":{"minimum":{"type":"integer","description":"Degrees {\"minimum\":1}"},
 			"days":{"type":"array","items":{"anyOf":[{"$ref":"#/$defs/day"},{"type":"string","description":"{\"format\":\"color\"}"}]}}}}}}}`, sent)
 
-	for schema, answers := range map[string][]string{
+	for schema, responses := range map[string][]string{
 		`{"allOf":[{"properties":{"a":{"type":"string"}}},{"properties":{"b":{"type":"string"}}}]}`: {anthropicText},
 		`{"type":"object"}`:                       {anthropicText},
 		`{"type":"object","properties":{"a":{}}}`: {anthropicText},
 		`{"type":"object","properties":{"a":{"type":"string"}},"additionalProperties":{"type":"string"}}`: {anthropicText},
 		`{"type":"object","properties":{"next":{"$ref":"#"}}}`:                                            {refused, anthropicText},
 	} {
-		_, sent = s.ask(user("hi"), `,"responseFormat":`+schema, answers...)
+		_, sent = s.ask(user("hi"), `,"responseFormat":`+schema, responses...)
 		require.NotContains(t, sent, "output_config", schema)
 		require.Regexp(t, `"system":"[^"]+ JSON schema: {`, sent, schema)
 	}

@@ -318,19 +318,19 @@ func TestGRPCClientLeaves(t *testing.T) {
 	assert.Equal(t, codes.Canceled, status.Code(err))
 }
 
-// subtle calls an operation over HTTP. The answer is an empty map after an error.
-func subtle(t *testing.T, url, operation string, request map[string]any) (answer map[string]any, message string) {
+// subtle calls an operation over HTTP. The response is an empty map after an error.
+func subtle(t *testing.T, url, operation string, request map[string]any) (response map[string]any, message string) {
 	t.Helper()
 	body, err := json.Marshal(request)
 	require.NoError(t, err)
 	res, err := http.Post(url+"subtlecrypto/vault/"+operation, "application/json", bytes.NewReader(body))
 	require.NoError(t, err)
 	defer res.Body.Close()
-	require.NoError(t, json.NewDecoder(res.Body).Decode(&answer))
+	require.NoError(t, json.NewDecoder(res.Body).Decode(&response))
 	if res.StatusCode != http.StatusOK {
-		return nil, fmt.Sprint(res.StatusCode, answer["errorCode"], ": ", answer["message"])
+		return nil, fmt.Sprint(res.StatusCode, response["errorCode"], ": ", response["message"])
 	}
-	return answer, ""
+	return response, ""
 }
 
 func TestSubtleOperations(t *testing.T) {
@@ -340,9 +340,9 @@ func TestSubtleOperations(t *testing.T) {
 	for name, tt := range map[string]struct {
 		first, second  string // operations that belong together
 		in             map[string]any
-		field          string // of the input, and of the second answer
-		also           string // a field of the first answer that the second request needs
-		out, secondsIn string // names of the result in the first answer and in the second request
+		field          string // of the input, and of the second response
+		also           string // a field of the first response that the second request needs
+		out, secondsIn string // names of the result in the first response and in the second request
 	}{
 		"RSA": {"encrypt", "decrypt", map[string]any{"keyName": "rsa.pem", "algorithm": "RSA-OAEP", "plaintext": []byte("hello")}, "plaintext", "", "ciphertext", "ciphertext"},
 		"AES": {
@@ -358,29 +358,29 @@ func TestSubtleOperations(t *testing.T) {
 			if tt.also != "" {
 				second[tt.also] = first[tt.also]
 			}
-			answer, message := subtle(t, url, tt.second, second)
+			response, message := subtle(t, url, tt.second, second)
 			require.Empty(t, message)
 			want, err := json.Marshal(tt.in[tt.field])
 			require.NoError(t, err)
-			assert.Equal(t, string(want), fmt.Sprintf("%q", answer[tt.field]))
+			assert.Equal(t, string(want), fmt.Sprintf("%q", response[tt.field]))
 		})
 	}
 
 	signed, message := subtle(t, url, "sign", map[string]any{"keyName": "rsa.pem", "algorithm": "PS256", "digest": digest[:]})
 	require.Empty(t, message)
 	request := map[string]any{"keyName": "rsa.pem", "algorithm": "PS256", "digest": digest[:], "signature": signed["signature"]}
-	answer, _ := subtle(t, url, "verify", request)
-	assert.Equal(t, map[string]any{"valid": true}, answer)
+	response, _ := subtle(t, url, "verify", request)
+	assert.Equal(t, map[string]any{"valid": true}, response)
 	request["digest"] = make([]byte, 32)
-	answer, _ = subtle(t, url, "verify", request)
-	assert.Equal(t, map[string]any{"valid": false}, answer)
+	response, _ = subtle(t, url, "verify", request)
+	assert.Equal(t, map[string]any{"valid": false}, response)
 
-	answer, _ = subtle(t, url, "getkey", map[string]any{"name": "rsa.pem"})
-	assert.Contains(t, answer["publicKey"], "-----BEGIN PUBLIC KEY-----\n")
-	assert.Equal(t, "rsa.pem", answer["name"])
-	answer, _ = subtle(t, url, "getkey", map[string]any{"name": "rsa.pem", "format": "JSON"})
-	assert.Contains(t, answer["publicKey"], `"kty":"RSA"`)
-	assert.NotContains(t, answer["publicKey"], `"d"`, "the private part")
+	response, _ = subtle(t, url, "getkey", map[string]any{"name": "rsa.pem"})
+	assert.Contains(t, response["publicKey"], "-----BEGIN PUBLIC KEY-----\n")
+	assert.Equal(t, "rsa.pem", response["name"])
+	response, _ = subtle(t, url, "getkey", map[string]any{"name": "rsa.pem", "format": "JSON"})
+	assert.Contains(t, response["publicKey"], `"kty":"RSA"`)
+	assert.NotContains(t, response["publicKey"], `"d"`, "the private part")
 }
 
 // The log says why an operation failed, but the caller does not learn it.

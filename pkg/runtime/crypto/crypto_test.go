@@ -47,7 +47,7 @@ func init() {
 	})
 }
 
-// fixture is a block with the component "vault", whose folder has the keys "aes", "other" and
+// fixture is a block with the component "vault", whose directory has the keys "aes", "other" and
 // "rsa.pem".
 type fixture struct {
 	*crypto.Block
@@ -371,9 +371,9 @@ func TestMetrics(t *testing.T) {
 
 func FuzzDecrypt(f *testing.F) {
 	block := crypto.New(crypto.Options{Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app1")})
-	folder := f.TempDir()
-	require.NoError(f, os.WriteFile(filepath.Join(folder, "aes"), bytes.Repeat([]byte{200}, 32), 0o600))
-	spec := component.Spec{Name: "vault", Type: "crypto.dapr.localstorage", Version: "v1", Metadata: map[string]string{"path": folder}}
+	dir := f.TempDir()
+	require.NoError(f, os.WriteFile(filepath.Join(dir, "aes"), bytes.Repeat([]byte{200}, 32), 0o600))
+	spec := component.Spec{Name: "vault", Type: "crypto.dapr.localstorage", Version: "v1", Metadata: map[string]string{"path": dir}}
 	require.NoError(f, block.Components().Open(f.Context(), spec))
 	var document bytes.Buffer
 	require.NoError(f, block.Encrypt(f.Context(), withAES, strings.NewReader("hello"), &document))

@@ -61,7 +61,7 @@ func isTrue(header string) bool {
 // stream calls f with the body of the request and of the response. If f fails after the response
 // has begun, the connection is aborted, so that the client cannot take the response for complete.
 func stream(w http.ResponseWriter, r *http.Request, f func(in io.Reader, out io.Writer) error) error {
-	a := &answer{w: w, control: http.NewResponseController(w)}
+	a := &response{w: w, control: http.NewResponseController(w)}
 	err := f(httpapi.StreamBody(r), a)
 	if err != nil && a.begun {
 		return fmt.Errorf("%w: %w", http.ErrAbortHandler, err)
@@ -80,9 +80,9 @@ const (
 	patience = 5 * time.Minute
 )
 
-// answer holds the response back until it is complete or larger than maxHeld. Until then, an
+// response holds the response back until it is complete or larger than maxHeld. Until then, an
 // error can still have its own status.
-type answer struct {
+type response struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
 	held    bytes.Buffer
@@ -90,7 +90,7 @@ type answer struct {
 }
 
 // Write implements io.Writer.
-func (a *answer) Write(p []byte) (int, error) {
+func (a *response) Write(p []byte) (int, error) {
 	if !a.begun && a.held.Len()+len(p) <= maxHeld {
 		return a.held.Write(p)
 	}
@@ -105,13 +105,13 @@ func (a *answer) Write(p []byte) (int, error) {
 	return len(p), a.send(p)
 }
 
-func (a *answer) begin() {
+func (a *response) begin() {
 	a.begun = true
 	a.w.Header().Set("Content-Type", "application/octet-stream")
 	a.w.WriteHeader(http.StatusOK)
 }
 
-func (a *answer) send(p []byte) error {
+func (a *response) send(p []byte) error {
 	_ = a.control.SetWriteDeadline(time.Now().Add(patience)) // fails only in tests without a connection
 	if _, err := a.w.Write(p); err != nil {
 		return apierror.New(codeOperation, http.StatusInternalServerError, codes.Internal, "the client did not read the response: %w", err)
@@ -119,7 +119,7 @@ func (a *answer) send(p []byte) error {
 	return nil
 }
 
-func (a *answer) end() error {
+func (a *response) end() error {
 	if !a.begun {
 		a.w.Header().Set("Content-Length", strconv.Itoa(a.held.Len()))
 		a.begin()

@@ -16,7 +16,7 @@ import (
 )
 
 // Subtle is the part of the API that uses the keys of providers directly, for small messages.
-// Its requests and answers are the messages of the protocol, which HTTP sends as JSON.
+// Its requests and responses are the messages of the protocol, which HTTP sends as JSON.
 type Subtle struct {
 	runtimev1.UnimplementedDaprServer
 	block *Block
@@ -30,7 +30,7 @@ var (
 // Subtle returns the part of the API that uses keys directly.
 func (b *Block) Subtle() Subtle { return Subtle{block: b} }
 
-// SubtleGetKeyAlpha1 returns the public part of a key. The answer is empty if there is none.
+// SubtleGetKeyAlpha1 returns the public part of a key. The response is empty if there is none.
 func (s Subtle) SubtleGetKeyAlpha1(ctx context.Context, in *runtimev1.SubtleGetKeyRequest) (*runtimev1.SubtleGetKeyResponse, error) {
 	open, err := s.block.open(in.GetComponentName())
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // explainedFactor is how many times larger than the limit a message may be and still get the error of
-// messageLimit. grpc-go answers by itself for a message that it refuses, without a word about the flag.
+// messageLimit. grpc-go responds by itself for a message that it refuses, without a word about the flag.
 const explainedFactor = 4
 
 // messageLimit is the size of the largest message in bytes. 0 leaves the check to grpc-go.

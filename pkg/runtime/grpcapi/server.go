@@ -48,7 +48,7 @@ type Options struct {
 	Services []Service
 	// Unknown handles calls to services that are not registered, which are
 	// passed on to apps. It belongs to the API group "invoke". If it is nil or
-	// denied by the Configuration, such calls are answered with Unimplemented.
+	// denied by the Configuration, such calls get Unimplemented.
 	Unknown grpc.StreamHandler
 	// Credentials secure the connections. Nil means plain text.
 	Credentials credentials.TransportCredentials
@@ -173,7 +173,7 @@ func (s *Server) RegisterService(desc *grpc.ServiceDesc, impl any) {
 	s.grpc.RegisterService(desc, impl)
 }
 
-// Serve answers calls until ctx ends. It then waits up to Options.Grace for
+// Serve responds to calls until ctx ends. It then waits up to Options.Grace for
 // running calls and cuts off the rest. It closes the listeners and can be
 // called once. An error means that a listener failed or calls were cut off.
 func (s *Server) Serve(ctx context.Context, listeners ...net.Listener) error {

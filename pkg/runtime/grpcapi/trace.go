@@ -45,7 +45,7 @@ func trace(ctx context.Context, t *tracing.Tracer, method string) (traced contex
 
 func noTrace(error) {}
 
-// returnTrace adds the trace context and the baggage to the answer of a unary call whose span is recorded. Streams have
+// returnTrace adds the trace context and the baggage to the response of a unary call whose span is recorded. Streams have
 // none: they send their header before they end.
 func returnTrace(traced context.Context) {
 	if !oteltrace.SpanFromContext(traced).IsRecording() {
@@ -61,5 +61,5 @@ func returnTrace(traced context.Context) {
 	_ = grpc.SetHeader(traced, header) // fails only if the call has ended
 }
 
-// maxReturned is the size limit of baggage and of tracestate in an answer, in bytes.
+// maxReturned is the size limit of baggage and of tracestate in a response, in bytes.
 const maxReturned = 2 << 10

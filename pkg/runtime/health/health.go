@@ -1,4 +1,4 @@
-// Package health records which parts of the sidecar are not ready, and answers its health checks.
+// Package health records which parts of the sidecar are not ready, and responds to its health checks.
 package health
 
 import (
@@ -182,7 +182,7 @@ func (r *Readiness) getHealthz(w http.ResponseWriter, req *http.Request) error {
 	return httpapi.Empty(w)
 }
 
-// getOutbound answers whether the app can call the sidecar. The app itself need
+// getOutbound reports whether the app can call the sidecar. The app itself need
 // not be ready.
 func (r *Readiness) getOutbound(w http.ResponseWriter, _ *http.Request) error {
 	if missing := r.Missing(TargetApp, TargetSubscriptions, TargetActors, TargetPause); len(missing) > 0 {

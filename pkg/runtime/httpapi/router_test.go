@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
 
-// routes returns routes that answer with their name and their parameters.
+// routes returns routes that respond with their name and their parameters.
 func routes(specs ...string) []httpapi.Route {
 	var out []httpapi.Route
 	for _, spec := range specs {
@@ -22,14 +22,14 @@ func routes(specs ...string) []httpapi.Route {
 			route.Methods = strings.Split(methods, ",")
 		}
 		route.Handler = func(w http.ResponseWriter, r *http.Request) error {
-			answer := spec
+			response := spec
 			for segment := range strings.SplitSeq(path, "/") {
 				if name, ok := strings.CutPrefix(segment, "{"); ok {
 					name = strings.TrimSuffix(strings.TrimSuffix(name, "}"), "...")
-					answer += "|" + httpapi.Param(r, name)
+					response += "|" + httpapi.Param(r, name)
 				}
 			}
-			_, err := io.WriteString(w, answer)
+			_, err := io.WriteString(w, response)
 			return err
 		}
 		out = append(out, route)

@@ -645,7 +645,7 @@ func TestH2C(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "HTTP/2.0", string(body))
 
-	// RFC 9113 has removed the upgrade to HTTP/2. Clients that offer it get an answer over HTTP/1.1.
+	// RFC 9113 has removed the upgrade to HTTP/2. Clients that offer it get a response over HTTP/1.1.
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addr, http.NoBody)
 	require.NoError(t, err)
 	req.Header = http.Header{"Connection": {"Upgrade, HTTP2-Settings"}, "Upgrade": {"h2c"}, "Http2-Settings": {"AAMAAABkAARAAAAAAAIAAAAA"}}
@@ -711,18 +711,18 @@ func TestStreamingBothWays(t *testing.T) {
 			resp, err := client.Do(r)
 			require.NoError(t, err)
 			defer resp.Body.Close()
-			answer := bufio.NewReader(resp.Body)
+			response := bufio.NewReader(resp.Body)
 			for _, line := range []string{"first", "second", "direct", "last"} {
 				if line != "first" {
 					_, err = fmt.Fprintln(out, line)
 					require.NoError(t, err)
 				}
-				got, err := answer.ReadString('\n')
+				got, err := response.ReadString('\n')
 				require.NoError(t, err)
 				require.Equal(t, line+"\n", got)
 			}
 			require.NoError(t, out.Close())
-			_, err = answer.ReadByte()
+			_, err = response.ReadByte()
 			require.ErrorIs(t, err, io.EOF)
 		})
 	}
@@ -882,7 +882,7 @@ func (b watchedBody) Read(p []byte) (int, error) {
 	return b.ReadCloser.Read(p)
 }
 
-// A call of an app may have its answer while another goroutine still waits for the request's body.
+// A call of an app may have its response while another goroutine still waits for the request's body.
 func TestNoReadOutlivesItsRequest(t *testing.T) {
 	begun, ended := make(chan struct{}), make(chan struct{})
 	api := httpapi.New(httpapi.Options{Fallback: func(w http.ResponseWriter, r *http.Request) error {
@@ -909,7 +909,7 @@ func TestNoReadOutlivesItsRequest(t *testing.T) {
 	_, err = io.WriteString(conn, "POST /x HTTP/1.1\r\nHost: h\r\nDapr-App-Id: a\r\nContent-Length: 5\r\n\r\n")
 	require.NoError(t, err)
 	require.False(t, <-stillReads)
-	answer, err := io.ReadAll(conn)
+	response, err := io.ReadAll(conn)
 	require.NoError(t, err)
-	require.Contains(t, string(answer), "200 OK")
+	require.Contains(t, string(response), "200 OK")
 }

@@ -94,9 +94,9 @@ func (identityApp) UnaryCall(ctx context.Context, _ *testgrpc.SimpleRequest) (*t
 }
 
 func TestAProxiedCallCannotNameAnotherCaller(t *testing.T) {
-	folder := t.TempDir()
-	own := start(t, folder, "orders", withApp(t, app.GRPC, serveTestService(t, identityApp{})))
-	for want, caller := range map[string]*stack{"[shop] [default] [orders]": start(t, folder, "shop"), "[orders] [default] [orders]": own} {
+	dir := t.TempDir()
+	own := start(t, dir, "orders", withApp(t, app.GRPC, serveTestService(t, identityApp{})))
+	for want, caller := range map[string]*stack{"[shop] [default] [orders]": start(t, dir, "shop"), "[orders] [default] [orders]": own} {
 		ctx := metadata.AppendToOutgoingContext(t.Context(), appIDHeader, "orders", callerMD, "admin", callerNamespaceMD, "bank", calleeMD, "vault")
 		resp, err := testgrpc.NewTestServiceClient(caller.api).UnaryCall(ctx, &testgrpc.SimpleRequest{})
 		require.NoError(t, err)
@@ -106,9 +106,9 @@ func TestAProxiedCallCannotNameAnotherCaller(t *testing.T) {
 
 // A sidecar that relayed a call would lend its identity to the caller.
 func TestTheInternalPortProxiesOnlyToItsOwnApp(t *testing.T) {
-	folder, internal, address := t.TempDir(), listen(t), serveTestService(t, identityApp{})
-	startOn(t, internal, false, folder, "orders", withApp(t, app.GRPC, address), func(o *Options) { o.Namespace = "prod" })
-	start(t, folder, "vault", withApp(t, app.GRPC, address), func(o *Options) { o.Namespace = "prod" })
+	dir, internal, address := t.TempDir(), listen(t), serveTestService(t, identityApp{})
+	startOn(t, internal, false, dir, "orders", withApp(t, app.GRPC, address), func(o *Options) { o.Namespace = "prod" })
+	start(t, dir, "vault", withApp(t, app.GRPC, address), func(o *Options) { o.Namespace = "prod" })
 	conn, err := grpc.NewClient(internal.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()

@@ -29,15 +29,15 @@ import (
 // connections. All of it runs in this process, client and app too: what a pair
 // costs is its cpu-µs/op less that of "direct".
 func BenchmarkInvoke(b *testing.B) {
-	answer := bytes.Repeat([]byte("x"), 128)
+	response := bytes.Repeat([]byte("x"), 128)
 	backend := serve(b, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write(answer)
+		_, _ = w.Write(response)
 	})
-	folder := b.TempDir()
-	start(b, folder, "callee", withApp(b, app.HTTP, backend))
-	caller := start(b, folder, "caller")
+	dir := b.TempDir()
+	start(b, dir, "callee", withApp(b, app.HTTP, backend))
+	caller := start(b, dir, "caller")
 	inner := reverseProxy(b, backend)
 	outer := reverseProxy(b, inner)
 

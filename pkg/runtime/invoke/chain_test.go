@@ -24,7 +24,7 @@ import (
 
 const traceparent = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 
-// fail answers in a way that the path names.
+// fail responds in a way that the path names.
 func fail(w http.ResponseWriter, r *http.Request) {
 	if code, err := strconv.Atoi(r.URL.Path[1:]); err == nil {
 		w.WriteHeader(code)
@@ -52,9 +52,9 @@ func startChain(t *testing.T, apps, retries int, timeout string) (url string, ca
 	policies := withRules(t, `{policies: {retries: {DefaultAppRetryPolicy: {duration: 1ms, maxRetries: `+strconv.Itoa(retries)+`}}, timeouts: {DefaultAppTimeoutPolicy: `+timeout+`}}}`)
 	calls = new(atomic.Int32)
 	sidecars := make([]*stack, apps)
-	folder := t.TempDir()
+	dir := t.TempDir()
 	for i := range sidecars {
-		sidecars[i] = start(t, folder, "app"+strconv.Itoa(i), policies, withApp(t, app.HTTP, serve(t, func(w http.ResponseWriter, r *http.Request) {
+		sidecars[i] = start(t, dir, "app"+strconv.Itoa(i), policies, withApp(t, app.HTTP, serve(t, func(w http.ResponseWriter, r *http.Request) {
 			if i == apps-1 {
 				calls.Add(1)
 				fail(w, r)
@@ -109,14 +109,14 @@ func (r relay) UnaryCall(ctx context.Context, in *testgrpc.SimpleRequest) (*test
 
 func TestRetriesOfAChainOfProxiedCallsAddUp(t *testing.T) {
 	policies := withRules(t, `{policies: {retries: {DefaultAppRetryPolicy: {duration: 1ms, maxRetries: 2}}}}`)
-	last, folder := new(flakyApp), t.TempDir()
-	start(t, folder, "last", policies, withApp(t, app.GRPC, serveTestService(t, last)))
+	last, dir := new(flakyApp), t.TempDir()
+	start(t, dir, "last", policies, withApp(t, app.GRPC, serveTestService(t, last)))
 	next := "last"
 	var first *stack
 	for _, id := range []string{"third", "second", "first"} {
 		var self *stack
 		to := next
-		self = start(t, folder, id, policies, withApp(t, app.GRPC, serveTestService(t, relay{next: func(ctx context.Context, in *testgrpc.SimpleRequest) (*testgrpc.SimpleResponse, error) {
+		self = start(t, dir, id, policies, withApp(t, app.GRPC, serveTestService(t, relay{next: func(ctx context.Context, in *testgrpc.SimpleRequest) (*testgrpc.SimpleResponse, error) {
 			trace := strings.Join(metadata.ValueFromIncomingContext(ctx, "traceparent"), "")
 			return testgrpc.NewTestServiceClient(self.api).UnaryCall(metadata.AppendToOutgoingContext(ctx, "dapr-app-id", to, "traceparent", trace), in)
 		}})))
@@ -150,14 +150,14 @@ func TestEachCallOfAChainWaitsForItsApp(t *testing.T) {
 			return &late{Resolver: r}, err
 		}
 	}
-	folder := t.TempDir()
-	start(t, folder, "last", withApp(t, app.HTTP, serve(t, mirror)))
+	dir := t.TempDir()
+	start(t, dir, "last", withApp(t, app.HTTP, serve(t, mirror)))
 	var middle *stack
-	middle = start(t, folder, "middle", tooEarly, withApp(t, app.HTTP, serve(t, func(w http.ResponseWriter, r *http.Request) {
+	middle = start(t, dir, "middle", tooEarly, withApp(t, app.HTTP, serve(t, func(w http.ResponseWriter, r *http.Request) {
 		resp, _ := call(t, "POST", middle.url+"/v1.0/invoke/last/method/m", "order", "Traceparent", r.Header.Get("Traceparent"))
 		w.WriteHeader(resp.StatusCode)
 	})))
-	first := start(t, folder, "first", tooEarly)
+	first := start(t, dir, "first", tooEarly)
 	resp, _ := call(t, "POST", first.url+"/v1.0/invoke/middle/method/m", "order", "Traceparent", traceparent)
 	require.Equal(t, http.StatusOK, resp.StatusCode)
 }

@@ -93,11 +93,11 @@ func serveGRPC(t *testing.T) string {
 // app is a gRPC one.
 func grpcStacks(t *testing.T) *stack {
 	t.Helper()
-	folder := t.TempDir()
+	dir := t.TempDir()
 	token := func(o *app.Options) { o.Token = "secret" }
-	start(t, folder, "http", withApp(t, app.HTTP, serve(t, mirror)))
-	start(t, folder, "grpc", withApp(t, app.GRPC, serveGRPC(t), token))
-	return start(t, folder, "caller", withApp(t, app.GRPC, serveGRPC(t), token))
+	start(t, dir, "http", withApp(t, app.HTTP, serve(t, mirror)))
+	start(t, dir, "grpc", withApp(t, app.GRPC, serveGRPC(t), token))
+	return start(t, dir, "caller", withApp(t, app.GRPC, serveGRPC(t), token))
 }
 
 func invokeRequest(id, method, data string) *runtimev1.InvokeServiceRequest {

@@ -30,7 +30,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
-// mirror answers with the method, URI, body and some headers of the request.
+// mirror responds with the method, URI, body and some headers of the request.
 func mirror(w http.ResponseWriter, r *http.Request) {
 	data, _ := io.ReadAll(r.Body)
 	w.Header().Set("X-Method", r.Method)
@@ -83,11 +83,11 @@ func TestHTTPApps(t *testing.T) {
 	h2c.Start()
 	defer h2c.Close()
 
-	folder := t.TempDir()
-	caller := start(t, folder, "caller", withApp(t, app.HTTP, plain.URL))
-	start(t, folder, "http", withApp(t, app.HTTP, plain.URL))
-	start(t, folder, "https", withApp(t, app.HTTPS, secure.URL))
-	start(t, folder, "h2c", withApp(t, app.H2C, h2c.URL))
+	dir := t.TempDir()
+	caller := start(t, dir, "caller", withApp(t, app.HTTP, plain.URL))
+	start(t, dir, "http", withApp(t, app.HTTP, plain.URL))
+	start(t, dir, "https", withApp(t, app.HTTPS, secure.URL))
+	start(t, dir, "h2c", withApp(t, app.H2C, h2c.URL))
 	large := strings.Repeat("0123456789abcdef", 20000)
 
 	for _, id := range []string{"http", "https", "h2c", "caller"} {
@@ -116,9 +116,9 @@ func TestHTTPApps(t *testing.T) {
 }
 
 func TestEveryMethod(t *testing.T) {
-	folder := t.TempDir()
-	start(t, folder, "a", withApp(t, app.HTTP, serve(t, mirror)))
-	caller := start(t, folder, "caller")
+	dir := t.TempDir()
+	start(t, dir, "a", withApp(t, app.HTTP, serve(t, mirror)))
+	caller := start(t, dir, "caller")
 	for _, method := range []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE"} {
 		resp, body := call(t, method, caller.url+"/v1.0/invoke/a/method/m", "")
 		require.Equal(t, 200, resp.StatusCode, method)
@@ -134,14 +134,14 @@ func TestEveryMethod(t *testing.T) {
 
 func TestTargets(t *testing.T) {
 	url := serve(t, mirror)
-	folder := t.TempDir()
-	start(t, folder, "a", withApp(t, app.HTTP, url))
-	start(t, folder, "far", withApp(t, app.HTTP, url), func(o *Options) { o.Namespace = "away" })
+	dir := t.TempDir()
+	start(t, dir, "a", withApp(t, app.HTTP, url))
+	start(t, dir, "far", withApp(t, app.HTTP, url), func(o *Options) { o.Namespace = "away" })
 	secure := httptest.NewTLSServer(http.HandlerFunc(mirror))
 	defer secure.Close()
 	roots := x509.NewCertPool()
 	roots.AddCert(secure.Certificate())
-	caller := start(t, folder, "caller")
+	caller := start(t, dir, "caller")
 	require.NoError(t, caller.block.OpenEndpoint(t.Context(), Endpoint{
 		Name: "out", BaseURL: secure.URL + "/base/", Headers: map[string]string{"x-custom": "endpoint"}, TLS: &tls.Config{RootCAs: roots},
 	}))
@@ -192,11 +192,11 @@ func TestInvalidEndpoint(t *testing.T) {
 
 func TestFailures(t *testing.T) {
 	gone := "127.0.0.1:" + servers.FreePort(t)
-	folder := t.TempDir()
-	caller := start(t, folder, "caller", withApp(t, app.HTTP, gone))
-	start(t, folder, "down", withApp(t, app.HTTP, gone))
-	start(t, folder, "deaf")
-	start(t, folder, "sick", withApp(t, app.HTTP, gone, func(o *app.Options) { o.Health = &app.HealthOptions{} }))
+	dir := t.TempDir()
+	caller := start(t, dir, "caller", withApp(t, app.HTTP, gone))
+	start(t, dir, "down", withApp(t, app.HTTP, gone))
+	start(t, dir, "deaf")
+	start(t, dir, "sick", withApp(t, app.HTTP, gone, func(o *app.Options) { o.Health = &app.HealthOptions{} }))
 	for id, want := range map[string]string{
 		"down":   "the app is not listening on " + gone,
 		"caller": "the app is not listening on " + gone,
@@ -219,14 +219,14 @@ func TestFailures(t *testing.T) {
 
 // When the sidecar of an app was replaced, the next call reaches the new one.
 func TestReplacedSidecar(t *testing.T) {
-	folder := t.TempDir()
-	caller := start(t, folder, "caller")
+	dir := t.TempDir()
+	caller := start(t, dir, "caller")
 	t.Run("first", func(t *testing.T) {
-		start(t, folder, "a", withApp(t, app.HTTP, serve(t, mirror)))
+		start(t, dir, "a", withApp(t, app.HTTP, serve(t, mirror)))
 		resp, _ := call(t, "GET", caller.url+"/v1.0/invoke/a/method/m", "")
 		require.Equal(t, 200, resp.StatusCode)
 	})
-	start(t, folder, "a", withApp(t, app.HTTP, serve(t, mirror)))
+	start(t, dir, "a", withApp(t, app.HTTP, serve(t, mirror)))
 	resp, body := call(t, "GET", caller.url+"/v1.0/invoke/a/method/m", "")
 	require.Equal(t, 200, resp.StatusCode, body)
 }
@@ -256,8 +256,8 @@ func TestRetries(t *testing.T) {
 
 func TestServerSentEvents(t *testing.T) {
 	next := make(chan string)
-	folder := t.TempDir()
-	start(t, folder, "a", withApp(t, app.HTTP, serve(t, func(w http.ResponseWriter, r *http.Request) {
+	dir := t.TempDir()
+	start(t, dir, "a", withApp(t, app.HTTP, serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
 		w.WriteHeader(200)
 		_ = http.NewResponseController(w).Flush()
@@ -266,7 +266,7 @@ func TestServerSentEvents(t *testing.T) {
 			_ = http.NewResponseController(w).Flush()
 		}
 	})))
-	caller := start(t, folder, "caller")
+	caller := start(t, dir, "caller")
 	req, err := http.NewRequestWithContext(t.Context(), "GET", caller.url+"/v1.0/invoke/a/method/events", nil)
 	require.NoError(t, err)
 	req.Header.Set("Accept", "text/event-stream")
@@ -288,7 +288,7 @@ func TestServerSentEvents(t *testing.T) {
 	require.ErrorIs(t, err, io.EOF)
 }
 
-// shout answers each part of the body in capitals, while the request continues.
+// shout responds to each part of the body in capitals, while the request continues.
 func shout(w http.ResponseWriter, r *http.Request) {
 	control := http.NewResponseController(w)
 	_ = control.EnableFullDuplex()
@@ -311,10 +311,10 @@ func TestFullDuplex(t *testing.T) {
 	h2c.Config.Protocols.SetUnencryptedHTTP2(true)
 	h2c.Start()
 	defer h2c.Close()
-	folder := t.TempDir()
-	start(t, folder, "http", withApp(t, app.HTTP, serve(t, shout)))
-	start(t, folder, "h2c", withApp(t, app.H2C, h2c.URL))
-	caller := start(t, folder, "caller")
+	dir := t.TempDir()
+	start(t, dir, "http", withApp(t, app.HTTP, serve(t, shout)))
+	start(t, dir, "h2c", withApp(t, app.H2C, h2c.URL))
+	caller := start(t, dir, "caller")
 	for _, id := range []string{"http", "h2c"} {
 		for _, version := range []int{1, 2} {
 			t.Run(fmt.Sprintf("%s over HTTP/%d", id, version), func(t *testing.T) {
@@ -344,22 +344,22 @@ func TestFullDuplex(t *testing.T) {
 	}
 }
 
-// The app answers before it has read the whole request. The client must receive
+// The app responds before it has read the whole request. The client must receive
 // the response, and the rest of the body must not be read as another request.
 func TestResponseBeforeEndOfRequest(t *testing.T) {
-	folder := t.TempDir()
-	start(t, folder, "a", withApp(t, app.HTTP, serve(t, func(w http.ResponseWriter, r *http.Request) {
+	dir := t.TempDir()
+	start(t, dir, "a", withApp(t, app.HTTP, serve(t, func(w http.ResponseWriter, r *http.Request) {
 		_ = http.NewResponseController(w).EnableFullDuplex()
 		if r.URL.Path == "/chunked" {
 			w.WriteHeader(http.StatusForbidden)
-			_ = http.NewResponseController(w).Flush() // an answer of unknown length
+			_ = http.NewResponseController(w).Flush() // a response of unknown length
 			return
 		}
 		w.Header().Set("Content-Length", "2")
 		w.WriteHeader(http.StatusForbidden)
 		_, _ = io.WriteString(w, "no")
 	})))
-	caller := start(t, folder, "caller")
+	caller := start(t, dir, "caller")
 	for path, want := range map[string]string{"/chunked": "", "/known": "no"} {
 		t.Run(path, func(t *testing.T) {
 			conn, err := net.Dial("tcp", strings.TrimPrefix(caller.url, "http://"))
@@ -387,9 +387,9 @@ func TestResponseBeforeEndOfRequest(t *testing.T) {
 }
 
 func TestConnectionIsReused(t *testing.T) {
-	folder := t.TempDir()
-	start(t, folder, "a", withApp(t, app.HTTP, serve(t, mirror)))
-	caller := start(t, folder, "caller")
+	dir := t.TempDir()
+	start(t, dir, "a", withApp(t, app.HTTP, serve(t, mirror)))
+	caller := start(t, dir, "caller")
 	transport := &http.Transport{}
 	defer transport.CloseIdleConnections()
 	for _, n := range []int{10, 100_000} {
@@ -407,13 +407,13 @@ func TestConnectionIsReused(t *testing.T) {
 }
 
 func TestAbortedResponse(t *testing.T) {
-	folder := t.TempDir()
-	start(t, folder, "a", withApp(t, app.HTTP, serve(t, func(w http.ResponseWriter, r *http.Request) {
+	dir := t.TempDir()
+	start(t, dir, "a", withApp(t, app.HTTP, serve(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, "half")
 		_ = http.NewResponseController(w).Flush()
 		panic(http.ErrAbortHandler)
 	})))
-	caller := start(t, folder, "caller")
+	caller := start(t, dir, "caller")
 	req, err := http.NewRequestWithContext(t.Context(), "GET", caller.url+"/v1.0/invoke/a/method/m", nil)
 	require.NoError(t, err)
 	resp, err := (&http.Transport{}).RoundTrip(req)
@@ -426,12 +426,12 @@ func TestAbortedResponse(t *testing.T) {
 
 // A response that ends before its announced length is incomplete (RFC 9112, 6.3).
 func TestWrongContentLength(t *testing.T) {
-	folder := t.TempDir()
+	dir := t.TempDir()
 	url := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "999")
 		_, _ = io.WriteString(w, "four")
 	})
-	callee, caller := start(t, folder, "a", withApp(t, app.HTTP, url)), start(t, folder, "caller")
+	callee, caller := start(t, dir, "a", withApp(t, app.HTTP, url)), start(t, dir, "caller")
 	for _, path := range []string{callee.url + "/v1.0/invoke/a", caller.url + "/v1.0/invoke/a", caller.url + "/v1.0/invoke/" + url} {
 		resp, body := call(t, http.MethodGet, path+"/method/m", "")
 		require.Equal(t, http.StatusInternalServerError, resp.StatusCode)
@@ -441,13 +441,13 @@ func TestWrongContentLength(t *testing.T) {
 
 func TestCancelledRequest(t *testing.T) {
 	arrived, left := make(chan struct{}), make(chan struct{})
-	folder := t.TempDir()
-	start(t, folder, "a", withApp(t, app.HTTP, serve(t, func(w http.ResponseWriter, r *http.Request) {
+	dir := t.TempDir()
+	start(t, dir, "a", withApp(t, app.HTTP, serve(t, func(w http.ResponseWriter, r *http.Request) {
 		close(arrived)
 		<-r.Context().Done()
 		close(left)
 	})))
-	caller := start(t, folder, "caller")
+	caller := start(t, dir, "caller")
 	ctx, cancel := context.WithCancel(t.Context())
 	req, err := http.NewRequestWithContext(ctx, "GET", caller.url+"/v1.0/invoke/a/method/m", nil)
 	require.NoError(t, err)
@@ -461,11 +461,11 @@ func TestCancelledRequest(t *testing.T) {
 // Ten sidecars that start at the same time find each other.
 func TestConcurrentStarts(t *testing.T) {
 	const apps = 10
-	folder := t.TempDir()
+	dir := t.TempDir()
 	url := serve(t, mirror)
 	stacks := make([]*stack, apps)
 	for i := range apps {
-		stacks[i] = start(t, folder, "app"+strconv.Itoa(i), withApp(t, app.HTTP, url))
+		stacks[i] = start(t, dir, "app"+strconv.Itoa(i), withApp(t, app.HTTP, url))
 	}
 	var wg sync.WaitGroup
 	for i := range apps {
@@ -492,9 +492,9 @@ func TestConcurrentStarts(t *testing.T) {
 }
 
 func TestMetrics(t *testing.T) {
-	folder := t.TempDir()
-	callee := start(t, folder, "a", withApp(t, app.HTTP, serve(t, mirror)))
-	caller := start(t, folder, "caller")
+	dir := t.TempDir()
+	callee := start(t, dir, "a", withApp(t, app.HTTP, serve(t, mirror)))
+	caller := start(t, dir, "caller")
 	for range 2 {
 		call(t, "GET", caller.url+"/v1.0/invoke/a/method/m?status=404", "")
 		call(t, "GET", caller.url+"/v1.0/invoke/stopped/method/m", "")

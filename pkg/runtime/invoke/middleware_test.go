@@ -49,9 +49,9 @@ func withMiddleware(p httpapi.Pipeline) func(*Options) {
 // bothWays returns the URLs of an app and of that of another sidecar, which both have the middleware.
 func bothWays(t *testing.T, p httpapi.Pipeline, app func(*Options)) []string {
 	t.Helper()
-	folder := t.TempDir()
-	caller := start(t, folder, "caller", app, withMiddleware(p))
-	start(t, folder, "other", app, withMiddleware(p))
+	dir := t.TempDir()
+	caller := start(t, dir, "caller", app, withMiddleware(p))
+	start(t, dir, "other", app, withMiddleware(p))
 	return []string{caller.url + "/v1.0/invoke/caller/method/", caller.url + "/v1.0/invoke/other/method/"}
 }
 

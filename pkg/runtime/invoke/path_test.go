@@ -21,10 +21,10 @@ import (
 )
 
 func TestAppGetsThePathAsSent(t *testing.T) {
-	folder, address := t.TempDir(), serve(t, mirror)
-	caller := start(t, folder, "caller", withApp(t, app.HTTP, address))
-	start(t, folder, "other", withApp(t, app.HTTP, address))
-	start(t, folder, "guarded", withApp(t, app.HTTP, address), func(o *Options) {
+	dir, address := t.TempDir(), serve(t, mirror)
+	caller := start(t, dir, "caller", withApp(t, app.HTTP, address))
+	start(t, dir, "other", withApp(t, app.HTTP, address))
+	start(t, dir, "guarded", withApp(t, app.HTTP, address), func(o *Options) {
 		o.Middleware = func(*resource.Configuration) httpapi.Pipeline {
 			return func(w http.ResponseWriter, r *http.Request, next http.Handler) error {
 				next.ServeHTTP(w, r)
@@ -97,9 +97,9 @@ func TestAnEscapedMethodCannotAvoidADenial(t *testing.T) {
 }
 
 func TestDeniedGRPCCallsNameTheCode(t *testing.T) {
-	folder := t.TempDir()
-	start(t, folder, "callee", withApp(t, app.GRPC, serveTestService(t, new(flakyApp)))).block.access.Store(denyAdmin(t))
-	api := start(t, folder, "caller").api
+	dir := t.TempDir()
+	start(t, dir, "callee", withApp(t, app.GRPC, serveTestService(t, new(flakyApp)))).block.access.Store(denyAdmin(t))
+	api := start(t, dir, "caller").api
 	_, err := runtimev1.NewDaprClient(api).InvokeService(t.Context(), &runtimev1.InvokeServiceRequest{Id: "callee", Message: &commonv1.InvokeRequest{Method: "m"}})
 	require.Contains(t, status.Convert(err).Message(), "PermissionDenied")
 	err = api.Invoke(metadata.AppendToOutgoingContext(t.Context(), appIDHeader, "callee"), "/shop.Orders/New", new(commonv1.InvokeRequest), new(commonv1.InvokeResponse))

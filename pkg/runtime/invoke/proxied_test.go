@@ -71,9 +71,9 @@ func TestDeclaredRetriesOfProxiedCalls(t *testing.T) {
 	address := serveTestService(t, callee)
 	withRules := withRules(t, `{policies: {
 		retries: {DefaultAppRetryPolicy: {duration: 1ms, maxRetries: 2, matching: {gRPCStatusCodes: "10"}}}, timeouts: {DefaultAppTimeoutPolicy: 1ms}}}`)
-	folder := t.TempDir()
-	start(t, folder, "other", withApp(t, app.GRPC, address), withRules)
-	client := testgrpc.NewTestServiceClient(start(t, folder, "caller", withApp(t, app.GRPC, address), withRules).api)
+	dir := t.TempDir()
+	start(t, dir, "other", withApp(t, app.GRPC, address), withRules)
+	client := testgrpc.NewTestServiceClient(start(t, dir, "caller", withApp(t, app.GRPC, address), withRules).api)
 
 	body := strings.Repeat("x", 1000)
 	for _, id := range []string{"other", "caller"} {
@@ -82,7 +82,7 @@ func TestDeclaredRetriesOfProxiedCalls(t *testing.T) {
 			succeeds int // the number of the call that succeeds
 			code     codes.Code
 			size     int
-			begins   bool // the answer has a header before it fails
+			begins   bool // the response has a header before it fails
 			calls    int
 		}{
 			"the last attempt's status":  {code: codes.Aborted, calls: 3},

@@ -45,7 +45,7 @@ func (a *arrivals) take() (marks []string) {
 	return marks
 }
 
-// ServeHTTP closes the connection instead of answering the first request for /pay.
+// ServeHTTP closes the connection instead of responding to the first request for /pay.
 func (a *arrivals) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(io.Discard, r.Body)
 	if r.URL.Path == "/pay" && a.add(r.Header.Get(repeatedHeader)) {
@@ -62,11 +62,11 @@ func TestServerClosesTheConnection(t *testing.T) {
 	url := serve(t, got.ServeHTTP)
 	secure := httptest.NewTLSServer(got)
 	defer secure.Close()
-	folder := t.TempDir()
-	start(t, folder, "http", withApp(t, app.HTTP, url))
-	start(t, folder, "https", withApp(t, app.HTTPS, secure.URL))
-	plain := start(t, folder, "caller", withApp(t, app.HTTP, url))
-	declared := start(t, folder, "caller", withApp(t, app.HTTP, url), withRules(t, `{policies: {retries: {DefaultAppRetryPolicy: {duration: 1ms, maxRetries: 2}}}}`))
+	dir := t.TempDir()
+	start(t, dir, "http", withApp(t, app.HTTP, url))
+	start(t, dir, "https", withApp(t, app.HTTPS, secure.URL))
+	plain := start(t, dir, "caller", withApp(t, app.HTTP, url))
+	declared := start(t, dir, "caller", withApp(t, app.HTTP, url), withRules(t, `{policies: {retries: {DefaultAppRetryPolicy: {duration: 1ms, maxRetries: 2}}}}`))
 	for _, s := range []*stack{plain, declared} {
 		require.NoError(t, s.block.OpenEndpoint(t.Context(), Endpoint{Name: "endpoint", BaseURL: url}))
 	}
@@ -134,14 +134,14 @@ func callProxied(t *testing.T, from *stack, id string) error {
 	return err
 }
 
-// An app has two replicas. The one that gets a call ends before it answers.
+// An app has two replicas. The one that gets a call ends before it responds.
 func TestAppEndsDuringACall(t *testing.T) {
 	for _, protocol := range []app.Protocol{app.HTTP, app.GRPC} {
 		for verb, want := range map[string][]string{http.MethodGet: twice, http.MethodPost: once} {
-			got, folder := new(arrivals), t.TempDir()
+			got, dir := new(arrivals), t.TempDir()
 			for range 2 {
 				if protocol == app.GRPC {
-					start(t, folder, "bank", withApp(t, protocol, serveDyingApp(t, got)))
+					start(t, dir, "bank", withApp(t, protocol, serveDyingApp(t, got)))
 					continue
 				}
 				server := httptest.NewUnstartedServer(nil)
@@ -153,18 +153,18 @@ func TestAppEndsDuringACall(t *testing.T) {
 				})
 				server.Start()
 				t.Cleanup(server.Close)
-				call(t, http.MethodGet, start(t, folder, "bank", withApp(t, protocol, server.URL)).url+"/v1.0/invoke/bank/method/connect", "")
+				call(t, http.MethodGet, start(t, dir, "bank", withApp(t, protocol, server.URL)).url+"/v1.0/invoke/bank/method/connect", "")
 			}
-			resp, body := call(t, verb, start(t, folder, "shop").url+"/v1.0/invoke/bank/method/pay", "")
+			resp, body := call(t, verb, start(t, dir, "shop").url+"/v1.0/invoke/bank/method/pay", "")
 			require.Equal(t, want, got.take(), "%s %s: %s", protocol, verb, body)
 			require.Equal(t, verb == http.MethodGet, resp.StatusCode == http.StatusOK, body)
 		}
 	}
-	got, folder := new(arrivals), t.TempDir()
+	got, dir := new(arrivals), t.TempDir()
 	for range 2 {
-		start(t, folder, "bank", withApp(t, app.GRPC, serveDyingApp(t, got)))
+		start(t, dir, "bank", withApp(t, app.GRPC, serveDyingApp(t, got)))
 	}
-	require.Error(t, callProxied(t, start(t, folder, "shop"), "bank"))
+	require.Error(t, callProxied(t, start(t, dir, "shop"), "bank"))
 	require.Equal(t, once, got.take())
 }
 
@@ -175,7 +175,7 @@ func endingServer(t *testing.T, refused *atomic.Bool) (address string) {
 	l, err := net.Listen("tcp", "127.0.0.1:"+servers.FreePort(t))
 	require.NoError(t, err)
 	t.Cleanup(func() { l.Close() })
-	answer := func(conn net.Conn) {
+	respond := func(conn net.Conn) {
 		defer conn.Close()
 		frames := http2.NewFramer(conn, conn)
 		if _, err := io.ReadFull(conn, make([]byte, len(http2.ClientPreface))); err != nil || frames.WriteSettings() != nil {
@@ -190,7 +190,7 @@ func endingServer(t *testing.T, refused *atomic.Bool) (address string) {
 	}
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			go answer(conn)
+			go respond(conn)
 		}
 	}()
 	return l.Addr().String()
@@ -201,17 +201,17 @@ func TestCallThatWasRefusedUnread(t *testing.T) {
 	for _, ending := range []string{"sidecar", "app"} {
 		for _, proxied := range []bool{false, true} {
 			var refused atomic.Bool
-			got, folder := new(arrivals), t.TempDir()
+			got, dir := new(arrivals), t.TempDir()
 			got.add("") // so that the app does not end
-			start(t, folder, "bank", withApp(t, app.GRPC, serveDyingApp(t, got)))
+			start(t, dir, "bank", withApp(t, app.GRPC, serveDyingApp(t, got)))
 			if address := endingServer(t, &refused); ending == "app" {
-				start(t, folder, "bank", withApp(t, app.GRPC, address))
+				start(t, dir, "bank", withApp(t, app.GRPC, address))
 			} else {
-				registered, err := instances.Register(folder, instances.Instance{AppID: "bank", Namespace: "default", PID: int(pids.Add(1)), Address: address})
+				registered, err := instances.Register(dir, instances.Instance{AppID: "bank", Namespace: "default", PID: int(pids.Add(1)), Address: address})
 				require.NoError(t, err)
 				defer registered.Close()
 			}
-			caller, calls := start(t, folder, "shop"), 0
+			caller, calls := start(t, dir, "shop"), 0
 			for ; !refused.Load(); calls++ {
 				require.Less(t, calls, 100, "the replica gets no call")
 				if proxied {

@@ -26,9 +26,9 @@ func TestDeclaredRetriesRepeatLargeBodies(t *testing.T) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		w.WriteHeader(http.StatusServiceUnavailable)
 	})
-	folder := t.TempDir()
-	start(t, folder, "other", withApp(t, app.HTTP, address))
-	caller := start(t, folder, "caller", withApp(t, app.HTTP, address), withRules(t, retryOnce), func(o *Options) { o.MaxBodySize = 200_000 })
+	dir := t.TempDir()
+	start(t, dir, "other", withApp(t, app.HTTP, address))
+	caller := start(t, dir, "caller", withApp(t, app.HTTP, address), withRules(t, retryOnce), func(o *Options) { o.MaxBodySize = 200_000 })
 	require.NoError(t, caller.block.OpenEndpoint(t.Context(), Endpoint{Name: "out", BaseURL: address}))
 	for _, id := range []string{"other", "caller", "out"} {
 		for size, want := range map[int]int{40_000: http.StatusOK, 200_000: http.StatusOK, 200_010: http.StatusServiceUnavailable} {

@@ -28,17 +28,17 @@ import (
 func TestReplicasThatDoNotListen(t *testing.T) {
 	never := func(o *Options) { o.Retry = new(resiliency.Policy) }
 	const gone = "127.0.0.1:1" // a free port of the usual range could be taken by the next server
-	folder := t.TempDir()
-	start(t, folder, "web", withApp(t, app.HTTP, gone))
-	start(t, folder, "web", withApp(t, app.HTTP, serve(t, mirror)))
-	start(t, folder, "rpc", withApp(t, app.GRPC, gone))
-	start(t, folder, "rpc", withApp(t, app.GRPC, serveTestService(t, new(flakyApp))))
+	dir := t.TempDir()
+	start(t, dir, "web", withApp(t, app.HTTP, gone))
+	start(t, dir, "web", withApp(t, app.HTTP, serve(t, mirror)))
+	start(t, dir, "rpc", withApp(t, app.GRPC, gone))
+	start(t, dir, "rpc", withApp(t, app.GRPC, serveTestService(t, new(flakyApp))))
 	for _, id := range []string{"web", "rpc"} {
-		registered, err := instances.Register(folder, instances.Instance{AppID: id, Namespace: "default", PID: int(pids.Add(1)), Address: gone})
+		registered, err := instances.Register(dir, instances.Instance{AppID: id, Namespace: "default", PID: int(pids.Add(1)), Address: gone})
 		require.NoError(t, err)
 		defer registered.Close()
 	}
-	caller := start(t, folder, "caller", never)
+	caller := start(t, dir, "caller", never)
 	for range 10 {
 		resp, body := call(t, http.MethodPost, caller.url+"/v1.0/invoke/web/method/m", "order")
 		require.Equal(t, http.StatusOK, resp.StatusCode, body)
@@ -55,13 +55,13 @@ type forgetful struct{ fixedResolver }
 func (forgetful) Invalidate(_, _, _ string) {}
 
 func TestAReplicaThatHasFailedIsPassedOver(t *testing.T) {
-	gone, folder := "127.0.0.1:"+servers.FreePort(t), t.TempDir()
-	start(t, folder, "a", withApp(t, app.HTTP, serve(t, mirror)))
-	running, err := instances.Find(folder, "a")
+	gone, dir := "127.0.0.1:"+servers.FreePort(t), t.TempDir()
+	start(t, dir, "a", withApp(t, app.HTTP, serve(t, mirror)))
+	running, err := instances.Find(dir, "a")
 	require.NoError(t, err)
 	var asked atomic.Int32
 	resolver := forgetful{func() string { return []string{gone, gone, running[0].Address}[(asked.Add(1)-1)%3] }}
-	caller := start(t, folder, "caller", func(o *Options) {
+	caller := start(t, dir, "caller", func(o *Options) {
 		o.OpenResolver = func(context.Context, resource.NameResolution) (nameresolution.Resolver, error) { return resolver, nil }
 		o.Retry = new(resiliency.Policy)
 	})
@@ -101,9 +101,9 @@ func TestANameResolutionThatDoesNotOpen(t *testing.T) {
 // A call waits for an app that restarts.
 func TestAnAppThatListensLater(t *testing.T) {
 	address := "127.0.0.1:" + servers.FreePort(t)
-	folder := t.TempDir()
-	start(t, folder, "a", withApp(t, app.HTTP, address))
-	caller := start(t, folder, "caller", func(o *Options) {
+	dir := t.TempDir()
+	start(t, dir, "a", withApp(t, app.HTTP, address))
+	caller := start(t, dir, "caller", func(o *Options) {
 		o.Retry = &resiliency.Policy{MaxRetries: 3000, Wait: resiliency.Constant(20 * time.Millisecond), Retryable: resiliency.ServiceRetries().Retryable}
 	})
 	time.AfterFunc(100*time.Millisecond, func() {

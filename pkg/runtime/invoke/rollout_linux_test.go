@@ -132,9 +132,9 @@ func (d *deployment) call(part int) {
 	for range 10 {
 		_ = stream.Send(&testgrpc.StreamingInputCallRequest{Payload: &testgrpc.Payload{Body: make([]byte, part)}}) // CloseAndRecv has the error
 	}
-	answer, err := stream.CloseAndRecv()
+	response, err := stream.CloseAndRecv()
 	require.NoError(d.t, err)
-	require.EqualValues(d.t, 10*part, answer.GetAggregatedPayloadSize())
+	require.EqualValues(d.t, 10*part, response.GetAggregatedPayloadSize())
 }
 
 func TestRollingUpdate(t *testing.T) {

@@ -82,10 +82,10 @@ func TestAForwardedRefusalRepeatsNoCall(t *testing.T) {
 			runtimev1.RegisterAppCallbackServer(server, orders)
 			go func() { _ = server.Serve(l) }()
 			t.Cleanup(server.Stop)
-			folder := t.TempDir()
-			own := start(t, folder, "orders", withApp(t, app.GRPC, l.Addr().String()))
+			dir := t.TempDir()
+			own := start(t, dir, "orders", withApp(t, app.GRPC, l.Addr().String()))
 
-			for _, caller := range []*stack{start(t, folder, "shop"), own} {
+			for _, caller := range []*stack{start(t, dir, "shop"), own} {
 				ctx := metadata.AppendToOutgoingContext(t.Context(), append(signalPairs(), appIDHeader, "orders")...)
 				var header, trailer metadata.MD
 				orders.calls.Store(0)
@@ -107,9 +107,9 @@ func TestAForwardedRefusalRepeatsNoCall(t *testing.T) {
 }
 
 func TestAnAppNeverGetsARefusal(t *testing.T) {
-	folder := t.TempDir()
-	stock := start(t, folder, "stock", withApp(t, app.GRPC, "127.0.0.1:"+servers.FreePort(t)))
-	for _, caller := range []*stack{start(t, folder, "orders"), stock} {
+	dir := t.TempDir()
+	stock := start(t, dir, "stock", withApp(t, app.GRPC, "127.0.0.1:"+servers.FreePort(t)))
+	for _, caller := range []*stack{start(t, dir, "orders"), stock} {
 		ctx := metadata.AppendToOutgoingContext(t.Context(), appIDHeader, "stock")
 		_, err := testgrpc.NewTestServiceClient(caller.api).UnaryCall(ctx, &testgrpc.SimpleRequest{})
 		require.Equal(t, codes.Unavailable, status.Code(err))
@@ -130,9 +130,9 @@ func TestHTTPAppsCannotSendSignals(t *testing.T) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	})
 	retries := withRules(t, `{policies: {retries: {DefaultAppRetryPolicy: {duration: 1ms, maxRetries: 2}}}}`)
-	folder := t.TempDir()
-	own := start(t, folder, "orders", withApp(t, app.HTTP, url), retries)
-	for _, caller := range []*stack{start(t, folder, "shop", retries), own} {
+	dir := t.TempDir()
+	own := start(t, dir, "orders", withApp(t, app.HTTP, url), retries)
+	for _, caller := range []*stack{start(t, dir, "shop", retries), own} {
 		calls.Store(0)
 		resp, _ := call(t, http.MethodPost, caller.url+"/v1.0/invoke/orders/method/m", "x", signalPairs()...)
 		require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)

@@ -39,17 +39,17 @@ type stack struct {
 // pids gives each stack its own process id, although they share a process.
 var pids atomic.Int64
 
-// start starts a stack that is registered in folder and finds others there.
-func start(tb testing.TB, folder, appID string, change ...func(*Options)) *stack {
+// start starts a stack that is registered in directory and finds others there.
+func start(tb testing.TB, dir, appID string, change ...func(*Options)) *stack {
 	tb.Helper()
-	return startOn(tb, listen(tb), false, folder, appID, change...)
+	return startOn(tb, listen(tb), false, dir, appID, change...)
 }
 
 // startOn is start for a stack that other sidecars reach through a listener, also with direct connections.
-func startOn(tb testing.TB, internal net.Listener, direct bool, folder, appID string, change ...func(*Options)) *stack {
+func startOn(tb testing.TB, internal net.Listener, direct bool, dir, appID string, change ...func(*Options)) *stack {
 	tb.Helper()
 	resolver := nameresolution.NewLocal(telemetry.Discard())
-	require.NoError(tb, resolver.Init(tb.Context(), contrib.Metadata{Configuration: map[string]any{"folder": folder}}))
+	require.NoError(tb, resolver.Init(tb.Context(), contrib.Metadata{Configuration: map[string]any{"folder": dir}}))
 	s := &stack{metrics: telemetry.NewMetrics(appID)}
 	open := func(context.Context, resource.NameResolution) (nameresolution.Resolver, error) { return resolver, nil }
 	o := Options{
@@ -87,7 +87,7 @@ func startOn(tb testing.TB, internal net.Listener, direct bool, folder, appID st
 	s.api, err = grpc.NewClient(public.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(tb, err)
 
-	registered, err := instances.Register(folder, instances.Instance{
+	registered, err := instances.Register(dir, instances.Instance{
 		AppID: appID, Namespace: o.Namespace, PID: int(pids.Add(1)), Address: internal.Addr().String(), Started: time.Now(),
 	})
 	require.NoError(tb, err)

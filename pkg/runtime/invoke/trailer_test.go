@@ -13,8 +13,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
 
-// answerTrailer answers with the body of the request, and with a trailer that shows the one of the request.
-func answerTrailer(w http.ResponseWriter, r *http.Request) {
+// responseTrailer responds with the body of the request, and with a trailer that shows the one of the request.
+func responseTrailer(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	prefix := http.TrailerPrefix
 	if r.URL.RawQuery == "announced" {
@@ -28,17 +28,17 @@ func answerTrailer(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestTrailers(t *testing.T) {
-	url := serve(t, answerTrailer)
-	h2 := httptest.NewUnstartedServer(http.HandlerFunc(answerTrailer))
+	url := serve(t, responseTrailer)
+	h2 := httptest.NewUnstartedServer(http.HandlerFunc(responseTrailer))
 	h2.EnableHTTP2 = true
 	h2.StartTLS()
 	defer h2.Close()
-	folder := t.TempDir()
-	caller := start(t, folder, "caller", withApp(t, app.HTTP, url))
-	start(t, folder, "http", withApp(t, app.HTTP, url))
-	start(t, folder, "h2", withApp(t, app.HTTPS, h2.URL))
-	start(t, folder, "passing", withApp(t, app.HTTP, url), withMiddleware(passOn))
-	start(t, folder, "watching", withApp(t, app.HTTP, url), withMiddleware(watch))
+	dir := t.TempDir()
+	caller := start(t, dir, "caller", withApp(t, app.HTTP, url))
+	start(t, dir, "http", withApp(t, app.HTTP, url))
+	start(t, dir, "h2", withApp(t, app.HTTPS, h2.URL))
+	start(t, dir, "passing", withApp(t, app.HTTP, url), withMiddleware(passOn))
+	start(t, dir, "watching", withApp(t, app.HTTP, url), withMiddleware(watch))
 	for _, version := range []int{1, 2} {
 		transport := &http.Transport{Protocols: new(http.Protocols)}
 		transport.Protocols.SetHTTP1(version == 1)

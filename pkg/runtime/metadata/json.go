@@ -9,34 +9,34 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 )
 
-// marshal returns the answer of the HTTP API. It is the JSON form of the message, except for four fields.
+// marshal returns the response of the HTTP API. It is the JSON form of the message, except for four fields.
 // Scripts search it with grep, so it keeps the order of the message and has no white space.
 func marshal(res *runtimev1.GetMetadataResponse) (json.RawMessage, error) {
 	data, err := protojson.Marshal(res)
 	if err != nil {
 		return nil, err
 	}
-	var answer object
-	if err := json.Unmarshal(data, &answer); err != nil {
+	var response object
+	if err := json.Unmarshal(data, &response); err != nil {
 		return nil, err
 	}
-	if actors := answer.get("actorRuntime"); actors != nil {
+	if actors := response.get("actorRuntime"); actors != nil {
 		if *actors, err = withHostReady(*actors); err != nil {
 			return nil, err
 		}
 	}
-	if subscriptions := answer.get("subscriptions"); subscriptions != nil {
+	if subscriptions := response.get("subscriptions"); subscriptions != nil {
 		if *subscriptions, err = subscriptionsForHTTP(*subscriptions); err != nil {
 			return nil, err
 		}
 	}
-	if scheduler := answer.get("scheduler"); scheduler != nil {
+	if scheduler := response.get("scheduler"); scheduler != nil {
 		*scheduler = bytes.Replace(*scheduler, []byte(`"connectedAddresses"`), []byte(`"connected_addresses"`), 1)
 	}
 	if res.GetWorkflows().GetConnectedWorkers() == 0 { // only gRPC has the empty message
-		answer = slices.DeleteFunc(answer, func(m member) bool { return m.name == "workflows" })
+		response = slices.DeleteFunc(response, func(m member) bool { return m.name == "workflows" })
 	}
-	return encode(answer)
+	return encode(response)
 }
 
 // withHostReady adds hostReady and the status to the actor runtime if they are zero: protojson omits them, but

@@ -1,4 +1,4 @@
-// Package metadata is the part of the API that answers what the sidecar is and what it has loaded.
+// Package metadata is the part of the API that responds with what the sidecar is and what it has loaded.
 package metadata
 
 import (
@@ -54,11 +54,11 @@ func (m *Block) Routes() []httpapi.Route {
 }
 
 func (m *Block) getMetadata(w http.ResponseWriter, _ *http.Request) error {
-	answer, err := marshal(m.get())
+	response, err := marshal(m.get())
 	if err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, http.StatusOK, answer)
+	return httpapi.WriteJSON(w, http.StatusOK, response)
 }
 
 func (m *Block) putMetadata(w http.ResponseWriter, r *http.Request) error {

@@ -10,7 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
-// errNotOpen is the answer to requests that a middleware should see that is not open.
+// errNotOpen is the response to requests that a middleware should see that is not open.
 func errNotOpen(field string, h resource.Handler, reason error) *apierror.Error {
 	return apierror.New("ERR_MIDDLEWARE_NOT_READY", http.StatusInternalServerError, codes.FailedPrecondition,
 		"the Configuration's %s lists the middleware %s, which is not ready: %w", field, describe(h), reason)

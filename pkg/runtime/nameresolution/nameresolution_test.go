@@ -59,22 +59,22 @@ func (n *network) Close() error {
 
 func TestLocalMulticast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		folder := t.TempDir()
+		dir := t.TempDir()
 		announce := func(appID string, private bool) Resolver {
-			r, err := Open(t.Context(), Options{Driver: "local", Folder: folder, Private: private, Instance: contrib.Instance{AppID: appID, Address: "10.0.0.1:7"}}, telemetry.Discard())
+			r, err := Open(t.Context(), Options{Driver: "local", Folder: dir, Private: private, Instance: contrib.Instance{AppID: appID, Address: "10.0.0.1:7"}}, telemetry.Discard())
 			require.NoError(t, err)
 			return r
 		}
 		public := announce("public", false)
 		defer announce("private", true).Close()
-		for _, caller := range []string{"", folder} { // without and with a home folder
+		for _, caller := range []string{"", dir} { // without and with a home directory
 			r := open(t, caller)
 			require.Equal(t, "10.0.0.1:7", resolve(t, r, "", "public"))
 			_, err := r.ResolveID(t.Context(), contrib.ResolveRequest{ID: "private"})
 			require.ErrorIs(t, err, errNotFound)
 		}
-		register(t, folder, "", "public", "127.0.0.1:1", 1)
-		require.Equal(t, "127.0.0.1:1", resolve(t, open(t, folder), "", "public"), "the registry comes first")
+		register(t, dir, "", "public", "127.0.0.1:1", 1)
+		require.Equal(t, "127.0.0.1:1", resolve(t, open(t, dir), "", "public"), "the registry comes first")
 		require.NoError(t, public.Close())
 		_, found := onNetwork.Load("public")
 		require.False(t, found)
@@ -101,26 +101,26 @@ func TestLocalWithoutMulticast(t *testing.T) {
 }
 
 func TestResolveReturnsTheSecret(t *testing.T) {
-	folder := t.TempDir()
-	r, err := instances.Register(folder, instances.Instance{AppID: "a", Address: "127.0.0.1:1", Secret: "s", PID: 1})
+	dir := t.TempDir()
+	r, err := instances.Register(dir, instances.Instance{AppID: "a", Address: "127.0.0.1:1", Secret: "s", PID: 1})
 	require.NoError(t, err)
 	defer r.Close()
-	found, err := Resolve(t.Context(), open(t, folder), contrib.ResolveRequest{ID: "a"})
+	found, err := Resolve(t.Context(), open(t, dir), contrib.ResolveRequest{ID: "a"})
 	require.NoError(t, err)
 	require.Equal(t, Sidecar{Address: "127.0.0.1:1", Secret: "s"}, found)
 }
 
-func open(t *testing.T, folder string) *local {
+func open(t *testing.T, dir string) *local {
 	t.Helper()
-	r, err := Open(t.Context(), Options{Driver: "local", Folder: folder}, telemetry.Discard())
+	r, err := Open(t.Context(), Options{Driver: "local", Folder: dir}, telemetry.Discard())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	return r.(*local)
 }
 
-func register(t *testing.T, folder, namespace, appID, address string, pid int) *instances.Registration {
+func register(t *testing.T, dir, namespace, appID, address string, pid int) *instances.Registration {
 	t.Helper()
-	r, err := instances.Register(folder, instances.Instance{AppID: appID, Namespace: namespace, Address: address, PID: pid, Started: time.Now()})
+	r, err := instances.Register(dir, instances.Instance{AppID: appID, Namespace: namespace, Address: address, PID: pid, Started: time.Now()})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = r.Close() })
 	return r
@@ -149,32 +149,32 @@ func TestOpen(t *testing.T) {
 	}
 }
 
-// Settings of nameresolution.local: folder.
-func TestLocalFolderOfConfiguration(t *testing.T) {
-	folder := t.TempDir()
-	register(t, folder, "", "a", "127.0.0.1:1", 1)
-	r, err := Open(t.Context(), Options{Driver: "local", Folder: t.TempDir(), Configuration: map[string]any{"folder": folder}}, telemetry.Discard())
+// Settings of nameresolution.local: directory.
+func TestLocalDirectoryOfConfiguration(t *testing.T) {
+	dir := t.TempDir()
+	register(t, dir, "", "a", "127.0.0.1:1", 1)
+	r, err := Open(t.Context(), Options{Driver: "local", Folder: t.TempDir(), Configuration: map[string]any{"folder": dir}}, telemetry.Discard())
 	require.NoError(t, err)
 	require.Equal(t, "127.0.0.1:1", resolve(t, r, "", "a"))
 }
 
 func TestLocalNamespaces(t *testing.T) {
-	folder := t.TempDir()
-	r := open(t, folder)
-	register(t, folder, "", "a", "127.0.0.1:1", 1)
-	register(t, folder, "prod", "a", "127.0.0.1:2", 2)
+	dir := t.TempDir()
+	r := open(t, dir)
+	register(t, dir, "", "a", "127.0.0.1:1", 1)
+	register(t, dir, "prod", "a", "127.0.0.1:2", 2)
 	require.Equal(t, "127.0.0.1:1", resolve(t, r, "", "a"))
 	require.Equal(t, "127.0.0.1:1", resolve(t, r, "default", "a"))
 	require.Equal(t, "127.0.0.1:2", resolve(t, r, "prod", "a"))
-	register(t, folder, "prod", "b", "127.0.0.1:3", 3)
+	register(t, dir, "prod", "b", "127.0.0.1:3", 3)
 	require.Equal(t, "127.0.0.1:3", resolve(t, r, "", "b"), "an app in another namespace is found if there is no other")
 }
 
 func TestLocalReturnsInstancesInTurn(t *testing.T) {
-	folder := t.TempDir()
-	r := open(t, folder)
-	register(t, folder, "", "a", "127.0.0.1:1", 1)
-	register(t, folder, "", "a", "127.0.0.1:2", 2)
+	dir := t.TempDir()
+	r := open(t, dir)
+	register(t, dir, "", "a", "127.0.0.1:1", 1)
+	register(t, dir, "", "a", "127.0.0.1:2", 2)
 	now := time.Now()
 	r.clock = func() time.Time { return now }
 	for _, pause := range []time.Duration{0, cacheTime} {
@@ -188,15 +188,15 @@ func TestLocalReturnsInstancesInTurn(t *testing.T) {
 }
 
 func TestLocalCache(t *testing.T) {
-	folder := t.TempDir()
-	r := open(t, folder)
+	dir := t.TempDir()
+	r := open(t, dir)
 	now := time.Now()
 	r.clock = func() time.Time { return now }
 
-	first := register(t, folder, "", "a", "127.0.0.1:1", 1)
+	first := register(t, dir, "", "a", "127.0.0.1:1", 1)
 	require.Equal(t, "127.0.0.1:1", resolve(t, r, "", "a"))
 	require.NoError(t, first.Close())
-	register(t, folder, "", "a", "127.0.0.1:2", 2)
+	register(t, dir, "", "a", "127.0.0.1:2", 2)
 	require.Equal(t, "127.0.0.1:1", resolve(t, r, "", "a"), "within the second")
 	now = now.Add(cacheTime)
 	require.Equal(t, "127.0.0.1:2", resolve(t, r, "", "a"), "after the second")
@@ -204,9 +204,9 @@ func TestLocalCache(t *testing.T) {
 
 func TestLocalInvalidate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		folder := t.TempDir()
-		r := open(t, folder)
-		first := register(t, folder, "", "a", "127.0.0.1:1", 1)
+		dir := t.TempDir()
+		r := open(t, dir)
+		first := register(t, dir, "", "a", "127.0.0.1:1", 1)
 		require.Equal(t, "127.0.0.1:1", resolve(t, r, "", "a"))
 		require.NoError(t, first.Close())
 		r.Invalidate("a", "", "127.0.0.1:1")
@@ -214,11 +214,11 @@ func TestLocalInvalidate(t *testing.T) {
 		require.Equal(t, codes.Unavailable, status.Code(err), "callers try again, because the app may restart")
 		require.ErrorContains(t, err, "dapr run --app-id a")
 
-		register(t, folder, "", "a", "127.0.0.1:2", 2)
+		register(t, dir, "", "a", "127.0.0.1:2", 2)
 		r.Invalidate("a", "", "127.0.0.1:1")
 		require.Equal(t, "127.0.0.1:2", resolve(t, r, "", "a"))
 
-		register(t, folder, "", "a", "127.0.0.1:3", 3)
+		register(t, dir, "", "a", "127.0.0.1:3", 3)
 		r.Invalidate("a", "", "127.0.0.1:2")
 		both := []string{resolve(t, r, "", "a"), resolve(t, r, "", "a")}
 		require.ElementsMatch(t, []string{"127.0.0.1:2", "127.0.0.1:3"}, both, "the app of the only sidecar may listen again")
@@ -250,18 +250,18 @@ func TestLocalUnknownApp(t *testing.T) {
 func TestLocalConcurrentStarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const apps = 10
-		folder := t.TempDir()
+		dir := t.TempDir()
 		start := make(chan struct{})
 		var wg sync.WaitGroup
 		for i := range apps {
 			wg.Go(func() {
 				<-start
-				r, err := Open(t.Context(), Options{Driver: "local", Folder: folder}, telemetry.Discard())
+				r, err := Open(t.Context(), Options{Driver: "local", Folder: dir}, telemetry.Discard())
 				if err != nil {
 					t.Error(err)
 					return
 				}
-				reg, err := instances.Register(folder, instances.Instance{AppID: "app" + strconv.Itoa(i), PID: i + 1, Address: "127.0.0.1:" + strconv.Itoa(1000+i)})
+				reg, err := instances.Register(dir, instances.Instance{AppID: "app" + strconv.Itoa(i), PID: i + 1, Address: "127.0.0.1:" + strconv.Itoa(1000+i)})
 				if err != nil {
 					t.Error(err)
 					return

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
-// reply is an answer with a status.
+// reply is a response with a status.
 type reply struct {
 	status int
 	closed *int
@@ -91,7 +91,7 @@ func TestFinalErrorsAreNotRepeated(t *testing.T) {
 	require.Equal(t, 1, calls)
 }
 
-// The time-out is for the beginning of an answer. Its body may take longer.
+// The time-out is for the beginning of a response. Its body may take longer.
 func TestTimeoutOfAnAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		target, closed := declared(resiliency.Policies{Timeout: time.Second}), 0

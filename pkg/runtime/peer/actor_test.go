@@ -21,7 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
-// echoActors answer with what they have got.
+// echoActors respond with what they have got.
 type echoActors struct{}
 
 func (echoActors) ServeActor(_ context.Context, a Actor, r *app.Request) (*app.Response, error) {

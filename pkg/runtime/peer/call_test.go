@@ -79,10 +79,10 @@ func payload(seq uint64, data string) *commonv1.StreamPayload {
 }
 
 // generated is a sidecar made of the generated types; it keeps what it receives
-// and answers with what it is given.
+// and responds with what it is given.
 type generated struct {
 	internalsv1.UnimplementedServiceInvocationServer
-	answers []*internalsv1.InternalInvokeResponseStream
+	responses []*internalsv1.InternalInvokeResponseStream
 
 	mu       sync.Mutex
 	received []*internalsv1.InternalInvokeRequestStream
@@ -103,7 +103,7 @@ func (g *generated) CallLocalStream(stream internalsv1.ServiceInvocation_CallLoc
 		}
 		g.received = append(g.received, m)
 	}
-	for _, a := range g.answers {
+	for _, a := range g.responses {
 		if err := stream.Send(a); err != nil {
 			return err
 		}
@@ -122,35 +122,35 @@ func head(status int32, header ...string) *internalsv1.InternalInvokeResponse {
 // What goes out and comes in, message by message.
 func TestClientOnTheWire(t *testing.T) {
 	large := strings.Repeat("0123456789abcdef", 5000) // 80 000 bytes
-	type answer = internalsv1.InternalInvokeResponseStream
+	type response = internalsv1.InternalInvokeResponseStream
 	for _, tt := range []struct {
 		name       string
 		body       io.Reader
 		n          int64
 		chunks     []string // payloads of the request, by message; "" is no payload
-		answers    []*answer
+		responses  []*response
 		wantStatus int
 		wantBody   string
 	}{
 		{
 			"nothing both ways", nil, 0, []string{""},
-			[]*answer{{Response: head(204)}}, 204, "",
+			[]*response{{Response: head(204)}}, 204, "",
 		},
 		{
 			"small bodies are one message each way", strings.NewReader("ping"), 4, []string{"ping"},
-			[]*answer{{Response: head(200, "content-length", "4"), Payload: payload(0, "pong")}}, 200, "pong",
+			[]*response{{Response: head(200, "content-length", "4"), Payload: payload(0, "pong")}}, 200, "pong",
 		},
 		{
 			"a large body is cut into chunks", strings.NewReader(large), int64(len(large)), []string{"", large[:32<<10], large[32<<10 : 64<<10], large[64<<10:]},
-			[]*answer{{Response: head(200)}, {Payload: payload(0, "a")}, {Payload: payload(1, "b")}}, 200, "ab",
+			[]*response{{Response: head(200)}, {Payload: payload(0, "a")}, {Payload: payload(1, "b")}}, 200, "ab",
 		},
 		{
 			"a body of unknown length is streamed", io.MultiReader(strings.NewReader("a"), strings.NewReader("b")), -1, []string{"", "a", "b"},
-			[]*answer{{Response: head(500), Payload: payload(0, "a")}, {Payload: payload(1, "b")}}, 500, "ab",
+			[]*response{{Response: head(500), Payload: payload(0, "a")}, {Payload: payload(1, "b")}}, 500, "ab",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			g := &generated{answers: tt.answers}
+			g := &generated{responses: tt.responses}
 			to := serve(t, func(s grpc.ServiceRegistrar) { internalsv1.RegisterServiceInvocationServer(s, g) })
 			req := request(t, "POST", tt.body, tt.n)
 			req.Header.Set("Traceparent", "00-0123-45-01")
@@ -187,11 +187,11 @@ func TestServerOnTheWire(t *testing.T) {
 	large := strings.Repeat("0123456789abcdef", 5000)
 	var got *app.Request
 	var gotBody string
-	var answer *app.Response
+	var response *app.Response
 	to := serveHandler(t, func(_ context.Context, r *app.Request) (*app.Response, error) {
 		data, err := io.ReadAll(r.Reader())
 		got, gotBody = r, string(data)
-		return answer, err
+		return response, err
 	})
 	conn, err := grpc.NewClient(to.Address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
@@ -210,7 +210,7 @@ func TestServerOnTheWire(t *testing.T) {
 		send       []*message
 		wantBody   string
 		wantLength int64
-		answer     *app.Response
+		response   *app.Response
 		chunks     []string
 		err        string
 	}{
@@ -241,7 +241,7 @@ func TestServerOnTheWire(t *testing.T) {
 		{"a gap", []*message{{Request: first(3, ""), Payload: payload(0, "a")}, {Payload: payload(2, "b")}}, "", 0, nil, nil, "a gap: expected payload 1, got 2"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			answer = tt.answer
+			response = tt.response
 			stream, err := internalsv1.NewServiceInvocationClient(conn).CallLocalStream(t.Context())
 			require.NoError(t, err)
 			for _, m := range tt.send {
@@ -263,7 +263,7 @@ func TestServerOnTheWire(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, i == 0, m.GetResponse() != nil)
 				if i == 0 {
-					require.Equal(t, int32(tt.answer.Status), m.GetResponse().GetStatus().GetCode())
+					require.Equal(t, int32(tt.response.Status), m.GetResponse().GetStatus().GetCode())
 				}
 				if tt.chunks[i] == "" {
 					require.Nil(t, m.GetPayload())

@@ -33,7 +33,7 @@ func connect(t *testing.T, secret string, h handler) (*countingServer, *Client, 
 	}
 	var learning atomic.Bool
 	learning.Store(true)
-	answer := handler(func(ctx context.Context, r *app.Request) (*app.Response, error) {
+	response := handler(func(ctx context.Context, r *app.Request) (*app.Response, error) {
 		if learning.Load() {
 			_, overGRPC := grpc.Method(ctx)
 			learning.Store(overGRPC)
@@ -41,9 +41,9 @@ func connect(t *testing.T, secret string, h handler) (*countingServer, *Client, 
 		}
 		return h(ctx, r)
 	})
-	s := &countingServer{DirectServer: NewDirectServer(answer, DirectOptions{Secret: secret, MaxMessage: 100 << 10})}
+	s := &countingServer{DirectServer: NewDirectServer(response, DirectOptions{Secret: secret, MaxMessage: 100 << 10})}
 	s.TransportCredentials = s.Credentials(nil)
-	to := serve(t, func(r grpc.ServiceRegistrar) { Register(r, answer, 100<<10, true) }, append(ServerOptions(), grpc.Creds(s))...)
+	to := serve(t, func(r grpc.ServiceRegistrar) { Register(r, response, 100<<10, true) }, append(ServerOptions(), grpc.Creds(s))...)
 	to.Secret = secret
 	t.Cleanup(func() { require.NoError(t, s.Shutdown(time.Minute)) })
 	c := client(t)
@@ -137,7 +137,7 @@ func TestDirectCalls(t *testing.T) {
 	require.Eventually(t, func() bool { return s.connections() == 0 }, time.Minute, time.Millisecond)
 }
 
-// The app has answered, so the code must not be one after which the caller sends the request again.
+// The app has responded, so the code must not be one after which the caller sends the request again.
 func TestDirectResponseIsTooLarge(t *testing.T) {
 	_, c, to := connect(t, "", func(context.Context, *app.Request) (*app.Response, error) {
 		return &app.Response{Status: 200, Header: http.Header{}, Data: make([]byte, defaults.MaxBodySize+wire.HeaderRoom)}, nil
@@ -239,7 +239,7 @@ func TestDirectConnectionsAreRefused(t *testing.T) {
 	}
 }
 
-// withTrailer answers with a body, an announced field of the trailer and another one.
+// withTrailer responds with a body, an announced field of the trailer and another one.
 func withTrailer(context.Context, *app.Request) (*app.Response, error) {
 	resp := &app.Response{Status: 200, Header: http.Header{}, Trailer: http.Header{"X-Sum": nil}}
 	resp.Body = app.AtEnd(io.NopCloser(strings.NewReader("body")), func() {

@@ -24,14 +24,14 @@ func TestACallOfASilentSidecarEnds(t *testing.T) {
 	for name, wantGRPC := range map[string]bool{"gRPC": true, "direct": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			answer := handler(func(ctx context.Context, _ *app.Request) (*app.Response, error) {
+			response := handler(func(ctx context.Context, _ *app.Request) (*app.Response, error) {
 				if _, overGRPC := grpc.Method(ctx); overGRPC != wantGRPC {
 					return &app.Response{Status: http.StatusAccepted, Header: http.Header{}}, nil
 				}
 				return &app.Response{Status: http.StatusOK, Header: http.Header{}}, nil
 			})
-			direct := NewDirectServer(answer, DirectOptions{MaxMessage: 100 << 10})
-			to := serve(t, func(r grpc.ServiceRegistrar) { Register(r, answer, 100<<10, !wantGRPC) }, append(ServerOptions(), grpc.Creds(direct.Credentials(nil)))...)
+			direct := NewDirectServer(response, DirectOptions{MaxMessage: 100 << 10})
+			to := serve(t, func(r grpc.ServiceRegistrar) { Register(r, response, 100<<10, !wantGRPC) }, append(ServerOptions(), grpc.Creds(direct.Credentials(nil)))...)
 			t.Cleanup(func() { _ = direct.Shutdown(time.Second) }) // the forgotten connections never end
 			cable := servers.NewCable(t, to.Address)
 			to.Address = cable.Address

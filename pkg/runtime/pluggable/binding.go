@@ -100,11 +100,11 @@ func (b *connector) Read(ctx context.Context, handler contrib.Handler) error {
 		return componentsv1.NewInputBindingClient(s).Read(ctx)
 	}
 	return receive(ctx, b.link, start, func(streamCtx context.Context, event *componentsv1.ReadResponse) *componentsv1.ReadRequest {
-		answer, err := handler(streamCtx, &contrib.ReadResponse{Data: event.GetData(), Metadata: event.GetMetadata(), ContentType: protofield.Optional(event.GetContentType())})
+		response, err := handler(streamCtx, &contrib.ReadResponse{Data: event.GetData(), Metadata: event.GetMetadata(), ContentType: protofield.Optional(event.GetContentType())})
 		if handedBack(ctx, err) {
 			return nil
 		}
-		done := &componentsv1.ReadRequest{MessageId: event.GetMessageId(), ResponseData: answer}
+		done := &componentsv1.ReadRequest{MessageId: event.GetMessageId(), ResponseData: response}
 		if err != nil {
 			done.ResponseError = &componentsv1.AckResponseError{Message: strings.ToValidUTF8(err.Error(), "\uFFFD")} // gRPC sends no other text
 		}

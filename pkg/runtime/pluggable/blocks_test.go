@@ -33,11 +33,11 @@ func TestStateStore(t *testing.T) {
 	require.Equal(t, []string{"ETAG", "TRANSACTIONAL", "TTL", "QUERY_API", "ACTOR"}, b.Components().Capabilities("mine"))
 
 	t.Run("query", func(t *testing.T) {
-		answer, err := b.Query(t.Context(), "mine", []byte(`{"filter": {"EQ": {"state": "CA"}}, "page": {"limit": 1, "token": "next"}}`), map[string]string{"a": "b"})
+		response, err := b.Query(t.Context(), "mine", []byte(`{"filter": {"EQ": {"state": "CA"}}, "page": {"limit": 1, "token": "next"}}`), map[string]string{"a": "b"})
 		require.NoError(t, err)
 		require.Equal(t, state.Answer{
 			Items: []state.Item{{Key: "EQ", Data: []byte(`{"state":"CA"}`), ETag: "1"}}, Token: "next", Metadata: map[string]string{"a": "b"},
-		}, answer)
+		}, response)
 	})
 	t.Run("largest transaction", func(t *testing.T) {
 		err := b.Transact(t.Context(), "mine", make([]state.Operation, 201), nil)
@@ -64,9 +64,9 @@ func TestQueryOfAStoreThatDoesNotListTheFeature(t *testing.T) {
 	b := newState()
 	open(t, b.Components(), start(t).spec("state", "feature=ETAG"))
 	require.Equal(t, []string{"ETAG"}, b.Components().Capabilities("mine"))
-	answer, err := b.Query(t.Context(), "mine", []byte(`{"filter": {"EQ": {"state": "CA"}}}`), nil)
+	response, err := b.Query(t.Context(), "mine", []byte(`{"filter": {"EQ": {"state": "CA"}}}`), nil)
 	require.NoError(t, err)
-	require.Len(t, answer.Items, 1)
+	require.Len(t, response.Items, 1)
 }
 
 func TestSecretStore(t *testing.T) {
@@ -155,12 +155,12 @@ func next[T any](t *testing.T, c <-chan T) (value T) {
 
 // A program that ends gracefully waits for its streams. The running event is acknowledged before.
 func TestProgramEndsGracefully(t *testing.T) {
-	events, answer := make(chan string, 10), make(chan struct{})
+	events, response := make(chan string, 10), make(chan struct{})
 	b := newBindings(t, func(_ http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
 			body, _ := io.ReadAll(r.Body)
 			events <- string(body)
-			<-answer
+			<-response
 		}
 	})
 	p := start(t)
@@ -181,7 +181,7 @@ func TestProgramEndsGracefully(t *testing.T) {
 		_, err := b.Invoke(t.Context(), "mine", contrib.InvokeRequest{Operation: "echo"})
 		return err != nil
 	}, time.Minute, time.Millisecond)
-	close(answer)
+	close(response)
 	next(t, stopped)
 	p.run(t)
 	require.Eventually(t, func() bool {
@@ -225,7 +225,7 @@ func TestOpenFails(t *testing.T) {
 	}
 	absent := p.spec("state")
 	absent.Type = "state.other"
-	require.EqualError(t, try(absent), "open state store mine (state.other/v1): no driver for type state.other, and no socket other.sock in the directory "+p.folder+": start the program of the pluggable component")
+	require.EqualError(t, try(absent), "open state store mine (state.other/v1): no driver for type state.other, and no socket other.sock in the directory "+p.dir+": start the program of the pluggable component")
 
 	misspelled := p.spec("state")
 	misspelled.Type = "state.redsi"

@@ -18,21 +18,21 @@ import (
 // listening is a stream of a component that passes on the acknowledgements which it gets.
 type listening struct {
 	grpc.ServerStream
-	answers chan<- *componentsv1.PullMessagesRequest
+	responses chan<- *componentsv1.PullMessagesRequest
 }
 
 func (l listening) RecvMsg(m any) error {
 	err := l.ServerStream.RecvMsg(m)
-	if answer, ok := m.(*componentsv1.PullMessagesRequest); ok && err == nil && answer.GetAckMessageId() != "" {
-		l.answers <- answer
+	if response, ok := m.(*componentsv1.PullMessagesRequest); ok && err == nil && response.GetAckMessageId() != "" {
+		l.responses <- response
 	}
 	return err
 }
 
 func TestTheEndOfASubscriptionRejectsNoEvent(t *testing.T) {
-	answers := make(chan *componentsv1.PullMessagesRequest, 10)
+	responses := make(chan *componentsv1.PullMessagesRequest, 10)
 	p := startWith(t, false, grpc.ChainStreamInterceptor(func(server any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-		return handler(server, listening{stream, answers})
+		return handler(server, listening{stream, responses})
 	}))
 	d := pluggable.NewPubSub(p.spec("pubsub"), telemetry.Discard())
 	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Name: "mine"}}))
@@ -48,8 +48,8 @@ func TestTheEndOfASubscriptionRejectsNoEvent(t *testing.T) {
 		return ctx.Err()
 	}))
 	require.NoError(t, d.Publish(t.Context(), &contrib.PublishRequest{Topic: "a", Data: []byte("x")}))
-	require.Equal(t, "the app has failed", next(t, answers).GetAckError().GetMessage())
+	require.Equal(t, "the app has failed", next(t, responses).GetAckError().GetMessage())
 	<-ctx.Done()
 	require.NoError(t, d.Close()) // it waits until the component has read the stream to its end
-	require.Empty(t, answers)
+	require.Empty(t, responses)
 }

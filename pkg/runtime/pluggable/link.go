@@ -251,8 +251,8 @@ func callIn[C, Q, R any](ctx context.Context, s *session, newClient func(grpc.Cl
 	return response, explain(ctx, s, err)
 }
 
-// maxAnswer limits answers with several values, in bytes. Each value may be as large as another message.
-func (l *link) maxAnswer() int { return max(64<<20, l.spec.Sockets.MaxMessage) }
+// maxResponse limits responses with several values, in bytes. Each value may be as large as another message.
+func (l *link) maxResponse() int { return max(64<<20, l.spec.Sockets.MaxMessage) }
 
 // featuresOf asks the component for its features. Old ones do not have the method.
 func featuresOf[C any](ctx context.Context, s *session, newClient func(grpc.ClientConnInterface) C,

@@ -25,7 +25,7 @@ import (
 
 // program is a running pluggable component.
 type program struct {
-	folder string // of its socket
+	dir    string // of its socket
 	events string // of its events
 	server *grpc.Server
 
@@ -41,13 +41,13 @@ func start(t *testing.T) *program {
 
 func startWith(t *testing.T, oldReflection bool, options ...grpc.ServerOption) *program {
 	t.Helper()
-	folder, err := os.MkdirTemp("", "plug") //nolint:usetesting // t.TempDir is too long a path for a socket on some systems
+	dir, err := os.MkdirTemp("", "plug") //nolint:usetesting // t.TempDir is too long a path for a socket on some systems
 	require.NoError(t, err)
-	t.Cleanup(func() { os.RemoveAll(folder) })
+	t.Cleanup(func() { os.RemoveAll(dir) })
 	t.Cleanup(func() {
 		require.Eventually(t, func() bool { return !strings.Contains(stacks(), "runtime/pluggable.") }, time.Minute, 5*time.Millisecond, "a goroutine is left")
 	})
-	p := &program{folder: folder, events: t.TempDir(), oldReflection: oldReflection, options: options}
+	p := &program{dir: dir, events: t.TempDir(), oldReflection: oldReflection, options: options}
 	p.run(t)
 	return p
 }
@@ -70,7 +70,7 @@ func (a announcing) Accept() (net.Conn, error) {
 
 func (p *program) run(t *testing.T) {
 	t.Helper()
-	l, err := net.Listen("unix", filepath.Join(p.folder, "memory.sock"))
+	l, err := net.Listen("unix", filepath.Join(p.dir, "memory.sock"))
 	require.NoError(t, err)
 	p.server = (&pluggabletest.Component{Folder: p.events, OldReflection: p.oldReflection}).Server(append(p.options, grpc.WaitForHandlers(true))...)
 	server, served, accepting := p.server, make(chan error, 1), make(chan struct{})
@@ -86,7 +86,7 @@ func (p *program) run(t *testing.T) {
 func (p *program) spec(category string, settings ...string) component.Spec {
 	s := component.Spec{
 		Name: "mine", Type: category + ".memory", Version: "v1", Metadata: make(map[string]string), InitTimeout: time.Minute,
-		Sockets: &resource.Sockets{Folder: p.folder, MaxMessage: 4 << 20},
+		Sockets: &resource.Sockets{Folder: p.dir, MaxMessage: 4 << 20},
 	}
 	for _, setting := range settings {
 		name, value, _ := strings.Cut(setting, "=")

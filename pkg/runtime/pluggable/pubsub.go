@@ -84,8 +84,8 @@ func (b *broker) BulkPublish(ctx context.Context, r *contrib.BulkPublishRequest)
 	for _, e := range r.Entries {
 		request.Entries = append(request.Entries, &componentsv1.BulkMessageEntry{EntryId: e.EntryId, Event: e.Event, ContentType: e.ContentType, Metadata: e.Metadata})
 	}
-	answer, err := call(ctx, b.link, componentsv1.NewPubSubClient, componentsv1.PubSubClient.BulkPublish, request)
-	for _, f := range answer.GetFailedEntries() {
+	response, err := call(ctx, b.link, componentsv1.NewPubSubClient, componentsv1.PubSubClient.BulkPublish, request)
+	for _, f := range response.GetFailedEntries() {
 		cause := errors.New(cmp.Or(f.GetError(), "the component has refused the event, and gives no reason"))
 		res.FailedEntries = append(res.FailedEntries, contrib.BulkPublishResponseFailedEntry{EntryId: f.GetEntryId(), Error: cause})
 		err = cmp.Or(err, cause)

@@ -59,7 +59,7 @@ func (s *secretStore) GetSecret(ctx context.Context, r contrib.GetSecretRequest)
 // BulkGetSecret implements contrib.SecretStore.
 func (s *secretStore) BulkGetSecret(ctx context.Context, r contrib.BulkGetSecretRequest) (contrib.BulkGetSecretResponse, error) {
 	got, err := call(ctx, s.link, componentsv1.NewSecretStoreClient, componentsv1.SecretStoreClient.BulkGet,
-		&componentsv1.BulkGetSecretRequest{Metadata: r.Metadata}, grpc.MaxCallRecvMsgSize(s.maxAnswer()))
+		&componentsv1.BulkGetSecretRequest{Metadata: r.Metadata}, grpc.MaxCallRecvMsgSize(s.maxResponse()))
 	all := contrib.BulkGetSecretResponse{Data: make(map[string]map[string]string, len(got.GetData()))}
 	for name, secret := range got.GetData() {
 		all.Data[name] = secret.GetSecrets()

@@ -114,7 +114,7 @@ func (s *stateStore) BulkGet(ctx context.Context, requests []contrib.GetRequest,
 	for i := range requests {
 		request.Items = append(request.Items, getRequest(&requests[i]))
 	}
-	got, err := call(ctx, s.link, componentsv1.NewStateStoreClient, componentsv1.StateStoreClient.BulkGet, request, grpc.MaxCallRecvMsgSize(s.maxAnswer()))
+	got, err := call(ctx, s.link, componentsv1.NewStateStoreClient, componentsv1.StateStoreClient.BulkGet, request, grpc.MaxCallRecvMsgSize(s.maxResponse()))
 	if code(err) == codes.Unimplemented {
 		return contrib.DoBulkGet(ctx, requests, o, s.Get)
 	}
@@ -196,7 +196,7 @@ func (s *stateStore) Query(ctx context.Context, r *contrib.QueryRequest) (*contr
 		q.Sort = append(q.Sort, &componentsv1.Sorting{Key: by.Key, Order: componentsv1.Sorting_Order(componentsv1.Sorting_Order_value[by.Order])})
 	}
 	got, err := call(ctx, s.link, componentsv1.NewQueriableStateStoreClient, componentsv1.QueriableStateStoreClient.Query,
-		&componentsv1.QueryRequest{Query: q, Metadata: r.Metadata}, grpc.MaxCallRecvMsgSize(s.maxAnswer()))
+		&componentsv1.QueryRequest{Query: q, Metadata: r.Metadata}, grpc.MaxCallRecvMsgSize(s.maxResponse()))
 	if err != nil {
 		return nil, err
 	}

@@ -28,17 +28,17 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// Anybody can put a socket into the default folder, which is in /tmp.
+// Anybody can put a socket into the default directory, which is in /tmp.
 func TestProgramOfAnotherUser(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root can be another user")
 	}
-	folder, err := os.MkdirTemp("", "plug") //nolint:usetesting // others cannot read t.TempDir
+	dir, err := os.MkdirTemp("", "plug") //nolint:usetesting // others cannot read t.TempDir
 	require.NoError(t, err)
-	t.Cleanup(func() { os.RemoveAll(folder) })
-	require.NoError(t, os.Chmod(folder, 0o777)) // as /tmp
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	require.NoError(t, os.Chmod(dir, 0o777)) // as /tmp
 	stranger := exec.Command("/proc/self/exe")
-	stranger.Env = []string{serveOn + "=" + filepath.Join(folder, "theirs.sock")}
+	stranger.Env = []string{serveOn + "=" + filepath.Join(dir, "theirs.sock")}
 	stranger.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 	require.NoError(t, stranger.Start())
 	t.Cleanup(func() {
@@ -49,7 +49,7 @@ func TestProgramOfAnotherUser(t *testing.T) {
 	b := newState()
 	s := component.Spec{
 		Name: "mine", Type: "state.theirs", Version: "v1", InitTimeout: time.Minute,
-		Sockets: &resource.Sockets{Folder: folder, MaxMessage: 4 << 20},
+		Sockets: &resource.Sockets{Folder: dir, MaxMessage: 4 << 20},
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), s.InitTimeout)
 	defer cancel()

@@ -176,8 +176,8 @@ func pass[A, E any](ctx context.Context, l *link, s *stream[A, E], places chan s
 			l.streams.Go(func() {
 				defer running.Done()
 				defer func() { <-places }()
-				if answer := handle(s.ctx, event); answer != nil {
-					_ = s.acknowledge(answer) // if that fails, the event arrives again
+				if response := handle(s.ctx, event); response != nil {
+					_ = s.acknowledge(response) // if that fails, the event arrives again
 				}
 			})
 		case <-ctx.Done():

@@ -94,7 +94,7 @@ func configuredName(err error, addresses []string) string {
 }
 
 // readTickets makes one round trip on a connection that may enter the pool unused. A server sends session tickets
-// after the handshake, and the pool would discard a connection with unread bytes. The answer may be a refusal.
+// after the handshake, and the pool would discard a connection with unread bytes. The response may be a refusal.
 func readTickets(conn net.Conn, timeout time.Duration) error {
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return err

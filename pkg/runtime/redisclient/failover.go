@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// sentinelTimeout is the time for a Sentinel's answer. go-redis waits for it three times before it uses another
+	// sentinelTimeout is the time for a Sentinel's response. go-redis waits for it three times before it uses another
 	// Sentinel, and must be done within the timeout of one dial.
 	sentinelTimeout = time.Second
 	// slotsTimeout is the time in which a node of a cluster must name the slots before the next one is asked.

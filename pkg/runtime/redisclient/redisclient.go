@@ -36,7 +36,7 @@ type Client struct {
 }
 
 // ForStore returns a client with the defaults of state and lock stores. Without a readTimeout,
-// it waits for an answer until the deadline of the context, because it cannot ask again.
+// it waits for a response until the deadline of the context, because it cannot ask again.
 func ForStore(ctx context.Context, properties map[string]string) (*Client, error) {
 	defaults := library.Settings{RedisMaxRetries: 3, RedisMinRetryInterval: library.Duration(2 * time.Second), ReadTimeout: -1}
 	// These are older names of the settings.
@@ -187,14 +187,14 @@ type unrepeatable struct{ *redis.Cmd }
 // NoRetry implements redis.Cmder.
 func (unrepeatable) NoRetry() bool { return true }
 
-// Send sends a command once and returns it with its answer.
+// Send sends a command once and returns it with its response.
 func Send(ctx context.Context, to Sender, args ...any) *redis.Cmd {
 	command := redis.NewCmd(ctx, args...)
 	command.SetErr(to.Process(ctx, unrepeatable{command}))
 	return command
 }
 
-// Once sends a command that must not be executed twice, and returns it with its answer.
+// Once sends a command that must not be executed twice, and returns it with its response.
 func (c *Client) Once(ctx context.Context, args ...any) (command *redis.Cmd) {
 	_ = c.WhileRefused(ctx, func() error {
 		command = Send(ctx, c, args...)
@@ -203,7 +203,7 @@ func (c *Client) Once(ctx context.Context, args ...any) (command *redis.Cmd) {
 	return command
 }
 
-// Exec sends the commands of a pipeline. Afterwards each has its answer or an error. go-redis leaves them all
+// Exec sends the commands of a pipeline. Afterwards each has its response or an error. go-redis leaves them all
 // without either if the server refuses the connection, as for a wrong password.
 func Exec(ctx context.Context, pipe redis.Pipeliner) {
 	commands, err := pipe.Exec(ctx)
@@ -260,7 +260,7 @@ func refused(err error) bool {
 		redis.IsReadOnlyError(err) || redis.IsLoadingError(err) || redis.IsClusterDownError(err) || redis.IsMasterDownError(err)
 }
 
-// Replicas returns how many replicas are connected to a server, from its answer to INFO replication, and
+// Replicas returns how many replicas are connected to a server, from its response to INFO replication, and
 // how many of them are still copying the data.
 func Replicas(info string) (connected, copying int) {
 	for line := range strings.Lines(info) {

@@ -116,7 +116,7 @@ func (b *Breaker) Allow() (done func(error), err error) {
 var errNotCounted = errors.New("not counted")
 
 // ForBreaker returns the result of a call as the circuit breaker counts it. Only what the declared retry
-// policy matches is a failure. Any other answer is a success, and any other error is not counted.
+// policy matches is a failure. Any other response is a success, and any other error is not counted.
 func (p *Policies) ForBreaker(err error) error {
 	switch {
 	case err == nil || p.matching == nil || p.matching.Retryable == nil || p.matching.Retryable(err):

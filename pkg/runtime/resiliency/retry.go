@@ -77,7 +77,7 @@ func (c ranges) contain(code int) bool {
 	return slices.ContainsFunc(c, func(r [2]int) bool { return r[0] <= code && code <= r[1] })
 }
 
-// StatusError is the status of an answer that says that the call failed. HTTP statuses are from
+// StatusError is the status of a response that says that the call failed. HTTP statuses are from
 // 100, and gRPC codes are below.
 type StatusError int
 
@@ -88,14 +88,14 @@ func (s StatusError) Error() string { return fmt.Sprintf("the response has the s
 type matching struct{ http, grpc ranges }
 
 func (m matching) allows(err error) bool {
-	var answer StatusError
+	var response StatusError
 	switch {
-	case !errors.As(err, &answer):
+	case !errors.As(err, &response):
 		// The same error can become an HTTP status or a gRPC code.
 		code := status.Code(err)
 		return m.http.contain(apierror.HTTPStatus(code)) || m.grpc.contain(int(code))
-	case answer >= 100:
-		return m.http == nil || m.http.contain(int(answer))
+	case response >= 100:
+		return m.http == nil || m.http.contain(int(response))
 	}
-	return m.grpc == nil || m.grpc.contain(int(answer))
+	return m.grpc == nil || m.grpc.contain(int(response))
 }

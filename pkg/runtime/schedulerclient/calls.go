@@ -22,7 +22,7 @@ import (
 // callTimeout is the timeout of a call, including its retries.
 const callTimeout = time.Minute
 
-var errNoAnswer = errors.New("it has not responded yet")
+var errNoResponse = errors.New("it has not responded yet")
 
 // Schedule stores a job or reminder. Like those of all calls, its error has a gRPC status: that of the scheduler,
 // or Unavailable if none has served for Options.Patience.

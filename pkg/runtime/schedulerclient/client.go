@@ -106,7 +106,7 @@ func New(o Options) *Client {
 	o.Patience = cmp.Or(o.Patience, defaultPatience)
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	c := &Client{
-		o: o, wanted: make(chan struct{}), tried: make(chan struct{}), callWaits: make(chan struct{}), trouble: errNoAnswer, offerChanged: make(chan struct{}),
+		o: o, wanted: make(chan struct{}), tried: make(chan struct{}), callWaits: make(chan struct{}), trouble: errNoResponse, offerChanged: make(chan struct{}),
 		scopeWanted: make(chan struct{}), opened: make(chan struct{}, 1), reconnected: make(chan struct{}, 1), started: time.Now(),
 		scopeStale: make(chan struct{}, 1),
 	}

@@ -29,8 +29,8 @@ type member struct {
 	address string
 	hosts   chan []string
 	streams chan *watcher
-	// answers has the errors of the next calls of ScheduleJob.
-	answers   chan error
+	// responses has the errors of the next calls of ScheduleJob.
+	responses chan error
 	scheduled atomic.Pointer[schedulerv1.Job]
 	// getJob replaces GetJob, unless it is nil.
 	getJob atomic.Pointer[func() error]
@@ -47,7 +47,7 @@ func newMember(t *testing.T) *member {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	m := &member{address: l.Addr().String(), hosts: make(chan []string, 9), streams: make(chan *watcher, 9), answers: make(chan error, 9)}
+	m := &member{address: l.Addr().String(), hosts: make(chan []string, 9), streams: make(chan *watcher, 9), responses: make(chan error, 9)}
 	server := grpc.NewServer()
 	schedulerv1.RegisterSchedulerServer(server, m)
 	go server.Serve(l)
@@ -89,7 +89,7 @@ func (m *member) WatchJobs(call schedulerv1.Scheduler_WatchJobsServer) error {
 
 func (m *member) ScheduleJob(_ context.Context, req *schedulerv1.ScheduleJobRequest) (*schedulerv1.ScheduleJobResponse, error) {
 	m.scheduled.CompareAndSwap(nil, req.GetJob())
-	return &schedulerv1.ScheduleJobResponse{}, <-m.answers
+	return &schedulerv1.ScheduleJobResponse{}, <-m.responses
 }
 
 func (m *member) GetJob(context.Context, *schedulerv1.GetJobRequest) (*schedulerv1.GetJobResponse, error) {
@@ -187,9 +187,9 @@ func TestALostAnswerIsNoConflict(t *testing.T) {
 	m := newMember(t)
 	m.hosts <- []string{m.address}
 	c := run(t, schedulerclient.Options{Addresses: []string{m.address}, Needed: func() bool { return false }}, nil)
-	schedule := func(due string, answers ...codes.Code) codes.Code {
-		for _, code := range answers {
-			m.answers <- status.Error(code, "mock")
+	schedule := func(due string, responses ...codes.Code) codes.Code {
+		for _, code := range responses {
+			m.responses <- status.Error(code, "mock")
 		}
 		return status.Code(c.Schedule(t.Context(), &schedulerv1.ScheduleJobRequest{Job: &schedulerv1.Job{DueTime: proto.String(due)}}))
 	}
@@ -201,8 +201,8 @@ func TestALostAnswerIsNoConflict(t *testing.T) {
 func TestOutdatedDoesNotWaitTwiceForASilentScheduler(t *testing.T) {
 	m := newMember(t)
 	m.hosts <- []string{m.address}
-	silent, answer := context.WithCancel(t.Context())
-	defer answer()
+	silent, respond := context.WithCancel(t.Context())
+	defer respond()
 	m.getJob.Store(new(func() error {
 		<-silent.Done()
 		return status.Error(codes.NotFound, "deleted")
@@ -221,7 +221,7 @@ func TestOutdatedDoesNotWaitTwiceForASilentScheduler(t *testing.T) {
 		require.False(t, result)
 		require.Equal(t, patience == time.Millisecond, waited, "only the first caller waits")
 	}
-	answer()
+	respond()
 	eventually.True(t, func() bool {
 		result, _ := outdated(time.Minute)
 		return result

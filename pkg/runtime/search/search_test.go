@@ -175,11 +175,11 @@ func TestRetries(t *testing.T) {
 	policies := &resiliency.Policies{Retry: &resiliency.Policy{MaxRetries: 5}}
 	target := &outbound.Target{Final: storeapi.Final, Declared: func() *resiliency.Policies { return policies }}
 	var calls atomic.Int32
-	answers := func(all ...codes.Code) func(context.Context) error {
+	responds := func(all ...codes.Code) func(context.Context) error {
 		calls.Store(0)
 		return func(context.Context) error { return status.Error(all[calls.Add(1)-1], "no") }
 	}
-	require.Equal(t, codes.NotFound, status.Code(storeapi.Delete(t.Context(), target, 0, answers(codes.NotFound, codes.OK))))
-	require.NoError(t, storeapi.Delete(t.Context(), target, 0, answers(codes.Unavailable, codes.NotFound)))
+	require.Equal(t, codes.NotFound, status.Code(storeapi.Delete(t.Context(), target, 0, responds(codes.NotFound, codes.OK))))
+	require.NoError(t, storeapi.Delete(t.Context(), target, 0, responds(codes.Unavailable, codes.NotFound)))
 	require.EqualValues(t, 2, calls.Load())
 }

@@ -92,11 +92,11 @@ func (f fixture) open(t *testing.T, name, typ string, metadata map[string]string
 // client calls the block over HTTP or gRPC. Both methods return the values as JSON, or
 // the message of the error.
 type client interface {
-	get(t *testing.T, store, key string) (string, answer)
-	bulk(t *testing.T, store string) (string, answer)
+	get(t *testing.T, store, key string) (string, response)
+	bulk(t *testing.T, store string) (string, response)
 }
 
-type answer struct {
+type response struct {
 	http int
 	grpc codes.Code
 	code string // only over HTTP
@@ -111,17 +111,17 @@ func newHTTPClient(t *testing.T, b *secret.Block) httpClient {
 	return httpClient{server.URL}
 }
 
-func (f httpClient) get(t *testing.T, store, key string) (string, answer) {
+func (f httpClient) get(t *testing.T, store, key string) (string, response) {
 	t.Helper()
 	return f.call(t, "/v1.0/secrets/"+store+"/"+key)
 }
 
-func (f httpClient) bulk(t *testing.T, store string) (string, answer) {
+func (f httpClient) bulk(t *testing.T, store string) (string, response) {
 	t.Helper()
 	return f.call(t, "/v1.0/secrets/"+store+"/bulk")
 }
 
-func (f httpClient) call(t *testing.T, path string) (string, answer) {
+func (f httpClient) call(t *testing.T, path string) (string, response) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, f.url+path, http.NoBody)
 	require.NoError(t, err)
@@ -131,11 +131,11 @@ func (f httpClient) call(t *testing.T, path string) (string, answer) {
 	body, err := io.ReadAll(res.Body)
 	require.NoError(t, err)
 	if res.StatusCode < 300 {
-		return string(body), answer{http: res.StatusCode}
+		return string(body), response{http: res.StatusCode}
 	}
 	var failure struct{ ErrorCode, Message string }
 	require.NoError(t, json.Unmarshal(body, &failure), string(body))
-	return failure.Message, answer{http: res.StatusCode, code: failure.ErrorCode}
+	return failure.Message, response{http: res.StatusCode, code: failure.ErrorCode}
 }
 
 type grpcClient struct{ client runtimev1pb.DaprClient }
@@ -154,13 +154,13 @@ func newGRPCClient(t *testing.T, b *secret.Block) grpcClient {
 	return grpcClient{runtimev1pb.NewDaprClient(conn)}
 }
 
-func (f grpcClient) get(t *testing.T, store, key string) (string, answer) {
+func (f grpcClient) get(t *testing.T, store, key string) (string, response) {
 	t.Helper()
 	res, err := f.client.GetSecret(t.Context(), &runtimev1pb.GetSecretRequest{StoreName: store, Key: key})
 	return f.result(t, res.GetData(), err)
 }
 
-func (f grpcClient) bulk(t *testing.T, store string) (string, answer) {
+func (f grpcClient) bulk(t *testing.T, store string) (string, response) {
 	t.Helper()
 	res, err := f.client.GetBulkSecret(t.Context(), &runtimev1pb.GetBulkSecretRequest{StoreName: store})
 	data := make(map[string]map[string]string)
@@ -170,15 +170,15 @@ func (f grpcClient) bulk(t *testing.T, store string) (string, answer) {
 	return f.result(t, data, err)
 }
 
-func (grpcClient) result(t *testing.T, data any, err error) (string, answer) {
+func (grpcClient) result(t *testing.T, data any, err error) (string, response) {
 	t.Helper()
 	if err != nil {
 		s := status.Convert(err)
-		return s.Message(), answer{grpc: s.Code()}
+		return s.Message(), response{grpc: s.Code()}
 	}
 	text, err := json.Marshal(data)
 	require.NoError(t, err)
-	return string(text), answer{grpc: codes.OK}
+	return string(text), response{grpc: codes.OK}
 }
 
 // HTTP and gRPC return the same values and messages.
@@ -191,50 +191,50 @@ func TestHTTPAndGRPC(t *testing.T) {
 	f.openFile(t, "closed", secrets)
 	f.block.Components().NotOpen("late", errors.New("connection refused"))
 
-	get := func(store, key string) func(*testing.T, client) (string, answer) {
-		return func(t *testing.T, f client) (string, answer) { t.Helper(); return f.get(t, store, key) }
+	get := func(store, key string) func(*testing.T, client) (string, response) {
+		return func(t *testing.T, f client) (string, response) { t.Helper(); return f.get(t, store, key) }
 	}
-	bulk := func(store string) func(*testing.T, client) (string, answer) {
-		return func(t *testing.T, f client) (string, answer) { t.Helper(); return f.bulk(t, store) }
+	bulk := func(store string) func(*testing.T, client) (string, response) {
+		return func(t *testing.T, f client) (string, response) { t.Helper(); return f.bulk(t, store) }
 	}
 	for name, tt := range map[string]struct {
-		call func(*testing.T, client) (string, answer)
+		call func(*testing.T, client) (string, response)
 		text string
-		want answer
+		want response
 	}{
-		"one value":      {get("vault", "token"), `{"token":"abc"}`, answer{http: 200}},
-		"several values": {get("vault", "db"), `{"password":"hunter2","user":"me"}`, answer{http: 200}},
-		"all":            {bulk("vault"), `{"db":{"password":"hunter2","user":"me"},"token":{"token":"abc"}}`, answer{http: 200}},
-		"allowed":        {get("closed", "db"), `{"password":"hunter2","user":"me"}`, answer{http: 200}},
-		"all allowed":    {bulk("closed"), `{"db":{"password":"hunter2","user":"me"}}`, answer{http: 200}},
+		"one value":      {get("vault", "token"), `{"token":"abc"}`, response{http: 200}},
+		"several values": {get("vault", "db"), `{"password":"hunter2","user":"me"}`, response{http: 200}},
+		"all":            {bulk("vault"), `{"db":{"password":"hunter2","user":"me"},"token":{"token":"abc"}}`, response{http: 200}},
+		"allowed":        {get("closed", "db"), `{"password":"hunter2","user":"me"}`, response{http: 200}},
+		"all allowed":    {bulk("closed"), `{"db":{"password":"hunter2","user":"me"}}`, response{http: 200}},
 		"not allowed": {
 			get("closed", "token"), `access denied by policy to get "token" from "closed"`,
-			answer{403, codes.PermissionDenied, "ERR_PERMISSION_DENIED"},
+			response{403, codes.PermissionDenied, "ERR_PERMISSION_DENIED"},
 		},
 		"no such secret": {
 			get("vault", "none"), "failed getting secret with key none from secret store vault: secret none not found",
-			answer{500, codes.Internal, "ERR_SECRET_GET"},
+			response{500, codes.Internal, "ERR_SECRET_GET"},
 		},
 		"no such store": {
 			get("vaults", "db"), "failed finding secret store with key vaults",
-			answer{401, codes.InvalidArgument, "ERR_SECRET_STORE_NOT_FOUND"},
+			response{401, codes.InvalidArgument, "ERR_SECRET_STORE_NOT_FOUND"},
 		},
 		"no such store, all": {
 			bulk("kubernetes"), "failed finding secret store with key kubernetes",
-			answer{401, codes.InvalidArgument, "ERR_SECRET_STORE_NOT_FOUND"},
+			response{401, codes.InvalidArgument, "ERR_SECRET_STORE_NOT_FOUND"},
 		},
 		"not ready": {
 			get("late", "db"), "secret store late is declared but not ready: connection refused",
-			answer{500, codes.FailedPrecondition, "ERR_SECRET_STORES_NOT_CONFIGURED"},
+			response{500, codes.FailedPrecondition, "ERR_SECRET_STORES_NOT_CONFIGURED"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			text, got := tt.call(t, newHTTPClient(t, f.block))
 			assert.Equal(t, tt.text, text)
-			assert.Equal(t, answer{http: tt.want.http, code: tt.want.code}, got)
+			assert.Equal(t, response{http: tt.want.http, code: tt.want.code}, got)
 			text, got = tt.call(t, newGRPCClient(t, f.block))
 			assert.Equal(t, tt.text, text)
-			assert.Equal(t, answer{grpc: tt.want.grpc}, got)
+			assert.Equal(t, response{grpc: tt.want.grpc}, got)
 		})
 	}
 }

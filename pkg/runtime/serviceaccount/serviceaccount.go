@@ -86,7 +86,7 @@ func CheckName(kind, name string) error {
 }
 
 // Get requests a path below the namespace, such as "secrets/redis". The verb and the resource
-// name the right that the request needs, for the error. The caller must close the answer.
+// name the right that the request needs, for the error. The caller must close the response.
 func (c *Client) Get(ctx context.Context, namespace, path string, query url.Values, verb, resource string) (io.ReadCloser, error) {
 	if err := CheckName("namespace", namespace); err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (c *Client) Get(ctx context.Context, namespace, path string, query url.Valu
 	return nil, refusal
 }
 
-// Refusal is an answer of the API server with another status than 200.
+// Refusal is a response of the API server with another status than 200.
 type Refusal struct {
 	Status  int
 	Message string

@@ -63,16 +63,16 @@ func (s *Sidecar) findAbsent() map[string]absentComponent {
 	return all
 }
 
-// hiddenComponents returns the default components if the sidecar does not read their folder, and what to change.
+// hiddenComponents returns the default components if the sidecar does not read their directory, and what to change.
 func (s *Sidecar) hiddenComponents() (all []*resource.Component, reason string) {
 	dir := instances.RuntimeDir(s.lookupEnv)
-	folder := filepath.Join(dir, "components")
-	if dir == "" || resource.HasFolder(s.o.ResourcesPaths, folder) {
+	directory := filepath.Join(dir, "components")
+	if dir == "" || resource.HasFolder(s.o.ResourcesPaths, directory) {
 		return nil, ""
 	}
-	hidden, _ := resource.LoadFolders([]string{folder}, disk(s.o, s.lookupEnv).Filter) // mistakes there do not concern this app
+	hidden, _ := resource.LoadFolders([]string{directory}, disk(s.o, s.lookupEnv).Filter) // mistakes there do not concern this app
 	return resource.Select[*resource.Component](hidden), fmt.Sprintf(
-		"the default components in %s are not among the app's resources; to use them too, add --resources-path %[1]s, or add that directory to resourcesPaths in a run file", folder)
+		"the default components in %s are not among the app's resources; to use them too, add --resources-path %[1]s, or add that directory to resourcesPaths in a run file", directory)
 }
 
 // whyAbsent says why the app does not have a component of the category that the files have. It returns ""

@@ -23,13 +23,13 @@ func subscriptionYAML(name, pubsub, topic string) string {
 		name, pubsub, topic)
 }
 
-// homeWithDefaults returns a home folder with components like those of dapr init.
+// homeWithDefaults returns a home directory with components like those of dapr init.
 func homeWithDefaults(t *testing.T) string {
 	t.Helper()
 	home := t.TempDir()
-	folder := filepath.Join(home, ".dapr", "components")
-	require.NoError(t, os.MkdirAll(folder, 0o700))
-	require.NoError(t, os.WriteFile(filepath.Join(folder, "c.yaml"), []byte(memoryStore+componentYAML("pubsub", "pubsub.in-memory", "")), 0o600))
+	dir := filepath.Join(home, ".dapr", "components")
+	require.NoError(t, os.MkdirAll(dir, 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "c.yaml"), []byte(memoryStore+componentYAML("pubsub", "pubsub.in-memory", "")), 0o600))
 	return home
 }
 

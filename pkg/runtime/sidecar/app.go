@@ -98,7 +98,7 @@ func (s *Sidecar) appHealthy(healthy bool) {
 }
 
 // receive lets the blocks receive events whenever the app can take them, until ctx ends.
-// After the end of ending, the app has the grace period to answer the running ones.
+// After the end of ending, the app has the grace period to respond to the running ones.
 func (s *Sidecar) receive(ctx, ending context.Context) error {
 	receivers := s.blocks
 	switch {

@@ -28,7 +28,7 @@ func (r *running) dial() *grpc.ClientConn {
 	return conn
 }
 
-// postThenRead sends the whole request before it reads the answer, as simple clients do.
+// postThenRead sends the whole request before it reads the response, as simple clients do.
 func (r *running) postThenRead(path, body string) string {
 	r.t.Helper()
 	conn, err := net.Dial("tcp", strings.TrimPrefix(r.base, "http://"))
@@ -40,9 +40,9 @@ func (r *running) postThenRead(path, body string) string {
 	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	require.NoError(r.t, err, path)
 	defer res.Body.Close()
-	answer, err := io.ReadAll(res.Body)
+	response, err := io.ReadAll(res.Body)
 	require.NoError(r.t, err, path)
-	return string(answer)
+	return string(response)
 }
 
 func TestBodyOverTheLimitNamesLimitAndFlag(t *testing.T) {

@@ -74,7 +74,7 @@ type Options struct {
 	EnableMetrics     bool
 	EnableProfiling   bool
 	ProfilePort       int
-	UnixDomainSocket  string // folder; when set, the API listens there and not on ports
+	UnixDomainSocket  string // directory; when set, the API listens there and not on ports
 	APIToken          string
 	AllowedOrigins    string
 	MaxBodySize       int64 // bytes; -1 means no limit
@@ -101,7 +101,7 @@ type Options struct {
 	// SecretRefresh is how often the secrets of open resources are read again. At 0 it depends on the
 	// store, and below 0 they are never read again.
 	SecretRefresh time.Duration
-	// ComponentSockets is the folder with the sockets of pluggable components, from
+	// ComponentSockets is the directory with the sockets of pluggable components, from
 	// DAPR_COMPONENTS_SOCKETS_FOLDER. Empty means /tmp/dapr-components-sockets.
 	ComponentSockets string
 
@@ -130,7 +130,7 @@ type Options struct {
 	WakeOnCall bool
 	// WakeTimeout is how long the sidecar holds a call until another app has woken. With 0, it holds none.
 	WakeTimeout time.Duration
-	// LocalService is the folder of the local service, which has placement and the scheduler unless a flag
+	// LocalService is the directory of the local service, which has placement and the scheduler unless a flag
 	// names them or turns them off. LocalStarter is where "dapr run" starts that service on request. It sets
 	// both, by environment variables.
 	LocalService, LocalStarter string

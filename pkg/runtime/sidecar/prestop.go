@@ -51,7 +51,7 @@ func requestDrain(ctx context.Context, o *Options) error {
 	return nil
 }
 
-// servePreStop answers requestDrain.
+// servePreStop responds to requestDrain.
 func (s *Sidecar) servePreStop(w http.ResponseWriter, r *http.Request) {
 	if subtle.ConstantTimeCompare([]byte(r.Header.Get(tokenHeader)), []byte(s.o.APIToken)) != 1 {
 		w.WriteHeader(http.StatusUnauthorized)

@@ -15,7 +15,7 @@ import (
 )
 
 // consumer is a block that receives events. After its context has ended, the app needs
-// the time last to answer.
+// the time last to respond.
 type consumer struct {
 	last   time.Duration
 	active atomic.Int32

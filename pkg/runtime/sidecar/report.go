@@ -105,7 +105,7 @@ func onThisMachine(address string) bool {
 	return err == nil && freeport.IsLoopback(host)
 }
 
-// missingComponents returns the defaults that the app lacks because it has its own folders, or mistakes in them.
+// missingComponents returns the defaults that the app lacks because it has its own directories, or mistakes in them.
 func (s *Sidecar) missingComponents(set *resource.Settings) map[instances.Default]string {
 	off := make(map[instances.Default]string)
 	own := resource.Select[*resource.Component](set.Resources)

@@ -129,7 +129,7 @@ func newWith(more []block.Block, o *Options, env LookupEnv, log *slog.Logger) (*
 	defer inherited.Close()
 	l, err := bind(o, inherited)
 	if err == nil && o.needsIdentity() {
-		// Until there is a certificate, clients would wait for an answer, and programs that only connect
+		// Until there is a certificate, clients would wait for a response, and programs that only connect
 		// would take the sidecar for ready.
 		err = l.pause()
 	}
@@ -219,12 +219,12 @@ func (s *Sidecar) register() {
 	if s.o.Mode != ModeStandalone || s.o.Network != nil || s.o.transfer {
 		return
 	}
-	folder := s.registry()
-	if folder == "" {
+	dir := s.registry()
+	if dir == "" {
 		s.log.Warn("the user has no home directory, so `dapr list` does not show this app: set HOME or DAPR_RUNTIME_PATH")
 		return
 	}
-	r, err := instances.Register(folder, instances.Instance{
+	r, err := instances.Register(dir, instances.Instance{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, PID: os.Getpid(), Started: s.started,
 		Address: s.internalAddress(), Secret: s.secret,
 		HTTPPort: portOf(s.listeners.http...), GRPCPort: portOf(s.listeners.grpc...),
@@ -244,7 +244,7 @@ func (s *Sidecar) register() {
 	}
 }
 
-// registry returns the folder in which the sidecars of this user register, or "".
+// registry returns the directory in which the sidecars of this user register, or "".
 func (s *Sidecar) registry() string {
 	dir := instances.RuntimeDir(s.lookupEnv)
 	if dir == "" || s.o.Network != nil {

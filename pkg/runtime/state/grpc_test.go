@@ -89,10 +89,10 @@ func TestGRPCErrorsHaveAReason(t *testing.T) {
 
 func TestGRPCQuery(t *testing.T) {
 	rpc := newBlock(t, component.Spec{Name: "q", Type: "state.queried", Version: "v1"}).Methods().Server
-	answer, err := rpc.QueryStateAlpha1(t.Context(), &runtimev1.QueryStateRequest{StoreName: "q", Query: `{"page":{"limit":1}}`})
+	response, err := rpc.QueryStateAlpha1(t.Context(), &runtimev1.QueryStateRequest{StoreName: "q", Query: `{"page":{"limit":1}}`})
 	require.NoError(t, err)
-	require.Equal(t, "next", answer.GetToken())
-	require.Equal(t, "found", answer.GetResults()[0].GetKey())
+	require.Equal(t, "next", response.GetToken())
+	require.Equal(t, "found", response.GetResults()[0].GetKey())
 }
 
 // An unknown option must not be treated as the default.

@@ -33,7 +33,7 @@ func call(t *testing.T, b *state.Block, method, target, body string, headers ...
 
 func TestHTTP(t *testing.T) {
 	b := newBlock(t, inMemory("s"))
-	answers := func(w *httptest.ResponseRecorder, status int, body string) {
+	responds := func(w *httptest.ResponseRecorder, status int, body string) {
 		t.Helper()
 		require.Equal(t, status, w.Code, w.Body.String())
 		if body == "" {
@@ -44,31 +44,31 @@ func TestHTTP(t *testing.T) {
 		require.JSONEq(t, body, w.Body.String())
 	}
 
-	answers(call(t, b, http.MethodGet, "/v1.0/state/s/k", ""), 204, "")
-	answers(call(t, b, http.MethodPost, "/v1.0/state/s", `[{"key":"k","value":{"n":1}},{"key":"two words","value":"<&>"},{"key":"null"}]`), 204, "")
+	responds(call(t, b, http.MethodGet, "/v1.0/state/s/k", ""), 204, "")
+	responds(call(t, b, http.MethodPost, "/v1.0/state/s", `[{"key":"k","value":{"n":1}},{"key":"two words","value":"<&>"},{"key":"null"}]`), 204, "")
 	got := call(t, b, http.MethodGet, "/v1.0/state/s/k", "")
-	answers(got, 200, `{"n":1}`)
-	answers(call(t, b, http.MethodGet, "/v1.0/state/s/two%20words?consistency=strong", ""), 200, `"<&>"`)
-	answers(call(t, b, http.MethodGet, "/v1.0/state/s/null", ""), 200, `null`)
-	answers(call(t, b, http.MethodPut, "/v1.0/state/s", `[]`), 204, "")
+	responds(got, 200, `{"n":1}`)
+	responds(call(t, b, http.MethodGet, "/v1.0/state/s/two%20words?consistency=strong", ""), 200, `"<&>"`)
+	responds(call(t, b, http.MethodGet, "/v1.0/state/s/null", ""), 200, `null`)
+	responds(call(t, b, http.MethodPut, "/v1.0/state/s", `[]`), 204, "")
 
-	answers(call(t, b, http.MethodGet, "/v1.0-alpha1/state/s/keys?prefix=two%20&limit=5", ""), 200, `{"keys":["two words"]}`)
-	answers(call(t, b, http.MethodGet, "/v1.0-alpha1/state/s/keys?prefix=x", ""), 200, `{"keys":[]}`)
-	answers(call(t, b, http.MethodGet, "/v1.0-alpha1/state/s/keys?limit=1001", ""), 400,
+	responds(call(t, b, http.MethodGet, "/v1.0-alpha1/state/s/keys?prefix=two%20&limit=5", ""), 200, `{"keys":["two words"]}`)
+	responds(call(t, b, http.MethodGet, "/v1.0-alpha1/state/s/keys?prefix=x", ""), 200, `{"keys":[]}`)
+	responds(call(t, b, http.MethodGet, "/v1.0-alpha1/state/s/keys?limit=1001", ""), 400,
 		`{"errorCode":"ERR_MALFORMED_REQUEST","message":"limit \"1001\" is not a number from 1 to 1000"}`)
 
 	etag := got.Header().Get("ETag")
 	require.NotEmpty(t, etag)
-	answers(call(t, b, http.MethodPost, "/v1.0/state/s", `[{"key":"k","value":2,"etag":"stale"}]`), 409,
+	responds(call(t, b, http.MethodPost, "/v1.0/state/s", `[{"key":"k","value":2,"etag":"stale"}]`), 409,
 		`{"errorCode":"ERR_STATE_SAVE","message":"failed to save state in state store s: possible etag mismatch. error from state store: state etag not match for key=app||k: current=`+etag+`, expect=stale"}`)
-	answers(call(t, b, http.MethodPost, "/v1.0/state/s", `[{"key":"k","value":2,"options":{"concurrency":"first-write"}}]`), 409,
+	responds(call(t, b, http.MethodPost, "/v1.0/state/s", `[{"key":"k","value":2,"options":{"concurrency":"first-write"}}]`), 409,
 		`{"errorCode":"ERR_STATE_SAVE","message":"failed to save state in state store s: possible etag mismatch. error from state store: item already exists and no etag was passed"}`)
 	require.Equal(t, 409, call(t, b, http.MethodDelete, "/v1.0/state/s/k?concurrency=first-write", "", "If-Match: stale").Code)
-	answers(call(t, b, http.MethodDelete, "/v1.0/state/s/k?concurrency=first-write&consistency=strong", "", "If-Match: "+etag), 204, "")
-	answers(call(t, b, http.MethodGet, "/v1.0/state/s/k", ""), 204, "")
-	answers(call(t, b, http.MethodDelete, "/v1.0/state/s/k", ""), 204, "")
+	responds(call(t, b, http.MethodDelete, "/v1.0/state/s/k?concurrency=first-write&consistency=strong", "", "If-Match: "+etag), 204, "")
+	responds(call(t, b, http.MethodGet, "/v1.0/state/s/k", ""), 204, "")
+	responds(call(t, b, http.MethodDelete, "/v1.0/state/s/k", ""), 204, "")
 
-	answers(call(t, b, http.MethodPost, "/v1.0/state/s?metadata.ttlInSeconds=100", `[{"key":"short","value":1,"metadata":{"ttlInSeconds":"5"}}]`), 204, "")
+	responds(call(t, b, http.MethodPost, "/v1.0/state/s?metadata.ttlInSeconds=100", `[{"key":"short","value":1,"metadata":{"ttlInSeconds":"5"}}]`), 204, "")
 	expires, err := time.Parse(time.RFC3339, call(t, b, http.MethodGet, "/v1.0/state/s/short", "").Header().Get("metadata.ttlExpireTime"))
 	require.NoError(t, err)
 	require.WithinDuration(t, time.Now().Add(100*time.Second), expires, 20*time.Second, "the query's metadata wins")

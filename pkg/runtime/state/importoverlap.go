@@ -49,18 +49,18 @@ func claim(owners map[keyHash]keyHash, slot, owner string) bool {
 	return true
 }
 
-// keyFolder returns nil if the store tells all keys apart.
-func (s *store) keyFolder() rawrow.KeyFolder {
-	if folder, ok := s.driver.(rawrow.KeyFolder); ok && folder.FoldsKeys() {
-		return folder
+// keyDir returns nil if the store tells all keys apart.
+func (s *store) keyDir() rawrow.KeyFolder {
+	if dir, ok := s.driver.(rawrow.KeyFolder); ok && dir.FoldsKeys() {
+		return dir
 	}
 	return nil
 }
 
 // add notes a batch of the export. It refuses the rows that would replace another one, and returns the rest.
 func (o *overlap) add(ctx context.Context, target *rowScan, rows []importedRow, result *statetransfer.RowsResult) ([]importedRow, error) {
-	folder := target.store.keyFolder()
-	if folder == nil && !slices.ContainsFunc(rows, func(row importedRow) bool { return row.Partition != "" }) {
+	dir := target.store.keyDir()
+	if dir == nil && !slices.ContainsFunc(rows, func(row importedRow) bool { return row.Partition != "" }) {
 		return rows, nil
 	}
 	o.mu.Lock()
@@ -78,7 +78,7 @@ func (o *overlap) add(ctx context.Context, target *rowScan, rows []importedRow, 
 			o.imported[hashKey(row.Partition)] = true
 		}
 		delete(o.unmatched, hashKey(row.Key))
-		ownSpelling := folder == nil || claim(o.spellings, folder.FoldKey(row.Key), row.Key)
+		ownSpelling := dir == nil || claim(o.spellings, dir.FoldKey(row.Key), row.Key)
 		onePartition := partitioned || row.source.Partition == "" || claim(o.partitions, row.Key, row.Partition)
 		switch {
 		case !ownSpelling:
@@ -101,11 +101,11 @@ func (o *overlap) list(ctx context.Context, target *rowScan) error {
 	if !target.store.canList() {
 		return nil
 	}
-	folder := target.store.keyFolder()
+	dir := target.store.keyDir()
 	return target.keys(ctx, func(rows []appRow) error {
 		for _, row := range rows {
-			if folder != nil {
-				claim(o.spellings, folder.FoldKey(row.Key), row.Key)
+			if dir != nil {
+				claim(o.spellings, dir.FoldKey(row.Key), row.Key)
 			}
 			if row.actorType != "" && !row.belongsToStore() {
 				o.unmatched[hashKey(row.Key)] = struct{}{}

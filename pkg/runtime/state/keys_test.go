@@ -45,9 +45,9 @@ func TestEveryOperationStatesTheRuleForKeys(t *testing.T) {
 		{http.MethodPost, "/v1.0/state/s/transaction", `{"operations":[{"operation":"upsert","request":{"key":"12345"}},{"operation":"delete","request":{"key":"123456"}}]}`},
 		{http.MethodGet, "/v1.0-alpha1/state/s/keys?prefix=123456"},
 	} {
-		answer := call(t, b, r[0], r[1], r[2])
-		require.Equal(t, http.StatusBadRequest, answer.Code, r)
-		require.Contains(t, answer.Body.String(), rule)
+		response := call(t, b, r[0], r[1], r[2])
+		require.Equal(t, http.StatusBadRequest, response.Code, r)
+		require.Contains(t, response.Body.String(), rule)
 	}
 
 	ctx, server := t.Context(), b.Methods().Server
@@ -70,9 +70,9 @@ func TestEveryOperationStatesTheRuleForKeys(t *testing.T) {
 func TestKeysInJSON(t *testing.T) {
 	b := newBlock(t, inMemory("s"))
 	for _, key := range []string{"a\xff", `a\ud800`, "\\n\xff\uFFFD"} {
-		answer := call(t, b, http.MethodPost, "/v1.0/state/s", `[{"key":"`+key+`","value":1}]`)
-		require.Equal(t, http.StatusBadRequest, answer.Code, key)
-		require.Contains(t, answer.Body.String(), "a key must be valid UTF-8")
+		response := call(t, b, http.MethodPost, "/v1.0/state/s", `[{"key":"`+key+`","value":1}]`)
+		require.Equal(t, http.StatusBadRequest, response.Code, key)
+		require.Contains(t, response.Body.String(), "a key must be valid UTF-8")
 		require.Equal(t, http.StatusBadRequest, call(t, b, http.MethodPost, "/v1.0/state/s/bulk", `{"keys":["`+key+`"]}`).Code, key)
 	}
 	for written, key := range map[string]string{`a\uFFFD`: "a\uFFFD", "\\n\uFFFD": "\n\uFFFD", `\ud83d\ude80`: "🚀", `a\u0000 \/?#%+`: "a\x00 /?#%+"} {

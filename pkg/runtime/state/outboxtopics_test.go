@@ -23,7 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
-// paged answers a query with one key, in the order of their writes.
+// paged responds to a query with one key, in the order of their writes.
 type paged struct{ queried }
 
 func (p paged) Query(ctx context.Context, r *contrib.QueryRequest) (*contrib.QueryResponse, error) {
@@ -54,7 +54,7 @@ func init() {
 type topics struct {
 	loop
 	only string // if it is not empty, there is no other topic
-	// silent says that the broker does not answer for these other topics.
+	// silent says that the broker does not respond for these other topics.
 	silent bool
 
 	mu       sync.Mutex
@@ -264,12 +264,12 @@ func TestOutboxHidesItsKeys(t *testing.T) {
 	var found []string
 	pages := 0
 	for token := ""; pages == 0 || token != ""; pages++ {
-		answer, err := b.Query(t.Context(), "s", fmt.Appendf(nil, `{"page":{"token":%q}}`, token), nil)
+		response, err := b.Query(t.Context(), "s", fmt.Appendf(nil, `{"page":{"token":%q}}`, token), nil)
 		require.NoError(t, err)
-		for _, item := range answer.Items {
+		for _, item := range response.Items {
 			found = append(found, item.Key)
 		}
-		token = answer.Token
+		token = response.Token
 	}
 	require.Equal(t, want, found)
 	require.Less(t, pages, 5, "the pages with the ID of the database and with two markers are skipped")

@@ -123,10 +123,10 @@ func TestCloseWaitsForRunningOperations(t *testing.T) {
 	b := newBlock(t, spiedOn("s", nil))
 	driver := spy(t, "s")
 	driver.entered, driver.leave = make(chan struct{}), make(chan struct{})
-	answered := make(chan error)
+	responded := make(chan error)
 	go func() {
 		_, err := b.Get(context.WithoutCancel(t.Context()), "s", state.GetRequest{Key: "k"})
-		answered <- err
+		responded <- err
 	}()
 	<-driver.entered
 
@@ -138,7 +138,7 @@ func TestCloseWaitsForRunningOperations(t *testing.T) {
 	requireError(t, err, "ERR_STATE_STORE_NOT_CONFIGURED", http.StatusInternalServerError, codes.FailedPrecondition, "")
 
 	close(driver.leave)
-	require.NoError(t, <-answered)
+	require.NoError(t, <-responded)
 	require.Eventually(t, driver.isClosed, time.Minute, time.Millisecond)
 }
 
@@ -305,11 +305,11 @@ func TestOptionalFeatures(t *testing.T) {
 	requireError(t, err, "ERR_MALFORMED_REQUEST", http.StatusBadRequest, codes.InvalidArgument, "failed to parse the query")
 	_, err = b.Query(t.Context(), "queried", []byte(`{}`), map[string]string{"fail": "no index"})
 	requireError(t, err, "ERR_STATE_QUERY", http.StatusInternalServerError, codes.Internal, "state store queried query failed: no index")
-	answer, err := b.Query(t.Context(), "queried", []byte(`{"page":{"limit":1}}`), map[string]string{"m": "v"})
+	response, err := b.Query(t.Context(), "queried", []byte(`{"page":{"limit":1}}`), map[string]string{"m": "v"})
 	require.NoError(t, err)
 	require.Equal(t, state.Answer{
 		Items: []state.Item{{Key: "found", Data: []byte(`{"a":1}`), ETag: "1"}}, Token: "next", Metadata: map[string]string{"m": "v"},
-	}, answer)
+	}, response)
 }
 
 func TestMetrics(t *testing.T) {

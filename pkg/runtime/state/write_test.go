@@ -21,7 +21,7 @@ func init() {
 	state.Drivers.Register("state.mute", func(l *slog.Logger) contrib.Store { return mute{inmemory.New(telemetry.ForDriver(l))} })
 }
 
-// mute saves values, but loses the connection before the answer.
+// mute saves values, but loses the connection before the response.
 type mute struct{ contrib.Store }
 
 func (m mute) Set(ctx context.Context, r *contrib.SetRequest) error {
@@ -30,7 +30,7 @@ func (m mute) Set(ctx context.Context, r *contrib.SetRequest) error {
 
 func TestFirstWriteWithoutAnAnswerIsNoConflict(t *testing.T) {
 	b := newBlock(t, component.Spec{Name: "s", Type: "state.mute", Version: "v1"})
-	answer := call(t, b, http.MethodPost, "/v1.0/state/s", `[{"key":"k","value":1,"options":{"concurrency":"first-write"}}]`)
-	require.Equal(t, http.StatusInternalServerError, answer.Code)
+	response := call(t, b, http.MethodPost, "/v1.0/state/s", `[{"key":"k","value":1,"options":{"concurrency":"first-write"}}]`)
+	require.Equal(t, http.StatusInternalServerError, response.Code)
 	require.Equal(t, "1", string(get(t, b, "s", "k").Data))
 }

@@ -200,13 +200,13 @@ func TestLongTextsAreCut(t *testing.T) {
 	require.NoError(t, tracer.Close(t.Context()))
 }
 
-// While the server does not answer, the number of waiting spans is limited. The log counts the others.
+// While the server does not respond, the number of waiting spans is limited. The log counts the others.
 func TestSlowServer(t *testing.T) {
 	t.Parallel()
-	answer, received := make(chan struct{}), atomic.Int64{}
+	response, received := make(chan struct{}), atomic.Int64{}
 	var log lockedbuffer.Buffer
 	tracer := newLoggingTracer(t, zipkinServer(t, func(spans []zipkin.Span) {
-		<-answer
+		<-response
 		received.Add(int64(len(spans)))
 	}), &log)
 	call := func() {
@@ -222,7 +222,7 @@ func TestSlowServer(t *testing.T) {
 		})
 	}
 	calls.Wait()
-	close(answer)
+	close(response)
 	lostSpans := regexp.MustCompile(`traces are incomplete.* lostSpans=(\d+)`)
 	accounted := func() int {
 		n := int(received.Load())

@@ -108,7 +108,7 @@ func (t *Tracer) newProvider(ctx context.Context, spec resource.Tracing, share f
 }
 
 // close sends the last spans. The SDK's provider would stop one batch after another, and skip the
-// rest after a server that does not answer.
+// rest after a server that does not respond.
 func (p *provider) close(ctx context.Context) error {
 	if p == nil {
 		return nil

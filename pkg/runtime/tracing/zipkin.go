@@ -24,7 +24,7 @@ import (
 // drops links, and writes the names of spans and apps in lower case.
 type zipkinExporter struct {
 	app *zipkin.Endpoint
-	// post returns the header of the server's answer, if there is one.
+	// post returns the header of the server's response, if there is one.
 	post func(context.Context, []byte) (http.Header, error)
 	// localContent says that only the local trace store may get the messages of model calls.
 	localContent bool

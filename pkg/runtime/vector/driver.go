@@ -104,7 +104,7 @@ type Query struct {
 	WithValues, WithPayload bool
 }
 
-// Result answers one query.
+// Result responds to one query.
 type Result struct {
 	// Metric is that of the scores.
 	Metric Metric

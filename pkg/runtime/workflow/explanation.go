@@ -20,7 +20,7 @@ import (
 )
 
 // ownerTimeout limits the wait for the owner of an instance, and that for the scheduler. An explanation is needed most
-// when they do not answer.
+// when they do not respond.
 const ownerTimeout = 10 * time.Second
 
 func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {

@@ -64,7 +64,7 @@ func send[Request proto.Message, Response any](r *http.Request, req Request, cal
 	return call(r.Context(), req)
 }
 
-// accepted answers 202 with an empty object if the call succeeds.
+// accepted responds with 202 with an empty object if the call succeeds.
 func accepted(call func(*http.Request) (*emptypb.Empty, error)) httpapi.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		if _, err := call(r); err != nil {

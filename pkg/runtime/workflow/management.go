@@ -78,7 +78,7 @@ func payload(data []byte) *wrapperspb.StringValue {
 	return wrapperspb.String(string(data))
 }
 
-// GetWorkflowBeta1 implements runtimev1.DaprServer. For an unknown instance, the answer has only the id.
+// GetWorkflowBeta1 implements runtimev1.DaprServer. For an unknown instance, the response has only the id.
 func (m management) GetWorkflowBeta1(ctx context.Context, in *runtimev1.GetWorkflowRequest) (*runtimev1.GetWorkflowResponse, error) {
 	req, res := &protos.GetInstanceRequest{InstanceId: in.GetInstanceId()}, &runtimev1.GetWorkflowResponse{InstanceId: in.GetInstanceId()}
 	if err := copyTargetApp(req, in); err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
-// recordActivity notes a worker's answer to an activity, or why there is none.
+// recordActivity notes a worker's response to an activity, or why there is none.
 func (b *Block) recordActivity(req *protos.ActivityRequest, res *protos.ActivityResponse, err error) {
 	if errors.Is(err, workers.ErrWorkerGone) { // Each deployment causes that. See crashingTasks.
 		return

@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/answers"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/responses"
 )
 
 // Services returns the service that the workflow SDKs call.
@@ -21,7 +21,7 @@ func (b *Block) Services() []grpcapi.Service {
 	return []grpcapi.Service{{
 		TooLarge: b.pool.Refused,
 		Check:    b.checkKnown,
-		Desc:     answers.Tolerant(&protos.TaskHubSidecarService_ServiceDesc, b.o.MaxBodySize), Server: taskHub{block: b}, Group: group,
+		Desc:     responses.Tolerant(&protos.TaskHubSidecarService_ServiceDesc, b.o.MaxBodySize), Server: taskHub{block: b}, Group: group,
 		// Each call of a worker would begin a trace of its own.
 		Untraced: []string{"Hello", "GetWorkItems", "CompleteActivityTask", "CompleteWorkflowTask", "CompleteOrchestratorTask"},
 	}}
@@ -59,7 +59,7 @@ func (h taskHub) CompleteWorkflowTask(ctx context.Context, res *protos.WorkflowR
 	return new(protos.CompleteTaskResponse), h.block.activities.CompleteWorkflow(ctx, res)
 }
 
-// mayComplete keeps an answer from being offered to other replicas, which only placement knows.
+// mayComplete keeps a response from being offered to other replicas, which only placement knows.
 func (b *Block) mayComplete() error {
 	if b.o.Actors.Placement() == nil {
 		return b.usable(services)

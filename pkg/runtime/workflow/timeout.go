@@ -15,7 +15,7 @@ func (b *Block) timeLimit(activity string) timeouts.Limit {
 	return timeouts.LimitOf(&b.config.Load().Spec.Workflow, activity)
 }
 
-// runInTime is run, but answers with a failure at the activity's time limit, as if its code had failed.
+// runInTime is run, but responds with a failure at the activity's time limit, as if its code had failed.
 func (w activityWorkers) runInTime(ctx context.Context, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
 	b, id := w.block, req.GetWorkflowInstance().GetInstanceId()
 	ctx, run := b.watcher.Begin(ctx, req)

@@ -23,7 +23,7 @@ func TestWriteFileReplaces(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "new", string(data))
 	if runtime.GOOS == "windows" {
-		return // files inherit their permissions from the folder
+		return // files inherit their permissions from the directory
 	}
 	info, err := os.Stat(path)
 	require.NoError(t, err)
@@ -68,7 +68,7 @@ func TestRetry(t *testing.T) {
 	// ERROR_SHARING_VIOLATION and ERROR_ACCESS_DENIED
 	busy, denied := &os.LinkError{Err: syscall.Errno(32)}, &os.PathError{Err: syscall.Errno(5)}
 	broken := errors.New("broken")
-	answers := func(errs ...error) (do func() error, calls *int) {
+	responds := func(errs ...error) (do func() error, calls *int) {
 		calls = new(int)
 		return func() error {
 			*calls++
@@ -76,9 +76,9 @@ func TestRetry(t *testing.T) {
 		}, calls
 	}
 	for name, tt := range map[string]struct {
-		answers []error
-		want    error
-		calls   int
+		responds []error
+		want     error
+		calls    int
 	}{
 		"success":            {[]error{nil}, nil, 1},
 		"success after busy": {[]error{busy, denied, nil}, nil, 3},
@@ -86,18 +86,18 @@ func TestRetry(t *testing.T) {
 		"failure after busy": {[]error{busy, broken}, broken, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			do, calls := answers(tt.answers...)
+			do, calls := responds(tt.responds...)
 			require.ErrorIs(t, retry("windows", time.Minute, do), tt.want)
 			require.Equal(t, tt.calls, *calls)
 		})
 	}
 	t.Run("the numbers mean other errors on other systems", func(t *testing.T) {
-		do, _ := answers(busy, nil)
+		do, _ := responds(busy, nil)
 		require.ErrorIs(t, retry("darwin", time.Minute, do), busy)
 	})
 	t.Run("time-out", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			do, calls := answers(busy)
+			do, calls := responds(busy)
 			require.ErrorIs(t, retry("windows", busyTime, do), busy)
 			require.Greater(t, *calls, 3)
 		})
@@ -115,7 +115,7 @@ func TestRenameWaitsLongerForALargeFile(t *testing.T) {
 func TestFailedWriteFileLeavesNoTemporaryFile(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "taken")
-	require.NoError(t, os.MkdirAll(filepath.Join(path, "full"), 0o755)) // a folder that rename cannot replace
+	require.NoError(t, os.MkdirAll(filepath.Join(path, "full"), 0o755)) // a directory that rename cannot replace
 	require.Error(t, WriteFile(path, []byte("x"), 0o644))
 	entries, err := os.ReadDir(dir)
 	require.NoError(t, err)

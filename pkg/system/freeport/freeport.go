@@ -43,7 +43,7 @@ func IsLoopback(host string) bool {
 
 // Answers reports whether a program accepts connections at a host:port of this machine.
 func Answers(address string) bool {
-	timeout := time.Second // for a busy machine: without a program, the answer comes at once
+	timeout := time.Second // for a busy machine: without a program, the response comes at once
 	if runtime.GOOS == "windows" {
 		timeout = 100 * time.Millisecond // Windows tries again for seconds
 	}

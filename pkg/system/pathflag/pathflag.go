@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Var defines a flag like StringSliceVar does. A value that names a file or folder is one path, unless its parts
+// Var defines a flag like StringSliceVar does. A value that names a file or directory is one path, unless its parts
 // between the commas all exist, too.
 func Var(flags *pflag.FlagSet, paths *[]string, name, usage string) {
 	flags.StringSliceVar(paths, name, nil, usage)

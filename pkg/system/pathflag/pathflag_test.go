@@ -12,8 +12,8 @@ import (
 
 func TestCommas(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for _, folder := range []string{"a", "b", "a,b", "Doe, Jo"} {
-		require.NoError(t, os.Mkdir(folder, 0o755))
+	for _, dir := range []string{"a", "b", "a,b", "Doe, Jo"} {
+		require.NoError(t, os.Mkdir(dir, 0o755))
 	}
 	for given, want := range map[string][]string{
 		"Doe, Jo":               {"a", "Doe, Jo"},

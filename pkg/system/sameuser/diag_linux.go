@@ -23,8 +23,8 @@ type diagRequest struct {
 	ID                              socketID
 }
 
-// diagAnswer is a netlink message with the kernel's inet_diag_msg.
-type diagAnswer struct {
+// diagResponse is a netlink message with the kernel's inet_diag_msg.
+type diagResponse struct {
 	Header                        unix.NlMsghdr
 	Family, State, Timer, Retries uint8
 	ID                            socketID
@@ -35,7 +35,7 @@ type diagAnswer struct {
 
 // lookUp asks the kernel for the TCP socket with these addresses; see sock_diag(7). If there is none, it gets
 // the socket that listens on the local address. It finds nothing if the kernel lacks this interface.
-func lookUp(local, remote netip.AddrPort) (answer diagAnswer, found bool) {
+func lookUp(local, remote netip.AddrPort) (response diagResponse, found bool) {
 	const all = ^uint32(0)
 	request := diagRequest{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP, States: all, ID: socketID{Cookie: [2]uint32{all, all}}}
 	if local.Addr().Is4() {
@@ -49,18 +49,18 @@ func lookUp(local, remote netip.AddrPort) (answer diagAnswer, found bool) {
 
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG)
 	if err != nil {
-		return answer, false
+		return response, false
 	}
 	defer unix.Close(fd)
 	message, err := binary.Append(nil, binary.NativeEndian, request)
 	if err != nil || unix.Sendto(fd, message, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}) != nil {
-		return answer, false
+		return response, false
 	}
-	// The kernel has answered when Sendto returns.
-	message = make([]byte, binary.Size(answer))
+	// The kernel has responded when Sendto returns.
+	message = make([]byte, binary.Size(response))
 	if _, err := unix.Read(fd, message); err != nil {
-		return answer, false
+		return response, false
 	}
-	_, err = binary.Decode(message, binary.NativeEndian, &answer)
-	return answer, err == nil && answer.Header.Type == unix.SOCK_DIAG_BY_FAMILY
+	_, err = binary.Decode(message, binary.NativeEndian, &response)
+	return response, err == nil && response.Header.Type == unix.SOCK_DIAG_BY_FAMILY
 }

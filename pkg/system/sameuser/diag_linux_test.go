@@ -49,7 +49,7 @@ func TestKernelAndTableNameTheSameUser(t *testing.T) {
 	}
 }
 
-// The kernel answers with a listening socket if the connection does not exist any more.
+// The kernel responds with a listening socket if the connection does not exist any more.
 func TestAListenerOnTheClientsPortIsNotTheClient(t *testing.T) {
 	conn, _ := accepted(t, "127.0.0.1")
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -37,7 +37,7 @@ func allowed(conn net.Conn) bool {
 		return connected && trusted(int(socket.User))
 	}
 	if _, found := lookUp(server, client); found {
-		return false // the kernel answers, so the client has left
+		return false // the kernel responds, so the client has left
 	}
 	return allowedByTable(client, server)
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // CheckServer returns an error if the program that listens on a unix domain socket belongs to another
-// user, except root. The owner of the file would say less: others can replace the file in a folder like
+// user, except root. The owner of the file would say less: others can replace the file in a directory like
 // /tmp. It works on Linux and macOS. Other systems do not say whose program it is.
 func CheckServer(conn net.Conn) error {
 	unix, ok := conn.(*net.UnixConn)

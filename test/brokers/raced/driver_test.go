@@ -121,7 +121,7 @@ func invoke(t *testing.T, b bindings.OutputBinding, data string, more properties
 	require.NoError(t, err)
 }
 
-// read returns the events of a binding. The app answers each with the result.
+// read returns the events of a binding. The app responds to each with the result.
 func read(t *testing.T, b bindings.InputBinding, result error) <-chan *bindings.ReadResponse {
 	t.Helper()
 	events := make(chan *bindings.ReadResponse, 1000)

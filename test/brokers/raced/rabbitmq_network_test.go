@@ -80,11 +80,11 @@ func (r *rabbit) lostWhileSubscribing(t *testing.T) {
 func (r *rabbit) canceledWhileSubscribing(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	answer := make(chan struct{})
+	response := make(chan struct{})
 	d := r.openEdited(t, nil, func(_ net.Conn, data []byte) []byte {
 		if bytes.Contains(data, []byte("app-unanswered")) {
 			cancel()
-			<-answer
+			<-response
 		}
 		return data
 	})
@@ -95,7 +95,7 @@ func (r *rabbit) canceledWhileSubscribing(t *testing.T) {
 		result <- err
 	}()
 	require.ErrorIs(t, next(t, result), context.Canceled)
-	close(answer)
+	close(response)
 	publish(t, d, "answered", "x", nil)
 	other.expect(t, "x")
 	r.awaitQueue(t, retryQueue("app-unanswered"), 0, 0)

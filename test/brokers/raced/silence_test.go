@@ -20,7 +20,7 @@ func endAfterSilence(t *testing.T, d driver, cable *servers.Cable) error {
 	events, end, err := d.Receive(t.Context(), contrib.SubscribeRequest{Topic: "idle"}, false)
 	require.NoError(t, err)
 	t.Cleanup(end)
-	time.Sleep(250 * time.Millisecond) // until TCP has acknowledged the last answer, or the cable would repeat it for a while
+	time.Sleep(250 * time.Millisecond) // until TCP has acknowledged the last response, or the cable would repeat it for a while
 	cable.Forget(t)
 	result := make(chan error, 1)
 	go func() {

@@ -8,7 +8,7 @@ import (
 )
 
 // hostCounters makes serve host the actor type Counter. Its method "add" adds the body to the key "count", "echo"
-// answers the body, and every other method fails. It prints reminders, jobs and deactivations.
+// returns the body, and every other method fails. It prints reminders, jobs and deactivations.
 func hostCounters() {
 	read := func(body io.Reader) string {
 		text, err := io.ReadAll(body)

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// rpc sends "hi" to a target over gRPC, and prints the code and the answer. how is "invoke", "binding" or "proxy".
+// rpc sends "hi" to a target over gRPC, and prints the code and the response. how is "invoke", "binding" or "proxy".
 func rpc(how, target, method string) {
 	conn, err := grpc.NewClient("127.0.0.1:"+os.Getenv("DAPR_GRPC_PORT"), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	check(err)

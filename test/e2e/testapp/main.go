@@ -78,11 +78,11 @@ func main() {
 		case "post":
 			res, err := http.Post(next(), "", nil)
 			check(err)
-			answer(res)
+			respond(res)
 		case "call": // a method of another app
 			res, err := http.Post(sidecar("/v1.0/invoke/"+next()+"/method/"+next()), "", nil)
 			check(err)
-			answer(res)
+			respond(res)
 		case "rpc":
 			rpc(next(), next(), next())
 		case "publish":
@@ -134,19 +134,19 @@ func save(key, value string) {
 	body := fmt.Sprintf(`[{"key":%q,"value":%q}]`, key, value)
 	res, err := http.Post(sidecar("/v1.0/state/statestore"), "application/json", strings.NewReader(body))
 	check(err)
-	answer(res)
+	respond(res)
 }
 
 func load(key string) {
 	res, err := http.Get(sidecar("/v1.0/state/statestore/" + key))
 	check(err)
-	answer(res)
+	respond(res)
 }
 
 func publish(topic, text string) {
 	res, err := http.Post(sidecar("/v1.0/publish/pubsub/"+topic), "text/plain", strings.NewReader(text))
 	check(err)
-	answer(res)
+	respond(res)
 }
 
 // subscribe makes serve subscribe to a topic.
@@ -156,14 +156,14 @@ func subscribe(topic string) {
 	})
 }
 
-func answer(res *http.Response) {
+func respond(res *http.Response) {
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)
 	check(err)
 	fmt.Println(res.StatusCode, string(body))
 }
 
-// serve answers on the app's port: /echo with what it was sent, /fail with an
+// serve responds on the app's port: /echo with what it was sent, /fail with an
 // error. It prints what is sent to /event, and to /picky, which fails until the file APP_ID.fixed exists.
 func serve() {
 	http.HandleFunc("/echo", func(w http.ResponseWriter, r *http.Request) {

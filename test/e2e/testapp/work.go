@@ -62,7 +62,7 @@ func work() {
 	}()
 }
 
-// status calls the sidecar and returns the status of its answer.
+// status calls the sidecar and returns the status of its response.
 func status(method, path, body string) int {
 	req, err := http.NewRequest(method, sidecar(path), strings.NewReader(body))
 	check(err)

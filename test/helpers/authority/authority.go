@@ -26,10 +26,10 @@ var (
 	metrics   = regexp.MustCompile(`metrics server started on .*:(\d+)/`)
 )
 
-// Start runs the authority in this process until the context ends. It keeps its files in the folder.
+// Start runs the authority in this process until the context ends. It keeps its files in the directory.
 // mtls is spec.mtls of its Configuration, in YAML. wait returns after its end.
-func Start(ctx context.Context, folder, mtls string) (a Authority, wait func() error, err error) {
-	config, credentials := filepath.Join(folder, "config.yaml"), filepath.Join(folder, "credentials")
+func Start(ctx context.Context, dir, mtls string) (a Authority, wait func() error, err error) {
+	config, credentials := filepath.Join(dir, "config.yaml"), filepath.Join(dir, "credentials")
 	if err := os.WriteFile(config, []byte("apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: daprsystem}\nspec: {mtls: "+mtls+"}\n"), 0o600); err != nil {
 		return a, nil, err
 	}

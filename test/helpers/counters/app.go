@@ -80,7 +80,7 @@ func (a *App) increment(ctx context.Context, id, cause string) (int, error) {
 	return v.Count, nil
 }
 
-// Call sends a request, and decodes the answer into result unless it is empty. A status from 300 is an error.
+// Call sends a request, and decodes the response into result unless it is empty. A status from 300 is an error.
 func Call(ctx context.Context, client *http.Client, method, url, body string, result any) error {
 	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
@@ -109,11 +109,11 @@ func (h *History) Verify(ctx context.Context, client *http.Client, sidecar strin
 	before, promises := h.Snapshot()
 	last := make(map[string]Value)
 	for _, actor := range actors {
-		var answer struct{ State []struct{ Value Value } }
-		if err := Call(ctx, client, http.MethodGet, sidecar+"/v1.0-alpha1/actors/Counter/"+actor+"/state?key=value", "", &answer); err != nil {
+		var response struct{ State []struct{ Value Value } }
+		if err := Call(ctx, client, http.MethodGet, sidecar+"/v1.0-alpha1/actors/Counter/"+actor+"/state?key=value", "", &response); err != nil {
 			return err
 		}
-		for _, entry := range answer.State {
+		for _, entry := range response.State {
 			last[actor] = entry.Value
 		}
 	}

@@ -21,14 +21,14 @@ type Write struct {
 	// Cause is the name of an increment or a reminder.
 	Cause string
 	Read  Value
-	// Accepted means that the sidecar has answered with success. Any other write may or may not be stored.
+	// Accepted means that the sidecar has responded with success. Any other write may or may not be stored.
 	Accepted bool
 }
 
 // Promise is an increment or a reminder that a sidecar has acknowledged.
 type Promise struct {
 	Actor, Cause string
-	// Count is the answer to an increment, and 0 for a reminder.
+	// Count is the response to an increment, and 0 for a reminder.
 	Count int
 }
 

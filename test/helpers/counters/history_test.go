@@ -11,7 +11,7 @@ func TestCheck(t *testing.T) {
 	first := Value{1, 1}
 	writes := []Write{
 		{"a", "host-0", "call-1", Value{}, true},
-		{"a", "host-1", "call-2", first, false}, // stored, but the answer was lost
+		{"a", "host-1", "call-2", first, false}, // stored, but the response was lost
 		{"a", "host-0", "call-3", first, false}, // refused
 		{"a", "host-1", "call-2", Value{2, 2}, true},
 		{"a", "host-1", "reminder-1", Value{3, 4}, true},

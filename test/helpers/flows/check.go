@@ -167,7 +167,7 @@ func (a *audit) childEnds(e *protos.ChildWorkflowInstanceCompletedEvent) error {
 	return err
 }
 
-// eventArrives accepts a name again with other data: a client repeats a call whose answer it has not got.
+// eventArrives accepts a name again with other data: a client repeats a call whose response it has not got.
 func (a *audit) eventArrives(e *protos.EventRaisedEvent) error {
 	key := e.GetName() + " " + e.GetInput().GetValue()
 	if a.raised[key] {

@@ -154,7 +154,7 @@ func repeat(ctx context.Context, f func() error) (last error) {
 	}
 }
 
-func (c Client) call(ctx context.Context, method, path string, request, answer any) error {
+func (c Client) call(ctx context.Context, method, path string, request, response any) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	var body bytes.Buffer
@@ -180,8 +180,8 @@ func (c Client) call(ctx context.Context, method, path string, request, answer a
 		return errNotFound
 	case res.StatusCode >= http.StatusMultipleChoices:
 		return fmt.Errorf("%s %s: %s: %s", method, path, res.Status, text)
-	case answer == nil:
+	case response == nil:
 		return nil
 	}
-	return json.Unmarshal(text, answer)
+	return json.Unmarshal(text, response)
 }

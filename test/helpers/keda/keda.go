@@ -67,13 +67,13 @@ func (k Trigger) Replicas(ctx context.Context) (int, error) {
 	return int(math.Ceil(value / target)), err
 }
 
-// metric reads the one MetricSpec or MetricValue of an answer. Both have a name, an integer and a float.
+// metric reads the one MetricSpec or MetricValue of a response. Both have a name, an integer and a float.
 func (k Trigger) metric(ctx context.Context, method string, request []byte) (name string, value float64, err error) {
-	answer := new(wrapperspb.BytesValue)
-	if err := k.conn.Invoke(ctx, externalScaler+method, rawMessage(request), answer); err != nil {
+	response := new(wrapperspb.BytesValue)
+	if err := k.conn.Invoke(ctx, externalScaler+method, rawMessage(request), response); err != nil {
 		return "", 0, err
 	}
-	for rest := answer.GetValue(); len(rest) > 0; {
+	for rest := response.GetValue(); len(rest) > 0; {
 		number, _, size := protowire.ConsumeField(rest)
 		if size < 0 {
 			return "", 0, protowire.ParseError(size)

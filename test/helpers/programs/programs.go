@@ -28,18 +28,18 @@ func Settings() []string {
 	return []string{"CGO_ENABLED=0", "GOFLAGS=" + flags}
 }
 
-// Build builds main packages such as "./cmd/daprd" and returns a folder with exactly these
+// Build builds main packages such as "./cmd/daprd" and returns a directory with exactly these
 // programs. The root is the path to the root of the repository. Tests share the programs, so
 // that each one is linked only once.
 //
 // If the test runs with the race detector, daprd and controlplane do too: start them with the
 // variable of [WatchRaces].
-func Build(root string, packages ...string) (folder string, err error) {
+func Build(root string, packages ...string) (dir string, err error) {
 	return build(root, packages, func(p string) bool { return raceDetector && slices.Contains(raced, p) })
 }
 
 // BuildPlain is Build without the race detector, for tests that measure memory or size.
-func BuildPlain(root string, packages ...string) (folder string, err error) {
+func BuildPlain(root string, packages ...string) (dir string, err error) {
 	return build(root, packages, func(string) bool { return false })
 }
 
@@ -47,9 +47,9 @@ func BuildPlain(root string, packages ...string) (folder string, err error) {
 // to compile these a second time would take several minutes.
 var raced = []string{"./cmd/daprd", "./cmd/controlplane"}
 
-func build(root string, packages []string, withRace func(pkg string) bool) (folder string, err error) {
+func build(root string, packages []string, withRace func(pkg string) bool) (dir string, err error) {
 	// The go command repeats a cached test if files that the test has read have
-	// changed. So read the folders of all source files.
+	// changed. So read the directories of all source files.
 	for _, source := range []string{"cmd", "embed", "pkg", "go.mod"} {
 		if err := filepath.WalkDir(filepath.Join(root, source), func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {
 			return "", err
@@ -73,8 +73,8 @@ func build(root string, packages []string, withRace func(pkg string) bool) (fold
 		}
 		names, kinds[kind] = append(names, name), append(kinds[kind], p)
 	}
-	folder = filepath.Join(all, strings.Join(names, "-"))
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	dir = filepath.Join(all, strings.Join(names, "-"))
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
 	for kind, packages := range kinds {
@@ -86,12 +86,12 @@ func build(root string, packages []string, withRace func(pkg string) bool) (fold
 			if runtime.GOOS == "windows" {
 				name += ".exe"
 			}
-			if err := link(filepath.Join(all, kind, name), filepath.Join(folder, name)); err != nil {
+			if err := link(filepath.Join(all, kind, name), filepath.Join(dir, name)); err != nil {
 				return "", err
 			}
 		}
 	}
-	return folder, nil
+	return dir, nil
 }
 
 // notPrebuilt leaves out the packages that "make test" has just built. To find that such a program is up to date,
@@ -103,7 +103,7 @@ func notPrebuilt(packages []string) []string {
 
 // compile uses the settings of the Makefile, so that Go compiles each package only once. Without debug
 // information, the programs are a third smaller. Each empty home gets copies of them.
-func compile(root, folder string, race bool, packages []string) error {
+func compile(root, dir string, race bool, packages []string) error {
 	if len(packages) == 0 {
 		return nil
 	}
@@ -117,7 +117,7 @@ func compile(root, folder string, race bool, packages []string) error {
 		// The program inherits GOFLAGS, with which the test's own packages were compiled.
 		env = []string{"CGO_ENABLED=1"}
 	}
-	cmd := exec.Command("go", slices.Concat([]string{"build", "-buildvcs=false", "-o", folder + string(filepath.Separator)}, flags, packages)...)
+	cmd := exec.Command("go", slices.Concat([]string{"build", "-buildvcs=false", "-o", dir + string(filepath.Separator)}, flags, packages)...)
 	cmd.Dir, cmd.Env = root, append(os.Environ(), env...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the programs: %w\n%s", err, out)

@@ -11,14 +11,14 @@ import (
 // that was killed. Call it before registering the cleanup that ends the processes.
 func WatchRaces(tb testing.TB) string {
 	tb.Helper()
-	folder := tb.TempDir()
+	dir := tb.TempDir()
 	tb.Cleanup(func() {
-		reports, err := os.ReadDir(folder)
+		reports, err := os.ReadDir(dir)
 		if err != nil {
 			tb.Error(err)
 		}
 		for _, report := range reports {
-			text, err := os.ReadFile(filepath.Join(folder, report.Name()))
+			text, err := os.ReadFile(filepath.Join(dir, report.Name()))
 			if err != nil {
 				tb.Error(err)
 			}
@@ -26,5 +26,5 @@ func WatchRaces(tb testing.TB) string {
 		}
 	})
 	// By default, a program with the detector sleeps for a second before it exits.
-	return `GORACE=atexit_sleep_ms=0 log_path="` + filepath.Join(folder, "process") + `"`
+	return `GORACE=atexit_sleep_ms=0 log_path="` + filepath.Join(dir, "process") + `"`
 }

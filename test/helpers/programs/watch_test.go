@@ -22,12 +22,12 @@ type recorder struct {
 func (r *recorder) Errorf(format string, args ...any) { r.errors += fmt.Sprintf(format, args...) }
 
 func TestRaceOfKilledProgramFailsTheTest(t *testing.T) {
-	folder := t.TempDir()
-	require.NoError(t, compile(".", folder, true, []string{"./testdata/racy"}))
+	dir := t.TempDir()
+	require.NoError(t, compile(".", dir, true, []string{"./testdata/racy"}))
 	var r recorder
 	t.Run("a name with, separators", func(t *testing.T) {
 		r.TB = t
-		cmd := exec.Command(filepath.Join(folder, "racy"))
+		cmd := exec.Command(filepath.Join(dir, "racy"))
 		cmd.Env = []string{WatchRaces(&r)}
 		require.Error(t, cmd.Run())
 	})
@@ -36,10 +36,10 @@ func TestRaceOfKilledProgramFailsTheTest(t *testing.T) {
 }
 
 func TestServersHaveTheDetector(t *testing.T) {
-	folder, err := Build("../../..", "./cmd/daprd", "./cmd/controlplane")
+	dir, err := Build("../../..", "./cmd/daprd", "./cmd/controlplane")
 	require.NoError(t, err)
 	for _, name := range []string{"daprd", "controlplane"} {
-		info, err := buildinfo.ReadFile(filepath.Join(folder, name))
+		info, err := buildinfo.ReadFile(filepath.Join(dir, name))
 		require.NoError(t, err)
 		require.Contains(t, info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}, name)
 	}

@@ -18,12 +18,12 @@ import (
 	"google.golang.org/protobuf/types/pluginpb"
 )
 
-// Check compares the Go code of the .proto files in the current folder with what protoc-gen-go writes, in the version
+// Check compares the Go code of the .proto files in the current directory with what protoc-gen-go writes, in the version
 // of go.mod. With update, it writes that code first. The files may import the descriptors that are linked.
 //
-// folder is put before their names, which must be unique in a program, and ends with the name of the Go package.
+// directory is put before their names, which must be unique in a program, and ends with the name of the Go package.
 // parameters go to protoc-gen-go.
-func Check(t *testing.T, folder string, update bool, parameters ...string) {
+func Check(t *testing.T, dir string, update bool, parameters ...string) {
 	t.Helper()
 	names, err := filepath.Glob("*.proto")
 	require.NoError(t, err)
@@ -31,11 +31,11 @@ func Check(t *testing.T, folder string, update bool, parameters ...string) {
 	req := new(pluginpb.CodeGeneratorRequest)
 	parameters = append(parameters, "paths=source_relative")
 	for _, name := range names {
-		req.FileToGenerate = append(req.FileToGenerate, folder+name)
-		parameters = append(parameters, "M"+folder+name+"=./"+path.Base(folder))
+		req.FileToGenerate = append(req.FileToGenerate, dir+name)
+		parameters = append(parameters, "M"+dir+name+"=./"+path.Base(dir))
 	}
 	req.Parameter = new(strings.Join(parameters, ","))
-	compiler := protocompile.Compiler{Resolver: resolver(folder), SourceInfoMode: protocompile.SourceInfoStandard}
+	compiler := protocompile.Compiler{Resolver: resolver(dir), SourceInfoMode: protocompile.SourceInfoStandard}
 	files, err := compiler.Compile(t.Context(), req.GetFileToGenerate()...)
 	require.NoError(t, err)
 	listed := make(map[string]bool)
@@ -53,7 +53,7 @@ func Check(t *testing.T, folder string, update bool, parameters ...string) {
 	require.Empty(t, res.GetError())
 	require.Len(t, res.GetFile(), len(names))
 	for _, file := range res.GetFile() {
-		name := strings.TrimPrefix(file.GetName(), folder)
+		name := strings.TrimPrefix(file.GetName(), dir)
 		if update {
 			require.NoError(t, os.WriteFile(name, []byte(file.GetContent()), 0o644))
 		}
@@ -63,9 +63,9 @@ func Check(t *testing.T, folder string, update bool, parameters ...string) {
 	}
 }
 
-func resolver(folder string) protocompile.ResolverFunc {
+func resolver(dir string) protocompile.ResolverFunc {
 	return func(file string) (protocompile.SearchResult, error) {
-		if name, ours := strings.CutPrefix(file, folder); ours {
+		if name, ours := strings.CutPrefix(file, dir); ours {
 			source, err := os.Open(name) // the compiler closes it
 			return protocompile.SearchResult{Source: source}, err
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
-// Node is a program on which a test brings faults. It keeps its ports and its folder when it is started again.
+// Node is a program on which a test brings faults. It keeps its ports and its directory when it is started again.
 type Node struct {
 	Name string
 	// URL is that of a sidecar's API, or of a service's metrics.

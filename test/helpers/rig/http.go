@@ -84,7 +84,7 @@ func request(ctx context.Context, client *http.Client, method, url, body string,
 	return Answer{res.StatusCode, res.Header, string(data)}, err
 }
 
-// WaitFor waits until a request for the path answers 204.
+// WaitFor waits until a request for the path responds with 204.
 func (s *Sidecar) WaitFor(path string) {
 	s.T.Helper()
 	s.Await(path+" is ready", func() bool {

@@ -7,7 +7,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/localservice"
 )
 
-// Machine is a home folder with the local service, which has placement and the scheduler.
+// Machine is a home directory with the local service, which has placement and the scheduler.
 type Machine struct {
 	T            *testing.T
 	Home, Folder string

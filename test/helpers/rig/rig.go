@@ -20,7 +20,7 @@ const Deadline = eventually.Limit
 
 // These are the names of two more builds of daprd, for Program.
 const (
-	// DaprdWithAll has daprd-all in its folder.
+	// DaprdWithAll has daprd-all in its directory.
 	DaprdWithAll = "daprd with daprd-all"
 	// PlainDaprd never has the race detector, which needs much memory.
 	PlainDaprd = "daprd without the race detector"
@@ -39,20 +39,20 @@ var builds = map[string]func() (string, error){
 // lazily returns the program of the first package.
 func lazily(build func(string, ...string) (string, error), packages ...string) func() (string, error) {
 	return sync.OnceValues(func() (string, error) {
-		folder, err := build(moduleRoot(), packages...)
-		return filepath.Join(folder, filepath.Base(packages[0])), err
+		dir, err := build(moduleRoot(), packages...)
+		return filepath.Join(dir, filepath.Base(packages[0])), err
 	})
 }
 
-// moduleRoot returns the nearest folder with go.mod above the test's.
+// moduleRoot returns the nearest directory with go.mod above the test's.
 func moduleRoot() string {
-	folder, _ := os.Getwd() // without it, the build says what is missing
-	for ; folder != filepath.Dir(folder); folder = filepath.Dir(folder) {
-		if _, err := os.Stat(filepath.Join(folder, "go.mod")); err == nil {
+	dir, _ := os.Getwd() // without it, the build says what is missing
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
 			break
 		}
 	}
-	return folder
+	return dir
 }
 
 // Program returns the path of dapr, daprd, daprd-all or controlplane. An absolute path stands for itself. A test that

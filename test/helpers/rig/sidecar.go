@@ -20,9 +20,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
-// Given configures a sidecar. The zero value has no app, no resources, and a home folder of its own.
+// Given configures a sidecar. The zero value has no app, no resources, and a home directory of its own.
 type Given struct {
-	// Home is the home folder. Sidecars find each other if they have the same one.
+	// Home is the home directory. Sidecars find each other if they have the same one.
 	Home string
 	// AppPort is the port of the app; see ServeApp.
 	AppPort int
@@ -118,7 +118,7 @@ func (s *Sidecar) Connect() {
 	})
 }
 
-// Registry returns the folder in which the sidecars of a home folder register.
+// Registry returns the directory in which the sidecars of a home directory register.
 func Registry(home string) string { return instances.Folder(filepath.Join(home, ".dapr")) }
 
 // Registered returns the entry of a process in the registry.

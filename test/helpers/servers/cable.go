@@ -54,12 +54,12 @@ type Cable struct {
 
 	requests    int
 	lastRequest time.Time
-	// counting is true during RoundTrips. The next request begins a round trip if answered is true.
-	counting, answered bool
-	roundTrips         int
+	// counting is true during RoundTrips. The next request begins a round trip if responded is true.
+	counting, responded bool
+	roundTrips          int
 }
 
-// pause is how long the clients must send nothing before RoundTrips assumes that they wait for an answer.
+// pause is how long the clients must send nothing before RoundTrips assumes that they wait for a response.
 const pause = 10 * time.Millisecond
 
 // NewCable returns a cable to the server at the address, host:port.
@@ -75,7 +75,7 @@ func NewCable(tb testing.TB, server string) *Cable {
 		}
 		c.open[client] = server
 		go c.passRequests(client, server)
-		go c.passAnswers(client, server)
+		go c.passResponses(client, server)
 	})
 	tb.Cleanup(c.Pull)
 	return c
@@ -112,34 +112,34 @@ func (c *Cable) countRequest() {
 	defer c.mu.Unlock()
 	c.requests++
 	c.lastRequest = time.Now()
-	if c.answered {
+	if c.responded {
 		c.roundTrips++
-		c.answered = false
+		c.responded = false
 	}
 }
 
-func (c *Cable) passAnswers(client, server net.Conn) {
-	type answer struct {
+func (c *Cable) passResponses(client, server net.Conn) {
+	type response struct {
 		data    []byte
 		arrival time.Time
 	}
-	answers := make(chan answer, 1024) // the delays of consecutive answers overlap
+	responses := make(chan response, 1024) // the delays of consecutive responses overlap
 	go func() {
-		defer close(answers)
+		defer close(responses)
 		readChunks(server, func(data []byte) error {
 			if c.hangs(client) {
 				return nil
 			}
-			answers <- answer{bytes.Clone(data), time.Now()}
+			responses <- response{bytes.Clone(data), time.Now()}
 			return nil
 		})
 	}()
-	for a := range answers {
+	for a := range responses {
 		for wait := c.release(a.arrival); wait > 0; wait = c.release(a.arrival) {
 			time.Sleep(wait)
 		}
 		if _, err := client.Write(a.data); err != nil {
-			_ = server.Close() // this ends the answers
+			_ = server.Close() // this ends the responses
 		}
 	}
 	c.mu.Lock()
@@ -148,7 +148,7 @@ func (c *Cable) passAnswers(client, server net.Conn) {
 	_, _ = client.Close(), server.Close()
 }
 
-// release returns how much longer an answer must wait. If that is not positive, the answer counts as delivered.
+// release returns how much longer a response must wait. If that is not positive, the response counts as delivered.
 func (c *Cable) release(arrival time.Time) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -157,18 +157,18 @@ func (c *Cable) release(arrival time.Time) time.Duration {
 		wait = max(wait, pause-time.Since(c.lastRequest))
 	}
 	if wait <= 0 {
-		c.answered = true
+		c.responded = true
 	}
 	return wait
 }
 
-// RoundTrips returns how often the clients wait for the server while f runs. The cable holds all answers until the
+// RoundTrips returns how often the clients wait for the server while f runs. The cable holds all responses until the
 // clients are silent, so a pipeline counts once, and so do simultaneous requests on several connections. A busy machine
 // can split a pipeline, so compare the result with a generous limit, such as 50 for 500 entries.
 func (c *Cable) RoundTrips(f func()) int {
 	c.mu.Lock()
 	c.counting = true
-	c.answered = true
+	c.responded = true
 	before := c.roundTrips
 	c.mu.Unlock()
 	f()

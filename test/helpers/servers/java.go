@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// jars returns the folder with the jars that .ci/deps installs for test/helpers/servers/NAME/pom.xml.
+// jars returns the directory with the jars that .ci/deps installs for test/helpers/servers/NAME/pom.xml.
 func jars(tb testing.TB, name string) string {
 	tb.Helper()
 	path := inProject(tb, ".cache/java/"+name)

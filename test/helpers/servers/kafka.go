@@ -108,7 +108,7 @@ func NewKafkaPair(tb testing.TB) *KafkaPair {
 		listeners := "PLAINTEXT://127.0.0.1:" + port + ",CONTROLLER://127.0.0.1:" + controllerPort
 		return formatKafka(tb, dir, controllerPort, fmt.Sprintf(kafkaInPair, "broker,controller", 1, listeners))()
 	}, kafkaResponds)
-	k.newSecond = formatKafka(tb, folder(tb, ""), controllerPort, fmt.Sprintf(kafkaInPair, "broker", 2, "PLAINTEXT://"+k.secondAddress))
+	k.newSecond = formatKafka(tb, directory(tb, ""), controllerPort, fmt.Sprintf(kafkaInPair, "broker", 2, "PLAINTEXT://"+k.secondAddress))
 	k.StartSecond()
 	return k
 }

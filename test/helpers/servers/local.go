@@ -9,10 +9,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/localservice"
 )
 
-// ReserveLocalPorts makes the local service of the folder use ports of FreePort for its broker and its authority. Call
+// ReserveLocalPorts makes the local service of the directory use ports of FreePort for its broker and its authority. Call
 // it before the first start of a service that the test kills. The system may give a port of its own choice to another
 // test while the service is dead, and running sidecars would not find the new one.
-func ReserveLocalPorts(folder string) error {
+func ReserveLocalPorts(directory string) error {
 	user, err := nkeys.CreateUser()
 	if err != nil {
 		return err
@@ -20,8 +20,8 @@ func ReserveLocalPorts(folder string) error {
 	key, keyErr := user.Seed()
 	broker, brokerErr := FindPort()
 	authority, authorityErr := FindPort()
-	if err := errors.Join(keyErr, brokerErr, authorityErr, os.MkdirAll(folder, 0o700)); err != nil {
+	if err := errors.Join(keyErr, brokerErr, authorityErr, os.MkdirAll(directory, 0o700)); err != nil {
 		return err
 	}
-	return localservice.Service{Broker: "127.0.0.1:" + broker, BrokerKey: string(key), Authority: "127.0.0.1:" + authority}.Write(folder)
+	return localservice.Service{Broker: "127.0.0.1:" + broker, BrokerKey: string(key), Authority: "127.0.0.1:" + authority}.Write(directory)
 }

@@ -122,19 +122,19 @@ func awaitReplica(tb testing.TB, pair RedisPair) {
 	awaitRedis(tb, pair.Primary, "state=online", "info", "replication")
 }
 
-// awaitRedis sends a command until the answer contains want, and returns that answer.
-func awaitRedis(tb testing.TB, address, want string, command ...any) (answer string) {
+// awaitRedis sends a command until the response contains want, and returns that respond.
+func awaitRedis(tb testing.TB, address, want string, command ...any) (response string) {
 	tb.Helper()
 	client := redis.NewClient(&redis.Options{Addr: address, Protocol: 2})
 	defer client.Close()
 	err := waitUntilReady(func() (err error) {
-		if answer, err = client.Do(tb.Context(), command...).Text(); err == nil && !strings.Contains(answer, want) {
-			err = fmt.Errorf("answered %q", answer)
+		if response, err = client.Do(tb.Context(), command...).Text(); err == nil && !strings.Contains(response, want) {
+			err = fmt.Errorf("answered %q", response)
 		}
 		return err
 	}, nil)
 	if err != nil {
 		tb.Fatalf("%v: %v", command, err)
 	}
-	return answer
+	return response
 }

@@ -1,5 +1,5 @@
 // Package servers starts database servers for tests. Each server uses a free port and a
-// temporary folder, and stops when the test ends.
+// temporary directory, and stops when the test ends.
 package servers
 
 import (
@@ -162,16 +162,16 @@ func nodePackage(tb testing.TB, file string) string {
 	return path
 }
 
-// conda returns the folder with the programs that .ci/deps installs from conda-forge.
+// conda returns the directory with the programs that .ci/deps installs from conda-forge.
 func conda(tb testing.TB) string {
 	tb.Helper()
 	return inProject(tb, ".cache/conda/bin")
 }
 
-// inProject returns the absolute form of a path that is relative to the folder of go.mod.
+// inProject returns the absolute form of a path that is relative to the directory of go.mod.
 func inProject(tb testing.TB, path string) string {
 	tb.Helper()
-	root, err := os.Getwd() // the folder of the test
+	root, err := os.Getwd() // the directory of the test
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -187,10 +187,10 @@ func inProject(tb testing.TB, path string) string {
 // firstTier are the programs that "make test" installs.
 var firstTier = []string{"redis-server", "initdb", "postgres", "pg_isready"}
 
-// find returns the path of a program in PATH or in one of the folders. It fails the test
+// find returns the path of a program in PATH or in one of the directories. It fails the test
 // if the program is missing, because nobody would notice a skipped test. A program that
 // is not in firstTier moves the test to the second tier, even if it is installed.
-func find(tb testing.TB, program string, folders ...string) string {
+func find(tb testing.TB, program string, dirs ...string) string {
 	tb.Helper()
 	if !slices.Contains(firstTier, program) {
 		tier.Second(tb, "needs "+program)
@@ -198,8 +198,8 @@ func find(tb testing.TB, program string, folders ...string) string {
 	if path, err := exec.LookPath(program); err == nil {
 		return path
 	}
-	for _, folder := range folders {
-		if paths, _ := filepath.Glob(filepath.Join(folder, program)); len(paths) > 0 {
+	for _, directory := range dirs {
+		if paths, _ := filepath.Glob(filepath.Join(directory, program)); len(paths) > 0 {
 			return paths[len(paths)-1] // the newest version
 		}
 	}
@@ -212,12 +212,12 @@ func start(tb testing.TB, account string, command func(dir, port string) *exec.C
 	tb.Helper()
 	const attempts = 3 // another process may take the port first
 	for attempt := 1; ; attempt++ {
-		dir, port := folder(tb, account), FreePort(tb)
+		dir, port := directory(tb, account), FreePort(tb)
 		var output bytes.Buffer
 		cmd := command(dir, port)
 		cmd.Stdout, cmd.Stderr = &output, &output
 		setUser(tb, cmd, account)
-		setFolder(cmd, dir)
+		setDir(cmd, dir)
 		if err := cmd.Start(); err != nil {
 			tb.Fatalf("start %s: %v", cmd.Path, err)
 		}
@@ -275,21 +275,21 @@ func run(tb testing.TB, account, dir, program string, args ...string) {
 	tb.Helper()
 	cmd := exec.Command(program, args...)
 	setUser(tb, cmd, account)
-	setFolder(cmd, dir)
+	setDir(cmd, dir)
 	if output, err := cmd.CombinedOutput(); err != nil {
 		tb.Fatalf("%s: %v\n%s", strings.Join(cmd.Args, " "), err, output)
 	}
 }
 
-// setFolder makes cmd write only into the folder. MariaDB deletes the files of other
-// programs in a shared folder for temporary files.
-func setFolder(cmd *exec.Cmd, dir string) {
+// setDir makes cmd write only into the directory. MariaDB deletes the files of other
+// programs in a shared directory for temporary files.
+func setDir(cmd *exec.Cmd, dir string) {
 	cmd.Dir = dir
 	cmd.Env = append(cmd.Environ(), "TMPDIR="+dir)
 }
 
-// folder creates a folder for the server. Other accounts cannot open tb.TempDir.
-func folder(tb testing.TB, account string) string {
+// directory creates a directory for the server. Other accounts cannot open tb.TempDir.
+func directory(tb testing.TB, account string) string {
 	tb.Helper()
 	dir, err := os.MkdirTemp("", "server-*") //nolint:usetesting // see above
 	if err != nil {
@@ -336,17 +336,17 @@ func talk(address, line, want string) error {
 	if _, err := conn.Write([]byte(line)); err != nil {
 		return err
 	}
-	answer := make([]byte, len(want))
-	if _, err := conn.Read(answer); err != nil {
+	response := make([]byte, len(want))
+	if _, err := conn.Read(response); err != nil {
 		return err
 	}
-	if string(answer) != want {
-		return fmt.Errorf("answered %q", answer)
+	if string(response) != want {
+		return fmt.Errorf("answered %q", response)
 	}
 	return nil
 }
 
-// Models starts an emulator of the APIs of language models. The fixtures say how it answers. It
+// Models starts an emulator of the APIs of language models. The fixtures say how it responds. It
 // returns the URL of the emulator.
 func Models(tb testing.TB, fixtures string) string {
 	tb.Helper()

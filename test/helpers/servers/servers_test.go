@@ -6,7 +6,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
-// Two servers of the same kind must not share a port or folder.
+// Two servers of the same kind must not share a port or directory.
 func TestServersStart(t *testing.T) {
 	for name, start := range map[string]func(testing.TB) string{
 		"redis": servers.Redis, "postgres": servers.Postgres, "mysql": servers.MySQL,

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Vanish makes the connection of an HTTP/1 request silent instead of answering it.
+// Vanish makes the connection of an HTTP/1 request silent instead of responding to it.
 func Vanish(tb testing.TB, w http.ResponseWriter) {
 	tb.Helper()
 	conn, _, err := http.NewResponseController(w).Hijack()

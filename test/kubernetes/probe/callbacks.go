@@ -32,10 +32,10 @@ func serveGRPC(ctx context.Context, address string, handler http.Handler) error 
 }
 
 func (c callbacks) post(ctx context.Context, path, body string) error {
-	answer := httptest.NewRecorder()
-	c.handler.ServeHTTP(answer, httptest.NewRequestWithContext(ctx, http.MethodPost, path, strings.NewReader(body)))
-	if answer.Code != http.StatusOK {
-		return fmt.Errorf("%s: %d %s", path, answer.Code, answer.Body)
+	response := httptest.NewRecorder()
+	c.handler.ServeHTTP(response, httptest.NewRequestWithContext(ctx, http.MethodPost, path, strings.NewReader(body)))
+	if response.Code != http.StatusOK {
+		return fmt.Errorf("%s: %d %s", path, response.Code, response.Body)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ const counters = api + "actors/counter/"
 // patience is how long an actor may be unavailable.
 const patience = time.Minute
 
-// send sends a request to the sidecar, and returns the body of its answer.
+// send sends a request to the sidecar, and returns the body of its response.
 func send(ctx context.Context, method, url, body string) (string, error) {
 	return sendWithin(ctx, callTimeout, method, url, body)
 }
@@ -32,11 +32,11 @@ func sendWithin(ctx context.Context, timeout time.Duration, method, url, body st
 		return "", err
 	}
 	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
+	response, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode/100 != 2 {
-		err = fmt.Errorf("%s: %s", resp.Status, answer)
+		err = fmt.Errorf("%s: %s", resp.Status, response)
 	}
-	return string(answer), err
+	return string(response), err
 }
 
 // hostCounters hosts counters. The method add and every reminder add one, the method start
@@ -84,9 +84,9 @@ func callCounter(ctx context.Context, id, method string) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for {
-		answer, err := send(ctx, http.MethodPost, counters+id+"/method/"+method, "")
+		response, err := send(ctx, http.MethodPost, counters+id+"/method/"+method, "")
 		if err == nil {
-			return strconv.Atoi(answer)
+			return strconv.Atoi(response)
 		}
 		if !pauses(ctx) {
 			return 0, err

@@ -96,11 +96,11 @@ func resources(ctx context.Context, namespace string, out io.Writer) error {
 		return err
 	}
 	defer conn.Close()
-	answer, err := operatorv1.NewOperatorClient(conn).ListComponents(ctx, &operatorv1.ListComponentsRequest{Namespace: namespace})
+	response, err := operatorv1.NewOperatorClient(conn).ListComponents(ctx, &operatorv1.ListComponentsRequest{Namespace: namespace})
 	if err != nil {
 		return err
 	}
-	for _, document := range answer.GetComponents() {
+	for _, document := range response.GetComponents() {
 		var c struct{ Metadata struct{ Name string } }
 		if err := json.Unmarshal(document, &c); err != nil {
 			return err
@@ -166,14 +166,14 @@ func call(ctx context.Context, as, claim, method, address string, out io.Writer)
 	client := peer.NewClient(options)
 	defer client.Close()
 	verb, path, _ := strings.Cut(method, " ")
-	answer, err := client.Invoke(ctx, peer.Target{Address: address, AppID: appID, Namespace: namespace}, &app.Request{
+	response, err := client.Invoke(ctx, peer.Target{Address: address, AppID: appID, Namespace: namespace}, &app.Request{
 		Verb: verb, Path: path, Header: http.Header{"Dapr-Caller-App-Id": {claim}, "Dapr-Caller-Namespace": {namespace}},
 	})
 	if err != nil {
 		return err
 	}
-	defer answer.Close()
-	fmt.Fprintln(out, "answered", answer.Status)
+	defer response.Close()
+	fmt.Fprintln(out, "answered", response.Status)
 	return nil
 }
 

@@ -11,7 +11,7 @@ import (
 // api is the HTTP API of the pod's sidecar.
 const api = "http://localhost:3500/v1.0/"
 
-// shop answers calls, and publishes an event or schedules a job when it is asked to. It reports each event and job
+// shop responds to calls, and publishes an event or schedules a job when it is asked to. It reports each event and job
 // that it gets to the traffic's server at the URL traffic.
 func shop(ctx context.Context, protocol, address, traffic string) error {
 	mux := http.NewServeMux()

@@ -89,11 +89,11 @@ func (l *ledger) writer(ctx context.Context) func(int) error {
 	var counts [10]int
 	return func(n int) error {
 		i := n % len(counts)
-		answer, err := send(ctx, http.MethodPost, counters+strconv.Itoa(i)+"/method/add", "")
+		response, err := send(ctx, http.MethodPost, counters+strconv.Itoa(i)+"/method/add", "")
 		if err != nil {
 			return err
 		}
-		count, err := strconv.Atoi(answer)
+		count, err := strconv.Atoi(response)
 		if err != nil {
 			return err
 		}
@@ -145,7 +145,7 @@ func (l *ledger) arrive(_ http.ResponseWriter, r *http.Request) {
 func (l *ledger) report(w http.ResponseWriter, r *http.Request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_ = json.NewEncoder(w).Encode(l.streams) // the test notices a broken answer
+	_ = json.NewEncoder(w).Encode(l.streams) // the test notices a broken response
 	if r.URL.Query().Has("reset") {
 		for _, s := range l.streams {
 			s.LongestPause = 0

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// worker serves an app for "dapr run --join", in a pod or on the test's machine. Before it answers a call of /work or
+// worker serves an app for "dapr run --join", in a pod or on the test's machine. Before it responds to a call of /work or
 // an event of the topic, it posts "ID NAME" to the URL report. It also keeps the reports of others, in /reports.
 func worker(ctx context.Context, address, name, topic, report string) error {
 	var (
@@ -59,7 +59,7 @@ func worker(ctx context.Context, address, name, topic, report string) error {
 	return <-stopped
 }
 
-// repeat calls a session n times through the pod's sidecar, and fails if another process answers.
+// repeat calls a session n times through the pod's sidecar, and fails if another process responds.
 func repeat(w http.ResponseWriter, r *http.Request) {
 	n, err := strconv.Atoi(r.PathValue("n"))
 	for ; n > 0 && err == nil; n-- {

@@ -95,17 +95,17 @@ func TestOnlyBlocksAndDriversMayBeNew(t *testing.T) {
 		block       = "type Block struct{}\nfunc New() *Block { return nil }"
 		constructor = "func New() any { return nil }"
 	)
-	imports := func(folders ...string) (text string) {
-		for _, folder := range folders {
-			text += `import "` + module + "pkg/" + folder + "\"\n"
+	imports := func(dirs ...string) (text string) {
+		for _, dir := range dirs {
+			text += `import "` + module + "pkg/" + dir + "\"\n"
 		}
 		return text
 	}
 	root := t.TempDir()
 	write := func(sources map[string]string) (*types.Package, map[string]bool) {
-		for folder, text := range sources {
-			require.NoError(t, os.MkdirAll(filepath.Join(root, "pkg", folder), 0o700))
-			require.NoError(t, os.WriteFile(filepath.Join(root, "pkg", folder, "a.go"), []byte("package "+path.Base(folder)+"\n"+text), 0o600))
+		for dir, text := range sources {
+			require.NoError(t, os.MkdirAll(filepath.Join(root, "pkg", dir), 0o700))
+			require.NoError(t, os.WriteFile(filepath.Join(root, "pkg", dir, "a.go"), []byte("package "+path.Base(dir)+"\n"+text), 0o600))
 		}
 		l := load(t, root)
 		stub, _ := writeStub(l.publicPackages())
@@ -130,8 +130,8 @@ func TestOnlyBlocksAndDriversMayBeNew(t *testing.T) {
 	})
 	var rejected []string
 	for _, problem := range problems(released, today, mayBeNew) {
-		folder, _, _ := strings.Cut(problem, " is a new public package")
-		rejected = append(rejected, folder)
+		dir, _, _ := strings.Cut(problem, " is a new public package")
+		rejected = append(rejected, dir)
 	}
 	require.Equal(t, []string{"pkg/cli/remote", "pkg/runtime/pool", "pkg/runtime/queue/nested", "pkg/runtime/queue/tuning", "pkg/runtime/unused"}, rejected)
 }

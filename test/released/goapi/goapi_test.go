@@ -67,9 +67,9 @@ func problems(released, today *types.Package, mayBeNew map[string]bool) (all []s
 		if !strings.HasPrefix(name, packagePrefix) || released.Scope().Lookup(name) != nil {
 			continue
 		}
-		folder := strings.ReplaceAll(strings.TrimPrefix(name, packagePrefix), "_", "/")
-		if !mayBeNew[module+"pkg/"+folder] {
-			all = append(all, "pkg/"+folder+" is a new public package, but neither a building block nor a driver: move it below a directory named internal")
+		dir := strings.ReplaceAll(strings.TrimPrefix(name, packagePrefix), "_", "/")
+		if !mayBeNew[module+"pkg/"+dir] {
+			all = append(all, "pkg/"+dir+" is a new public package, but neither a building block nor a driver: move it below a directory named internal")
 		}
 	}
 	slices.Sort(all)
@@ -91,12 +91,12 @@ func First[T any](all []T) T { return all[0] }
 		"shop":          shop,
 		"internal/till": "package till\ntype Till struct{}\nfunc (*Till) Sum() int { return 0 }\nfunc Unused() {}\ntype Root struct{ ID int }",
 	}
-	api := func(t *testing.T, folder, old, changed string) *types.Package {
+	api := func(t *testing.T, dir, old, changed string) *types.Package {
 		t.Helper()
 		root := t.TempDir()
-		for _, name := range []string{"shop", "internal/till", folder} {
+		for _, name := range []string{"shop", "internal/till", dir} {
 			text := before[name]
-			if name == folder {
+			if name == dir {
 				require.Contains(t, text, old)
 				text = strings.Replace(text, old, changed, 1)
 			}
@@ -108,7 +108,7 @@ func First[T any](all []T) T { return all[0] }
 		return l.checkStub("stub", stub)
 	}
 	released := api(t, "shop", "", "")
-	for _, tt := range []struct{ name, folder, old, changed, want string }{
+	for _, tt := range []struct{ name, dir, old, changed, want string }{
 		{"signature", "shop", "Open(io.Reader)", "Open(io.ReadCloser)", "Shop_Open: changed from func(io.Reader)"},
 		{"method of an interface", "shop", "error }", "error; Close() }", "Shop_Store.Close: added"},
 		{"field", "shop", "Owner string", "Owner int", "Shop_Cart.Owner: changed from string to int"},
@@ -125,7 +125,7 @@ func First[T any](all []T) T { return all[0] }
 		{"moved type", "shop", "Base struct{ ID int }", "Base = till.Root", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := problems(released, api(t, tt.folder, tt.old, tt.changed), nil)
+			got := problems(released, api(t, tt.dir, tt.old, tt.changed), nil)
 			if tt.want == "" {
 				assert.Empty(t, got)
 			} else {

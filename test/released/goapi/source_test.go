@@ -73,7 +73,7 @@ func load(t *testing.T, root string) *loader {
 }
 
 func (l *loader) parse(root, path string) {
-	folder, ours := strings.CutPrefix(path, module)
+	dir, ours := strings.CutPrefix(path, module)
 	if !ours {
 		l.external[path] = true
 	}
@@ -82,7 +82,7 @@ func (l *loader) parse(root, path string) {
 	}
 	platform := build.Default
 	platform.GOARCH, platform.CgoEnabled = "amd64", false
-	p, err := platform.ImportDir(filepath.Join(root, folder), 0)
+	p, err := platform.ImportDir(filepath.Join(root, dir), 0)
 	if _, empty := errors.AsType[*build.NoGoError](err); empty || p.IsCommand() {
 		return
 	}

@@ -233,7 +233,7 @@ func testRacingHosts(t *testing.T, b *state.Block) {
 }
 
 // history is a random sequence of steps of activations, none of which placement stops. Their writes are lost,
-// lose their answer, wait for other steps, or arrive long after they have failed.
+// lose their response, wait for other steps, or arrive long after they have failed.
 type history struct {
 	t      *testing.T
 	block  *state.Block
@@ -262,7 +262,7 @@ type faulty struct {
 	of *activation
 }
 
-var errNoAnswer = errors.New("no answer")
+var errNoResponse = errors.New("no answer")
 
 func (f faulty) TransactActorKeys(ctx context.Context, actorType, id string, operations []state.Operation) error {
 	knew := slices.Clone(f.of.knows)
@@ -277,13 +277,13 @@ func (f faulty) TransactActorKeys(ctx context.Context, actorType, id string, ope
 	}
 	switch f.random.IntN(10) {
 	case 0:
-		return errNoAnswer
+		return errNoResponse
 	case 1:
 		_ = write()
-		return errNoAnswer
+		return errNoResponse
 	case 2:
 		f.late = append(f.late, write)
-		return errNoAnswer
+		return errNoResponse
 	case 3, 4:
 		for range f.random.IntN(6) {
 			f.step()

@@ -84,7 +84,7 @@ func (s *stalling) TransactActorKeys(ctx context.Context, actorType, id string, 
 		return s.Block.TransactActorKeys(ctx, actorType, id, operations)
 	}
 	s.late = append(s.late, func() { _ = s.Block.TransactActorKeys(context.WithoutCancel(ctx), actorType, id, operations) })
-	return errNoAnswer
+	return errNoResponse
 }
 
 func (s *stalling) deliver() {
@@ -230,7 +230,7 @@ func testInterruptedMove(t *testing.T, b *state.Block) {
 		err := record.New(host, workflowType, record.Options{}).Commit(ctx, load(id, length), change)
 		interrupted := err != nil
 		if interrupted {
-			require.ErrorIs(t, err, errNoAnswer)
+			require.ErrorIs(t, err, errNoResponse)
 		} else {
 			length++
 		}

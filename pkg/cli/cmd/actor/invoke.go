@@ -30,11 +30,11 @@ func newCmdInvoke(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			answer, err := sidecars.Invoke(cmd.Context(), args[0], args[1], args[2], body)
+			response, err := sidecars.Invoke(cmd.Context(), args[0], args[1], args[2], body)
 			if err != nil {
 				return err
 			}
-			return opts.showAnswer(answer)
+			return opts.showResponse(response)
 		},
 	}
 	cmd.Flags().StringVarP(&data, "data", "d", "", "Request body")
@@ -42,12 +42,12 @@ func newCmdInvoke(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (opts *options) showAnswer(answer []byte) error {
+func (opts *options) showResponse(response []byte) error {
 	if cmdutil.IsData(opts.output) {
-		return cmdutil.WriteAnswer(opts.IOStreams.Out, opts.output, answer)
+		return cmdutil.WriteAnswer(opts.IOStreams.Out, opts.output, response)
 	}
-	if len(answer) > 0 {
-		fmt.Fprintln(opts.IOStreams.Out, printable.Text(strings.TrimSuffix(string(answer), "\n")))
+	if len(response) > 0 {
+		fmt.Fprintln(opts.IOStreams.Out, printable.Text(strings.TrimSuffix(string(response), "\n")))
 	}
 	opts.Status.Success("Actor invoked successfully")
 	return nil

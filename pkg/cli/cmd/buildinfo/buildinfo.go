@@ -57,7 +57,7 @@ func NewCmdBuildInfo(f *cmdutil.Factory) *cobra.Command {
 
 func buildInfoRun(ctx context.Context, opts *buildInfoOptions) error {
 	l, err := opts.Layout()
-	if err != nil && !errors.Is(err, cmdutil.ErrNoHome) { // without a home folder the CLI still has a version
+	if err != nil && !errors.Is(err, cmdutil.ErrNoHome) { // without a home directory the CLI still has a version
 		return err
 	}
 	runtime := install.RuntimeBuildInfo(ctx, l, opts.Env)

@@ -58,7 +58,7 @@ func (opts *options) startKept(ctx context.Context, src source.Source) (stop fun
 		}
 		wg.Wait()
 		release()
-		_ = os.RemoveAll(o.LogRoot) // the system empties its temporary folder
+		_ = os.RemoveAll(o.LogRoot) // the system empties its temporary directory
 	}, nil
 }
 

@@ -110,17 +110,17 @@ func invokeRun(ctx context.Context, opts *invokeOptions) error {
 		return err
 	}
 	defer stop()
-	answer, err := client.Invoke(ctx, opts.call)
+	response, err := client.Invoke(ctx, opts.call)
 	if err != nil {
 		return err
 	}
-	defer answer.Close()
+	defer response.Close()
 	var body bytes.Buffer
 	out := opts.IOStreams.Out
 	if cmdutil.IsData(opts.output) {
 		out = &body
 	}
-	n, err := io.Copy(out, answer)
+	n, err := io.Copy(out, response)
 	switch {
 	case err != nil:
 		return fmt.Errorf("error invoking app %s: read the response: %w", opts.call.AppID, err)

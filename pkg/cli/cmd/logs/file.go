@@ -16,7 +16,7 @@ import (
 )
 
 // runFileIn returns the run file that the arguments name, or "". No app id has a dot or a slash, so an argument that
-// has one and exists is a path. Without arguments, it is the run file of the current folder.
+// has one and exists is a path. Without arguments, it is the run file of the current directory.
 func (opts *logsOptions) runFileIn(args []string) string {
 	given := "."
 	if len(args) > 0 {
@@ -30,7 +30,7 @@ func (opts *logsOptions) runFileIn(args []string) string {
 		return ""
 	}
 	if len(args) > 0 {
-		path = given // reading it says what a folder lacks
+		path = given // reading it says what a directory lacks
 	}
 	if _, err := os.Stat(path); err != nil {
 		return ""

@@ -24,13 +24,13 @@ import (
 
 // NewCmdMCPServers returns the command "dapr mcpservers".
 func NewCmdMCPServers(f *cmdutil.Factory) *cobra.Command {
-	var folder string
+	var dir string
 	cmd := newCmd(f, kind{
 		plural: "mcpservers",
 		about: `List the MCPServer resources in a directory and its subdirectories, or with --kubernetes in a
 cluster. JSON and YAML output contains their whole specification.`,
 		example:         "  dapr mcpservers --resources-path ./resources\n",
-		local:           func(opts *resourcesOptions) error { return showMCPServers(opts, folder) },
+		local:           func(opts *resourcesOptions) error { return showMCPServers(opts, dir) },
 		localNamespaces: true,
 		headers:         []string{"Namespace", "Name", "TRANSPORT", "URL", "SCOPES", "CREATED", "AGE"},
 		createdFormat:   time.DateTime,
@@ -40,7 +40,7 @@ cluster. JSON and YAML output contains their whole specification.`,
 		},
 	})
 	cmd.Short = "List the MCP servers in a directory, or in a Kubernetes cluster"
-	cmd.Flags().StringVar(&folder, "resources-path", "", "The directory to read without --kubernetes (default ~/.dapr/components)")
+	cmd.Flags().StringVar(&dir, "resources-path", "", "The directory to read without --kubernetes (default ~/.dapr/components)")
 	return cmd
 }
 
@@ -56,27 +56,27 @@ func transportOf(spec map[string]any) (transport, address string) {
 	return "", ""
 }
 
-func showMCPServers(opts *resourcesOptions, folder string) error {
-	if folder == "" {
+func showMCPServers(opts *resourcesOptions, dir string) error {
+	if dir == "" {
 		l, err := opts.Layout()
 		if err != nil {
 			return err
 		}
-		folder = l.Components()
+		dir = l.Components()
 	}
-	if info, err := os.Stat(folder); errors.Is(err, fs.ErrNotExist) {
-		warn(opts, fmt.Errorf("there is no directory %s", folder))
+	if info, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+		warn(opts, fmt.Errorf("there is no directory %s", dir))
 		return show(opts, nil)
 	} else if err == nil && !info.IsDir() {
-		return fmt.Errorf("%s is not a directory; use the directory that contains it", folder)
+		return fmt.Errorf("%s is not a directory; use the directory that contains it", dir)
 	}
 	var all []kubernetes.Resource
-	// With the separator, the walk follows a link to the folder.
-	err := filepath.WalkDir(folder+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error {
+	// With the separator, the walk follows a link to the directory.
+	err := filepath.WalkDir(dir+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil, !entry.IsDir():
 			return err
-		case filepath.Clean(path) != filepath.Clean(folder) && resource.IsForeignFolder(path):
+		case filepath.Clean(path) != filepath.Clean(dir) && resource.IsForeignFolder(path):
 			return fs.SkipDir
 		}
 		found, err := mcpServersIn(opts, path)
@@ -90,9 +90,9 @@ func showMCPServers(opts *resourcesOptions, folder string) error {
 	return show(opts, all)
 }
 
-// mcpServersIn reads the files of one folder. A server counts as created when its file was last changed.
-func mcpServersIn(opts *resourcesOptions, folder string) (all []kubernetes.Resource, err error) {
-	files, _, err := yamlfile.List(folder)
+// mcpServersIn reads the files of one directory. A server counts as created when its file was last changed.
+func mcpServersIn(opts *resourcesOptions, dir string) (all []kubernetes.Resource, err error) {
+	files, _, err := yamlfile.List(dir)
 	if err != nil {
 		return nil, err
 	}

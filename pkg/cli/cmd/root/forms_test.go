@@ -202,9 +202,9 @@ func withNothingToList(t *testing.T) *person {
 	return p
 }
 
-func withSidecar(t *testing.T, p *person, answer http.HandlerFunc) {
+func withSidecar(t *testing.T, p *person, response http.HandlerFunc) {
 	t.Helper()
-	sidecar := httptest.NewServer(answer)
+	sidecar := httptest.NewServer(response)
 	t.Cleanup(sidecar.Close)
 	app, err := instances.Register(p.layout().Instances(), instances.Instance{AppID: "shop", PID: 1, HTTPPort: sidecar.Listener.Addr().(*net.TCPAddr).Port})
 	require.NoError(t, err)

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestMCPServersInAFolder(t *testing.T) {
+func TestMCPServersInADirectory(t *testing.T) {
 	p := newPerson(t)
-	folder := p.layout().Components()
+	dir := p.layout().Components()
 	out, errOut, code := p.run("mcpservers", "-o", "json")
 	require.Zero(t, code)
 	assert.JSONEq(t, "[]", out)
@@ -25,7 +25,7 @@ func TestMCPServersInAFolder(t *testing.T) {
 		"node_modules/c.yaml": head + "metadata: {name: foreign}\nspec: {endpoint: {stdio: {command: npx}}}\n",
 		"store.yaml":          "apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: without-a-type}\n",
 	} {
-		file := filepath.Join(folder, name)
+		file := filepath.Join(dir, name)
 		require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 	}
@@ -34,8 +34,8 @@ func TestMCPServersInAFolder(t *testing.T) {
 	assert.Regexp(t, `^.*TRANSPORT.*\n *shop +files +stdio +npx .*\n +weather +streamable_http +http://w/mcp\?token=\*+ +a,b .*\n$`, out)
 	assert.Regexp(t, `^.*a.yaml:11: spec.endpoint.sse.url: must be a URL .*\n$`, errOut)
 
-	out, _, _ = p.run("mcpservers", "--resources-path", folder, "-A", "-n", "files", "-o", "json")
+	out, _, _ = p.run("mcpservers", "--resources-path", dir, "-A", "-n", "files", "-o", "json")
 	assert.JSONEq(t, `[{"namespace": "shop", "name": "files", "spec": {"endpoint": {"stdio": {"command": "npx", "args": ["1.10"]}}}}]`, out)
 	assert.NotContains(t, p.types("mcpservers", "--namespace", "other"), "npx")
-	assert.Contains(t, p.types("mcpservers", "--resources-path", filepath.Join(folder, "a.yaml")), "a.yaml is not a directory")
+	assert.Contains(t, p.types("mcpservers", "--resources-path", filepath.Join(dir, "a.yaml")), "a.yaml is not a directory")
 }

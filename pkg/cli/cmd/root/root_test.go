@@ -202,7 +202,7 @@ func TestWithoutACluster(t *testing.T) {
 	require.NoDirExists(t, p.layout().Root)
 }
 
-func TestTheRuntimesFolder(t *testing.T) {
+func TestTheRuntimesDirectory(t *testing.T) {
 	unixOnly(t)
 	byFlag, byEnv := t.TempDir(), t.TempDir()
 	p := newPerson(t)
@@ -374,7 +374,7 @@ func TestErrorsBecomeExitCodes(t *testing.T) {
 }
 
 func TestSignals(t *testing.T) {
-	// The app answers only when the test says so.
+	// The app responds only when the test says so.
 	arrived := make(chan struct{}, 1)
 	release := make(chan struct{})
 	sidecar := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {

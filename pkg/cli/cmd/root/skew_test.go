@@ -17,10 +17,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 
-// kubeconfig leads to an API server that answers every request with answer.
-func kubeconfig(t *testing.T, user string, answer http.HandlerFunc) string {
+// kubeconfig leads to an API server that responds to every request with response.
+func kubeconfig(t *testing.T, user string, response http.HandlerFunc) string {
 	t.Helper()
-	server := httptest.NewTLSServer(answer) // nobody logs in to a server without
+	server := httptest.NewTLSServer(response) // nobody logs in to a server without
 	t.Cleanup(server.Close)
 	path := filepath.Join(t.TempDir(), "config")
 	text := fmt.Sprintf(`apiVersion: v1
@@ -48,7 +48,7 @@ func controlPlane(version string) http.HandlerFunc {
 	}
 }
 
-// The cluster has one second to answer, so the clock is simulated.
+// The cluster has one second to respond, so the clock is simulated.
 func TestVersionWarnsOfSkewByItself(t *testing.T) {
 	p := newPerson(t)
 	var err error
@@ -83,22 +83,22 @@ func requireVersion(t *testing.T, p *person, warning string) {
 func TestVersionIsSilentWithoutSkew(t *testing.T) {
 	t.Parallel() // it spends its time waiting for the server that hangs
 	for name, tt := range map[string]struct {
-		user   string
-		answer http.HandlerFunc
+		user     string
+		response http.HandlerFunc
 	}{
-		"none": {user: "{token: x}", answer: controlPlane("edge")},
-		"no Dapr": {user: "{token: x}", answer: func(w http.ResponseWriter, _ *http.Request) {
+		"none": {user: "{token: x}", response: controlPlane("edge")},
+		"no Dapr": {user: "{token: x}", response: func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, `{"kind": "PodList", "apiVersion": "v1"}`)
 		}},
-		"no right": {user: "{token: x}", answer: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }},
-		"no API":   {user: "{token: x}", answer: func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<html>") }},
+		"no right": {user: "{token: x}", response: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }},
+		"no API":   {user: "{token: x}", response: func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<html>") }},
 		// Who has not asked for the cluster has not asked to log in to it.
-		"login": {user: `{exec: {apiVersion: client.authentication.k8s.io/v1, command: sh, args: [-c, "echo login >&2; exit 1"], interactiveMode: Never}}`, answer: controlPlane("1.2.3")},
-		"hangs": {user: "{token: x}", answer: func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }},
+		"login": {user: `{exec: {apiVersion: client.authentication.k8s.io/v1, command: sh, args: [-c, "echo login >&2; exit 1"], interactiveMode: Never}}`, response: controlPlane("1.2.3")},
+		"hangs": {user: "{token: x}", response: func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPerson(t)
-			p.env = append(p.env, "KUBECONFIG="+kubeconfig(t, tt.user, tt.answer))
+			p.env = append(p.env, "KUBECONFIG="+kubeconfig(t, tt.user, tt.response))
 			begun := time.Now()
 			requireVersion(t, p, "")
 			require.Less(t, time.Since(begun), time.Minute, "twice the limit of other requests")

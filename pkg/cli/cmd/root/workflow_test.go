@@ -29,7 +29,7 @@ type workflowHost struct {
 	refusals map[string]string
 	// firstID is the id of the task that the history has first.
 	firstID int
-	// waits replaces those of the instances, and others has the answers of more routes by their paths.
+	// waits replaces those of the instances, and others has the responses of more routes by their paths.
 	waits  map[string]workflowapi.Explanation
 	others map[string]string
 
@@ -59,7 +59,7 @@ const orderEvents = `00 "workflowStarted": {"version": {"name": "v2", "patches":
 func (h *workflowHost) serve(t *testing.T) string {
 	t.Helper()
 	mux := http.NewServeMux()
-	handle := func(pattern string, answer func(*http.Request, workflowapi.Instance) any) {
+	handle := func(pattern string, respond func(*http.Request, workflowapi.Instance) any) {
 		method, path, _ := strings.Cut(pattern, " ")
 		mux.HandleFunc(method+" "+workflowapi.Path+path, func(w http.ResponseWriter, r *http.Request) {
 			id := r.PathValue("id")
@@ -70,7 +70,7 @@ func (h *workflowHost) serve(t *testing.T) string {
 			case method == http.MethodPost && h.refusals[id] != "":
 				http.Error(w, `{"errorCode":"`+h.refusals[id]+`","message":"refused"}`, http.StatusConflict)
 			default:
-				assert.NoError(t, json.NewEncoder(w).Encode(answer(r, h.instances[max(at, 0)])))
+				assert.NoError(t, json.NewEncoder(w).Encode(respond(r, h.instances[max(at, 0)])))
 			}
 		})
 	}
@@ -126,8 +126,8 @@ func (h *workflowHost) serve(t *testing.T) string {
 	}
 	handle("POST ", note)
 	handle("POST /{id}/{action}", note)
-	for path, answer := range h.others {
-		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, answer) })
+	for path, response := range h.others {
+		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, response) })
 	}
 	mux.HandleFunc("GET /v1.0/healthz/outbound", func(http.ResponseWriter, *http.Request) {})
 	server := httptest.NewServer(mux)

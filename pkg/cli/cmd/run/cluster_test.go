@@ -59,13 +59,13 @@ func (s *screen) String() string {
 
 func runFile(t *testing.T) string {
 	t.Helper()
-	folder := t.TempDir()
+	dir := t.TempDir()
 	for _, app := range []string{"node", "python"} {
-		require.NoError(t, os.Mkdir(filepath.Join(folder, app), 0o755))
+		require.NoError(t, os.Mkdir(filepath.Join(dir, app), 0o755))
 	}
 	text := "version: 1\napps:\n- {appDirPath: node, appPort: 3000, containerImage: r/node:1, createService: true}\n- {appDirPath: python, containerImage: r/python:1}\n"
-	require.NoError(t, os.WriteFile(filepath.Join(folder, "dapr.yaml"), []byte(text), 0o600))
-	return folder
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "dapr.yaml"), []byte(text), 0o600))
+	return dir
 }
 
 // start runs the command. stop is Ctrl-C, and ended gives what it returns.
@@ -87,13 +87,13 @@ func start(t *testing.T, server *kubetest.Server, args ...string) (out *screen, 
 func TestRunInACluster(t *testing.T) {
 	server := kubetest.New(t, "/apis/dapr.io/v1alpha1/namespaces/default/configurations/appconfig")
 	server.Applied, server.Log = ready, "first\nsecond\n"
-	folder := runFile(t)
-	out, stop, ended := start(t, server, "-k", "-f", folder)
+	dir := runFile(t)
+	out, stop, ended := start(t, server, "-k", "-f", dir)
 	for _, line := range []string{"== APP - node == second\n", "== APP - python == second\n", "You're up and running!"} {
 		require.Eventually(t, func() bool { return strings.Contains(out.String(), line) }, 30*time.Second, 10*time.Millisecond, "%s", out)
 	}
 	require.Subset(t, server.Paths(), []string{deployments + "node", deployments + "python", "/api/v1/namespaces/default/services/node"})
-	text, err := os.ReadFile(filepath.Join(folder, "node", ".dapr", "deploy", "deployment.yaml"))
+	text, err := os.ReadFile(filepath.Join(dir, "node", ".dapr", "deploy", "deployment.yaml"))
 	require.NoError(t, err)
 	require.Contains(t, string(text), "dapr.io/config: appconfig\n")
 
@@ -108,11 +108,11 @@ func TestRunInANamespace(t *testing.T) {
 	const configuration = "/apis/dapr.io/v1alpha1/namespaces/shop/configurations/appconfig"
 	server := kubetest.New(t, configuration)
 	server.Applied, server.Log = ready, "line\n"
-	folder := runFile(t)
-	out, stop, ended := start(t, server, "-k", "-f", folder, "-n", "shop")
+	dir := runFile(t)
+	out, stop, ended := start(t, server, "-k", "-f", dir, "-n", "shop")
 	require.Eventually(t, func() bool { return strings.Contains(out.String(), "== APP - python == line\n") }, 30*time.Second, 10*time.Millisecond, "%s", out)
 	require.Subset(t, server.Paths(), []string{"/apis/apps/v1/namespaces/shop/deployments/node", "/api/v1/namespaces/shop/services/node"})
-	text, err := os.ReadFile(filepath.Join(folder, "node", ".dapr", "deploy", "deployment.yaml"))
+	text, err := os.ReadFile(filepath.Join(dir, "node", ".dapr", "deploy", "deployment.yaml"))
 	require.NoError(t, err)
 	require.Contains(t, string(text), "namespace: shop\n", "dapr stop reads it")
 	require.Contains(t, string(text), "dapr.io/config: appconfig\n")
@@ -230,8 +230,8 @@ func TestARunInAClusterEndsAtAFailedPull(t *testing.T) {
 
 func TestWhatRunInAClusterNeeds(t *testing.T) {
 	server := kubetest.New(t)
-	folder := runFile(t)
-	without := filepath.Join(folder, "without.yaml")
+	dir := runFile(t)
+	without := filepath.Join(dir, "without.yaml")
 	require.NoError(t, os.WriteFile(without, []byte("version: 1\napps: [{appDirPath: node}]\n"), 0o600))
 	for line, want := range map[string]string{
 		"-k":               "--kubernetes needs --run-file, the file that names the apps",

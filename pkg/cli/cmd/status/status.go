@@ -130,7 +130,7 @@ func readStatus(ctx context.Context, l layout.Layout, env cmdutil.Env) (runtimeS
 	for _, i := range running {
 		s.Apps = append(s.Apps, i.AppID)
 	}
-	// If the service does not answer, "dapr doctor" says why.
+	// If the service does not respond, "dapr doctor" says why.
 	if local, pid, _ := local.Status(ctx, l); pid != 0 {
 		s.Services = append(s.Services, "broker")
 		for _, port := range local.Redis {

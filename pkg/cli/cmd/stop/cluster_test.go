@@ -35,20 +35,20 @@ const (
 )
 
 func TestStopInACluster(t *testing.T) {
-	folder := t.TempDir()
-	write(t, filepath.Join(folder, "dapr.yaml"), "version: 1\napps:\n- {appDirPath: node}\n- {appDirPath: python}\n- {appDirPath: none}\n- {appDirPath: bad}\n- {appDirPath: held}\n")
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "dapr.yaml"), "version: 1\napps:\n- {appDirPath: node}\n- {appDirPath: python}\n- {appDirPath: none}\n- {appDirPath: bad}\n- {appDirPath: held}\n")
 	for _, name := range []string{"node", "python", "held"} {
-		write(t, filepath.Join(folder, name, ".dapr", "deploy", "deployment.yaml"), strings.ReplaceAll(deployment, "NAME", name))
+		write(t, filepath.Join(dir, name, ".dapr", "deploy", "deployment.yaml"), strings.ReplaceAll(deployment, "NAME", name))
 	}
-	write(t, filepath.Join(folder, "node", ".dapr", "deploy", "service.yaml"), strings.ReplaceAll(service, "NAME", "node"))
-	require.NoError(t, os.Mkdir(filepath.Join(folder, "none"), 0o755))
-	write(t, filepath.Join(folder, "bad", ".dapr", "deploy", "service.yaml"), "kind: Service\nmetadata: {name: bad}\n")
+	write(t, filepath.Join(dir, "node", ".dapr", "deploy", "service.yaml"), strings.ReplaceAll(service, "NAME", "node"))
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "none"), 0o755))
+	write(t, filepath.Join(dir, "bad", ".dapr", "deploy", "service.yaml"), "kind: Service\nmetadata: {name: bad}\n")
 
 	const prefix = "/apis/apps/v1/namespaces/default/deployments/"
 	server := kubetest.New(t, prefix+"node", "/api/v1/namespaces/shop/services/node",
 		prefix+"held", prefix+"other", "/api/v1/namespaces/default/services/node")
 	server.Forbidden = prefix + "held"
-	out, errOut, err := types(t, server.Kubeconfig, "-k", "-f", folder)
+	out, errOut, err := types(t, server.Kubeconfig, "-k", "-f", dir)
 	require.NoError(t, err, "an app that cannot be stopped does not make the command fail")
 	require.Equal(t, `ℹ️  node: deleted the Deployment node
 ℹ️  node: deleted the Service node
@@ -56,9 +56,9 @@ func TestStopInACluster(t *testing.T) {
 ℹ️  python: not found in the cluster "test" (context "test", `+server.URL+`)
 ✅  app stopped successfully: python
 `, out)
-	require.Equal(t, "❌  failed to stop app id none: no manifest found: neither "+filepath.Join(folder, "none", ".dapr", "deploy", "deployment.yaml")+
-		" nor "+filepath.Join(folder, "none", ".dapr", "deploy", "service.yaml")+` exists
-❌  failed to stop app id bad: `+filepath.Join(folder, "bad", ".dapr", "deploy", "service.yaml")+`, document 1: apiVersion, kind or metadata.name is missing
+	require.Equal(t, "❌  failed to stop app id none: no manifest found: neither "+filepath.Join(dir, "none", ".dapr", "deploy", "deployment.yaml")+
+		" nor "+filepath.Join(dir, "none", ".dapr", "deploy", "service.yaml")+` exists
+❌  failed to stop app id bad: `+filepath.Join(dir, "bad", ".dapr", "deploy", "service.yaml")+`, document 1: apiVersion, kind or metadata.name is missing
 ❌  failed to stop app id held: delete Deployment held: you may not
 `, errOut)
 	require.Equal(t, []string{"/api/v1/namespaces/default/services/node", prefix + "held", prefix + "other"}, server.Paths(),
@@ -86,11 +86,11 @@ func TestWhatStopInAClusterNeeds(t *testing.T) {
 }
 
 func TestStopInAnotherNamespaceThanThatOfTheLastRun(t *testing.T) {
-	folder := t.TempDir()
-	write(t, filepath.Join(folder, "dapr.yaml"), "version: 1\napps: [{appDirPath: node}]\n")
-	write(t, filepath.Join(folder, "node", ".dapr", "deploy", "service.yaml"), strings.ReplaceAll(service, "NAME", "node"))
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "dapr.yaml"), "version: 1\napps: [{appDirPath: node}]\n")
+	write(t, filepath.Join(dir, "node", ".dapr", "deploy", "service.yaml"), strings.ReplaceAll(service, "NAME", "node"))
 	server := kubetest.New(t, "/api/v1/namespaces/shop/services/node", "/api/v1/namespaces/bank/services/node")
-	_, _, err := types(t, server.Kubeconfig, "-k", "-f", folder, "-n", "bank")
+	_, _, err := types(t, server.Kubeconfig, "-k", "-f", dir, "-n", "bank")
 	require.NoError(t, err)
 	require.Equal(t, []string{"/api/v1/namespaces/shop/services/node"}, server.Paths())
 }

@@ -34,11 +34,11 @@ RUNNER is pytest, node (for node:test), go or junit. No file is overwritten.`,
 			return nil, cobra.ShellCompDirectiveFilterDirs
 		},
 		RunE: func(_ *cobra.Command, args []string) error {
-			folder := "."
+			dir := "."
 			if len(args) > 1 {
-				folder = args[1]
+				dir = args[1]
 			}
-			setup, err := testsetup.New(args[0], folder)
+			setup, err := testsetup.New(args[0], dir)
 			if err != nil {
 				return err
 			}
@@ -78,9 +78,9 @@ func writeSetup(f *cmdutil.Factory, setup *testsetup.Setup) error {
 	return nil
 }
 
-// nearestRunFile returns the run file that a set-up in the folder finds, or "".
-func nearestRunFile(folder string) string {
-	dir, err := filepath.Abs(folder)
+// nearestRunFile returns the run file that a set-up in the directory finds, or "".
+func nearestRunFile(directory string) string {
+	dir, err := filepath.Abs(directory)
 	for ; err == nil; dir = filepath.Dir(dir) {
 		for _, name := range []string{runfile.Name, "dapr.yml"} {
 			if _, err := os.Stat(filepath.Join(dir, name)); err == nil {

@@ -148,7 +148,7 @@ func (opts *options) complete(cmd *cobra.Command) error {
 	}
 	opts.own.FreeAppPort = opts.own.AppPort == 0
 	opts.ownFlags = slices.DeleteFunc([]string{"app-port", "app-protocol", "config", "resources-path"}, func(name string) bool { return !cmd.Flags().Changed(name) })
-	// The folder of another environment has neither the runtime nor the user's components.
+	// The directory of another environment has neither the runtime nor the user's components.
 	if outer := testworld.OuterPath(opts.Env); outer != "" && (opts.RuntimePath == "" || opts.RuntimePath == opts.Env.Get("DAPR_RUNTIME_PATH")) {
 		opts.RuntimePath = outer
 	}
@@ -213,8 +213,8 @@ func (opts *options) printResult(result testworld.Result) {
 	}
 }
 
-func (opts *options) printKept(folder string) {
-	opts.world.Info("The data is kept. To see it: dapr dashboard --kept --runtime-path %s", folder)
+func (opts *options) printKept(dir string) {
+	opts.world.Info("The data is kept. To see it: dapr dashboard --kept --runtime-path %s", dir)
 }
 
 // apps returns the apps of the run file and that of the command, as "dapr run" would start them.
@@ -256,7 +256,7 @@ func (opts *options) apps(ctx context.Context) ([]runner.RunOptions, error) {
 func (opts *options) ownApp(l layout.Layout, apps []runner.RunOptions) (own runner.RunOptions, err error) {
 	own = opts.own
 	own.Layout = l
-	if own.Config != "" { // the sidecar may run in the folder of the app
+	if own.Config != "" { // the sidecar may run in the directory of the app
 		if own.Config, err = filepath.Abs(own.Config); err != nil {
 			return own, err
 		}

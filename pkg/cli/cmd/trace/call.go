@@ -10,7 +10,7 @@ import (
 // longestTurn is the number of characters of a message that the tree shows.
 const longestTurn = 200
 
-// describeCall returns the tokens of a call of a model or a tool, and its last message with the answer. Both are empty
+// describeCall returns the tokens of a call of a model or a tool, and its last message with the response. Both are empty
 // for any other span.
 func describeCall(s zipkin.Span) (usage string, said []string) {
 	call := tracetree.CallOf(s)

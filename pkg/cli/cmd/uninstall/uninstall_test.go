@@ -19,20 +19,20 @@ func TestResourcesAreSavedBeforeTheirDeletion(t *testing.T) {
 	now := func() time.Time { return time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC) }
 	const file = "dapr-resources-20260102-030405.yaml"
 	for name, tt := range map[string]struct {
-		yes, terminal bool
-		answer, want  string
+		yes, terminal  bool
+		response, want string
 	}{
 		"--yes":                {yes: true},
-		"agreed":               {terminal: true, answer: "y\n"},
-		"refused":              {terminal: true, answer: "\n", want: "nothing was deleted"},
-		"nobody can be asked":  {answer: "y\n", want: "nothing was deleted: confirm the deletion of these resources with --yes, or keep them by leaving out --all"},
-		"the input has no end": {terminal: true, answer: "no", want: "nothing was deleted"},
+		"agreed":               {terminal: true, response: "y\n"},
+		"refused":              {terminal: true, response: "\n", want: "nothing was deleted"},
+		"nobody can be asked":  {response: "y\n", want: "nothing was deleted: confirm the deletion of these resources with --yes, or keep them by leaving out --all"},
+		"the input has no end": {terminal: true, response: "no", want: "nothing was deleted"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
 			streams, in, out, _ := iostreams.Test()
 			streams.SetTTY(tt.terminal, false, false)
-			_, _ = in.Write([]byte(tt.answer))
+			_, _ = in.Write([]byte(tt.response))
 			f := cmdutil.NewFactory(nil, streams)
 			f.Now = now
 			opts := &uninstallOptions{Factory: f, yes: tt.yes}

@@ -60,7 +60,7 @@ With --kubernetes, print the version of the control plane too.`,
 
 func versionRun(ctx context.Context, opts *versionOptions) error {
 	l, err := opts.Layout()
-	if err != nil && !errors.Is(err, cmdutil.ErrNoHome) { // without a home folder the CLI still has a version
+	if err != nil && !errors.Is(err, cmdutil.ErrNoHome) { // without a home directory the CLI still has a version
 		return err
 	}
 	skew := func() string { return "" }
@@ -103,26 +103,26 @@ const skewTimeout = time.Second
 
 // checkSkew starts to compare the version of the control plane with the CLI's. The
 // returned function waits for the result: a warning, or "" if the versions fit or the
-// cluster does not answer.
+// cluster does not respond.
 func (opts *versionOptions) checkSkew(ctx context.Context) (skew func() string) {
 	cluster, err := kube.Connect(opts.Factory)
 	if err != nil || !cluster.NeedsNoLogin() {
 		return func() string { return "" }
 	}
 	ctx, cancel := context.WithTimeout(kubernetes.WithWarnings(ctx, func(string) {}), skewTimeout)
-	answer := make(chan string, 1)
+	response := make(chan string, 1)
 	go func() {
 		services, err := cluster.ControlPlane(ctx)
 		if err != nil {
 			services = nil // the user did not ask about a cluster
 		}
-		answer <- kubernetes.SkewWarning(services, version.Version())
+		response <- kubernetes.SkewWarning(services, version.Version())
 	}()
 	return func() string {
 		defer cancel()
 		// DNS lookups may ignore the context.
 		select {
-		case text := <-answer:
+		case text := <-response:
 			return text
 		case <-ctx.Done():
 			return ""

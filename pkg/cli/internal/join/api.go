@@ -88,7 +88,7 @@ func setStatus(h http.Header, e *apierror.Error) {
 	h.Set("Grpc-Message", string(message))
 }
 
-// pass answers a request, or returns an error and writes nothing.
+// pass responds to a request, or returns an error and writes nothing.
 func (p apiPort) pass(w http.ResponseWriter, r *http.Request) *apierror.Error {
 	if reason := crosssite.Refusal(r, nil); reason != "" {
 		return refused(reason)
@@ -133,7 +133,7 @@ func interrupted(err error) *apierror.Error {
 		"the connection to the sidecar in the cluster has ended, and it may have processed the request: %w", err)
 }
 
-// forward sends a request over a link, and copies the answer. After an error it has written nothing.
+// forward sends a request over a link, and copies the response. After an error it has written nothing.
 func (p apiPort) forward(w http.ResponseWriter, r *http.Request, l *link) (failure error) {
 	l.requests.Add(1)
 	defer l.requests.Add(-1)
@@ -156,7 +156,7 @@ func (p apiPort) forward(w http.ResponseWriter, r *http.Request, l *link) (failu
 		ModifyResponse: func(res *http.Response) error {
 			closeIfUnread()
 			if p.grpc {
-				res.Body = &grpcAnswer{ReadCloser: res.Body, response: res}
+				res.Body = &grpcResponse{ReadCloser: res.Body, response: res}
 			}
 			return nil
 		},
@@ -168,7 +168,7 @@ func (p apiPort) forward(w http.ResponseWriter, r *http.Request, l *link) (failu
 	if p.grpc {
 		proxy.Transport = l.grpc
 	}
-	w.Header()["Content-Type"] = nil                     // or net/http would guess one for an answer that has none
+	w.Header()["Content-Type"] = nil                     // or net/http would guess one for a response that has none
 	_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/2 is always duplex
 	proxy.ServeHTTP(w, r)
 	return failure
@@ -218,14 +218,14 @@ func (b *requestBody) Close() error {
 	return nil
 }
 
-// grpcAnswer ends an answer that breaks off with the status Unavailable, after which SDKs connect again. A reset of the
+// grpcResponse ends a response that breaks off with the status Unavailable, after which SDKs connect again. A reset of the
 // stream would be Internal.
-type grpcAnswer struct {
+type grpcResponse struct {
 	io.ReadCloser
 	response *http.Response
 }
 
-func (b *grpcAnswer) Read(p []byte) (int, error) {
+func (b *grpcResponse) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
 		b.response.Trailer = make(http.Header)

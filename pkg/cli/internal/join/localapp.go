@@ -30,7 +30,7 @@ const (
 	listenInterval = 500 * time.Millisecond
 	// inspectTimeout is how long the local app has to say what it declares.
 	inspectTimeout = 30 * time.Second
-	// maxDeclaration is the size of that answer, in bytes.
+	// maxDeclaration is the size of that response, in bytes.
 	maxDeclaration = 4 << 20
 	tokenHeader    = "dapr-api-token"
 )
@@ -85,7 +85,7 @@ func (s *Session) compare(local declaration, deployed joinapi.Welcome) {
 	}
 }
 
-// declaration asks the local app. An app that does not answer declares nothing.
+// declaration asks the local app. An app that does not respond declares nothing.
 func (s *Session) declaration(ctx context.Context) declaration {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
@@ -113,7 +113,7 @@ func (s *Session) askOverHTTP(ctx context.Context, secure *tls.Config) (d declar
 	if secure != nil {
 		base = "https://" + s.o.AppAddresses[0]
 	}
-	get := func(path string, answer any) {
+	get := func(path string, response any) {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, base+path, nil)
 		if err != nil {
 			return
@@ -127,7 +127,7 @@ func (s *Session) askOverHTTP(ctx context.Context, secure *tls.Config) (d declar
 		}
 		defer res.Body.Close()
 		if res.StatusCode == http.StatusOK {
-			_ = json.NewDecoder(io.LimitReader(res.Body, maxDeclaration)).Decode(answer) // some apps answer every path with a page
+			_ = json.NewDecoder(io.LimitReader(res.Body, maxDeclaration)).Decode(response) // some apps respond to every path with a page
 		}
 	}
 	var subscriptions []struct{ PubSubName, Topic string }

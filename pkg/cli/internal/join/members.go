@@ -85,7 +85,7 @@ func (s *Session) keepJoined(ctx context.Context, m *member) {
 			err = s.serve(ctx, m, sidecar, wire)
 		}
 		again := ctx.Err() == nil && s.noteFailure(m, err)
-		if !again || joinapi.CodeOf(err) == "" { // an answer of the sidecar shows that the way to it works
+		if !again || joinapi.CodeOf(err) == "" { // a response of the sidecar shows that the way to it works
 			s.o.Target.Reset(sidecar)
 		}
 		if !again || pauses.Wait(ctx) != nil {

@@ -52,7 +52,7 @@ func playApp() error {
 	return http.ListenAndServe("127.0.0.1:"+os.Getenv("APP_PORT"), &app{name: string(name), topics: []string{string(name)}})
 }
 
-// playCLI runs the app in the current folder, which is also its runtime folder. sidecars has those to join, as JSON.
+// playCLI runs the app in the current directory, which is also its runtime directory. sidecars has those to join, as JSON.
 func playCLI(sidecars string) error {
 	var all []join.Sidecar
 	program, err := os.Executable()
@@ -181,7 +181,7 @@ func TestRunRestartsTheApp(t *testing.T) {
 	require.Empty(t, left)
 }
 
-// grpcApp answers with its name, and subscribes to a topic of that name.
+// grpcApp responds with its name, and subscribes to a topic of that name.
 type grpcApp struct {
 	runtimev1.UnimplementedAppCallbackServer
 	name string

@@ -103,7 +103,7 @@ func Open(ctx context.Context, o Options) (*Session, error) {
 	return s, nil
 }
 
-// awaitStart waits until the session is open on a sidecar, and the others have answered too.
+// awaitStart waits until the session is open on a sidecar, and the others have responded too.
 func (s *Session) awaitStart(ctx context.Context) error {
 	slow, late := time.After(slowStart), time.After(startTimeout)
 	var stragglers <-chan time.Time

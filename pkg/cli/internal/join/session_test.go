@@ -235,23 +235,23 @@ func TestFaults(t *testing.T) {
 	first := s.pod(joinapi.ModeDeployed)
 	c := s.target(first)
 	l := mustOpen(t, c, &app{name: "one"})
-	// hang sends a GET that gets no answer, over a connection that was used before.
+	// hang sends a GET that gets no response, over a connection that was used before.
 	hang := func() <-chan rig.Answer {
 		l.Call(http.MethodGet, "/v1.0/invoke/frontend/method/who", "").Is(t, 200, "frontend")
 		s.front.seen.Reset()
-		answer := make(chan rig.Answer, 1)
+		response := make(chan rig.Answer, 1)
 		go func() {
 			a, _ := l.Try(http.MethodGet, "/v1.0/invoke/frontend/method/hang", "")
-			answer <- a
+			response <- a
 		}()
 		s.front.awaitSeen(t, "hang\n")
-		return answer
+		return response
 	}
 
 	t.Run("a request whose connection is cut is not repeated", func(t *testing.T) {
-		answer := hang()
+		response := hang()
 		c.cut(1) // the session stays
-		rig.Next(t, answer).IsError(t, 502, "ERR_JOIN_INTERRUPTED", "may have processed")
+		rig.Next(t, response).IsError(t, 502, "ERR_JOIN_INTERRUPTED", "may have processed")
 		require.Equal(t, "hang\n", s.front.seen.String())
 	})
 	t.Run("a request waits while the session reconnects", func(t *testing.T) {
@@ -260,22 +260,22 @@ func TestFaults(t *testing.T) {
 		awaitText(t, &l.out, lost, 1)
 		s.awaitWho("one", "pod")
 		eventually.True(t, func() bool { return c.prepared.Load() > 1 }, "the target may replace a holder")
-		answer := make(chan rig.Answer, 1)
+		response := make(chan rig.Answer, 1)
 		go func() {
 			a, _ := l.Try(http.MethodPost, "/v1.0/state/store", `[{"key": "a", "value": 1}]`)
-			answer <- a
+			response <- a
 		}()
 		s.awaitWho("one", "pod")
 		c.down.Store(false)
-		rig.Next(t, answer).Is(t, 204, "")
+		rig.Next(t, response).Is(t, 204, "")
 		awaitText(t, &l.out, back, 1)
 		s.awaitWho("one", "one")
 	})
 	t.Run("a hanging connection ends on both sides", func(t *testing.T) {
-		answer := hang()
+		response := hang()
 		c.hanging.Store(true)
 		defer c.hanging.Store(false)
-		rig.Next(t, answer).IsError(t, 502, "ERR_JOIN_INTERRUPTED", "may have processed")
+		rig.Next(t, response).IsError(t, 502, "ERR_JOIN_INTERRUPTED", "may have processed")
 		awaitText(t, &l.out, lost, 2)
 		s.awaitWho("one", "pod")
 		c.hanging.Store(false)
@@ -372,7 +372,7 @@ func TestTokens(t *testing.T) {
 		require.NoError(t, err)
 		defer conn.Close()
 		require.NoError(t, conn.SetDeadline(time.Now().Add(rig.Deadline)))
-		const skipped = 256<<10 + 1 // by net/http, before it answers
+		const skipped = 256<<10 + 1 // by net/http, before it responds
 		fmt.Fprint(conn, "POST /v1.0/state/store HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000000\r\n\r\n", strings.Repeat(" ", skipped))
 		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		require.NoError(t, err)

@@ -46,7 +46,7 @@ func TestMain(m *testing.M) {
 	case slices.Contains(os.Args, roleCLI):
 		err = playCLI(os.Args[2])
 	default:
-		if err = os.Chdir("../.."); err == nil { // rig expects the repository two folders above
+		if err = os.Chdir("../.."); err == nil { // rig expects the repository two directories above
 			os.Exit(m.Run())
 		}
 	}
@@ -56,7 +56,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// app is an HTTP app that answers with its name.
+// app is an HTTP app that responds with its name.
 type app struct {
 	name string
 	// topics and actorTypes are what it declares.
@@ -151,7 +151,7 @@ func (s *system) pod(mode string) *rig.Sidecar {
 	return pod
 }
 
-// who returns the name of the app that answers a call of shop with the mark of a session, or without one.
+// who returns the name of the app that responds to a call of shop with the mark of a session, or without one.
 func (s *system) who(session string) string {
 	var headers []string
 	if session != "" {

@@ -119,7 +119,7 @@ func (r records) List(context.Context, schedulerapi.ListRequest) (page scheduler
 	return page, nil
 }
 
-// serveEtcd answers range requests for the keys of an export, after a login.
+// serveEtcd responds to range requests for the keys of an export, after a login.
 func serveEtcd(t *testing.T, stored map[string][]byte) *etcd {
 	t.Helper()
 	keys := slices.Sorted(maps.Keys(stored))

@@ -42,7 +42,7 @@ func (e *etcd) export(ctx context.Context) ([]byte, error) {
 		e.token = login.Token
 	}
 	// In the user's own etcd, the jobs of a migration that was undone are still there.
-	earlier, err := e.folder(ctx, recovery.ExternalPrefix+"jobs")
+	earlier, err := e.dir(ctx, recovery.ExternalPrefix+"jobs")
 	if err != nil {
 		return nil, err
 	}
@@ -51,10 +51,10 @@ func (e *etcd) export(ctx context.Context) ([]byte, error) {
 			quantity.Count(len(earlier), "job"), recovery.ExternalPrefix)
 	}
 	var file struct{ Jobs, Counters map[string][]byte }
-	if file.Jobs, err = e.folder(ctx, "dapr/jobs"); err != nil {
+	if file.Jobs, err = e.dir(ctx, "dapr/jobs"); err != nil {
 		return nil, err
 	}
-	if file.Counters, err = e.folder(ctx, "dapr/counters"); err != nil {
+	if file.Counters, err = e.dir(ctx, "dapr/counters"); err != nil {
 		return nil, err
 	}
 	var out bytes.Buffer
@@ -62,8 +62,8 @@ func (e *etcd) export(ctx context.Context) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// folder returns the keys below NAME/ with their values.
-func (e *etcd) folder(ctx context.Context, name string) (map[string][]byte, error) {
+// dir returns the keys below NAME/ with their values.
+func (e *etcd) dir(ctx context.Context, name string) (map[string][]byte, error) {
 	all := make(map[string][]byte)
 	from, end := []byte(name+"/"), []byte(name+"0") // "0" follows "/"
 	for {
@@ -84,7 +84,7 @@ func (e *etcd) folder(ctx context.Context, name string) (map[string][]byte, erro
 	}
 }
 
-func (e *etcd) call(ctx context.Context, method string, request, answer any) error {
+func (e *etcd) call(ctx context.Context, method string, request, response any) error {
 	body, err := json.Marshal(request)
 	if err != nil {
 		return err
@@ -105,7 +105,7 @@ func (e *etcd) call(ctx context.Context, method string, request, answer any) err
 		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 300)) // the status says enough without it
 		return fmt.Errorf("read Dapr's etcd: %s", printable.Sprintf("%s: %s", resp.Status, bytes.TrimSpace(reason)))
 	}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxPageSize)).Decode(answer); err != nil {
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxPageSize)).Decode(response); err != nil {
 		return fmt.Errorf("read Dapr's etcd: %w", err)
 	}
 	return nil

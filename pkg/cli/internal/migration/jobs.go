@@ -74,7 +74,7 @@ func (m *Migration) readJobs(ctx context.Context, v helm.Values) ([]byte, error)
 		if pods[i].Status.Phase != corev1.PodRunning {
 			continue
 		}
-		// Any member will do, because it answers only with a majority.
+		// Any member will do, because it responds only with a majority.
 		forward := portforward.New(m.cluster.Config(), m.Namespace, pods[i].Name)
 		var export []byte
 		export, err = (&etcd{dial: forward.To(etcdPort)}).export(ctx)

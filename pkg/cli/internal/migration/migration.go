@@ -33,7 +33,7 @@ const (
 type Options struct {
 	// Namespace is the control plane's, or "" to search for it.
 	Namespace string
-	// Folder is where the backup goes. For a migration that has begun, "" means the folder of its first run.
+	// Folder is where the backup goes. For a migration that has begun, "" means the directory of its first run.
 	Folder string
 	// Change edits the chart's values after they have been translated. It may be nil.
 	Change func(helm.Values) error

@@ -20,7 +20,7 @@ const (
 	recordKey     = "migration.json"
 )
 
-// record is what a run needs to continue another. It has no secrets; those are in the folder.
+// record is what a run needs to continue another. It has no secrets; those are in the directory.
 type record struct {
 	Version int       `json:"version"`
 	Started time.Time `json:"started"`

@@ -105,7 +105,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	code, body := s.answer(r)
+	code, body := s.respond(r)
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
 	s.check(json.NewEncoder(w).Encode(body))
@@ -118,7 +118,7 @@ func (s *Server) check(err error) {
 	}
 }
 
-func (s *Server) answer(r *http.Request) (code int, body any) {
+func (s *Server) respond(r *http.Request) (code int, body any) {
 	path := r.URL.Path
 	switch path {
 	case "/version":

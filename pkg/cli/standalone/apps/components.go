@@ -32,7 +32,7 @@ const (
 	ComponentUnused   = "unused"      // no running app has it
 )
 
-// Components returns the components of all running apps, and those in the runtime folder that no
+// Components returns the components of all running apps, and those in the runtime directory that no
 // app uses. They are sorted by name and app.
 func Components(l layout.Layout) ([]Component, error) {
 	running, err := instances.List(l.Instances())

@@ -71,7 +71,7 @@ func StopFile(ctx context.Context, l layout.Layout, path string, appIDs []string
 	return stopWhole(ctx, l, found)
 }
 
-// StopAll ends all apps and sidecars of the runtime folder and waits until their processes have ended. It returns the
+// StopAll ends all apps and sidecars of the runtime directory and waits until their processes have ended. It returns the
 // ids of the apps, sorted.
 func StopAll(ctx context.Context, l layout.Layout) ([]string, error) {
 	var stopped []string

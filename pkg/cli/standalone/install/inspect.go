@@ -169,7 +169,7 @@ func unfinished(l layout.Layout) ([]string, error) {
 	return left, nil
 }
 
-// ForeignFiles lists the files in the programs' folder that Init did not create.
+// ForeignFiles lists the files in the programs' directory that Init did not create.
 func ForeignFiles(l layout.Layout) ([]string, error) {
 	inv, err := readInventory(l)
 	if err != nil {

@@ -35,7 +35,7 @@ const (
 )
 
 // defaultFiles are the templates in embed.Selfhosted, and the paths of their files in the
-// runtime folder.
+// runtime directory.
 var defaultFiles = []string{
 	configFile, statestoreFile, pubsubFile,
 	"components/binarystore.yaml" + defaults.FileEnding,
@@ -76,7 +76,7 @@ type InitOptions struct {
 	CommonDrivers bool
 }
 
-// Init installs the runtime: the programs, the default resources and the folders that they
+// Init installs the runtime: the programs, the default resources and the directories that they
 // need. Programs of another version are replaced. Other files that exist are kept. If a
 // step fails, Init restores the previous state.
 func Init(ctx context.Context, l layout.Layout, s Source, opts InitOptions) (*InitReport, error) {
@@ -101,7 +101,7 @@ func install(ctx context.Context, in installer, templates []string) (_ *InitRepo
 	defer func() {
 		err = errors.Join(err, release())
 		if err != nil && !existed {
-			_ = os.Remove(l.Root) // succeeds only if the folder is empty
+			_ = os.Remove(l.Root) // succeeds only if the directory is empty
 		}
 	}()
 
@@ -140,11 +140,11 @@ type installer struct {
 func (in *installer) install(ctx context.Context, templates []string) error {
 	l := in.layout
 	hadComponents := layout.Exists(l.Components())
-	for _, folder := range []struct {
+	for _, dir := range []struct {
 		path string
 		perm fs.FileMode
 	}{{l.Root, 0o755}, {l.Bin(), 0o755}, {l.Components(), 0o755}, {l.Data(), 0o700}} {
-		if err := in.makeFolder(folder.path, folder.perm); err != nil {
+		if err := in.makeDir(dir.path, dir.perm); err != nil {
 			return err
 		}
 	}
@@ -191,18 +191,18 @@ func (in *installer) outcome() Outcome {
 	}
 }
 
-func (in *installer) makeFolder(folder string, perm fs.FileMode) error {
-	rel := in.layout.Relative(folder)
-	err := os.Mkdir(folder, perm)
+func (in *installer) makeDir(dir string, perm fs.FileMode) error {
+	rel := in.layout.Relative(dir)
+	err := os.Mkdir(dir, perm)
 	if errors.Is(err, fs.ErrExist) {
-		info, err := os.Stat(folder)
+		info, err := os.Stat(dir)
 		if err == nil && !info.IsDir() {
-			err = fmt.Errorf("%s is a file, but must be a directory: move it away", folder)
+			err = fmt.Errorf("%s is a file, but must be a directory: move it away", dir)
 		}
-		if err == nil && protect(folder, info) {
+		if err == nil && protect(dir, info) {
 			in.verify = true // others may have changed programs
 		}
-		// The runtime folder is made by the lock in it, before this.
+		// The runtime directory is made by the lock in it, before this.
 		if rel == "." {
 			in.inventory.set(item{Path: rel, Folder: true})
 		}
@@ -211,7 +211,7 @@ func (in *installer) makeFolder(folder string, perm fs.FileMode) error {
 	if err != nil {
 		return fmt.Errorf("create directory: %w", err)
 	}
-	in.undo = append(in.undo, func() error { return os.Remove(folder) })
+	in.undo = append(in.undo, func() error { return os.Remove(dir) })
 	in.inventory.set(item{Path: rel, Folder: true})
 	return nil
 }

@@ -34,7 +34,7 @@ func newLayout(t *testing.T) layout.Layout {
 	return layout.Layout{Root: filepath.Join(t.TempDir(), layout.FolderName)}
 }
 
-// tree lists what lies below a folder, with the content of files.
+// tree lists what lies below a directory, with the content of files.
 func tree(t *testing.T, root string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
@@ -89,7 +89,7 @@ func TestInitFillsAnEmptyHome(t *testing.T) {
 	}
 }
 
-func TestStateFileInAFolderWithSpecialCharacters(t *testing.T) {
+func TestStateFileInADirectoryWithSpecialCharacters(t *testing.T) {
 	l := layout.Layout{Root: filepath.Join(t.TempDir(), "a b%20#c", layout.FolderName)}
 	require.NoError(t, os.MkdirAll(l.Data(), 0o755))
 	db, err := sql.Open("sqlite", fileURI(l.StateDB()))
@@ -172,7 +172,7 @@ func TestFailedInitChangesNothing(t *testing.T) {
 		s.Payload.(fstest.MapFS)[embed.ProgramsFile] = other[embed.ProgramsFile]
 		return s
 	}
-	folderInTheWay := func(t *testing.T, l layout.Layout) {
+	dirInTheWay := func(t *testing.T, l layout.Layout) {
 		t.Helper()
 		require.NoError(t, os.RemoveAll(l.Inventory()))
 		require.NoError(t, os.MkdirAll(filepath.Join(l.Inventory(), "x"), 0o755))
@@ -205,7 +205,7 @@ func TestFailedInitChangesNothing(t *testing.T) {
 			err:    "is a file, but must be a directory",
 		},
 		"last step fails": {
-			before: folderInTheWay,
+			before: dirInTheWay,
 			source: func(t *testing.T) Source { t.Helper(); return testSource(t, "1.0.0") },
 			err:    "inventory",
 		},
@@ -368,7 +368,7 @@ func TestRemoval(t *testing.T) {
 		before  []string // files of the user
 		between func(t *testing.T, l layout.Layout)
 		all     bool
-		left    []string // nil when the runtime folder goes
+		left    []string // nil when the runtime directory goes
 	}{
 		"takes all that Init made": {},
 		"keeps the state": {

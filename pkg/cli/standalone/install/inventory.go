@@ -16,16 +16,16 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
-// inventory lists the files and folders that Init created. Uninstall removes only these.
+// inventory lists the files and directories that Init created. Uninstall removes only these.
 type inventory struct {
 	// Version is the version of the installed programs.
 	Version string `json:"version"`
 	Entries []item `json:"entries"`
 }
 
-// item is a file or a folder.
+// item is a file or a directory.
 type item struct {
-	// Path is relative to the runtime folder, with slashes.
+	// Path is relative to the runtime directory, with slashes.
 	Path   string `json:"path"`
 	Folder bool   `json:"folder,omitempty"`
 	// Size (in bytes) and SHA256 describe a file when it was created.
@@ -33,7 +33,7 @@ type item struct {
 	SHA256 string `json:"sha256,omitempty"`
 }
 
-// Initialised reports whether Init has installed the runtime, or the one that the folder borrows.
+// Initialised reports whether Init has installed the runtime, or the one that the directory borrows.
 func Initialised(l layout.Layout) bool {
 	_, err := os.Stat(withPrograms(l).Inventory())
 	return err == nil

@@ -14,7 +14,7 @@ const keptVersion = 1
 // inventory, so that a later uninstall can tell them from files of the user's or of Dapr's with the same names.
 type keptDefaults struct {
 	Version int `json:"version"`
-	// SHA256 has the hash of each file at the time of the uninstall, by its path in the runtime folder.
+	// SHA256 has the hash of each file at the time of the uninstall, by its path in the runtime directory.
 	SHA256 map[string]string `json:"sha256"`
 }
 

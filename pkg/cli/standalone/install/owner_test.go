@@ -51,7 +51,7 @@ func TestProgramsThatOthersCanReplaceAreNotRun(t *testing.T) {
 	require.Equal(t, "n/a", RuntimeVersion(t.Context(), l, nil))
 }
 
-func TestARuntimeFolderThatTheUserCannotWriteTo(t *testing.T) {
+func TestARuntimeDirectoryThatTheUserCannotWriteTo(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("there is no folder that root cannot write to")
 	}

@@ -33,7 +33,7 @@ func RuntimeBuildInfo(ctx context.Context, l layout.Layout, env []string) string
 
 func ask(ctx context.Context, l layout.Layout, env []string, flag string) (string, error) {
 	l = withPrograms(l)
-	if l == (layout.Layout{}) { // its paths would be relative to the current folder
+	if l == (layout.Layout{}) { // its paths would be relative to the current directory
 		return "", errors.New("no directory for the runtime")
 	}
 	if err := l.CheckOwner(); err != nil {

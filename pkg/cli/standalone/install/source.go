@@ -19,13 +19,13 @@ import (
 var programs = []string{layout.Daprd, layout.DaprdAll, layout.ControlPlane}
 
 // Source is where the runtime's programs are installed from: the CLI contains them, or else
-// they are in the same folder as the CLI.
+// they are in the same directory as the CLI.
 type Source struct {
 	// Payload has the programs inside the CLI. It may be empty.
 	Payload fs.FS
 	// LinuxPayloads have the programs for container images.
 	LinuxPayloads []fs.FS
-	// Beside is the folder of the CLI.
+	// Beside is the directory of the CLI.
 	Beside string
 	// Version is the version of the CLI.
 	Version string

@@ -19,17 +19,17 @@ type Removal struct {
 	Running []string
 	// Remove are absolute paths in the order of their removal.
 	Remove []string
-	// trees are the folders in Remove that are removed with their content. The others are
+	// trees are the directories in Remove that are removed with their content. The others are
 	// removed only if they are empty.
 	trees map[string]bool
-	// Keep lists the files in the runtime folder that are kept.
+	// Keep lists the files in the runtime directory that are kept.
 	Keep []Kept
 	// changed is what Do writes to keptPath. See keptDefaults.
 	changed  map[string]string
 	keptPath string
 }
 
-// Kept is a file or folder that is kept.
+// Kept is a file or directory that is kept.
 type Kept struct {
 	// Path is absolute.
 	Path string
@@ -55,7 +55,7 @@ func PlanRemoval(l layout.Layout, all bool) (*Removal, error) {
 	}
 	p.plan.Running = slices.Compact(p.plan.Running) // List sorts
 	if layout.Exists(l.Root) {
-		if _, err := p.folder(l.Root); err != nil {
+		if _, err := p.dir(l.Root); err != nil {
 			return nil, fmt.Errorf("read the runtime directory: %w", err)
 		}
 	}
@@ -70,9 +70,9 @@ type planner struct {
 	plan      Removal
 }
 
-// folder plans the removal of the content of a folder, and of the folder itself if it would be
-// empty. It reports whether the folder will be removed.
-func (p *planner) folder(path string) (removed bool, err error) {
+// dir plans the removal of the content of a directory, and of the directory itself if it would be
+// empty. It reports whether the directory will be removed.
+func (p *planner) dir(path string) (removed bool, err error) {
 	entries, err := os.ReadDir(path)
 	if err != nil {
 		return false, err
@@ -86,7 +86,7 @@ func (p *planner) folder(path string) (removed bool, err error) {
 		removed := false
 		switch why, remove := p.decide(child, e); {
 		case e.IsDir() && why == "" && !remove:
-			removed, err = p.folder(child)
+			removed, err = p.dir(child)
 		case remove:
 			removed = true
 			p.plan.Remove = append(p.plan.Remove, child)
@@ -106,7 +106,7 @@ func (p *planner) folder(path string) (removed bool, err error) {
 	return true, nil
 }
 
-// decide reports whether to remove a file or folder, or why to keep it. For a folder whose
+// decide reports whether to remove a file or directory, or why to keep it. For a directory whose
 // content decides, it returns "" and false.
 func (p *planner) decide(path string, e fs.DirEntry) (why string, remove bool) {
 	l := p.layout
@@ -152,10 +152,10 @@ func (p *planner) changedDefaults() map[string]string {
 	return changed
 }
 
-func (p *planner) isOurs(folder string) bool {
+func (p *planner) isOurs(dir string) bool {
 	l := p.layout
-	_, ok := p.inventory.find(l.Relative(folder))
-	return ok || p.all && slices.Contains([]string{l.Root, l.Bin(), l.Components(), l.Data(), l.Logs()}, folder)
+	_, ok := p.inventory.find(l.Relative(dir))
+	return ok || p.all && slices.Contains([]string{l.Root, l.Bin(), l.Components(), l.Data(), l.Logs()}, dir)
 }
 
 // isChanged also returns true for a file that cannot be read.
@@ -164,8 +164,8 @@ func isChanged(path string, made item) bool {
 	return err != nil || sum != made.SHA256
 }
 
-func isEmpty(folder string) bool {
-	entries, err := os.ReadDir(folder)
+func isEmpty(dir string) bool {
+	entries, err := os.ReadDir(dir)
 	return err == nil && len(entries) == 0
 }
 

@@ -1,4 +1,4 @@
-// Package layout knows the paths in the runtime folder, and who may write to it.
+// Package layout knows the paths in the runtime directory, and who may write to it.
 package layout
 
 import (
@@ -15,17 +15,17 @@ import (
 	"github.com/hyperdapr/dapr/pkg/localservice"
 )
 
-// Layout has the paths of all files in the runtime folder.
+// Layout has the paths of all files in the runtime directory.
 type Layout struct {
-	// Root is the absolute path of the runtime folder, by default ~/.dapr.
+	// Root is the absolute path of the runtime directory, by default ~/.dapr.
 	Root string
 }
 
-// FolderName is the name of the runtime folder in the home folder or in the folder of
+// FolderName is the name of the runtime directory in the home directory or in the directory of
 // --runtime-path.
 const FolderName = ".dapr"
 
-// Bin is the folder of the programs.
+// Bin is the directory of the programs.
 func (l Layout) Bin() string { return filepath.Join(l.Root, "bin") }
 
 // Daprd is the program of the sidecar.
@@ -40,19 +40,19 @@ func (l Layout) ControlPlane() string { return l.Program(ControlPlane) }
 // Program returns the path of an installed program. name has no ".exe".
 func (l Layout) Program(name string) string { return filepath.Join(l.Bin(), ExecutableName(name)) }
 
-// Components is the folder of the resources that apps use by default.
+// Components is the directory of the resources that apps use by default.
 func (l Layout) Components() string { return filepath.Join(l.Root, "components") }
 
 // Config is the file of the Configuration that apps use by default.
 func (l Layout) Config() string { return l.Absolute("config.yaml") }
 
-// Instances is the folder of the registry of running sidecars.
+// Instances is the directory of the registry of running sidecars.
 func (l Layout) Instances() string { return instances.Folder(l.Root) }
 
-// Logs is the folder of the logs of apps and sidecars.
+// Logs is the directory of the logs of apps and sidecars.
 func (l Layout) Logs() string { return filepath.Join(l.Root, "logs") }
 
-// Data is the folder of the databases of the default components.
+// Data is the directory of the databases of the default components.
 func (l Layout) Data() string { return filepath.Join(l.Root, "data") }
 
 // StateDB is the database of the default state store.
@@ -79,7 +79,7 @@ const (
 	ControlPlane = "controlplane"
 )
 
-// LocalService is the folder of the service that runs once for all apps of the user.
+// LocalService is the directory of the service that runs once for all apps of the user.
 func (l Layout) LocalService() string { return localservice.Folder(l.Data()) }
 
 // Relative returns a path below Root as the inventory has it: relative to Root, with slashes.
@@ -96,7 +96,7 @@ func (l Layout) Absolute(rel string) string {
 	return filepath.Join(l.Root, filepath.FromSlash(rel))
 }
 
-// AdviseFolder adds advice to an error about a runtime folder that the user may not write to.
+// AdviseFolder adds advice to an error about a runtime directory that the user may not write to.
 func AdviseFolder(err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
 		return fmt.Errorf("you cannot write to the runtime directory: choose another with --runtime-path DIR or the environment variable DAPR_RUNTIME_PATH: %w", err)
@@ -104,7 +104,7 @@ func AdviseFolder(err error) error {
 	return err
 }
 
-// Exists reports whether there is a file, a folder or a link with this path.
+// Exists reports whether there is a file, a directory or a link with this path.
 func Exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil

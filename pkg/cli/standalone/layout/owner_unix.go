@@ -11,7 +11,7 @@ import (
 )
 
 // CheckOwner returns an error if other users can replace the installed programs: if the
-// runtime folder belongs to another user than this one or root, or if others can write to it.
+// runtime directory belongs to another user than this one or root, or if others can write to it.
 func (l Layout) CheckOwner() error {
 	for _, path := range []string{l.Root, l.Bin(), l.Daprd(), l.DaprdAll()} {
 		info, err := os.Stat(path)

@@ -1,4 +1,4 @@
 package layout
 
-// CheckOwner does nothing: on Windows, the home folder protects the runtime folder.
+// CheckOwner does nothing: on Windows, the home directory protects the runtime directory.
 func (l Layout) CheckOwner() error { return nil }

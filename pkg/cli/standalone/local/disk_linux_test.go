@@ -15,13 +15,13 @@ import (
 func TestStartWaitsForRoom(t *testing.T) {
 	l := layout.Layout{Root: smalldisk.New(t, 2)}
 	makeRoom := smalldisk.Fill(t, l.Root)
-	folder := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(folder, "pubsub.yaml"), []byte(`
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "pubsub.yaml"), []byte(`
 apiVersion: dapr.io/v1alpha1
 kind: Component
 metadata: {name: pubsub}
 spec: {type: pubsub.jetstream, version: v1, metadata: [{name: natsURL, value: "local://broker"}]}`), 0o600))
-	all, err := resource.LoadFolders([]string{folder}, resource.Filter{})
+	all, err := resource.LoadFolders([]string{dir}, resource.Filter{})
 	require.NoError(t, err)
 
 	var warnings []string

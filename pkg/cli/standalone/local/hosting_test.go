@@ -23,8 +23,8 @@ import (
 
 func TestOnlyAServiceWithoutTheSchedulerIsReplaced(t *testing.T) {
 	u := Use{Layout: layout.Layout{Root: t.TempDir()}, Program: "/none"}
-	folder := u.Layout.LocalService()
-	release, err := localservice.Claim(folder)
+	dir := u.Layout.LocalService()
+	release, err := localservice.Claim(dir)
 	require.NoError(t, err)
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/stop" {
@@ -38,14 +38,14 @@ func TestOnlyAServiceWithoutTheSchedulerIsReplaced(t *testing.T) {
 	starter := strings.TrimPrefix(env[1], localservice.StarterEnv+"=")
 
 	s := localservice.Service{API: server.Listener.Addr().String(), Hosts: []string{localservice.Scheduler}}
-	require.NoError(t, s.Write(folder))
+	require.NoError(t, s.Write(dir))
 	require.NoError(t, localservice.AskToStart(t.Context(), starter))
-	require.True(t, localservice.Running(folder))
+	require.True(t, localservice.Running(dir))
 
 	s.Hosts = nil
-	require.NoError(t, s.Write(folder))
+	require.NoError(t, s.Write(dir))
 	require.ErrorContains(t, localservice.AskToStart(t.Context(), starter), "/none is missing")
-	require.False(t, localservice.Running(folder))
+	require.False(t, localservice.Running(dir))
 }
 
 // The service closes the port for traces when its last user leaves, and a sidecar sends spans until it exits.
@@ -53,8 +53,8 @@ func TestARunThatIsBeingStoppedStillUsesTheService(t *testing.T) {
 	u := Use{Layout: layout.Layout{Root: t.TempDir()}, Program: "/none", Config: filepath.Join(t.TempDir(), "config.yaml")}
 	require.NoError(t, os.WriteFile(u.Config, []byte(`{apiVersion: dapr.io/v1alpha1, kind: Configuration, metadata: {name: c},
   spec: {tracing: {samplingRate: "1", zipkin: {endpointAddress: "http://localhost:9411/api/v2/spans"}}}}`), 0o600))
-	folder := u.Layout.LocalService()
-	release, err := localservice.Claim(folder)
+	dir := u.Layout.LocalService()
+	release, err := localservice.Claim(dir)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, release()) }()
 	var left atomic.Bool
@@ -67,7 +67,7 @@ func TestARunThatIsBeingStoppedStillUsesTheService(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	require.NoError(t, localservice.Service{API: server.Listener.Addr().String()}.Write(folder))
+	require.NoError(t, localservice.Service{API: server.Listener.Addr().String()}.Write(dir))
 
 	running, stop := context.WithCancel(t.Context())
 	defer stop()

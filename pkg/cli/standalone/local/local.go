@@ -151,7 +151,7 @@ func (u *Use) needs(components []*resource.Component, c *resource.Configuration)
 		all = append(all, need{port: port})
 	}
 	all = slices.DeleteFunc(u.unseen(all), func(n need) bool { return n.component != "" && !u.mayEmbedRedis(n) })
-	// If the service runs, it may itself be what answers.
+	// If the service runs, it may itself be what responds.
 	running := localservice.Running(u.Layout.LocalService())
 	return slices.DeleteFunc(all, func(n need) bool {
 		return !running && freeport.Answers(net.JoinHostPort("localhost", strconv.Itoa(n.port)))
@@ -161,11 +161,11 @@ func (u *Use) needs(components []*resource.Component, c *resource.Configuration)
 // mayEmbedRedis reports whether the embedded Redis may serve a component that expects Redis. It warns if the app
 // will not find the data that it had the last time.
 func (u *Use) mayEmbedRedis(n need) bool {
-	folder := u.Layout.LocalService()
-	data, mark := localservice.RedisData(folder, n.port), localservice.RedisMark(folder, n.port)
+	dir := u.Layout.LocalService()
+	data, mark := localservice.RedisData(dir, n.port), localservice.RedisMark(dir, n.port)
 	switch found := localservice.ProbeRedis(n.port); {
 	case found == localservice.RealRedis:
-		if err := localservice.MarkRedis(folder, n.port); err != nil {
+		if err := localservice.MarkRedis(dir, n.port); err != nil {
 			u.Warn(fmt.Sprintf("The embedded Redis may take port %d while its Redis server is down (to prevent this: --local-redis=false): %v", n.port, err))
 		}
 		if info, err := os.Stat(data); err == nil && info.Size() > 0 {
@@ -246,7 +246,7 @@ func (u *Use) provide(running context.Context, components []*resource.Component,
 		}
 		return fmt.Errorf("spec.mtls.enabled is true in %s, but there is no certificate authority: %w", u.Config, err)
 	}
-	if broker && !u.following { // else the sidecar runs already, and reads both from the service's folder
+	if broker && !u.following { // else the sidecar runs already, and reads both from the service's directory
 		u.SidecarEnv = append(u.SidecarEnv, BrokerURLEnv+"=nats://"+s.Broker, BrokerKeyEnv+"="+s.BrokerKey)
 	}
 	done := make(chan struct{})
@@ -309,12 +309,12 @@ func (u *Use) openServices(ctx context.Context, needs []need) (s localservice.Se
 		return s, nil, err
 	}
 	for _, n := range needs {
-		var answer localservice.Server
-		err := s.Call(ctx, http.MethodPut, n.path(), &answer)
+		var response localservice.Server
+		err := s.Call(ctx, http.MethodPut, n.path(), &response)
 		switch {
 		case err != nil:
 			u.Warn(fmt.Sprintf("The embedded server for port %d did not start: %v", n.port, err))
-		case answer.Started && n.component != "":
+		case response.Started && n.component != "":
 			u.Info(fmt.Sprintf("No Redis server runs on port %d, which the component %s needs: using the embedded Redis (to prevent this: --local-redis=false)", n.port, n.component))
 		case n.component != "":
 			u.mayEmbedRedis(n) // a Redis server may have been quicker

@@ -14,14 +14,14 @@ import (
 )
 
 func TestEachReloadRetriesAServiceThatDidNotStart(t *testing.T) {
-	folder := t.TempDir()
+	dir := t.TempDir()
 	const pubsub = `{apiVersion: dapr.io/v1alpha1, kind: Component, metadata: {name: events},
   spec: {type: pubsub.jetstream, version: v1, metadata: [{name: natsURL, value: "local://broker"}]}}`
-	require.NoError(t, os.WriteFile(filepath.Join(folder, "pubsub.yaml"), []byte(pubsub), 0o600))
-	all, err := resource.LoadFolders([]string{folder}, resource.Filter{})
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "pubsub.yaml"), []byte(pubsub), 0o600))
+	all, err := resource.LoadFolders([]string{dir}, resource.Filter{})
 	require.NoError(t, err)
 
-	u := Use{Layout: layout.Layout{Root: t.TempDir()}, Program: filepath.Join(folder, "no-such-program"), Warn: func(string) {}}
+	u := Use{Layout: layout.Layout{Root: t.TempDir()}, Program: filepath.Join(dir, "no-such-program"), Warn: func(string) {}}
 	require.NoError(t, u.Start(t.Context()))
 	defer u.Close()
 	require.NoError(t, u.FollowReloads(t.Context(), func() []*resource.Component { return resource.Select[*resource.Component](all) }))

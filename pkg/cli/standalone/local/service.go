@@ -27,30 +27,30 @@ func startLocal(ctx context.Context, l layout.Layout, program string, env []stri
 
 // startOrReplace is startLocal, but first ends a running service that is outdated.
 func startOrReplace(ctx context.Context, l layout.Layout, program string, env []string, outdated func(localservice.Service) bool) (s localservice.Service, wait func(), err error) {
-	folder := l.LocalService()
+	dir := l.LocalService()
 	start, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return s, nil, err
 	}
 	// Several "dapr run" may start it at the same time.
-	release, err := filelock.AcquireContext(start, folder+".start.lock")
+	release, err := filelock.AcquireContext(start, dir+".start.lock")
 	if err != nil {
 		return s, nil, err
 	}
 	defer func() { err = errors.Join(err, release()) }()
 
 	// The lock keeps the runs of the outdated version from starting theirs again.
-	if last, err := localservice.Read(folder); err == nil && last.API != "" && outdated(last) {
+	if last, err := localservice.Read(dir); err == nil && last.API != "" && outdated(last) {
 		if err := Stop(start, l); err != nil {
 			return s, nil, fmt.Errorf("replace the local service of an earlier version: %w", err)
 		}
 	}
 	var ended <-chan struct{}
 	err = process.Poll(start, time.Now().Add(Timeout), func() (bool, error) {
-		if localservice.Running(folder) {
+		if localservice.Running(dir) {
 			// It may be starting, or about to end.
-			if s, err = localservice.Read(folder); err == nil && s.API != "" {
+			if s, err = localservice.Read(dir); err == nil && s.API != "" {
 				wait, _ = s.Use(ctx)
 			}
 			return wait != nil, nil
@@ -59,29 +59,29 @@ func startOrReplace(ctx context.Context, l layout.Layout, program string, env []
 			return false, nil // the caller has started it
 		}
 		if ended == nil {
-			ended, err = launchLocal(program, folder, env)
+			ended, err = launchLocal(program, dir, env)
 			return false, err
 		}
 		select {
 		case <-ended:
-			return true, fmt.Errorf("%s ended: %s", program, cmp.Or(lastLine(localservice.Log(folder)), `no reason given; "dapr doctor" looks for one, such as a full disk`))
+			return true, fmt.Errorf("%s ended: %s", program, cmp.Or(lastLine(localservice.Log(dir)), `no reason given; "dapr doctor" looks for one, such as a full disk`))
 		default:
 			return false, nil
 		}
 	})
 	if err == nil && wait == nil {
-		err = fmt.Errorf("it is not ready after %s: see %s", Timeout, localservice.Log(folder))
+		err = fmt.Errorf("it is not ready after %s: see %s", Timeout, localservice.Log(dir))
 	}
 	return s, wait, err
 }
 
 // launchLocal starts the local service as a process that belongs to no run. The service also leaves the process tree,
 // because tools such as Aspire end all descendants of a "dapr run" that they stop.
-func launchLocal(program, folder string, env []string) (ended <-chan struct{}, err error) {
-	if err := fulldisk.Check(folder, fulldisk.Room); err != nil { // the service could not even log that
+func launchLocal(program, dir string, env []string) (ended <-chan struct{}, err error) {
+	if err := fulldisk.Check(dir, fulldisk.Room); err != nil { // the service could not even log that
 		return nil, err
 	}
-	log, err := os.OpenFile(localservice.Log(folder), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	log, err := os.OpenFile(localservice.Log(dir), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -94,10 +94,10 @@ func launchLocal(program, folder string, env []string) (ended <-chan struct{}, e
 	}
 	defer held.Close()
 	cmd, err := startOutsideJob(func() *exec.Cmd {
-		cmd := exec.Command(program, "local", "--folder", folder)
+		cmd := exec.Command(program, "local", "--folder", dir)
 		_, cmd.Env = process.TakeMarker(env)
 		cmd.Env = append(cmd.Environ(), localservice.DetachEnv+"=true")
-		cmd.Dir = folder
+		cmd.Dir = dir
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = held, log, log
 		cmd.SysProcAttr = process.OwnSession()
 		return cmd
@@ -134,11 +134,11 @@ func lastLine(path string) string {
 // Status returns the state of the local service, and its process id. Both are empty if it
 // does not run.
 func Status(ctx context.Context, l layout.Layout) (status localservice.Status, pid int, err error) {
-	folder := l.LocalService()
-	if !localservice.Running(folder) {
+	dir := l.LocalService()
+	if !localservice.Running(dir) {
 		return status, 0, nil
 	}
-	s, err := localservice.Read(folder)
+	s, err := localservice.Read(dir)
 	if err == nil {
 		err = s.Call(ctx, http.MethodGet, "/status", &status)
 	}
@@ -147,18 +147,18 @@ func Status(ctx context.Context, l layout.Layout) (status localservice.Status, p
 
 // Stop ends the local service if it runs. Its data is kept.
 func Stop(ctx context.Context, l layout.Layout) error {
-	folder := l.LocalService()
-	if !localservice.Running(folder) {
+	dir := l.LocalService()
+	if !localservice.Running(dir) {
 		return nil
 	}
-	s, err := localservice.Read(folder)
+	s, err := localservice.Read(dir)
 	if err != nil {
 		return err
 	}
 	asked := s.Call(ctx, http.MethodPost, "/stop", nil)
 	running := true
 	err = process.Poll(ctx, time.Now().Add(Timeout), func() (bool, error) {
-		running = localservice.Running(folder)
+		running = localservice.Running(dir)
 		return !running || asked != nil, nil
 	})
 	if err == nil && running {

@@ -11,7 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 )
 
-func TestADeletedDataFolderComesBackForThisUserOnly(t *testing.T) {
+func TestADeletedDataDirectoryComesBackForThisUserOnly(t *testing.T) {
 	l := layout.Layout{Root: t.TempDir()}
 	_, _, err := startLocal(t.Context(), l, "/none", nil)
 	require.ErrorContains(t, err, "/none")

@@ -32,7 +32,7 @@ var inFileName = strings.NewReplacer("*", "%2a", ":", "%3a", `"`, "%22", "<", "%
 type Options struct {
 	Layout layout.Layout
 	AppID  string
-	// Folder is the folder of the logs of the app and of the sidecar; empty means that of Layout.
+	// Folder is the directory of the logs of the app and of the sidecar; empty means that of Layout.
 	Folder string
 	// NoApp and NoSidecar leave out the file of one program.
 	NoApp, NoSidecar bool
@@ -42,15 +42,15 @@ type Options struct {
 func Create(o Options, now time.Time) (*Files, error) {
 	own := cmp.Or(o.Folder, o.Layout.Logs())
 	if running, err := instances.List(o.Layout.Instances()); err == nil { // else any log may be in use
-		for _, folder := range slices.Compact([]string{o.Layout.Logs(), own}) {
-			removeOldLogs(folder, running)
+		for _, dir := range slices.Compact([]string{o.Layout.Logs(), own}) {
+			removeOldLogs(dir, running)
 		}
 	}
 	l := &Files{}
 	for _, want := range []struct {
-		file         **File
-		folder, kind string
-		skip         bool
+		file      **File
+		dir, kind string
+		skip      bool
 	}{
 		{&l.Both, o.Layout.Logs(), "run", false},
 		{&l.App, own, "app", o.NoApp},
@@ -59,11 +59,11 @@ func Create(o Options, now time.Time) (*Files, error) {
 		if want.skip {
 			continue
 		}
-		if err := os.MkdirAll(want.folder, 0o700); err != nil {
+		if err := os.MkdirAll(want.dir, 0o700); err != nil {
 			return nil, errors.Join(fmt.Errorf("create the directory for logs: %w", layout.AdviseFolder(err)), l.Close())
 		}
 		name := inFileName.Replace(o.AppID) + "_" + want.kind + "_" + now.Format(logTime) + ".log"
-		f, err := openLogFile(filepath.Join(want.folder, name), logLimit)
+		f, err := openLogFile(filepath.Join(want.dir, name), logLimit)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("create a log: %w", err), l.Close())
 		}
@@ -86,8 +86,8 @@ func (l *Files) Close() error {
 
 // latestLog returns the path of the log with all lines of an app's last run. If there is
 // none, the error names the apps that have logs.
-func latestLog(folder, appID string) (string, error) {
-	entries, err := os.ReadDir(folder)
+func latestLog(dir, appID string) (string, error) {
+	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("read the directory of logs: %w", err)
 	}
@@ -105,7 +105,7 @@ func latestLog(folder, appID string) (string, error) {
 	case !ok:
 		return "", fmt.Errorf("app %s has no logs; apps with logs: %s", appID, strings.Join(slices.Sorted(maps.Keys(latest)), ", "))
 	}
-	return filepath.Join(folder, name+"_run_"+stamp+".log"), nil
+	return filepath.Join(dir, name+"_run_"+stamp+".log"), nil
 }
 
 func splitLogName(name string) (appID, stamp string, ok bool) {

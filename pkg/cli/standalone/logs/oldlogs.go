@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
-// A folder keeps the logs of this many runs that have ended, and this many bytes of them.
+// A directory keeps the logs of this many runs that have ended, and this many bytes of them.
 const (
 	oldRuns     = 100
 	oldLogBytes = 200 << 20
@@ -22,7 +22,7 @@ const (
 // logName matches the names of all logs of runs. Its groups are the app id and the time of the run.
 var logName = regexp.MustCompile(`^(.+)_(?:run|app|daprd)_(\d{14})\.log(?:\.1)?(?:\.times-v1)?$`)
 
-// runLogs are the files of one run in a folder.
+// runLogs are the files of one run in a directory.
 type runLogs struct {
 	names   []string
 	size    int64
@@ -31,8 +31,8 @@ type runLogs struct {
 
 // removeOldLogs keeps the logs of running apps, and of the others the newest that fit into the limits.
 // It touches no other file. What it cannot remove stays until the next run.
-func removeOldLogs(folder string, running []instances.Instance) {
-	entries, _ := os.ReadDir(folder)
+func removeOldLogs(dir string, running []instances.Instance) {
+	entries, _ := os.ReadDir(dir)
 	runs := make(map[[2]string]*runLogs)
 	for _, e := range entries {
 		name := logName.FindStringSubmatch(e.Name())
@@ -60,7 +60,7 @@ func removeOldLogs(folder string, running []instances.Instance) {
 			continue
 		}
 		for _, name := range run.names {
-			_ = os.Remove(filepath.Join(folder, name))
+			_ = os.Remove(filepath.Join(dir, name))
 		}
 	}
 }

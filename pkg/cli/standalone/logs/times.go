@@ -148,25 +148,25 @@ func LinesAt(l layout.Layout, appID string, at time.Time, before, after int) (ea
 }
 
 // findTime returns the last file that has begun before a time, or "". offset is -1 if it has no later line.
-func findTime(folder, appID string, at time.Time) (path string, offset int64) {
-	entries, _ := os.ReadDir(folder) // else there is no log
+func findTime(dir, appID string, at time.Time) (path string, offset int64) {
+	entries, _ := os.ReadDir(dir) // else there is no log
 	// By name, the older file of a run comes before the newer one.
 	for _, e := range slices.Backward(entries) {
 		name, isTimes := strings.CutSuffix(e.Name(), timesSuffix)
 		if id, _, ok := splitLogName(name); !isTimes || !ok || id != inFileName.Replace(appID) {
 			continue
 		}
-		marks, _ := os.ReadFile(filepath.Join(folder, e.Name())) // else it was removed
+		marks, _ := os.ReadFile(filepath.Join(dir, e.Name())) // else it was removed
 		number := func(i int) int64 { return int64(binary.BigEndian.Uint64(marks[i:])) }
 		if len(marks) < markSize || number(0) > at.UnixMilli() {
 			continue
 		}
 		for i := 0; i+markSize <= len(marks); i += markSize {
 			if number(i) >= at.Add(-markEvery).UnixMilli() {
-				return filepath.Join(folder, name), number(i + markSize/2)
+				return filepath.Join(dir, name), number(i + markSize/2)
 			}
 		}
-		return filepath.Join(folder, name), -1
+		return filepath.Join(dir, name), -1
 	}
 	return "", 0
 }

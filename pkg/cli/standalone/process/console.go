@@ -14,7 +14,7 @@ const (
 )
 
 // eventFor returns the event that asks an app on Windows to end, from the file names of its processes. The JVM
-// answers Ctrl-Break with a thread dump, and runs its shutdown hooks only after Ctrl-C.
+// responds to Ctrl-Break with a thread dump, and runs its shutdown hooks only after Ctrl-C.
 func eventFor(programs []string) consoleEvent {
 	if slices.ContainsFunc(programs, func(name string) bool { return strings.EqualFold(name, "java.exe") }) {
 		return ctrlC

@@ -10,7 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
-// PauseMargin is how much longer than its wait for the app a sidecar may need to answer.
+// PauseMargin is how much longer than its wait for the app a sidecar may need to respond.
 const PauseMargin = time.Second
 
 // SidecarOnly returns the footprint of a run of which only the sidecar is known.
@@ -22,7 +22,7 @@ func SidecarOnly(l layout.Layout, grace time.Duration, pid int) Footprint {
 
 // Pause makes the sidecar keep new work from the app, and waits up to the grace until the app has
 // finished its running work. what has instances.PauseEvents, instances.PauseCalls or both. The run must
-// also end with a sidecar that does not answer, so there is no error.
+// also end with a sidecar that does not respond, so there is no error.
 func (f Footprint) Pause(ctx context.Context, what ...string) {
 	ctx, cancel := context.WithTimeout(ctx, f.Grace+PauseMargin)
 	defer cancel()

@@ -52,10 +52,10 @@ type Footprint struct {
 	Sidecar int `json:"sidecar,omitempty"`
 	// Sockets are the sidecar's Unix domain sockets.
 	Sockets []string `json:"sockets,omitempty"`
-	// Registry is the folder of the registry of sidecars.
+	// Registry is the directory of the registry of sidecars.
 	Registry string        `json:"registry"`
 	Grace    time.Duration `json:"grace"`
-	// Temporary is a folder that the watchdog removes after it has ended all runs, or "".
+	// Temporary is a directory that the watchdog removes after it has ended all runs, or "".
 	Temporary string `json:"temporary,omitempty"`
 	// Ended tells that the run has ended and left nothing.
 	Ended bool `json:"ended,omitempty"`

@@ -16,13 +16,13 @@ func TestNamesOfEventsAndJobs(t *testing.T) {
 }
 
 func TestOnlyStaleSocketsAreSwept(t *testing.T) {
-	folder, err := os.MkdirTemp("", "sock") //nolint:usetesting // t.TempDir is too long a path for a socket on some systems
+	dir, err := os.MkdirTemp("", "sock") //nolint:usetesting // t.TempDir is too long a path for a socket on some systems
 	require.NoError(t, err)
-	t.Cleanup(func() { os.RemoveAll(folder) })
-	path := sidecarapi.HTTPSocket(folder, "shop")
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	path := sidecarapi.HTTPSocket(dir, "shop")
 	running, err := net.Listen("unix", path)
 	require.NoError(t, err)
-	f := Footprint{Registry: t.TempDir(), Sockets: sidecarapi.Sockets(folder, "shop")}
+	f := Footprint{Registry: t.TempDir(), Sockets: sidecarapi.Sockets(dir, "shop")}
 	require.NoError(t, f.sweep())
 	require.FileExists(t, path, "another run needs it")
 

@@ -44,7 +44,7 @@ func NewSession(watchdog, env []string) (*Session, error) {
 	cmd := exec.Command(watchdog[0], watchdog[1:]...)
 	cmd.Env = env
 	cmd.Stdin = r
-	cmd.Dir = "/" // the user may want to delete or unmount the current folder
+	cmd.Dir = "/" // the user may want to delete or unmount the current directory
 	cmd.SysProcAttr = OwnSession()
 	if err := cmd.Start(); err != nil {
 		return nil, errors.Join(fmt.Errorf("start the watchdog: %w", err), w.Close())

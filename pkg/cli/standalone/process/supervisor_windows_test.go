@@ -213,9 +213,9 @@ func TestRequestStopEndsOtherPrograms(t *testing.T) {
 func TestABatchFileGetsItsArguments(t *testing.T) {
 	program, err := os.Executable()
 	require.NoError(t, err)
-	folder := filepath.Join(t.TempDir(), "a folder")
-	require.NoError(t, os.Mkdir(folder, 0o700))
-	file := filepath.Join(folder, "app.cmd")
+	dir := filepath.Join(t.TempDir(), "a folder")
+	require.NoError(t, os.Mkdir(dir, 0o700))
+	file := filepath.Join(dir, "app.cmd")
 	require.NoError(t, os.WriteFile(file, []byte("@\""+program+"\" "+roleSay+" %*\r\n"), 0o600))
 	args := []string{"plain", "two words", "a&b", `C:\dir\`, strconv.Itoa(1)}
 

@@ -14,32 +14,32 @@ import (
 )
 
 // Only Windows sends this event.
-func TestAWriteToAFolderIsNoChange(t *testing.T) {
-	folder := t.TempDir()
-	ignore, err := newIgnoreRules(folder, nil)
+func TestAWriteToADirectoryIsNoChange(t *testing.T) {
+	dir := t.TempDir()
+	ignore, err := newIgnoreRules(dir, nil)
 	require.NoError(t, err)
 	synctest.Test(t, func(t *testing.T) {
 		w := &fsnotify.Watcher{Events: make(chan fsnotify.Event)}
 		changes := make(chan string, 1)
-		go func() { _ = followChanges(t.Context(), w, []string{folder}, ignore, changes) }()
-		w.Events <- fsnotify.Event{Name: folder, Op: fsnotify.Write}
+		go func() { _ = followChanges(t.Context(), w, []string{dir}, ignore, changes) }()
+		w.Events <- fsnotify.Event{Name: dir, Op: fsnotify.Write}
 		time.Sleep(2 * quietPeriod)
 		require.Empty(t, changes)
-		w.Events <- fsnotify.Event{Name: filepath.Join(folder, "app.js"), Op: fsnotify.Write}
-		require.Equal(t, filepath.Join(folder, "app.js"), <-changes)
+		w.Events <- fsnotify.Event{Name: filepath.Join(dir, "app.js"), Op: fsnotify.Write}
+		require.Equal(t, filepath.Join(dir, "app.js"), <-changes)
 	})
 }
 
-// Builds delete their output folder and make it again.
-func TestAFolderThatIsMadeAgainIsStillWatched(t *testing.T) {
+// Builds delete their output directory and make it again.
+func TestADirectoryThatIsMadeAgainIsStillWatched(t *testing.T) {
 	t.Parallel()
-	folder := filepath.Join(t.TempDir(), ".build") // a hidden folder counts if the user names it
-	file := filepath.Join(folder, "app.js")
-	require.NoError(t, os.Mkdir(folder, 0o700))
+	dir := filepath.Join(t.TempDir(), ".build") // a hidden directory counts if the user names it
+	file := filepath.Join(dir, "app.js")
+	require.NoError(t, os.Mkdir(dir, 0o700))
 	changes := make(chan string)
-	ignore, err := newIgnoreRules(filepath.Dir(folder), nil)
+	ignore, err := newIgnoreRules(filepath.Dir(dir), nil)
 	require.NoError(t, err)
-	stop := watchChanges(t.Context(), []string{folder}, ignore, changes, func(err error) { t.Error(err) })
+	stop := watchChanges(t.Context(), []string{dir}, ignore, changes, func(err error) { t.Error(err) })
 	defer stop()
 	next := func() string {
 		select {
@@ -52,13 +52,13 @@ func TestAFolderThatIsMadeAgainIsStillWatched(t *testing.T) {
 	}
 	require.NoError(t, os.WriteFile(file, nil, 0o600)) // the very first change counts
 	require.Equal(t, file, next())
-	require.NoError(t, os.RemoveAll(folder))
+	require.NoError(t, os.RemoveAll(dir))
 	// A stall splits the events of one step into several changes.
-	for name := ""; name != folder; {
+	for name := ""; name != dir; {
 		name = next()
 	}
-	require.NoError(t, os.Mkdir(folder, 0o700))
-	require.Equal(t, folder, next())
+	require.NoError(t, os.Mkdir(dir, 0o700))
+	require.Equal(t, dir, next())
 	for name := ""; name != file; name = next() {
 		require.NoError(t, os.WriteFile(file, nil, 0o600))
 	}

@@ -11,7 +11,7 @@ import (
 
 func TestIgnoreRules(t *testing.T) {
 	base := filepath.Join(t.TempDir(), "app")
-	// A name that ends with a slash is a folder.
+	// A name that ends with a slash is a directory.
 	for patterns, want := range map[string]struct{ ignored, watched string }{
 		"":                    {".git/ .git/HEAD a/node_modules/x.js a/.a.swp", "app.js ../lib/a.js"},
 		"*.log":               {"a.log a/b/c.log ../lib/a.log a.log/b", "a.logs log"},
@@ -101,8 +101,8 @@ func FuzzIgnoreRules(f *testing.F) {
 			return
 		}
 		require.False(t, rules.ignores(base, base, true), "what the user names is watched")
-		if folder := filepath.Join(base, name); rules.ignores(base, folder, true) {
-			require.True(t, rules.ignores(base, filepath.Join(folder, "file"), false))
+		if dir := filepath.Join(base, name); rules.ignores(base, dir, true) {
+			require.True(t, rules.ignores(base, filepath.Join(dir, "file"), false))
 		}
 	})
 }

@@ -106,7 +106,7 @@ func playSidecar(args []string) error {
 	if err != nil {
 		return err
 	}
-	if *appID == "silent" { // listens and never answers
+	if *appID == "silent" { // listens and never responds
 		time.Sleep(time.Hour)
 	}
 	mux := http.NewServeMux()

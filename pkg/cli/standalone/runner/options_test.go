@@ -25,8 +25,8 @@ func TestACommandThatIsNotFound(t *testing.T) {
 	require.ErrorContains(t, notFound("none", err), `the app's command "none" was not found`)
 }
 
-// Commands in other folders must find the sockets.
-func TestTheFolderOfSocketsIsAbsolute(t *testing.T) {
+// Commands in other directories must find the sockets.
+func TestTheDirectoryOfSocketsIsAbsolute(t *testing.T) {
 	t.Chdir(t.TempDir())
 	here, err := os.Getwd()
 	require.NoError(t, err)

@@ -28,15 +28,15 @@ func TestPortsAreForThisMachineOnly(t *testing.T) {
 }
 
 func TestSocketsOfARunningApp(t *testing.T) {
-	folder, err := os.MkdirTemp("", "sock") //nolint:usetesting // t.TempDir is too long a path for a socket on some systems
+	dir, err := os.MkdirTemp("", "sock") //nolint:usetesting // t.TempDir is too long a path for a socket on some systems
 	require.NoError(t, err)
-	t.Cleanup(func() { os.RemoveAll(folder) })
-	path := sidecarapi.HTTPSocket(folder, "shop")
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	path := sidecarapi.HTTPSocket(dir, "shop")
 	running, err := net.Listen("unix", path)
 	require.NoError(t, err)
 	defer running.Close()
 
-	_, err = reservePorts([]RunOptions{{ListenAddresses: loopback(), AppID: "shop", UnixDomainSocket: folder}})
+	_, err = reservePorts([]RunOptions{{ListenAddresses: loopback(), AppID: "shop", UnixDomainSocket: dir}})
 	require.ErrorContains(t, err, "the app shop already runs with the socket "+path+": stop it, or choose another directory with --unix-domain-socket")
 }
 

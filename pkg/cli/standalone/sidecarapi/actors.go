@@ -56,19 +56,19 @@ func (c Client) Actors(ctx context.Context, actorType string, limit int) (Actors
 	if actorType != "" {
 		query.Set("type", actorType)
 	}
-	var answer Actors
-	_, err := c.call(ctx, inspection(http.MethodGet, "?"+query.Encode()), &answer)
+	var response Actors
+	_, err := c.call(ctx, inspection(http.MethodGet, "?"+query.Encode()), &response)
 	if ErrorCode(err) == "ERR_ACTOR_RUNTIME_NOT_FOUND" { // a sidecar without placement hosts nothing
-		return answer, nil
+		return response, nil
 	}
-	return answer, err
+	return response, err
 }
 
 // ActorState reads keys of an actor, or all of them, and does not activate it.
 func (c Client) ActorState(ctx context.Context, actorType, id string, keys []string) ([]ActorValue, error) {
-	var answer struct{ State []ActorValue }
-	_, err := c.call(ctx, inspection(http.MethodGet, segments(actorType, id, "state")+"?"+url.Values{"key": keys}.Encode()), &answer)
-	return answer.State, err
+	var response struct{ State []ActorValue }
+	_, err := c.call(ctx, inspection(http.MethodGet, segments(actorType, id, "state")+"?"+url.Values{"key": keys}.Encode()), &response)
+	return response.State, err
 }
 
 // Reminders returns the reminders of one actor, or of all actors of the type if id is "".
@@ -77,9 +77,9 @@ func (c Client) Reminders(ctx context.Context, actorType, id string) ([]Reminder
 	if id != "" {
 		path += "?id=" + url.QueryEscape(id)
 	}
-	var answer struct{ Reminders []Reminder }
-	_, err := c.call(ctx, inspection(http.MethodGet, path), &answer)
-	return answer.Reminders, err
+	var response struct{ Reminders []Reminder }
+	_, err := c.call(ctx, inspection(http.MethodGet, path), &response)
+	return response.Reminders, err
 }
 
 // Deactivate deactivates an actor after its running call, and reports whether it was active on this sidecar.

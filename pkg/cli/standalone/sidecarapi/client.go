@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 )
 
-// AnswerTimeout is the time in which a sidecar that starts or is busy must answer.
+// AnswerTimeout is the time in which a sidecar that starts or is busy must respond.
 const AnswerTimeout = time.Minute
 
 // Client calls the HTTP API of one sidecar.
@@ -91,7 +91,7 @@ func (c Client) KeepAlive(n int) (kept Client, release func()) {
 }
 
 // Outbound reports whether the sidecar is ready for calls from its app. If it is not,
-// reason is the sidecar's explanation. err means that the sidecar does not answer within 5 seconds.
+// reason is the sidecar's explanation. err means that the sidecar does not respond within 5 seconds.
 func (c Client) Outbound(ctx context.Context) (ready bool, reason string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()

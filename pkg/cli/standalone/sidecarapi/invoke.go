@@ -25,7 +25,7 @@ type Call struct {
 	// Verb is the HTTP method.
 	Verb string
 	Data []byte
-	// SocketDir is the folder of the sidecar's Unix domain sockets, or "" to look up the
+	// SocketDir is the directory of the sidecar's Unix domain sockets, or "" to look up the
 	// sidecar in the registry.
 	SocketDir string
 	// Address is the host and port of the sidecar's HTTP API, if it is known.

@@ -17,9 +17,9 @@ type Job struct {
 
 // Jobs returns the jobs of the sidecar's app.
 func (c Client) Jobs(ctx context.Context) ([]Job, error) {
-	var answer struct{ Jobs []Job }
-	_, err := c.call(ctx, request{method: http.MethodGet, path: "/v1.0/jobs", group: "jobs"}, &answer)
-	return answer.Jobs, err
+	var response struct{ Jobs []Job }
+	_, err := c.call(ctx, request{method: http.MethodGet, path: "/v1.0/jobs", group: "jobs"}, &response)
+	return response.Jobs, err
 }
 
 // DeleteJob deletes a job of the sidecar's app. It succeeds if there is none.

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// maxAnswer is the limit for an answer that is read whole, in bytes.
-	maxAnswer = 256 << 20
+	// maxResponse is the limit for a response that is read whole, in bytes.
+	maxResponse = 256 << 20
 	// maxRefusal is how much of an error response is read, in bytes.
 	maxRefusal = 64 << 10
 )
@@ -40,13 +40,13 @@ type request struct {
 	patient bool
 }
 
-// response is a successful answer.
+// response is a successful response.
 type response struct {
 	header http.Header
 	body   []byte
 }
 
-// refusalError is an answer with a status of 300 or more.
+// refusalError is a response with a status of 300 or more.
 type refusalError struct {
 	status        int
 	code, message string
@@ -93,16 +93,16 @@ func (c Client) send(ctx context.Context, r request) (*http.Response, error) {
 	return c.httpClient().Do(req)
 }
 
-// call sends a request and reads the response. It decodes the body into answer, unless that is nil.
-func (c Client) call(ctx context.Context, r request, answer any) (response, error) {
+// call sends a request and reads the response. It decodes the body into response, unless that is nil.
+func (c Client) call(ctx context.Context, r request, resp any) (response, error) {
 	if !r.patient {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, AnswerTimeout, errNoAnswer)
+		ctx, cancel = context.WithTimeoutCause(ctx, AnswerTimeout, errNoResponse)
 		defer cancel()
 	}
 	res, err := c.send(ctx, r)
-	if errors.Is(err, errNoAnswer) {
-		return response{}, errNoAnswer
+	if errors.Is(err, errNoResponse) {
+		return response{}, errNoResponse
 	}
 	if err != nil {
 		return response{}, err
@@ -111,12 +111,12 @@ func (c Client) call(ctx context.Context, r request, answer any) (response, erro
 	if res.StatusCode >= http.StatusMultipleChoices {
 		return response{}, r.explain(readRefusal(res))
 	}
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer+1))
-	if len(body) > maxAnswer {
-		return response{}, fmt.Errorf("the response is larger than %d MiB; ask for less", maxAnswer>>20)
+	body, err := io.ReadAll(io.LimitReader(res.Body, maxResponse+1))
+	if len(body) > maxResponse {
+		return response{}, fmt.Errorf("the response is larger than %d MiB; ask for less", maxResponse>>20)
 	}
-	if err == nil && answer != nil && res.StatusCode != http.StatusNoContent {
-		err = json.Unmarshal(body, answer)
+	if err == nil && resp != nil && res.StatusCode != http.StatusNoContent {
+		err = json.Unmarshal(body, resp)
 	}
 	if err != nil {
 		return response{}, fmt.Errorf("read the sidecar's response: %w", err)
@@ -141,14 +141,14 @@ func (c Client) Stream(ctx context.Context, group, method, path string, body io.
 	return nil, r.explain(refusal)
 }
 
-var errNoAnswer = fmt.Errorf("the sidecar has not responded within %s", AnswerTimeout)
+var errNoResponse = fmt.Errorf("the sidecar has not responded within %s", AnswerTimeout)
 
 // ErrNoRoute means that the sidecar is of an older version, or that its API lists deny a route.
 var ErrNoRoute = errors.New("the sidecar does not have this route")
 
 // explain replaces a refusal whose fix is known.
 func (r request) explain(refusal *refusalError) error {
-	// These blocks answer with the statuses of a missing route about an instance, a topic or a broker.
+	// These blocks respond with the statuses of a missing route about an instance, a topic or a broker.
 	fromBlock := refusal.code == workflowapi.CodeNotFound || strings.HasPrefix(refusal.code, "ERR_PUBSUB_")
 	switch {
 	case refusal.status == http.StatusUnauthorized:

@@ -58,16 +58,16 @@ func (c Client) CancelDelayed(ctx context.Context, pubsub string, req topicapi.C
 	return done, err
 }
 
-func (c Client) readTopics(ctx context.Context, path string, query url.Values, answer any) error {
-	_, err := c.call(ctx, request{method: http.MethodGet, path: topicapi.Path + path + "?" + query.Encode(), group: "subscribe"}, answer)
+func (c Client) readTopics(ctx context.Context, path string, query url.Values, response any) error {
+	_, err := c.call(ctx, request{method: http.MethodGet, path: topicapi.Path + path + "?" + query.Encode(), group: "subscribe"}, response)
 	return err
 }
 
-func (c Client) changeTopics(ctx context.Context, group, path string, req, answer any) error {
+func (c Client) changeTopics(ctx context.Context, group, path string, req, response any) error {
 	body, err := json.Marshal(req)
 	if err != nil {
 		return err
 	}
-	_, err = c.call(ctx, request{method: http.MethodPost, path: topicapi.Path + path, body: body, group: group, patient: true}, answer)
+	_, err = c.call(ctx, request{method: http.MethodPost, path: topicapi.Path + path, body: body, group: group, patient: true}, response)
 	return err
 }

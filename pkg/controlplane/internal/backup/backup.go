@@ -1,4 +1,4 @@
-// Package backup is "controlplane scheduler backup": it exports the scheduler's jobs to a folder on a schedule,
+// Package backup is "controlplane scheduler backup": it exports the scheduler's jobs to a directory on a schedule,
 // and prints these files for a restore.
 //
 // It is a service and not a CronJob, so that its volume is bound while Helm waits, it has metrics, and "kubectl exec"
@@ -28,7 +28,7 @@ import (
 )
 
 const (
-	defaultFolder = "/var/run/data/dapr-scheduler-backup"
+	defaultDir = "/var/run/data/dapr-scheduler-backup"
 	// maxKeep is the largest value of --keep.
 	maxKeep = 10_000
 )
@@ -40,7 +40,7 @@ NAME may be latest. Both take --folder.`
 
 // options are the values of the flags.
 type options struct {
-	folder, schedule                        string
+	dir, schedule                           string
 	keep                                    int
 	schedulerAddress                        string
 	trustDomain, anchorsFile, sentryAddress string
@@ -60,7 +60,7 @@ func Main(ctx context.Context, args []string, env service.LookupEnv, stdout, std
 		Name: "backup", About: about, Args: args, Env: env, Stdout: stdout, Stderr: stderr,
 	}, func(fs *pflag.FlagSet) service.Body {
 		o := &options{}
-		fs.StringVar(&o.folder, "folder", defaultFolder, "directory for the backups")
+		fs.StringVar(&o.dir, "folder", defaultDir, "directory for the backups")
 		fs.StringVar(&o.schedule, "schedule", "@hourly", `when to make a backup: six cron fields in UTC, a name such as @daily, or "@every 30m"`)
 		fs.IntVar(&o.keep, "keep", 48, "how many backups to keep. The last one from before a loss of the scheduler's data stays too")
 		fs.StringVar(&o.schedulerAddress, "scheduler-address", "", "address of any replica of the scheduler (default: dapr-scheduler-server-a.NAMESPACE.svc:443)")
@@ -114,7 +114,7 @@ func (o *options) run(ctx context.Context, p *service.Process) error {
 		}
 		return remote{schedulerapi.NewAdminClient(conn), conn, schedulerext.ScopedApp{Namespace: namespace, AppID: id.AppID}}, nil
 	}
-	r := &runner{folder: folder(o.folder), times: times, keep: o.keep, connect: connect, log: p.Log, metrics: newMetrics(p.Metrics)}
+	r := &runner{dir: dir(o.dir), times: times, keep: o.keep, connect: connect, log: p.Log, metrics: newMetrics(p.Metrics)}
 	if err := r.prepare(); err != nil {
 		return err
 	}

@@ -63,12 +63,12 @@ func (s *fakeScheduler) Created(context.Context) (time.Time, error) {
 func (*fakeScheduler) Close() error { return nil }
 
 // start makes hourly backups until stop is called. In a bubble, the time begins at midnight on 2000-01-01.
-func start(t *testing.T, f folder, keep int, s *fakeScheduler) (m metrics, stop func()) {
+func start(t *testing.T, f dir, keep int, s *fakeScheduler) (m metrics, stop func()) {
 	t.Helper()
 	times, err := schedule.Parse("@hourly")
 	require.NoError(t, err)
 	r := &runner{
-		folder: f, times: times, keep: keep, connect: func() (source, error) { return s, nil },
+		dir: f, times: times, keep: keep, connect: func() (source, error) { return s, nil },
 		log: slog.New(slog.DiscardHandler), metrics: newMetrics(prometheus.NewRegistry()),
 	}
 	require.NoError(t, r.prepare())
@@ -83,7 +83,7 @@ func start(t *testing.T, f folder, keep int, s *fakeScheduler) (m metrics, stop 
 }
 
 // after lets time pass, and returns the names of all files without their day and their ending.
-func after(t *testing.T, d time.Duration, f folder) (names []string) {
+func after(t *testing.T, d time.Duration, f dir) (names []string) {
 	t.Helper()
 	time.Sleep(d)
 	synctest.Wait()
@@ -114,7 +114,7 @@ func command(t *testing.T, args ...string) (string, error) {
 
 func TestOnlyTheNewestBackupsStay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, s := folder(t.TempDir()), &fakeScheduler{jobs: 2}
+		f, s := dir(t.TempDir()), &fakeScheduler{jobs: 2}
 		require.NoError(t, os.WriteFile(f.path("notes.txt"), nil, 0o600))
 		require.NoError(t, os.WriteFile(f.path(unfinished), []byte("from a crash"), 0o600))
 		_, stop := start(t, f, 3, s)
@@ -136,7 +136,7 @@ func TestOnlyTheNewestBackupsStay(t *testing.T) {
 
 func TestAFailedBackupReplacesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, s := folder(t.TempDir()), &fakeScheduler{jobs: 2}
+		f, s := dir(t.TempDir()), &fakeScheduler{jobs: 2}
 		m, stop := start(t, f, 1, s)
 		defer stop()
 		s.set(3, time.Time{}, true)
@@ -153,7 +153,7 @@ func TestAFailedBackupReplacesNothing(t *testing.T) {
 
 func TestTheLastBackupBeforeALossStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, s := folder(t.TempDir()), &fakeScheduler{jobs: 2, created: time.Now().Add(time.Millisecond)}
+		f, s := dir(t.TempDir()), &fakeScheduler{jobs: 2, created: time.Now().Add(time.Millisecond)}
 		_, stop := start(t, f, 2, s)
 		defer stop()
 		require.Equal(t, []string{"010000Z-2", "020000Z-2"}, after(t, 150*time.Minute, f))
@@ -163,7 +163,7 @@ func TestTheLastBackupBeforeALossStays(t *testing.T) {
 }
 
 func TestListAndPrint(t *testing.T) {
-	f := folder(t.TempDir())
+	f := dir(t.TempDir())
 	in := "--folder=" + string(f)
 	_, err := command(t, "print", "latest", in)
 	require.ErrorContains(t, err, "has no backup yet")

@@ -17,7 +17,7 @@ import (
 func runCommand(command string, args []string, out io.Writer) error {
 	fs := pflag.NewFlagSet(command, pflag.ContinueOnError)
 	fs.Usage = func() {}
-	path := fs.String("folder", defaultFolder, "")
+	path := fs.String("folder", defaultDir, "")
 	switch err := fs.Parse(args); {
 	case errors.Is(err, pflag.ErrHelp):
 		_, err := fmt.Fprintln(out, about)
@@ -29,7 +29,7 @@ func runCommand(command string, args []string, out io.Writer) error {
 	case command == "print" && fs.NArg() != 1:
 		return service.Usagef(`give one name from "backup list", or latest`)
 	}
-	f := folder(*path)
+	f := dir(*path)
 	files, err := f.list()
 	if err != nil {
 		return err

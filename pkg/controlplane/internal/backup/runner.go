@@ -47,7 +47,7 @@ func newMetrics(r prometheus.Registerer) metrics {
 
 // A runner makes the backups.
 type runner struct {
-	folder  folder
+	dir     dir
 	times   schedule.Schedule
 	keep    int
 	connect func() (source, error)
@@ -59,10 +59,10 @@ type runner struct {
 
 // prepare plans the first backup from the newest file, so that restarts neither add nor skip backups.
 func (r *runner) prepare() error {
-	if err := r.folder.prepare(); err != nil {
+	if err := r.dir.prepare(); err != nil {
 		return err
 	}
-	files, err := r.folder.list()
+	files, err := r.dir.list()
 	if err != nil {
 		return err
 	}
@@ -116,9 +116,9 @@ func (r *runner) attempt(ctx context.Context) error {
 	if err := r.prune(ctx, scheduler); err != nil {
 		return err
 	}
-	made, err := r.folder.add(func(w io.Writer) (int, error) { return jobexport.Write(ctx, warnOfDamage{scheduler, r.log}, w) })
+	made, err := r.dir.add(func(w io.Writer) (int, error) { return jobexport.Write(ctx, warnOfDamage{scheduler, r.log}, w) })
 	if err != nil {
-		return fmt.Errorf("export the jobs to %s: %w", r.folder, err)
+		return fmt.Errorf("export the jobs to %s: %w", r.dir, err)
 	}
 	r.planAfter(made)
 	r.log.Info("Made a backup", "name", made.name, "jobs", made.jobs, "next", r.due.UTC().Format(time.RFC3339))
@@ -133,7 +133,7 @@ func (r *runner) prune(ctx context.Context, scheduler source) error {
 	if err != nil {
 		return fmt.Errorf("call the scheduler: %w", err)
 	}
-	return r.folder.prune(r.keep, created)
+	return r.dir.prune(r.keep, created)
 }
 
 // warnOfDamage logs the jobs that a backup lacks because the scheduler cannot read them.

@@ -28,12 +28,12 @@ type Server struct {
 	t    testing.TB
 	http *httptest.Server
 
-	mu       sync.Mutex
-	version  int
-	objects  map[place]*unstructured.Unstructured
-	events   []event
-	happened chan struct{} // closed and replaced by every event
-	answers  map[string]http.HandlerFunc
+	mu        sync.Mutex
+	version   int
+	objects   map[place]*unstructured.Unstructured
+	events    []event
+	happened  chan struct{} // closed and replaced by every event
+	responses map[string]http.HandlerFunc
 }
 
 // place identifies an object, or all objects of a kind if name is empty.
@@ -51,7 +51,7 @@ func Start(t testing.TB) *Server {
 	t.Helper()
 	s := &Server{
 		t: t, objects: make(map[place]*unstructured.Unstructured),
-		happened: make(chan struct{}), answers: make(map[string]http.HandlerFunc),
+		happened: make(chan struct{}), responses: make(map[string]http.HandlerFunc),
 	}
 	s.http = httptest.NewServer(s)
 	t.Cleanup(func() {
@@ -106,20 +106,20 @@ func (s *Server) Add(path string, object any) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if code, answer := s.create(parse(path), &unstructured.Unstructured{Object: fields}); code != http.StatusCreated {
-		s.t.Fatalf("%s: %v", data, answer)
+	if code, response := s.create(parse(path), &unstructured.Unstructured{Object: fields}); code != http.StatusCreated {
+		s.t.Fatalf("%s: %v", data, response)
 	}
 }
 
-// Answer replaces the server's answer to one method and path, for example by
-// Refuse. A nil handler restores the server's own answer.
+// Answer replaces the server's response to one method and path, for example by
+// Refuse. A nil handler restores the server's own response.
 func (s *Server) Answer(method, path string, h http.HandlerFunc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.answers[method+" "+path] = h
+	s.responses[method+" "+path] = h
 }
 
-// Refuse returns a handler that answers with an error of Kubernetes.
+// Refuse returns a handler that responds with an error of Kubernetes.
 func Refuse(code int, reason metav1.StatusReason, message string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) { write(w, code, failure(code, reason, message)) }
 }
@@ -134,7 +134,7 @@ func failure(code int, reason metav1.StatusReason, message string) *metav1.Statu
 func write(w http.ResponseWriter, code int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
-	_ = json.NewEncoder(w).Encode(v) // the client reports the broken answer
+	_ = json.NewEncoder(w).Encode(v) // the client reports the broken response
 }
 
 // parse reads a path of the API:
@@ -162,10 +162,10 @@ func parse(path string) place {
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
-	answer := s.answers[r.Method+" "+r.URL.Path]
+	respond := s.responses[r.Method+" "+r.URL.Path]
 	s.mu.Unlock()
-	if answer != nil {
-		answer(w, r)
+	if respond != nil {
+		respond(w, r)
 		return
 	}
 	p := parse(r.URL.Path)
@@ -182,8 +182,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	code, answered := s.serve(r, p, sent)
-	write(w, code, answered)
+	code, response := s.serve(r, p, sent)
+	write(w, code, response)
 }
 
 func (s *Server) serve(r *http.Request, p place, sent *unstructured.Unstructured) (int, any) {

@@ -121,7 +121,7 @@ func number(r *http.Request, name string, otherwise int) int {
 }
 
 // NewServer returns a server that receives spans in the formats of Zipkin and OpenTelemetry (HTTP
-// and gRPC), and answers Zipkin's API.
+// and gRPC), and serves Zipkin's API.
 func (s *Store) NewServer() *http.Server {
 	rpc := grpc.NewServer(grpc.MaxRecvMsgSize(maxBody))
 	collectorv1.RegisterTraceServiceServer(rpc, &exports{store: s})

@@ -15,7 +15,7 @@ import (
 
 func TestAnAnswerHasTheLatestMessages(t *testing.T) {
 	t.Parallel()
-	// Each of these characters takes six bytes of the answer.
+	// Each of these characters takes six bytes of the response.
 	s, content := open(t), strings.Repeat("<", genai.MaxContent)
 	var spans []zipkin.Span
 	for i := range 90 {

@@ -34,7 +34,7 @@ const (
 	// maxTag is the size limit of a name and of the value of a tag, and maxTags of their number.
 	// The rest is cut off. Tags with the messages of model calls have a higher limit.
 	maxTag, maxTags = 1 << 10, 100
-	// maxContentRead limits the messages of model calls in one answer, in bytes. Earlier spans come without theirs.
+	// maxContentRead limits the messages of model calls in one response, in bytes. Earlier spans come without theirs.
 	maxContentRead = 16 << 20
 	// cleanEvery is the number of new spans after which old ones are deleted. Each spanSize bytes count as one more.
 	cleanEvery, spanSize = 5_000, 4 << 10
@@ -52,31 +52,31 @@ CREATE INDEX IF NOT EXISTS by_start ON spans (start);`
 
 // Store keeps spans in a file. It is safe for concurrent use.
 type Store struct {
-	db     *sql.DB
-	guard  *sqliteguard.Guard
-	folder string
+	db    *sql.DB
+	guard *sqliteguard.Guard
+	dir   string
 
 	mu    sync.Mutex
 	added int // since old spans were deleted
 }
 
-// Open opens the store in a folder, which it creates.
-func Open(folder string) (*Store, error) {
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+// Open opens the store in a directory, which it creates.
+func Open(dir string) (*Store, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	db, err := sql.Open("sqlite", filepath.Join(folder, "spans.db")+"?_pragma=synchronous(NORMAL)")
+	db, err := sql.Open("sqlite", filepath.Join(dir, "spans.db")+"?_pragma=synchronous(NORMAL)")
 	if err != nil {
 		return nil, err
 	}
 	// The guard keeps one connection. One more is enough: SQLite has one writer, and a query takes milliseconds.
 	db.SetMaxOpenConns(2)
-	s := &Store{db: db, folder: folder, added: cleanEvery}
+	s := &Store{db: db, dir: dir, added: cleanEvery}
 	if _, err = db.Exec(schema); err == nil {
 		s.guard, err = sqliteguard.Start(context.Background(), db, fileguard.RestartLocalService(), func(error) {})
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open the traces in %s: %w", folder, err), db.Close())
+		return nil, errors.Join(fmt.Errorf("open the traces in %s: %w", dir, err), db.Close())
 	}
 	return s, nil
 }
@@ -97,7 +97,7 @@ func (s *Store) Add(ctx context.Context, spans []zipkin.Span) error {
 	}
 	err := s.add(ctx, spans)
 	if _, ok := errors.AsType[*sqlite.Error](err); ok {
-		return fulldisk.Explain(s.folder, err)
+		return fulldisk.Explain(s.dir, err)
 	}
 	return err
 }

@@ -45,7 +45,7 @@ type Store struct {
 
 var _ scheduler.Store = (*Store)(nil)
 
-// Open opens the file at path, and creates it and its folder if needed. One process at a time can have it open.
+// Open opens the file at path, and creates it and its directory if needed. One process at a time can have it open.
 func Open(path string) (*Store, error) { return open(runtime.GOOS, path) }
 
 func open(goos, path string) (*Store, error) {
@@ -105,12 +105,12 @@ func create(path string) error {
 	if err := atomicfile.Rename(draft, path); err != nil || runtime.GOOS == "windows" {
 		return err
 	}
-	folder, err := os.Open(filepath.Dir(path))
+	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err
 	}
-	defer folder.Close()
-	return folder.Sync()
+	defer dir.Close()
+	return dir.Sync()
 }
 
 // Close closes the file.

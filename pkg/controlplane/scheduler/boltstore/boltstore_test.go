@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
-func opener(t *testing.T, folder string) func() scheduler.Store {
+func opener(t *testing.T, dir string) func() scheduler.Store {
 	t.Helper()
 	goos := cmp.Or(os.Getenv(systemVariable), runtime.GOOS)
 	var open *boltstore.Store
@@ -35,7 +35,7 @@ func opener(t *testing.T, folder string) func() scheduler.Store {
 	return func() scheduler.Store {
 		closeOpen()
 		var err error
-		open, err = boltstore.OpenOn(goos, filepath.Join(folder, "data", "jobs.db"))
+		open, err = boltstore.OpenOn(goos, filepath.Join(dir, "data", "jobs.db"))
 		require.NoError(t, err)
 		return open
 	}
@@ -76,13 +76,13 @@ const (
 )
 
 func TestAcknowledgedJobsSurviveAKill(t *testing.T) {
-	if folder := os.Getenv(childVariable); folder != "" {
-		scheduleUntilKilled(t, folder)
+	if dir := os.Getenv(childVariable); dir != "" {
+		scheduleUntilKilled(t, dir)
 	}
-	folder, acknowledged := t.TempDir(), map[string]bool{}
+	dir, acknowledged := t.TempDir(), map[string]bool{}
 	for round, goos := range []string{"darwin", "linux", "darwin"} { // all share one file format
 		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=2m")
-		child.Env = append(os.Environ(), childVariable+"="+folder, systemVariable+"="+goos)
+		child.Env = append(os.Environ(), childVariable+"="+dir, systemVariable+"="+goos)
 		output, err := child.StdoutPipe()
 		require.NoError(t, err)
 		require.NoError(t, child.Start())
@@ -97,7 +97,7 @@ func TestAcknowledgedJobsSurviveAKill(t *testing.T) {
 	}
 	require.Greater(t, len(acknowledged), 300)
 
-	s := scheduler.New(opener(t, folder)(), scheduler.Options{})
+	s := scheduler.New(opener(t, dir)(), scheduler.Options{})
 	go s.Run(t.Context())
 	require.NoError(t, s.WaitReady(t.Context()))
 	status, err := s.Status(t.Context())
@@ -110,9 +110,9 @@ func TestAcknowledgedJobsSurviveAKill(t *testing.T) {
 	assert.Empty(t, acknowledged)
 }
 
-func scheduleUntilKilled(t *testing.T, folder string) {
+func scheduleUntilKilled(t *testing.T, dir string) {
 	t.Helper()
-	s := scheduler.New(opener(t, folder)(), scheduler.Options{})
+	s := scheduler.New(opener(t, dir)(), scheduler.Options{})
 	for caller := range 8 {
 		go func() {
 			assert.NoError(t, s.WaitReady(t.Context()))

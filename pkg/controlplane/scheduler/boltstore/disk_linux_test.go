@@ -14,24 +14,24 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/smalldisk"
 )
 
-// smallDisk returns a folder on a disk of its own, and a function that fills the disk with another file.
-func smallDisk(t *testing.T) (folder string, fill func() (makeRoom func())) {
+// smallDisk returns a directory on a disk of its own, and a function that fills the disk with another file.
+func smallDisk(t *testing.T) (dir string, fill func() (makeRoom func())) {
 	t.Helper()
-	folder = smalldisk.New(t, 16)
-	return folder, func() func() { return smalldisk.Fill(t, folder) }
+	dir = smalldisk.New(t, 16)
+	return dir, func() func() { return smalldisk.Fill(t, dir) }
 }
 
 func TestSuiteOnASmallDisk(t *testing.T) {
 	storetest.Run(t, func(t *testing.T) storetest.Subject {
 		t.Helper()
-		folder, fill := smallDisk(t)
-		return storetest.Subject{Open: opener(t, folder), Fill: fill}
+		dir, fill := smallDisk(t)
+		return storetest.Subject{Open: opener(t, dir), Fill: fill}
 	})
 }
 
 func TestDeletesOnAFullDisk(t *testing.T) {
-	folder, fill := smallDisk(t)
-	store := opener(t, folder)()
+	dir, fill := smallDisk(t)
+	store := opener(t, dir)()
 	var puts, deletions []scheduler.Change
 	for i := range scheduler.MaxBatchChanges {
 		puts = append(puts, scheduler.Change{Key: strconv.Itoa(i), Value: bytes.Repeat([]byte{1}, 1000)})
@@ -46,10 +46,10 @@ func TestDeletesOnAFullDisk(t *testing.T) {
 }
 
 func TestCreatesNoHalfFileOnAFullDisk(t *testing.T) {
-	folder, fill := smallDisk(t)
+	dir, fill := smallDisk(t)
 	makeRoom := fill()
-	_, err := boltstore.Open(filepath.Join(folder, "data", "jobs.db"))
+	_, err := boltstore.Open(filepath.Join(dir, "data", "jobs.db"))
 	require.ErrorIs(t, err, scheduler.ErrFull)
 	makeRoom()
-	opener(t, folder)()
+	opener(t, dir)()
 }

@@ -68,7 +68,7 @@ type Config struct {
 
 	// Identity, if set, is ready, and is the identity that all peers must have. Their URLs are then https.
 	Identity *security.Provider
-	// IdentityFolder is where etcd reads the certificate and its key. The default is the folder of the data.
+	// IdentityFolder is where etcd reads the certificate and its key. The default is the directory of the data.
 	IdentityFolder string
 
 	// Quota is the size of the data at which the member is full, in bytes. The default is MaxQuota.
@@ -87,7 +87,7 @@ type Config struct {
 	// Wait is called with the reason whenever the member does not serve yet.
 	Wait func(reason error)
 	// Promotions gets the operator's requests to found a new cluster with this member's data. Each is a channel with
-	// room for the answer, which is an error unless all other members have lost theirs.
+	// room for the response, which is an error unless all other members have lost theirs.
 	Promotions <-chan chan<- error
 	// Wanted, if set, returns the names of the members that are to go on running, and may block for some seconds. The others
 	// leave the cluster when they stop, which delays the end of Run until the first of Peers has removed them. None leaves
@@ -145,19 +145,19 @@ func Run(ctx context.Context, c Config, use func(context.Context, *Member) error
 	}
 	c.began = time.Now()
 	c.stopping = ctx.Done()
-	if err := c.makeDataFolder(); err != nil && !fulldisk.Is(err) {
+	if err := c.makeDataDir(); err != nil && !fulldisk.Is(err) {
 		return fmt.Errorf("--etcd-data-dir %q must be a directory that this user can write: %w", c.Folder, err)
 	}
 	if !c.awaitRoom(ctx) {
 		return nil
 	}
-	c.IdentityFolder = cmp.Or(c.IdentityFolder, c.dataFolder())
+	c.IdentityFolder = cmp.Or(c.IdentityFolder, c.dataDir())
 	// An earlier process may still be ending. etcd itself would wait for ever.
 	locking, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	unlock, err := filelock.AcquireContext(locking, filepath.Join(c.dataFolder(), "lock"))
+	unlock, err := filelock.AcquireContext(locking, filepath.Join(c.dataDir(), "lock"))
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("another scheduler uses %s; stop it, or choose another --id or --etcd-data-dir", c.dataFolder())
+		return fmt.Errorf("another scheduler uses %s; stop it, or choose another --id or --etcd-data-dir", c.dataDir())
 	}
 	if err != nil {
 		return fmt.Errorf("--etcd-data-dir %q: %w", c.Folder, err)
@@ -169,7 +169,7 @@ func Run(ctx context.Context, c Config, use func(context.Context, *Member) error
 			if err := c.setDataAside(); err != nil {
 				return errors.Join(err, unlock())
 			}
-			c.Log.Info("This scheduler joins as a new member. Its old data is in " + c.removedFolder())
+			c.Log.Info("This scheduler joins as a new member. Its old data is in " + c.removedDir())
 		}
 		if !c.awaitRoom(ctx) {
 			return unlock()
@@ -182,22 +182,22 @@ func needsRestart(err error) bool {
 	return errors.Is(err, errRootsChanged) || errors.Is(err, errPromoted) || errors.Is(err, errRemoved)
 }
 
-// makeDataFolder chooses between Folder and Fallback, and leaves its choice in Folder.
-func (c *Config) makeDataFolder() error {
+// makeDataDir chooses between Folder and Fallback, and leaves its choice in Folder.
+func (c *Config) makeDataDir() error {
 	fallback := Config{Name: c.Name, Folder: c.Fallback}
 	if _, err := os.Stat(c.Fallback); err != nil || c.hasData() {
-		return os.MkdirAll(c.dataFolder(), 0o700)
+		return os.MkdirAll(c.dataDir(), 0o700)
 	}
-	if !fallback.hasData() && os.MkdirAll(c.dataFolder(), 0o700) == nil {
+	if !fallback.hasData() && os.MkdirAll(c.dataDir(), 0o700) == nil {
 		return nil
 	}
 	c.Folder = c.Fallback
-	return os.MkdirAll(c.dataFolder(), 0o700)
+	return os.MkdirAll(c.dataDir(), 0o700)
 }
 
-func (c *Config) dataFolder() string { return filepath.Join(c.Folder, c.Name+".etcd") }
+func (c *Config) dataDir() string { return filepath.Join(c.Folder, c.Name+".etcd") }
 
-func (c *Config) hasData() bool { return wal.Exist(filepath.Join(c.dataFolder(), "member", "wal")) }
+func (c *Config) hasData() bool { return wal.Exist(filepath.Join(c.dataDir(), "member", "wal")) }
 
 func (c *Config) self() Peer {
 	return c.Peers[slices.IndexFunc(c.Peers, func(p Peer) bool { return p.Name == c.Name })]
@@ -265,7 +265,7 @@ func (c *Config) run(parent context.Context, use func(context.Context, *Member) 
 	running.Go(func() {
 		select {
 		case <-etcd.Server.StopNotify():
-			end(m.explainStop(ctx, fmt.Errorf("etcd has stopped; if the other members have replaced this one, delete %s", c.dataFolder())))
+			end(m.explainStop(ctx, fmt.Errorf("etcd has stopped; if the other members have replaced this one, delete %s", c.dataDir())))
 		case err := <-etcd.Err():
 			end(m.explainStop(ctx, fmt.Errorf("etcd has failed: %w", err)))
 		case <-ctx.Done():
@@ -278,7 +278,7 @@ func (c *Config) run(parent context.Context, use func(context.Context, *Member) 
 	case <-ctx.Done():
 		return result(nil)
 	}
-	c.Log.Info(fmt.Sprintf("etcd serves %s on %s", c.dataFolder(), m.ClientAddress))
+	c.Log.Info(fmt.Sprintf("etcd serves %s on %s", c.dataDir(), m.ClientAddress))
 	if err := cmp.Or(m.promote(ctx), m.updateURL(ctx)); err != nil {
 		return result(err)
 	}
@@ -342,7 +342,7 @@ func (c *Config) startIn(ctx context.Context, cluster []Peer) (*embed.Etcd, erro
 	}
 
 	e := embed.NewConfig()
-	e.Name, e.Dir = c.Name, c.dataFolder()
+	e.Name, e.Dir = c.Name, c.dataDir()
 	e.InitialCluster = strings.Join(entries, ",")
 	e.InitialClusterToken = rand.Text() // a member of an earlier cluster must not take this one for its own
 	if len(cluster) > 1 {

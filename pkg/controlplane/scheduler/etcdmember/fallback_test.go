@@ -11,7 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdmember"
 )
 
-func TestDataStaysInTheFallbackFolder(t *testing.T) {
+func TestDataStaysInTheFallbackDirectory(t *testing.T) {
 	t.Parallel()
 	c := etcdmember.Config{
 		Name: "a", Folder: filepath.Join(t.TempDir(), "data"), Fallback: t.TempDir(),
@@ -25,9 +25,9 @@ func TestDataStaysInTheFallbackFolder(t *testing.T) {
 
 	require.NoError(t, os.Remove(c.Folder))
 	require.NoError(t, etcdmember.Run(t.Context(), c, func(ctx context.Context, m *etcdmember.Member) error {
-		answer, err := m.Client.Get(ctx, "job")
+		response, err := m.Client.Get(ctx, "job")
 		require.NoError(t, err)
-		require.Len(t, answer.Kvs, 1)
+		require.Len(t, response.Kvs, 1)
 		return nil
 	}))
 	require.NoDirExists(t, c.Folder)

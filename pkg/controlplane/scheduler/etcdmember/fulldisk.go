@@ -26,7 +26,7 @@ const (
 	shortestLife = 5 * time.Second
 )
 
-func (c *Config) databaseFile() string { return filepath.Join(c.dataFolder(), "member", "snap", "db") }
+func (c *Config) databaseFile() string { return filepath.Join(c.dataDir(), "member", "snap", "db") }
 
 // awaitRoom returns false if ctx ends before the disk has room for a start of etcd.
 func (c *Config) awaitRoom(ctx context.Context) bool {
@@ -42,12 +42,12 @@ func (c *Config) checkRoom() error {
 		needed += wal.SegmentSizeBytes
 	}
 	for _, name := range []string{"0.tmp", "1.tmp"} { // a kill leaves that file
-		if info, err := os.Stat(filepath.Join(c.dataFolder(), "member", "wal", name)); err == nil {
+		if info, err := os.Stat(filepath.Join(c.dataDir(), "member", "wal", name)); err == nil {
 			needed = max(needed-info.Size(), startRoom)
 		}
 	}
-	if fulldisk.Is(os.MkdirAll(c.dataFolder(), 0o700)) || fulldisk.Check(c.dataFolder(), uint64(needed)) != nil {
-		return fmt.Errorf("%w, or enlarge the volume of --etcd-data-dir: etcd needs %d MiB to start", fulldisk.Error(c.dataFolder()), needed>>20+1)
+	if fulldisk.Is(os.MkdirAll(c.dataDir(), 0o700)) || fulldisk.Check(c.dataDir(), uint64(needed)) != nil {
+		return fmt.Errorf("%w, or enlarge the volume of --etcd-data-dir: etcd needs %d MiB to start", fulldisk.Error(c.dataDir()), needed>>20+1)
 	}
 	return nil
 }
@@ -71,7 +71,7 @@ func (c *Config) restartIfFull(cause error) {
 	if !fulldisk.Is(cause) || c.Restart == nil {
 		return
 	}
-	c.Log.Error("etcd cannot write, because "+fulldisk.Error(c.dataFolder()).Error(), "error", cause)
+	c.Log.Error("etcd cannot write, because "+fulldisk.Error(c.dataDir()).Error(), "error", cause)
 	time.Sleep(time.Until(c.began.Add(shortestLife)))
 	select {
 	case <-c.stopping:

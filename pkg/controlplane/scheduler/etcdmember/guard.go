@@ -11,8 +11,8 @@ import (
 
 // guardFiles watches what etcd needs for its next start. The member must have started.
 func (c *Config) guardFiles() (*fileguard.Guard, error) {
-	log := filepath.Join(c.dataFolder(), "member", "wal")
-	fix := "delete " + c.dataFolder() + " unless you have restored all of it, and start this scheduler again; " +
+	log := filepath.Join(c.dataDir(), "member", "wal")
+	fix := "delete " + c.dataDir() + " unless you have restored all of it, and start this scheduler again; " +
 		"without data, it gets the jobs from the other schedulers, or begins without jobs if there are none"
 	return fileguard.New(fix,
 		fileguard.Target{Path: log},

@@ -14,9 +14,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard/guardtest"
 )
 
-func soleMember(folder string) etcdmember.Config {
+func soleMember(dir string) etcdmember.Config {
 	return etcdmember.Config{
-		Name: "a", Folder: folder, Peers: []etcdmember.Peer{{Name: "a", URL: "http://127.0.0.1:0"}},
+		Name: "a", Folder: dir, Peers: []etcdmember.Peer{{Name: "a", URL: "http://127.0.0.1:0"}},
 		Tune: func(e *embed.Config) { e.TickMs, e.ElectionMs, e.UnsafeNoFsync = 10, 100, true },
 	}
 }

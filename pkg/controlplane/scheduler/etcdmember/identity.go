@@ -25,16 +25,16 @@ const (
 // identityFiles are the files for etcd's calls to other members.
 type identityFiles struct {
 	identity     *security.Provider
-	folder       string
+	dir          string
 	written      *x509.Certificate
 	rootsChanged <-chan struct{}
 }
 
-func writeIdentity(identity *security.Provider, folder string) (*identityFiles, error) {
-	f := &identityFiles{identity: identity, folder: folder, rootsChanged: identity.Anchors().Changed()}
-	err := os.MkdirAll(folder, 0o700)
+func writeIdentity(identity *security.Provider, dir string) (*identityFiles, error) {
+	f := &identityFiles{identity: identity, dir: dir, rootsChanged: identity.Anchors().Changed()}
+	err := os.MkdirAll(dir, 0o700)
 	if err == nil {
-		err = errors.Join(atomicfile.WriteTemporary(filepath.Join(folder, rootsFile), identity.Anchors().PEM(), 0o600), f.update())
+		err = errors.Join(atomicfile.WriteTemporary(filepath.Join(dir, rootsFile), identity.Anchors().PEM(), 0o600), f.update())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("write the certificate for etcd; choose another directory with --identity-directory-write: %w", err)
@@ -51,7 +51,7 @@ func (f *identityFiles) update() error {
 	if err != nil {
 		return err
 	}
-	if err := atomicfile.WriteTemporary(filepath.Join(f.folder, identityFile), append(chain, key...), 0o600); err != nil {
+	if err := atomicfile.WriteTemporary(filepath.Join(f.dir, identityFile), append(chain, key...), 0o600); err != nil {
 		return err
 	}
 	f.written = svid.Certificates[0]

@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
-// A member without data sends its Peer to the others. One that runs adds it to the cluster, and answers with all
+// A member without data sends its Peer to the others. One that runs adds it to the cluster, and responds with all
 // members. So the first start, a step from one member to three, and a lost disk are the same case. With etcd's
 // static list, two new members would found a second cluster beside the one that has the jobs.
 const (
@@ -46,10 +46,10 @@ func (c *Config) peerClient() *http.Client {
 }
 
 // findCluster returns the members of the cluster to join, or only this one if it is to found the cluster. The first
-// member does that when all others have answered that they have no data: one that is down may have the only copy.
+// member does that when all others have responded that they have no data: one that is down may have the only copy.
 func (c *Config) findCluster(ctx context.Context) ([]Peer, error) {
 	client, mayFound := c.peerClient(), c.isFirst()
-	var answers []string
+	var responses []string
 	for _, peer := range c.Peers {
 		if peer.Name == c.Name {
 			continue
@@ -59,12 +59,12 @@ func (c *Config) findCluster(ctx context.Context) ([]Peer, error) {
 			return cluster, nil
 		}
 		mayFound = mayFound && errors.Is(err, errNoData)
-		answers = append(answers, fmt.Sprintf("%s: %v", peer.Name, err))
+		responses = append(responses, fmt.Sprintf("%s: %v", peer.Name, err))
 	}
 	if mayFound {
 		return []Peer{c.self()}, nil
 	}
-	return nil, fmt.Errorf("this etcd member has no data, and waits to join the others (%s)", strings.Join(answers, "; "))
+	return nil, fmt.Errorf("this etcd member has no data, and waits to join the others (%s)", strings.Join(responses, "; "))
 }
 
 func (c *Config) ask(ctx context.Context, client *http.Client, peer Peer) (cluster []Peer, err error) {

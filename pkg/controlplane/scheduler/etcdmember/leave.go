@@ -168,7 +168,7 @@ func (m *Member) removeOne(ctx context.Context, surplus []*membership.Member, wa
 		return err
 	}
 	voters := slices.DeleteFunc(m.server.Cluster().Members(), func(member *membership.Member) bool { return member.IsLearner })
-	certainty := make(map[uint64]int) // only of the voters that answer
+	certainty := make(map[uint64]int) // only of the voters that respond
 	for _, voter := range voters {
 		switch id := uint64(voter.ID); {
 		case id == waiting:
@@ -244,24 +244,24 @@ func (m *Member) explainStop(ctx context.Context, failure error) error {
 	return errRemoved
 }
 
-func (c *Config) removedFolder() string { return filepath.Join(c.dataFolder(), "removed") }
+func (c *Config) removedDir() string { return filepath.Join(c.dataDir(), "removed") }
 
 // setDataAside lets a removed member join again as a new one. If it did not ask to leave, its data may have writes that
 // the others lost in a recovery, so that is not deleted.
 func (c *Config) setDataAside() error {
-	err := os.RemoveAll(c.removedFolder())
+	err := os.RemoveAll(c.removedDir())
 	if err == nil {
-		err = atomicfile.Rename(filepath.Join(c.dataFolder(), "member"), c.removedFolder())
+		err = atomicfile.Rename(filepath.Join(c.dataDir(), "member"), c.removedDir())
 	}
 	if err != nil {
-		return fmt.Errorf("%w, and its data is in the way; delete %s: %w", errRemoved, c.dataFolder(), err)
+		return fmt.Errorf("%w, and its data is in the way; delete %s: %w", errRemoved, c.dataDir(), err)
 	}
 	return nil
 }
 
 // deleteData runs after the member has left, and etcd has stopped.
 func (c *Config) deleteData() {
-	if err := cmp.Or(c.setDataAside(), os.RemoveAll(c.removedFolder())); err != nil {
+	if err := cmp.Or(c.setDataAside(), os.RemoveAll(c.removedDir())); err != nil {
 		c.Log.Warn("This scheduler has left etcd, but cannot delete its copy of the jobs", "error", err)
 		return
 	}

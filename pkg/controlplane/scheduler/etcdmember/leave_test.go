@@ -24,10 +24,10 @@ import (
 
 const patience = 2 * time.Minute
 
-// A statefulSet runs up to three members, each with a folder that outlives it.
+// A statefulSet runs up to three members, each with a directory that outlives it.
 type statefulSet struct {
 	t        *testing.T
-	folder   string
+	dir      string
 	peers    []etcdmember.Peer
 	replicas atomic.Int32
 	log      lockedbuffer.Buffer
@@ -51,7 +51,7 @@ func startThree(t *testing.T) (*statefulSet, []*pod) {
 	if testing.Short() {
 		t.Skip("it waits for several elections")
 	}
-	s := &statefulSet{t: t, folder: t.TempDir()}
+	s := &statefulSet{t: t, dir: t.TempDir()}
 	for _, name := range []string{"a", "b", "c"} {
 		s.peers = append(s.peers, etcdmember.Peer{Name: name, URL: "http://127.0.0.1:" + servers.FreePort(t)})
 	}
@@ -68,7 +68,7 @@ func startThree(t *testing.T) (*statefulSet, []*pod) {
 
 func (s *statefulSet) start(i int) *pod {
 	c := etcdmember.Config{
-		Name: s.peers[i].Name, Folder: s.folder, Peers: s.peers[:s.replicas.Load()],
+		Name: s.peers[i].Name, Folder: s.dir, Peers: s.peers[:s.replicas.Load()],
 		Log: slog.New(slog.NewTextHandler(&s.log, nil)).With("pod", s.peers[i].Name),
 		Wanted: func(context.Context) ([]string, error) {
 			return []string{"a", "b", "c"}[:s.replicas.Load()], nil
@@ -145,8 +145,8 @@ func TestMembersLeaveWhenAllStopAtOnce(t *testing.T) {
 	s.expect(1, first)
 	pods[1].stop()
 	pods[2].stop()
-	require.NoDirExists(t, filepath.Join(s.folder, "b.etcd", "member"))
-	require.NoDirExists(t, filepath.Join(s.folder, "b.etcd", "removed"))
+	require.NoDirExists(t, filepath.Join(s.dir, "b.etcd", "member"))
+	require.NoDirExists(t, filepath.Join(s.dir, "b.etcd", "removed"))
 }
 
 func TestMembersWaitForTheFirstOne(t *testing.T) {
@@ -176,5 +176,5 @@ func TestAMemberThatWasDownLeavesAndJoinsAgain(t *testing.T) {
 
 	s.replicas.Store(3)
 	s.expect(3, s.start(1), s.start(2))
-	require.DirExists(t, filepath.Join(s.folder, "b.etcd", "removed", "wal"))
+	require.DirExists(t, filepath.Join(s.dir, "b.etcd", "removed", "wal"))
 }

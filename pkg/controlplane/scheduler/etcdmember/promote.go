@@ -13,16 +13,16 @@ const recoverHint = `if all members but one have lost their data, run "dapr sche
 
 var errPromoted = errors.New("the operator has chosen this member's data for a new cluster")
 
-// awaitPromotion answers Config.Promotions. It returns errPromoted after the first one that is safe, or nil when ctx
+// awaitPromotion responds to Config.Promotions. It returns errPromoted after the first one that is safe, or nil when ctx
 // ends. member is nil until etcd runs.
 func (c *Config) awaitPromotion(ctx context.Context, member *atomic.Pointer[Member]) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case answer := <-c.Promotions:
+		case response := <-c.Promotions:
 			err := c.onlySurvivor(ctx, member.Load())
-			answer <- err
+			response <- err
 			if err == nil {
 				return errPromoted
 			}
@@ -30,7 +30,7 @@ func (c *Config) awaitPromotion(ctx context.Context, member *atomic.Pointer[Memb
 	}
 }
 
-// onlySurvivor returns nil if every other member answers that it has no data. Members that are only out of reach
+// onlySurvivor returns nil if every other member responds that it has no data. Members that are only out of reach
 // could be a majority, and would go on as a second cluster.
 func (c *Config) onlySurvivor(ctx context.Context, m *Member) error {
 	switch {

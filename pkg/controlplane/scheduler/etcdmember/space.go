@@ -63,7 +63,7 @@ type usage struct {
 func (m *Member) usage() usage {
 	backend := m.server.Backend()
 	u := usage{file: backend.Size(), used: backend.SizeInUse(), disk: MaxQuota}
-	if free, err := m.config.DiskFree(m.config.dataFolder()); err == nil { // some file systems do not tell
+	if free, err := m.config.DiskFree(m.config.dataDir()); err == nil { // some file systems do not tell
 		u.disk = int64(min(free, MaxQuota))
 	}
 	return u
@@ -174,7 +174,7 @@ func (j *janitor) compact(ctx context.Context) error {
 	return nil
 }
 
-// defragment does nothing while another member defragments: a member does not answer meanwhile, and the cluster
+// defragment does nothing while another member defragments: a member does not respond meanwhile, and the cluster
 // can spare only one.
 func (j *janitor) defragment(ctx context.Context) error {
 	if !j.Alone() {

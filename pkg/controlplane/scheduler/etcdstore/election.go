@@ -82,7 +82,7 @@ type session struct {
 }
 
 // Campaign takes part in the election until ctx ends, and then returns nil. Its only error is ErrFormat: it waits
-// for an etcd that does not answer. member is nil unless client is that of an etcd member in this process.
+// for an etcd that does not respond. member is nil unless client is that of an etcd member in this process.
 //
 // It calls lead for each term of this scheduler, with a context that ends with ctx or the term. The store works
 // until lead returns, which ends the term. So a batch whose result is unknown cannot arrive in a later term.
@@ -150,14 +150,14 @@ func (s *Store) enter(ctx context.Context, session *session) error {
 			return err
 		}
 	}
-	answer, err := client.Txn(ctx).If(session.holdsKey()).Then(s.announce(session, "")).Commit()
+	response, err := client.Txn(ctx).If(session.holdsKey()).Then(s.announce(session, "")).Commit()
 	if err != nil {
 		return err
 	}
-	if !answer.Succeeded {
+	if !response.Succeeded {
 		return fmt.Errorf("a scheduler with the id %q runs, or ran %v ago; give each scheduler its own --id", s.self.ID, s.lease)
 	}
-	session.created = answer.Header.Revision
+	session.created = response.Header.Revision
 	return nil
 }
 
@@ -261,19 +261,19 @@ func (s *Store) observe(ctx context.Context, session *session, elected func()) e
 	defer ticker.Stop()
 	for known := int64(0); ; {
 		call, cancel := context.WithTimeout(ctx, callTimeout)
-		answer, err := session.client.Get(call, prefix, clientv3.WithPrefix(), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
+		response, err := session.client.Get(call, prefix, clientv3.WithPrefix(), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
 		cancel()
 		if err == nil { // otherwise renew decides whether to give up
-			all, present := session.read(answer)
+			all, present := session.read(response)
 			if !present {
 				return errLeaseLost
 			}
 			s.options.Candidates(all)
 			switch {
-			case answer.Kvs[0].CreateRevision == session.created:
+			case response.Kvs[0].CreateRevision == session.created:
 				elected()
-			case answer.Kvs[0].CreateRevision != known:
-				known = answer.Kvs[0].CreateRevision
+			case response.Kvs[0].CreateRevision != known:
+				known = response.Kvs[0].CreateRevision
 				s.options.Follow(all[0])
 			}
 		}

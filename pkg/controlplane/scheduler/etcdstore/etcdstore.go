@@ -149,11 +149,11 @@ func (s *session) page(ctx context.Context, from, end string, limit int) ([]*mvc
 		}
 		return s.member.Read(ctx, from, end, limit)
 	}
-	answer, err := s.commit(ctx, clientv3.OpGet(from, clientv3.WithRange(end), clientv3.WithLimit(int64(limit))))
+	response, err := s.commit(ctx, clientv3.OpGet(from, clientv3.WithRange(end), clientv3.WithLimit(int64(limit))))
 	if err != nil {
 		return nil, err
 	}
-	return answer.Responses[0].GetResponseRange().Kvs, nil
+	return response.Responses[0].GetResponseRange().Kvs, nil
 }
 
 // Apply implements scheduler.Store.
@@ -183,11 +183,11 @@ func (s *Store) Apply(ctx context.Context, changes []scheduler.Change) error {
 		return nil
 	case errors.Is(err, rpctypes.ErrNoSpace) && put >= 0:
 		// etcd gives this error also for the transaction that crosses its quota, which it has stored.
-		answer, err := session.commit(ctx, clientv3.OpGet(s.prefix+jobKeys+changes[put].Key))
+		response, err := session.commit(ctx, clientv3.OpGet(s.prefix+jobKeys+changes[put].Key))
 		if err != nil {
 			return fmt.Errorf("read from etcd: %w", err)
 		}
-		if found := answer.Responses[0].GetResponseRange().Kvs; len(found) > 0 && found[0].ModRevision > before {
+		if found := response.Responses[0].GetResponseRange().Kvs; len(found) > 0 && found[0].ModRevision > before {
 			return nil
 		}
 		return fmt.Errorf("%w: %s", scheduler.ErrFull, session.noSpace())
@@ -206,15 +206,15 @@ func (s *session) commit(ctx context.Context, ops ...clientv3.Op) (*clientv3.Txn
 	defer cancel()
 	// After the lease has ended, etcd gets a little time to say that it has stored nothing.
 	defer s.afterEnd(func() { time.AfterFunc(callTimeout, cancel) })()
-	answer, err := s.client.Txn(ctx).If(s.holdsKey()).Then(ops...).Commit()
+	response, err := s.client.Txn(ctx).If(s.holdsKey()).Then(ops...).Commit()
 	if err != nil {
 		return nil, err
 	}
-	if !answer.Succeeded {
+	if !response.Succeeded {
 		return nil, scheduler.ErrNotLeader
 	}
-	s.revision = answer.Header.Revision
-	return answer, nil
+	s.revision = response.Header.Revision
+	return response, nil
 }
 
 // full says why this member or another one has no room, or is empty.
@@ -238,11 +238,11 @@ func (s *Store) claim(ctx context.Context, client *clientv3.Client) error {
 	key := s.prefix + formatKey
 	unclaimed := clientv3.Compare(clientv3.CreateRevision(key), "=", 0)
 	// etcd counts all keys of a range, also with a limit.
-	answer, err := client.Txn(ctx).If(unclaimed).Then(clientv3.OpGet(s.prefix, clientv3.WithPrefix(), clientv3.WithLimit(1))).Else(clientv3.OpGet(key)).Commit()
+	response, err := client.Txn(ctx).If(unclaimed).Then(clientv3.OpGet(s.prefix, clientv3.WithPrefix(), clientv3.WithLimit(1))).Else(clientv3.OpGet(key)).Commit()
 	if err != nil {
 		return err
 	}
-	found, claimed := answer.Responses[0].GetResponseRange().Kvs, !answer.Succeeded
+	found, claimed := response.Responses[0].GetResponseRange().Kvs, !response.Succeeded
 	switch {
 	case claimed && string(found[0].Value) != format:
 		return fmt.Errorf("%w: %s is %.20q, and this release knows format %s; run the release that wrote it, or a later one", ErrFormat, key, found[0].Value, format)

@@ -276,8 +276,8 @@ func TestHistoryDoesNotUseUpTheQuota(t *testing.T) {
 // etcd's own alarm refuses the keys of an election too.
 func TestARestartEndsTheAlarmSoThatJobsCanBeDeleted(t *testing.T) {
 	t.Parallel()
-	folder := t.TempDir()
-	m, stop := startEtcd(t, etcdmember.Config{Folder: folder, Quota: 2 << 20, Tune: func(e *embed.Config) { e.QuotaBackendBytes = 4 << 20 }})
+	dir := t.TempDir()
+	m, stop := startEtcd(t, etcdmember.Config{Folder: dir, Quota: 2 << 20, Tune: func(e *embed.Config) { e.QuotaBackendBytes = 4 << 20 }})
 	_, err := m.Client.Put(t.Context(), "test/format", "1")
 	var all []scheduler.Change
 	for i := 0; err == nil; i++ {
@@ -287,7 +287,7 @@ func TestARestartEndsTheAlarmSoThatJobsCanBeDeleted(t *testing.T) {
 	require.ErrorIs(t, err, rpctypes.ErrNoSpace)
 	stop()
 
-	m, _ = startEtcd(t, etcdmember.Config{Folder: folder, Quota: 2 << 20})
+	m, _ = startEtcd(t, etcdmember.Config{Folder: dir, Quota: 2 << 20})
 	c := stand(t, "a", m.Client, m)
 	next(t, c.leads)
 	require.ErrorIs(t, c.Apply(t.Context(), put("k", 1)), scheduler.ErrFull)

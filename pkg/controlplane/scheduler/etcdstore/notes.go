@@ -30,14 +30,14 @@ func (s *Store) Note(ctx context.Context, key string) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	answer, err := session.client.Get(ctx, s.prefix+noteKeys+key)
+	response, err := session.client.Get(ctx, s.prefix+noteKeys+key)
 	if err != nil {
 		return "", fmt.Errorf("read from etcd: %w", err)
 	}
-	if len(answer.Kvs) == 0 {
+	if len(response.Kvs) == 0 {
 		return "", nil
 	}
-	return string(answer.Kvs[0].Value), nil
+	return string(response.Kvs[0].Value), nil
 }
 
 // Notes returns the texts whose keys have a prefix, by key. It works while this scheduler leads.
@@ -48,12 +48,12 @@ func (s *Store) Notes(ctx context.Context, prefix string) (map[string]string, er
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	answer, err := session.client.Get(ctx, s.prefix+noteKeys+prefix, clientv3.WithPrefix())
+	response, err := session.client.Get(ctx, s.prefix+noteKeys+prefix, clientv3.WithPrefix())
 	if err != nil {
 		return nil, fmt.Errorf("read from etcd: %w", err)
 	}
-	notes := make(map[string]string, len(answer.Kvs))
-	for _, kv := range answer.Kvs {
+	notes := make(map[string]string, len(response.Kvs))
+	for _, kv := range response.Kvs {
 		notes[strings.TrimPrefix(string(kv.Key), s.prefix+noteKeys)] = string(kv.Value)
 	}
 	return notes, nil

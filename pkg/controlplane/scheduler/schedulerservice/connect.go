@@ -27,7 +27,7 @@ const (
 	pingTimeout = 3 * time.Second
 )
 
-// connect returns a client of the user's etcd. It waits for an etcd that does not answer.
+// connect returns a client of the user's etcd. It waits for an etcd that does not respond.
 func (r *replica) connect(ctx context.Context) (*clientv3.Client, error) {
 	o := r.options
 	secure, err := o.etcdTLS()

@@ -36,15 +36,15 @@ func (r *router) setReplicas(all []etcdstore.Candidate) {
 	}
 }
 
-// server is the engine, but for WatchHosts, which every replica answers itself.
+// server is the engine, but for WatchHosts, which every replica responds itself.
 type server struct {
 	*scheduler.Scheduler
 	router *router
 }
 
-// A sidecar that follows the leader stays for leaderStay with the leader itself, and for firstAnswerTimeout with a
+// A sidecar that follows the leader stays for leaderStay with the leader itself, and for firstResponseTimeout with a
 // replica that has named no leader yet. The first keeps a sidecar that reaches only the leader from asking in a tight loop.
-const leaderStay, firstAnswerTimeout = time.Second, 3 * time.Second
+const leaderStay, firstResponseTimeout = time.Second, 3 * time.Second
 
 // WatchHosts names all replicas or, with capability.LeaderOnly, the leader, and then each change. It names
 // none while there is no leader.
@@ -64,11 +64,11 @@ func (s server) WatchHosts(_ *schedulerv1.WatchHostsRequest, call schedulerv1.Sc
 		}
 		if route.reason == nil && !slices.Equal(addresses, sent) {
 			sent = addresses
-			answer := &schedulerv1.WatchHostsResponse{}
+			response := &schedulerv1.WatchHostsResponse{}
 			for _, address := range addresses {
-				answer.Hosts = append(answer.Hosts, &schedulerv1.Host{Address: address})
+				response.Hosts = append(response.Hosts, &schedulerv1.Host{Address: address})
 			}
-			if err := call.Send(answer); err != nil {
+			if err := call.Send(response); err != nil {
 				return err
 			}
 		}
@@ -79,7 +79,7 @@ func (s server) WatchHosts(_ *schedulerv1.WatchHostsRequest, call schedulerv1.Sc
 		case leadsOthers:
 			timeout = time.After(leaderStay)
 		case leaderOnly && sent == nil:
-			timeout = time.After(min(firstAnswerTimeout, route.patience()))
+			timeout = time.After(min(firstResponseTimeout, route.patience()))
 		case timeout == nil: // there may be an election, or this replica may be cut off
 			timeout = time.After(route.patience())
 		}

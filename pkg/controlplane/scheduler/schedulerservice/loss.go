@@ -26,13 +26,13 @@ func (r *replica) promote(ctx context.Context) error {
 	if !r.options.embed {
 		return status.Error(codes.FailedPrecondition, "it keeps the jobs in your own etcd")
 	}
-	answer := make(chan error, 1)
+	response := make(chan error, 1)
 	select {
-	case r.promotions <- answer:
+	case r.promotions <- response:
 	case <-ctx.Done():
 		return status.Error(codes.FailedPrecondition, "it is starting")
 	}
-	if err := <-answer; err != nil {
+	if err := <-response; err != nil {
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return nil

@@ -201,7 +201,7 @@ func (o *options) validateEmbedded() error {
 	}
 	m := &o.member
 	m.Name, m.ListenAddress, m.ClientPort = o.id, o.address, *t.clientPort
-	// This is where Dapr's scheduler has its data. The Testcontainers module for Java makes only this folder writable.
+	// This is where Dapr's scheduler has its data. The Testcontainers module for Java makes only this directory writable.
 	m.Fallback = filepath.Join(m.Folder, o.namespace+"-"+o.id, "dapr-0.1")
 	m.Quota, m.DefragThreshold = t.quota.bytes, int64(min(t.defragMegabytes, 1<<30))<<20
 	m.Tune = func(e *embed.Config) {

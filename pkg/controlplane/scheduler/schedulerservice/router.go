@@ -177,8 +177,8 @@ func (r *router) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	if route.isLocal() {
 		return handler(ctx, req)
 	}
-	answer := &emptypb.Empty{}
-	return answer, route.explain(route.conn.Invoke(onBehalf(ctx, route.leader), info.FullMethod, req, answer))
+	response := &emptypb.Empty{}
+	return response, route.explain(route.conn.Invoke(onBehalf(ctx, route.leader), info.FullMethod, req, response))
 }
 
 // stream serves or forwards WatchJobs.

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// scaleTimeout is how long a replica that ends waits for an API server that does not answer.
+	// scaleTimeout is how long a replica that ends waits for an API server that does not respond.
 	scaleTimeout = 10 * time.Second
 	// maxReplicas is far more than an etcd can have.
 	maxReplicas = 1000

@@ -15,7 +15,7 @@ import (
 // maxScalerConnections keeps the clients of the scaler, who need no certificate, from using up the file descriptors.
 const maxScalerConnections = 256
 
-// serveScaler answers KEDA until ctx ends.
+// serveScaler responds to KEDA until ctx ends.
 func (r *replica) serveScaler(ctx context.Context, l net.Listener) error {
 	r.Log.Info("The scaler for KEDA is listening on " + l.Addr().String())
 	l = netutil.LimitListener(deadpeer.Listener(l), maxScalerConnections) // ServeGRPC cannot watch the wrapped connections

@@ -32,10 +32,10 @@ type Subscription struct {
 	DeadLetterTopic string `json:"deadLetterTopic"`
 }
 
-// Folder returns the folder of the descriptions, which only the runtime folder of a kept environment has.
+// Folder returns the directory of the descriptions, which only the runtime directory of a kept environment has.
 func Folder(root string) string { return filepath.Join(root, "data", "kept") }
 
-// File returns the path of an app's description in a runtime folder.
+// File returns the path of an app's description in a runtime directory.
 func File(root, appID string) string {
 	return filepath.Join(Folder(root), hex.EncodeToString([]byte(appID))+".json") // ids may differ only in case
 }
@@ -53,7 +53,7 @@ func (a App) Write(path string) error {
 	return os.WriteFile(path, text, 0o600)
 }
 
-// Read returns nil if the path is empty, and an empty App if the file is missing, as in a folder of "dapr run".
+// Read returns nil if the path is empty, and an empty App if the file is missing, as in a directory of "dapr run".
 func Read(path string) (a *App, err error) {
 	if path == "" {
 		return a, nil

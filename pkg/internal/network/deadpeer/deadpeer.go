@@ -2,7 +2,7 @@
 //
 // A host that loses power, or a load balancer that forgets a connection, does not close it. With the system's
 // defaults, a write then waits for 15 minutes and a read for ever. The checks here are those of TCP, which the
-// other end's kernel answers. So they need no support in a protocol or a server, and a process that is slow or
+// other end's kernel responds. So they need no support in a protocol or a server, and a process that is slow or
 // stopped at a breakpoint is not silent. The probes also keep idle connections in the tables of load balancers.
 package deadpeer
 
@@ -20,13 +20,13 @@ const (
 	// PingAfter is how long a connection is idle before its first probe. Protocols with a heartbeat of their
 	// own use it too, with Limit.
 	PingAfter = 4 * time.Second
-	// PingTimeout is the time for the answer to a ping of gRPC. Such pings also find a process that hangs, so only
+	// PingTimeout is the time for the response to a ping of gRPC. Such pings also find a process that hangs, so only
 	// sidecars, the control plane and etcd get them.
 	PingTimeout = 5 * time.Second
 	// ClientPingAfter is PingAfter for clients of gRPC, which allows no less. Our servers, also those of earlier
 	// releases, and etcd accept it.
 	ClientPingAfter = 10 * time.Second
-	// ProbeInterval is the time between probes that get no answer.
+	// ProbeInterval is the time between probes that get no response.
 	ProbeInterval = time.Second
 	// Probes is the number of unanswered probes after which the connection fails.
 	Probes = int((Limit - PingAfter) / ProbeInterval)

@@ -10,7 +10,7 @@ import (
 // limitUnanswered covers the time in which data waits for its acknowledgement, because TCP sends no probes then.
 // It checks the connection until that is closed.
 //
-// The kernel's limit is set only while TCP repeats data. Linux would also apply it while the other end answers that
+// The kernel's limit is set only while TCP repeats data. Linux would also apply it while the other end responds that
 // its buffer is full, as an app at a breakpoint does, or a broker that is short of memory.
 func limitUnanswered(c syscall.RawConn) {
 	time.AfterFunc(PingAfter, func() {

@@ -32,7 +32,7 @@ const ToolError = "tool_error"
 // ToolFailed is the error of such a span when messages are not recorded.
 const ToolFailed = "the tool has returned an error"
 
-// LocalStoreHeader is in the answers of the local trace store, which keeps spans on this machine.
+// LocalStoreHeader is in the responses of the local trace store, which keeps spans on this machine.
 const LocalStoreHeader = "Dapr-Local-Traces"
 
 // The attributes with content: JSON with the text of users, models and tools.
@@ -49,13 +49,13 @@ const (
 const (
 	// Component is the name of the conversation component or the MCPServer.
 	Component = "dapr.gen_ai.component"
-	// Cached is true if the sidecar's cache has answered, so that no model was called.
+	// Cached is true if the sidecar's cache has responded, so that no model was called.
 	Cached = "dapr.gen_ai.cached"
 	// Attempts is the number of requests to the model, if there were several.
 	Attempts = "dapr.gen_ai.attempts"
 	// OmittedMessages is the number of earlier messages that did not fit into InputMessages.
 	OmittedMessages = "dapr.gen_ai.omitted_messages"
-	// OmittedContent is true if the local trace store has left the span's content out of a large answer.
+	// OmittedContent is true if the local trace store has left the span's content out of a large response.
 	OmittedContent = "dapr.gen_ai.omitted_content"
 )
 

@@ -55,7 +55,7 @@ var (
 	ResourceKinds = Call{Origin{operator, release1}, unimplemented}
 	// StreamedInvocation is CallLocalStream. Only older sidecars of Dapr lack it.
 	StreamedInvocation = Call{Origin{sidecar, release1}, unimplemented}
-	// Upgrades carries WebSockets between sidecars. Dapr answers Unknown.
+	// Upgrades carries WebSockets between sidecars. Dapr responds with Unknown.
 	Upgrades = Call{Origin{sidecar, release2}, []codes.Code{codes.Unimplemented, codes.Unknown}}
 	// HostWatch is WatchHosts. A scheduler without an address to announce lacks it too.
 	HostWatch = Call{Origin{scheduler, release2}, unimplemented}

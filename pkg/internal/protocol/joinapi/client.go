@@ -28,8 +28,8 @@ type Session struct {
 //
 // Join, List and End own conn. It needs no deadlines, but its Close must interrupt Read and Write.
 func Join(ctx context.Context, conn net.Conn, token string, hello Hello) (*Session, error) {
-	answer, in, err := exchange(ctx, conn, token, Request{Join: &hello})
-	if err == nil && answer.Welcome == nil {
+	response, in, err := exchange(ctx, conn, token, Request{Join: &hello})
+	if err == nil && response.Welcome == nil {
 		err = errors.New("the sidecar's response has no welcome")
 	}
 	if err != nil {
@@ -41,14 +41,14 @@ func Join(ctx context.Context, conn net.Conn, token string, hello Hello) (*Sessi
 		conn.Close()
 		return nil, err
 	}
-	return &Session{Welcome: *answer.Welcome, mux: mux}, nil
+	return &Session{Welcome: *response.Welcome, mux: mux}, nil
 }
 
 // List returns the open sessions of a sidecar, sorted by name.
 func List(ctx context.Context, conn net.Conn, token string) ([]Info, error) {
 	defer conn.Close()
-	answer, _, err := exchange(ctx, conn, token, Request{List: true})
-	return answer.Sessions, err
+	response, _, err := exchange(ctx, conn, token, Request{List: true})
+	return response.Sessions, err
 }
 
 // End ends a session on one sidecar, which then refuses that run with CodeEnded. by says who ends it. The error has
@@ -62,22 +62,22 @@ func End(ctx context.Context, conn net.Conn, token, name, by string) error {
 func exchange(ctx context.Context, conn net.Conn, token string, request Request) (Answer, io.Reader, error) {
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	in := bufio.NewReader(conn)
-	var answer Answer
+	var response Answer
 	request.Version = Version
 	err := upgrade(conn, in, token)
 	if err == nil {
 		err = writeMessage(conn, request)
 	}
 	if err == nil {
-		err = readMessage(in, maxAnswer, &answer)
+		err = readMessage(in, maxResponse, &response)
 	}
 	switch {
 	case !stop():
 		err = ctx.Err()
-	case err == nil && answer.Error != nil:
-		err = answer.Error
+	case err == nil && response.Error != nil:
+		err = response.Error
 	}
-	return answer, in, err
+	return response, in, err
 }
 
 func upgrade(conn net.Conn, in *bufio.Reader, token string) error {
@@ -160,8 +160,8 @@ func splice(ctx context.Context, sidecar *stream, dial func(context.Context) (ne
 	if _, err := sidecar.Write([]byte{statusOK}); err != nil {
 		return
 	}
-	var answers sync.WaitGroup
-	answers.Go(func() {
+	var responses sync.WaitGroup
+	responses.Go(func() {
 		if _, err := io.Copy(sidecar, app); err != nil {
 			sidecar.Close()
 			app.Close()
@@ -169,14 +169,14 @@ func splice(ctx context.Context, sidecar *stream, dial func(context.Context) (ne
 		}
 		_ = sidecar.CloseWrite() // never fails
 	})
-	// After a failed write, the app's answer may still be unread.
+	// After a failed write, the app's response may still be unread.
 	_, _ = io.Copy(app, sidecar)
 	if half, ok := app.(interface{ CloseWrite() error }); ok {
 		_ = half.CloseWrite() // fails only if the app has closed the connection
 	} else {
 		app.Close()
 	}
-	answers.Wait()
+	responses.Wait()
 }
 
 // AppStarted tells the sidecar that the local app has been started again. A holder then waits until it listens, and

@@ -55,8 +55,8 @@ const (
 	// MaxText is the length of the other texts in a request, in bytes.
 	MaxText = 256
 
-	maxRequest = 8 << 10
-	maxAnswer  = 4 << 20
+	maxRequest  = 8 << 10
+	maxResponse = 4 << 20
 )
 
 // Hello asks for a session.

@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 )
 
-// connect returns the two ends of a session whose local app never answers.
+// connect returns the two ends of a session whose local app never responds.
 func connect(t *testing.T) (*joinapi.Link, *joinapi.Session) {
 	t.Helper()
 	client, server := net.Pipe()
@@ -56,7 +56,7 @@ func TestLinkLimitsItsStreams(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// An answer that ends with its connection must not look complete if the session was lost.
+// A response that ends with its connection must not look complete if the session was lost.
 func TestLostSessionIsNoEndOfFile(t *testing.T) {
 	link, session := connect(t)
 	conn, err := link.Dial(t.Context())

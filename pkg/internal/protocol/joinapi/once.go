@@ -10,7 +10,7 @@ import (
 )
 
 // OnceTransport is the transport for both directions of a session, which never repeats a request. An http.Transport
-// repeats a GET, or a request with an Idempotency-Key, if a reused connection ends before the answer.
+// repeats a GET, or a request with an Idempotency-Key, if a reused connection ends before the response.
 type OnceTransport struct{ *http.Transport }
 
 // writtenKey is the key of an *atomic.Bool in the context of a request. It says that the request was written.

@@ -28,7 +28,7 @@ func ReadRequest(in io.Reader) (Request, *Error) {
 	return r, nil
 }
 
-// WriteAnswer answers a request.
+// WriteAnswer responds to a request.
 func WriteAnswer(w io.Writer, a Answer) error { return writeMessage(w, a) }
 
 // Link is the sidecar's end of a session. It is safe for concurrent use.
@@ -101,12 +101,12 @@ func (l *Link) Serve(ctx context.Context, started, leave func(context.Context)) 
 
 // Warn sends a warning, and waits until the client has shown it, or until ctx ends.
 func (l *Link) Warn(ctx context.Context, w Warning) {
-	_ = tell(ctx, l.mux, kindWarning, w) // the client answers by closing
+	_ = tell(ctx, l.mux, kindWarning, w) // the client responds by closing
 }
 
 // End tells the client why the session ends, waits until the client has closed it or ctx ends, and closes the link.
 func (l *Link) End(ctx context.Context, reason *Error) {
-	_ = tell(ctx, l.mux, kindEnded, reason) // the client answers by closing
+	_ = tell(ctx, l.mux, kindEnded, reason) // the client responds by closing
 	l.Close()
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/yamux"
 )
 
-// The first byte of a stream says what it is for. The other side answers with a status.
+// The first byte of a stream says what it is for. The other side responds with a status.
 const (
 	kindDial    = 'D' // from the sidecar: the rest is a connection to the local app
 	kindEnded   = 'E' // from the sidecar: an Error follows

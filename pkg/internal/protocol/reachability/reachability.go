@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// ProbeLimit is how long a sidecar waits for the answers to the probes of a Check.
+	// ProbeLimit is how long a sidecar waits for the responses to the probes of a Check.
 	ProbeLimit = 3 * time.Second
 	// MaxPeers limits the peers in a Check and in a Finding.
 	MaxPeers = 16

@@ -16,7 +16,7 @@ type AppDemand struct {
 	Waiting int `json:"waiting"`
 	// Queued is the sum of Report.Queued.
 	Queued int `json:"queued"`
-	// Running is the sum of Report.Running, and the firings that the app's sidecars have not answered.
+	// Running is the sum of Report.Running, and the firings that the app's sidecars have not responded.
 	Running int `json:"running"`
 	// Held counts what the sidecars of other apps hold for this one.
 	Held int `json:"held"`
@@ -45,11 +45,11 @@ type DemandQuery struct {
 	AppID     string `json:"appID"`
 	// WakeBefore is how long before AppDemand.NextDue the app is active.
 	WakeBefore time.Duration `json:"wakeBefore"`
-	// UntilActive delays the answer until the app is active.
+	// UntilActive delays the response until the app is active.
 	UntilActive bool `json:"untilActive,omitempty"`
 }
 
-// DemandState is the answer to a DemandQuery.
+// DemandState is the response to a DemandQuery.
 type DemandState struct {
 	// Work is AppDemand.Work.
 	Work   int  `json:"work"`
@@ -75,7 +75,7 @@ func ListDemand(ctx context.Context, conn grpc.ClientConnInterface, namespace st
 	return Call[[]AppDemand](ctx, conn, DemandList, namespace)
 }
 
-// GetDemand answers a query, and makes the app Watched. A new leader that still waits for reports answers Unavailable
+// GetDemand responds to a query, and makes the app Watched. A new leader that still waits for reports responds with Unavailable
 // in place of a DemandState that is not active.
 func GetDemand(ctx context.Context, conn grpc.ClientConnInterface, q DemandQuery) (DemandState, error) {
 	return Call[DemandState](ctx, conn, DemandGet, q)

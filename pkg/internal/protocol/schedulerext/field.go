@@ -56,7 +56,7 @@ func ExactJSON(data *anypb.Any) []byte {
 	return text
 }
 
-// SetBrief makes a list brief: of each actor, the answer has only the limit reminders that are due first, without their
+// SetBrief makes a list brief: of each actor, the response has only the limit reminders that are due first, without their
 // data, and counts the others. A scheduler that does not know the field returns all.
 func SetBrief(req *schedulerv1.ListJobsRequest, limit int) {
 	briefField.add(req, protowire.AppendFixed32(nil, uint32(limit)))

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-// Permit is a share of a limit. It is one call of PermitsHold: the scheduler answers when fewer than the limit hold the
+// Permit is a share of a limit. It is one call of PermitsHold: the scheduler responds when fewer than the limit hold the
 // key, and counts the caller until the call ends. So the permits of a sidecar that dies end with its connection.
 //
 // The request is a WatchJobsRequestInitial with one concurrency limit, whose name is the key.

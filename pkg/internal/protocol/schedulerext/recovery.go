@@ -15,7 +15,7 @@ type ScopedApp struct {
 	Scope string `json:"scope,omitempty"`
 }
 
-// RecoveryState is the answer of CheckRecovery.
+// RecoveryState is the response of CheckRecovery.
 type RecoveryState struct {
 	// Created is when the scheduler's data was created or last restored, or zero if it does not know that.
 	Created time.Time `json:"created,omitzero"`

@@ -41,7 +41,7 @@ type HeldWork struct {
 	Count     int    `json:"count"`
 }
 
-// ReportAnswer is the scheduler's answer to a Report, also to one without work.
+// ReportAnswer is the scheduler's response to a Report, also to one without work.
 type ReportAnswer struct {
 	// Full says why the namespace may start no new workflow instance, and what to do. It is empty if it may.
 	Full string `json:"full,omitempty"`

@@ -3,7 +3,7 @@
 // the public package schedulerapi, and those of EntriesService, in statetransfer.
 //
 // The numbers and names are stored and sent to other releases, so they never change. A program that does not know a
-// field ignores it, and one that does not know a service answers Unimplemented.
+// field ignores it, and one that does not know a service responds with Unimplemented.
 package schedulerext
 
 import (

@@ -53,11 +53,11 @@ func Unary[Request, Answer any](m Method, serve func(context.Context, Request) (
 		if err := json.Unmarshal(message.(*wrapperspb.BytesValue).GetValue(), &req); err != nil {
 			return nil, status.Errorf(codes.InvalidArgument, "read the request: %v", err)
 		}
-		answer, err := serve(ctx, req)
+		response, err := serve(ctx, req)
 		if err != nil {
 			return nil, err
 		}
-		text, err := json.Marshal(answer)
+		text, err := json.Marshal(response)
 		return wrapperspb.Bytes(text), err
 	}
 	return Handler{
@@ -75,19 +75,19 @@ func Unary[Request, Answer any](m Method, serve func(context.Context, Request) (
 	}
 }
 
-// Call calls a method whose messages are JSON. The answer may have any size.
+// Call calls a method whose messages are JSON. The response may have any size.
 func Call[Answer any](ctx context.Context, conn grpc.ClientConnInterface, m Method, req any) (Answer, error) {
-	var answer Answer
+	var response Answer
 	text, err := json.Marshal(req)
 	if err != nil {
-		return answer, status.Errorf(codes.InvalidArgument, "encode the request: %v", err)
+		return response, status.Errorf(codes.InvalidArgument, "encode the request: %v", err)
 	}
 	message := &wrapperspb.BytesValue{}
 	if err := conn.Invoke(ctx, m.FullName(), wrapperspb.Bytes(text), message, grpc.MaxCallRecvMsgSize(math.MaxInt32)); err != nil {
-		return answer, err
+		return response, err
 	}
-	if err := json.Unmarshal(message.GetValue(), &answer); err != nil {
-		return answer, status.Errorf(codes.Internal, "read the scheduler's response: %v", err)
+	if err := json.Unmarshal(message.GetValue(), &response); err != nil {
+		return response, status.Errorf(codes.Internal, "read the scheduler's response: %v", err)
 	}
-	return answer, nil
+	return response, nil
 }

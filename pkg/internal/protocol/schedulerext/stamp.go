@@ -8,7 +8,7 @@ import (
 )
 
 // A stamp tells a job or reminder from one that has replaced it. The scheduler puts the same stamp into a firing and
-// into its answer to GetJob, as long as the job is the same.
+// into its response to GetJob, as long as the job is the same.
 
 // NewStamp returns the stamp for the stored definition of a job, which has the time of its start.
 func NewStamp(definition string) uint64 {

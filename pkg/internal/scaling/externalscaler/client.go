@@ -14,23 +14,23 @@ func NewClient(conn grpc.ClientConnInterface) Client { return Client{conn} }
 
 // GetMetricSpec returns the name of the metric, and its value for one replica.
 func (c Client) GetMetricSpec(ctx context.Context, ref *ScaledObjectRef) (*GetMetricSpecResponse, error) {
-	answer := new(GetMetricSpecResponse)
-	return answer, c.conn.Invoke(ctx, "/"+service+"/GetMetricSpec", ref, answer)
+	response := new(GetMetricSpecResponse)
+	return response, c.conn.Invoke(ctx, "/"+service+"/GetMetricSpec", ref, response)
 }
 
 // GetMetrics returns the app's work.
 func (c Client) GetMetrics(ctx context.Context, req *GetMetricsRequest) (*GetMetricsResponse, error) {
-	answer := new(GetMetricsResponse)
-	return answer, c.conn.Invoke(ctx, "/"+service+"/GetMetrics", req, answer)
+	response := new(GetMetricsResponse)
+	return response, c.conn.Invoke(ctx, "/"+service+"/GetMetrics", req, response)
 }
 
 // IsActive says whether the app needs a replica.
 func (c Client) IsActive(ctx context.Context, ref *ScaledObjectRef) (*IsActiveResponse, error) {
-	answer := new(IsActiveResponse)
-	return answer, c.conn.Invoke(ctx, "/"+service+"/IsActive", ref, answer)
+	response := new(IsActiveResponse)
+	return response, c.conn.Invoke(ctx, "/"+service+"/IsActive", ref, response)
 }
 
-// StreamIsActive follows the answer of IsActive until ctx ends. The stream ends with io.EOF when its scaler stops.
+// StreamIsActive follows the response of IsActive until ctx ends. The stream ends with io.EOF when its scaler stops.
 func (c Client) StreamIsActive(ctx context.Context, ref *ScaledObjectRef) (grpc.ServerStreamingClient[IsActiveResponse], error) {
 	call, err := c.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, "/"+service+"/StreamIsActive")
 	if err != nil {

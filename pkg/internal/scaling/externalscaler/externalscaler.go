@@ -35,7 +35,7 @@ const (
 	retryAfter = 250 * time.Millisecond
 )
 
-// A Source answers as schedulerext.GetDemand does. A server calls it concurrently.
+// A Source responds as schedulerext.GetDemand does. A server calls it concurrently.
 type Source func(ctx context.Context, q schedulerext.DemandQuery) (schedulerext.DemandState, error)
 
 type scaler struct {

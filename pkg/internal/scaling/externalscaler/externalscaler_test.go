@@ -94,10 +94,10 @@ func TestAStreamOutlastsALeaderAndEndsWithoutAnError(t *testing.T) {
 		stream, err := client.StreamIsActive(t.Context(), trigger("shop", "", ""))
 		require.NoError(t, err)
 		for _, at := range []time.Duration{5 * time.Second, time.Minute, 62 * time.Second} {
-			answer, err := stream.Recv()
+			response, err := stream.Recv()
 			require.NoError(t, err)
 			require.Equal(t, at, time.Since(began))
-			require.Equal(t, at >= time.Minute, answer.GetResult())
+			require.Equal(t, at >= time.Minute, response.GetResult())
 		}
 		close(stopped)
 		_, err = stream.Recv()
@@ -132,8 +132,8 @@ func TestBusyAppsLeaveKEDARoomToWakeAnother(t *testing.T) {
 				stream, err := client.StreamIsActive(t.Context(), trigger("busy", "", ""))
 				require.NoError(t, err)
 				go func() {
-					for answer, err := stream.Recv(); err == nil; answer, err = stream.Recv() {
-						if answer.GetResult() {
+					for response, err := stream.Recv(); err == nil; response, err = stream.Recv() {
+						if response.GetResult() {
 							signals.Add(1)
 						}
 					}
@@ -142,9 +142,9 @@ func TestBusyAppsLeaveKEDARoomToWakeAnother(t *testing.T) {
 			sleeper, err := client.StreamIsActive(t.Context(), trigger("sleeper", "", ""))
 			require.NoError(t, err)
 			for _, want := range []bool{false, true} {
-				answer, err := sleeper.Recv()
+				response, err := sleeper.Recv()
 				require.NoError(t, err)
-				require.Equal(t, want, answer.GetResult(), name)
+				require.Equal(t, want, response.GetResult(), name)
 			}
 			require.Zero(t, time.Since(due), name)
 			require.GreaterOrEqual(t, signals.Load(), int64(apps), name)

@@ -25,8 +25,8 @@ const (
 
 var errFull = errors.New("free some space there")
 
-// Error returns the error for a folder whose disk is full.
-func Error(folder string) error { return fmt.Errorf("the disk of %s is full; %w", folder, errFull) }
+// Error returns the error for a directory whose disk is full.
+func Error(dir string) error { return fmt.Errorf("the disk of %s is full; %w", dir, errFull) }
 
 // Is reports whether err is from Error, or says that a disk, a quota or the size limit of a file is used up.
 func Is(err error) bool { return err != nil && (errors.Is(err, errFull) || IsText(err.Error())) }
@@ -40,31 +40,31 @@ func IsText(text string) bool {
 	return slices.ContainsFunc(full, func(code syscall.Errno) bool { return strings.Contains(text, code.Error()) })
 }
 
-// Check returns Error if the folder's disk has fewer bytes free than needed, or takes no new file. It leaves other
-// problems, such as a missing folder, to whoever writes there.
-func Check(folder string, needed uint64) error {
-	if free, err := diskspace.Free(folder); err == nil && free < needed {
-		return Error(folder)
+// Check returns Error if the directory's disk has fewer bytes free than needed, or takes no new file. It leaves other
+// problems, such as a missing directory, to whoever writes there.
+func Check(dir string, needed uint64) error {
+	if free, err := diskspace.Free(dir); err == nil && free < needed {
+		return Error(dir)
 	}
 	// The free space shows neither a user's quota nor a lack of inodes.
-	probe, err := os.CreateTemp(folder, ".room")
+	probe, err := os.CreateTemp(dir, ".room")
 	if err == nil {
 		_, err = probe.Write(make([]byte, 4096))
 		err = errors.Join(err, probe.Close(), os.Remove(probe.Name()))
 	}
 	if Is(err) {
-		return Error(folder)
+		return Error(dir)
 	}
 	return nil
 }
 
-// Explain adds Error to the error of a write in the folder, if its disk is full. SQLite, for one, may say no more than
+// Explain adds Error to the error of a write in the directory, if its disk is full. SQLite, for one, may say no more than
 // "disk I/O error".
-func Explain(folder string, err error) error {
-	if err == nil || !Is(err) && Check(folder, Room) == nil {
+func Explain(dir string, err error) error {
+	if err == nil || !Is(err) && Check(dir, Room) == nil {
 		return err
 	}
-	return fmt.Errorf("%w: %w", Error(folder), err)
+	return fmt.Errorf("%w: %w", Error(dir), err)
 }
 
 // Retry repeats try while it fails for a full disk, and returns its last result. It calls waiting before the first

@@ -15,20 +15,20 @@ import (
 )
 
 func TestCheckAndExplain(t *testing.T) {
-	folder := smalldisk.New(t, 2)
-	full := "the disk of " + folder + " is full; free some space there"
-	require.NoError(t, fulldisk.Check(folder, fulldisk.Room))
-	require.NoError(t, fulldisk.Check(folder+"/missing", fulldisk.Room))
-	require.EqualError(t, fulldisk.Check(folder, 3<<20), full)
-	require.Equal(t, io.EOF, fulldisk.Explain(folder, io.EOF))
-	left, err := os.ReadDir(folder)
+	dir := smalldisk.New(t, 2)
+	full := "the disk of " + dir + " is full; free some space there"
+	require.NoError(t, fulldisk.Check(dir, fulldisk.Room))
+	require.NoError(t, fulldisk.Check(dir+"/missing", fulldisk.Room))
+	require.EqualError(t, fulldisk.Check(dir, 3<<20), full)
+	require.Equal(t, io.EOF, fulldisk.Explain(dir, io.EOF))
+	left, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	require.Empty(t, left)
 
-	smalldisk.Fill(t, folder)
-	require.EqualError(t, fulldisk.Check(folder, 0), full, "only a write shows it")
-	require.NoError(t, fulldisk.Explain(folder, nil))
-	err = fulldisk.Explain(folder, io.EOF)
+	smalldisk.Fill(t, dir)
+	require.EqualError(t, fulldisk.Check(dir, 0), full, "only a write shows it")
+	require.NoError(t, fulldisk.Explain(dir, nil))
+	err = fulldisk.Explain(dir, io.EOF)
 	require.EqualError(t, err, full+": EOF")
 	require.True(t, fulldisk.Is(err))
 }

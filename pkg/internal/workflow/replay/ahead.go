@@ -17,11 +17,11 @@ const turnsAhead = 10
 // The simulation starts from the worker's response to the last checkpoint, and completes each open step with an empty
 // result. Code that needs real results fails, which ends the search. ask runs one turn on the worker, and is the only
 // source of errors.
-func (l Lost) LookAhead(last Checkpoint, answer *protos.WorkflowResponse, ask func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error)) (*Mismatch, error) {
+func (l Lost) LookAhead(last Checkpoint, response *protos.WorkflowResponse, ask func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error)) (*Mismatch, error) {
 	past := last.Past
 	for range turnsAhead {
 		past = slices.Clip(past)
-		for _, a := range sorted(answer) {
+		for _, a := range sorted(response) {
 			e := eventOfAction(a)
 			if e == nil {
 				return nil, nil
@@ -34,13 +34,13 @@ func (l Lost) LookAhead(last Checkpoint, answer *protos.WorkflowResponse, ask fu
 			break
 		}
 		var err error
-		if answer, err = ask(past, events); err != nil {
+		if response, err = ask(past, events); err != nil {
 			return nil, err
 		}
-		if m := l.Find(answer); m != nil {
+		if m := l.Find(response); m != nil {
 			return m, nil
 		}
-		past, _ = Again(&protos.WorkflowRequest{PastEvents: past, NewEvents: events}, answer)
+		past, _ = Again(&protos.WorkflowRequest{PastEvents: past, NewEvents: events}, response)
 	}
 	return nil, nil
 }

@@ -18,9 +18,9 @@ type behavior struct {
 	fails bool
 }
 
-func behaviorOf(answer *protos.WorkflowResponse) (b behavior) {
+func behaviorOf(response *protos.WorkflowResponse) (b behavior) {
 	var steps, values strings.Builder
-	for _, a := range sorted(answer) {
+	for _, a := range sorted(response) {
 		end := a.GetCompleteWorkflow()
 		fmt.Fprintln(&steps, a.GetId(), stepOfAction(a), end.GetWorkflowStatus(), end.GetFailureDetails().GetErrorType())
 		fmt.Fprintln(&values, callOfAction(a, ""), a.GetSendEvent().GetData().GetValue(), a.GetCreateDetachedWorkflow().GetInput().GetValue(),
@@ -30,7 +30,7 @@ func behaviorOf(answer *protos.WorkflowResponse) (b behavior) {
 		b.fails = b.fails || lacksVersion || end.GetWorkflowStatus() == protos.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED
 	}
 	b.steps = steps.String()
-	b.values = values.String() + answer.GetCustomStatus().GetValue()
+	b.values = values.String() + response.GetCustomStatus().GetValue()
 	return b
 }
 

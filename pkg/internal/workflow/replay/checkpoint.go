@@ -53,7 +53,7 @@ func Checkpoints(events []*protos.HistoryEvent) []Checkpoint {
 		if steps == 0 {
 			continue
 		}
-		if progress.Started != nil && progress.Suspension == nil { // SDKs differ in their answers during a suspension
+		if progress.Started != nil && progress.Suspension == nil { // SDKs differ in their responses during a suspension
 			// In a rerun, a child's creation can be recorded in the middle of a turn. The code may not have reached the turn's
 			// patches at that point, so this checkpoint requires none.
 			if next := at + steps; next < end && h[next].GetWorkflowStarted() == nil {
@@ -73,8 +73,8 @@ func Checkpoints(events []*protos.HistoryEvent) []Checkpoint {
 
 // Again returns the events that make a worker repeat a turn to which it has responded. The turn's events become past
 // events, so code that logs or counts only outside a replay does not do so twice.
-func Again(req *protos.WorkflowRequest, answer *protos.WorkflowResponse) (past, events []*protos.HistoryEvent) {
-	patches := distinct(answer.GetVersion().GetPatches())
+func Again(req *protos.WorkflowRequest, response *protos.WorkflowResponse) (past, events []*protos.HistoryEvent) {
+	patches := distinct(response.GetVersion().GetPatches())
 	for _, e := range req.GetPastEvents() {
 		recorded := e.GetWorkflowStarted().GetVersion().GetPatches()
 		patches = slices.DeleteFunc(patches, func(patch string) bool { return slices.Contains(recorded, patch) })
@@ -154,14 +154,14 @@ func (h history) leadingSteps() int {
 //
 // Extra steps in the response are no mismatch. Either the history records them later, where another checkpoint compares
 // them, or they are new and the instance will run them.
-func (c Checkpoint) Compare(answer *protos.WorkflowResponse) *Mismatch {
-	return c.compare(answer, func(int, *protos.WorkflowAction) {})
+func (c Checkpoint) Compare(response *protos.WorkflowResponse) *Mismatch {
+	return c.compare(response, func(int, *protos.WorkflowAction) {})
 }
 
 // compare is Compare with a callback. For each recorded step that matches, fitting gets the step's index in the history
 // and the worker's action.
-func (c Checkpoint) compare(answer *protos.WorkflowResponse, fitting func(int, *protos.WorkflowAction)) *Mismatch {
-	h, actions := c.history, sorted(answer)
+func (c Checkpoint) compare(response *protos.WorkflowResponse, fitting func(int, *protos.WorkflowAction)) *Mismatch {
+	h, actions := c.history, sorted(response)
 	if m := h.diagnose(len(c.Past), actions); m != nil {
 		return m
 	}
@@ -171,7 +171,7 @@ func (c Checkpoint) compare(answer *protos.WorkflowResponse, fitting func(int, *
 			return h.mismatch(Throws, cmp.Or(line, end.GetFailureDetails().GetErrorType()))
 		}
 	}
-	if difference := Patches(c.patches, answer.GetVersion().GetPatches()); difference != "" {
+	if difference := Patches(c.patches, response.GetVersion().GetPatches()); difference != "" {
 		return h.mismatch(PatchChanged, difference)
 	}
 	return c.compareSteps(actions, fitting)

@@ -54,12 +54,12 @@ type Change struct {
 
 // Add compares a worker's response with a checkpoint, like Checkpoint.Compare. It also remembers the steps' inputs for
 // Changes, Moved and Lost.
-func (c *Comparison) Add(point Checkpoint, answer *protos.WorkflowResponse) *Mismatch {
+func (c *Comparison) Add(point Checkpoint, response *protos.WorkflowResponse) *Mismatch {
 	if c.history == nil {
 		c.history = point.history
 		c.copied = point.history.copiedPart()
 	}
-	return point.compare(answer, func(at int, a *protos.WorkflowAction) {
+	return point.compare(response, func(at int, a *protos.WorkflowAction) {
 		e := c.history[at]
 		was, ok := callOfEvent(e)
 		if !ok {
@@ -221,11 +221,11 @@ func (c *Comparison) Lost() Lost {
 
 // Find returns a mismatch if a worker's response begins a new step with the recorded input that an earlier step has
 // lost.
-func (l Lost) Find(answer *protos.WorkflowResponse) *Mismatch {
+func (l Lost) Find(response *protos.WorkflowResponse) *Mismatch {
 	if len(l.positions) == 0 {
 		return nil
 	}
-	for _, a := range sorted(answer) {
+	for _, a := range sorted(response) {
 		step := stepOfAction(a)
 		for _, hash := range hashes(step, callOfAction(a, l.app)) {
 			if position, ok := l.positions[hash]; ok {
@@ -251,14 +251,14 @@ func hashes(step Step, c call) (all [exactViews]uint64) {
 type Digest uint64
 
 // Add returns the digest extended by one more response.
-func (d Digest) Add(answer *protos.WorkflowResponse) Digest {
+func (d Digest) Add(response *protos.WorkflowResponse) Digest {
 	type link struct {
 		previous Digest
 		step     Step
 		call     call
 		status   protos.OrchestrationStatus
 	}
-	for _, a := range sorted(answer) {
+	for _, a := range sorted(response) {
 		d = Digest(maphash.Comparable(seed, link{d, stepOfAction(a), callOfAction(a, "").canonical().masked(), a.GetCompleteWorkflow().GetWorkflowStatus()}))
 	}
 	return d

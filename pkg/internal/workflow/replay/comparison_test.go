@@ -154,7 +154,7 @@ func TestInputsInABinaryStore(t *testing.T) {
 
 func changesOf(t *testing.T, was, now string) []replay.Change {
 	t.Helper()
-	history, res := events(t, turn, start, `taskScheduled {name: "q"}`), answer(t, `actions {scheduleTask {name: "q"}}`)
+	history, res := events(t, turn, start, `taskScheduled {name: "q"}`), respond(t, `actions {scheduleTask {name: "q"}}`)
 	history[2].GetTaskScheduled().Input, res.GetActions()[0].GetScheduleTask().Input = wrapperspb.String(was), wrapperspb.String(now)
 	var comparison replay.Comparison
 	require.Nil(t, comparison.Add(replay.Checkpoints(history)[0], res))

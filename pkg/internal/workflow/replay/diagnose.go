@@ -46,9 +46,9 @@ var (
 //
 // Nil does not prove that the code matches. Use Patches to compare patches, and Checkpoints for changes that an SDK does
 // not report, such as two swapped activities in Go, Java and .NET.
-func Diagnose(past, events []*protos.HistoryEvent, answer *protos.WorkflowResponse) *Mismatch {
+func Diagnose(past, events []*protos.HistoryEvent, response *protos.WorkflowResponse) *Mismatch {
 	h := history(slices.Concat(past, events))
-	return h.diagnose(len(h), sorted(answer))
+	return h.diagnose(len(h), sorted(response))
 }
 
 // Patches returns "" if the recorded patches are a prefix of those that a worker reports, as [a] is of [a, b]. Otherwise
@@ -71,8 +71,8 @@ func distinct(names []string) (once []string) {
 }
 
 // sorted returns the actions of a response in the order of their IDs, because some workers send them in random order.
-func sorted(answer *protos.WorkflowResponse) []*protos.WorkflowAction {
-	return slices.SortedStableFunc(slices.Values(answer.GetActions()), func(a, b *protos.WorkflowAction) int { return cmp.Compare(a.GetId(), b.GetId()) })
+func sorted(response *protos.WorkflowResponse) []*protos.WorkflowAction {
+	return slices.SortedStableFunc(slices.Values(response.GetActions()), func(a, b *protos.WorkflowAction) int { return cmp.Compare(a.GetId(), b.GetId()) })
 }
 
 // history has all events of an instance.

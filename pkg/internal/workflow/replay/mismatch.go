@@ -38,7 +38,7 @@ const (
 	// InputMoved says that the code gives the recorded input of one step to another step. Only Comparison and Lost find
 	// this.
 	InputMoved Cause = "moved"
-	// NotDeterministic says that replays of one history get different answers.
+	// NotDeterministic says that replays of one history get different responses.
 	NotDeterministic Cause = "nondeterministic"
 )
 

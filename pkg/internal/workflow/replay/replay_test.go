@@ -40,7 +40,7 @@ func events(t *testing.T, lines ...string) []*event {
 	return all
 }
 
-func answer(t *testing.T, text string) *protos.WorkflowResponse {
+func respond(t *testing.T, text string) *protos.WorkflowResponse {
 	t.Helper()
 	res := new(protos.WorkflowResponse)
 	require.NoError(t, prototext.Unmarshal([]byte(text), res))
@@ -272,7 +272,7 @@ func TestDiagnoseOtherSDKs(t *testing.T) {
 		return fmt.Sprintf(`actions {id: 9 completeWorkflow {workflowStatus: ORCHESTRATION_STATUS_FAILED failureDetails {errorMessage: %q}}}`, message)
 	}
 	const stalls = `actions {completeWorkflow {workflowStatus: ORCHESTRATION_STATUS_STALLED `
-	for name, c := range map[string]struct{ answer, want string }{
+	for name, c := range map[string]struct{ response, want string }{
 		"Python, name": {
 			fails("history mismatch: A previous execution called call_activity with name='charge' and sequence number 1, but the current execution is instead trying to call reserve as part of rebuilding"),
 			"step 1 of order was charge, and is now reserve",
@@ -303,7 +303,7 @@ func TestDiagnoseOtherSDKs(t *testing.T) {
 		"unknown step":           {fails("A previous execution called callActivity with ID=77 but"), ""},
 		"answer too large":       {stalls + `failureDetails {errorType: "AnswerTooLarge"}}}`, ""},
 	} {
-		assert.Equal(t, c.want, describe(replay.Diagnose(past, news, answer(t, c.answer))), name)
+		assert.Equal(t, c.want, describe(replay.Diagnose(past, news, respond(t, c.response))), name)
 	}
 }
 
@@ -312,7 +312,7 @@ func TestJavaScriptNamesALostEventOrDetachedWorkflow(t *testing.T) {
 		`eventId: 1 eventSent {instanceId: "b" name: "paid"}`, `eventId: 2 detachedWorkflowInstanceCreated {instanceId: "report"}`)
 	diagnose := func(message string) *replay.Mismatch {
 		failure := fmt.Sprintf(`actions {id: 9 completeWorkflow {workflowStatus: ORCHESTRATION_STATUS_FAILED failureDetails {errorMessage: %q}}}`, message)
-		return replay.Diagnose(past, nil, answer(t, failure))
+		return replay.Diagnose(past, nil, respond(t, failure))
 	}
 	for message, want := range map[string]int{
 		"A previous execution sent event 'paid' with ID=1, but the current execution":                            1,

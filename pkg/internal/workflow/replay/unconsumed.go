@@ -25,17 +25,17 @@ const (
 	samples = 5
 )
 
-// Run gives events to a worker, and returns its answer.
+// Run gives events to a worker, and returns its response.
 type Run func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error)
 
 // Consumed finds out which raised events a turn has consumed, by replaying the turn without them. Each queue lists the
 // candidate events of one name, as ascending indexes into the request's past events followed by its new events. Errors
 // come only from run.
-func Consumed(req *protos.WorkflowRequest, answer *protos.WorkflowResponse, queues [][]int, run Run) ([]workflowhistory.Receipt, error) {
+func Consumed(req *protos.WorkflowRequest, response *protos.WorkflowResponse, queues [][]int, run Run) ([]workflowhistory.Receipt, error) {
 	x := experiment{run: run}
-	x.events, x.begin = Again(req, answer)
+	x.events, x.begin = Again(req, response)
 	first := len(req.GetPastEvents())
-	actual := behaviorOf(answer)
+	actual := behaviorOf(response)
 	if actual.fails && first > 0 && x.replay(first, nil).fails {
 		// The code already fails on the past events alone, so it never reached this turn and consumed nothing.
 		return nil, x.err
@@ -159,7 +159,7 @@ func (x *experiment) replay(end int, absent []int) behavior {
 		past[at] = nil
 	}
 	x.probes++
-	answer, err := x.run(slices.DeleteFunc(past, func(e *protos.HistoryEvent) bool { return e == nil }), x.begin)
+	response, err := x.run(slices.DeleteFunc(past, func(e *protos.HistoryEvent) bool { return e == nil }), x.begin)
 	x.err = err
-	return behaviorOf(answer)
+	return behaviorOf(response)
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // Races infers which open timers a workflow no longer waits for. No SDK records a when_any or cancels its losers, so
-// the answer is a likely one: show it to people, and never delete a timer because of it. The zero value is that of an
+// the response is a likely one: show it to people, and never delete a timer because of it. The zero value is that of an
 // empty history. It is not safe for concurrent use.
 type Races struct {
 	waits   Waits
@@ -35,8 +35,8 @@ type race struct {
 	turn, size int
 	// sleeps counts its plain timers, tasks its tasks, and running those without a result.
 	sleeps, tasks, running int
-	// decided is the turn in which the first of its timers or waits has ended, and answered that for its tasks, or 0.
-	decided, answered int
+	// decided is the turn in which the first of its timers or waits has ended, and said so for its tasks, or 0.
+	decided, responded int
 	// raised says that one of its waits for events has ended.
 	raised bool
 }
@@ -145,7 +145,7 @@ func (r *Races) end(id int32) {
 	switch {
 	case s == nil, s.kind == retryPause:
 	case s.kind == task:
-		s.race.answered = cmp.Or(s.race.answered, r.turn)
+		s.race.responded = cmp.Or(s.race.responded, r.turn)
 		s.race.running--
 	default:
 		s.race.decided = cmp.Or(s.race.decided, r.turn)
@@ -214,7 +214,7 @@ func (r *Races) hasLost(s *racer) bool {
 		if len(r.began) == 1 && r.began[0].kind == sleep && !s.race.raised {
 			return false // That timer may be its next time-out, as after a reminder.
 		}
-		return movedSince(s.race.decided) || movedSince(s.race.answered) && !s.ahead
+		return movedSince(s.race.decided) || movedSince(s.race.responded) && !s.ahead
 	default:
 		return movedSince(s.race.decided)
 	}

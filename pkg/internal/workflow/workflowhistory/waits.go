@@ -9,7 +9,7 @@ import (
 
 // Waits is Steps that also ends a recorded wait whose event comes before it in the history. Every SDK records such a wait
 // if it begins and ends in one turn, and the .NET SDK also if it takes the event from its buffer. An unrecorded wait may
-// have consumed that event instead, so the answer is a likely one: show it to people, and never delete a timer because
+// have consumed that event instead, so the response is a likely one: show it to people, and never delete a timer because
 // of it. The zero value is that of an empty history. It is not safe for concurrent use.
 type Waits struct {
 	Steps

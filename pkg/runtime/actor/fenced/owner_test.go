@@ -35,7 +35,7 @@ func set(t *testing.T, s *fenced.State, value string) error {
 	return s.Transact(t.Context(), []block.Operation{upsert("n", value)})
 }
 
-// delaying answers its first write with a time-out, and keeps it for the test to execute.
+// delaying responds to its first write with a time-out, and keeps it for the test to execute.
 type delaying struct {
 	*block.Block
 	delayed []block.Operation

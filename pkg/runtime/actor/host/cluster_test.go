@@ -74,7 +74,7 @@ type sidecar struct {
 	expired atomic.Bool // its lease
 	stale   atomic.Bool // it believes that it has all actors
 
-	turn       func(context.Context, *host.Call) (*app.Response, error) // nil answers with the method
+	turn       func(context.Context, *host.Call) (*app.Response, error) // nil responds with the method
 	deactivate func(context.Context, host.Actor) error                  // may be nil
 	quiet      bool                                                     // it keeps no events
 
@@ -97,7 +97,7 @@ func (c *cluster) add(s host.Settings, o host.Options) *sidecar {
 	return added
 }
 
-// listen makes the host answer others, as a sidecar does.
+// listen makes the host respond to others, as a sidecar does.
 func (s *sidecar) listen(options ...grpc.ServerOption) *sidecar {
 	h := peer.WithActors(noApp{}, s.Host)
 	direct := peer.NewDirectServer(h, peer.DirectOptions{MaxMessage: 1 << 20})

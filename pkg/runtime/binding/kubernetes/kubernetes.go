@@ -27,7 +27,7 @@ import (
 )
 
 const (
-	// page is the number of Events in one answer of the API server.
+	// page is the number of Events in one response of the API server.
 	page = 500
 	// maxKnown limits the number of Events that the binding remembers, to show their old
 	// value when they change.
@@ -193,12 +193,12 @@ func (r *reader) list(ctx context.Context) (version string, err error) {
 func (r *reader) getPage(ctx context.Context, next string, list any) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	answer, err := r.client.Get(ctx, r.namespace, "events", url.Values{"limit": {strconv.Itoa(page)}, "continue": {next}}, "list", "events")
+	response, err := r.client.Get(ctx, r.namespace, "events", url.Values{"limit": {strconv.Itoa(page)}, "continue": {next}}, "list", "events")
 	if err != nil {
 		return err
 	}
-	defer answer.Close()
-	return json.NewDecoder(answer).Decode(list)
+	defer response.Close()
+	return json.NewDecoder(response).Decode(list)
 }
 
 // watch passes the changes since the version. It returns the last version when the API server
@@ -206,14 +206,14 @@ func (r *reader) getPage(ctx context.Context, next string, list any) error {
 func (r *reader) watch(ctx context.Context, version string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, watchTime+time.Minute)
 	defer cancel()
-	answer, err := r.client.Get(ctx, r.namespace, "events", url.Values{
+	response, err := r.client.Get(ctx, r.namespace, "events", url.Values{
 		"watch": {"1"}, "resourceVersion": {version}, "allowWatchBookmarks": {"true"}, "timeoutSeconds": {strconv.Itoa(int(watchTime.Seconds()))},
 	}, "watch", "events")
 	if err != nil {
 		return "", err
 	}
-	defer answer.Close()
-	for changes := json.NewDecoder(answer); ; {
+	defer response.Close()
+	for changes := json.NewDecoder(response); ; {
 		var c struct {
 			Type   string
 			Object json.RawMessage
@@ -223,7 +223,7 @@ func (r *reader) watch(ctx context.Context, version string) (string, error) {
 			return "", fmt.Errorf("the response to a watch is not that of an API server: %w", err)
 		}
 		if err != nil {
-			return version, ctx.Err() // the end of the answer, or of the connection
+			return version, ctx.Err() // the end of the response, or of the connection
 		}
 		var object identity
 		if err := json.Unmarshal(c.Object, &object); err != nil {

@@ -23,7 +23,7 @@ func object(uid string, version int, reason string) string {
 }
 
 // read returns the changes that the app receives from an API server with the lists and the
-// watches. Each answer is sent once, and the last watch stays open.
+// watches. Each response is sent once, and the last watch stays open.
 func read(t *testing.T, properties map[string]string, lists, watches []string) <-chan string {
 	t.Helper()
 	var listed, watched atomic.Int32

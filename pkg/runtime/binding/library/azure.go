@@ -73,9 +73,9 @@ func (q *queue) Read(ctx context.Context, handler bindings.Handler) error {
 		}
 		end()
 	})
-	return q.InputOutputBinding.Read(reading, func(eventCtx context.Context, event *bindings.ReadResponse) (answer []byte, err error) {
+	return q.InputOutputBinding.Read(reading, func(eventCtx context.Context, event *bindings.ReadResponse) (response []byte, err error) {
 		err = events.Process(func() (err error) {
-			if answer, err = handler(eventCtx, event); err == nil && ctx.Err() != nil {
+			if response, err = handler(eventCtx, event); err == nil && ctx.Err() != nil {
 				late.Store(true)
 			}
 			return err
@@ -86,7 +86,7 @@ func (q *queue) Read(ctx context.Context, handler bindings.Handler) error {
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", receivelog.ErrEvent, err)
 		}
-		return answer, nil
+		return response, nil
 	})
 }
 

@@ -52,11 +52,11 @@ func (h *eventHubs) Init(ctx context.Context, m bindings.Metadata) error {
 func (h *eventHubs) Read(ctx context.Context, handler bindings.Handler) error {
 	if !h.ordered {
 		return h.InputOutputBinding.Read(ctx, func(eventCtx context.Context, event *bindings.ReadResponse) ([]byte, error) {
-			answer, err := handler(eventCtx, event)
+			response, err := handler(eventCtx, event)
 			if err != nil {
 				eventdrop.Report(ctx, err)
 			}
-			return answer, err
+			return response, err
 		})
 	}
 	reading := ctx

@@ -55,8 +55,8 @@ func (zeebeCommand) ContentTypeOf(req *bindings.InvokeRequest) string {
 	return ""
 }
 
-// NewZeebeJobWorker returns the driver of bindings.zeebe.jobworker. If the app answers with a JSON
-// object, its fields become variables of the process, with all digits of their numbers. Another answer, such as
+// NewZeebeJobWorker returns the driver of bindings.zeebe.jobworker. If the app responds with a JSON
+// object, its fields become variables of the process, with all digits of their numbers. Another response, such as
 // "OK", completes the job without variables. The library's driver fails the job then.
 func NewZeebeJobWorker(l logger.Logger) bindings.InputBinding {
 	return &jobWorker{InputBinding: jobworker.NewZeebeJobWorker(l)}
@@ -64,7 +64,7 @@ func NewZeebeJobWorker(l logger.Logger) bindings.InputBinding {
 
 type jobWorker struct {
 	bindings.InputBinding
-	answers sync.Map // of the jobs that the driver is about to complete, by key
+	responses sync.Map // of the jobs that the driver is about to complete, by key
 }
 
 // Init implements binding.Driver.
@@ -74,7 +74,7 @@ func (w *jobWorker) Init(ctx context.Context, m bindings.Metadata) error {
 	}
 	keepVariables(w.InputBinding, func(_ context.Context, request any) (variables any) {
 		if job, ok := request.(*pb.CompleteJobRequest); ok {
-			variables, _ = w.answers.LoadAndDelete(strconv.FormatInt(job.GetJobKey(), 10))
+			variables, _ = w.responses.LoadAndDelete(strconv.FormatInt(job.GetJobKey(), 10))
 		}
 		return variables
 	})
@@ -87,15 +87,15 @@ func (*jobWorker) UsesAnswers() {}
 // Read implements bindings.InputBinding.
 func (w *jobWorker) Read(ctx context.Context, handler bindings.Handler) error {
 	return w.InputBinding.Read(ctx, func(ctx context.Context, job *bindings.ReadResponse) ([]byte, error) {
-		answer, err := handler(ctx, job)
-		if err != nil || !isObject(answer) {
+		response, err := handler(ctx, job)
+		if err != nil || !isObject(response) {
 			return nil, err
 		}
-		if !json.Valid(answer) {
-			return answer, nil // the driver fails the job, and says why
+		if !json.Valid(response) {
+			return response, nil // the driver fails the job, and says why
 		}
 		if job.Metadata["X-Zeebe-Autocomplete"] == "true" {
-			w.answers.Store(job.Metadata["X-Zeebe-Job-Key"], string(answer))
+			w.responses.Store(job.Metadata["X-Zeebe-Job-Key"], string(response))
 		}
 		return nil, nil
 	})

@@ -1,7 +1,7 @@
 // Package redis is the driver of bindings.redis. The one of the component library
 //
 //   - keeps its first token of Entra ID for new connections;
-//   - repeats an increment whose answer is late or lost, and a get that deletes;
+//   - repeats an increment whose response is late or lost, and a get that deletes;
 //   - sets the time to live with a second command, and deletes the key for one of 0 or below a second.
 package redis
 
@@ -84,16 +84,16 @@ func (d *driver) Invoke(ctx context.Context, r *bindings.InvokeRequest) (*bindin
 }
 
 func (d *driver) get(ctx context.Context, key string, remove bool) (*bindings.InvokeResponse, error) {
-	var answer *redis.Cmd
+	var response *redis.Cmd
 	if remove {
-		answer = d.client.Once(ctx, "getdel", key)
-		if redis.HasErrorPrefix(answer.Err(), "unknown command") {
-			answer = d.client.Once(ctx, "eval", getDeleteScript, 1, key)
+		response = d.client.Once(ctx, "getdel", key)
+		if redis.HasErrorPrefix(response.Err(), "unknown command") {
+			response = d.client.Once(ctx, "eval", getDeleteScript, 1, key)
 		}
 	} else {
-		answer = d.client.Do(ctx, "get", key)
+		response = d.client.Do(ctx, "get", key)
 	}
-	value, err := answer.Text()
+	value, err := response.Text()
 	switch {
 	case errors.Is(err, redis.Nil):
 		return new(bindings.InvokeResponse), nil

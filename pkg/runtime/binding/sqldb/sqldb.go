@@ -28,7 +28,7 @@ const (
 // maxResultSize limits the JSON of a query's rows, in bytes.
 const maxResultSize = 256 << 20
 
-// database is a pool of connections. Its methods are called concurrently, and block until the server has answered.
+// database is a pool of connections. Its methods are called concurrently, and block until the server has responded.
 // params are decoded JSON, with numbers as json.Number.
 type database interface {
 	exec(ctx context.Context, sql string, params []any) (rowsAffected int64, err error)

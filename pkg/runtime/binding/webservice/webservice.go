@@ -1,7 +1,7 @@
 // Package webservice is the driver of bindings.http.
 //
 // The driver of the component library sends a POST or PATCH with an idempotency key a second time, if a
-// reused connection ends before the answer. This one leaves that to the app and to its declared retries.
+// reused connection ends before the response. This one leaves that to the app and to its declared retries.
 // The library's driver also appends the path of a call to the query of the URL, and returns the start of a
 // response that is too large as a success.
 package webservice

@@ -44,7 +44,7 @@ func registered() (types []string) {
 func TestCatalog(t *testing.T) {
 	const file = "../../../catalog/components.go"
 	require.NotEmpty(t, inDaprd)
-	code := &sources{library: libraryFolder(t), packages: make(map[string]*source)}
+	code := &sources{library: libraryDir(t), packages: make(map[string]*source)}
 	documented := documented(t, code.library)
 	var all []catalog.Component
 	for _, r := range components.Registries {
@@ -140,7 +140,7 @@ type setting struct {
 	Default  any
 }
 
-func libraryFolder(t *testing.T) string {
+func libraryDir(t *testing.T) string {
 	t.Helper()
 	dir, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}", libraryModule).Output()
 	require.NoError(t, err)

@@ -26,7 +26,7 @@ import (
 // The code in its file must have each name as a string of its own.
 func TestEverySettingHasAnEffectOrAWarning(t *testing.T) {
 	tested := testedSettings(t)
-	documented := documented(t, libraryFolder(t))
+	documented := documented(t, libraryDir(t))
 	checked := 0
 	for _, r := range components.Registries {
 		for _, name := range r.Types() {

@@ -41,7 +41,7 @@ var selfDescribing = []string{"library/amqp.go", "library/vaultlogin.go"}
 // sources finds the names of settings in Go code. In doubt it takes a name for a setting: one name
 // too many costs a warning, but one too few refuses a component that works.
 type sources struct {
-	library  string // the folder of the component library
+	library  string // the directory of the component library
 	packages map[string]*source
 }
 

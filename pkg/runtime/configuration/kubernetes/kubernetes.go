@@ -109,16 +109,16 @@ func (d *driver) request(ctx context.Context, verb string, query url.Values) (io
 // read returns the items of the ConfigMap, or none if it does not exist, and the version from which
 // to watch.
 func (d *driver) read(ctx context.Context) (configuration.Items, string, error) {
-	answer, err := d.request(ctx, "list", url.Values{})
+	response, err := d.request(ctx, "list", url.Values{})
 	if err != nil {
 		return nil, "", err
 	}
-	defer answer.Close()
+	defer response.Close()
 	var list struct {
 		Metadata struct{ ResourceVersion string }
 		Items    []configMap
 	}
-	if err := json.NewDecoder(answer).Decode(&list); err != nil {
+	if err := json.NewDecoder(response).Decode(&list); err != nil {
 		return nil, "", err
 	}
 	if len(list.Items) == 0 {
@@ -162,14 +162,14 @@ func (d *driver) Watch(ctx context.Context, req *contrib.SubscribeRequest, watch
 func (d *driver) watch(ctx context.Context, version string, pass func(items configuration.Items, version string)) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, watchTime+time.Minute)
 	defer cancel()
-	answer, err := d.request(ctx, "watch", url.Values{
+	response, err := d.request(ctx, "watch", url.Values{
 		"watch": {"1"}, "resourceVersion": {version}, "allowWatchBookmarks": {"true"}, "timeoutSeconds": {strconv.Itoa(int(watchTime.Seconds()))},
 	})
 	if err != nil {
 		return "", err
 	}
-	defer answer.Close()
-	for changes := json.NewDecoder(answer); ; {
+	defer response.Close()
+	for changes := json.NewDecoder(response); ; {
 		var c struct {
 			Type   string
 			Object struct {
@@ -183,7 +183,7 @@ func (d *driver) watch(ctx context.Context, version string, pass func(items conf
 			return "", fmt.Errorf("the response to a watch is not that of an API server: %w", err)
 		}
 		if err != nil {
-			return version, ctx.Err() // the end of the answer, or of the connection
+			return version, ctx.Err() // the end of the response, or of the connection
 		}
 		version = cmp.Or(c.Object.Metadata.ResourceVersion, version)
 		switch c.Type {

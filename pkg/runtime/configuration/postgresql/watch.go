@@ -17,8 +17,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
 )
 
-// answerLimit is how long the server may leave a ping unanswered. Its loss is then noticed within 10 seconds.
-const answerLimit = deadpeer.Limit - deadpeer.PingAfter/2
+// responseLimit is how long the server may leave a ping unanswered. Its loss is then noticed within 10 seconds.
+const responseLimit = deadpeer.Limit - deadpeer.PingAfter/2
 
 // listener is the connection that all subscriptions to one channel share.
 type listener struct {
@@ -196,12 +196,12 @@ func (d *driver) wait(ctx context.Context, conn *pgx.Conn) (*pgconn.Notification
 	if err == nil || limited.Err() == nil || ctx.Err() != nil {
 		return notification, err
 	}
-	answer, cancel := context.WithTimeout(ctx, answerLimit)
+	response, cancel := context.WithTimeout(ctx, responseLimit)
 	defer cancel()
-	return nil, d.check(answer, conn)
+	return nil, d.check(response, conn)
 }
 
-// check returns an error if a connection that answers will get no more notifications.
+// check returns an error if a connection that responds will get no more notifications.
 func (d *driver) check(ctx context.Context, conn *pgx.Conn) error {
 	listens, writable, err := sessionOf(ctx, conn)
 	switch {

@@ -34,8 +34,8 @@ const (
 	batch = 1000
 	// maxSize is the size limit, in bytes, of all values in a response.
 	maxSize = 64 << 20
-	// answerLimit is how long the server may leave a ping unanswered. Its loss is then noticed within 10 seconds.
-	answerLimit = deadpeer.Limit - deadpeer.PingAfter/2
+	// responseLimit is how long the server may leave a ping unanswered. Its loss is then noticed within 10 seconds.
+	responseLimit = deadpeer.Limit - deadpeer.PingAfter/2
 	// separator is between the value and the version of an item.
 	separator = "||"
 )
@@ -78,13 +78,13 @@ func (d *driver) Get(ctx context.Context, req *contrib.GetRequest) (*contrib.Get
 	items, size := make(configuration.Items), 0
 	read := func(keys []string) error {
 		pipe := d.client.Pipeline()
-		answers := make([]*redis.StringCmd, len(keys))
+		responses := make([]*redis.StringCmd, len(keys))
 		for i, key := range keys {
-			answers[i] = pipe.Get(ctx, key)
+			responses[i] = pipe.Get(ctx, key)
 		}
 		redisclient.Exec(ctx, pipe)
 		for i, key := range keys {
-			value, err := answers[i].Result()
+			value, err := responses[i].Result()
 			if err != nil && !errors.Is(err, redis.Nil) && !redis.HasErrorPrefix(err, "WRONGTYPE") {
 				return fmt.Errorf("read %s: %w", key, err)
 			}
@@ -200,7 +200,7 @@ func (d *driver) watch(ctx context.Context, server *redis.Client, keys []string,
 		case unconfirmed > 0:
 			patience = 0 // the time limit of the call applies
 		case asked:
-			patience = answerLimit
+			patience = responseLimit
 		}
 		var message any
 		message, err = sub.ReceiveTimeout(ctx, patience)

@@ -42,7 +42,7 @@ func (d *driver) survey(ctx context.Context, check func(context.Context, *redis.
 }
 
 // awaitOtherServers returns an error when subscriptions at the servers could miss a change. Their connections stay
-// open and answer pings when a shard is added, a primary is demoted, or somebody turns the events off.
+// open and respond to pings when a shard is added, a primary is demoted, or somebody turns the events off.
 func (d *driver) awaitOtherServers(ctx context.Context, subscribed map[*redis.Client]bool) error {
 	stillReports := func(ctx context.Context, server *redis.Client) error {
 		if _, missing, _ := events(ctx, server); missing != "" { // reportChanges has logged the error

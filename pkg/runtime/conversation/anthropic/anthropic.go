@@ -2,7 +2,7 @@
 //
 // The driver of the component library has these problems: it loses the tool calls of a message that
 // has a text too, so that the API refuses the results of the tools. It sends the choice of a tool in
-// a form that the API refuses. It does not return the usage. It ends answers after 2048 tokens.
+// a form that the API refuses. It does not return the usage. It ends responses after 2048 tokens.
 package anthropic
 
 import (
@@ -48,7 +48,7 @@ type driver struct {
 	set    settings
 	tuner  tuning.Tuner
 	client *modelapi.Client
-	memory modelapi.Memory // of the content of answers with thinking blocks
+	memory modelapi.Memory // of the content of responses with thinking blocks
 }
 
 // New returns a driver.
@@ -162,7 +162,7 @@ type response struct {
 	} `json:"usage"`
 }
 
-// IsEmpty tells modelapi.Client that this is not the answer of a model.
+// IsEmpty tells modelapi.Client that this is not the response of a model.
 func (r *response) IsEmpty() bool { return r.Content == nil && r.StopReason == "" }
 
 // finishReasons has the names that the conversation API documents.
@@ -236,7 +236,7 @@ func (d *driver) send(ctx context.Context, in *contrib.Request, v tuning.Values)
 	}
 }
 
-// thoughts returns the original content of the answers in the running tool loop, by their index. The API
+// thoughts returns the original content of the responses in the running tool loop, by their index. The API
 // does not need the thinking blocks of earlier turns.
 func (d *driver) thoughts(messages []llms.MessageContent) map[int][]block {
 	all := make(map[int][]block)

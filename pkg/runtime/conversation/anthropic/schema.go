@@ -9,7 +9,7 @@ import (
 	contrib "github.com/dapr/components-contrib/conversation"
 )
 
-// appSchema returns the schema for the answer, which may be empty.
+// appSchema returns the schema for the response, which may be empty.
 func appSchema(in *contrib.Request) map[string]any {
 	schema := maps.Clone(in.ResponseFormatAsJSONSchema)
 	delete(schema, "name") // only the driver for OpenAI uses these

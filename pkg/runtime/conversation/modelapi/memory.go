@@ -18,7 +18,7 @@ const (
 	perNote = 200
 )
 
-// Memory keeps notes about the answers of a model that call tools. Models that think want their thoughts
+// Memory keeps notes about the responses of a model that call tools. Models that think want their thoughts
 // back with the results of the tools, but the conversation API has no field in which the app could carry them.
 //
 // A note belongs to the tool calls and to all messages before them, so another conversation never gets it,
@@ -31,7 +31,7 @@ type Memory struct {
 	size  int
 }
 
-// Keep stores a note about the answer to the messages, which has these tool calls.
+// Keep stores a note about the response to the messages, which has these tool calls.
 func (m *Memory) Keep(messages []llms.MessageContent, calls []llms.ToolCall, note []byte) {
 	if len(note)+perNote > maxMemory {
 		return

@@ -19,10 +19,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 )
 
-// maxAnswer is the largest answer, in bytes. A model writes some hundred kilobytes at most.
-const maxAnswer = 16 << 20
+// maxResponse is the largest response, in bytes. A model writes some hundred kilobytes at most.
+const maxResponse = 16 << 20
 
-// connectTimeout is much shorter than the time for an answer.
+// connectTimeout is much shorter than the time for a response.
 const connectTimeout = 10 * time.Second
 
 // Client calls one API. It is safe for concurrent use.
@@ -59,9 +59,9 @@ func New(url string, header http.Header) *Client {
 	}}
 }
 
-// StatusError is an answer that is not a success.
+// StatusError is a response that is not a success.
 type StatusError struct {
-	// Status is the HTTP status. For an error in an answer with 200, it is the status that the error stands for, if that is known.
+	// Status is the HTTP status. For an error in a response with 200, it is the status that the error stands for, if that is known.
 	Status int
 	// Message is what the API says about it. It can be empty.
 	Message string
@@ -110,9 +110,9 @@ func (e *StatusError) Final() bool {
 	return e.Status < 500 && e.Status != http.StatusTooManyRequests && e.Status != http.StatusRequestTimeout && e.Status != http.StatusConflict
 }
 
-// Post sends a request as JSON and decodes the answer. The error can be a *StatusError. If the answer has a method
+// Post sends a request as JSON and decodes the response. The error can be a *StatusError. If the response has a method
 // IsEmpty that then returns true, the error quotes what the API has sent instead.
-func (c *Client) Post(ctx context.Context, request, answer any) error {
+func (c *Client) Post(ctx context.Context, request, response any) error {
 	body, err := json.Marshal(request)
 	if err != nil {
 		return err
@@ -127,12 +127,12 @@ func (c *Client) Post(ctx context.Context, request, answer any) error {
 		return err
 	}
 	defer res.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer+1))
+	text, err := io.ReadAll(io.LimitReader(res.Body, maxResponse+1))
 	if err != nil {
 		return fmt.Errorf("read the response of the model: %w", err)
 	}
-	if res.StatusCode == http.StatusOK && len(text) > maxAnswer {
-		return fmt.Errorf("the response of the model is larger than %d MiB", maxAnswer>>20)
+	if res.StatusCode == http.StatusOK && len(text) > maxResponse {
+		return fmt.Errorf("the response of the model is larger than %d MiB", maxResponse>>20)
 	}
 	failure, declared := errorIn(text)
 	if res.StatusCode != http.StatusOK {
@@ -142,10 +142,10 @@ func (c *Client) Post(ctx context.Context, request, answer any) error {
 		failure.retryAfter = parseRetryAfter(res.Header.Get("Retry-After"))
 		return failure
 	}
-	if err := json.Unmarshal(text, answer); err != nil {
+	if err := json.Unmarshal(text, response); err != nil {
 		return fmt.Errorf("the response is not that of a model: check the setting \"endpoint\": %w: %s", err, failure.Message)
 	}
-	if a, ok := answer.(interface{ IsEmpty() bool }); ok && a.IsEmpty() {
+	if a, ok := response.(interface{ IsEmpty() bool }); ok && a.IsEmpty() {
 		return fmt.Errorf("the model returned no answer: %s", failure.Message)
 	}
 	return nil
@@ -160,20 +160,20 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// statuses has the codes and types of temporary errors that can come in an answer with the status 200.
+// statuses has the codes and types of temporary errors that can come in a response with the status 200.
 var statuses = map[string]int{
 	"server_error": http.StatusInternalServerError, "api_error": http.StatusInternalServerError, "overloaded_error": http.StatusServiceUnavailable,
 	"rate_limit_exceeded": http.StatusTooManyRequests, "rate_limit_error": http.StatusTooManyRequests,
 }
 
 // errorIn reads a body as an error. Each API has its own form. declared says that the body has a field "error",
-// which gateways also send with the status 200, because they begin to answer before the model does.
+// which gateways also send with the status 200, because they begin to respond before the model does.
 func errorIn(body []byte) (e *StatusError, declared bool) {
 	var whole struct {
 		Error, Message any
 		Choices        []struct{ Error any }
 	}
-	// Google's API answers with a list of one error. A body in another form is quoted as it is.
+	// Google's API responds with a list of one error. A body in another form is quoted as it is.
 	_ = json.Unmarshal(bytes.Trim(bytes.TrimSpace(body), "[]"), &whole)
 	if whole.Error == nil && len(whole.Choices) > 0 {
 		whole.Error = whole.Choices[0].Error
@@ -214,7 +214,7 @@ func HasStatus(err error, status int) bool {
 	return errors.As(err, &refused) && refused.Status == status
 }
 
-// SchemaPrompt returns the instruction to answer with a JSON schema, for an API that cannot enforce it.
+// SchemaPrompt returns the instruction to respond with a JSON schema, for an API that cannot enforce it.
 func SchemaPrompt(schema any) string {
 	text, _ := json.Marshal(schema) // it was read from JSON
 	return "Give your answer as one JSON value, without a code fence or other text. It must be valid for this JSON schema: " + string(text)

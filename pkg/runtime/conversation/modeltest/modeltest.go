@@ -26,15 +26,15 @@ const (
 	OnlyResponses = "parrot-pro"
 )
 
-// Texts of the last message that the server answers in its own way. It repeats all others.
+// Texts of the last message that the server responds in its own way. It repeats all others.
 const (
 	// Wait makes the server wait until the caller leaves.
 	Wait = "wait"
-	// Endless makes the server answer without an end.
+	// Endless makes the server respond without an end.
 	Endless = "endless"
-	// Fail makes the server answer with the status 503.
+	// Fail makes the server respond with the status 503.
 	Fail = "fail"
-	// FailLate makes the server answer with the status 200 and the error "out of credits", as gateways do.
+	// FailLate makes the server respond with the status 200 and the error "out of credits", as gateways do.
 	FailLate = "fail late"
 	// Finish, followed by a finish reason, makes the server give that reason.
 	Finish = "finish with "
@@ -46,7 +46,7 @@ type Server struct {
 	URL string
 	// Left gets a value when the caller of Wait has left.
 	Left chan struct{}
-	// Requests gets the body of each valid request, before the answer. The server does not wait for a
+	// Requests gets the body of each valid request, before the response. The server does not wait for a
 	// reader.
 	Requests chan string
 }
@@ -70,19 +70,19 @@ func New(tb testing.TB) *Server {
 	return s
 }
 
-// refuse answers with an error in the form that both APIs share.
+// refuse responds with an error in the form that both APIs share.
 func refuse(w http.ResponseWriter, status int, format string, args ...any) {
 	refuseField(w, status, "", fmt.Sprintf(format, args...))
 }
 
-// refuseField answers with an error about a field of the request. Only OpenAI names one.
+// refuseField responds with an error about a field of the request. Only OpenAI names one.
 func refuseField(w http.ResponseWriter, status int, field, message string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(map[string]any{"type": "error", "error": map[string]any{"type": "invalid_request_error", "param": field, "message": message}})
 }
 
-// refusesModel answers for a model that OpenAI does not have, or that does not take the request's temperature.
+// refusesModel responds for a model that OpenAI does not have, or that does not take the request's temperature.
 func refusesModel(w http.ResponseWriter, model string, temperatureWithReasoning bool) bool {
 	switch {
 	case model != Model && model != Reasoner && model != OnlyResponses:
@@ -105,7 +105,7 @@ func openAIKey(r *http.Request) string {
 	return strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
 }
 
-// accept decodes a request. It returns false if it has answered already.
+// accept decodes a request. It returns false if it has responded already.
 func (s *Server) accept(w http.ResponseWriter, r *http.Request, key string, request any) (body string, ok bool) {
 	text, _ := io.ReadAll(r.Body)
 	decoder := json.NewDecoder(strings.NewReader(string(text)))
@@ -124,7 +124,7 @@ func (s *Server) accept(w http.ResponseWriter, r *http.Request, key string, requ
 	return "", false
 }
 
-// special answers the texts above. It returns false for others.
+// special responds to the texts above. It returns false for others.
 func (s *Server) special(w http.ResponseWriter, r *http.Request, text string) bool {
 	switch text {
 	case Wait:

@@ -112,7 +112,7 @@ func (s *Server) responses(w http.ResponseWriter, r *http.Request) {
 	} else {
 		output = append(output, map[string]any{"type": "message", "role": "assistant", "content": []any{map[string]any{"type": "output_text", "text": "You said: " + text}}})
 	}
-	answer := map[string]any{
+	response := map[string]any{
 		"id": "resp_1", "object": "response", "model": Model + "-2026-01-01", "status": "completed", "error": nil, "incomplete_details": nil, "output": output,
 		"usage": map[string]any{
 			"input_tokens": 9, "output_tokens": 3, "total_tokens": 12,
@@ -120,11 +120,11 @@ func (s *Server) responses(w http.ResponseWriter, r *http.Request) {
 		},
 	}
 	if reason, asked := askedReason(text); asked {
-		answer["status"], answer["incomplete_details"] = "incomplete", map[string]any{"reason": reason}
+		response["status"], response["incomplete_details"] = "incomplete", map[string]any{"reason": reason}
 		if reason == "stop" {
-			answer["status"], answer["incomplete_details"] = "completed", nil
+			response["status"], response["incomplete_details"] = "completed", nil
 		}
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(answer)
+	_ = json.NewEncoder(w).Encode(response)
 }

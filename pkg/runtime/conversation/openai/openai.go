@@ -3,7 +3,7 @@
 //
 // The driver of the component library has these problems: it names the tool that the model must
 // use in a form that the API refuses. It asks for a temperature of 0 if the app gives none. It
-// sends what belongs to Dapr as metadata, which the API refuses. It reads answers of any size.
+// sends what belongs to Dapr as metadata, which the API refuses. It reads responses of any size.
 package openai
 
 import (
@@ -197,7 +197,7 @@ type response struct {
 	Usage   *usage   `json:"usage"`
 }
 
-// IsEmpty tells modelapi.Client that this is not the answer of a model.
+// IsEmpty tells modelapi.Client that this is not the response of a model.
 func (r *response) IsEmpty() bool { return len(r.Choices) == 0 }
 
 type choice struct {
@@ -238,7 +238,7 @@ type completionDetails struct {
 	RejectedPredictionTokens uint64 `json:"rejected_prediction_tokens"`
 }
 
-// text is a string, or the texts in a list of parts. Models of Mistral that think answer with a list.
+// text is a string, or the texts in a list of parts. Models of Mistral that think respond with a list.
 type text string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -261,7 +261,7 @@ func (t *text) UnmarshalJSON(data []byte) error {
 // Converse implements contrib.Conversation.
 func (d *driver) Converse(ctx context.Context, in *contrib.Request) (*contrib.Response, error) {
 	in = new(*in)
-	in.Message = new(slices.DeleteFunc(slices.Clone(*in.Message), isBlankAnswer))
+	in.Message = new(slices.DeleteFunc(slices.Clone(*in.Message), isBlankResponse))
 	out, err := tuning.Send(&d.tuner, in, func(v tuning.Values) (*response, error) {
 		return d.send(ctx, d.request(ctx, in, v), *in.Message)
 	})
@@ -343,9 +343,9 @@ func (d *driver) request(ctx context.Context, in *contrib.Request, v tuning.Valu
 
 var roles = map[llms.ChatMessageType]string{llms.ChatMessageTypeSystem: "system", llms.ChatMessageTypeAI: "assistant", llms.ChatMessageTypeTool: "tool"}
 
-// isBlankAnswer reports whether a message of the assistant has neither text nor tool calls. OpenAI accepts such a message,
+// isBlankResponse reports whether a message of the assistant has neither text nor tool calls. OpenAI accepts such a message,
 // but other vendors with its API do not.
-func isBlankAnswer(m llms.MessageContent) bool {
+func isBlankResponse(m llms.MessageContent) bool {
 	return m.Role == llms.ChatMessageTypeAI && !slices.ContainsFunc(m.Parts, func(part llms.ContentPart) bool {
 		text, isText := part.(llms.TextContent)
 		return !isText || strings.TrimSpace(text.Text) != ""

@@ -97,7 +97,7 @@ func newInput(messages []message, notes [][]byte) (input []any, hasNotes bool) {
 	return input, hasNotes
 }
 
-type responsesAnswer struct {
+type responsesResult struct {
 	Model      string            `json:"model"`
 	Status     string            `json:"status"`
 	Output     []json.RawMessage `json:"output"`
@@ -113,8 +113,8 @@ type responsesAnswer struct {
 	} `json:"usage"`
 }
 
-// IsEmpty tells modelapi.Client that this is not the answer of a model.
-func (a *responsesAnswer) IsEmpty() bool { return a.Output == nil && a.Status == "" }
+// IsEmpty tells modelapi.Client that this is not the response of a model.
+func (a *responsesResult) IsEmpty() bool { return a.Output == nil && a.Status == "" }
 
 // outputItem has the fields of a message, of a tool call and of reasoning.
 type outputItem struct {
@@ -133,8 +133,8 @@ func (d *driver) respond(ctx context.Context, chat *request, messages []llms.Mes
 	for {
 		var hasNotes bool
 		req.Input, hasNotes = newInput(chat.Messages, notes)
-		var answer responsesAnswer
-		err := d.responses.Post(ctx, req, &answer)
+		var resp responsesResult
+		err := d.responses.Post(ctx, req, &resp)
 		refused, ok := errors.AsType[*modelapi.StatusError](err)
 		invalid := ok && refused.Status == http.StatusBadRequest
 		switch {
@@ -145,15 +145,15 @@ func (d *driver) respond(ctx context.Context, chat *request, messages []llms.Mes
 		case err != nil:
 			return nil, err
 		default:
-			return d.fromResponses(&answer, messages)
+			return d.fromResponses(&resp, messages)
 		}
 	}
 }
 
 var finishReasons = map[string]string{"completed": "stop", "max_output_tokens": "length"}
 
-// fromResponses translates an answer into one of the chat API, and keeps its reasoning for the results of its tools.
-func (d *driver) fromResponses(a *responsesAnswer, messages []llms.MessageContent) (*response, error) {
+// fromResponses translates a response into one of the chat API, and keeps its reasoning for the results of its tools.
+func (d *driver) fromResponses(a *responsesResult, messages []llms.MessageContent) (*response, error) {
 	reason := cmp.Or(a.Incomplete.Reason, a.Status)
 	c := choice{FinishReason: cmp.Or(finishReasons[reason], reason)}
 	reasoned := false

@@ -11,7 +11,7 @@ type thoughts struct {
 	Extra     []string // for each call
 }
 
-// newThoughts returns the note for a modelapi.Memory, or nil if an answer has no thoughts.
+// newThoughts returns the note for a modelapi.Memory, or nil if a response has no thoughts.
 func newThoughts(reasoning string, calls []toolCall) []byte {
 	if reasoning == "" && !slices.ContainsFunc(calls, func(c toolCall) bool { return c.Extra != nil }) {
 		return nil

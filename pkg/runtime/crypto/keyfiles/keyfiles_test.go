@@ -50,7 +50,7 @@ func requireSecret(t *testing.T, driver contrib.SubtleCrypto, name string) {
 }
 
 // Settings of crypto.dapr.localstorage: path.
-func TestFolder(t *testing.T) {
+func TestDirectory(t *testing.T) {
 	dir := t.TempDir()
 	driver := open(t, keyfiles.NewFolder(telemetry.ForDriver(telemetry.Discard())), "path", dir)
 	for name, contents := range map[string][]string{

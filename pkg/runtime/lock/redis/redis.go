@@ -1,4 +1,4 @@
-// Package redis is the lock store for Redis. The driver of components-contrib sends a command again if the answer
+// Package redis is the lock store for Redis. The driver of components-contrib sends a command again if the response
 // is late or lost. It then says that a lock is taken although the caller has got it, or that a lock which it has
 // released did not exist.
 //

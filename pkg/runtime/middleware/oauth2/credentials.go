@@ -75,7 +75,7 @@ func (c *credentials) GetHandler(ctx context.Context, m contrib.Metadata) (func(
 	}, nil
 }
 
-// sharedSource asks for one token at a time. All requests that wait get the same answer.
+// sharedSource asks for one token at a time. All requests that wait get the same response.
 type sharedSource struct {
 	oauth2.TokenSource
 	last  atomic.Pointer[oauth2.Token]
@@ -86,7 +86,7 @@ func (s *sharedSource) get(ctx context.Context) (*oauth2.Token, error) {
 	if token := s.last.Load(); token.Valid() {
 		return token, nil
 	}
-	answer := s.asked.DoChan("", func() (any, error) {
+	response := s.asked.DoChan("", func() (any, error) {
 		token, err := s.Token()
 		if err == nil {
 			s.last.Store(token)
@@ -94,7 +94,7 @@ func (s *sharedSource) get(ctx context.Context) (*oauth2.Token, error) {
 		return token, err
 	})
 	select {
-	case a := <-answer:
+	case a := <-response:
 		if a.Err != nil {
 			return nil, a.Err
 		}

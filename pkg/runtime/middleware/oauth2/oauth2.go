@@ -1,6 +1,6 @@
 // Package oauth2 adds OAuth 2.0 tokens to requests: those of the user who sends them, or those of the
 // app. The library's drivers keep a session for every stranger, use tokens that have expired, and
-// answer 200 if there is no token.
+// respond with 200 if there is no token.
 package oauth2
 
 import (
@@ -17,7 +17,7 @@ import (
 	"golang.org/x/oauth2"
 )
 
-// tokenTimeout is how long the token server has for an answer.
+// tokenTimeout is how long the token server has for a response.
 const tokenTimeout = 10 * time.Second
 
 // withClient returns the context for calls of the token server.
@@ -46,7 +46,7 @@ func decode(m contrib.Metadata, settings any, filter *string, required map[strin
 // splitScopes reads a list with commas, white space or both.
 func splitScopes(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
 
-// describe returns an error of the token server without its whole answer, which can contain secrets.
+// describe returns an error of the token server without its whole response, which can contain secrets.
 func describe(err error) string {
 	var refused *oauth2.RetrieveError
 	if !errors.As(err, &refused) {

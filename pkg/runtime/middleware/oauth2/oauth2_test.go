@@ -63,7 +63,7 @@ func newAuthority(t *testing.T) *authority {
 	return a
 }
 
-// serve runs a server behind the middleware. It answers with the path and some headers.
+// serve runs a server behind the middleware. It responds with the path and some headers.
 func serve(t *testing.T, driver contrib.Middleware, settings map[string]string) string {
 	t.Helper()
 	server := httptest.NewUnstartedServer(nil)

@@ -35,7 +35,7 @@ func tokenServer(t *testing.T) (address string, forms chan url.Values) {
 	return server.URL + "/token?tenant=a", forms
 }
 
-// caller returns a function that calls an app behind the middleware. The app answers with the header X-Token.
+// caller returns a function that calls an app behind the middleware. The app responds with the header X-Token.
 func caller(t *testing.T, driver contrib.Middleware, settings map[string]string) func(path string, cookies ...*http.Cookie) *httptest.ResponseRecorder {
 	t.Helper()
 	wrap, err := driver.GetHandler(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: settings}})

@@ -26,8 +26,8 @@ import (
 const (
 	// requestTimeout limits each request that is not a blocking query.
 	requestTimeout = deadpeer.Limit
-	// maxAnswer is the size limit of an answer of the agent, in bytes.
-	maxAnswer = 32 << 20
+	// maxResponse is the size limit of a response of the agent, in bytes.
+	maxResponse = 32 << 20
 )
 
 type resolver struct {
@@ -44,7 +44,7 @@ type resolver struct {
 
 	mu   sync.Mutex
 	apps map[string]*app
-	// stale limits the warnings about an agent that does not answer.
+	// stale limits the warnings about an agent that does not respond.
 	stale rate.Sometimes
 }
 
@@ -107,14 +107,14 @@ func (r *resolver) connect() (err error) {
 	return nil
 }
 
-// limited is a transport whose answers have at most maxAnswer bytes.
+// limited is a transport whose responses have at most maxResponse bytes.
 type limited struct{ *http.Transport }
 
 // RoundTrip implements http.RoundTripper.
 func (l limited) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := l.Transport.RoundTrip(req)
 	if err == nil {
-		resp.Body = http.MaxBytesReader(nil, resp.Body, maxAnswer)
+		resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponse)
 	}
 	return resp, err
 }

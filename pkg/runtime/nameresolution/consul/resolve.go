@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// cacheTime is how long an answer is used with useCache, and the pause between lookups that fail.
+	// cacheTime is how long a response is used with useCache, and the pause between lookups that fail.
 	cacheTime = time.Second
-	// patience is how long a call waits for the agent if an earlier answer is known.
+	// patience is how long a call waits for the agent if an earlier response is known.
 	patience = time.Second
 	// avoidTime is how long a replica that has failed is the last choice. The default health check notices the
 	// failure within its interval of 15 seconds and its time-out of 10.
@@ -28,12 +28,12 @@ const (
 
 // app is what the resolver knows about the sidecars of one app. resolver.mu guards it.
 type app struct {
-	addresses []string // the last answer, sorted
+	addresses []string // the last response, sorted
 	turn      int
 	failed    map[string]time.Time
 
 	asked   time.Time // the end of the last lookup
-	failing bool      // the agent has not answered the last lookup, or is late with the running one
+	failing bool      // the agent has not responded to the last lookup, or is late with the running one
 	err     error     // that of the last lookup
 	// lookup is closed at the end of the running lookup, which all calls share. It is nil if none is running.
 	lookup chan struct{}
@@ -90,21 +90,21 @@ func (r *resolver) startLookup(id string, a *app) chan struct{} {
 	}
 	a.lookup = make(chan struct{})
 	r.running.Go(func() {
-		addresses, answered, err := r.ask(id)
+		addresses, responded, err := r.ask(id)
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		close(a.lookup)
 		a.err = err
 		a.lookup = nil
 		a.asked = time.Now()
-		a.failing = !answered
-		if answered {
+		a.failing = !responded
+		if responded {
 			a.addresses = addresses
 			maps.DeleteFunc(a.failed, func(_ string, at time.Time) bool { return time.Since(at) > avoidTime })
 		}
 		if len(a.addresses) == 0 {
 			delete(r.apps, id) // callers choose the names, so only those of real apps may stay
-		} else if !answered && r.life.Err() == nil {
+		} else if !responded && r.life.Err() == nil {
 			r.stale.Do(func() { r.log.Warn("Consul does not respond, so calls use its last response", "app", id, "error", err) })
 		}
 	})
@@ -113,7 +113,7 @@ func (r *resolver) startLookup(id string, a *app) chan struct{} {
 
 // ask returns the addresses of the app's healthy sidecars, or an error. Its code lets the caller try again, because
 // the app or the agent may be restarting.
-func (r *resolver) ask(id string) (addresses []string, answered bool, err error) {
+func (r *resolver) ask(id string) (addresses []string, responded bool, err error) {
 	ctx, cancel := context.WithTimeout(r.life, requestTimeout)
 	defer cancel()
 	const onlyPassing = true

@@ -61,7 +61,7 @@ func requestFrame(readsTrailer bool) string {
 	return whole(kindRequest, string(*wire.Request(0, &app.Request{Verb: "POST", Path: "m", Data: []byte("data")}, readsTrailer)))
 }
 
-// streamed answers with a streamed body and a trailer.
+// streamed responses with a streamed body and a trailer.
 func streamed(context.Context, *app.Request) (*app.Response, error) {
 	return &app.Response{Status: 200, Body: io.NopCloser(strings.NewReader("body")), Trailer: http.Header{"X-Sum": {"1"}}}, nil
 }
@@ -157,8 +157,8 @@ func (*script) Close() error                    { return nil }
 func (*script) SetDeadline(time.Time) error     { return nil }
 func (*script) SetReadDeadline(time.Time) error { return nil }
 
-// answers returns the kinds of the frames with which a server answers what follows the preface.
-func answers(t *testing.T, sent string) (kinds []kind) {
+// responds returns the kinds of the frames with which a server responds to what follows the preface.
+func responds(t *testing.T, sent string) (kinds []kind) {
 	t.Helper()
 	conn := &script{in: strings.NewReader(sent)}
 	s := NewServer(streamed, Options{Secret: "secret", MaxMessage: limit})
@@ -176,8 +176,8 @@ func answers(t *testing.T, sent string) (kinds []kind) {
 // A client that does not ask for the trailer would take its frame for an error.
 func TestTrailerOnlyOnRequest(t *testing.T) {
 	hello := whole(kindHello, "secret")
-	require.Equal(t, []kind{kindHello, kindBeginning, kindChunk, kindEnd}, answers(t, hello+requestFrame(false)))
-	require.Equal(t, []kind{kindHello, kindBeginning, kindChunk, kindTrailer, kindEnd}, answers(t, hello+requestFrame(true)))
+	require.Equal(t, []kind{kindHello, kindBeginning, kindChunk, kindEnd}, responds(t, hello+requestFrame(false)))
+	require.Equal(t, []kind{kindHello, kindBeginning, kindChunk, kindTrailer, kindEnd}, responds(t, hello+requestFrame(true)))
 }
 
 // Whatever a client sends, the server ends, and writes only whole frames. Without the secret, it writes nothing.
@@ -190,11 +190,11 @@ func FuzzServer(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, sent string) {
-		require.Equal(t, strings.HasPrefix(sent, hello), len(answers(t, sent)) > 0)
+		require.Equal(t, strings.HasPrefix(sent, hello), len(responds(t, sent)) > 0)
 	})
 }
 
-// Whatever a server answers, the call ends with a response or a gRPC status, and a body ends.
+// Whatever a server responds, the call ends with a response or a gRPC status, and a body ends.
 func FuzzClient(f *testing.F) {
 	head := string(*wire.Response(0, &app.Response{Status: 200, Header: http.Header{"X": {"1"}}}, []byte("data")))
 	begun := whole(kindBeginning, head) + whole(kindChunk, "more")
@@ -206,8 +206,8 @@ func FuzzClient(f *testing.F) {
 	} {
 		f.Add(seed)
 	}
-	f.Fuzz(func(t *testing.T, answer string) {
-		conn := &script{in: strings.NewReader(answer)}
+	f.Fuzz(func(t *testing.T, response string) {
+		conn := &script{in: strings.NewReader(response)}
 		c := &directConn{Conn: conn, in: bufio.NewReader(conn), replica: new(replica)}
 		defer c.replica.idle.Close()
 		k, message, err := c.exchange(t.Context(), func(out io.Writer) error { return writeRequest(out, &app.Request{}) }, limit)
@@ -223,9 +223,9 @@ func FuzzClient(f *testing.F) {
 		require.NotNil(t, resp)
 		if body, ok := resp.Body.(*directBody); ok {
 			data, err := io.ReadAll(body)
-			require.Less(t, len(data), len(answer))
+			require.Less(t, len(data), len(response))
 			if err == nil {
-				require.Contains(t, answer, string([]byte{byte(kindEnd)}), "only this frame ends a body")
+				require.Contains(t, response, string([]byte{byte(kindEnd)}), "only this frame ends a body")
 			}
 			require.NoError(t, body.Close())
 		}

@@ -54,12 +54,12 @@ func (c *Component) Server(options ...grpc.ServerOption) *grpc.Server {
 }
 
 // Serve serves the component on a socket until the process ends.
-func Serve(folder, socket string) error {
+func Serve(dir, socket string) error {
 	l, err := net.Listen("unix", socket)
 	if err != nil {
 		return err
 	}
-	return (&Component{Folder: folder}).Server().Serve(l)
+	return (&Component{Folder: dir}).Server().Serve(l)
 }
 
 // instance returns the name of the component that the sidecar calls.

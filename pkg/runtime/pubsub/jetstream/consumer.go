@@ -47,7 +47,7 @@ func (s *settings) consumer(topic string) jetstream.ConsumerConfig {
 		MaxAckPending: cmp.Or(s.MaxAckPending, -1), Replicas: s.Replicas, MemoryStorage: s.MemoryStorage,
 	}
 	if config.AckPolicy == jetstream.AckAllPolicy {
-		config.MaxAckPending = 1 // the answer to a later event would acknowledge a failed one
+		config.MaxAckPending = 1 // the response to a later event would acknowledge a failed one
 	}
 	return config
 }

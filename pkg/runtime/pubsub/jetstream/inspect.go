@@ -214,7 +214,7 @@ func (d *driver) Waiting(ctx context.Context, s pubsub.Subscriber, after pubsub.
 	}
 }
 
-// unsettled returns, by number, the subjects for answers about the events that this sidecar has or has postponed.
+// unsettled returns, by number, the subjects for responses about the events that this sidecar has or has postponed.
 func (d *driver) unsettled(of pubsub.Subscriber) map[uint64]string {
 	all := make(map[uint64]string)
 	for key := range d.sessions.Range {

@@ -188,7 +188,7 @@ func (d *driver) streamName(ctx context.Context, topic string) (string, error) {
 	return name, nil
 }
 
-// flush sends the last answers about events, before the connection is closed.
+// flush sends the last responses about events, before the connection is closed.
 func (d *driver) flush() {
 	if d.conn.IsConnected() {
 		_ = d.conn.FlushTimeout(time.Second) // otherwise these events arrive again

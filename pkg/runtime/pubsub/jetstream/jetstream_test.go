@@ -91,15 +91,15 @@ func TestSlowApp(t *testing.T) {
 	conn, err := nats.Connect(settings["natsURL"], nats.Timeout(patience))
 	require.NoError(t, err)
 	defer conn.Close()
-	answers, err := conn.SubscribeSync("$JS.ACK.>")
+	responses, err := conn.SubscribeSync("$JS.ACK.>")
 	require.NoError(t, err)
 	next, _ := subscribe(t, d, false)
 	publish(t, d, "slow")
 	slow := requireNext(t, next, "slow")
 	for range 2 {
-		answer, err := answers.NextMsg(patience)
+		response, err := responses.NextMsg(patience)
 		require.NoError(t, err)
-		require.Equal(t, "+WPI", string(answer.Data), "work in progress")
+		require.Equal(t, "+WPI", string(response.Data), "work in progress")
 	}
 	consumer, err := stream.Consumer(t.Context(), consumers(t, stream)[0])
 	require.NoError(t, err)
@@ -163,7 +163,7 @@ func TestOrderAfterACrash(t *testing.T) {
 	require.Equal(t, []string{"app:a"}, consumers(t, stream))
 }
 
-// The server makes a folder of each name. Windows and macOS ignore case, and Windows has many rules.
+// The server makes a directory of each name. Windows and macOS ignore case, and Windows has many rules.
 func TestNamesOfConsumers(t *testing.T) {
 	t.Parallel()
 	address := servers.JetStream(t, "t.>")

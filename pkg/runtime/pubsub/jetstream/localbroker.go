@@ -9,8 +9,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
 )
 
-// watchLocalBroker ends the publications that wait for an answer when the local broker says why it cannot store them.
-// A NATS server does not answer a message that it fails to write.
+// watchLocalBroker ends the publications that wait for a response when the local broker says why it cannot store them.
+// A NATS server does not respond to a message that it fails to write.
 func (d *driver) watchLocalBroker() error {
 	if d.conn.ConnectedServerName() != localbroker.ServerName {
 		return nil

@@ -11,7 +11,7 @@ import (
 // and the line that creates a consumer has the topic and other names.
 const maxTopic = 3000
 
-// reserved begin the subjects through which clients talk to a server, and get its answers.
+// reserved begin the subjects through which clients talk to a server, and get its responses.
 var reserved = []string{"$JS.", "$JSC.", "$SYS.", "$KV.", "$O.", "$NRG.", "$MQTT.", "$SRV.", "$GR.", "_GR_.", "_R_.", "_INBOX."}
 
 func (s *settings) checkTopic(topic string, subscribe bool) error {
@@ -62,7 +62,7 @@ func matches(pattern, topic string) bool {
 	return len(wanted) == len(parts)
 }
 
-// consumerName returns the name of an app's consumer for a topic. The server makes a folder of it, so it must be
+// consumerName returns the name of an app's consumer for a topic. The server makes a directory of it, so it must be
 // short, valid on all systems, and differ from others in more than case. The hash tells names apart, and the rest
 // is for people.
 func consumerName(app, topic string) string {

@@ -17,7 +17,7 @@ import (
 const (
 	// maxHeader is the size limit of W3C's baggage, in bytes. The server refuses events with much larger headers.
 	maxHeader = 8192
-	// maxUnconfirmed is how many events of all bulk requests can wait for the server's answer.
+	// maxUnconfirmed is how many events of all bulk requests can wait for the server's response.
 	maxUnconfirmed = 100_000
 	// longestConfirmation is when the client forgets such an event.
 	longestConfirmation = time.Minute
@@ -96,7 +96,7 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 	return unconfirmed(err)
 }
 
-// BulkPublish sends all events in order, and then waits for the server's answers. It returns an error if any has failed.
+// BulkPublish sends all events in order, and then waits for the server's responses. It returns an error if any has failed.
 func (d *driver) BulkPublish(ctx context.Context, req *contrib.BulkPublishRequest) (response contrib.BulkPublishResponse, err error) {
 	if err := d.awaitConnection(ctx); err != nil {
 		return contrib.NewBulkPublishResponse(req.Entries, err), err
@@ -104,18 +104,18 @@ func (d *driver) BulkPublish(ctx context.Context, req *contrib.BulkPublishReques
 	ctx, cancel := d.whileStoring(ctx)
 	defer cancel()
 	messages := make([]outgoing, len(req.Entries))
-	answers := make([]jetstream.PubAckFuture, len(req.Entries))
+	responses := make([]jetstream.PubAckFuture, len(req.Entries))
 	failures := make([]error, len(req.Entries))
 	for i, e := range req.Entries {
 		messages[i] = d.newOutgoing(ctx, req.Topic, e.Event, e.Metadata)
 		failures[i] = d.sendError(ctx)
 		if failures[i] == nil {
-			answers[i], failures[i] = d.js.PublishMsgAsync(messages[i].Msg, jetstream.WithRetryAttempts(0)) // a retry would change the order
+			responses[i], failures[i] = d.js.PublishMsgAsync(messages[i].Msg, jetstream.WithRetryAttempts(0)) // a retry would change the order
 		}
 	}
 	for i, failure := range failures {
 		if failure == nil {
-			failure = unconfirmed(d.awaitAnswer(ctx, messages[i], answers[i]))
+			failure = unconfirmed(d.awaitResponse(ctx, messages[i], responses[i]))
 		}
 		if failure != nil {
 			err = failure
@@ -125,16 +125,16 @@ func (d *driver) BulkPublish(ctx context.Context, req *contrib.BulkPublishReques
 	return response, err
 }
 
-func (d *driver) awaitAnswer(ctx context.Context, m outgoing, answer jetstream.PubAckFuture) error {
-	confirmed := answer.Ok()
+func (d *driver) awaitResponse(ctx context.Context, m outgoing, response jetstream.PubAckFuture) error {
+	confirmed := response.Ok()
 	select {
 	case ack := <-confirmed:
 		d.warnIfDropped(m, ack)
 		return nil
-	case err := <-answer.Err():
+	case err := <-response.Err():
 		return err
 	case <-ctx.Done():
-		if len(confirmed) > 0 { // the server has answered before the end
+		if len(confirmed) > 0 { // the server has responded before the end
 			return nil
 		}
 		return context.Cause(ctx)

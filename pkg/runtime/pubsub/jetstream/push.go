@@ -148,7 +148,7 @@ func (p *pushSession) handle(ctx context.Context, m *nats.Msg) {
 	if about, unknown := m.Metadata(); unknown == nil && err != nil {
 		p.warnIfGivenUp(p.config.MaxDeliver, m.Subject, about.Sequence.Stream, about.NumDelivered)
 	}
-	// If an answer is lost, the event arrives again after ackWait.
+	// If a response is lost, the event arrives again after ackWait.
 	switch {
 	case p.config.AckPolicy == jetstream.AckNonePolicy:
 	case err == nil:
@@ -160,7 +160,7 @@ func (p *pushSession) handle(ctx context.Context, m *nats.Msg) {
 	}
 }
 
-// wait returns when the events in the handler are answered.
+// wait returns when the events in the handler get a response.
 func (p *pushSession) wait() {
 	p.handling.Lock()
 	defer p.handling.Unlock()

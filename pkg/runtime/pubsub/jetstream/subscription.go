@@ -30,7 +30,7 @@ const (
 	longestHeartbeat  = 10 * time.Second
 	// standardAckWait is how long a sidecar can be silent before the server sends its events again.
 	standardAckWait = 10 * time.Second
-	// sharedAckWait is for a consumer that a sidecar of the first release may use, which answers every 10 s.
+	// sharedAckWait is for a consumer that a sidecar of the first release may use, which responds to every 10 s.
 	sharedAckWait = 15 * time.Second
 	// maxSorted is how many unacknowledged events an ordered subscription puts in order when it begins.
 	maxSorted = 2000
@@ -52,11 +52,11 @@ type session struct {
 	// delivered says that an event has arrived since watch last looked.
 	delivered atomic.Bool
 
-	// mu is also held while an answer is sent, so that the last one about an event counts.
+	// mu is also held while a response is sent, so that the last one about an event counts.
 	mu sync.Mutex
 	// held has the events that are not settled, by their number in the stream.
 	held map[uint64]jetstream.Msg
-	// postponed has, for events that wait at the server, the subject for an answer.
+	// postponed has, for events that wait at the server, the subject for a response.
 	postponed map[uint64]string
 }
 
@@ -229,11 +229,11 @@ func (s *session) take(m jetstream.Msg) *held {
 	}
 	s.held[number] = m
 	delete(s.postponed, number)
-	settle := func(answer func() error) error {
+	settle := func(respond func() error) error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.held, number)
-		return answer()
+		return respond()
 	}
 	event := &held{number: number, Delivery: pubsub.Delivery{
 		NewMessage: newMessage(m.Subject(), m.Data(), m.Headers()), ID: deliveryID(number, about.Timestamp),

@@ -42,7 +42,7 @@ func (d *driver) Unsettled(ctx context.Context, topic string) (int, error) {
 	}
 	info := consumer.CachedInfo()
 	pending := int(info.NumPending)
-	if last.Sequence > info.Delivered.Stream { // the server counts a new event only after it has answered the publisher
+	if last.Sequence > info.Delivered.Stream { // the server counts a new event only after it has responded to the publisher
 		pending = max(pending, 1)
 	}
 	return pending + info.NumAckPending, nil

@@ -13,7 +13,7 @@ import (
 )
 
 // noticeSilence makes the connections to the server fail when it is silent, or when it hangs. With a qos of 0, the pings
-// of MQTT stay as rare as they are: the server can fill the inbox then, and such a client does not read their answers.
+// of MQTT stay as rare as they are: the server can fill the inbox then, and such a client does not read their responses.
 func noticeSilence(o *client.ClientOptions, server *url.URL, qos byte) {
 	if qos > 0 {
 		o.SetKeepAlive(deadpeer.Limit).SetPingTimeout(deadpeer.PingTimeout)

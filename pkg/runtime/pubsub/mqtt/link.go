@@ -103,13 +103,13 @@ func (l *link) close() {
 	defer func() { <-l.lock }()
 	if c := l.conn; c != nil {
 		c.end(errors.New("the connection to the MQTT server is closed"))
-		// The server answers in order. With this answer, it has all acknowledgments.
+		// The server responds in order. With this response, it has all acknowledgments.
 		c.Unsubscribe(uuid.NewString()).WaitTimeout(time.Second)
 		c.Disconnect(100)
 	}
 }
 
-// wait returns nil only if the server has answered.
+// wait returns nil only if the server has responded.
 func (c *connection) wait(ctx context.Context, t client.Token) error {
 	select {
 	case <-t.Done():
@@ -117,14 +117,14 @@ func (c *connection) wait(ctx context.Context, t client.Token) error {
 	case <-ctx.Done():
 	}
 	select {
-	case <-t.Done(): // an answer counts even if the connection has ended since
+	case <-t.Done(): // a response counts even if the connection has ended since
 		return t.Error()
 	default:
 		return cmp.Or(context.Cause(c.ended), ctx.Err())
 	}
 }
 
-// send publishes an event without waiting for the server's answer, unless too many are unconfirmed.
+// send publishes an event without waiting for the server's response, unless too many are unconfirmed.
 func (c *connection) send(ctx context.Context, topic string, qos byte, retain bool, data []byte) (client.Token, error) {
 	if err := cmp.Or(context.Cause(c.ended), ctx.Err()); err != nil {
 		return nil, err

@@ -44,25 +44,25 @@ func strict(t *testing.T) (address string, events *atomic.Int32) {
 			request, _ := packets.ReadPacket(conn)
 			switch p := request.(type) {
 			case *packets.ConnectPacket:
-				answer := packets.NewControlPacket(packets.Connack).(*packets.ConnackPacket)
+				response := packets.NewControlPacket(packets.Connack).(*packets.ConnackPacket)
 				if p.ClientIdentifier != "app" {
-					answer.ReturnCode = packets.ErrRefusedIDRejected
+					response.ReturnCode = packets.ErrRefusedIDRejected
 				}
-				answer.Write(conn)
+				response.Write(conn)
 			case *packets.SubscribePacket:
-				answer := packets.NewControlPacket(packets.Suback).(*packets.SubackPacket)
-				answer.MessageID, answer.ReturnCodes = p.MessageID, []byte{1}
+				response := packets.NewControlPacket(packets.Suback).(*packets.SubackPacket)
+				response.MessageID, response.ReturnCodes = p.MessageID, []byte{1}
 				if p.Topics[0] == "secret" {
-					answer.ReturnCodes[0] = 0x80
+					response.ReturnCodes[0] = 0x80
 				}
-				answer.Write(conn)
+				response.Write(conn)
 			case *packets.PublishPacket:
 				if events.Add(1); string(p.Payload) == "lost" {
 					return
 				}
-				answer := packets.NewControlPacket(packets.Puback).(*packets.PubackPacket)
-				answer.MessageID = p.MessageID
-				answer.Write(conn)
+				response := packets.NewControlPacket(packets.Puback).(*packets.PubackPacket)
+				response.MessageID = p.MessageID
+				response.Write(conn)
 			default:
 				return
 			}

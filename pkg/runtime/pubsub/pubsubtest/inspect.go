@@ -56,12 +56,12 @@ func (f *fixture) request(ctx context.Context, path string, body any) *httptest.
 	return w
 }
 
-func callOperator[T any](t *testing.T, f *fixture, path string, body any) (answer T) {
+func callOperator[T any](t *testing.T, f *fixture, path string, body any) (response T) {
 	t.Helper()
 	w := f.request(t.Context(), path, body)
 	require.Equal(t, http.StatusOK, w.Code, w.Body.String())
-	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &answer))
-	return answer
+	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &response))
+	return response
 }
 
 // peek reads all pages.
@@ -90,9 +90,9 @@ func (f *fixture) awaitCounts(t *testing.T, waiting, dead int64) {
 
 func (f *fixture) replay(t *testing.T, req topicapi.Replay) (done, failed []string) {
 	t.Helper()
-	answer := callOperator[topicapi.Replayed](t, f, "/pubsub/replay", req)
-	require.Empty(t, answer.Stopped+answer.Next)
-	for _, r := range answer.Results {
+	response := callOperator[topicapi.Replayed](t, f, "/pubsub/replay", req)
+	require.Empty(t, response.Stopped+response.Next)
+	for _, r := range response.Results {
 		if r.Error == "" {
 			done = append(done, r.ID)
 		} else {

@@ -414,7 +414,7 @@ func (f *fixture) inFlightAtEnd(t *testing.T, topic string) {
 	f.fail = func(_, id string) bool {
 		if id == "last-"+topic {
 			<-ending
-			time.Sleep(500 * time.Millisecond) // the subscription ends before the app answers
+			time.Sleep(500 * time.Millisecond) // the subscription ends before the app responds
 		}
 		return false
 	}

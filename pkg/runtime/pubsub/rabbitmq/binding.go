@@ -229,7 +229,7 @@ func (b *binding) Read(ctx context.Context, handler bindings.Handler) error {
 	return nil
 }
 
-// handle waits until somebody reads, passes the event on, and answers the server. Without a connection, the
+// handle waits until somebody reads, passes the event on, and responds to the server. Without a connection, the
 // event arrives again.
 func (b *binding) handle(ctx context.Context, m *amqp.Delivery) {
 	event := &bindings.ReadResponse{Data: m.Body, ContentType: &m.ContentType, Metadata: make(map[string]string, len(m.Headers))}

@@ -176,7 +176,7 @@ func newPool(s *server) *pool {
 	return p
 }
 
-// channel opens a channel. It holds no lock while it does, because a server that is short of memory does not answer.
+// channel opens a channel. It holds no lock while it does, because a server that is short of memory does not respond.
 func (p *pool) channel(ctx context.Context) (channel, error) {
 	for {
 		known := p.conns.Load()

@@ -13,7 +13,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// A server sends only prefetchCount events before it waits for an answer, and it puts a refused event back at the
+// A server sends only prefetchCount events before it waits for a response, and it puts a refused event back at the
 // head of the queue. So a failed event moves to a second queue, with these headers. Their prefix has the version
 // of this format.
 const (
@@ -36,7 +36,7 @@ type incoming struct {
 	amqp.Delivery
 	// retried says that it comes from the queue for failed events.
 	retried bool
-	// acknowledged says that the server needs no answer, because of autoAck.
+	// acknowledged says that the server needs no response, because of autoAck.
 	acknowledged bool
 }
 

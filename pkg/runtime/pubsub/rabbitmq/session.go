@@ -46,7 +46,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 	}
 	queue := d.queueName(req)
 	s := &session{driver: d, topic: req.Topic, queue: queue, retryQueue: derive(queue, ".retry-")}
-	// The client cannot interrupt a request, and other topics need the connection. So the answer may come after Receive has returned.
+	// The client cannot interrupt a request, and other topics need the connection. So the response may come after Receive has returned.
 	opened := make(chan error)
 	go func(ctx context.Context) {
 		err := s.start(ctx, req)

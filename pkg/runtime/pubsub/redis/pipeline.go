@@ -26,8 +26,8 @@ type pipelines struct {
 
 // request is a command in the queue.
 type request struct {
-	add      func(redis.Pipeliner)
-	answered chan struct{}
+	add       func(redis.Pipeliner)
+	responded chan struct{}
 }
 
 func newPipelines(size int, limit time.Duration) *pipelines {
@@ -38,12 +38,12 @@ func newPipelines(size int, limit time.Duration) *pipelines {
 // command is still sent, before any later one.
 func send[T any, C interface{ Result() (T, error) }](ctx context.Context, p *pipelines, server *redis.Client, add func(redis.Pipeliner) C) (result T, err error) {
 	var command C
-	r := request{add: func(pipeline redis.Pipeliner) { command = add(pipeline) }, answered: make(chan struct{})}
+	r := request{add: func(pipeline redis.Pipeliner) { command = add(pipeline) }, responded: make(chan struct{})}
 	if err := p.enqueue(server, r); err != nil {
 		return result, err
 	}
 	select {
-	case <-r.answered:
+	case <-r.responded:
 		return command.Result()
 	case <-ctx.Done():
 		return result, ctx.Err()
@@ -91,7 +91,7 @@ func (p *pipelines) exchange(server *redis.Client, requests []request) {
 	}
 	redisclient.Exec(ctx, pipeline)
 	for _, r := range requests {
-		close(r.answered)
+		close(r.responded)
 	}
 }
 

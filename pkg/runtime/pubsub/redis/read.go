@@ -187,13 +187,13 @@ func (s *session) fetch(ctx context.Context, entries []entry) (map[string]redis.
 	for _, e := range entries {
 		command = append(command, e.id)
 	}
-	// Before version 7, Redis answers null for a deleted event. There XClaim of go-redis stops reading, and would
-	// take the rest for the answer to the next command.
-	answer, err := send(context.WithoutCancel(ctx), s.reader.reads, s.server, func(p redis.Pipeliner) *redis.Cmd { return p.Do(ctx, command...) })
+	// Before version 7, Redis responds with null for a deleted event. There XClaim of go-redis stops reading, and would
+	// take the rest for the response to the next command.
+	response, err := send(context.WithoutCancel(ctx), s.reader.reads, s.server, func(p redis.Pipeliner) *redis.Cmd { return p.Do(ctx, command...) })
 	if err != nil {
 		return nil, err
 	}
-	list, _ := answer.([]any)
+	list, _ := response.([]any)
 	messages := make(map[string]redis.XMessage, len(list))
 	for _, item := range list {
 		pair, _ := item.([]any)

@@ -18,7 +18,7 @@ const (
 	maxBlocking = 4
 	// maxReaderConnections is the most that all subscriptions together open to one server. Two are for the pipelines.
 	maxReaderConnections = maxBlocking + maxWatches + 2
-	// readsInPipeline is small, because all answers of a pipeline must arrive within one readTimeout.
+	// readsInPipeline is small, because all responses of a pipeline must arrive within one readTimeout.
 	readsInPipeline = 32
 )
 
@@ -26,7 +26,7 @@ const (
 type reader struct {
 	client *redisclient.Client
 	// reads is for commands that return events, and commands for the others. So heartbeats and
-	// acknowledgements never wait behind large answers.
+	// acknowledgements never wait behind large responses.
 	reads, commands *pipelines
 	// blocking limits the reads that wait at the server for one topic.
 	blocking *semaphore.Weighted
@@ -36,7 +36,7 @@ type reader struct {
 // newReader connects at the first command.
 func newReader(ctx context.Context, log logger.Logger, connection map[string]string) (*reader, error) {
 	properties := pubsub.WithDefaults(connection, map[string]string{"readTimeout": "5s"})
-	// If an answer is lost, Redis does not send its events again to the next read of new ones. So the
+	// If a response is lost, Redis does not send its events again to the next read of new ones. So the
 	// client must not repeat a read, but report the error, and the caller begins again.
 	pubsub.Replace(properties, "redisMaxRetries", "-1")
 	// Blocking reads would use up a smaller pool. The user's settings are for publishing.
@@ -62,7 +62,7 @@ func (r *reader) noteFailure(ctx context.Context) {
 }
 
 func (r *reader) close() error {
-	err := r.client.Close() // this ends the commands that wait for an answer
+	err := r.client.Close() // this ends the commands that wait for a response
 	r.watcher.close()
 	r.reads.close()
 	r.commands.close()

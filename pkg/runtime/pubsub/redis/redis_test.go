@@ -52,11 +52,11 @@ func TestALostAnswerDoesNotChangeTheOrder(t *testing.T) {
 		}()
 		go func() {
 			defer client.Close()
-			answer := make([]byte, 4096)
+			response := make([]byte, 4096)
 			for {
-				n, err := server.Read(answer)
+				n, err := server.Read(response)
 				lost := false
-				if bytes.Contains(answer[:n], []byte("first")) {
+				if bytes.Contains(response[:n], []byte("first")) {
 					lose.Do(func() {
 						lost = true
 						publish("second")
@@ -65,7 +65,7 @@ func TestALostAnswerDoesNotChangeTheOrder(t *testing.T) {
 				if err != nil || lost {
 					return
 				}
-				_, _ = client.Write(answer[:n])
+				_, _ = client.Write(response[:n])
 			}
 		}()
 	})

@@ -18,13 +18,13 @@ import (
 const (
 	// maxWatches is how many hash slots of a sharded Redis can be watched, each on its own connection.
 	maxWatches = 8
-	// longestRound is how long one XREAD waits. It is also how long its answer can be late before the connection
+	// longestRound is how long one XREAD waits. It is also how long its response can be late before the connection
 	// counts as lost.
 	longestRound = 5 * time.Second
 )
 
 // watcher tells idle sessions when their streams grow. One blocking XREAD, a round, names all their streams. Unlike
-// XREADGROUP it takes no event, so nothing is lost with its answer, and a session can leave at any time. It also shows the
+// XREADGROUP it takes no event, so nothing is lost with its response, and a session can leave at any time. It also shows the
 // events that other instances take.
 //
 // A round cannot be interrupted without admin commands, so a session that becomes idle joins the next one. On a sharded

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// maxAnswer limits the size of a response of the API server. A Secret has at most
+	// maxResponse limits the size of a response of the API server. A Secret has at most
 	// 1 MiB, but a namespace can have many Secrets.
-	maxAnswer = 64 << 20
-	timeout   = 30 * time.Second
+	maxResponse = 64 << 20
+	timeout     = 30 * time.Second
 )
 
 // Store reads Secrets with the rights of the pod's service account. It reads from the
@@ -103,12 +103,12 @@ func (s *Store) get(ctx context.Context, md map[string]string, path, verb string
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	answer, err := s.client.Get(ctx, cmp.Or(md["namespace"], s.namespace), path, nil, verb, "secrets")
+	response, err := s.client.Get(ctx, cmp.Or(md["namespace"], s.namespace), path, nil, verb, "secrets")
 	if err != nil {
 		return err
 	}
-	defer answer.Close()
-	body, err := io.ReadAll(io.LimitReader(answer, maxAnswer))
+	defer response.Close()
+	body, err := io.ReadAll(io.LimitReader(response, maxResponse))
 	if err != nil {
 		return fmt.Errorf("read the API server's response: %w", err)
 	}

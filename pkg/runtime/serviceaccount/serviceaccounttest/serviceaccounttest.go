@@ -30,17 +30,17 @@ func New(t *testing.T, h http.HandlerFunc) serviceaccount.Account {
 		h(w, r)
 	}))
 	t.Cleanup(server.Close)
-	folder := t.TempDir()
+	dir := t.TempDir()
 	for name, content := range map[string]string{
 		"ca.crt":    string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})),
 		"namespace": "shop\n",
 		"token":     Token + "\n",
 	} {
-		require.NoError(t, os.WriteFile(filepath.Join(folder, name), []byte(content), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 	}
 	host, port, err := net.SplitHostPort(server.Listener.Addr().String())
 	require.NoError(t, err)
-	return serviceaccount.Account{Folder: folder, LookupEnv: func(name string) (string, bool) {
+	return serviceaccount.Account{Folder: dir, LookupEnv: func(name string) (string, bool) {
 		return map[string]string{"KUBERNETES_SERVICE_HOST": host, "KUBERNETES_SERVICE_PORT": port}[name], true
 	}}
 }

@@ -1,7 +1,7 @@
 // Package cassandra is the state store for Apache Cassandra. It has the settings and the table of the driver in
 // components-contrib. That driver has faults that a wrapper cannot fix:
 //
-//   - It waits only 600 ms for an answer, also while the server creates the table.
+//   - It waits only 600 ms for a response, also while the server creates the table.
 //   - It connects to the whole cluster again for each request that names a consistency.
 package cassandra
 
@@ -28,8 +28,8 @@ import (
 const (
 	// connectTimeout is short, because the client tries the hosts one after the other.
 	connectTimeout = 3 * time.Second
-	// answerTimeout limits a request whose context allows more.
-	answerTimeout = time.Minute
+	// responseTimeout limits a request whose context allows more.
+	responseTimeout = time.Minute
 	// maxTTL is the limit of the server, in seconds.
 	maxTTL = 20 * 365 * 24 * 60 * 60
 )

@@ -42,7 +42,7 @@ func parse(properties map[string]string) (settings, *gocql.ClusterConfig, error)
 	}
 	cluster := gocql.NewCluster(hosts...)
 	cluster.Port, cluster.ProtoVersion, cluster.Consistency = c.Port, c.ProtoVersion, level
-	cluster.ConnectTimeout, cluster.Timeout = connectTimeout, answerTimeout
+	cluster.ConnectTimeout, cluster.Timeout = connectTimeout, responseTimeout
 	cluster.Dialer = dialer{}
 	cluster.ReconnectInterval = deadpeer.PingAfter // the default leaves a host unused for a minute after it is back
 	if c.Username != "" && c.Password != "" {

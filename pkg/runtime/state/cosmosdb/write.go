@@ -23,7 +23,7 @@ func status(err error) int {
 	return 0
 }
 
-// explain returns the error for a write that the service has answered with the status. err is its own error.
+// explain returns the error for a write that the service has responded with the status. err is its own error.
 func explain(err error, status int, hasETag bool) error {
 	switch {
 	case status == http.StatusConflict, status == http.StatusPreconditionFailed, status == http.StatusNotFound && hasETag:

@@ -46,7 +46,7 @@ func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkG
 			asked.ConsistentRead = new(true)
 		}
 	}
-	answer, err := s.client.BatchGetItem(ctx, &dynamodb.BatchGetItemInput{RequestItems: map[string]types.KeysAndAttributes{s.table: asked}})
+	resp, err := s.client.BatchGetItem(ctx, &dynamodb.BatchGetItemInput{RequestItems: map[string]types.KeysAndAttributes{s.table: asked}})
 	if isRefused(err) {
 		return state.DoBulkGet(ctx, r, o, s.Get)
 	}
@@ -55,7 +55,7 @@ func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkG
 	}
 	var found []state.BulkGetResponse
 	left := make(map[string]bool)
-	for _, items := range answer.Responses { // the table can have another name here if the setting is an ARN
+	for _, items := range resp.Responses { // the table can have another name here if the setting is an ARN
 		for _, item := range items {
 			response, known := s.decode(item)
 			if left[response.Key] = !known; known {
@@ -63,7 +63,7 @@ func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkG
 			}
 		}
 	}
-	for _, unprocessed := range answer.UnprocessedKeys {
+	for _, unprocessed := range resp.UnprocessedKeys {
 		for _, key := range unprocessed.Keys {
 			left[textOf(key[s.keyName])] = true
 		}
@@ -138,7 +138,7 @@ func (s *store) writeBatch(ctx context.Context, writes map[string]types.WriteReq
 	for _, write := range writes {
 		requests = append(requests, write)
 	}
-	answer, err := s.client.BatchWriteItem(ctx, &dynamodb.BatchWriteItemInput{RequestItems: map[string][]types.WriteRequest{s.table: requests}})
+	response, err := s.client.BatchWriteItem(ctx, &dynamodb.BatchWriteItemInput{RequestItems: map[string][]types.WriteRequest{s.table: requests}})
 	if isRefused(err) {
 		return written, nil
 	}
@@ -148,7 +148,7 @@ func (s *store) writeBatch(ctx context.Context, writes map[string]types.WriteReq
 	for key := range writes {
 		written[key] = true
 	}
-	for _, unprocessed := range answer.UnprocessedItems {
+	for _, unprocessed := range response.UnprocessedItems {
 		for _, write := range unprocessed {
 			if write.PutRequest != nil {
 				delete(written, textOf(write.PutRequest.Item[s.keyName]))

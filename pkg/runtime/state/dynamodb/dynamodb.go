@@ -3,7 +3,7 @@
 //
 //   - A transaction ignores the etag of a delete, and the conditions of all but the last operation on a key.
 //   - An expired item counts until the service removes it, which can take days.
-//   - A write whose answer was lost is repeated, and then reported as a conflict.
+//   - A write whose response was lost is repeated, and then reported as a conflict.
 package dynamodb
 
 import (
@@ -105,7 +105,7 @@ func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
 		ReturnValuesOnConditionCheckFailure: types.ReturnValuesOnConditionCheckFailureAllOld,
 	}, watch(&attempts))
 	if failed, ok := errors.AsType[*types.ConditionalCheckFailedException](err); ok && textOf(failed.Item["etag"]) == textOf(item["etag"]) {
-		return nil // an attempt whose answer was lost has written the item
+		return nil // an attempt whose response was lost has written the item
 	}
 	return attempts.Result(conflict(err))
 }

@@ -31,10 +31,10 @@ func exceedsLimit(err error) bool {
 func (s *Store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkGetOpts) ([]state.BulkGetResponse, error) {
 	reads, size := make([]clientv3.Op, len(r)), 0
 	for i := range r {
-		reads[i] = clientv3.OpGet(s.folder() + r[i].Key)
+		reads[i] = clientv3.OpGet(s.dir() + r[i].Key)
 		size += len(r[i].Key)
 	}
-	answer, err := s.client.Txn(ctx).Then(reads...).Commit()
+	resp, err := s.client.Txn(ctx).Then(reads...).Commit()
 	if exceedsLimit(err) {
 		return s.BulkStore.BulkGet(ctx, r, o)
 	}
@@ -42,7 +42,7 @@ func (s *Store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkG
 		return nil, explain(err, size)
 	}
 	items := make([]state.BulkGetResponse, len(r))
-	for i, response := range answer.Responses {
+	for i, response := range resp.Responses {
 		got, err := s.decode(ctx, &r[i], response.GetResponseRange().GetKvs())
 		if err != nil {
 			items[i] = state.BulkGetResponse{Key: r[i].Key, Error: err.Error()}
@@ -108,14 +108,14 @@ func writeEach[R state.TransactionalStateOperation](ctx context.Context, s *Stor
 		keys = append(keys, r.GetKey())
 		writes = append(writes, clientv3.OpTxn(conditions, []clientv3.Op{write}, nil))
 	}
-	answer, err := s.client.Txn(ctx).Then(writes...).Commit()
+	resp, err := s.client.Txn(ctx).Then(writes...).Commit()
 	if exceedsLimit(err) {
 		return err
 	}
 	if err != nil {
 		return explain(err, 0)
 	}
-	for i, response := range answer.Responses {
+	for i, response := range resp.Responses {
 		if !response.GetResponseTxn().GetSucceeded() {
 			errs = append(errs, state.NewBulkStoreError(keys[i], conflict()))
 		}

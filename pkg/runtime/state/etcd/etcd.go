@@ -99,7 +99,7 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	}
 	// Calls of the client repeat until the context ends, and do not say why they cannot connect.
 	plain := etcdserverpb.NewKVClient(s.client.ActiveConnection())
-	if _, err = plain.Range(ctx, &etcdserverpb.RangeRequest{Key: []byte(s.folder())}); err != nil {
+	if _, err = plain.Range(ctx, &etcdserverpb.RangeRequest{Key: []byte(s.dir())}); err != nil {
 		return fmt.Errorf("etcd: %s", status.Convert(err).Message())
 	}
 	return nil
@@ -149,19 +149,19 @@ func (s *Store) Close() error {
 	return s.client.Close()
 }
 
-// folder is before every key.
-func (s *Store) folder() string { return s.settings.KeyPrefixPath + "/" }
+// dir is before every key.
+func (s *Store) dir() string { return s.settings.KeyPrefixPath + "/" }
 
 // Get implements state.Store.
 func (s *Store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
-	found, err := s.client.Get(ctx, s.folder()+r.Key)
+	found, err := s.client.Get(ctx, s.dir()+r.Key)
 	if err != nil {
 		return nil, explain(err, len(r.Key))
 	}
 	return s.decode(ctx, r, found.Kvs)
 }
 
-// decode returns the value in the answer to a read of one key.
+// decode returns the value in the response to a read of one key.
 func (s *Store) decode(ctx context.Context, r *state.GetRequest, found []*mvccpb.KeyValue) (*state.GetResponse, error) {
 	if len(found) == 0 {
 		return &state.GetResponse{}, nil
@@ -244,7 +244,7 @@ func conflict() error {
 func (s *Store) plan(
 	ctx context.Context, o state.TransactionalStateOperation, leases map[int64]clientv3.LeaseID,
 ) (conditions []clientv3.Cmp, write clientv3.Op, _ error) {
-	key := s.folder() + o.GetKey()
+	key := s.dir() + o.GetKey()
 	var etag *string
 	switch o := o.(type) {
 	case state.SetRequest:
@@ -323,14 +323,14 @@ func (*Store) ListsByPrefix() {}
 
 // KeysLike implements state.KeysLiker for patterns that end with "%".
 func (s *Store) KeysLike(ctx context.Context, r *state.KeysLikeRequest) (*state.KeysLikeResponse, error) {
-	prefix := s.folder() + strings.NewReplacer(`\\`, `\`, `\%`, `%`, `\_`, `_`).Replace(strings.TrimSuffix(r.Pattern, "%"))
+	prefix := s.dir() + strings.NewReplacer(`\\`, `\`, `\%`, `%`, `\_`, `_`).Replace(strings.TrimSuffix(r.Pattern, "%"))
 	start := prefix
 	if r.ContinuationToken != nil {
 		last, err := base64.RawURLEncoding.DecodeString(*r.ContinuationToken)
 		if err != nil {
 			return nil, fmt.Errorf("etcd: the token is not that of a page: %w", err)
 		}
-		start = max(prefix, s.folder()+string(last)+"\x00")
+		start = max(prefix, s.dir()+string(last)+"\x00")
 	}
 	page, err := s.client.Get(ctx, start, clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix)), clientv3.WithKeysOnly(), clientv3.WithLimit(int64(*r.PageSize)))
 	if err != nil {
@@ -338,7 +338,7 @@ func (s *Store) KeysLike(ctx context.Context, r *state.KeysLikeRequest) (*state.
 	}
 	response := &state.KeysLikeResponse{Keys: make([]string, len(page.Kvs))}
 	for i, kv := range page.Kvs {
-		response.Keys[i] = strings.TrimPrefix(string(kv.Key), s.folder())
+		response.Keys[i] = strings.TrimPrefix(string(kv.Key), s.dir())
 	}
 	if page.More {
 		token := base64.RawURLEncoding.EncodeToString([]byte(response.Keys[len(response.Keys)-1]))
@@ -354,7 +354,7 @@ func (*Store) UniqueETags() map[string]string { return nil }
 // large row with a condition that is false.
 func (s *Store) CheckWrite(ctx context.Context, r *state.SetRequest) error {
 	value, _, err := s.encode(ctx, &state.SetRequest{Value: r.Value}, nil)
-	key := s.folder() + r.Key
+	key := s.dir() + r.Key
 	size := len(key) + len(value)
 	if err != nil || size <= large {
 		return err

@@ -104,7 +104,7 @@ func (s *store) cancelRequests() {
 
 var errDisconnected = errors.New("the connection to the NATS server is lost")
 
-// request calls f with a context that ends when the connection breaks, because no answer will arrive then.
+// request calls f with a context that ends when the connection breaks, because no response will arrive then.
 func (s *store) request(ctx context.Context, f func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

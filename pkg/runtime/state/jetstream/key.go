@@ -26,7 +26,7 @@ func storedKey(key string) string {
 }
 
 // CheckKey implements keyrule.Checker. The server closes the connection after a line that exceeds its max_control_line.
-// A request's line has the key, the bucket's name twice, and an address for the answer.
+// A request's line has the key, the bucket's name twice, and an address for the response.
 func (s *store) CheckKey(key string) error {
 	const maxControlLine, rest = 4096, 96
 	limit := maxControlLine - rest - 2*len(s.settings.Bucket)

@@ -1,5 +1,5 @@
 // Package keyrule lets the driver of a state store say which keys its database cannot take. The
-// building block answers a request for such a key with status 400 and the driver's rule.
+// building block responds to a request for such a key with status 400 and the driver's rule.
 package keyrule
 
 import (

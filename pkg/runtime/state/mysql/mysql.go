@@ -152,7 +152,7 @@ func (s *Store) startCleanup(notes string, interval time.Duration) (err error) {
 	return err
 }
 
-// Ping returns an error unless the server answers.
+// Ping returns an error unless the server responds.
 func (s *Store) Ping(ctx context.Context) error {
 	if s.db == nil {
 		return sql.ErrConnDone

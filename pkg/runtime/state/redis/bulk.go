@@ -132,8 +132,8 @@ func sendAs(ctx context.Context, to pipeliner, entries []*entry, verb, script st
 	}
 	redisclient.Exec(ctx, pipe)
 	for i, e := range entries {
-		// If the connection breaks, go-redis gives its error also to the commands that have got their answer.
-		if failed, answered := commands[i].Val().(int64); answered {
+		// If the connection breaks, go-redis gives its error also to the commands that have got their response.
+		if failed, responded := commands[i].Val().(int64); responded {
 			e.failed, e.err = int(failed), nil
 		} else {
 			e.failed, e.err = commands[i].Int()

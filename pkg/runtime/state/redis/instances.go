@@ -58,7 +58,7 @@ func (x instances) checkRights(ctx context.Context) error {
 		switch err := try.Err(); {
 		case redis.HasErrorPrefix(err, "NOPERM"), redis.HasErrorPrefix(err, "unknown command"):
 			return fmt.Errorf("%w: %w", instanceindex.ErrRefused, err)
-		case err != nil && !isAnswer(err): // the server checks rights before it gives another answer, such as OOM
+		case err != nil && !isResponse(err): // the server checks rights before it gives another response, such as OOM
 			return fmt.Errorf("redis: %w", err)
 		}
 	}

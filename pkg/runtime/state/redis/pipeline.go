@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/socket"
 )
 
-// pipeline sends the commands of all callers over one connection and does not wait for an answer before it
+// pipeline sends the commands of all callers over one connection and does not wait for a response before it
 // sends the next command. A busy sidecar then needs a fraction of the system calls of a pool of connections.
 // It uses rueidis, because go-redis 9.21 has no automatic pipelining. BenchmarkLibraries in test/bench compares the two.
 type pipeline struct {
@@ -28,15 +28,15 @@ type pipeline struct {
 	once, repeatable *rueidis.Lua
 	// open has the open connections, each with the time when it was opened.
 	open sync.Map
-	// readTimeout limits the wait for an answer, if it is more than 0.
+	// readTimeout limits the wait for a response, if it is more than 0.
 	readTimeout time.Duration
 }
 
 // A call that times out leaves the shared connection open, and TCP's probes do not reach a server behind a proxy. So the
-// client also sends a PING, at most two intervals after the last answer. Together the limits are 10 seconds.
+// client also sends a PING, at most two intervals after the last response. Together the limits are 10 seconds.
 const (
-	pingInterval = deadpeer.PingAfter / 2
-	answerLimit  = deadpeer.Limit - pingInterval
+	pingInterval  = deadpeer.PingAfter / 2
+	responseLimit = deadpeer.Limit - pingInterval
 )
 
 func newPipeline(s *library.Settings) (*pipeline, error) {
@@ -49,10 +49,10 @@ func newPipeline(s *library.Settings) (*pipeline, error) {
 		DialCtxFn:   p.dial,
 		Dialer:      net.Dialer{Timeout: time.Duration(s.DialTimeout), KeepAlive: pingInterval},
 
-		ConnWriteTimeout:    max(time.Duration(s.WriteTimeout), answerLimit),
+		ConnWriteTimeout:    max(time.Duration(s.WriteTimeout), responseLimit),
 		PipelineMultiplex:   -1, // one connection: the more callers share it, the better
 		AlwaysPipelining:    true,
-		RingScaleEachConn:   8, // up to 256 commands wait for their answers
+		RingScaleEachConn:   8, // up to 256 commands wait for their responses
 		ReadBufferEachConn:  32 << 10,
 		WriteBufferEachConn: 32 << 10,
 

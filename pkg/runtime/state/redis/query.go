@@ -103,11 +103,11 @@ func (s *Store) Query(ctx context.Context, r *state.QueryRequest) (*state.QueryR
 	}
 	limit := max(r.Query.Page.Limit, 0)
 	search = append(search, "LIMIT", skip, cmp.Or(limit, maxResults), "RETURN", 2, "$.data", "$.version")
-	answer, err := s.client.Do(ctx, search...).Result()
+	resp, err := s.client.Do(ctx, search...).Result()
 	if err != nil {
 		return nil, fmt.Errorf("redis: %w", err)
 	}
-	items, count := searchResults(answer)
+	items, count := searchResults(resp)
 	response := &state.QueryResponse{Results: items}
 	if count == maxResults || limit > 0 && count > 0 {
 		response.Token = strconv.Itoa(int(skip) + count)
@@ -196,9 +196,9 @@ func (x queryIndex) between(key, interval string, value any) (string, error) {
 	return "@" + field + ":" + strings.ReplaceAll(interval, "N", strconv.FormatFloat(number, 'f', -1, 64)), err
 }
 
-// searchResults decodes the answer to FT.SEARCH: a map since RediSearch 2.8, and before that a list with the total
+// searchResults decodes the response to FT.SEARCH: a map since RediSearch 2.8, and before that a list with the total
 // number, and then each key and its fields. count includes the documents of other programs, which are in the index too.
-func searchResults(answer any) (items []state.QueryItem, count int) {
+func searchResults(response any) (items []state.QueryItem, count int) {
 	add := func(key any, fields map[any]any) {
 		count++
 		item := state.QueryItem{Key: fmt.Sprint(key)}
@@ -211,7 +211,7 @@ func searchResults(answer any) (items []state.QueryItem, count int) {
 		}
 	}
 	// A key that has expired during the search has null for its fields, and leaves the index.
-	object, _ := answer.(map[any]any)
+	object, _ := response.(map[any]any)
 	results, _ := object["results"].([]any)
 	for _, r := range results {
 		result, _ := r.(map[any]any)
@@ -219,7 +219,7 @@ func searchResults(answer any) (items []state.QueryItem, count int) {
 			add(result["id"], fields)
 		}
 	}
-	list, _ := answer.([]any)
+	list, _ := response.([]any)
 	for i := 1; i+1 < len(list); i += 2 {
 		pairs, exists := list[i+1].([]any)
 		if !exists {

@@ -57,7 +57,7 @@ func (s *Store) BulkGet(ctx context.Context, r []state.GetRequest, _ state.BulkG
 
 func (s *Store) wantsJSON(r *state.GetRequest) bool { return s.hasJSON && isJSON(r.Metadata) }
 
-// format adds the read of a key to a pipeline, and returns the function that decodes the answer.
+// format adds the read of a key to a pipeline, and returns the function that decodes the response.
 type format func(ctx context.Context, pipe redis.Pipeliner, key string) func() (*state.GetResponse, error)
 
 // formats returns the formats that the value may have, the likely one first.
@@ -134,7 +134,7 @@ func (r *reading) result() (*state.GetResponse, error) {
 
 // isOtherFormat knows the error of the module for JSON too, which has no code.
 func isOtherFormat(err error) bool {
-	return isAnswer(err) && (redis.HasErrorPrefix(err, "WRONGTYPE") || strings.Contains(err.Error(), "wrong Redis type"))
+	return isResponse(err) && (redis.HasErrorPrefix(err, "WRONGTYPE") || strings.Contains(err.Error(), "wrong Redis type"))
 }
 
 func asHash(ctx context.Context, pipe redis.Pipeliner, key string) func() (*state.GetResponse, error) {

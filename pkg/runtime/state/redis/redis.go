@@ -5,7 +5,7 @@
 //   - A first-write replaced an existing value.
 //   - A new value without a time to live kept the one of the old value.
 //   - If the server was down, the error said that the etag did not match.
-//   - If the answer to a write was late or lost, the write was repeated, and its etag no longer matched.
+//   - If the response to a write was late or lost, the write was repeated, and its etag no longer matched.
 //   - A write with strong consistency succeeded although no replica had it.
 //
 // The format of the stored values is the same as the driver's: a hash with the fields
@@ -94,7 +94,7 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	return err
 }
 
-// Ping returns an error if the server does not answer, or refuses the user.
+// Ping returns an error if the server does not respond, or refuses the user.
 func (s *Store) Ping(ctx context.Context) error {
 	if err := s.client.Ping(ctx).Err(); err != nil {
 		return fmt.Errorf("redis: connect to %s: %w", s.client.Settings.Host, err)
@@ -108,14 +108,14 @@ func (s *Store) supportsJSON(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if err = server.Do(ctx, "JSON.GET").Err(); err != nil && !isAnswer(err) {
+	if err = server.Do(ctx, "JSON.GET").Err(); err != nil && !isResponse(err) {
 		return false, err
 	}
 	return !redis.HasErrorPrefix(err, "unknown command"), nil
 }
 
-// isAnswer reports whether an error has come from the server.
-func isAnswer(err error) bool { return errors.As(err, new(redis.Error)) }
+// isResponse reports whether an error has come from the server.
+func isResponse(err error) bool { return errors.As(err, new(redis.Error)) }
 
 // Features implements state.Store.
 func (s *Store) Features() []state.Feature {

@@ -54,7 +54,7 @@ func (s *Store) countReplicas(ctx context.Context) error {
 // not call INFO learns only of those that WAIT counts. With patient, WAIT gives them time to catch up.
 func replicasOf(ctx context.Context, server *redis.Client, patient bool) (connected, copying int, err error) {
 	info, err := server.Info(ctx, "replication").Result()
-	if !isAnswer(err) {
+	if !isResponse(err) {
 		connected, copying = redisclient.Replicas(info)
 		return connected, copying, err
 	}
@@ -63,7 +63,7 @@ func replicasOf(ctx context.Context, server *redis.Client, patient bool) (connec
 		want = 1
 	}
 	confirmed, err := server.Wait(ctx, want, replicaTimeout).Result()
-	if isAnswer(err) {
+	if isResponse(err) {
 		return 0, 0, nil
 	}
 	return int(confirmed), 0, err
@@ -79,7 +79,7 @@ func (s *Store) hasReplicas(ctx context.Context) bool {
 // must have them. So the store outlasts the loss of one of several replicas, but does not go on unnoticed without any.
 func (s *Store) wait(ctx context.Context, conn *redis.Conn) error {
 	info, err := conn.Info(ctx, "replication").Result()
-	if err != nil && !isAnswer(err) { // the user may have no right to INFO
+	if err != nil && !isResponse(err) { // the user may have no right to INFO
 		return err
 	}
 	connected, copying := redisclient.Replicas(info)

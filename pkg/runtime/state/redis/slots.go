@@ -20,7 +20,7 @@ func (s *Store) probeShards(ctx context.Context, prefix string) error {
 	}
 	prefix, _, _ = strings.Cut(prefix, "{") // a hash tag would put both into one slot
 	err := s.client.Eval(ctx, "return 0", []string{prefix + "||a", prefix + "||b"}).Err()
-	if err != nil && !isAnswer(err) {
+	if err != nil && !isResponse(err) {
 		return fmt.Errorf("redis: %w", err)
 	}
 	if crossesSlots(err) {

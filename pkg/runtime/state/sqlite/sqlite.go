@@ -49,7 +49,7 @@ type Store struct {
 
 	log        logger.Logger
 	table      string
-	folder     string // of the file, or ""
+	dir        string // of the file, or ""
 	db         *sql.DB
 	guard      *sqliteguard.Guard // nil in memory
 	statements [statements]*sql.Stmt
@@ -71,7 +71,7 @@ func New(log logger.Logger) state.Store {
 func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	table, _ := md.GetProperty("tableName")
 	s.table = cmp.Or(table, "state")
-	s.folder = folder(md)
+	s.dir = dir(md)
 	settings, err := sqliteopen.ForDryRun(ctx, s.log, sqliteopen.Settings(md.Properties))
 	if err != nil {
 		return err
@@ -91,15 +91,15 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 		}
 		return err
 	}
-	// If the folder does not exist, SQLite only says "out of memory".
-	if _, statErr := os.Stat(s.folder); s.folder != "" && errors.Is(statErr, fs.ErrNotExist) {
-		return fmt.Errorf("the directory %s of metadata connectionString does not exist: create it: %w", s.folder, err)
+	// If the directory does not exist, SQLite only says "out of memory".
+	if _, statErr := os.Stat(s.dir); s.dir != "" && errors.Is(statErr, fs.ErrNotExist) {
+		return fmt.Errorf("the directory %s of metadata connectionString does not exist: create it: %w", s.dir, err)
 	}
 	return s.explain(err)
 }
 
 // withoutTempFiles makes SQLite keep temporary data in memory, unless connectionString has a temp_store. In a table with
-// triggers, each statement journals the pages that it changes. Beyond 64 KiB, that journal would need a folder for
+// triggers, each statement journals the pages that it changes. Beyond 64 KiB, that journal would need a directory for
 // temporary files, which a container with a read-only root lacks.
 func withoutTempFiles(properties map[string]string) map[string]string {
 	for name, value := range properties {
@@ -134,15 +134,15 @@ func (s *Store) explain(err error) error {
 	err = s.guard.Explain(err)
 	const primaryCode = 0xff // the low byte of an extended result code
 	e, ok := errors.AsType[*sqlite.Error](err)
-	if !ok || s.folder == "" || !slices.Contains([]int{codes.SQLITE_FULL, codes.SQLITE_IOERR, codes.SQLITE_CANTOPEN}, e.Code()&primaryCode) {
+	if !ok || s.dir == "" || !slices.Contains([]int{codes.SQLITE_FULL, codes.SQLITE_IOERR, codes.SQLITE_CANTOPEN}, e.Code()&primaryCode) {
 		return err
 	}
-	return fulldisk.Explain(s.folder, err)
+	return fulldisk.Explain(s.dir, err)
 }
 
-// folder returns the folder of the database file. It returns "" if there is no file, or
-// if connectionString has a form that folder cannot read.
-func folder(md state.Metadata) string {
+// dir returns the directory of the database file. It returns "" if there is no file, or
+// if connectionString has a form that directory cannot read.
+func dir(md state.Metadata) string {
 	name, _ := md.GetProperty("connectionString", "url")
 	name, _, _ = strings.Cut(strings.TrimPrefix(name, "file:"), "?")
 	if path, ok := strings.CutPrefix(name, "///"); ok { // a URI without a host

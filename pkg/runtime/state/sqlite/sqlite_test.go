@@ -17,7 +17,7 @@ func properties(connectionString string) state.Metadata {
 	return state.Metadata{Base: metadata.Base{Properties: map[string]string{"ConnectionString": connectionString}}}
 }
 
-func TestMissingFolder(t *testing.T) {
+func TestMissingDirectory(t *testing.T) {
 	s := New(telemetry.ForDriver(telemetry.Discard()))
 	missing := filepath.Join(t.TempDir(), "missing")
 	err := s.Init(t.Context(), properties("file:"+filepath.Join(missing, "state.db")+"?_pragma=synchronous(NORMAL)"))
@@ -25,12 +25,12 @@ func TestMissingFolder(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-func TestFolder(t *testing.T) {
+func TestDirectory(t *testing.T) {
 	for connection, want := range map[string]string{
 		"state.db": ".", "data/state.db": "data", "file:data/with%20space/state.db?mode=rw": "data/with space",
 		":memory:": "", "file::memory:?cache=shared": "", "file:///data/state.db": "/data", "file://host/state.db": "", "%zz": "", "": "",
 	} {
-		require.Equal(t, filepath.FromSlash(want), folder(properties(connection)), connection)
+		require.Equal(t, filepath.FromSlash(want), dir(properties(connection)), connection)
 	}
 }
 

@@ -38,7 +38,7 @@ func connect(properties map[string]string) (*sql.DB, error) {
 }
 
 // withLocks calls write while no other sidecar makes a first-write of the same keys. The driver's stored procedure
-// checks for the key without a lock, and then answers a duplicate key with an UPDATE.
+// checks for the key without a lock, and then responds to a duplicate key with an UPDATE.
 //
 // The server cannot see a deadlock between the two connections. There is none, because all locks are taken in one
 // order, and before write locks a row.

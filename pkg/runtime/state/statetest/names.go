@@ -40,7 +40,7 @@ func longNames() []string {
 	return names
 }
 
-// refused reports whether err is the answer to a key that breaks the rule of the driver. Other errors fail the test.
+// refused reports whether err is the response to a key that breaks the rule of the driver. Other errors fail the test.
 func refused(t *testing.T, name string, err error) bool {
 	t.Helper()
 	if err == nil {

@@ -46,11 +46,11 @@ func toJSON(t *testing.T, value any) string {
 
 func (s *suite) query(t *testing.T, query object) state.Answer {
 	t.Helper()
-	answer, err := s.block.Query(t.Context(), s.store, []byte(toJSON(t, query)), nil)
+	response, err := s.block.Query(t.Context(), s.store, []byte(toJSON(t, query)), nil)
 	if err != nil {
 		t.Fatalf("%s: %v", toJSON(t, query), err)
 	}
-	return answer
+	return response
 }
 
 // queryAll reads all pages, and checks that only the last one is short.

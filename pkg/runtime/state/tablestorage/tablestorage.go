@@ -79,7 +79,7 @@ func (s store) Delete(ctx context.Context, r *state.DeleteRequest) error {
 	return attempts.Result(err)
 }
 
-// isConflict reports whether the service has refused a delete for its etag. It answers 400 to a malformed one.
+// isConflict reports whether the service has refused a delete for its etag. It responds with 400 to a malformed one.
 func isConflict(err error) bool {
 	e, ok := errors.AsType[*azcore.ResponseError](err)
 	return ok && slices.Contains([]int{http.StatusBadRequest, http.StatusNotFound, http.StatusPreconditionFailed}, e.StatusCode)

@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
-// ErrDenied is the answer to a call that no rule allows. It tells the caller nothing about the rules.
+// ErrDenied is the response to a call that no rule allows. It tells the caller nothing about the rules.
 var ErrDenied = status.Error(codes.PermissionDenied, "access denied by workflow access policy")
 
 // Options configure Policies. Metrics may be nil.
@@ -168,7 +168,7 @@ func (p *Policies) ActivityAfter(caller, name string, history *protos.Propagated
 }
 
 // NamesActivity reports whether the app caller may call the activity of that name with some history. It neither counts
-// nor logs its answer.
+// nor logs its response.
 func (p *Policies) NamesActivity(caller, name string) bool {
 	r := p.rulesFor(caller)
 	return r == nil || slices.ContainsFunc(r.byCaller[caller], func(rule resource.WorkflowAccessRule) bool {

@@ -79,7 +79,7 @@ func (k key) actorID() string {
 
 // Workers are those of this sidecar. *workers.Pool implements it. The Runner calls it from many goroutines.
 type Workers interface {
-	// RunActivity gives an activity to a worker, and blocks until that answers or disconnects. ctx ends only the wait
+	// RunActivity gives an activity to a worker, and blocks until that responds or disconnects. ctx ends only the wait
 	// before a worker has the activity. RunActivity must not change the request, and the result belongs to the caller.
 	//
 	// A *workers.TooLargeError is permanent. All other errors are temporary: after workers.ErrNoWorker the activity was
@@ -88,7 +88,7 @@ type Workers interface {
 	// CompleteActivity passes a worker's result to the RunActivity that waits for it, which then owns the result. It does
 	// not block. The error wraps workers.ErrUnknown if nothing on this sidecar waits for the result.
 	CompleteActivity(res *protos.ActivityResponse) error
-	// CompleteWorkflow does the same for the answer to a turn.
+	// CompleteWorkflow does the same for the response to a turn.
 	CompleteWorkflow(res *protos.WorkflowResponse) error
 }
 
@@ -106,7 +106,7 @@ type Placement interface {
 
 // Peers calls other sidecars. *host.Host implements it. The Runner calls it from many goroutines.
 type Peers interface {
-	// CallAt makes one attempt to call a method on another sidecar. It blocks until that sidecar answers or stops hosting
+	// CallAt makes one attempt to call a method on another sidecar. It blocks until that sidecar responds or stops hosting
 	// the type, or until ctx ends, which for an activity may take hours. It may change the header of the request. The
 	// response has its bytes in Data. An error is one of package host, or has the gRPC status that the other sidecar has
 	// sent. After an error, the method may have run.
@@ -136,7 +136,7 @@ type Options struct {
 	Limits  func(name string) []slots.Limit
 	Limiter *limiter.Limiter
 	Reports func(ctx context.Context, appID string) []slots.Report
-	// Balanced reports whether workers reach the replicas through a load balancer. Only then is an answer without a
+	// Balanced reports whether workers reach the replicas through a load balancer. Only then is a response without a
 	// token offered to other replicas: it might as well be a late one, which would pass for that of a later turn.
 	Balanced func() bool
 	// Access decides which other apps may call activities, and Signer attests the results. Both may be nil.

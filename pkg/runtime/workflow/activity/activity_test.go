@@ -40,7 +40,7 @@ type cluster struct {
 	// limit is the number of a replica's slots for each name, or 0.
 	limit  int
 	hashed bool
-	// silent answers no call, and older knows nothing of slots.
+	// silent responds to no call, and older knows nothing of slots.
 	silent, older string
 	// denying refuses all calls.
 	denying string

@@ -122,7 +122,7 @@ func (r *Runner) admitLane(ctx context.Context, f *feeder, t ticket) (*lane, err
 	return nil, nil
 }
 
-// slotFor returns where the next task goes after a replica's answer, or nil if it has enough. The limit of a slotless
+// slotFor returns where the next task goes after a replica's response, or nil if it has enough. The limit of a slotless
 // replica is unknown, so it gets as many tasks at once as the busiest of the others. The caller holds mu.
 func (r *Runner) slotFor(f *feeder, t ticket, granted bool) *slot {
 	if f.slotless == granted {
@@ -163,14 +163,14 @@ func (r *Runner) reserveAt(ctx context.Context, f *feeder, t ticket) (response s
 	}
 	call := r.slotCall(f, findMethod, t)
 	setKey(call, "")
-	answer, err := r.o.Peers.CallAt(ctx, f.replica, call)
+	resp, err := r.o.Peers.CallAt(ctx, f.replica, call)
 	if permanent.FromReplica(err) { // The tasks go without a reservation, and fail with the same refusal.
 		return "", nil
 	}
 	if err != nil {
 		return "", err
 	}
-	return string(answer.Data), nil
+	return string(resp.Data), nil
 }
 
 // reserveKeyAt is reserveKey on the replica of a feeder.
@@ -182,9 +182,9 @@ func (r *Runner) reserveKeyAt(ctx context.Context, f *feeder, t ticket, key stri
 	defer cancel()
 	call := r.slotCall(f, reserveKeyMethod, t)
 	setKey(call, key)
-	answer, err := r.o.Peers.CallAt(ctx, f.replica, call)
+	response, err := r.o.Peers.CallAt(ctx, f.replica, call)
 	if err == nil {
-		err = json.Unmarshal(answer.Data, &refused)
+		err = json.Unmarshal(response.Data, &refused)
 	}
 	return refused, err
 }

@@ -29,12 +29,12 @@ const (
 	declinedPause = 100 * time.Millisecond
 	// askTimeout limits a short call of another replica.
 	askTimeout = 10 * time.Second
-	// maxDoubt is how long a task is held back because a replica that may run it does not answer. Placement drops a
+	// maxDoubt is how long a task is held back because a replica that may run it does not respond. Placement drops a
 	// replica that has died much sooner.
 	maxDoubt = 30 * time.Second
 )
 
-// errDoubt means that a task may be running on a replica that does not answer.
+// errDoubt means that a task may be running on a replica that does not respond.
 var errDoubt = errors.New("a replica that may be running the activity does not respond")
 
 // runUntilDelivered repeats a task until its result is delivered, it is no longer wanted, or it has to wait in a queue.
@@ -139,18 +139,18 @@ func (r *Runner) attempt(ctx context.Context, s *start, k key, offered *slot) (*
 		// The withdrawal may arrive first and end the run that this call is to join.
 		call.Request.Header.Set(withdrawHeader, yes)
 	}
-	answer, err := r.o.Peers.CallAt(ctx, to, call)
-	if err == nil && answer.Status == int(codes.PermissionDenied) {
-		return nil, status.Error(codes.PermissionDenied, answer.Message)
+	response, err := r.o.Peers.CallAt(ctx, to, call)
+	if err == nil && response.Status == int(codes.PermissionDenied) {
+		return nil, status.Error(codes.PermissionDenied, response.Message)
 	}
-	if err == nil && answer.Status == int(codes.ResourceExhausted) {
+	if err == nil && response.Status == int(codes.ResourceExhausted) {
 		return nil, errNoSlot
 	}
-	if err != nil || len(answer.Data) == 0 { // a sidecar of Dapr only acknowledges, and sends the result to the instance
+	if err != nil || len(response.Data) == 0 { // a sidecar of Dapr only acknowledges, and sends the result to the instance
 		return nil, err
 	}
 	result := new(protos.HistoryEvent)
-	if err := proto.Unmarshal(answer.Data, result); err != nil {
+	if err := proto.Unmarshal(response.Data, result); err != nil {
 		return nil, fmt.Errorf("read the result from %s: %w", to.Address, err)
 	}
 	return r.keep(k, result), nil
@@ -221,7 +221,7 @@ func (r *Runner) find(ctx context.Context, s *start, actor host.Actor) (at place
 }
 
 // ask makes a call of all other replicas, and returns the first that says yes. One that fails says no. silent is the
-// error of one that has not answered at all, or nil.
+// error of one that has not responded at all, or nil.
 func (r *Runner) ask(ctx context.Context, actorType string, call func() host.Call) (at placementclient.Host, found bool, silent error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -235,8 +235,8 @@ func (r *Runner) ask(ctx context.Context, actorType string, call func() host.Cal
 	replies := make(chan reply, len(replicas))
 	for _, replica := range replicas {
 		go func() {
-			answer, err := r.o.Peers.CallAt(ctx, replica, call())
-			replies <- reply{replica, err == nil && string(answer.Data) == yes, err}
+			response, err := r.o.Peers.CallAt(ctx, replica, call())
+			replies <- reply{replica, err == nil && string(response.Data) == yes, err}
 		}()
 	}
 	for range replicas {

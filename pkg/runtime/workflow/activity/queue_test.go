@@ -278,12 +278,12 @@ func TestOlderSidecarsShareTheWork(t *testing.T) {
 func TestSlotOfADeadOwnerBecomesFree(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *cluster) {
 		c.limitTo("b")
-		answer, err := c.runners["b"].Turn(t.Context(), &host.Call{
+		response, err := c.runners["b"].Turn(t.Context(), &host.Call{
 			Actor: host.Actor{ID: "slot::0::0"}, Caller: host.Caller{AppID: "other"},
 			Request: &app.Request{Path: "Find", Data: []byte("pay"), Header: map[string][]string{"Dapr-Workflow-Execution": {`""`}, "Dapr-Workflow-Slot": {"1"}}},
 		})
 		require.NoError(t, err)
-		require.Equal(t, "yes", string(answer.Data))
+		require.Equal(t, "yes", string(response.Data))
 		startInstances(c.runners["a"], 0, 1, nil)
 		assert.Empty(t, c.running(t))
 		assert.Equal(t, 1, c.waiting())

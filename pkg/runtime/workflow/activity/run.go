@@ -130,7 +130,7 @@ func (r *Runner) execute(ctx context.Context, k key, t *Task, entry admission) (
 	return nil, err
 }
 
-// resultOf returns the event for a worker's answer, or for the reason why there can be none.
+// resultOf returns the event for a worker's response, or for the reason why there can be none.
 func (r *Runner) resultOf(t *Task, res *protos.ActivityResponse, reason error) *protos.HistoryEvent {
 	id, execution, failure := t.Event.GetEventId(), t.Event.GetTaskScheduled().GetTaskExecutionId(), res.GetFailureDetails()
 	if reason != nil {

@@ -21,16 +21,16 @@ import (
 
 // The methods of Type.
 const (
-	// executeMethod takes an ActivityInvocation, as in Dapr, and answers with the event of the result.
+	// executeMethod takes an ActivityInvocation, as in Dapr, and responds with the event of the result.
 	executeMethod = "Execute"
-	// findMethod answers yes if the sidecar runs the task, or has its result. With a slotHeader, it reserves a slot
-	// instead, for the activity that the body names: an older sidecar then answers no, like one that gives no slots.
+	// findMethod responds with yes if the sidecar runs the task, or has its result. With a slotHeader, it reserves a slot
+	// instead, for the activity that the body names: an older sidecar then says no, like one that gives no slots.
 	findMethod = "Find"
 	// reserveKeyMethod adds the limits of the key in keyHeader to a reservation, and responds with a *refusal as JSON.
 	reserveKeyMethod = "ReserveKey"
 	// freeMethod gives back the slot that findMethod has reserved.
 	freeMethod = "FreeSlot"
-	// These take the answer of a worker, and answer yes if the sidecar has waited for it.
+	// These take the response of a worker, and respond with yes if the sidecar has waited for it.
 	completeActivityMethod, completeWorkflowMethod = "CompleteActivityTask", "CompleteWorkflowTask"
 
 	yes = "yes"
@@ -63,7 +63,7 @@ func (r *Runner) Turn(ctx context.Context, c *host.Call) (*app.Response, error) 
 		return r.serveExecute(ctx, c)
 	case freeMethod:
 		r.claim(ticketOf(c)).waive()
-		return answer(true), nil
+		return yesOrNo(true), nil
 	case reserveKeyMethod:
 		return r.serveReserveKey(ctx, c)
 	case findMethod:
@@ -74,15 +74,15 @@ func (r *Runner) Turn(ctx context.Context, c *host.Call) (*app.Response, error) 
 			return &app.Response{Status: http.StatusOK, Data: []byte(response)}, err
 		}
 		if c.Request.Header.Get(withdrawHeader) != "" {
-			return answer(r.stopWaiting(k)), err
+			return yesOrNo(r.stopWaiting(k)), err
 		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		return answer(r.runs[k] != nil), err
+		return yesOrNo(r.runs[k] != nil), err
 	case completeActivityMethod:
-		return serveAnswer(r.o.AppID, c, new(protos.ActivityResponse), r.o.Workers.CompleteActivity)
+		return serveResponse(r.o.AppID, c, new(protos.ActivityResponse), r.o.Workers.CompleteActivity)
 	case completeWorkflowMethod:
-		return serveAnswer(r.o.AppID, c, new(protos.WorkflowResponse), r.o.Workers.CompleteWorkflow)
+		return serveResponse(r.o.AppID, c, new(protos.WorkflowResponse), r.o.Workers.CompleteWorkflow)
 	}
 	return nil, host.Permanent(fmt.Errorf("activities have no method %.100q", c.Request.Path))
 }
@@ -108,7 +108,7 @@ func (r *Runner) Count(string) int {
 	return n
 }
 
-func answer(found bool) *app.Response {
+func yesOrNo(found bool) *app.Response {
 	if found {
 		return &app.Response{Status: http.StatusOK, Data: []byte(yes)}
 	}
@@ -208,14 +208,14 @@ func (r *Runner) serveReserveKey(ctx context.Context, c *host.Call) (*app.Respon
 	return &app.Response{Status: http.StatusOK, Data: data}, err
 }
 
-func serveAnswer[M proto.Message](appID string, c *host.Call, res M, complete func(M) error) (*app.Response, error) {
+func serveResponse[M proto.Message](appID string, c *host.Call, res M, complete func(M) error) (*app.Response, error) {
 	if c.Caller.AppID != appID {
 		return nil, fmt.Errorf("%w: only replicas of %q may pass on the responses of its workers", host.ErrDenied, appID)
 	}
 	if err := proto.Unmarshal(c.Request.Data, res); err != nil {
 		return nil, host.Permanent(err)
 	}
-	return answer(complete(res) == nil), nil
+	return yesOrNo(complete(res) == nil), nil
 }
 
 // CompleteActivity implements CompleteActivityTask. It passes the result to the replica that waits for it. The error has
@@ -229,7 +229,7 @@ func (r *Runner) CompleteWorkflow(ctx context.Context, res *protos.WorkflowRespo
 	return r.forward(ctx, r.o.Workers.CompleteWorkflow(res), completeWorkflowMethod, res.GetCompletionToken(), res)
 }
 
-// forward offers an answer to the other replicas, if this one has said that it does not know it.
+// forward offers a response to the other replicas, if this one has said that it does not know it.
 func (r *Runner) forward(ctx context.Context, own error, method, token string, res proto.Message) error {
 	if !errors.Is(own, workers.ErrUnknown) {
 		return own

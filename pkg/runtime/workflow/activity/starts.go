@@ -72,7 +72,7 @@ type tries struct {
 	// The remaining fields belong to the goroutine.
 
 	pauses backoff.Doubling
-	// mayRun says that some replica may have the task, and doubtSince since when one of them has not answered that.
+	// mayRun says that some replica may have the task, and doubtSince since when one of them has not responded that.
 	mayRun     bool
 	doubtSince time.Time
 }

@@ -79,8 +79,8 @@ func (r *Runner) withdraw(s *start) {
 		defer cancel()
 		call := callOf(actor, k, findMethod, nil)
 		call.Request.Header.Set(withdrawHeader, yes)
-		answer, err := r.o.Peers.CallAt(ctx, to, call)
-		return err == nil && string(answer.Data) == yes
+		response, err := r.o.Peers.CallAt(ctx, to, call)
+		return err == nil && string(response.Data) == yes
 	}
 	r.working.Go(func() {
 		pauses := newPauses()

@@ -287,10 +287,10 @@ func TestANewDeliveryIsNoRepetition(t *testing.T) {
 }
 
 func TestAnEventThatArrivesDuringTheLastTurnIsReported(t *testing.T) {
-	// After the longer turn, the event is in the inbox, and its sender has an answer.
+	// After the longer turn, the event is in the inbox, and its sender has a response.
 	for turn, want := range map[time.Duration]engine.Effect{100 * time.Millisecond: engine.AfterEnd, time.Second: engine.Stored} {
 		withSDK(t, goSDK, adding, func(t *testing.T, env *environment) {
-			env.answer = func(context.Context, *protos.WorkflowResponse) error {
+			env.respond = func(context.Context, *protos.WorkflowResponse) error {
 				time.Sleep(turn)
 				return nil
 			}

@@ -17,8 +17,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/answers"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/responses"
 )
 
 // The types of the failures that the engine itself gives to an instance or to a child.
@@ -67,7 +67,7 @@ func decide(input turnInput, response *protos.WorkflowResponse) decision {
 	}
 	actions := response.GetActions()
 	for _, a := range actions {
-		if failure := a.GetCompleteWorkflow().GetFailureDetails(); failure.GetErrorType() == answers.Malformed {
+		if failure := a.GetCompleteWorkflow().GetFailureDetails(); failure.GetErrorType() == responses.Malformed {
 			return input.failure(input.events, errors.New(failure.GetErrorMessage()))
 		}
 		if why := input.reportedStall(a); why != nil {
@@ -125,7 +125,7 @@ func (input turnInput) reportedStall(a *protos.WorkflowAction) *protos.Execution
 	end := a.GetCompleteWorkflow()
 	endsAsStalled := end.GetWorkflowStatus() == stalled
 	switch {
-	case endsAsStalled && end.GetFailureDetails().GetErrorType() == answers.TooLarge:
+	case endsAsStalled && end.GetFailureDetails().GetErrorType() == responses.TooLarge:
 		return tooLargeStall(errors.New(end.GetFailureDetails().GetErrorMessage()))
 	case endsAsStalled && end.GetDetails().GetValue() != "":
 		return newStall(protos.StalledReason_PATCH_MISMATCH, "%.1000s", end.GetDetails().GetValue())

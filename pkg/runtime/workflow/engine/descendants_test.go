@@ -51,7 +51,7 @@ func (env *environment) terminateAll(id string) error {
 }
 
 func TestATerminationPassesThroughEndedChildrenDespiteAFaultAtEveryWrite(t *testing.T) {
-	atEveryWrite(t, 2, []fault{refused, answerLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
+	atEveryWrite(t, 2, []fault{refused, responseLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
 		for _, noIndex := range []bool{false, true} {
 			withSDK(t, goSDK, families, func(t *testing.T, env *environment) {
 				env.noIndex.Store(noIndex)

@@ -32,7 +32,7 @@ var spawning = map[string]task.Workflow{
 // spawns makes the worker start a detached workflow in each turn that ends the instance "a" with a status. The SDK
 // that we link cannot do that.
 func (env *environment) spawns(ending protos.OrchestrationStatus, d *protos.CreateDetachedWorkflowAction, router *protos.TaskRouter) {
-	env.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
+	env.respond = func(_ context.Context, res *protos.WorkflowResponse) error {
 		if all := res.GetActions(); res.GetInstanceId() == "a" && len(all) == 1 && all[0].GetCompleteWorkflow().GetWorkflowStatus() == ending {
 			all[0].Id = 1
 			res.Actions = append(all, &protos.WorkflowAction{Router: router, WorkflowActionType: &protos.WorkflowAction_CreateDetachedWorkflow{CreateDetachedWorkflow: d}})
@@ -67,7 +67,7 @@ func TestADetachedWorkflowIsOnItsOwn(t *testing.T) {
 func TestADetachedWorkflowStartsOnceDespiteAnyFault(t *testing.T) {
 	for name, ending := range map[string]protos.OrchestrationStatus{"spawn": whenCompleted, "again": protos.OrchestrationStatus_ORCHESTRATION_STATUS_CONTINUED_AS_NEW} {
 		t.Run(name, func(t *testing.T) {
-			atEveryWrite(t, 4, []fault{refused, answerLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
+			atEveryWrite(t, 4, []fault{refused, responseLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
 				withEachSDK(t, spawning, func(t *testing.T, env *environment) {
 					env.spawns(ending, &protos.CreateDetachedWorkflowAction{InstanceId: "d", Name: "job"}, nil)
 					later := &protos.CreateInstanceRequest{Name: name, InstanceId: "a", Input: text("true"), ScheduledStartTimestamp: inAMinute()}
@@ -113,7 +113,7 @@ func TestADetachedWorkflowNeedsAName(t *testing.T) {
 func TestARetriedChildKeepsItsLinkToTheFirstAttempt(t *testing.T) {
 	withEachSDK(t, simple, func(t *testing.T, env *environment) {
 		const link = "\x07\x0a\x05first" // a RetryParentInstanceInfo with its length
-		env.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
+		env.respond = func(_ context.Context, res *protos.WorkflowResponse) error {
 			for _, a := range res.GetActions() {
 				if child := a.GetCreateChildWorkflow(); child != nil {
 					child.ProtoReflect().SetUnknown(append([]byte{7<<3 | 2}, link...))

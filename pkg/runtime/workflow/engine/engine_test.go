@@ -186,7 +186,7 @@ func TestOneResumptionEndsRepeatedSuspensions(t *testing.T) {
 func TestAWorkerThatHangsHoldsUpNeitherEventsNorTermination(t *testing.T) {
 	withEachSDK(t, simple, func(t *testing.T, env *environment) {
 		var hangs atomic.Bool
-		env.answer = func(ctx context.Context, _ *protos.WorkflowResponse) error {
+		env.respond = func(ctx context.Context, _ *protos.WorkflowResponse) error {
 			if hangs.Load() {
 				<-ctx.Done()
 			}
@@ -219,7 +219,7 @@ func TestAParentHearsThatItsChildWasTerminated(t *testing.T) {
 
 func TestATurnIsRepeatedAfterItsWorkerHasGone(t *testing.T) {
 	withEachSDK(t, simple, func(t *testing.T, env *environment) {
-		env.answer = func(context.Context, *protos.WorkflowResponse) error {
+		env.respond = func(context.Context, *protos.WorkflowResponse) error {
 			if env.turns.Load()%3 != 0 {
 				return workers.ErrWorkerGone
 			}
@@ -390,7 +390,7 @@ func TestAnAnswerThatDoesNotFitFailsTheInstance(t *testing.T) {
 		"use one that is final":                {Id: 5, WorkflowActionType: &protos.WorkflowAction_CompleteWorkflow{CompleteWorkflow: &protos.CompleteWorkflowAction{}}},
 	} {
 		withEachSDK(t, simple, func(t *testing.T, env *environment) {
-			env.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
+			env.respond = func(_ context.Context, res *protos.WorkflowResponse) error {
 				if env.turns.Load() == 2 {
 					res.Actions = append(res.Actions, action)
 				}

@@ -64,7 +64,7 @@ type fault int
 const (
 	none fault = iota
 	refused
-	answerLost
+	responseLost
 	killedBefore
 	killedAfter
 	// pausedBefore holds up the write for a minute, in which another sidecar takes over.
@@ -83,8 +83,8 @@ type environment struct {
 	retention func(protos.OrchestrationStatus) (time.Duration, bool)
 	// redeliveries is the time until which deliveries may be repeated after an outage, in Unix nanoseconds.
 	redeliveries atomic.Int64
-	// answer may change the answer of the worker, or delay it.
-	answer func(context.Context, *protos.WorkflowResponse) error
+	// respond may change the response of the worker, or delay it.
+	respond func(context.Context, *protos.WorkflowResponse) error
 
 	// maxRow is the store's limit for a value in bytes, or 0. lagging hides the rows of histories from reads.
 	maxRow  atomic.Int64
@@ -462,8 +462,8 @@ func (s *sidecar) runWorkflow(ctx context.Context, req *protos.WorkflowRequest) 
 		assert.NoError(s.env.t, err)
 		return res
 	})
-	if s.env.answer != nil {
-		return res, s.env.answer(ctx, res)
+	if s.env.respond != nil {
+		return res, s.env.respond(ctx, res)
 	}
 	return res, nil
 }

@@ -135,7 +135,7 @@ func TestQueuedInstancesCostNothingAndKeysTakeTurns(t *testing.T) {
 }
 
 func TestAQueueSurvivesAFaultAtEveryWrite(t *testing.T) {
-	atEveryWrite(t, 30, []fault{refused, answerLost, killedBefore, killedAfter, pausedBefore}, func(t *testing.T, arm func(*environment)) {
+	atEveryWrite(t, 30, []fault{refused, responseLost, killedBefore, killedAfter, pausedBefore}, func(t *testing.T, arm func(*environment)) {
 		for _, noIndex := range []bool{false, true} {
 			withLimits(t, 1, 0, func(t *testing.T, env *environment) {
 				env.noIndex.Store(noIndex)
@@ -250,7 +250,7 @@ func TestContinueAsNewKeepsItsSlotAndAChildNeedsNone(t *testing.T) {
 
 func TestADetachedWorkflowNeedsNoSlot(t *testing.T) {
 	withLimits(t, 1, 0, func(t *testing.T, env *environment) {
-		env.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
+		env.respond = func(_ context.Context, res *protos.WorkflowResponse) error {
 			if res.GetInstanceId() == "a1" {
 				res.Actions = append(res.Actions, &protos.WorkflowAction{Id: 1, WorkflowActionType: &protos.WorkflowAction_CreateDetachedWorkflow{
 					CreateDetachedWorkflow: &protos.CreateDetachedWorkflowAction{Name: "w", InstanceId: "detached"},

@@ -32,7 +32,7 @@ import (
 // broker takes the lifecycle events. A publish counts as a write, so it has the environment's faults.
 type broker struct {
 	settings atomic.Pointer[resource.LifecycleEvents]
-	// down refuses each call, silent answers none, and full refuses to store events for later.
+	// down refuses each call, silent responds to none, and full refuses to store events for later.
 	down, silent, full atomic.Bool
 	calls              atomic.Int64
 	// events and delayed need environment.mu.
@@ -172,7 +172,7 @@ var lives = map[string]task.Workflow{
 func TestLifecycleEventsSurviveAFaultAtEveryWrite(t *testing.T) {
 	for _, c := range []struct{ noIndex, down bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
-			atEveryWrite(t, 6, []fault{refused, answerLost, killedBefore, killedAfter, pausedBefore}, func(t *testing.T, arm func(*environment)) {
+			atEveryWrite(t, 6, []fault{refused, responseLost, killedBefore, killedAfter, pausedBefore}, func(t *testing.T, arm func(*environment)) {
 				withEvents(t, resource.LifecycleEvents{IncludePayloads: true}, func(t *testing.T, env *environment) {
 					env.noIndex.Store(c.noIndex)
 					env.broker.down.Store(c.down)

@@ -101,7 +101,7 @@ func TestARollbackHealsAMismatch(t *testing.T) {
 }
 
 func TestARollbackHealsAfterAFaultAtEveryWrite(t *testing.T) {
-	atEveryWrite(t, 8, []fault{refused, answerLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
+	atEveryWrite(t, 8, []fault{refused, responseLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
 		withSDK(t, goSDK, following("a sleep b sleep c"), func(t *testing.T, env *environment) {
 			env.stalls.Store(true)
 			require.NoError(t, env.create("w", "i"))
@@ -269,14 +269,14 @@ func TestARandomBranchNeverFails(t *testing.T) {
 	}
 }
 
-// The Python SDK answers with no action if the code returns before a recorded step.
+// The Python SDK responds with no action if the code returns before a recorded step.
 func TestARandomReturnStalls(t *testing.T) {
 	withSDK(t, goSDK, following("wait a"), func(t *testing.T, env *environment) {
 		env.stalls.Store(true)
 		require.NoError(t, env.create("w", "i"))
 		require.Equal(t, "RUNNING", env.status("i", time.Second))
 		var once sync.Once
-		env.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
+		env.respond = func(_ context.Context, res *protos.WorkflowResponse) error {
 			once.Do(func() { res.Actions = nil })
 			return nil
 		}

@@ -41,7 +41,7 @@ var adding = map[string]task.Workflow{"await": await, "add": func(c *task.Workfl
 }}
 
 func TestRepeatedDeliveriesSurviveAFaultAtEveryWrite(t *testing.T) {
-	atEveryWrite(t, 3, []fault{refused, answerLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
+	atEveryWrite(t, 3, []fault{refused, responseLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
 		withSDK(t, goSDK, adding, func(t *testing.T, env *environment) {
 			arm(env)
 			for _, n := range []int{1, 1, 10, 1, 100, 10, 0, 100} {
@@ -55,7 +55,7 @@ func TestRepeatedDeliveriesSurviveAFaultAtEveryWrite(t *testing.T) {
 
 func TestARepetitionWaitsForTheCommitOfItsOriginal(t *testing.T) {
 	withEachSDK(t, adding, func(t *testing.T, env *environment) {
-		env.answer = func(context.Context, *protos.WorkflowResponse) error {
+		env.respond = func(context.Context, *protos.WorkflowResponse) error {
 			time.Sleep(time.Second)
 			return nil
 		}

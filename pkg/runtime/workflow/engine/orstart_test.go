@@ -108,7 +108,7 @@ func TestEventsThatAnInstanceHasNotConsumedReachItsSuccessor(t *testing.T) {
 }
 
 func TestASuccessorNeedsNoCallerAfterAFaultAtEveryWrite(t *testing.T) {
-	atEveryWrite(t, 10, []fault{refused, answerLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
+	atEveryWrite(t, 10, []fault{refused, responseLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
 		withSDK(t, goSDK, starting, func(t *testing.T, env *environment) {
 			arm(env)
 			env.sendAll("one", 0, 1, 2, 1, 3, 2)
@@ -122,7 +122,7 @@ func TestAnEventThatArrivesDuringTheLastTurnReachesTheSuccessor(t *testing.T) {
 	for _, turnTime := range []time.Duration{100 * time.Millisecond, time.Second} { // it waits in memory, or in the inbox
 		withSDK(t, goSDK, starting, func(t *testing.T, env *environment) {
 			var late []int
-			env.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
+			env.respond = func(_ context.Context, res *protos.WorkflowResponse) error {
 				if len(res.GetActions()) == 1 && res.GetActions()[0].GetCompleteWorkflow() != nil && late == nil {
 					late = []int{2}
 					go func() { assert.NoError(t, env.raiseOrStart("one", 2)) }()

@@ -259,7 +259,7 @@ func TestRetentionNeedsOneReminder(t *testing.T) {
 }
 
 func TestRetentionSurvivesAFaultAtEveryWrite(t *testing.T) {
-	atEveryWrite(t, 7, []fault{refused, answerLost, killedBefore, killedAfter, pausedBefore}, func(t *testing.T, arm func(*environment)) {
+	atEveryWrite(t, 7, []fault{refused, responseLost, killedBefore, killedAfter, pausedBefore}, func(t *testing.T, arm func(*environment)) {
 		withSDK(t, goSDK, map[string]task.Workflow{"w": func(*task.WorkflowContext) (any, error) { return 1, nil }}, func(t *testing.T, env *environment) {
 			env.retention = keepFor(10 * time.Second)
 			arm(env)

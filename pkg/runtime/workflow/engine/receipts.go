@@ -13,7 +13,7 @@ import (
 
 // Each turn records which starting events it has consumed, while the code that has run it is still deployed.
 
-// findReceipts returns those of an answered turn. Any goroutine may call it.
+// findReceipts returns those of a completed turn. Any goroutine may call it.
 func (e *Engine) findReceipts(ctx context.Context, req *protos.WorkflowRequest, response *protos.WorkflowResponse) ([]workflowhistory.Receipt, error) {
 	events := slices.Concat(req.GetPastEvents(), req.GetNewEvents())
 	queues := workflowhistory.BufferOf(events, isStarting).Queues()

@@ -53,7 +53,7 @@ func collector(show func(sum int) any) task.Workflow {
 
 func TestBufferedEventsAreHandledOnceAndNoReplayFails(t *testing.T) {
 	withSDKs(t, bufferingSDKs, map[string]task.Workflow{"w": commands(3)}, func(t *testing.T, env *environment) {
-		env.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
+		env.respond = func(_ context.Context, res *protos.WorkflowResponse) error {
 			for _, a := range res.GetActions() {
 				assert.Nil(t, a.GetCompleteWorkflow().GetFailureDetails())
 			}
@@ -95,7 +95,7 @@ func TestChangedCodePassesOnExactlyTheWaitingEvents(t *testing.T) {
 func TestUndecidedEventsAreKeptUntilTheyAreDelivered(t *testing.T) {
 	var nonce atomic.Int64
 	w := collector(func(sum int) any { return 100*nonce.Add(1) + int64(sum) })
-	atEveryWrite(t, 3, []fault{answerLost, killedBefore}, func(t *testing.T, arm func(*environment)) {
+	atEveryWrite(t, 3, []fault{responseLost, killedBefore}, func(t *testing.T, arm func(*environment)) {
 		withSDK(t, goSDK, map[string]task.Workflow{"w": w}, func(t *testing.T, env *environment) {
 			env.retention = func(protos.OrchestrationStatus) (time.Duration, bool) { return time.Minute, true }
 			arm(env)
@@ -150,7 +150,7 @@ func TestContinueAsNewNamesTheEventsThatItDiscards(t *testing.T) {
 func TestAnEventThatOnlyWaitsCostsNoReplay(t *testing.T) {
 	withSDK(t, goSDK, map[string]task.Workflow{"w": commands(2)}, func(t *testing.T, env *environment) {
 		var calls atomic.Int64
-		env.answer = func(context.Context, *protos.WorkflowResponse) error {
+		env.respond = func(context.Context, *protos.WorkflowResponse) error {
 			calls.Add(1)
 			return nil
 		}

@@ -103,7 +103,7 @@ func runEverything(t *testing.T, env *environment, instances int) {
 }
 
 func TestAnInstanceSurvivesAFaultAtEveryWrite(t *testing.T) {
-	atEveryWrite(t, 14, []fault{refused, answerLost, killedBefore, killedAfter, pausedBefore}, func(t *testing.T, arm func(*environment)) {
+	atEveryWrite(t, 14, []fault{refused, responseLost, killedBefore, killedAfter, pausedBefore}, func(t *testing.T, arm func(*environment)) {
 		for _, noIndex := range []bool{false, true} {
 			withSDK(t, goSDK, everything, func(t *testing.T, env *environment) {
 				env.noIndex.Store(noIndex)
@@ -194,7 +194,7 @@ func TestAnEventIsRecordedOnceIfTheAnswerOfTheStoreIsLost(t *testing.T) {
 		env.faults = func(write int) fault {
 			if write == at || write < 0 && env.writes == at && !reached { // so is that of the read which checks the write
 				reached = write < 0
-				return answerLost
+				return responseLost
 			}
 			return none
 		}

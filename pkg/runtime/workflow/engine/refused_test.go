@@ -39,7 +39,7 @@ func TestAResultThatTheStoreRefusesFailsOnlyItsStep(t *testing.T) {
 		n, err := sum(before, after)
 		return fmt.Sprint(n, " ", large.Await(nil)), err
 	}}
-	atEveryWrite(t, 6, []fault{refused, answerLost, killedAfter}, func(t *testing.T, arm func(*environment)) {
+	atEveryWrite(t, 6, []fault{refused, responseLost, killedAfter}, func(t *testing.T, arm func(*environment)) {
 		withSDK(t, goSDK, workflows, func(t *testing.T, env *environment) {
 			env.maxRow.Store(maxRow)
 			arm(env)

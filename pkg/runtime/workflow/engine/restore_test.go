@@ -105,7 +105,7 @@ func TestARestoreOfTheSchedulerRetriesOnlyWhatHasFailed(t *testing.T) {
 
 func TestAStartSucceedsAlthoughItsInstanceIsGoneBeforeTheFirstTurn(t *testing.T) {
 	withSDK(t, goSDK, family, func(t *testing.T, env *environment) {
-		env.answer = func(context.Context, *protos.WorkflowResponse) error {
+		env.respond = func(context.Context, *protos.WorkflowResponse) error {
 			time.Sleep(time.Second)
 			env.dropInstance("a")
 			return nil

@@ -39,7 +39,7 @@ func ticket(c *task.WorkflowContext) (any, error) {
 
 func TestAFailedRunIsKeptUntilItExpiresAfterAFaultAtEveryWrite(t *testing.T) {
 	for _, plainStore := range []bool{false, true} {
-		atEveryWrite(t, 10, []fault{answerLost, killedBefore}, func(t *testing.T, arm func(*environment)) {
+		atEveryWrite(t, 10, []fault{responseLost, killedBefore}, func(t *testing.T, arm func(*environment)) {
 			withSDK(t, goSDK, map[string]task.Workflow{"w": ticket}, func(t *testing.T, env *environment) {
 				if plainStore {
 					env.noIndex.Store(true)

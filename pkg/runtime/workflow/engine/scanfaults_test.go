@@ -27,7 +27,7 @@ func (env *environment) expiryOf(id string) int64 {
 }
 
 func TestAScanSurvivesAFaultAtEveryWrite(t *testing.T) {
-	atEveryWrite(t, 3, []fault{refused, answerLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
+	atEveryWrite(t, 3, []fault{refused, responseLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
 		withSDK(t, goSDK, held, func(t *testing.T, env *environment) {
 			env.hold(2)
 			arm(env)
@@ -128,13 +128,13 @@ func TestRetentionFindsASlowCommitWhoseAnswerIsLost(t *testing.T) {
 		require.NoError(t, env.create("await", "a"))
 		time.Sleep(time.Second)
 		commit := env.nextWrite() + 1 // after the reminder
-		answered := time.Now().Add(5 * time.Second)
+		responded := time.Now().Add(5 * time.Second)
 		env.inject(func(write int) fault {
 			switch {
 			case write == commit:
-				env.current.Load().pausedUntil = answered
-				return answerLost
-			case write < 0 && time.Now().Equal(answered): // the read that would tell the outcome
+				env.current.Load().pausedUntil = responded
+				return responseLost
+			case write < 0 && time.Now().Equal(responded): // the read that would tell the outcome
 				return refused
 			}
 			return none

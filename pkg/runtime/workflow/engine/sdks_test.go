@@ -64,7 +64,7 @@ func javaSDK(past, news []*protos.HistoryEvent, replay replay) *protos.WorkflowR
 	return res
 }
 
-// dotnetSDK is sdkmock.DotNet. It also answers a suspension without running the code if that is the newest event, and
+// dotnetSDK is sdkmock.DotNet. It also responds to a suspension without running the code if that is the newest event, and
 // otherwise ignores it.
 func dotnetSDK(past, news []*protos.HistoryEvent, replay replay) *protos.WorkflowResponse {
 	suspends := func(e *protos.HistoryEvent) bool { return e.GetExecutionSuspended() != nil }
@@ -132,7 +132,7 @@ func TestASuspensionHoldsBackEventsTimersAndResults(t *testing.T) {
 }
 
 func TestASuspendedInstanceSurvivesAFaultAtEveryWrite(t *testing.T) {
-	atEveryWrite(t, 12, []fault{refused, answerLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
+	atEveryWrite(t, 12, []fault{refused, responseLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
 		withSDK(t, dotnetSDK, suspendable, func(t *testing.T, env *environment) {
 			require.NoError(t, env.create("w", "a"))
 			arm(env)
@@ -149,7 +149,7 @@ func TestASuspendedInstanceSurvivesAFaultAtEveryWrite(t *testing.T) {
 func TestASuspensionNeedsNoAnswerOfAWorker(t *testing.T) {
 	withEachSDK(t, simple, func(t *testing.T, env *environment) {
 		var hangs atomic.Bool
-		env.answer = func(ctx context.Context, _ *protos.WorkflowResponse) error {
+		env.respond = func(ctx context.Context, _ *protos.WorkflowResponse) error {
 			if hangs.Load() {
 				<-ctx.Done()
 			}
@@ -256,7 +256,7 @@ func TestAWorkflowClearsItsCustomStatus(t *testing.T) {
 
 func TestAWorkerReportsAPatchMismatchItself(t *testing.T) {
 	withSDK(t, dotnetSDK, simple, func(t *testing.T, env *environment) {
-		env.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
+		env.respond = func(_ context.Context, res *protos.WorkflowResponse) error {
 			res.Actions = completion(protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED)
 			res.Actions[0].GetCompleteWorkflow().Details = text("the patch is unknown")
 			return nil

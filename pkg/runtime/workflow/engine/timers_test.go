@@ -113,7 +113,7 @@ func TestTheTimersOfAnOlderSidecarFire(t *testing.T) {
 
 func TestAnAlarmDoesNotOutliveItsInstanceAfterAFault(t *testing.T) {
 	deadline := map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) { return sum(c.WaitForSingleEvent("go", 1000*time.Hour)) }}
-	atEveryWrite(t, 2, []fault{refused, answerLost}, func(t *testing.T, arm func(*environment)) {
+	atEveryWrite(t, 2, []fault{refused, responseLost}, func(t *testing.T, arm func(*environment)) {
 		withSDK(t, goSDK, deadline, func(t *testing.T, env *environment) {
 			require.NoError(t, env.create("w", "a"))
 			arm(env)

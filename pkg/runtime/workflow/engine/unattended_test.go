@@ -20,7 +20,7 @@ func TestInstancesWithoutAWorkerLeaveTheMemoryAndDoNotRetry(t *testing.T) {
 	withEachSDK(t, simple, func(t *testing.T, env *environment) {
 		const count = 5
 		var connected atomic.Bool
-		env.answer = func(context.Context, *protos.WorkflowResponse) error {
+		env.respond = func(context.Context, *protos.WorkflowResponse) error {
 			if !connected.Load() {
 				return workers.ErrNoWorker
 			}
@@ -53,7 +53,7 @@ func TestASlowWorkerDoesNotGetAllStoredStartsAtOnce(t *testing.T) {
 		const count = 800
 		var connected atomic.Bool
 		var open atomic.Int64
-		env.answer = func(ctx context.Context, _ *protos.WorkflowResponse) error {
+		env.respond = func(ctx context.Context, _ *protos.WorkflowResponse) error {
 			if !connected.Load() {
 				return workers.ErrNoWorker
 			}

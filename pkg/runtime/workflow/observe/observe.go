@@ -165,7 +165,7 @@ func (o *Observer) Ended(started *protos.HistoryEvent, status protos.Orchestrati
 }
 
 // Activity begins the span of one attempt of an activity. It returns the trace context for the worker, and a
-// function that takes the worker's answer, or why there is none.
+// function that takes the worker's response, or why there is none.
 func (o *Observer) Activity(ctx context.Context, req *protos.ActivityRequest) (within *protos.TraceContext, end func(*protos.ActivityResponse, error)) {
 	within, began := req.GetParentTraceContext(), time.Now()
 	var span trace.Span

@@ -92,7 +92,7 @@ func (a *limitedApp) finish(replica int) *protos.WorkItem {
 	require.NotZero(a.t, a.workers[replica].has())
 	item := <-a.workers[replica].items
 	if a.turns {
-		require.NoError(a.t, a.pools[replica].CompleteWorkflow(answer(item.GetWorkflowRequest().GetInstanceId(), "", "")))
+		require.NoError(a.t, a.pools[replica].CompleteWorkflow(respond(item.GetWorkflowRequest().GetInstanceId(), "", "")))
 	} else {
 		require.NoError(a.t, a.pools[replica].CompleteActivity(result(item.GetActivityRequest().GetTaskId(), "")))
 	}

@@ -60,7 +60,7 @@ func TestATurnForOneWorkerHasAllItsEvents(t *testing.T) {
 				assert.NoError(t, err)
 			}()
 			assert.Len(t, (<-w.items).GetWorkflowRequest().GetPastEvents(), n)
-			require.NoError(t, p.CompleteWorkflow(answer("i", "", "")))
+			require.NoError(t, p.CompleteWorkflow(respond("i", "", "")))
 			synctest.Wait()
 		}
 	})

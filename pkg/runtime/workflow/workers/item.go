@@ -19,7 +19,7 @@ const (
 	envelopeSize = 64
 )
 
-// address is what an answer without a token says of its item.
+// address is what a response without a token says of its item.
 type address struct {
 	instance string
 	turn     bool
@@ -40,7 +40,7 @@ type item struct {
 	release func() // frees its share, under Pool.mu
 	// inSidecar says that no worker will run it, and reservesRoom that it is a reservation at the workers.
 	inSidecar, reservesRoom bool
-	// abandoned says that nobody waits for its answer any more.
+	// abandoned says that nobody waits for its response any more.
 	abandoned bool
 	// order is its place among all items of its worker.
 	order uint64
@@ -49,10 +49,10 @@ type item struct {
 	position         uint64
 	mayWait, overdue bool
 
-	// done is closed when answer or err is set.
-	done   chan struct{}
-	answer proto.Message
-	err    error
+	// done is closed when response or err is set.
+	done     chan struct{}
+	response proto.Message
+	err      error
 	// addressFreed is made by whoever waits for the address, and closed when that is free.
 	addressFreed chan struct{}
 }
@@ -129,12 +129,12 @@ func (p *Pool) postEncoded(it *item, encoded []byte, err error) {
 	notify.Send(w.hasUnsent)
 }
 
-func (it *item) finished() bool { return it.answer != nil || it.err != nil }
+func (it *item) finished() bool { return it.response != nil || it.err != nil }
 
 // finish wakes the caller of an item, unless it has done so before. The caller holds mu.
-func (it *item) finish(answer proto.Message, err error) {
+func (it *item) finish(response proto.Message, err error) {
 	if !it.finished() {
-		it.answer, it.err = answer, err
+		it.response, it.err = response, err
 		it.release()
 		close(it.done)
 	}
@@ -151,7 +151,7 @@ func (p *Pool) freeAddress(it *item) {
 }
 
 // resolve ends an assigned item. The caller holds mu.
-func (p *Pool) resolve(it *item, answer proto.Message, err error) {
+func (p *Pool) resolve(it *item, response proto.Message, err error) {
 	if !it.finished() { // or else a later attempt may be running
 		p.suspects.forget(it.asTask())
 	}
@@ -161,10 +161,10 @@ func (p *Pool) resolve(it *item, answer proto.Message, err error) {
 	}
 	p.freeAddress(it)
 	p.wakeOne()
-	it.finish(answer, err)
+	it.finish(response, err)
 }
 
-// CompleteWorkflow takes the answer to a turn. The error wraps ErrUnknown.
+// CompleteWorkflow takes the response to a turn. The error wraps ErrUnknown.
 func (p *Pool) CompleteWorkflow(res *protos.WorkflowResponse) error {
 	if !p.complete(address{instance: res.GetInstanceId(), turn: true}, res.GetCompletionToken(), res, nil) {
 		return fmt.Errorf("%w: %.200s", ErrUnknown, res.GetInstanceId())
@@ -180,7 +180,7 @@ func (p *Pool) CompleteActivity(res *protos.ActivityResponse) error {
 	return nil
 }
 
-// Refused takes a request that the server has refused for its size. If that is the answer to an item, the item fails
+// Refused takes a request that the server has refused for its size. If that is the response to an item, the item fails
 // with a *TooLargeError, because the worker will send no other.
 func (p *Pool) Refused(request any) {
 	switch res := request.(type) {
@@ -193,19 +193,19 @@ func (p *Pool) Refused(request any) {
 	}
 }
 
-func (p *Pool) complete(a address, token string, answer proto.Message, err error) bool {
+func (p *Pool) complete(a address, token string, response proto.Message, err error) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	it := p.sent[a]
 	if it == nil && a.turn && token == "" {
-		p.noteUnknownAnswer()
+		p.noteUnknownResponse()
 	}
 	if it == nil || token != "" && token != it.token {
 		return false
 	}
 	it.worker.lastSeen = p.o.Clock.Now()
 	p.noteReceived(it)
-	if res, ok := answer.(*protos.ActivityResponse); ok && res.GetFailureDetails() == nil && !it.overdue {
+	if res, ok := response.(*protos.ActivityResponse); ok && res.GetFailureDetails() == nil && !it.overdue {
 		p.noteDuration(it)
 	}
 	if !it.turn {
@@ -214,6 +214,6 @@ func (p *Pool) complete(a address, token string, answer proto.Message, err error
 	if token != "" {
 		it.worker.returnsTokens = true
 	}
-	p.resolve(it, answer, err)
+	p.resolve(it, response, err)
 	return true
 }

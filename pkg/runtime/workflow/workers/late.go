@@ -10,17 +10,17 @@ import (
 )
 
 const (
-	// lateAnswers is how long the answer to a turn is still expected after its stream has ended, after its worker has
-	// connected again, and after another late one. maxLateAnswers limits the last two together.
-	lateAnswers, maxLateAnswers = time.Second, 5 * time.Second
-	// The log names a turn without an answer after warnAfter, and an activity after warnOfActivityAfter.
+	// lateResponses is how long the response to a turn is still expected after its stream has ended, after its worker has
+	// connected again, and after another late one. maxLateResponses limits the last two together.
+	lateResponses, maxLateResponses = time.Second, 5 * time.Second
+	// The log names a turn without a response after warnAfter, and an activity after warnOfActivityAfter.
 	warnAfter, warnOfActivityAfter = time.Minute, 10 * time.Minute
 	// maxWarnings is how many of those it takes at once. After them, it takes one a second.
 	maxWarnings = 100
 )
 
 // awaitGracePeriod holds back the turn of an instance whose last commit is older than the workers' connection. A worker may
-// still have a turn from the sidecar's former process, and an answer without a token would pass for this one's.
+// still have a turn from the sidecar's former process, and a response without a token would pass for this one's.
 func (p *Pool) awaitGracePeriod(ctx context.Context, committed time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -36,21 +36,21 @@ func (p *Pool) awaitGracePeriod(ctx context.Context, committed time.Time) {
 	}
 }
 
-// noteUnknownAnswer records the answer to a turn that this sidecar has not sent. More may follow. The caller holds mu.
-func (p *Pool) noteUnknownAnswer() {
+// noteUnknownResponse records the response to a turn that this sidecar has not sent. More may follow. The caller holds mu.
+func (p *Pool) noteUnknownResponse() {
 	if now := p.o.Clock.Now(); now.Before(p.graceUntil) {
-		p.graceUntil = p.connected.Add(min(now.Sub(p.connected)+lateAnswers, maxLateAnswers))
+		p.graceUntil = p.connected.Add(min(now.Sub(p.connected)+lateResponses, maxLateResponses))
 	}
 }
 
-// Delay says why an item has no answer.
+// Delay says why an item has no response.
 type Delay struct {
 	Why, Remedy string
 	// Since is when it was sent, or began to wait.
 	Since time.Time
 }
 
-// delay describes an item without an answer. The caller holds mu.
+// delay describes an item without a response. The caller holds mu.
 func (p *Pool) delay(it *item) Delay {
 	switch limit := p.waitsFor(it); {
 	case limit.Size > 0:
@@ -84,7 +84,7 @@ func (p *Pool) warnOf(it *item, after time.Duration) clock.Timer {
 	})
 }
 
-// Delayed describes the turn of an instance, if that has had no answer for 5 seconds.
+// Delayed describes the turn of an instance, if that has had no response for 5 seconds.
 func (p *Pool) Delayed(instanceID string) (Delay, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

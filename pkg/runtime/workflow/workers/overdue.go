@@ -10,7 +10,7 @@ import (
 // maxOverdue is how many activities are remembered after their time limit, so that their late results are recognized.
 const maxOverdue = 10_000
 
-// awaitActivity waits until a posted activity has an answer or an error, which may be that of its time limit.
+// awaitActivity waits until a posted activity has a response or an error, which may be that of its time limit.
 func (p *Pool) awaitActivity(ctx context.Context, it *item) {
 	err := timeouts.Of(ctx).Await(it.done, func() time.Time {
 		p.mu.Lock()

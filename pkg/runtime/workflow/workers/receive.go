@@ -38,7 +38,7 @@ func (p *Pool) checkReceivable(it *item) error {
 	return receiveError{&TooLargeError{What: what, Size: it.size, Limit: usualReceiveLimit}}
 }
 
-// noteReceived follows the answer to an item. The caller holds mu.
+// noteReceived follows the response to an item. The caller holds mu.
 func (p *Pool) noteReceived(it *item) {
 	if it.size > usualReceiveLimit {
 		it.worker.receivesMore, p.breaks = true, 0

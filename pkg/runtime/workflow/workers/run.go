@@ -17,7 +17,7 @@ import (
 // an earlier execution, or to another app.
 const aliasStep = 1_000_001
 
-// TooLargeError says that a work item or its answer does not fit into a message.
+// TooLargeError says that a work item or its response does not fit into a message.
 type TooLargeError struct {
 	// What names the payload, such as "the history of the workflow".
 	What string
@@ -34,21 +34,21 @@ func (e *TooLargeError) Error() string {
 // MaxPayload returns the limit for a work item in bytes: 95 % of Options.MaxBodySize, which leaves room for envelopes.
 func (p *Pool) MaxPayload() int { return int(int64(p.o.MaxBodySize) * 95 / 100) }
 
-// RunWorkflow sends a turn to a worker, when the concurrency limits allow it, and waits for the answer. It does not
+// RunWorkflow sends a turn to a worker, when the concurrency limits allow it, and waits for the response. It does not
 // change the request, and does not use it after it has returned.
 //
 // PastEvents must be the whole committed history. A worker that keeps it gets only what it lacks, and may call
-// GetInstanceHistory during the turn, which must then answer at once with these same events.
+// GetInstanceHistory during the turn, which must then respond at once with these same events.
 //
 // The error is ErrNoWorker, ErrWorkerGone, a *TooLargeError, that of ctx, or that of the scheduler. A turn that was
-// sent when ctx ends holds up the instance's next one until the worker answers or disconnects.
+// sent when ctx ends holds up the instance's next one until the worker responds or disconnects.
 func (p *Pool) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error) {
 	res, _, err := p.RunWorkflowOn(ctx, req, 0, false)
 	return res, err
 }
 
 // RunWorkflowOn is RunWorkflow, but prefers the worker with an id, unless that is 0. With only, it takes no other, and
-// fails with ErrWorkerGone if that one has disconnected. It also returns the id of the worker that has answered.
+// fails with ErrWorkerGone if that one has disconnected. It also returns the id of the worker that has responded.
 //
 // With only, PastEvents may also be a part of the history. The worker gets all of them, whatever it keeps.
 func (p *Pool) RunWorkflowOn(ctx context.Context, req *protos.WorkflowRequest, worker uint64, only bool) (*protos.WorkflowResponse, uint64, error) {
@@ -98,7 +98,7 @@ func (p *Pool) RunWorkflowOn(ctx context.Context, req *protos.WorkflowRequest, w
 		it.abandoned = true
 		return nil, 0, ctx.Err()
 	}
-	res, _ := it.answer.(*protos.WorkflowResponse)
+	res, _ := it.response.(*protos.WorkflowResponse)
 	p.remember(id, it.worker, now, res)
 	return res, it.worker.id, it.err
 }
@@ -162,7 +162,7 @@ func (p *Pool) RunActivity(ctx context.Context, req *protos.ActivityRequest) (*p
 	if it.err != nil {
 		return nil, it.err
 	}
-	res := it.answer.(*protos.ActivityResponse)
+	res := it.response.(*protos.ActivityResponse)
 	if size := proto.Size(res); size > p.MaxPayload() { // no turn could carry it
 		return nil, &TooLargeError{What: "the result of the activity", Size: size, Limit: p.MaxPayload()}
 	}

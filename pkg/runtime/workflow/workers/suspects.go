@@ -14,7 +14,7 @@ import (
 // A worker that crashes does not say which of its items was the cause. So the Pool counts how often each task has lost
 // its worker, and a task that keeps doing so becomes a suspect. A suspect is refused during a growing pause, in which the
 // other tasks can finish. It then runs with at most half as many suspects as last time, which singles out the cause in a
-// few rounds. Its caller repeats it meanwhile, so it holds no slot. Any answer clears a task.
+// few rounds. Its caller repeats it meanwhile, so it holds no slot. Any response clears a task.
 //
 // A suspect that has run for much longer than it had at the crashes is probably healthy, and lets the next ones begin. It
 // stays a suspect, because it may crash its worker later. It must then run for longer to count as healthy again.

@@ -1,8 +1,8 @@
 // Package workers passes the turns of workflows and the runs of activities to the app's workers, and takes their
-// answers. A worker is one call of GetWorkItems.
+// responses. A worker is one call of GetWorkItems.
 //
-// Each work item has a token, but the SDKs for Go and JavaScript 3.18 do not return it. Their answers are known only by
-// the instance and the number of the task, so a Pool never has two items out that would be answered alike.
+// Each work item has a token, but the SDKs for Go and JavaScript 3.18 do not return it. Their responses are known only by
+// the instance and the number of the task, so a Pool never has two items out that would get the same response.
 package workers
 
 import (
@@ -44,7 +44,7 @@ const (
 	nodeItems, nodeRuns = 100, 10
 	// closedPause slows a worker that connects again and again while the sidecar ends.
 	closedPause = 100 * time.Millisecond
-	// A worker that has a turn and has answered nothing for stuckAfter gets work only if all others are like it.
+	// A worker that has a turn and has responded to nothing for stuckAfter gets work only if all others are like it.
 	stuckAfter = 5 * time.Second
 	// pingEvery keeps proxies from closing an idle stream, which many do after a minute.
 	pingEvery = 15 * time.Second
@@ -54,9 +54,9 @@ var (
 	// ErrNoWorker means that no worker is connected to this sidecar. The item was not sent. The error for a task that is
 	// held back because it keeps losing its worker wraps it too.
 	ErrNoWorker = errors.New("no worker is connected to the sidecar")
-	// ErrWorkerGone means that the worker has disconnected without an answer. It may have run the item.
+	// ErrWorkerGone means that the worker has disconnected without a response. It may have run the item.
 	ErrWorkerGone = errors.New("the worker has disconnected before it responded")
-	// ErrUnknown means that this sidecar does not wait for an answer: it is late, repeated, or for another replica.
+	// ErrUnknown means that this sidecar does not wait for a response: it is late, repeated, or for another replica.
 	ErrUnknown = errors.New("unknown instance ID/task ID combo")
 )
 
@@ -141,11 +141,11 @@ type worker struct {
 	keepsHistory  bool   // it keeps the past events of a turn for the next one
 	takesPings    bool
 	returnsTokens bool
-	receivesMore  bool // it has answered an item over usualReceiveLimit
+	receivesMore  bool // it has responded to an item over usualReceiveLimit
 	maxItems      int
 	items         map[*item]struct{}
 	turns         int       // of the items
-	lastSeen      time.Time // its last answer, or when it got a turn while it had none
+	lastSeen      time.Time // its last response, or when it got a turn while it had none
 	unsent        [][]byte
 	hasUnsent     chan struct{}
 
@@ -283,7 +283,7 @@ func (p *Pool) add(w *worker) error {
 	}
 	if len(p.workers) == 0 {
 		p.connected = p.o.Clock.Now()
-		p.graceUntil = p.connected.Add(lateAnswers)
+		p.graceUntil = p.connected.Add(lateResponses)
 	}
 	before := p.capacity()
 	p.workers = append(p.workers, w)
@@ -316,8 +316,8 @@ func (p *Pool) remove(w *worker) (unanswered, suspected []task) {
 			p.freeAddress(it)
 			continue
 		}
-		// The process may live on, and its answer would pass for that of the next turn.
-		p.o.Clock.AfterFunc(lateAnswers, func() {
+		// The process may live on, and its response would pass for that of the next turn.
+		p.o.Clock.AfterFunc(lateResponses, func() {
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			p.freeAddress(it)

@@ -62,7 +62,7 @@ func connect(t *testing.T, p *workers.Pool, agent, fields string) *worker {
 	return w
 }
 
-// outcome has the result or the custom status of an answer, or the error.
+// outcome has the result or the custom status of a response, or the error.
 type outcome struct {
 	text string
 	err  error
@@ -92,7 +92,7 @@ func turn(ctx context.Context, p *workers.Pool, instance string, past []*protos.
 	return c
 }
 
-func answer(instance, token, text string) *protos.WorkflowResponse {
+func respond(instance, token, text string) *protos.WorkflowResponse {
 	return &protos.WorkflowResponse{InstanceId: instance, CompletionToken: token, CustomStatus: wrapperspb.String(text)}
 }
 
@@ -152,9 +152,9 @@ func TestLateAnswerIsNotTakenForTheNextTurn(t *testing.T) {
 
 				second := turn(t.Context(), p, "i", nil)
 				assert.Zero(t, w.has())
-				require.NoError(t, p.CompleteWorkflow(answer("i", "", "first")))
+				require.NoError(t, p.CompleteWorkflow(respond("i", "", "first")))
 				<-w.items
-				require.NoError(t, p.CompleteWorkflow(answer("i", "", "second")))
+				require.NoError(t, p.CompleteWorkflow(respond("i", "", "second")))
 				assert.Equal(t, outcome{text: "second"}, <-second)
 			})
 		})
@@ -171,14 +171,14 @@ func TestAnswersForTheFormerProcessAreNotTakenForNewTurns(t *testing.T) {
 		connected, recovered := time.Now(), turn(t.Context(), p, "i", history("one", 3))
 		for _, instance := range []string{"other", "i"} {
 			time.Sleep(900 * time.Millisecond)
-			require.ErrorIs(t, p.CompleteWorkflow(answer(instance, "", "late")), workers.ErrUnknown)
+			require.ErrorIs(t, p.CompleteWorkflow(respond(instance, "", "late")), workers.ErrUnknown)
 		}
-		for w.has() == 0 { // answers for other replicas never stop
+		for w.has() == 0 { // responds for other replicas never stop
 			time.Sleep(100 * time.Millisecond)
-			require.ErrorIs(t, p.CompleteWorkflow(answer("other", "", "")), workers.ErrUnknown)
+			require.ErrorIs(t, p.CompleteWorkflow(respond("other", "", "")), workers.ErrUnknown)
 		}
 		assert.Equal(t, 5*time.Second, time.Since(connected))
-		require.NoError(t, p.CompleteWorkflow(answer("i", "", "own")))
+		require.NoError(t, p.CompleteWorkflow(respond("i", "", "own")))
 		assert.Equal(t, outcome{text: "own"}, <-recovered)
 	})
 }
@@ -226,14 +226,14 @@ func TestTokensTellTurnsApart(t *testing.T) {
 		p := workers.New(workers.Options{})
 		w := connect(t, p, "", "")
 		turn(t.Context(), p, "i", nil)
-		require.NoError(t, p.CompleteWorkflow(answer("i", (<-w.items).GetCompletionToken(), "")))
+		require.NoError(t, p.CompleteWorkflow(respond("i", (<-w.items).GetCompletionToken(), "")))
 
 		ctx, cancel := context.WithCancel(t.Context())
 		turn(ctx, p, "i", nil)
 		cancel()
 		next := turn(t.Context(), p, "i", nil)
-		require.ErrorIs(t, p.CompleteWorkflow(answer("i", (<-w.items).GetCompletionToken(), "old")), workers.ErrUnknown)
-		require.NoError(t, p.CompleteWorkflow(answer("i", (<-w.items).GetCompletionToken(), "new")))
+		require.ErrorIs(t, p.CompleteWorkflow(respond("i", (<-w.items).GetCompletionToken(), "old")), workers.ErrUnknown)
+		require.NoError(t, p.CompleteWorkflow(respond("i", (<-w.items).GetCompletionToken(), "new")))
 		assert.Equal(t, outcome{text: "new"}, <-next)
 	})
 }
@@ -266,7 +266,7 @@ func TestPausedWorkerIsPassedOver(t *testing.T) {
 		require.ErrorIs(t, (<-waiting).err, workers.ErrWorkerGone)
 		next := turn(t.Context(), p, "i", nil)
 		time.Sleep(time.Minute)
-		require.NoError(t, p.CompleteWorkflow(answer("i", "", "done")))
+		require.NoError(t, p.CompleteWorkflow(respond("i", "", "done")))
 		assert.Equal(t, outcome{text: "done"}, <-next)
 	})
 }
@@ -366,7 +366,7 @@ func TestOtherWorkersGetTheWholeHistoryInEachTurn(t *testing.T) {
 			done := turn(t.Context(), p, "i", past)
 			want := &protos.WorkflowRequest{InstanceId: "i", PastEvents: past, NewEvents: []*protos.HistoryEvent{{EventId: -1}}}
 			assert.True(t, proto.Equal(want, (<-w.items).GetWorkflowRequest()), "turn %d", i)
-			require.NoError(t, p.CompleteWorkflow(answer("i", "", "")))
+			require.NoError(t, p.CompleteWorkflow(respond("i", "", "")))
 			require.NoError(t, (<-done).err)
 		}
 	})
@@ -402,7 +402,7 @@ func TestPayloadsOverTheLimit(t *testing.T) {
 		connect(t, p, "", "")
 		long := strings.Repeat("x", 960)
 		refusedTurn, refused, large := turn(t.Context(), p, "i", nil), activity(t.Context(), p, "a", 0), activity(t.Context(), p, "a", 1)
-		p.Refused(answer("i", "", long+long))
+		p.Refused(respond("i", "", long+long))
 		p.Refused(result(0, long+long))
 		require.NoError(t, p.CompleteActivity(result(1, long)))
 		for _, c := range []<-chan outcome{refusedTurn, refused, large, activity(t.Context(), p, long, 2), turn(t.Context(), p, "j", history(long, 1))} {
@@ -441,7 +441,7 @@ func TestAnItemThatBreaksStreamsIsRefused(t *testing.T) {
 		require.NoError(t, p.CompleteActivity(result(0, "")))
 		for id := range int32(2) { // first to an idle worker, whose limit turns out to be raised
 			done := turn(t.Context(), p, "large", large)
-			require.NoError(t, p.CompleteWorkflow(answer("large", "", "done")))
+			require.NoError(t, p.CompleteWorkflow(respond("large", "", "done")))
 			assert.Equal(t, outcome{text: "done"}, <-done)
 			activity(t.Context(), p, "other", id)
 		}

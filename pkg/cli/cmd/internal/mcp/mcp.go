@@ -78,7 +78,7 @@ func mcpRun(ctx context.Context, opts *options) error {
 	o.DefaultCluster = opts.Kubeconfig+opts.KubeContext+opts.Env.Get("KUBECONFIG") == ""
 	o.Home, _ = opts.Env.Home() // without one, "~/" in a run file is a mistake
 	var err error
-	if o.Folder, err = projectFolder(opts.project, o.Home); err != nil {
+	if o.Folder, err = projectDir(opts.project, o.Home); err != nil {
 		return cmdutil.FlagErrorf("--project: %w", err)
 	}
 	o.Layout, _ = opts.Layout() // the tools that need it report the error
@@ -107,9 +107,9 @@ func mcpRun(ctx context.Context, opts *options) error {
 	return nil
 }
 
-// projectFolder resolves links. It returns "" for the home folder and the root, where some editors start
+// projectDir resolves links. It returns "" for the home directory and the root, where some editors start
 // their servers: these are no project.
-func projectFolder(path, home string) (string, error) {
+func projectDir(path, home string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err == nil {
 		path, err = filepath.EvalSymlinks(path)

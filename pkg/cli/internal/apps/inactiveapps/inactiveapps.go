@@ -2,7 +2,7 @@
 // have ended, and lets other commands ask it to start one again.
 //
 // A request carries no data, and the files have no command line and no environment. So whoever may write to the
-// registry's folder, which is only its owner, can repeat what that run has started before, and nothing else.
+// registry's directory, which is only its owner, can repeat what that run has started before, and nothing else.
 package inactiveapps
 
 import (
@@ -49,15 +49,15 @@ type note struct {
 }
 
 // Announce lists an app until withdraw is called. asked ends with ctx, or after AskToStart.
-func Announce(ctx context.Context, folder string, a App) (asked context.Context, withdraw func(), err error) {
+func Announce(ctx context.Context, dir string, a App) (asked context.Context, withdraw func(), err error) {
 	data, err := json.Marshal(note{version, a})
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, nil, err
 	}
-	path := filepath.Join(folder, rand.Text())
+	path := filepath.Join(dir, rand.Text())
 	release, err := filelock.Acquire(path + lockSuffix)
 	if err != nil {
 		return nil, nil, err
@@ -82,14 +82,14 @@ func remove(path string, release func() error) {
 }
 
 // List returns the announced apps. It removes the notes of runs that were killed, and skips those of other versions.
-func List(folder string) ([]App, error) {
-	files, err := os.ReadDir(folder)
+func List(dir string) ([]App, error) {
+	files, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list the stopped apps: %w", err)
 	}
 	var all []App
 	for _, f := range files {
-		path, isNote := strings.CutSuffix(filepath.Join(folder, f.Name()), noteSuffix)
+		path, isNote := strings.CutSuffix(filepath.Join(dir, f.Name()), noteSuffix)
 		if !isNote {
 			continue
 		}

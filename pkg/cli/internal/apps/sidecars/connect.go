@@ -100,7 +100,7 @@ func (set Set) Explain(message string, what instances.Default) string {
 	return strings.Join(reasons, ". ")
 }
 
-// Connect returns a client of the first sidecar that is ready for calls, or else of the last one, whose answers
+// Connect returns a client of the first sidecar that is ready for calls, or else of the last one, whose responses
 // then say what is wrong. The client works until stop is called.
 func (set Set) Connect(ctx context.Context) (c sidecarapi.Client, stop func(), err error) {
 	for i, s := range set {
@@ -119,29 +119,29 @@ func (set Set) Connect(ctx context.Context) (c sidecarapi.Client, stop func(), e
 }
 
 // Ask calls one sidecar. The error names it.
-func Ask[T any](ctx context.Context, s Sidecar, call func(sidecarapi.Client) (T, error)) (answer T, err error) {
+func Ask[T any](ctx context.Context, s Sidecar, call func(sidecarapi.Client) (T, error)) (response T, err error) {
 	c, stop, err := s.Connect(ctx)
 	if err == nil {
 		defer stop()
-		answer, err = call(c)
+		response, err = call(c)
 	}
 	if err != nil {
 		err = fmt.Errorf("app %s (%s): %w", s.AppID, s.Name, err)
 	}
-	return answer, err
+	return response, err
 }
 
-// AskAll returns an answer for each sidecar, and the errors of those that have failed.
+// AskAll returns a response for each sidecar, and the errors of those that have failed.
 func AskAll[T any](ctx context.Context, set Set, call func(sidecarapi.Client) (T, error)) ([]T, error) {
-	answers, errs := make([]T, len(set)), make([]error, len(set))
+	responses, errs := make([]T, len(set)), make([]error, len(set))
 	var group panics.Group
 	group.SetLimit(AtOnce)
 	for i, s := range set {
 		group.Go(func() error {
-			answers[i], errs[i] = Ask(ctx, s, call)
+			responses[i], errs[i] = Ask(ctx, s, call)
 			return nil
 		})
 	}
 	_ = group.Wait() // the errors are in errs
-	return answers, errors.Join(errs...)
+	return responses, errors.Join(errs...)
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
-// Finder looks for sidecars in a cluster or, if Cluster is nil, in the registry of a runtime folder.
+// Finder looks for sidecars in a cluster or, if Cluster is nil, in the registry of a runtime directory.
 type Finder struct {
 	Cluster *kubernetes.Client
 	Layout  layout.Layout

@@ -42,7 +42,7 @@ const floodSize = 4 * unreadChunks
 
 // cluster is an API server with the pod shop-1 in the namespace team.
 type cluster struct {
-	// webSocket and plain answer in place of the pod, unless they are nil.
+	// webSocket and plain respond in place of the pod, unless they are nil.
 	webSocket, plain http.HandlerFunc
 	// tunnels counts those that were opened, and cutOff is the number of the last one that no longer reaches the node.
 	tunnels, cutOff atomic.Int32
@@ -267,7 +267,7 @@ func TestSilence(t *testing.T) {
 		t.Helper()
 		c := &cluster{webSocket: func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }}
 		_, err := Open(t.Context(), c.config(t), "team", "shop-1")
-		require.ErrorIs(t, err, errNoAnswer)
+		require.ErrorIs(t, err, errNoResponse)
 	})
 	run("the node is gone behind the API server", func(t *testing.T) {
 		t.Helper()

@@ -52,7 +52,7 @@ func newTunnel(ctx context.Context) *tunnel {
 
 // run speaks SPDY on wire until the tunnel has ended.
 //
-// The probes of TCP reach only the API server, or a gateway before it. Pings reach the node, and are answered also
+// The probes of TCP reach only the API server, or a gateway before it. Pings reach the node, and get a response also
 // while the pod's process is stopped. The silence is counted in ticks, so that a pause of this process is none.
 func (t *tunnel) run(wire net.Conn) {
 	watched := &watchedConn{Conn: wire, end: t.end}
@@ -79,7 +79,7 @@ func (t *tunnel) run(wire net.Conn) {
 		}
 		quiet += deadpeer.ProbeInterval
 		heard := watched.heard.Swap(false)
-		if heard || t.stalled.Load() > 0 { // a full buffer also holds up the answers to pings
+		if heard || t.stalled.Load() > 0 { // a full buffer also holds up the responses to pings
 			quiet = 0
 		}
 	}

@@ -34,9 +34,9 @@ const (
 	maxRefusal = 1 << 10
 )
 
-var errNoAnswer = fmt.Errorf("the cluster has not responded within %s; check the network connection and the pod's node", openTimeout)
+var errNoResponse = fmt.Errorf("the cluster has not responded within %s; check the network connection and the pod's node", openTimeout)
 
-// upgrade returns a connection on which the pod's node speaks SPDY. If the cluster does not answer, it calls giveUp,
+// upgrade returns a connection on which the pod's node speaks SPDY. If the cluster does not respond, it calls giveUp,
 // which must end ctx. The caller ends ctx after an error too, which closes what is left.
 func upgrade(ctx context.Context, giveUp context.CancelCauseFunc, config *rest.Config, namespace, pod string) (net.Conn, error) {
 	u := &upgrader{giveUp: giveUp, proxy: config.Proxy}
@@ -82,7 +82,7 @@ type upgrader struct {
 // RoundTrip asks for a WebSocket first, as kubectl does, because many gateways pass on no other upgrade. Plain SPDY is
 // for clusters before Kubernetes 1.31, and for users who may create pods/portforward but not get it.
 func (u *upgrader) RoundTrip(req *http.Request) (*http.Response, error) {
-	late := time.AfterFunc(openTimeout, func() { u.giveUp(errNoAnswer) })
+	late := time.AfterFunc(openTimeout, func() { u.giveUp(errNoResponse) })
 	defer late.Stop()
 	var first, second error
 	u.wire, first = u.webSocket(req)

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// demandTimeout is short, because an answer without the demand is still useful.
+	// demandTimeout is short, because a response without the demand is still useful.
 	demandTimeout = 5 * time.Second
 	// patience is how long work may wait before the app counts as stuck. KEDA polls every 30 seconds by default.
 	patience = 2 * time.Minute

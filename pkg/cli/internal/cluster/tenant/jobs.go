@@ -174,7 +174,7 @@ func (j jobs) findOne(ctx context.Context, key schedulerapi.Key) (record, error)
 	return record{}, status.Error(codes.NotFound, "job not found")
 }
 
-// find fails if no sidecar answers, or if the prefix names an app or an actor type that none of them can reach.
+// find fails if no sidecar responds, or if the prefix names an app or an actor type that none of them can reach.
 // Failures of other sidecars do not matter for such a prefix.
 func (j jobs) find(ctx context.Context, prefix string) (*search, error) {
 	s := &search{prefix: prefix, records: make(map[string]record)}

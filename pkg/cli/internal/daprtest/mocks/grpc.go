@@ -50,11 +50,11 @@ func (s *Set) serveRPC(name string, stream grpc.ServerStream) (proto.Message, er
 		if verb := in.GetHttpExtension().GetVerb(); verb != commonv1.HTTPExtension_NONE {
 			r.Verb = verb.String()
 		}
-		answer, err := s.receiveRPC(ctx, r)
+		reply, err := s.receiveRPC(ctx, r)
 		if err != nil {
 			return nil, err
 		}
-		return &commonv1.InvokeResponse{Data: &anypb.Any{Value: answer.data}, ContentType: answer.Headers["content-type"]}, nil
+		return &commonv1.InvokeResponse{Data: &anypb.Any{Value: reply.data}, ContentType: reply.Headers["content-type"]}, nil
 	case method == runtimev1.AppCallback_OnTopicEvent_FullMethodName:
 		var in runtimev1.TopicEventRequest
 		if err := stream.RecvMsg(&in); err != nil {
@@ -71,30 +71,30 @@ func (s *Set) serveRPC(name string, stream grpc.ServerStream) (proto.Message, er
 		}
 		r := newRequest(name, strings.TrimPrefix(method, "/"), header, in.ProtoReflect().GetUnknown())
 		r.delivery = false
-		answer, err := s.receiveRPC(ctx, r)
+		reply, err := s.receiveRPC(ctx, r)
 		if err != nil {
 			return nil, err
 		}
-		out.ProtoReflect().SetUnknown(answer.data)
+		out.ProtoReflect().SetUnknown(reply.data)
 		return &out, nil
 	}
 }
 
 // receiveRPC is answer for gRPC. It sets the headers, and turns a failing answer into an error.
 func (s *Set) receiveRPC(ctx context.Context, r *Request) (*Answer, error) {
-	answer, err := s.answer(ctx, r)
+	reply, err := s.reply(ctx, r)
 	if err != nil {
 		return nil, status.Error(codes.Unimplemented, err.Error())
 	}
-	header := metadata.New(answer.Headers)
+	header := metadata.New(reply.Headers)
 	header.Delete("content-type")
 	switch err := grpc.SetHeader(ctx, header); {
 	case err != nil:
 		return nil, err
-	case answer.Status < http.StatusOK:
-		return nil, status.Error(codes.Code(answer.Status), answer.failure())
-	case answer.Status >= http.StatusMultipleChoices:
-		return nil, status.Error(apierror.GRPCCode(answer.Status), answer.failure())
+	case reply.Status < http.StatusOK:
+		return nil, status.Error(codes.Code(reply.Status), reply.failure())
+	case reply.Status >= http.StatusMultipleChoices:
+		return nil, status.Error(apierror.GRPCCode(reply.Status), reply.failure())
 	}
-	return answer, nil
+	return reply, nil
 }

@@ -116,24 +116,24 @@ func (s *Set) callTool(ctx context.Context, r *Request) any {
 		}
 		return result
 	}
-	answer, err := s.answer(ctx, r)
+	reply, err := s.reply(ctx, r)
 	switch {
 	case err != nil:
 		return text(err.Error(), true)
-	case answer.recorded != nil:
-		return json.RawMessage(answer.data)
-	case answer.httpStatus() >= http.StatusBadRequest:
-		return text(answer.failure(), true)
+	case reply.recorded != nil:
+		return json.RawMessage(reply.data)
+	case reply.httpStatus() >= http.StatusBadRequest:
+		return text(reply.failure(), true)
 	}
-	result := text(string(answer.data), false)
+	result := text(string(reply.data), false)
 	var object map[string]json.RawMessage
-	if json.Unmarshal(answer.data, &object) != nil || object == nil {
+	if json.Unmarshal(reply.data, &object) != nil || object == nil {
 		return result
 	}
 	var content []struct{ Type string }
 	if json.Unmarshal(object["content"], &content) == nil && len(content) > 0 && content[0].Type != "" { // it is a whole result
-		return json.RawMessage(answer.data)
+		return json.RawMessage(reply.data)
 	}
-	result["structuredContent"] = json.RawMessage(answer.data)
+	result["structuredContent"] = json.RawMessage(reply.data)
 	return result
 }

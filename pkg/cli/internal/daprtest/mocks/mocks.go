@@ -294,9 +294,9 @@ func (s *Set) receive(r *Request) (*Answer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	m := s.mocks[r.Mock]
-	answer := m.take(r)
-	if s.note(r, answer != nil); answer != nil {
-		return answer, nil
+	reply := m.take(r)
+	if s.note(r, reply != nil); reply != nil {
+		return reply, nil
 	}
 	field, value := "method", r.Method
 	if r.Operation != "" {

@@ -111,7 +111,7 @@ func TestAnswersOfAFile(t *testing.T) {
 	require.NoError(t, s.Start(answers))
 	ask := func(last string) mockapi.Choice {
 		prompt := mockapi.Prompt{Messages: []mockapi.Message{{Content: "sunny"}, {Content: last}}}
-		a, err := s.answer(t.Context(), requestOf("model", "app", mockapi.Question{Prompt: prompt}))
+		a, err := s.reply(t.Context(), requestOf("model", "app", mockapi.Question{Prompt: prompt}))
 		require.NoError(t, err)
 		return a.completion(prompt).Choices[0]
 	}
@@ -180,7 +180,7 @@ func TestDelayEndsWithTheCall(t *testing.T) {
 	require.NoError(t, add(s, `{"mock": "mail", "delay": "10m"}`))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
-	_, err := s.answer(ctx, &Request{Mock: "mail"})
+	_, err := s.reply(ctx, &Request{Mock: "mail"})
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 }
 

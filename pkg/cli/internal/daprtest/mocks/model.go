@@ -18,15 +18,15 @@ func (s *Set) serveModel(w http.ResponseWriter, r *http.Request, name string) {
 		return
 	}
 	request := requestOf(name, r.URL.Query().Get("from"), q)
-	answer, err := s.answer(r.Context(), request)
+	reply, err := s.reply(r.Context(), request)
 	var response mockapi.Response
 	switch {
 	case err != nil: // with a status below 500, no policy asks again
 		response = mockapi.Response{Status: http.StatusBadRequest, Error: err.Error()}
-	case answer.recorded != nil:
-		response = *answer.recorded
+	case reply.recorded != nil:
+		response = *reply.recorded
 	default:
-		response = answer.completion(q.Prompt)
+		response = reply.completion(q.Prompt)
 	}
 	response.Choices = slices.Clone(response.Choices)
 	for i := range response.Choices {

@@ -91,7 +91,7 @@ func (s *Set) serveCall(w http.ResponseWriter, r *http.Request, name string) {
 	request := newRequest(name, strings.TrimPrefix(r.URL.Path, "/"), r.Header, data)
 	request.Verb, request.Query, request.Truncated = r.Method, r.URL.RawQuery, request.Truncated || err != nil
 	request.question = mockapi.Question{Verb: r.Method, Method: request.Method, Query: request.Query, Header: r.Header, Body: string(data)}
-	answer, err := s.answer(r.Context(), request)
+	reply, err := s.reply(r.Context(), request)
 	if err != nil {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusNotImplemented)
@@ -99,11 +99,11 @@ func (s *Set) serveCall(w http.ResponseWriter, r *http.Request, name string) {
 		return
 	}
 	w.Header()["Content-Type"] = nil // the server would guess one for a recorded answer that has none
-	for name, value := range answer.Headers {
+	for name, value := range reply.Headers {
 		w.Header().Set(name, value)
 	}
-	w.WriteHeader(answer.httpStatus())
-	_, _ = w.Write(answer.data) // the caller may have left
+	w.WriteHeader(reply.httpStatus())
+	_, _ = w.Write(reply.data) // the caller may have left
 }
 
 // httpStatus differs from Status only if a gRPC app shares its name with another mock.
@@ -132,18 +132,18 @@ func (s *Set) callBinding(name string, r *http.Request) mockapi.Result {
 	if err := json.NewDecoder(r.Body).Decode(&call); err != nil { // the sidecar limits its size
 		return mockapi.Result{Error: err.Error()}
 	}
-	answer, err := s.answer(r.Context(), &Request{
+	reply, err := s.reply(r.Context(), &Request{
 		Mock: name, From: r.URL.Query().Get("from"), Operation: call.Operation, Metadata: call.Metadata, Content: contentOf(call.Data),
 	})
 	if err != nil {
 		return mockapi.Result{Error: err.Error()}
 	}
-	result := mockapi.Result{Data: answer.data, Metadata: answer.Metadata}
-	if contentType, ok := answer.Headers["content-type"]; ok {
+	result := mockapi.Result{Data: reply.data, Metadata: reply.Metadata}
+	if contentType, ok := reply.Headers["content-type"]; ok {
 		result.ContentType = &contentType
 	}
-	if answer.httpStatus() >= http.StatusBadRequest {
-		result.Error = answer.failure()
+	if reply.httpStatus() >= http.StatusBadRequest {
+		result.Error = reply.failure()
 	}
 	return result
 }

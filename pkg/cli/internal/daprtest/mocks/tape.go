@@ -30,23 +30,23 @@ func requestOf(name, from string, q mockapi.Question) *Request {
 	return r
 }
 
-// answer records a request, and returns its answer after the delay. The error says what to do if there is none.
-func (s *Set) answer(ctx context.Context, r *Request) (*Answer, error) {
+// reply records a request, and returns its answer after the delay. The error says what to do if there is none.
+func (s *Set) reply(ctx context.Context, r *Request) (*Answer, error) {
 	s.mu.Lock()
 	tape, delays := s.mocks[r.Mock].tape, s.delays
 	s.mu.Unlock()
 	if tape == nil {
-		answer, err := s.receive(r)
-		if err != nil || answer.delay == 0 {
-			return answer, err
+		reply, err := s.receive(r)
+		if err != nil || reply.delay == 0 {
+			return reply, err
 		}
 		select {
-		case <-time.After(answer.delay):
+		case <-time.After(reply.delay):
 		case <-delays.Done():
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		return answer, nil
+		return reply, nil
 	}
 	response, err := tape.Replay(r.Mock, r.question)
 	s.mu.Lock()

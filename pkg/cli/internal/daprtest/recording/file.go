@@ -158,7 +158,7 @@ func (f file) encode() ([]byte, error) {
 	return text, err
 }
 
-// pathOf returns the place of a new file in the folder. Its first part is only for people.
+// pathOf returns the place of a new file in the directory. Its first part is only for people.
 func pathOf(name string, q mockapi.Question, lines []string) string {
 	about := q.Verb + " " + q.Method + q.Tool
 	if q.ListTools {

@@ -1,5 +1,5 @@
 // Package recording keeps the answers of models, MCP servers and HTTPEndpoints for "dapr test --record", and finds them
-// for --replay. Each distinct request has a file, so that runs of single tests, and branches, add to a folder without
+// for --replay. Each distinct request has a file, so that runs of single tests, and branches, add to a directory without
 // conflicts. docs/guide/mocks.md describes the files.
 package recording
 
@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
 
-// maxTotal limits the files of a folder, and the exchanges that a run keeps until its end, in bytes.
+// maxTotal limits the files of a directory, and the exchanges that a run keeps until its end, in bytes.
 const maxTotal = 256 << 20
 
 // Folder has the recordings of one run. It is safe for concurrent use.
@@ -43,7 +43,7 @@ type entry struct {
 	lines, literal []string
 }
 
-// Open reads a folder. To record, it creates the folder if that is missing. The error names every damaged file.
+// Open reads a directory. To record, it creates the directory if that is missing. The error names every damaged file.
 func Open(path string, record bool) (*Folder, error) {
 	f := &Folder{path: path, records: record, entries: make(map[string][]*entry), secrets: make(secrets)}
 	if record {
@@ -51,13 +51,13 @@ func Open(path string, record bool) (*Folder, error) {
 			return nil, fmt.Errorf("the recording cannot be written: %w", err)
 		}
 	}
-	_, folders, err := yamlfile.List(path)
+	_, dirs, err := yamlfile.List(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("there is no recording in %s: make one with --record", path)
 	}
 	errs, total := []error{err}, 0
-	for _, folder := range folders {
-		files, _, err := yamlfile.List(folder)
+	for _, dir := range dirs {
+		files, _, err := yamlfile.List(dir)
 		errs = append(errs, err)
 		for _, name := range files {
 			size, err := f.read(name)
@@ -135,10 +135,10 @@ func bestMatch(entries []*entry, lines []string, pattern func(*entry) []string) 
 
 // Session is the part of one environment in a run. It is safe for concurrent use.
 type Session struct {
-	folder      *Folder
+	dir         *Folder
 	environment string
 
-	// The lock of the folder guards these. calls is for recording, and served for replaying.
+	// The lock of the directory guards these. calls is for recording, and served for replaying.
 	calls  []call
 	served map[*entry]int
 }
@@ -152,7 +152,7 @@ type call struct {
 func (f *Folder) Session(environment string) *Session {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	s := &Session{folder: f, environment: environment, served: make(map[*entry]int)}
+	s := &Session{dir: f, environment: environment, served: make(map[*entry]int)}
 	f.sessions = append(f.sessions, s)
 	return s
 }
@@ -161,7 +161,7 @@ func (f *Folder) Session(environment string) *Session {
 // work on the texts is left to Save.
 func (s *Session) Record(name string, x mockapi.Exchange) error {
 	size := len(x.Response.Body) + len(strings.Join(linesOf(x.Question), ""))
-	f := s.folder
+	f := s.dir
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch encodings := x.Question.Header.Get("Content-Encoding") + x.Response.Headers["content-encoding"]; {
@@ -181,7 +181,7 @@ func (s *Session) Record(name string, x mockapi.Exchange) error {
 // Replay returns the next response to a request. When there is none left, it repeats the last. The error for a request
 // that was not recorded shows its difference from the nearest one, in lines that are safe to print.
 func (s *Session) Replay(name string, q mockapi.Question) (mockapi.Response, error) {
-	f, lines := s.folder, linesOf(normal(q))
+	f, lines := s.dir, linesOf(normal(q))
 	e := f.find(name, q, lines)
 	if e == nil {
 		return mockapi.Response{}, f.notRecorded(name, q, lines)

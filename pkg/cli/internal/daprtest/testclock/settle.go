@@ -26,7 +26,7 @@ type work struct {
 	process testapi.Process
 }
 
-// round is what all processes have answered to one probe. The status has their sums, without work and counts.
+// round is what all processes have responded to one probe. The status has their sums, without work and counts.
 type round struct {
 	testapi.Status
 	work   []work
@@ -44,15 +44,15 @@ func (c *Clock) ask(ctx context.Context, probe testapi.Probe) (round, error) {
 		return round{}, err
 	}
 	probe.Offset = c.Offset()
-	answers := make([]testapi.Status, len(all))
+	responses := make([]testapi.Status, len(all))
 	testapi.Each(ctx, all, func(ctx context.Context, i int, p testapi.Process) {
-		if err := c.world.Call(ctx, p, testapi.StatusPath, probe, &answers[i]); err != nil {
-			answers[i].Add(testapi.Workflow, "it does not respond: "+err.Error()) // it may run an activity
+		if err := c.world.Call(ctx, p, testapi.StatusPath, probe, &responses[i]); err != nil {
+			responses[i].Add(testapi.Workflow, "it does not respond: "+err.Error()) // it may run an activity
 		}
 	})
 	r := round{counts: make(map[testapi.Process]uint64, len(all))}
-	awaitTransit := len(probe.Except) > 0 && slices.ContainsFunc(answers, func(s testapi.Status) bool { return s.TimeLimits })
-	for i, s := range answers {
+	awaitTransit := len(probe.Except) > 0 && slices.ContainsFunc(responses, func(s testapi.Status) bool { return s.TimeLimits })
+	for i, s := range responses {
 		r.counts[all[i]] = s.Count
 		if s.InTransit && awaitTransit {
 			s.Add(testapi.Workflow, "an activity has just been scheduled, or has just timed out")

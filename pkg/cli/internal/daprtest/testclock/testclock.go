@@ -193,7 +193,7 @@ func (c *Clock) step(ctx context.Context, next time.Time, offset time.Duration) 
 		return fmt.Errorf("record the time: %w", err)
 	}
 	all, err := c.world.Processes()
-	// The scheduler may notice the new time by itself, so it learns it last. A process that does not answer learns it
+	// The scheduler may notice the new time by itself, so it learns it last. A process that does not respond learns it
 	// from the next probe, whose failure is reported.
 	for _, service := range []bool{false, true} {
 		testapi.Each(context.WithoutCancel(ctx), all, func(ctx context.Context, _ int, p testapi.Process) {

@@ -14,30 +14,30 @@ import (
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
-// script is a process whose answers a test makes up.
+// script is a process whose responses a test makes up.
 type script struct {
-	mu     sync.Mutex
-	probes int
-	answer func(probe int, p testapi.Probe, now time.Time, s *testapi.Status)
-	mode   *testapi.Mode
-	world  *testapi.World
+	mu      sync.Mutex
+	probes  int
+	respond func(probe int, p testapi.Probe, now time.Time, s *testapi.Status)
+	mode    *testapi.Mode
+	world   *testapi.World
 }
 
 func (p *script) Probe(_ context.Context, probe testapi.Probe, s *testapi.Status) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.probes++
-	p.answer(p.probes, probe, p.mode.Now(), s)
+	p.respond(p.probes, probe, p.mode.Now(), s)
 }
 
 func start(t *testing.T, p *script) *testclock.Clock {
 	t.Helper()
-	folder := t.TempDir()
-	w, err := testapi.Create(folder)
+	dir := t.TempDir()
+	w, err := testapi.Create(dir)
 	require.NoError(t, err)
 	t.Cleanup(w.Close)
 	p.world = w
-	p.mode, err = testapi.Join(folder)
+	p.mode, err = testapi.Join(dir)
 	require.NoError(t, err)
 	stop, err := p.mode.Serve("shop", p)
 	require.NoError(t, err)
@@ -47,7 +47,7 @@ func start(t *testing.T, p *script) *testclock.Clock {
 
 // Work can pass from a process that is asked late to one that was asked early, so that a round sees none.
 func TestQuietNeedsTwoEqualRounds(t *testing.T) {
-	p := &script{answer: func(probe int, _ testapi.Probe, _ time.Time, s *testapi.Status) {
+	p := &script{respond: func(probe int, _ testapi.Probe, _ time.Time, s *testapi.Status) {
 		if s.Count = uint64(min(probe, 5)); probe == 6 {
 			s.Add(testapi.Running, "late work runs")
 		}
@@ -59,13 +59,13 @@ func TestQuietNeedsTwoEqualRounds(t *testing.T) {
 }
 
 func TestQuietNamesEndlessShortWork(t *testing.T) {
-	c := start(t, &script{answer: func(probe int, _ testapi.Probe, _ time.Time, s *testapi.Status) { s.Count = uint64(probe) }})
+	c := start(t, &script{respond: func(probe int, _ testapi.Probe, _ time.Time, s *testapi.Status) { s.Count = uint64(probe) }})
 	assert.EqualError(t, c.Quiet(t.Context(), 0), "not idle after 0s: new calls or events keep coming")
 }
 
 func TestAdvanceSaysHowFarItGot(t *testing.T) {
 	due := time.Now().Add(24 * time.Hour)
-	c := start(t, &script{answer: func(_ int, _ testapi.Probe, now time.Time, s *testapi.Status) {
+	c := start(t, &script{respond: func(_ int, _ testapi.Probe, now time.Time, s *testapi.Status) {
 		if s.Due(due); !due.After(now) {
 			s.Add(testapi.Running, "the job\nhangs")
 		}
@@ -77,7 +77,7 @@ func TestAdvanceSaysHowFarItGot(t *testing.T) {
 }
 
 func TestExceptTakesAnyPartOfALine(t *testing.T) {
-	c := start(t, &script{answer: func(_ int, _ testapi.Probe, _ time.Time, s *testapi.Status) {
+	c := start(t, &script{respond: func(_ int, _ testapi.Probe, _ time.Time, s *testapi.Status) {
 		s.Add(testapi.Running, "the job\nhangs")
 	}})
 	for _, part := range []string{"hangs", "app shop", `app shop: the job\nhangs`} {
@@ -88,7 +88,7 @@ func TestExceptTakesAnyPartOfALine(t *testing.T) {
 
 func TestExceptWaitsForAnActivityOnItsWayOnlyWithTimeLimits(t *testing.T) {
 	var limits atomic.Bool
-	c := start(t, &script{answer: func(_ int, _ testapi.Probe, _ time.Time, s *testapi.Status) {
+	c := start(t, &script{respond: func(_ int, _ testapi.Probe, _ time.Time, s *testapi.Status) {
 		s.Add(testapi.Workflow, "the activity charge runs")
 		s.InTransit, s.TimeLimits = true, limits.Load()
 	}})
@@ -100,7 +100,7 @@ func TestExceptWaitsForAnActivityOnItsWayOnlyWithTimeLimits(t *testing.T) {
 // looping has a timer that is due in an hour, and sets a new one whenever that has fired.
 func looping(describe func(testapi.Probe, *testapi.Status)) *script {
 	var due time.Time
-	return &script{answer: func(_ int, p testapi.Probe, now time.Time, s *testapi.Status) {
+	return &script{respond: func(_ int, p testapi.Probe, now time.Time, s *testapi.Status) {
 		if !due.After(now) {
 			due = now.Add(time.Hour)
 		}
@@ -159,7 +159,7 @@ func TestSkipLetsTheTestRaiseAnEvent(t *testing.T) {
 
 // In the middle of a jump, some processes have the new time and others do not.
 func TestOldProbeStartsNothing(t *testing.T) {
-	p := &script{answer: func(int, testapi.Probe, time.Time, *testapi.Status) { t.Error("the part is asked") }}
+	p := &script{respond: func(int, testapi.Probe, time.Time, *testapi.Status) { t.Error("the part is asked") }}
 	c := start(t, p)
 	all, err := p.world.Processes()
 	require.NoError(t, err)
@@ -167,7 +167,7 @@ func TestOldProbeStartsNothing(t *testing.T) {
 	assert.ErrorIs(t, c.Quiet(t.Context(), 0), testclock.ErrBusy)
 }
 
-func TestJoinRefusesAnotherFolder(t *testing.T) {
+func TestJoinRefusesAnotherDirectory(t *testing.T) {
 	_, err := testapi.Join(t.TempDir())
 	assert.ErrorContains(t, err, `DAPR_TEST_WORLD does not name the directory of a running "dapr test"`)
 }
@@ -176,7 +176,7 @@ func TestJoinRefusesAnotherFolder(t *testing.T) {
 func ticking(start time.Time, fired *atomic.Int32, describe func(time.Time, *testapi.Status)) *script {
 	due := start
 	after := func(t time.Time) (time.Time, bool) { return t.Add(time.Second - t.Sub(start)%time.Second), true }
-	return &script{answer: func(_ int, p testapi.Probe, now time.Time, s *testapi.Status) {
+	return &script{respond: func(_ int, p testapi.Probe, now time.Time, s *testapi.Status) {
 		describe(now, s)
 		if now.Before(start) { // another job will create it
 			s.Due(start)
@@ -205,7 +205,7 @@ func TestJumpSkipsAJobThatItHasStarted(t *testing.T) {
 }
 
 func TestJumpRefusesTooManySingleFirings(t *testing.T) {
-	c := start(t, &script{answer: func(_ int, _ testapi.Probe, _ time.Time, s *testapi.Status) {
+	c := start(t, &script{respond: func(_ int, _ testapi.Probe, _ time.Time, s *testapi.Status) {
 		s.Firings, s.Busiest, s.BusiestFirings = testapi.MaxFirings+1, "the job once", 1
 	}})
 	err := c.Advance(t.Context(), time.Hour, time.Minute)

@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// RunPrefix begins the name of a test run's folder, which has its runtime folder.
+	// RunPrefix begins the name of a test run's directory, which has its runtime directory.
 	RunPrefix = "dapr-test-"
-	// ControlDir is the name of the testapi.World beside that runtime folder.
+	// ControlDir is the name of the testapi.World beside that runtime directory.
 	ControlDir = "control"
 )
 
-// TimelineOf returns the timeline of a runtime folder. It is the real time unless that belongs to a running or a kept test run.
+// TimelineOf returns the timeline of a runtime directory. It is the real time unless that belongs to a running or a kept test run.
 func TimelineOf(l layout.Layout) testapi.Timeline {
 	run := filepath.Dir(l.Root)
 	if !strings.HasPrefix(filepath.Base(run), RunPrefix) {
@@ -26,10 +26,10 @@ func TimelineOf(l layout.Layout) testapi.Timeline {
 }
 
 // TimelineFor is TimelineOf for a command, which has the real time in a cluster.
-func TimelineFor(folder func() (layout.Layout, error), kubernetes bool) testapi.Timeline {
-	if kubernetes || folder == nil {
+func TimelineFor(dir func() (layout.Layout, error), kubernetes bool) testapi.Timeline {
+	if kubernetes || dir == nil {
 		return testapi.Timeline{}
 	}
-	l, _ := folder() // without one, the command fails anyway
+	l, _ := dir() // without one, the command fails anyway
 	return TimelineOf(l)
 }

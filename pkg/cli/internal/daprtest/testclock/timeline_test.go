@@ -14,10 +14,10 @@ import (
 
 func TestOnlyATestRunHasAVirtualClock(t *testing.T) {
 	for name, want := range map[string]time.Duration{RunPrefix + "123": time.Hour, "home": 0} {
-		folder := filepath.Join(t.TempDir(), name)
-		world, err := testapi.Create(filepath.Join(folder, ControlDir))
+		dir := filepath.Join(t.TempDir(), name)
+		world, err := testapi.Create(filepath.Join(dir, ControlDir))
 		require.NoError(t, err)
 		require.NoError(t, world.RecordOffset(time.Hour))
-		assert.Equal(t, want, TimelineOf(layout.Layout{Root: filepath.Join(folder, layout.FolderName)}).Offset(), name)
+		assert.Equal(t, want, TimelineOf(layout.Layout{Root: filepath.Join(dir, layout.FolderName)}).Offset(), name)
 	}
 }

@@ -63,6 +63,6 @@ func (o *Ops) UnusedFaults(ctx context.Context) (unused testapi.UnusedFaults, er
 	if err != nil {
 		return unused, err
 	}
-	answers, err := ask[testapi.UnusedFaults](ctx, o.world, ps.service, testapi.UnusedPath, nil)
-	return answers[0], err
+	responses, err := ask[testapi.UnusedFaults](ctx, o.world, ps.service, testapi.UnusedPath, nil)
+	return responses[0], err
 }

@@ -52,18 +52,18 @@ func (o *Ops) processes() (processes, error) {
 	return ps, err
 }
 
-// ask calls a route of some processes at once, and returns their answers in the same order.
+// ask calls a route of some processes at once, and returns their responses in the same order.
 func ask[Out any](ctx context.Context, w *testapi.World, all []testapi.Process, path string, in any) ([]Out, error) {
-	answers, errs := make([]Out, len(all)), make([]error, len(all))
+	responses, errs := make([]Out, len(all)), make([]error, len(all))
 	testapi.Each(ctx, all, func(ctx context.Context, i int, p testapi.Process) {
-		if err := w.Call(ctx, p, path, in, &answers[i]); err != nil {
+		if err := w.Call(ctx, p, path, in, &responses[i]); err != nil {
 			errs[i] = fmt.Errorf("%s: %w", p, err)
 		}
 	})
-	return answers, errors.Join(errs...)
+	return responses, errors.Join(errs...)
 }
 
-// tell is ask for a route without an answer.
+// tell is ask for a route without a response.
 func (o *Ops) tell(ctx context.Context, all []testapi.Process, path string, in any) error {
 	_, err := ask[struct{}](ctx, o.world, all, path, in)
 	return err
@@ -86,12 +86,12 @@ func (ps processes) of(app string) ([]testapi.Process, error) {
 
 // category returns that of a component of the sidecars, such as "state". app names them in the error, and may be empty.
 func (o *Ops) category(ctx context.Context, sidecars []testapi.Process, app, component string) (string, error) {
-	answers, err := ask[map[string]string](ctx, o.world, sidecars, testapi.ComponentsPath, nil)
+	responses, err := ask[map[string]string](ctx, o.world, sidecars, testapi.ComponentsPath, nil)
 	if err != nil {
 		return "", err
 	}
 	all := make(map[string]string)
-	for _, a := range answers {
+	for _, a := range responses {
 		maps.Copy(all, a)
 	}
 	switch category := all[component]; {

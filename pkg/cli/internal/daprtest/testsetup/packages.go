@@ -21,14 +21,14 @@ import (
 // which the compiler will report.
 func (s *Setup) sources(extension string) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
-		folder, own := filepath.Dir(s.Path), filepath.Base(s.Path)
-		entries, _ := os.ReadDir(folder)
+		dir, own := filepath.Dir(s.Path), filepath.Base(s.Path)
+		entries, _ := os.ReadDir(dir)
 		for _, entry := range entries {
 			name := entry.Name()
 			if name == own || filepath.Ext(name) != extension {
 				continue
 			}
-			text, err := textfile.Read(filepath.Join(folder, name))
+			text, err := textfile.Read(filepath.Join(dir, name))
 			if err == nil && !yield(name, text) {
 				return
 			}
@@ -36,12 +36,12 @@ func (s *Setup) sources(extension string) iter.Seq2[string, []byte] {
 	}
 }
 
-// fitGo chooses the package of the folder's tests, or else that of its other files. It leaves out a second TestMain.
-func fitGo(s *Setup, folder string) error {
+// fitGo chooses the package of the directory's tests, or else that of its other files. It leaves out a second TestMain.
+func fitGo(s *Setup, dir string) error {
 	var ofTests, ofCode, ofOtherBuilds string
 	for name, text := range s.sources(".go") {
 		file, _ := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution) // It returns what it could parse.
-		built, _ := build.Default.MatchFile(folder, name)
+		built, _ := build.Default.MatchFile(dir, name)
 		switch {
 		case strings.HasSuffix(name, "_test.go"): // Integration tests often have a build tag.
 			ofTests = cmp.Or(ofTests, file.Name.Name)
@@ -73,20 +73,20 @@ const javaName = `[\pL_$][\pL\pN_$]*`
 var (
 	// javaPackage matches the declaration after any comments.
 	javaPackage = regexp.MustCompile(`^(?:\s|//[^\n]*\n|/\*(?:[^*]|\*+[^*/])*\*+/)*package\s+(` + javaName + `(?:\.` + javaName + `)*)\s*;`)
-	// javaFolder matches a package in the layout of Maven and Gradle.
-	javaFolder = regexp.MustCompile(`/src/[^/]+/java/(` + javaName + `(?:/` + javaName + `)*)$`)
+	// javaDir matches a package in the layout of Maven and Gradle.
+	javaDir = regexp.MustCompile(`/src/[^/]+/java/(` + javaName + `(?:/` + javaName + `)*)$`)
 )
 
-// fitJava chooses the package of the folder's classes, or else the one that its path names.
-func fitJava(s *Setup, folder string) error {
-	name, err := s.javaPackage(folder)
+// fitJava chooses the package of the directory's classes, or else the one that its path names.
+func fitJava(s *Setup, dir string) error {
+	name, err := s.javaPackage(dir)
 	if name != "" {
 		s.Text = strings.Replace(s.Text, "\nimport ", "\npackage "+name+";\n\nimport ", 1)
 	}
 	return err
 }
 
-func (s *Setup) javaPackage(folder string) (string, error) {
+func (s *Setup) javaPackage(dir string) (string, error) {
 	hasClasses := false
 	for _, text := range s.sources(".java") {
 		if m := javaPackage.FindSubmatch(text); m != nil {
@@ -97,11 +97,11 @@ func (s *Setup) javaPackage(folder string) (string, error) {
 	if hasClasses {
 		return "", nil
 	}
-	if _, err := os.Stat(filepath.Join(folder, "src")); err == nil {
+	if _, err := os.Stat(filepath.Join(dir, "src")); err == nil {
 		return "", errors.New(`a class beside the directory src would not be compiled: name the directory of your tests, as in "dapr test init junit src/test/java/com/example"`)
 	}
-	absolute, err := filepath.Abs(folder)
-	if m := javaFolder.FindStringSubmatch(filepath.ToSlash(absolute)); m != nil {
+	absolute, err := filepath.Abs(dir)
+	if m := javaDir.FindStringSubmatch(filepath.ToSlash(absolute)); m != nil {
 		return strings.ReplaceAll(m[1], "/", "."), nil
 	}
 	return "", err

@@ -22,10 +22,10 @@ var files embed.FS
 
 // runner describes the set-up for one test runner.
 type runner struct {
-	// template is in the folder files. Without ".txt", it is the name of the file that is written.
+	// template is in the directory files. Without ".txt", it is the name of the file that is written.
 	template string
-	// fit adapts the text to the source files of a folder, which need not exist. It may be nil.
-	fit func(s *Setup, folder string) error
+	// fit adapts the text to the source files of a directory, which need not exist. It may be nil.
+	fit func(s *Setup, dir string) error
 	// example is a first test, and command runs it.
 	example, command string
 }
@@ -48,7 +48,7 @@ test("a day later", async () => { await dapr.advance("1d"); });`},
 // Runners returns the names of the test runners, sorted.
 func Runners() []string { return slices.Sorted(maps.Keys(runners)) }
 
-// Setup is the file for a test runner in one folder.
+// Setup is the file for a test runner in one directory.
 type Setup struct {
 	// Path is where the file belongs, and Text its content.
 	Path, Text string
@@ -58,8 +58,8 @@ type Setup struct {
 	Todo string
 }
 
-// New returns the set-up for one of Runners in a folder, which need not exist. It writes nothing.
-func New(name, folder string) (*Setup, error) {
+// New returns the set-up for one of Runners in a directory, which need not exist. It writes nothing.
+func New(name, dir string) (*Setup, error) {
 	r, known := runners[name]
 	if !known {
 		return nil, fmt.Errorf("there is no set-up for %q: use one of %s", name, strings.Join(Runners(), ", "))
@@ -69,18 +69,18 @@ func New(name, folder string) (*Setup, error) {
 		return nil, err
 	}
 	s := &Setup{
-		Path:    filepath.Join(folder, strings.TrimSuffix(r.template, ".txt")),
+		Path:    filepath.Join(dir, strings.TrimSuffix(r.template, ".txt")),
 		Text:    withUnixLines(text), // Git may have converted them on Windows.
 		Example: r.example,
 		Command: r.command,
 	}
 	if r.fit != nil {
-		err = r.fit(s, folder)
+		err = r.fit(s, dir)
 	}
 	return s, err
 }
 
-// Write creates the file and its folder. It never changes a file that exists: created is false if that has the same
+// Write creates the file and its directory. It never changes a file that exists: created is false if that has the same
 // text, and any other text is an error.
 func (s *Setup) Write() (created bool, err error) {
 	if err := os.MkdirAll(filepath.Dir(s.Path), 0o755); err != nil {

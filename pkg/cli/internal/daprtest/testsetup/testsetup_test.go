@@ -14,33 +14,33 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testsetup"
 )
 
-// folderWith returns a new folder with the files.
-func folderWith(t *testing.T, files map[string]string) string {
+// dirWith returns a new directory with the files.
+func dirWith(t *testing.T, files map[string]string) string {
 	t.Helper()
-	folder := t.TempDir()
+	dir := t.TempDir()
 	for name, text := range files {
-		path := filepath.Join(folder, name)
+		path := filepath.Join(dir, name)
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
 	}
-	return folder
+	return dir
 }
 
-func setup(t *testing.T, runner, folder string) *testsetup.Setup {
+func setup(t *testing.T, runner, dir string) *testsetup.Setup {
 	t.Helper()
-	s, err := testsetup.New(runner, folder)
+	s, err := testsetup.New(runner, dir)
 	require.NoError(t, err)
 	return s
 }
 
 // The samples' copies are what the tests run and the linters check.
 func TestSamplesHaveTheUnchangedFiles(t *testing.T) {
-	for folder, runners := range map[string][]string{"checkout/tests": testsetup.Runners(), "agent/tests": {"pytest"}, "patterns/tests": {"pytest"}} {
+	for dir, runners := range map[string][]string{"checkout/tests": testsetup.Runners(), "agent/tests": {"pytest"}, "patterns/tests": {"pytest"}} {
 		for _, runner := range runners {
-			s := setup(t, runner, filepath.Join("../../../../../samples", folder))
+			s := setup(t, runner, filepath.Join("../../../../../samples", dir))
 			text, err := os.ReadFile(s.Path)
 			require.NoError(t, err)
-			assert.Equal(t, s.Text, string(text), `remove the file, and run "dapr test init %s samples/%s"`, runner, folder)
+			assert.Equal(t, s.Text, string(text), `remove the file, and run "dapr test init %s samples/%s"`, runner, dir)
 		}
 	}
 }
@@ -73,7 +73,7 @@ func TestGoPackage(t *testing.T) {
 		"shop_test": {"shop.go": "package shop", "shop_test.go": "//go:build integration\n\npackage shop_test"},
 		"tagged":    {"a.go": "//go:build integration\n\npackage tagged"},
 	} {
-		s := setup(t, "go", folderWith(t, files))
+		s := setup(t, "go", dirWith(t, files))
 		assert.Contains(t, s.Text, "\npackage "+want+"\n")
 		assert.Contains(t, s.Text, "func TestMain(")
 		assert.Empty(t, s.Todo)
@@ -81,7 +81,7 @@ func TestGoPackage(t *testing.T) {
 }
 
 func TestGoHasOneTestMain(t *testing.T) {
-	s := setup(t, "go", folderWith(t, map[string]string{"main_test.go": "package shop\nfunc TestMain(m *testing.M) {}"}))
+	s := setup(t, "go", dirWith(t, map[string]string{"main_test.go": "package shop\nfunc TestMain(m *testing.M) {}"}))
 	assert.NotContains(t, s.Text, "TestMain")
 	assert.Contains(t, s.Todo, "main_test.go has a TestMain: call stopDapr()")
 	_, err := parser.ParseFile(token.NewFileSet(), "", s.Text, 0)
@@ -89,20 +89,20 @@ func TestGoHasOneTestMain(t *testing.T) {
 }
 
 func TestJavaPackage(t *testing.T) {
-	root := folderWith(t, map[string]string{
+	root := dirWith(t, map[string]string{
 		"flat/A.java":                "\ufeff/*\npackage licence;\n**/\r\n// package note;\r\npackage com.shop ;",
 		"src/test/java/plain/A.java": "class A {}",
 	})
-	for folder, want := range map[string]string{
+	for dir, want := range map[string]string{
 		"flat":                     "com.shop",
 		"src/test/java/org/büro":   "org.büro",
 		"src/test/java/plain":      "",
 		"src/test/java":            "",
 		"src/test/java/no-package": "",
 	} {
-		_, declaration, _ := strings.Cut(setup(t, "junit", filepath.Join(root, folder)).Text, "\npackage ")
+		_, declaration, _ := strings.Cut(setup(t, "junit", filepath.Join(root, dir)).Text, "\npackage ")
 		got, _, _ := strings.Cut(declaration, ";")
-		assert.Equal(t, want, got, folder)
+		assert.Equal(t, want, got, dir)
 	}
 	_, err := testsetup.New("junit", root)
 	assert.ErrorContains(t, err, "name the directory of your tests")
@@ -113,7 +113,7 @@ func FuzzJavaPackage(f *testing.F) {
 	f.Add("/* a */ package com.shop;")
 	f.Add("package a; class B {}")
 	f.Fuzz(func(t *testing.T, class string) {
-		text := setup(t, "junit", folderWith(t, map[string]string{"A.java": class})).Text
+		text := setup(t, "junit", dirWith(t, map[string]string{"A.java": class})).Text
 		assert.Regexp(t, `^//.*\n\n(package [\pL\pN_$.]+;\n\n)?import static `, text)
 	})
 }

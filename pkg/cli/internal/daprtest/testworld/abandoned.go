@@ -15,66 +15,66 @@ import (
 )
 
 // An environment is abandoned if its run was killed together with the watchdog, or had no watchdog, as on Windows. A later
-// run finds it by these files in its folder.
+// run finds it by these files in its directory.
 const (
 	// lockFile is locked while the environment lasts, and removed at its end.
 	lockFile = "run.lock"
-	// recordFile has a folderRecord. It is written after the lock is taken.
+	// recordFile has a dirRecord. It is written after the lock is taken.
 	recordFile = "run.json"
 )
 
-// recordVersion is the version of a folderRecord and of an addressRecord.
+// recordVersion is the version of a dirRecord and of an addressRecord.
 const recordVersion = 1
 
-// folderRecord has what a later run needs to clean up after an environment.
-type folderRecord struct {
+// dirRecord has what a later run needs to clean up after an environment.
+type dirRecord struct {
 	Version int `json:"version"`
 	// Run is in the marker of all processes of the environment.
 	Run  uuid.UUID `json:"run"`
 	Keep bool      `json:"keep"`
 }
 
-// lockFolder marks the folder as that of a running environment, until unlockFolder is called.
-func (e *environment) lockFolder() (err error) {
-	e.unlockFolder, err = filelock.Acquire(filepath.Join(e.folder, lockFile))
+// lockDir marks the directory as that of a running environment, until unlockDir is called.
+func (e *environment) lockDir() (err error) {
+	e.unlockDir, err = filelock.Acquire(filepath.Join(e.directory, lockFile))
 	if err != nil {
 		return err
 	}
-	record := folderRecord{Version: recordVersion, Run: uuid.MustParse(e.footprint.Run), Keep: e.opts.Keep}
-	return writeJSONFile(filepath.Join(e.folder, recordFile), record)
+	record := dirRecord{Version: recordVersion, Run: uuid.MustParse(e.footprint.Run), Keep: e.opts.Keep}
+	return writeJSONFile(filepath.Join(e.directory, recordFile), record)
 }
 
-// environmentFolders lists the folders of the user's environments in the system's temporary folder.
-func environmentFolders(temporary string) []string {
+// environmentDirs lists the directories of the user's environments in the system's temporary directory.
+func environmentDirs(temporary string) []string {
 	entries, _ := os.ReadDir(temporary) // Some systems let nobody list it.
-	var folders []string
+	var dirs []string
 	for _, entry := range entries {
 		if strings.HasPrefix(entry.Name(), testclock.RunPrefix) && entry.IsDir() && belongsToUser(entry) {
-			folders = append(folders, filepath.Join(temporary, entry.Name()))
+			dirs = append(dirs, filepath.Join(temporary, entry.Name()))
 		}
 	}
-	return folders
+	return dirs
 }
 
 // removeAbandoned cleans up after all abandoned environments of the user.
 func (e *environment) removeAbandoned() {
-	for _, folder := range environmentFolders(filepath.Dir(e.folder)) {
-		if folder == e.folder {
+	for _, directory := range environmentDirs(filepath.Dir(e.directory)) {
+		if directory == e.directory {
 			continue
 		}
-		if err := e.removeIfAbandoned(folder); err != nil {
-			e.opts.Warn("A killed test run has left %s: %v", folder, err)
+		if err := e.removeIfAbandoned(directory); err != nil {
+			e.opts.Warn("A killed test run has left %s: %v", directory, err)
 		}
 	}
 }
 
-// removeIfAbandoned kills the processes of an abandoned environment, and removes its folder unless that is kept.
-func (e *environment) removeIfAbandoned(folder string) error {
-	record, ok := readFolderRecord(folder)
+// removeIfAbandoned kills the processes of an abandoned environment, and removes its directory unless that is kept.
+func (e *environment) removeIfAbandoned(directory string) error {
+	record, ok := readDirRecord(directory)
 	if !ok {
 		return nil
 	}
-	unlock, abandoned := filelock.TryAcquire(filepath.Join(folder, lockFile))
+	unlock, abandoned := filelock.TryAcquire(filepath.Join(directory, lockFile))
 	if !abandoned {
 		return nil
 	}
@@ -82,14 +82,14 @@ func (e *environment) removeIfAbandoned(folder string) error {
 	unlockErr := unlock()
 	var removeErr error
 	if !record.Keep {
-		removeErr = os.RemoveAll(folder)
+		removeErr = os.RemoveAll(directory)
 	}
 	return errors.Join(killErr, unlockErr, removeErr)
 }
 
-// readFolderRecord returns false if a folder has no valid record of this version.
-func readFolderRecord(folder string) (record folderRecord, ok bool) {
-	if err := readJSONFile(filepath.Join(folder, recordFile), &record); err != nil {
+// readDirRecord returns false if a directory has no valid record of this version.
+func readDirRecord(directory string) (record dirRecord, ok bool) {
+	if err := readJSONFile(filepath.Join(directory, recordFile), &record); err != nil {
 		return record, false
 	}
 	return record, record.Version == recordVersion && record.Run != uuid.Nil

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// belongsToUser reports whether an entry of the temporary folder belongs to the user.
+// belongsToUser reports whether an entry of the temporary directory belongs to the user.
 func belongsToUser(e fs.DirEntry) bool {
 	info, err := e.Info()
 	return err == nil && int(info.Sys().(*syscall.Stat_t).Uid) == os.Geteuid()

@@ -2,5 +2,5 @@ package testworld
 
 import "io/fs"
 
-// belongsToUser returns true, because each user has a temporary folder of their own.
+// belongsToUser returns true, because each user has a temporary directory of their own.
 func belongsToUser(fs.DirEntry) bool { return true }

@@ -22,8 +22,8 @@ import (
 // maxRequest limits the body of a request to the test API, in bytes.
 const maxRequest = 1 << 20
 
-// answerTimeout is how long an environment that has ended waits until its last answers are sent.
-const answerTimeout = 10 * time.Second
+// responseTimeout is how long an environment that has ended waits until its last responses are sent.
+const responseTimeout = 10 * time.Second
 
 var (
 	// errInput is in the error for a request that cannot be understood.
@@ -39,7 +39,7 @@ type apiServer struct {
 	server     *http.Server
 	// stopped is closed when the server has stopped accepting connections.
 	stopped chan struct{}
-	// deleteRequested tells that a test waits for the answer to DELETE /environment.
+	// deleteRequested tells that a test waits for the response to DELETE /environment.
 	deleteRequested atomic.Bool
 }
 
@@ -80,9 +80,9 @@ func (s *apiServer) variables() []string {
 // close stops the server. It waits for running requests only if one of them is DELETE /environment.
 func (s *apiServer) close() {
 	if s.deleteRequested.Load() {
-		ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), responseTimeout)
 		defer cancel()
-		_ = s.server.Shutdown(ctx) // After the time-out, Close cuts the answer off.
+		_ = s.server.Shutdown(ctx) // After the time-out, Close cuts the response off.
 	}
 	_ = s.server.Close() // No caller is left who could act on an error.
 	<-s.stopped
@@ -108,7 +108,7 @@ func (s *apiServer) hasToken(r *http.Request) bool {
 	return subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+s.token)) == 1
 }
 
-// handle adds a route whose body, if it has one, is the JSON of In. The answer is the result of f, or else its error.
+// handle adds a route whose body, if it has one, is the JSON of In. The response is the result of f, or else its error.
 func handle[In any](mux *http.ServeMux, pattern string, f func(*http.Request, In) (any, error)) {
 	mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 		var in In
@@ -124,7 +124,7 @@ func handle[In any](mux *http.ServeMux, pattern string, f func(*http.Request, In
 			writeError(w, statusOf(err), err.Error())
 			return
 		}
-		writeAnswer(w, http.StatusOK, out)
+		writeResponse(w, http.StatusOK, out)
 	})
 }
 
@@ -138,15 +138,15 @@ func statusOf(err error) int {
 	return http.StatusInternalServerError
 }
 
-type errorAnswer struct {
+type errorResponse struct {
 	Error string `json:"error"`
 }
 
 func writeError(w http.ResponseWriter, status int, message string) {
-	writeAnswer(w, status, errorAnswer{Error: message})
+	writeResponse(w, status, errorResponse{Error: message})
 }
 
-func writeAnswer(w http.ResponseWriter, status int, body any) {
+func writeResponse(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	var text strings.Builder

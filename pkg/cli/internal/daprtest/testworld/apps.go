@@ -26,7 +26,7 @@ import (
 const envKeys = "DAPR_ENV_KEYS"
 
 // overrides is the Configuration that each sidecar reads after its own. Its arguments are the port for traces and
-// the folder of the registry of sidecars.
+// the directory of the registry of sidecars.
 const overrides = `apiVersion: dapr.io/v1alpha1
 kind: Configuration
 metadata: {name: test}
@@ -137,7 +137,7 @@ func (e *environment) isolate(apps []runner.RunOptions, res *resources, now func
 			return nil, err
 		}
 	}
-	return warnings, res.mocks.Start(e.opts.answers)
+	return warnings, res.mocks.Start(e.opts.responses)
 }
 
 // isolateApp changes an app so that it shares nothing that it listens on or writes to with another environment.
@@ -170,7 +170,7 @@ func (e *environment) isolateApp(app *runner.RunOptions, res *resources) error {
 	return nil
 }
 
-// overrideRunOptions replaces the folders, addresses and variables that the user has chosen for "dapr run".
+// overrideRunOptions replaces the directories, addresses and variables that the user has chosen for "dapr run".
 func (e *environment) overrideRunOptions(app *runner.RunOptions) {
 	app.Layout = e.layout
 	app.LogFolder = ""
@@ -189,7 +189,7 @@ func (e *environment) overrideRunOptions(app *runner.RunOptions) {
 	app.SchedulerHostAddress = ""
 
 	app.Env = e.footprint.Mark(withoutOuter(app.Env))
-	app.Env = append(app.Env, "DAPR_RUNTIME_PATH="+e.folder)
+	app.Env = append(app.Env, "DAPR_RUNTIME_PATH="+e.directory)
 	app.Isolation.Session = e.run.session
 	app.Isolation.Env = append(withoutOuter(app.Isolation.Env), e.testMode.Env(), "OTEL_EXPORTER_OTLP_ENDPOINT=", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=")
 }
@@ -233,22 +233,22 @@ func (e *environment) configureSidecars(apps []runner.RunOptions, res *resources
 	if err != nil {
 		return err
 	}
-	config := filepath.Join(e.folder, "overrides.yaml")
+	config := filepath.Join(e.directory, "overrides.yaml")
 	if err := os.WriteFile(config, fmt.Appendf(nil, overrides, tracesPort, e.layout.Instances()), 0o600); err != nil {
 		return err
 	}
 	newRedis := func() (int, error) { return e.addServer("redis") }
-	if err := res.replace(e.folder, newRedis); err != nil {
+	if err := res.replace(e.directory, newRedis); err != nil {
 		return err
 	}
 	for i := range apps {
 		app := &apps[i]
-		// The app id cannot name the folder, because two ids may differ only in case.
-		folder := filepath.Join(e.folder, "resources", strconv.Itoa(i))
-		if err := writeResources(folder, res.byApp[app.AppID]); err != nil {
+		// The app id cannot name the directory, because two ids may differ only in case.
+		directory := filepath.Join(e.directory, "resources", strconv.Itoa(i))
+		if err := writeResources(directory, res.byApp[app.AppID]); err != nil {
 			return err
 		}
-		app.ResourcesPaths = []string{folder}
+		app.ResourcesPaths = []string{directory}
 		app.Isolation.Args = []string{"--config", pathflag.Quote(config)}
 		e.addBrokerVariables(app)
 	}

@@ -5,7 +5,7 @@
 //
 //   - A run is one call of [Run]. It starts the first environment, and further ones when tests ask for them. The further
 //     environments end before the first one does, and all of them live in this process.
-//   - An environment is one isolated copy of the apps. It has its own temporary folder, ports, virtual time and test API,
+//   - An environment is one isolated copy of the apps. It has its own temporary directory, ports, virtual time and test API,
 //     and its own local service with the broker, the stores and the scheduler.
 //   - An owner is the test or the shell that has asked for an environment, with "dapr test up" or POST /environments. It
 //     gets the environment's variables, and gives the environment back when it is done. An environment without an owner

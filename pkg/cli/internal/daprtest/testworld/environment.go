@@ -37,10 +37,10 @@ type environment struct {
 	// name is the one that a test has given to a further environment, or is empty.
 	name string
 
-	// folder is the temporary folder. It contains the runtime folder, which layout describes.
-	folder       string
-	layout       layout.Layout
-	unlockFolder func() error
+	// directory is the temporary directory. It contains the runtime directory, which layout describes.
+	directory string
+	layout    layout.Layout
+	unlockDir func() error
 	// footprint marks the processes of the environment, so that they can be found after this process is killed.
 	footprint  process.Footprint
 	supervisor *process.Supervisor
@@ -107,13 +107,13 @@ func (e *environment) execute(ctx, forced context.Context) (Result, error) {
 	var out outcome
 	defer e.announceEnd(&out)
 
-	if err := e.createFolder(); err != nil {
+	if err := e.createDir(); err != nil {
 		closeErr := e.close(context.Background())
 		out.err = errors.Join(err, closeErr)
 		return out.Result, out.err
 	}
 	if e.opts.Keep {
-		out.Kept = e.folder
+		out.Kept = e.directory
 	}
 
 	out.Code, out.err = e.startAndTest(ctx, forced)
@@ -145,33 +145,33 @@ func (e *environment) execute(ctx, forced context.Context) (Result, error) {
 	return out.Result, out.err
 }
 
-// createFolder makes the temporary folder. Unless it is kept, the watchdog removes it if this process is killed. Call close,
+// createDir makes the temporary directory. Unless it is kept, the watchdog removes it if this process is killed. Call close,
 // also after an error.
-func (e *environment) createFolder() (err error) {
-	e.folder, err = makeTemporaryFolder()
+func (e *environment) createDir() (err error) {
+	e.directory, err = makeTemporaryDir()
 	if err != nil {
 		return fmt.Errorf("create the directory of the test run: %w", err)
 	}
-	e.layout = layout.Layout{Root: filepath.Join(e.folder, layout.FolderName)}
+	e.layout = layout.Layout{Root: filepath.Join(e.directory, layout.FolderName)}
 	e.footprint = e.newFootprint()
 	if !e.opts.Keep {
-		e.footprint.Temporary = e.folder
+		e.footprint.Temporary = e.directory
 	}
 	e.supervisor, err = process.NewSupervisor(e.footprint, e.run.session)
 	if err != nil {
 		return err
 	}
-	if err := e.lockFolder(); err != nil {
+	if err := e.lockDir(); err != nil {
 		return err
 	}
 	if err := install.Borrow(e.layout, e.opts.Apps[0].Layout); err != nil {
 		return err
 	}
-	e.testMode, err = testapi.Create(filepath.Join(e.folder, testclock.ControlDir))
+	e.testMode, err = testapi.Create(filepath.Join(e.directory, testclock.ControlDir))
 	return err
 }
 
-func makeTemporaryFolder() (string, error) {
+func makeTemporaryDir() (string, error) {
 	parent, err := filepath.Abs(os.TempDir())
 	if err != nil {
 		return "", err
@@ -275,7 +275,7 @@ func (e *environment) stopAppsAndReport(ctx, forced context.Context, out *outcom
 	}
 }
 
-// close ends the local service, and removes the folder unless it is kept.
+// close ends the local service, and removes the directory unless it is kept.
 func (e *environment) close(ctx context.Context) error {
 	var errs []error
 	if e.testMode != nil {
@@ -287,12 +287,12 @@ func (e *environment) close(ctx context.Context) error {
 	for _, c := range e.closers {
 		errs = append(errs, c.Close())
 	}
-	// The lock goes before the folder, because Windows cannot remove an open file.
-	if e.unlockFolder != nil {
-		errs = append(errs, e.unlockFolder())
+	// The lock goes before the directory, because Windows cannot remove an open file.
+	if e.unlockDir != nil {
+		errs = append(errs, e.unlockDir())
 	}
 	if !e.opts.Keep {
-		errs = append(errs, os.RemoveAll(e.folder))
+		errs = append(errs, os.RemoveAll(e.directory))
 	}
 	if e.supervisor != nil {
 		errs = append(errs, e.supervisor.Close())
@@ -301,7 +301,7 @@ func (e *environment) close(ctx context.Context) error {
 }
 
 // announceEnd passes the outcome to the requests that wait for it. The test API stops only after that, because it must
-// still send the answer to DELETE /environment.
+// still send the response to DELETE /environment.
 func (e *environment) announceEnd(out *outcome) {
 	e.finalReport = slices.Concat(out.Report, out.forOwner)
 	e.finalErr = out.err

@@ -127,7 +127,7 @@ func (r *run) startFurtherEnvironment(in environmentRequest, own *owner) (*envir
 
 	opts := *r.opts
 	opts.Mock = slices.Concat(opts.Mock, in.Mock)
-	opts.addAnswers(in.Answers)
+	opts.addResponses(in.Answers)
 	if !in.StartTime.IsZero() {
 		opts.StartTime = in.StartTime
 	}
@@ -154,7 +154,7 @@ func (r *run) recordEnd(own *owner, label string, report []Section, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.owners, own)
-	// The error of an environment that never became ready was the answer to POST /environments.
+	// The error of an environment that never became ready was the response to POST /environments.
 	if err != nil && own.gotVariables {
 		r.errs = append(r.errs, fmt.Errorf("%s: %w", label, err))
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
-// This file writes what "dapr dashboard --kept" needs to open the folder of an environment that has ended.
+// This file writes what "dapr dashboard --kept" needs to open the directory of an environment that has ended.
 
 // maxKeptActors limits the active actors of a type that a kept run lists.
 const maxKeptActors = 1000
@@ -76,7 +76,7 @@ func describeApp(ctx context.Context, c sidecarapi.Client) (keptapp.App, error) 
 	return kept, nil
 }
 
-// forDashboard returns the components with which the dashboard opens the data of all apps from one folder: the
+// forDashboard returns the components with which the dashboard opens the data of all apps from one directory: the
 // replacements, and the secret stores that have their keys. Apps with equal components share one, through its scopes.
 func (r *resources) forDashboard(apps []runner.RunOptions) []resource.Resource {
 	var all []resource.Resource

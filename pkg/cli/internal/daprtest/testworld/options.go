@@ -17,7 +17,7 @@ const DefaultStartTimeout = 2 * time.Minute
 
 // Options describes a test run.
 type Options struct {
-	// Apps are completed for the user's runtime folder, and have their programs. There is at least one.
+	// Apps are completed for the user's runtime directory, and have their programs. There is at least one.
 	Apps []runner.RunOptions
 	// AppID is the app whose sidecar the command gets as its own.
 	AppID string
@@ -27,12 +27,12 @@ type Options struct {
 	Real []string
 	// Mock has the names of the apps, HTTPEndpoints, bindings, models and MCPServers that are replaced by mocks.
 	Mock []string
-	// Record is the folder that gets the answers of the models, MCPServers and HTTPEndpoints that are not in Mock or Real.
-	// Replay is the folder from which they are served. At most one of them is set.
+	// Record is the directory that gets the responses of the models, MCPServers and HTTPEndpoints that are not in Mock or Real.
+	// Replay is the directory from which they are served. At most one of them is set.
 	Record, Replay string
-	// answers are those that the mocks have before the apps start.
-	answers []mocks.Answer
-	// Keep keeps the folder of each environment. SkipTime moves the clock while a client waits for a workflow.
+	// responses are those that the mocks have before the apps start.
+	responses []mocks.Answer
+	// Keep keeps the directory of each environment. SkipTime moves the clock while a client waits for a workflow.
 	Keep, SkipTime bool
 	// FixedAppPorts keeps the ports that the apps name.
 	FixedAppPorts bool
@@ -65,14 +65,14 @@ type Options struct {
 
 // ReadAnswers gives the mocks the answers in a file before the apps start, and adds their names to Mock.
 func (o *Options) ReadAnswers(path string) error {
-	answers, err := mocks.ReadAnswers(path)
-	o.addAnswers(answers)
+	responses, err := mocks.ReadAnswers(path)
+	o.addResponses(responses)
 	return err
 }
 
-func (o *Options) addAnswers(answers []mocks.Answer) {
-	o.answers, o.Mock = slices.Concat(o.answers, answers), slices.Clone(o.Mock)
-	for _, a := range answers {
+func (o *Options) addResponses(responses []mocks.Answer) {
+	o.responses, o.Mock = slices.Concat(o.responses, responses), slices.Clone(o.Mock)
+	for _, a := range responses {
 		o.Mock = append(o.Mock, a.Mock)
 	}
 }

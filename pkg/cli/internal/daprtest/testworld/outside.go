@@ -65,7 +65,7 @@ type outerPort struct {
 }
 
 // portWarnings returns a sentence for each sign that an app or a test calls a port outside the environment. Call it before
-// the apps are isolated. running has the sidecars of the user's own runtime folder.
+// the apps are isolated. running has the sidecars of the user's own runtime directory.
 func portWarnings(apps []runner.RunOptions, running []instances.Instance, o *Options) []string {
 	const advice = "must read DAPR_HTTP_PORT and DAPR_GRPC_PORT"
 	var warnings []string
@@ -143,8 +143,8 @@ func variableWarnings(env []string, ports map[int]outerPort) []string {
 }
 
 // runningSidecars returns the running sidecars in a registry. It changes nothing there.
-func runningSidecars(folder string) []instances.Instance {
-	entries, _ := instances.Inspect(folder) // An error costs only a warning, so it must not fail the run.
+func runningSidecars(directory string) []instances.Instance {
+	entries, _ := instances.Inspect(directory) // An error costs only a warning, so it must not fail the run.
 	var running []instances.Instance
 	for _, e := range entries {
 		if e.Alive && e.Err == nil {

@@ -71,11 +71,11 @@ func processEnded(pid int) bool { return pid > 0 && !process.Alive(pid) }
 // serveOwner sends the variables to the owner, and waits until ctx ends.
 func (e *environment) serveOwner(ctx context.Context) error {
 	if e.isFirst {
-		file := filepath.Join(e.folder, addressFile)
+		file := filepath.Join(e.directory, addressFile)
 		if err := e.writeAddress(file); err != nil {
 			return err
 		}
-		defer os.Remove(file) // The folder may be kept.
+		defer os.Remove(file) // The directory may be kept.
 	}
 	e.owner.gotVariables = true
 	env := e.commandEnv()
@@ -102,7 +102,7 @@ func (e *environment) serveDelete(in returnRequest) (any, error) {
 		return nil, fmt.Errorf(`%w: this environment ends with the command of "dapr test": `+
 			`send the request to the %s that POST /environments or "dapr test up" has returned`, errConflict, URLEnv)
 	}
-	// The answer repeats these warnings, because nobody reads those of "dapr test up". Their file ends with the folder.
+	// The response repeats these warnings, because nobody reads those of "dapr test up". Their file ends with the directory.
 	invoked := invokedURLs(e.testMode)
 	e.owner.giveBack(!in.Passed)
 	<-e.ended
@@ -114,7 +114,7 @@ func (e *environment) serveDelete(in returnRequest) (any, error) {
 }
 
 // addressFile lets "dapr test down" find the environment of "dapr test up". It has an addressRecord, and is in the
-// environment's folder, which only the user can read.
+// environment's directory, which only the user can read.
 const addressFile = "address.json"
 
 type addressRecord struct {
@@ -134,9 +134,9 @@ func (e *environment) writeAddress(file string) error {
 
 // OwnedBy returns URLEnv and TokenEnv, as NAME=VALUE, for each running environment that has this Options.Owner.
 func OwnedBy(owner int) (all [][]string) {
-	for _, folder := range environmentFolders(os.TempDir()) {
+	for _, directory := range environmentDirs(os.TempDir()) {
 		var a addressRecord
-		if err := readJSONFile(filepath.Join(folder, addressFile), &a); err != nil {
+		if err := readJSONFile(filepath.Join(directory, addressFile), &a); err != nil {
 			continue
 		}
 		if a.Version == recordVersion && a.Owner == owner {

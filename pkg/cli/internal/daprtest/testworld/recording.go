@@ -21,7 +21,7 @@ import (
 // have words such as "localhost".
 const minStoredSecret = 16
 
-// openRecording returns the folder of --record or --replay, or nil.
+// openRecording returns the directory of --record or --replay, or nil.
 func openRecording(o *Options) (*recording.Folder, error) {
 	switch {
 	case o.Record != "":
@@ -45,21 +45,21 @@ func (o *Options) isTaped(r resource.Resource) bool {
 }
 
 // record lets the sidecar of an app report its calls of a resource, and tells the recording which credentials that has.
-func (r *resources) record(app *runner.RunOptions, one resource.Resource, folder *recording.Folder) error {
+func (r *resources) record(app *runner.RunOptions, one resource.Resource, directory *recording.Folder) error {
 	name := one.Head().Name()
 	address, err := r.serve(app.AppID, name, mocks.Recorder)
 	if err != nil {
 		return err
 	}
 	r.annotate(one, mockapi.RecordAnnotation, address)
-	r.hideSecretsOf(app, folder)
+	r.hideSecretsOf(app, directory)
 
 	hide := func(pairs []resource.NameValuePair, areHeaders bool) {
 		for _, p := range pairs {
 			if p.EnvRef != "" {
-				folder.Hide(p.Name, sidecarVariable(app, p.EnvRef), areHeaders)
+				directory.Hide(p.Name, sidecarVariable(app, p.EnvRef), areHeaders)
 			} else if p.Value != nil {
-				folder.Hide(p.Name, string(*p.Value), false)
+				directory.Hide(p.Name, string(*p.Value), false)
 			}
 			if areHeaders && mayBeSecret(p) {
 				r.mocks.OmitHeader(name, strings.ToLower(p.Name))
@@ -70,11 +70,11 @@ func (r *resources) record(app *runner.RunOptions, one resource.Resource, folder
 	case *resource.Component:
 		hide(one.Spec.Metadata, false)
 	case *resource.HTTPEndpoint:
-		folder.Hide("url", one.Spec.BaseURL, false)
+		directory.Hide("url", one.Spec.BaseURL, false)
 		hide(one.Spec.Headers, true)
 	case *resource.MCPServer:
 		if h, _ := one.Server.Endpoint.HTTP(); h != nil {
-			folder.Hide("url", h.URL, false)
+			directory.Hide("url", h.URL, false)
 			hide(h.Headers, true)
 			break
 		}
@@ -85,8 +85,8 @@ func (r *resources) record(app *runner.RunOptions, one resource.Resource, folder
 			if !joined && strings.HasPrefix(arg, "-") && i+1 < len(program.Args) {
 				value = program.Args[i+1]
 			}
-			folder.Hide(flag, value, false)
-			folder.Hide("argument", arg, false)
+			directory.Hide(flag, value, false)
+			directory.Hide("argument", arg, false)
 		}
 	}
 	return nil
@@ -94,13 +94,13 @@ func (r *resources) record(app *runner.RunOptions, one resource.Resource, folder
 
 // hideSecretsOf tells the recording the credentials that an app, a driver or a program can put into a call: those in
 // variables, in .env files, which many apps load themselves, and in local secret stores.
-func (r *resources) hideSecretsOf(app *runner.RunOptions, folder *recording.Folder) {
+func (r *resources) hideSecretsOf(app *runner.RunOptions, directory *recording.Folder) {
 	for _, entry := range slices.Concat(app.Env, app.Isolation.Env) {
 		name, value, _ := strings.Cut(entry, "=")
-		folder.Hide(name, value, false)
+		directory.Hide(name, value, false)
 	}
 	for _, dir := range []string{app.Dir, "."} {
-		redact.EachVariable(dir, func(name, value string) { folder.Hide(name, value, false) })
+		redact.EachVariable(dir, func(name, value string) { directory.Hide(name, value, false) })
 	}
 	for _, c := range resource.Select[*resource.Component](r.byApp[app.AppID]) {
 		for _, p := range c.Spec.Metadata {
@@ -109,7 +109,7 @@ func (r *resources) hideSecretsOf(app *runner.RunOptions, folder *recording.Fold
 			}
 			secrets, _ := secretsfile.Read(secretsfile.Settings{SecretsFile: secretsPath(app, p)}) // the sidecar reports the error
 			for name, values := range secrets {
-				folder.Hide(name, values[name], len(values[name]) >= minStoredSecret)
+				directory.Hide(name, values[name], len(values[name]) >= minStoredSecret)
 			}
 		}
 	}
@@ -124,7 +124,7 @@ func secretsPath(app *runner.RunOptions, p resource.NameValuePair) string {
 	return pathsetting.Base{Home: sidecarVariable(app, home.Variable(runtime.GOOS)), Dir: app.Dir}.SecretsFile(path)
 }
 
-// finishRecording adds what the environment could not record or replay to the answer for its owner, and fails a replay
+// finishRecording adds what the environment could not record or replay to the response for its owner, and fails a replay
 // that has missed a request. After the first environment, which ends last, it saves the recording.
 func (e *environment) finishRecording(out *outcome) {
 	if e.mocks == nil {

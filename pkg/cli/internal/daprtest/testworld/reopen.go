@@ -14,8 +14,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
-// Reopen reserves the ports of the stores in the folder of a kept environment, until release is called. A store whose
-// port is taken by now moves to another one. Reopen leaves other runtime folders alone, and those that are open already.
+// Reopen reserves the ports of the stores in the directory of a kept environment, until release is called. A store whose
+// port is taken by now moves to another one. Reopen leaves other runtime directories alone, and those that are open already.
 func Reopen(l layout.Layout) (release func(), err error) {
 	var reservations []io.Closer
 	release = func() {

@@ -29,7 +29,7 @@ var keptSettings = map[string][]string{
 	"vector":        nil,
 }
 
-// fileDrivers has the driver of each category that is replaced by a file or a folder, and the setting for its path.
+// fileDrivers has the driver of each category that is replaced by a file or a directory, and the setting for its path.
 var fileDrivers = map[string]struct{ driver, pathSetting string }{
 	"binarystore": {"binarystore.localstorage", "rootPath"},
 	"search":      {"search.sqlite", "connectionString"},
@@ -42,8 +42,8 @@ func isReplaceable(c *resource.Component) bool {
 }
 
 // replace turns the replaced components into empty local ones, whose drivers follow the virtual time. Those with the
-// same name share their data. newRedis returns the port of a new embedded Redis. Files are created in folder.
-func (r *resources) replace(folder string, newRedis func() (port int, err error)) error {
+// same name share their data. newRedis returns the port of a new embedded Redis. Files are created in directory.
+func (r *resources) replace(directory string, newRedis func() (port int, err error)) error {
 	var pubsubs []*resource.Component
 	for _, c := range r.replaced {
 		if category(c) == "pubsub" {
@@ -61,7 +61,7 @@ func (r *resources) replace(folder string, newRedis func() (port int, err error)
 		}
 		if d, ok := fileDrivers[category(c)]; ok {
 			// The name cannot name the file, because two names may differ only in case.
-			path := filepath.Join(folder, fmt.Sprint(category(c), slices.Index(names, c.Name())))
+			path := filepath.Join(directory, fmt.Sprint(category(c), slices.Index(names, c.Name())))
 			setDriver(c, d.driver, setting(d.pathSetting, path), setting(testapi.DisposableSetting, "true"))
 			continue
 		}

@@ -24,14 +24,14 @@ func TestStoresOfFilesTextAndVectorsAreIsolated(t *testing.T) {
 	apps := []runner.RunOptions{{AppID: "a", ResourcesPaths: []string{own}}, {AppID: "b", ResourcesPaths: []string{own}}}
 	r, err := loadResources(t.Context(), apps, []string{"real"}, t.Errorf)
 	require.NoError(t, err)
-	folder := t.TempDir()
-	require.NoError(t, r.replace(folder, nil))
+	directory := t.TempDir()
+	require.NoError(t, r.replace(directory, nil))
 
 	want := map[string][]string{
-		"Files": {"binarystore.localstorage", "maxSize=1Mi", "rootPath=" + filepath.Join(folder, "binarystore0"), "daprTestDisposable=true"},
-		"files": {"binarystore.localstorage", "maxSize=1Mi", "rootPath=" + filepath.Join(folder, "binarystore1"), "daprTestDisposable=true"},
-		"near":  {"vector.sqlite", "connectionString=" + filepath.Join(folder, "vector2"), "daprTestDisposable=true"},
-		"text":  {"search.sqlite", "connectionString=" + filepath.Join(folder, "search3"), "daprTestDisposable=true"},
+		"Files": {"binarystore.localstorage", "maxSize=1Mi", "rootPath=" + filepath.Join(directory, "binarystore0"), "daprTestDisposable=true"},
+		"files": {"binarystore.localstorage", "maxSize=1Mi", "rootPath=" + filepath.Join(directory, "binarystore1"), "daprTestDisposable=true"},
+		"near":  {"vector.sqlite", "connectionString=" + filepath.Join(directory, "vector2"), "daprTestDisposable=true"},
+		"text":  {"search.sqlite", "connectionString=" + filepath.Join(directory, "search3"), "daprTestDisposable=true"},
 		"real":  {"vector.sqlite", "connectionString=mine", "rootPath=mine", "maxSize=1Mi"},
 	}
 	for _, app := range apps {

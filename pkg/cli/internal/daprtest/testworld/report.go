@@ -32,7 +32,7 @@ type Section struct {
 	Lines []string
 }
 
-// reportText formats a report for an answer of the test API. Each section begins with a line break.
+// reportText formats a report for a response of the test API. Each section begins with a line break.
 func reportText(report []Section) string {
 	var b strings.Builder
 	for _, s := range report {
@@ -85,7 +85,7 @@ func crashes(g *runner.Group) (report []Section, err error) {
 }
 
 // reportUnusedFaults warns of each fault that has never hit, because the test that has injected it may prove nothing.
-// It returns the same for the answer to DELETE /environment.
+// It returns the same for the response to DELETE /environment.
 func (e *environment) reportUnusedFaults(ctx context.Context) []Section {
 	if e.service.Ended() {
 		return nil
@@ -165,7 +165,7 @@ func (e *environment) deadLettersIn(ctx context.Context, scope actors.Scope) (al
 	if err != nil {
 		return nil // No sidecar has started.
 	}
-	subscribers, _ := topics.List(ctx, sidecars, topics.Selection{}) // If a sidecar has ended, the answers of the others still count.
+	subscribers, _ := topics.List(ctx, sidecars, topics.Selection{}) // If a sidecar has ended, the responses of the others still count.
 	for _, sub := range subscribers {
 		if sub.DeadLetters == nil || sub.DeadLetters.Events == 0 {
 			continue

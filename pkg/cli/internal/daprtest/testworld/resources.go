@@ -136,7 +136,7 @@ func (r *resources) applyConfiguration(app *runner.RunOptions, all []resource.Re
 			r.denied = append(r.denied, c)
 			continue
 		}
-		// A Configuration in a folder of resources has no effect.
+		// A Configuration in a directory of resources has no effect.
 		if one.Head().Kind != resource.KindConfiguration {
 			effective = append(effective, one)
 		}
@@ -241,13 +241,13 @@ func sortedList(texts []string) string {
 	return cmp.Or(strings.Join(sorted, ", "), "none")
 }
 
-// writeResources creates a folder with these resources.
-func writeResources(folder string, all []resource.Resource) error {
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+// writeResources creates a directory with these resources.
+func writeResources(directory string, all []resource.Resource) error {
+	if err := os.MkdirAll(directory, 0o700); err != nil {
 		return err
 	}
 	for i, r := range all {
-		file := filepath.Join(folder, fmt.Sprintf("%05d.yaml", i))
+		file := filepath.Join(directory, fmt.Sprintf("%05d.yaml", i))
 		if err := writeJSONFile(file, r); err != nil {
 			return fmt.Errorf("%s: copy the %s %s: %w", r.Head().Source, r.Head().Kind, r.Head().Name(), err)
 		}

@@ -39,7 +39,7 @@ func parseDuration(field, text string) (time.Duration, error) {
 	return d, nil
 }
 
-// Time is the answer of the routes of the clock.
+// Time is the response of the routes of the clock.
 type Time struct {
 	Now time.Time `json:"now"`
 	// Offset is how far the clock is ahead, as a duration of Go.
@@ -59,7 +59,7 @@ type Jump struct {
 	Wait
 }
 
-// Advanced is the answer of POST /advance.
+// Advanced is the response of POST /advance.
 type Advanced struct {
 	Time
 	Skipped testclock.Skipped `json:"skipped,omitzero"`
@@ -102,7 +102,7 @@ type ResetRequest struct {
 	Wait
 }
 
-// ResetAnswer is the answer of POST /reset.
+// ResetAnswer is the response of POST /reset.
 type ResetAnswer struct {
 	// KeptJobs has the names of KeepJobs that a job or a reminder has.
 	KeptJobs []string `json:"keptJobs,omitempty"`

@@ -20,7 +20,7 @@ type Result struct {
 	Interrupted bool
 	// Report is what the apps have left after a failure.
 	Report []Section
-	// Kept is the folder that contains the kept runtime folder, or "".
+	// Kept is the directory that contains the kept runtime directory, or "".
 	Kept string
 }
 
@@ -68,7 +68,7 @@ func Run(ctx context.Context, o *Options) (Result, error) {
 		}
 	}()
 
-	folder, err := openRecording(o)
+	directory, err := openRecording(o)
 	if err != nil {
 		return Result{}, printable.KeepLines(err)
 	}
@@ -79,7 +79,7 @@ func Run(ctx context.Context, o *Options) (Result, error) {
 	r := &run{
 		opts:      o,
 		session:   session,
-		recording: folder,
+		recording: directory,
 		execute:   func(e *environment) (Result, error) { return e.execute(ctx, forced) },
 		slots:     make(chan struct{}, o.MaxEnvironments),
 		owners:    make(map[*owner]bool),

@@ -25,20 +25,20 @@ import (
 
 // launchService starts the local service, and does not wait for it.
 func (e *environment) launchService() error {
-	folder := e.layout.LocalService()
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+	directory := e.layout.LocalService()
+	if err := os.MkdirAll(directory, 0o700); err != nil {
 		return err
 	}
 	if err := e.chooseBroker(); err != nil {
 		return fmt.Errorf("prepare the broker: %w", err)
 	}
-	log, err := os.Create(localservice.Log(folder))
+	log, err := os.Create(localservice.Log(directory))
 	if err != nil {
 		return err
 	}
 	defer log.Close() // The service has its own handle of the file.
 	program := filepath.Join(filepath.Dir(e.opts.Apps[0].Daprd), layout.ExecutableName(layout.ControlPlane))
-	cmd := exec.Command(program, "local", "--folder", folder)
+	cmd := exec.Command(program, "local", "--folder", directory)
 	cmd.Env = append(withoutOuter(e.opts.Env), e.testMode.Env())
 	cmd.Stdout = log
 	cmd.Stderr = log

@@ -12,10 +12,10 @@ import (
 )
 
 func TestAMisspelledFieldIsReportedOnce(t *testing.T) {
-	folder := t.TempDir()
+	directory := t.TempDir()
 	const store = "apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: store}\nspec: {type: state.in-memory, versoin: v1}\n"
-	require.NoError(t, os.WriteFile(filepath.Join(folder, "store.yaml"), []byte(store), 0o600))
-	apps := []runner.RunOptions{{AppID: "a", ResourcesPaths: []string{folder}}, {AppID: "b", ResourcesPaths: []string{folder}}}
+	require.NoError(t, os.WriteFile(filepath.Join(directory, "store.yaml"), []byte(store), 0o600))
+	apps := []runner.RunOptions{{AppID: "a", ResourcesPaths: []string{directory}}, {AppID: "b", ResourcesPaths: []string{directory}}}
 	var warnings []string
 	r, err := loadResources(t.Context(), apps, nil, func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) })
 	require.NoError(t, err)

@@ -31,7 +31,7 @@ const (
 
 // Options describes a check.
 type Options struct {
-	// StartTimeout limits each start of the command, and TurnTimeout each answer of its worker.
+	// StartTimeout limits each start of the command, and TurnTimeout each response of its worker.
 	StartTimeout, TurnTimeout time.Duration
 	// Strict counts an instance with a warning as failed.
 	Strict bool
@@ -44,7 +44,7 @@ type Options struct {
 
 // Run replays all instances of a source against the command that launch starts. sidecar is the address of its sidecar.
 //
-// Each round replays the instances in a new process, to find code whose answers differ. It replays several instances at
+// Each round replays the instances in a new process, to find code whose responses differ. It replays several instances at
 // once. If the worker hangs or crashes, it replays each of these alone, and starts the command again as often as that
 // takes. So only an instance that stops the worker by itself has such a finding.
 func Run(ctx context.Context, s Source, sidecar string, launch testworld.Launch, o Options) (_ Report, err error) {

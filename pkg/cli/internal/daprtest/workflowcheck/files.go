@@ -65,8 +65,8 @@ type savedFiles string
 // storePrefix keeps the name of a store from being ".." or that of a device.
 const storePrefix = "store-"
 
-func savedFilesIn(folder, appID string) savedFiles {
-	return savedFiles(filepath.Join(folder, "files-v1", "app-"+url.QueryEscape(appID)))
+func savedFilesIn(dir, appID string) savedFiles {
+	return savedFiles(filepath.Join(dir, "files-v1", "app-"+url.QueryEscape(appID)))
 }
 
 func (s savedFiles) path(store, name string) string {
@@ -109,13 +109,13 @@ func (s savedFiles) open() (Files, error) {
 
 // SavingIn returns Files that also write what is read to a directory of saved histories, for FromFolder. Only a replay
 // shows which files an instance needs, because references to payloads are a matter of the SDK.
-func (f Files) SavingIn(folder, appID string) Files {
+func (f Files) SavingIn(dir, appID string) Files {
 	return Files{Stores: f.Stores, Read: func(ctx context.Context, store, name string) ([]byte, error) {
 		data, err := f.Read(ctx, store, name)
 		if err != nil {
 			return nil, err
 		}
-		path := savedFilesIn(folder, appID).path(store, name)
+		path := savedFilesIn(dir, appID).path(store, name)
 		if err = os.MkdirAll(filepath.Dir(path), 0o700); err == nil {
 			err = atomicfile.WriteTemporary(path, data, 0o600)
 		}

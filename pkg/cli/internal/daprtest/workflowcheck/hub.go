@@ -40,13 +40,13 @@ type hub struct {
 	items     chan *protos.WorkflowRequest
 
 	mu sync.Mutex
-	// turns has the turns that wait for an answer, by instance id: answers have nothing else to tell them apart.
+	// turns has the turns that wait for a response, by instance id: responses have nothing else to tell them apart.
 	turns map[string]*turn
 }
 
 type turn struct {
-	answer chan *protos.WorkflowResponse
-	done   chan struct{}
+	response chan *protos.WorkflowResponse
+	done     chan struct{}
 }
 
 func newHub(ctx context.Context, sidecar grpc.ClientConnInterface, r *reads) (*hub, *grpc.Server) {
@@ -55,7 +55,7 @@ func newHub(ctx context.Context, sidecar grpc.ClientConnInterface, r *reads) (*h
 	return h, grpc.NewServer(grpc.UnknownServiceHandler(h.serve), grpc.MaxRecvMsgSize(maxFile), grpc.WaitForHandlers(true))
 }
 
-// ask returns the worker's answer to a request. An error means that the worker is lost.
+// ask returns the worker's response to a request. An error means that the worker is lost.
 func (h *hub) ask(req *protos.WorkflowRequest, timeout time.Duration) (*protos.WorkflowResponse, error) {
 	t := h.begin(req.GetInstanceId())
 	defer h.end(req.GetInstanceId(), t)
@@ -64,15 +64,15 @@ func (h *hub) ask(req *protos.WorkflowRequest, timeout time.Duration) (*protos.W
 	for items := h.items; ; items = nil {
 		select {
 		case items <- req:
-		case answer := <-t.answer:
-			return answer, nil
+		case response := <-t.response:
+			return response, nil
 		case <-h.alive.Done():
 			return nil, context.Cause(h.alive)
 		}
 	}
 }
 
-// begin waits until no other turn has the id. A folder can have several histories of one instance.
+// begin waits until no other turn has the id. A directory can have several histories of one instance.
 func (h *hub) begin(id string) *turn {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -81,7 +81,7 @@ func (h *hub) begin(id string) *turn {
 		<-other.done
 		h.mu.Lock()
 	}
-	h.turns[id] = &turn{answer: make(chan *protos.WorkflowResponse, 1), done: make(chan struct{})}
+	h.turns[id] = &turn{response: make(chan *protos.WorkflowResponse, 1), done: make(chan struct{})}
 	return h.turns[id]
 }
 
@@ -146,11 +146,11 @@ func (h *hub) sendItems(stream grpc.ServerStream) error {
 	}
 }
 
-func (h *hub) complete(answer *protos.WorkflowResponse) proto.Message {
+func (h *hub) complete(response *protos.WorkflowResponse) proto.Message {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if t := h.turns[answer.GetInstanceId()]; t != nil && len(t.answer) == 0 {
-		t.answer <- answer
+	if t := h.turns[response.GetInstanceId()]; t != nil && len(t.response) == 0 {
+		t.response <- response
 	}
 	return new(protos.CompleteTaskResponse)
 }

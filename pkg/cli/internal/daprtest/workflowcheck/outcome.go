@@ -15,8 +15,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
-// A random branch agrees with itself half of the time. So each process answers a checkpoint several times: for the first
-// instances that pass a place in the code, and wherever the answer does not fit. The cost of a pass then depends on the
+// A random branch agrees with itself half of the time. So each process responds to a checkpoint several times: for the first
+// instances that pass a place in the code, and wherever the response does not fit. The cost of a pass then depends on the
 // size of the code, and not on the number of instances.
 const (
 	repetitions    = 10
@@ -158,7 +158,7 @@ func (c *checker) compare(workflow string, events []*protos.HistoryEvent, ask fu
 	var (
 		comparison replay.Comparison
 		mismatch   *replay.Mismatch
-		answer     *protos.WorkflowResponse
+		response   *protos.WorkflowResponse
 		sampled    bool
 	)
 	points := replay.Checkpoints(events)
@@ -166,11 +166,11 @@ func (c *checker) compare(workflow string, events []*protos.HistoryEvent, ask fu
 		if n == 0 {
 			o.version = replay.Version(point.Past)
 		}
-		if answer, lost = ask(point.Past, point.New); lost != nil {
+		if response, lost = ask(point.Past, point.New); lost != nil {
 			return o, lost
 		}
 		before := o.digest
-		mismatch, o.digest = comparison.Add(point, answer), before.Add(answer)
+		mismatch, o.digest = comparison.Add(point, response), before.Add(response)
 		sample := c.takeSample(point.Path())
 		sampled = sampled || sample
 		for repeated := 1; repeated < repetitions && c.round < processes && (sample || mismatch != nil); repeated++ {
@@ -179,7 +179,7 @@ func (c *checker) compare(workflow string, events []*protos.HistoryEvent, ask fu
 				return o, lost
 			}
 			if before.Add(other) != o.digest {
-				return notDeterministic(workflow, outcomeAt(point, answer), outcomeAt(point, other)), nil
+				return notDeterministic(workflow, outcomeAt(point, response), outcomeAt(point, other)), nil
 			}
 		}
 		if mismatch != nil {
@@ -187,7 +187,7 @@ func (c *checker) compare(workflow string, events []*protos.HistoryEvent, ask fu
 		}
 	}
 	if mismatch == nil {
-		mismatch = cmp.Or(comparison.Moved(), comparison.Lost().Find(answer))
+		mismatch = cmp.Or(comparison.Moved(), comparison.Lost().Find(response))
 	}
 	if mismatch != nil {
 		o.mismatch = *mismatch
@@ -197,7 +197,7 @@ func (c *checker) compare(workflow string, events []*protos.HistoryEvent, ask fu
 	changed := slices.ContainsFunc(o.changes, func(c replay.Change) bool { return !c.Stamp })
 	if mismatch == nil && changed && c.round == 0 && !c.needsResults.Load() {
 		var err error
-		if o.ahead, err = comparison.Lost().LookAhead(points[len(points)-1], answer, ask); err != nil {
+		if o.ahead, err = comparison.Lost().LookAhead(points[len(points)-1], response, ask); err != nil {
 			c.needsResults.Store(true) // a hang or crash on invented results is no finding
 		}
 	}
@@ -205,10 +205,10 @@ func (c *checker) compare(workflow string, events []*protos.HistoryEvent, ask fu
 	return o, nil
 }
 
-// outcomeAt returns the outcome of one answer alone.
-func outcomeAt(point replay.Checkpoint, answer *protos.WorkflowResponse) (o outcome) {
+// outcomeAt returns the outcome of one response alone.
+func outcomeAt(point replay.Checkpoint, response *protos.WorkflowResponse) (o outcome) {
 	var comparison replay.Comparison
-	if m := comparison.Add(point, answer); m != nil {
+	if m := comparison.Add(point, response); m != nil {
 		o.mismatch = *m
 	}
 	o.changes = comparison.Changes()

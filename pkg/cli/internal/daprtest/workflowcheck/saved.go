@@ -61,8 +61,8 @@ func fileName(appID, id string) string {
 
 // Save writes each history to a file that only the user can read, and returns their number. It replaces the earlier
 // file of an instance, and leaves all others. An instance that the sidecar cannot read goes to warn, and is left out.
-func Save(ctx context.Context, s Source, folder string, warn func(format string, args ...any)) (int, error) {
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+func Save(ctx context.Context, s Source, dir string, warn func(format string, args ...any)) (int, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return 0, err
 	}
 	var saved atomic.Int64
@@ -70,7 +70,7 @@ func Save(ctx context.Context, s Source, folder string, warn func(format string,
 	group.SetLimit(atOnce)
 	for _, i := range s.Instances {
 		group.Go(func() error {
-			switch err := save(ctx, s.AppID, i, folder); {
+			switch err := save(ctx, s.AppID, i, dir); {
 			case err == nil:
 				saved.Add(1)
 			case sidecarapi.ErrorCode(err) == "":
@@ -85,7 +85,7 @@ func Save(ctx context.Context, s Source, folder string, warn func(format string,
 	return int(saved.Load()), err
 }
 
-func save(ctx context.Context, appID string, i Instance, folder string) error {
+func save(ctx context.Context, appID string, i Instance, dir string) error {
 	h, err := i.Read(ctx)
 	if err != nil {
 		return err
@@ -108,13 +108,13 @@ func save(ctx context.Context, appID string, i Instance, folder string) error {
 	if len(data) >= maxFile {
 		return fmt.Errorf("its history has more than %d MiB: leave it out with a filter", maxFile>>20)
 	}
-	return atomicfile.WriteTemporary(filepath.Join(folder, fileName(appID, i.ID)), append(data, '\n'), 0o600)
+	return atomicfile.WriteTemporary(filepath.Join(dir, fileName(appID, i.ID)), append(data, '\n'), 0o600)
 }
 
 // FromFolder selects saved instances. appID may be empty if all belong to one app. It is an error if none is selected,
 // because a check of nothing would always pass.
-func FromFolder(folder, appID string, q workflowapi.Query) (Source, error) {
-	entries, err := os.ReadDir(folder)
+func FromFolder(dir, appID string, q workflowapi.Query) (Source, error) {
+	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return Source{}, err
 	}
@@ -123,13 +123,13 @@ func FromFolder(folder, appID string, q workflowapi.Query) (Source, error) {
 		if !strings.EqualFold(filepath.Ext(entry.Name()), ".json") || yamlfile.IsLeftover(entry.Name()) {
 			continue
 		}
-		path := filepath.Join(folder, entry.Name())
+		path := filepath.Join(dir, entry.Name())
 		f, err := readFile(path)
 		if err != nil {
 			return s, err
 		}
 		if s.AppID = cmp.Or(s.AppID, f.AppID); f.AppID != s.AppID && appID == "" {
-			return s, fmt.Errorf("%s has histories of the apps %s and %s: choose one with --app-id", folder, s.AppID, f.AppID)
+			return s, fmt.Errorf("%s has histories of the apps %s and %s: choose one with --app-id", dir, s.AppID, f.AppID)
 		}
 		if f.AppID == s.AppID && f.matches(q) {
 			s.Instances = append(s.Instances, Instance{
@@ -139,13 +139,13 @@ func FromFolder(folder, appID string, q workflowapi.Query) (Source, error) {
 		}
 	}
 	if len(s.Instances) == 0 {
-		return s, fmt.Errorf("%s has no saved history that matches: write some with --save, or check --app-id and the filters", folder)
+		return s, fmt.Errorf("%s has no saved history that matches: write some with --save, or check --app-id and the filters", dir)
 	}
 	slices.SortStableFunc(s.Instances, func(a, b Instance) int { return a.Created.Compare(b.Created) })
 	if q.Limit > 0 {
 		s.Instances = s.Instances[max(0, len(s.Instances)-q.Limit):]
 	}
-	s.Files, err = savedFilesIn(folder, s.AppID).open()
+	s.Files, err = savedFilesIn(dir, s.AppID).open()
 	return s, err
 }
 

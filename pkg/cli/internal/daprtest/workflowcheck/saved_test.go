@@ -26,9 +26,9 @@ const version1 = `{"formatVersion": 1, "appID": "shop", "instanceID": "o1", "nam
 
 func readOne(t *testing.T, text string) (workflowcheck.History, error) {
 	t.Helper()
-	folder := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(folder, "a.json"), []byte(text), 0o600))
-	s, err := workflowcheck.FromFolder(folder, "", workflowapi.Query{})
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "a.json"), []byte(text), 0o600))
+	s, err := workflowcheck.FromFolder(dir, "", workflowapi.Query{})
 	if err != nil {
 		return workflowcheck.History{}, err
 	}
@@ -49,16 +49,16 @@ func TestSaveAndSelect(t *testing.T) {
 			Read:     func(context.Context) (workflowcheck.History, error) { return history, nil },
 		})
 	}
-	folder := filepath.Join(t.TempDir(), "histories")
+	dir := filepath.Join(t.TempDir(), "histories")
 	for range 2 {
-		saved, err := workflowcheck.Save(t.Context(), s, folder, t.Errorf)
+		saved, err := workflowcheck.Save(t.Context(), s, dir, t.Errorf)
 		require.NoError(t, err)
 		require.Equal(t, len(ids), saved)
 	}
-	files, err := filepath.Glob(filepath.Join(folder, "*"))
+	files, err := filepath.Glob(filepath.Join(dir, "*"))
 	require.NoError(t, err)
 	require.Len(t, files, len(ids))
-	for _, path := range append(files, folder) {
+	for _, path := range append(files, dir) {
 		info, err := os.Stat(path)
 		require.NoError(t, err)
 		assert.True(t, runtime.GOOS == "windows" || info.Mode().Perm()&0o077 == 0, "%s has the mode %s", path, info.Mode())
@@ -66,7 +66,7 @@ func TestSaveAndSelect(t *testing.T) {
 	}
 
 	selected := func(q workflowapi.Query) (got []string) {
-		read, err := workflowcheck.FromFolder(folder, "shop", q)
+		read, err := workflowcheck.FromFolder(dir, "shop", q)
 		require.NoError(t, err)
 		for _, i := range read.Instances {
 			h, err := i.Read(t.Context())
@@ -80,14 +80,14 @@ func TestSaveAndSelect(t *testing.T) {
 	assert.Equal(t, ids, selected(workflowapi.Query{}))
 	assert.Equal(t, []string{ids[4], ids[6]}, selected(workflowapi.Query{Name: "order", Limit: 2}))
 	assert.Equal(t, ids[2:4], selected(workflowapi.Query{CreatedAfter: time.Unix(1, 1), CreatedBefore: time.Unix(3, 1)}))
-	_, err = workflowcheck.FromFolder(folder, "", workflowapi.Query{Statuses: []string{"FAILED"}})
+	_, err = workflowcheck.FromFolder(dir, "", workflowapi.Query{Statuses: []string{"FAILED"}})
 	require.ErrorContains(t, err, "no saved history that matches")
 
 	s.AppID = "bank"
-	_, err = workflowcheck.Save(t.Context(), s, folder, t.Errorf)
+	_, err = workflowcheck.Save(t.Context(), s, dir, t.Errorf)
 	require.NoError(t, err)
 	assert.Equal(t, ids, selected(workflowapi.Query{}))
-	_, err = workflowcheck.FromFolder(folder, "", workflowapi.Query{})
+	_, err = workflowcheck.FromFolder(dir, "", workflowapi.Query{})
 	require.ErrorContains(t, err, "choose one with --app-id")
 }
 
@@ -104,11 +104,11 @@ func TestBadFiles(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 
-	folder := t.TempDir()
-	path := filepath.Join(folder, "huge.json")
+	dir := t.TempDir()
+	path := filepath.Join(dir, "huge.json")
 	require.NoError(t, os.WriteFile(path, nil, 0o600))
 	require.NoError(t, os.Truncate(path, 128<<20+1))
-	_, err := workflowcheck.FromFolder(folder, "", workflowapi.Query{})
+	_, err := workflowcheck.FromFolder(dir, "", workflowapi.Query{})
 	require.ErrorContains(t, err, "at most 128 MiB")
 }
 
@@ -144,11 +144,11 @@ func TestReportIsShortAndHarmless(t *testing.T) {
 
 func TestHistoriesThatOtherToolsHaveSaved(t *testing.T) {
 	wide := "\xff\xfe" + strings.Join(strings.Split(strings.ReplaceAll(version1, "\n", "\r\n"), ""), "\x00") + "\x00"
-	folder := t.TempDir()
+	dir := t.TempDir()
 	for name, text := range map[string]string{"a.json": "\ufeff" + version1, "B.JSON": wide, "._a.json": "\x00\x05\x16\x07"} {
-		require.NoError(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
-	s, err := workflowcheck.FromFolder(folder, "", workflowapi.Query{})
+	s, err := workflowcheck.FromFolder(dir, "", workflowapi.Query{})
 	require.NoError(t, err)
 	require.Len(t, s.Instances, 2)
 	for _, i := range s.Instances {

@@ -37,7 +37,7 @@ var wanted = regexp.MustCompile(`^(?:index\.json|blobs/sha256/([0-9a-f]{64}))$`)
 
 // Unpack returns the image in an archive that image.Save has written, after checking its
 // content and that it has this program's version. The image is valid as long as the empty
-// folder dir exists.
+// directory dir exists.
 func Unpack(archive io.Reader, dir string) (v1.ImageIndex, error) {
 	if err := extract(archive, dir); err != nil {
 		return nil, fmt.Errorf("it is damaged, or no archive of an image: %w", err)
@@ -134,7 +134,7 @@ func children(index v1.ImageIndex) ([]v1.Descriptor, error) {
 	return manifest.Manifests, nil
 }
 
-// Download copies an image with all its platforms into the empty folder dir, and returns the copy.
+// Download copies an image with all its platforms into the empty directory dir, and returns the copy.
 func Download(ctx context.Context, reference, dir string) (v1.ImageIndex, error) {
 	found, err := get(ctx, reference)
 	if err != nil {
@@ -151,7 +151,7 @@ func Download(ctx context.Context, reference, dir string) (v1.ImageIndex, error)
 	return copied.ImageIndex()
 }
 
-// ErrNotFound means that a registry has answered that it does not have an image.
+// ErrNotFound means that a registry has responded that it does not have an image.
 var ErrNotFound = errors.New("the registry does not have the image")
 
 // Architectures asks a registry on which processors an image runs with Linux.
@@ -185,8 +185,8 @@ func get(ctx context.Context, reference string) (*remote.Descriptor, error) {
 	}
 	found, err := remote.Get(ref, remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain),
 		remote.WithUserAgent("dapr-cli/"+version.Version()), remote.WithTransport(deadpeer.InternetTransport()))
-	// Without a code, the answer is from another kind of server.
-	if answer := (*transport.Error)(nil); errors.As(err, &answer) && answer.StatusCode == http.StatusNotFound && len(answer.Errors) > 0 {
+	// Without a code, the response is from another kind of server.
+	if response := (*transport.Error)(nil); errors.As(err, &response) && response.StatusCode == http.StatusNotFound && len(response.Errors) > 0 {
 		return nil, ErrNotFound
 	}
 	return found, err

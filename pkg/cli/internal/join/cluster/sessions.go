@@ -44,7 +44,7 @@ func End(ctx context.Context, client *kubernetes.Client, pods []kubernetes.App, 
 		if err != nil || !isHolder(*p.pod) || job == nil {
 			return err == nil, err
 		}
-		// A holder that does not answer is being deleted by the session's own command.
+		// A holder that does not respond is being deleted by the session's own command.
 		if used, _ := p.hasSessions(ctx, sidecar); used {
 			return true, nil
 		}
@@ -61,7 +61,7 @@ type asked struct {
 }
 
 func askAll[T any](ctx context.Context, client *kubernetes.Client, pods []kubernetes.App, token string, ask func(context.Context, *asked) (T, error)) ([]T, error) {
-	answers, errs := make([]T, len(pods)), make([]error, len(pods))
+	responses, errs := make([]T, len(pods)), make([]error, len(pods))
 	var group errgroup.Group
 	group.SetLimit(sidecars.AtOnce)
 	for i, app := range pods {
@@ -78,7 +78,7 @@ func askAll[T any](ctx context.Context, client *kubernetes.Client, pods []kubern
 			if p.pod, err = a.core().Pods(app.Namespace).Get(ctx, app.Pod, metav1.GetOptions{}); err != nil {
 				err = a.failed(err, getPods)
 			} else if p.token, err = a.apiToken(ctx, p.pod, token); err == nil {
-				answers[i], err = ask(ctx, p)
+				responses[i], err = ask(ctx, p)
 			}
 			// An older sidecar has no sessions, and one that stops has lost them.
 			if err != nil && joinapi.CodeOf(err) != joinapi.CodeNoRoute && !app.Ending() {
@@ -88,7 +88,7 @@ func askAll[T any](ctx context.Context, client *kubernetes.Client, pods []kubern
 		})
 	}
 	_ = group.Wait() // the errors are in errs
-	return answers, errors.Join(errs...)
+	return responses, errors.Join(errs...)
 }
 
 func (f *forwards) sessions(ctx context.Context, sidecar join.Sidecar, token string) ([]joinapi.Info, error) {

@@ -35,7 +35,7 @@ var (
 	optIn   = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "team", Name: "dapr-join", CreationTimestamp: metav1.NewTime(optedIn)}}
 )
 
-// fakeCluster has a version, which the library's fake cannot answer.
+// fakeCluster has a version, which the library's fake cannot respond.
 type fakeCluster struct {
 	*fake.Clientset
 	version discovery.DiscoveryInterfaces

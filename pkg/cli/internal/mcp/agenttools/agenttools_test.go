@@ -58,15 +58,15 @@ func (c client) call(tool string, arguments ...any) string {
 	return result.Content[0].(*mcp.TextContent).Text
 }
 
-func folderWith(t *testing.T, files map[string]string) string {
+func dirWith(t *testing.T, files map[string]string) string {
 	t.Helper()
-	folder, err := filepath.EvalSymlinks(t.TempDir())
+	dir, err := filepath.EvalSymlinks(t.TempDir())
 	require.NoError(t, err)
 	for name, text := range files {
-		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(folder, name)), 0o700))
-		require.NoError(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
+		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
-	return folder
+	return dir
 }
 
 const component = "apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: %s}\nspec: {type: %s, version: v1, metadata: [%s]}\n"
@@ -104,7 +104,7 @@ func TestNoPathLeadsToSecrets(t *testing.T) {
 }
 
 func TestSecretsAreHidden(t *testing.T) {
-	project := folderWith(t, map[string]string{
+	project := dirWith(t, map[string]string{
 		"shop/resources/vault.yaml": fmt.Sprintf(component, "vault", "secretstores.local.file", "{name: secretsFile, value: secrets.json}"),
 		"shop/resources/redis.yaml": fmt.Sprintf(component, "redis", "state.redis", "{name: redisPassword, value: S3CRET-setting}, {name: redisHost, value: 'cache:6379'}"),
 		"shop/secrets.json":         `{"db": {"login": "S3CRET-stored", "name": "orders"}, "pin": 1234567890}`,
@@ -112,7 +112,7 @@ func TestSecretsAreHidden(t *testing.T) {
 	})
 	r := redact.New([]string{"DAPR_API_TOKEN=S3CRET-variable", "DB=postgres://me:S3CRET-url@db", "PROXY=http://me:none@proxy"}, project)
 	show := func(value string) string {
-		return answer{items: []any{object{"data", payload([]byte(value))}}}.render(r)
+		return resp{items: []any{object{"data", payload([]byte(value))}}}.render(r)
 	}
 	for _, value := range []string{
 		"S3CRET-setting", "a S3CRET-stored b", `{"S3CRET-dotenv": 1}`, `["S3CRET\u002dvariable"]`, "S3CRET-url", `[1234567890]`,
@@ -131,7 +131,7 @@ func TestSecretsAreHidden(t *testing.T) {
 
 func TestADeadLetterHasNoStartOfASecret(t *testing.T) {
 	response := strings.Repeat("x ", keptResponse/2-3) + "S3CRET"
-	assert.Contains(t, answer{long: true, items: []any{describeEvent(topicapi.Event{Origin: &topicapi.Origin{Answer: response}})}}.render(redact.Redactor{}), `x …"`)
+	assert.Contains(t, resp{long: true, items: []any{describeEvent(topicapi.Event{Origin: &topicapi.Origin{Answer: response}})}}.render(redact.Redactor{}), `x …"`)
 }
 
 func TestEncodedSecretsAreHidden(t *testing.T) {
@@ -153,7 +153,7 @@ func TestEncodedSecretsAreHidden(t *testing.T) {
 }
 
 func TestSecretsAreFoundInAllFilesOfVariables(t *testing.T) {
-	project := folderWith(t, map[string]string{
+	project := dirWith(t, map[string]string{
 		".env.local":          "A_TOKEN=S3CRET-local\n",
 		"dapr.yaml":           "version: 1\napps:\n- {appID: a, appDirPath: apps/a, envFile: variables, env: {B_TOKEN: S3CRET-inline}}\n",
 		"apps/a/variables":    "C_TOKEN=S3CRET-named\n",
@@ -164,7 +164,7 @@ func TestSecretsAreFoundInAllFilesOfVariables(t *testing.T) {
 }
 
 func TestAPasswordThatNamesItsProductMasksNoWords(t *testing.T) {
-	project := folderWith(t, map[string]string{
+	project := dirWith(t, map[string]string{
 		"db.yaml": fmt.Sprintf(component, "db", "state.postgresql", "{name: connectionString, value: 'postgres://postgres:postgres@db'}"),
 		"mq.yaml": fmt.Sprintf(component, "mq", "pubsub.rabbitmq", "{name: connectionString, value: 'amqp://me:p%40ss1@mq'}"),
 		".env":    "POSTGRES_PASSWORD=postgres\n",
@@ -174,7 +174,7 @@ func TestAPasswordThatNamesItsProductMasksNoWords(t *testing.T) {
 
 // An error repeats its argument, so a mask for a part of a secret would confirm a guess, byte by byte.
 func TestAnswersConfirmNoPartOfASecret(t *testing.T) {
-	project := folderWith(t, map[string]string{"db.yaml": fmt.Sprintf(component, "db", "state.redis", "{name: redisPassword, value: known-prefix-S3CRET}")})
+	project := dirWith(t, map[string]string{"db.yaml": fmt.Sprintf(component, "db", "state.redis", "{name: redisPassword, value: known-prefix-S3CRET}")})
 	assert.Contains(t, connect(t, Options{Folder: project}, nil).call("apps", "app", "known-prefix-S"), "known-prefix-S")
 }
 
@@ -185,7 +185,7 @@ func FuzzDataStaysInItsBlock(f *testing.F) {
 	f.Add(strings.Repeat("é\x00", shortField), pageSize+1)
 	f.Fuzz(func(t *testing.T, data string, n int) {
 		value := object{"key", data, "value", payload([]byte(data)), "text", data}
-		a := answer{title: "Title.", about: []any{value}, problem: fmt.Errorf("%s", data), long: n%2 == 0, items: []any{value}}
+		a := resp{title: "Title.", about: []any{value}, problem: fmt.Errorf("%s", data), long: n%2 == 0, items: []any{value}}
 		for range min(n, 2*pageSize) {
 			a.items = append(a.items, value)
 		}
@@ -207,7 +207,7 @@ func TestSkipReachesEveryItemOnce(t *testing.T) {
 		all = append(all, fmt.Sprintf("item-%d %s", i, strings.Repeat("x ", i*100)))
 	}
 	for skip := uint16(0); ; {
-		a := answer{long: true, whole: "Ask for one."}
+		a := resp{long: true, whole: "Ask for one."}
 		list(&a, all, skip, func(text string) any { return object{"text", text} })
 		text := a.render(redact.Redactor{})
 		seen = append(seen, regexp.MustCompile(`item-\d+`).FindAllString(text, -1)...)
@@ -226,7 +226,7 @@ func TestSkipReachesEveryItemOnce(t *testing.T) {
 }
 
 func TestLintReadsOnlyTheProjectsYAML(t *testing.T) {
-	root := folderWith(t, map[string]string{
+	root := dirWith(t, map[string]string{
 		"other/private.yaml":      fmt.Sprintf(component, "other", "state.PRIVATE", ""),
 		"project/private.json":    `{"PRIVATE": 1}`,
 		"project/private.env":     "PRIVATE PRIVATE\n",

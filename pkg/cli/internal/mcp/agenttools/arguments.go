@@ -8,7 +8,7 @@ import (
 )
 
 // inPath checks the arguments that become part of a path, given as pairs of name and value. With a segment "..", a call
-// could reach another API of the sidecar, such as that of secrets, or another folder than that of the logs.
+// could reach another API of the sidecar, such as that of secrets, or another directory than that of the logs.
 func inPath(pairs ...string) error {
 	for pair := range slices.Chunk(pairs, 2) {
 		if slices.Contains(segments(pair[1]), "..") {

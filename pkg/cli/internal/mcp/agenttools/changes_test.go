@@ -71,7 +71,7 @@ func TestAChangeGoesOnlyToTheClusterThatItNames(t *testing.T) {
 	}))
 	defer api.Close()
 	const kubeconfig = "current-context: production\ncontexts: [{name: production, context: {cluster: c}}]\nclusters: [{name: c, cluster: {server: %q}}]\n"
-	cluster, err := kubernetes.Connect(kubernetes.Options{Kubeconfig: filepath.Join(folderWith(t, map[string]string{"config": fmt.Sprintf(kubeconfig, api.URL)}), "config")})
+	cluster, err := kubernetes.Connect(kubernetes.Options{Kubeconfig: filepath.Join(dirWith(t, map[string]string{"config": fmt.Sprintf(kubeconfig, api.URL)}), "config")})
 	require.NoError(t, err)
 	open := func(context.Context) (source.Source, error) {
 		return source.Source{Namespace: "shop", Cluster: cluster}, nil

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// logPage is the number of lines in an answer, and maxSearched how many of the last lines of each log a filter reads.
+	// logPage is the number of lines in a response, and maxSearched how many of the last lines of each log a filter reads.
 	logPage, maxSearched = 50, 20000
 	// maxPodLogs is the number of pods whose logs one call reads.
 	maxPodLogs = 20
@@ -63,12 +63,12 @@ func (in logsInput) filter(c *call) (f *logsearch.Filter, err error) {
 	return f, nil
 }
 
-func readLogs(ctx context.Context, c *call, in logsInput) (answer, error) {
+func readLogs(ctx context.Context, c *call, in logsInput) (resp, error) {
 	filter, err := in.filter(c)
 	if err != nil {
-		return answer{}, err
+		return resp{}, err
 	}
-	a := answer{
+	a := resp{
 		title: "The last lines, oldest first.", size: logPage, long: filter.Search != nil, whole: `Give contains to see more of a line, or run "dapr logs".`,
 		next: `Narrow the log with level or contains, give at for the lines around a time, or pass a trace ID to "traces".`,
 	}

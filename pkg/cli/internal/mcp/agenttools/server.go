@@ -1,5 +1,5 @@
 // Package agenttools is the MCP server of "dapr mcp". Its tools give a coding agent what the dashboard shows, from
-// the same source. A tool returns an answer, and only answer.render turns data into text.
+// the same source. A tool returns a response, and only answer.render turns data into text.
 package agenttools
 
 import (
@@ -44,7 +44,7 @@ type Options struct {
 	// Kubernetes says that the source is a cluster. DefaultCluster says that the user has not chosen it with a flag or
 	// KUBECONFIG, or that the client has not passed that variable on.
 	Kubernetes, DefaultCluster bool
-	// Folder is the project: "lint" reads only below it. Home is the user's home folder, or "".
+	// Folder is the project: "lint" reads only below it. Home is the user's home directory, or "".
 	Folder, Home string
 	// Env has entries NAME=VALUE. Answers hide the secrets in it, in the project and in the components of Layout's apps.
 	Env    []string
@@ -92,7 +92,7 @@ type call struct {
 	redactor redact.Redactor
 }
 
-type handler[In any] func(context.Context, *call, In) (answer, error)
+type handler[In any] func(context.Context, *call, In) (resp, error)
 
 // reads describes a tool that changes nothing.
 func reads(name, title, description string) *mcp.Tool {
@@ -108,11 +108,11 @@ func changes(name, title, description string) *mcp.Tool {
 
 // withSource gives a tool the machine or the cluster.
 func withSource[In any](h handler[In]) handler[In] {
-	return func(ctx context.Context, c *call, in In) (answer, error) {
+	return func(ctx context.Context, c *call, in In) (resp, error) {
 		if c.opened.Load() == nil {
 			src, err := c.open(ctx)
 			if err != nil {
-				return answer{}, err
+				return resp{}, err
 			}
 			c.opened.CompareAndSwap(nil, &src) // the first call decides, even if the current context changes
 		}
@@ -126,7 +126,7 @@ func add[In any](s *server, tool *mcp.Tool, h handler[In]) {
 		if tool.Annotations.ReadOnlyHint {
 			ctx = sidecarapi.Untraced(ctx) // else reading would be traffic, and fill the list of traces
 		}
-		a, redactor := s.run(ctx, func(ctx context.Context, c *call) (answer, error) { return h(ctx, c, in) })
+		a, redactor := s.run(ctx, func(ctx context.Context, c *call) (resp, error) { return h(ctx, c, in) })
 		if a.failed && !a.refused && !tool.Annotations.ReadOnlyHint {
 			a.next = "The change may have taken effect, in whole or in part. Check that before you repeat it. " + a.next
 		}
@@ -137,16 +137,16 @@ func add[In any](s *server, tool *mcp.Tool, h handler[In]) {
 
 // newRedactor reads the secrets for each call, because apps start and files change while the server runs.
 func (s *server) newRedactor() redact.Redactor {
-	folders := []string{s.Folder}
+	dirs := []string{s.Folder}
 	if s.Layout.Root != "" {
-		folders = append(folders, s.Layout.Components())
+		dirs = append(dirs, s.Layout.Components())
 		running, _ := instances.List(s.Layout.Instances()) // the tools that need them report the error
 		for _, i := range running {
-			folders = append(folders, i.Settings.Folders...)
+			dirs = append(dirs, i.Settings.Folders...)
 		}
 	}
-	slices.Sort(folders)
-	return redact.New(s.Env, slices.DeleteFunc(slices.Compact(folders), func(folder string) bool { return folder == "" })...)
+	slices.Sort(dirs)
+	return redact.New(s.Env, slices.DeleteFunc(slices.Compact(dirs), func(dir string) bool { return dir == "" })...)
 }
 
 // whyEmpty says that an app does not run, or why it, or any app, lacks a default such as tracing. It may return nothing.
@@ -163,7 +163,7 @@ func (c *call) whyEmpty(ctx context.Context, app string, what instances.Default)
 var errTimeout = fmt.Errorf("no response within %s from a sidecar, an app, a store or the cluster", callTimeout)
 
 // run returns in time, also if f waits for something that knows no context, such as a file or a cluster's login.
-func (s *server) run(ctx context.Context, f func(context.Context, *call) (answer, error)) (answer, redact.Redactor) {
+func (s *server) run(ctx context.Context, f func(context.Context, *call) (resp, error)) (resp, redact.Redactor) {
 	patience, cancel := context.WithTimeout(ctx, callTimeout+grace)
 	defer cancel()
 	ctx, cancel = context.WithTimeoutCause(ctx, callTimeout, errTimeout)
@@ -173,10 +173,10 @@ func (s *server) run(ctx context.Context, f func(context.Context, *call) (answer
 	case <-ctx.Done():
 		return failure(context.Cause(ctx)), redact.Redactor{}
 	}
-	c, done := &call{server: s}, make(chan answer, 1)
+	c, done := &call{server: s}, make(chan resp, 1)
 	go func() {
 		defer func() { <-s.slots }()
-		var a answer
+		var a resp
 		var err error
 		if bug := panics.Catch(func() {
 			c.redactor = s.newRedactor()

@@ -147,7 +147,7 @@ func WithMissing(rows []App, announced []inactiveapps.App, seen map[string]strin
 		row.ID = id
 		for e, rate := range edges {
 			if e.To == (traffic.Node{Kind: traffic.KindApp, Name: id}) {
-				// The calls that it has answered were counted by its sidecar, and have gone with it.
+				// The calls that it has responded were counted by its sidecar, and have gone with it.
 				row.Now.Total += rate.Failed
 				row.Now.Failed += rate.Failed
 			}

@@ -60,7 +60,7 @@ func Sort(items []Item) {
 }
 
 // OfApps returns the apps that are not healthy, or whose figures are missing. pending means that a sidecar has not
-// answered yet.
+// responded yet.
 func OfApps(rows []App) (found []Item, pending bool) {
 	anyStarts := slices.ContainsFunc(rows, func(row App) bool { return row.Health.Tone == "" })
 	for _, row := range rows {

@@ -39,8 +39,8 @@ func WhyOverdue(src source.Source, t delayedevents.Topic) string {
 
 // OverdueEvents returns the topics whose delayed events are late, also those of apps that do not run.
 func OverdueEvents(ctx context.Context, src source.Source, s System) (found []Item) {
-	ids := answering(s.Running, func(traffic.Sidecar) bool { return true }) // events outlive their components
-	all, _ := src.Sidecars(ctx, "")                                         // without sidecars, the scheduler has the events
+	ids := responding(s.Running, func(traffic.Sidecar) bool { return true }) // events outlive their components
+	all, _ := src.Sidecars(ctx, "")                                          // without sidecars, the scheduler has the events
 	all.Set = slices.DeleteFunc(all.Set, func(s sidecars.Sidecar) bool { return !slices.Contains(ids, s.AppID) })
 	l := delayedevents.List(ctx, src, all.Set, topics.Selection{})
 	for _, t := range l.Topics {

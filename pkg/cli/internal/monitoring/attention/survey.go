@@ -17,8 +17,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
-// answering returns the apps of which a sidecar may answer and fits. OfApps reports the others.
-func answering(running []traffic.App, fits func(traffic.Sidecar) bool) (ids []string) {
+// responding returns the apps of which a sidecar may respond and fits. OfApps reports the others.
+func responding(running []traffic.App, fits func(traffic.Sidecar) bool) (ids []string) {
 	for _, a := range running {
 		if slices.ContainsFunc(a.Sidecars, func(s traffic.Sidecar) bool { return s.Silent == "" && fits(s) }) {
 			ids = append(ids, a.ID)
@@ -29,7 +29,7 @@ func answering(running []traffic.App, fits func(traffic.Sidecar) bool) (ids []st
 
 // Workflows returns the apps that have failed or stalled workflows.
 func Workflows(ctx context.Context, src source.Source, s System) []Item {
-	ids := answering(s.Running, func(traffic.Sidecar) bool { return true }) // instances outlive their workers
+	ids := responding(s.Running, func(traffic.Sidecar) bool { return true }) // instances outlive their workers
 	found := make([][]Item, len(ids))
 	var group panics.Group
 	group.SetLimit(scansAtOnce)

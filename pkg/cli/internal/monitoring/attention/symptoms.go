@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
 
-// reports says that the app runs, and that each sidecar that answers reports its symptoms.
+// reports says that the app runs, and that each sidecar that responds reports its symptoms.
 func (a App) reports() bool {
 	return len(a.Sidecars) > 0 && !slices.ContainsFunc(a.Sidecars, func(s traffic.Sidecar) bool { return s.Report == nil && s.Asked && s.Silent == "" })
 }

@@ -22,7 +22,7 @@ type System struct {
 	Problem error
 }
 
-// Look asks every sidecar, and waits for the answers.
+// Look asks every sidecar, and waits for the responses.
 func Look(ctx context.Context, src source.Source, monitor *traffic.Monitor) (s System, err error) {
 	if s.Running, err = monitor.ReadNow(ctx, src, ""); err != nil {
 		return s, err
@@ -51,7 +51,7 @@ var Surveys = [...]struct {
 }{{"topics", Topics}, {"delayed events", OverdueEvents}, {"workflows", Workflows}}
 
 // Items returns what needs attention, except the items of Surveys. pending means that an app is still starting, or has
-// not answered yet.
+// not responded yet.
 func (s System) Items() (found []Item, pending bool) {
 	found, pending = OfApps(s.Rows)
 	found = slices.Concat(found, s.symptoms(), failingInMetrics(s.Rows, s.Edges), s.misspelledTopics())

@@ -25,7 +25,7 @@ const maxPeeks = 5
 // Topics returns the subscriptions that have dead letters, or whose backlog has stopped moving.
 func Topics(ctx context.Context, src source.Source, s System) (found []Item) {
 	expectsLetters := false
-	ids := answering(s.Running, func(sidecar traffic.Sidecar) bool {
+	ids := responding(s.Running, func(sidecar traffic.Sidecar) bool {
 		expects := !sidecar.Asked
 		for _, sub := range sidecar.Metadata.Subscriptions {
 			expects = expects || sub.DeadLetterTopic != ""

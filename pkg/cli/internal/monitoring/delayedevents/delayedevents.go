@@ -42,7 +42,7 @@ type Topic struct {
 	via sidecars.Sidecar // if there are instances
 }
 
-// Listing is the answer of List.
+// Listing is the response of List.
 type Listing struct {
 	// Topics are sorted by component, topic and app.
 	Topics []Topic
@@ -57,19 +57,19 @@ type Listing struct {
 func List(ctx context.Context, src source.Source, running sidecars.Set, sel topics.Selection) Listing {
 	l := Listing{Topics: []Topic{}}
 	running = slices.DeleteFunc(slices.Clone(running), func(s sidecars.Sidecar) bool { return sel.AppID != "" && s.AppID != sel.AppID })
-	answers, err := sidecars.AskAll(ctx, running, func(c sidecarapi.Client) (topicapi.Listing, error) { return c.DelayedTopics(ctx, sel.Topic) })
+	responses, err := sidecars.AskAll(ctx, running, func(c sidecarapi.Client) (topicapi.Listing, error) { return c.DelayedTopics(ctx, sel.Topic) })
 	if err != nil {
 		l.Problems = append(l.Problems, err.Error())
 	}
 	known, runs := make(map[string]bool), make(map[string]bool) // by app
-	for i, answer := range answers {
-		if !answer.AppStopped {
+	for i, response := range responses {
+		if !response.AppStopped {
 			runs[running[i].AppID] = true
 		}
-		if problem := running[i].AppID + ": " + answer.DelayedProblem; answer.DelayedProblem != "" && !slices.Contains(l.Problems, problem) {
+		if problem := running[i].AppID + ": " + response.DelayedProblem; response.DelayedProblem != "" && !slices.Contains(l.Problems, problem) {
 			l.Problems = append(l.Problems, problem)
 		}
-		for _, d := range answer.Delayed {
+		for _, d := range response.Delayed {
 			known[running[i].AppID] = true
 			l.add(Topic{AppID: running[i].AppID, Instances: 1, Delayed: d, via: running[i]})
 		}
@@ -97,7 +97,7 @@ func compare(a, b Topic) int {
 	return cmp.Or(cmp.Compare(a.PubSub, b.PubSub), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.AppID, b.AppID))
 }
 
-// add merges the answers of replicas, which count the same events but fail on their own.
+// add merges the responses of replicas, which count the same events but fail on their own.
 func (l *Listing) add(t Topic) {
 	i := slices.IndexFunc(l.Topics, func(other Topic) bool { return compare(t, other) == 0 })
 	if i < 0 {
@@ -131,7 +131,7 @@ func mayHaveJobs(src source.Source) bool {
 	if src.Scheduler == nil || src.InCluster() {
 		return src.Scheduler != nil
 	}
-	marks, _ := os.ReadDir(localservice.JobsMarks(src.Layout.LocalService())) // the folder comes with the first job
+	marks, _ := os.ReadDir(localservice.JobsMarks(src.Layout.LocalService())) // the directory comes with the first job
 	return len(marks) > 0
 }
 

@@ -23,33 +23,33 @@ import (
 )
 
 const (
-	// maxFolders is the number of folders in which New looks for secrets. It takes the shallow ones first.
-	maxFolders = 300
+	// maxDirs is the number of directories in which New looks for secrets. It takes the shallow ones first.
+	maxDirs = 300
 	// minSecret is the length of the shortest value of a secret store or a variable that is hidden wherever it stands.
 	// Stores also have words such as "admin" or "orders", which may be the names of apps.
 	minSecret = 8
 )
 
-// New returns a Redactor that knows the secrets in an environment of entries NAME=VALUE, and in folders with their
-// subfolders: the credentials in components, .env files and run files, and the content of local secret stores.
-func New(env []string, folders ...string) Redactor {
+// New returns a Redactor that knows the secrets in an environment of entries NAME=VALUE, and in directories with their
+// subdirectories: the credentials in components, .env files and run files, and the content of local secret stores.
+func New(env []string, dirs ...string) Redactor {
 	k := &known{env: map[string]string{}}
 	for _, entry := range env {
 		name, value, _ := strings.Cut(entry, "=")
 		k.env[name] = value
 		k.variable(name, value)
 	}
-	queue := slices.Clone(folders)
-	for i := 0; i < len(queue) && i < maxFolders; i++ {
-		files, subfolders, _ := yamlfile.List(queue[i]) // what cannot be read here, a sidecar of this user cannot read
+	queue := slices.Clone(dirs)
+	for i := 0; i < len(queue) && i < maxDirs; i++ {
+		files, subdirs, _ := yamlfile.List(queue[i]) // what cannot be read here, a sidecar of this user cannot read
 		for _, file := range files {
 			k.readYAML(file)
 		}
 		EachVariable(queue[i], k.variable)
-		queue = append(queue, slices.DeleteFunc(subfolders, resource.IsForeignFolder)...)
+		queue = append(queue, slices.DeleteFunc(subdirs, resource.IsForeignFolder)...)
 	}
-	k.readStores(queue[:min(len(queue), maxFolders)])
-	// To mask a password such as "postgres" would garble every answer, and the gaps would give it away.
+	k.readStores(queue[:min(len(queue), maxDirs)])
+	// To mask a password such as "postgres" would garble every response, and the gaps would give it away.
 	public := strings.ToLower(strings.Join(k.public, " "))
 	return Redactor{secrettext.InAnyEncoding(slices.DeleteFunc(k.secrets, func(secret string) bool { return strings.Contains(public, secret) }))}
 }
@@ -100,15 +100,15 @@ func (k *known) variable(name, value string) {
 	}
 }
 
-// EachVariable calls visit for the variables in a folder's files with names such as .env, .env.local and test.env. It
+// EachVariable calls visit for the variables in a directory's files with names such as .env, .env.local and test.env. It
 // skips what it cannot read.
-func EachVariable(folder string, visit func(name, value string)) {
-	entries, _ := os.ReadDir(folder) // no app has read them either
+func EachVariable(dir string, visit func(name, value string)) {
+	entries, _ := os.ReadDir(dir) // no app has read them either
 	for _, entry := range entries {
 		if !strings.HasPrefix(entry.Name(), ".env.") && filepath.Ext(entry.Name()) != ".env" {
 			continue
 		}
-		path := filepath.Join(folder, entry.Name())
+		path := filepath.Join(dir, entry.Name())
 		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // password managers put a pipe there, which would block
 			continue
 		}
@@ -148,23 +148,23 @@ func (k *known) readYAML(path string) {
 				continue
 			}
 			k.stores = append(k.stores, value)
-			if !filepath.IsAbs(value) { // the folder of the resources may be the only one that New has
+			if !filepath.IsAbs(value) { // the directory of the resources may be the only one that New has
 				k.stores = append(k.stores, filepath.Join(path, "..", "..", value), filepath.Join(path, "..", "..", "..", value))
 			}
 		}
 	}
 }
 
-// readStores tries each folder as the working directory of a sidecar.
-func (k *known) readStores(folders []string) {
+// readStores tries each directory as the working directory of a sidecar.
+func (k *known) readStores(dirs []string) {
 	var paths []string
 	for _, store := range k.stores {
 		if filepath.IsAbs(store) {
 			paths = append(paths, store)
 			continue
 		}
-		for _, folder := range folders {
-			paths = append(paths, pathsetting.Base{Home: k.env[home.Variable(runtime.GOOS)], Dir: folder}.SecretsFile(store))
+		for _, dir := range dirs {
+			paths = append(paths, pathsetting.Base{Home: k.env[home.Variable(runtime.GOOS)], Dir: dir}.SecretsFile(store))
 		}
 	}
 	slices.Sort(paths)

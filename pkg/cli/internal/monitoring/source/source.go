@@ -22,7 +22,7 @@ import (
 type Source struct {
 	// Cluster is nil for this machine.
 	Cluster *kubernetes.Client
-	// Layout is the runtime folder, and Env the environment of the local service. A cluster needs neither.
+	// Layout is the runtime directory, and Env the environment of the local service. A cluster needs neither.
 	Layout layout.Layout
 	Env    []string
 	// KeepEnded leaves the registry entries of killed sidecars in place.
@@ -31,7 +31,7 @@ type Source struct {
 	Namespace string
 	// Token is the API token of the sidecars, or "".
 	Token string
-	// Flags make a command use the same runtime folder or kubeconfig.
+	// Flags make a command use the same runtime directory or kubeconfig.
 	Flags []string
 
 	// Examine runs the checks of "dapr doctor".

@@ -16,7 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 
-// maxTraces is the limit for an answer of Zipkin, in bytes.
+// maxTraces is the limit for a response of Zipkin, in bytes.
 const maxTraces = 64 << 20
 
 // ErrNoZipkin means that no Configuration of the namespace sends traces to a Service of the cluster in Zipkin's format.

@@ -17,7 +17,7 @@ type Call struct {
 	// Component is the conversation component or the MCPServer. It is empty in a span of the app.
 	Component string
 	Tokens    Tokens
-	// Cached means that the sidecar's cache has answered.
+	// Cached means that the sidecar's cache has responded.
 	Cached bool
 	// Attempts is 0 unless there were several.
 	Attempts int

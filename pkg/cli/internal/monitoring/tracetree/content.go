@@ -23,7 +23,7 @@ const (
 type Content struct {
 	// Tools are the names of the tools that the model could call.
 	Tools []string
-	// Earlier and Latest are the input, or a tool's arguments. Output is the answer.
+	// Earlier and Latest are the input, or a tool's arguments. Output is the response.
 	Earlier, Latest, Output []Turn
 	// Note says what is missing and why, or is "".
 	Note string

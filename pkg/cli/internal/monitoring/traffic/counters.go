@@ -102,7 +102,7 @@ func parse(appID string, text []byte) (counters, error) {
 	var calls count
 	for _, m := range families["dapr_http_client_roundtrip_latency"].GetMetric() {
 		path := label(m, "path")
-		// Without paths, these look like the answers to /dapr/config and /dapr/subscribe. Invocations are counted above.
+		// Without paths, these look like the responses to /dapr/config and /dapr/subscribe. Invocations are counted above.
 		mayBeDiscovery := path == "" && label(m, "status") == "404"
 		if path != "/healthz" && !strings.HasPrefix(path, "/dapr/") && !mayBeDiscovery {
 			calls = calls.plus(float64(m.GetHistogram().GetSampleCount()), failedStatus(label(m, "status")))

@@ -57,9 +57,9 @@ type Point struct {
 // Sidecar is the last that is known of a replica.
 type Sidecar struct {
 	source.Replica
-	// Asked is false until the sidecar has answered or failed for the first time.
+	// Asked is false until the sidecar has responded or failed for the first time.
 	Asked bool
-	// Silent is why it does not answer, Unready why it is not ready, and Missing why there are no metadata or
+	// Silent is why it does not respond, Unready why it is not ready, and Missing why there are no metadata or
 	// metrics.
 	Silent, Unready, Missing string
 	Metadata                 sidecarapi.Metadata
@@ -96,12 +96,12 @@ type watched struct {
 }
 
 // Read returns the apps of a source, or one of them, sorted. It asks the sidecars whose last sample is old, but
-// waits only briefly for them: a later Read has the answers of slow ones.
+// waits only briefly for them: a later Read has the responses of slow ones.
 func (m *Monitor) Read(ctx context.Context, src source.Source, appID string) ([]App, error) {
 	return m.read(ctx, src, appID, false)
 }
 
-// ReadNow is like Read, but asks every sidecar, and waits until each has answered or failed, or ctx ends.
+// ReadNow is like Read, but asks every sidecar, and waits until each has responded or failed, or ctx ends.
 func (m *Monitor) ReadNow(ctx context.Context, src source.Source, appID string) ([]App, error) {
 	return m.read(ctx, src, appID, true)
 }

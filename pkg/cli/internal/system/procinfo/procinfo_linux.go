@@ -35,9 +35,9 @@ func Client(from, to int, among []int) int {
 		slices.Reverse(among) // the client is usually among the newest
 	}
 	for _, pid := range among {
-		folder := "/proc/" + strconv.Itoa(pid) + "/fd/"
-		for _, fd := range namesIn(folder) {
-			if link, _ := os.Readlink(folder + fd); link == socket { // it may have been closed
+		dir := "/proc/" + strconv.Itoa(pid) + "/fd/"
+		for _, fd := range namesIn(dir) {
+			if link, _ := os.Readlink(dir + fd); link == socket { // it may have been closed
 				return pid
 			}
 		}
@@ -45,9 +45,9 @@ func Client(from, to int, among []int) int {
 	return 0
 }
 
-// namesIn lists a folder in the order of the system. It is empty for a process that has ended, or that is another user's.
-func namesIn(folder string) []string {
-	f, err := os.Open(folder)
+// namesIn lists a directory in the order of the system. It is empty for a process that has ended, or that is another user's.
+func namesIn(dir string) []string {
+	f, err := os.Open(dir)
 	if err != nil {
 		return nil
 	}

@@ -108,7 +108,7 @@ func (d *database) run(c *caller, command []string) string {
 	if readsExpiry[verb] && len(command) > 1 {
 		d.refresh(name{c.db, command[1]})
 	}
-	return d.answer(*c, command)
+	return d.respond(*c, command)
 }
 
 // eval runs a script. The journal gets the commands that the script runs, so it depends neither on
@@ -117,7 +117,7 @@ func (d *database) eval(c caller, command []string) string {
 	outer := d.link
 	d.script = &caller{db: c.db}
 	defer func() { d.script, d.link = nil, outer }()
-	return d.answer(c, command)
+	return d.respond(c, command)
 }
 
 // serveScript sees each command before miniredis does, and takes those that come from a script.
@@ -144,7 +144,7 @@ func (d *database) write(c caller, command []string) string {
 	for _, n := range names {
 		d.refresh(n)
 	}
-	reply := d.answer(c, command)
+	reply := d.respond(c, command)
 	changed := hasChanged(command, reply)
 	if changed {
 		d.follow(c.db, command, names)
@@ -160,8 +160,8 @@ func (d *database) write(c caller, command []string) string {
 	return reply
 }
 
-// answer runs a command, and returns the reply in the caller's version of the protocol.
-func (d *database) answer(c caller, command []string) string {
+// respond runs a command, and returns the reply in the caller's version of the protocol.
+func (d *database) respond(c caller, command []string) string {
 	if strings.HasPrefix(command[0], "PF") && d.mini.Server().IsRegisteredCommand(command[0]) {
 		return encode(d.runOnHyperLogLog(c.db, command), c.resp3)
 	}

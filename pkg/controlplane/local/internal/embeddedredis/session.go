@@ -35,7 +35,7 @@ type transaction struct {
 	refused  bool // a command was not queued
 }
 
-// serve answers a command of a client.
+// serve responds to a command of a client.
 func (s *Server) serve(client *server.Peer, name string, args ...string) (done bool) {
 	c, known := client.Ctx.(*session)
 	if !known {

@@ -38,7 +38,7 @@ func isVersion1(file string) bool {
 
 // loadVersion1 also recovers the writes of state.redis whose script has no text.
 func (d *database) loadVersion1(file string, log *slog.Logger) error {
-	// A client answers NOSCRIPT by sending the text, and from then on each entry has it. So if one entry
+	// A client reacts to NOSCRIPT by sending the text, and from then on each entry has it. So if one entry
 	// has the text, those without it have failed and were repeated.
 	repeated := make(map[bool]bool) // by isStateWrite
 	err := readVersion1(file, func(_ time.Time, _ int, command []string) {

@@ -4,7 +4,7 @@ import "context"
 
 type tokenLimitKey struct{}
 
-// WithTokenLimit returns a context for a request whose answer has at most limit tokens. 0 means that the request has no limit of its own.
+// WithTokenLimit returns a context for a request whose response has at most limit tokens. 0 means that the request has no limit of its own.
 func WithTokenLimit(ctx context.Context, limit int) context.Context {
 	return context.WithValue(ctx, tokenLimitKey{}, limit)
 }

@@ -43,10 +43,10 @@ func Send[Answer any](t *Tuner, in *contrib.Request, send func(Values) (Answer, 
 	if !usual || !t.noTemperature.Load() {
 		v.Temperature = in.Temperature
 	}
-	answer, err := send(v)
+	response, err := send(v)
 	inEveryRange := v.Temperature > 0 && v.Temperature <= 1 // another value may be the app's mistake
 	if !inEveryRange || !isAboutTemperature(err) {
-		return answer, err
+		return response, err
 	}
 	if usual {
 		known := t.noTemperature.Swap(true)

@@ -28,7 +28,7 @@ const (
 	logAgain = time.Minute
 )
 
-var errNoAnswer = errors.New("no response")
+var errNoResponse = errors.New("no response")
 
 // Options configure a Checker. The probes run at the same time, and must return as soon as their context has ended.
 type Options struct {
@@ -48,7 +48,7 @@ type Checker struct {
 	suspected reachability.Check
 	aside     reachability.Parts
 
-	// Only the goroutine that answers checks uses the following fields.
+	// Only the goroutine that responds to checks uses the following fields.
 
 	logged   reachability.Finding
 	loggedAt time.Time
@@ -65,7 +65,7 @@ func (c *Checker) Suspect(p reachability.Parts) {
 	c.wakeUp()
 }
 
-// SuspectPeer notes that a call of another sidecar has got no answer. It does not block.
+// SuspectPeer notes that a call of another sidecar has got no response. It does not block.
 func (c *Checker) SuspectPeer(p reachability.Peer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -112,7 +112,7 @@ type Link struct {
 	Findings chan<- reachability.Finding
 }
 
-// Serve raises alarms and answers checks until ctx ends. Calls must not overlap.
+// Serve raises alarms and responds to checks until ctx ends. Calls must not overlap.
 func (c *Checker) Serve(ctx context.Context, l Link) {
 	var alarms sync.WaitGroup
 	defer alarms.Wait()
@@ -178,7 +178,7 @@ func (c *Checker) probe(ctx context.Context, check reachability.Check, limit tim
 				return
 			}
 			if ctx.Err() != nil {
-				err = errNoAnswer
+				err = errNoResponse
 			}
 			mu.Lock()
 			defer mu.Unlock()

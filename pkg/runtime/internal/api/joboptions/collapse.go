@@ -26,7 +26,7 @@ func CollapseRequested(ctx context.Context) (requested bool, err error) {
 	return requested, nil
 }
 
-// ReportCollapse sets the header of the answer to a call that reads one, if it collapses.
+// ReportCollapse sets the header of the response to a call that reads one, if it collapses.
 func ReportCollapse(ctx context.Context, collapses bool) {
 	if collapses {
 		_ = grpc.SetHeader(ctx, metadata.Pairs(collapseKey, "true")) // it fails only if the caller has left

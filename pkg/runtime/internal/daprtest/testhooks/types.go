@@ -11,7 +11,7 @@ type (
 	Prober = testapi.Prober
 	// Probe is the question to a Prober.
 	Probe = testapi.Probe
-	// Status is the answer of a Prober.
+	// Status is the response of a Prober.
 	Status = testapi.Status
 	// Series is the firings of a timer or a cron binding.
 	Series = testapi.Series

@@ -1,4 +1,4 @@
-// Package testmock connects a resource of a sidecar to "dapr test", which answers in place of a model, or records
+// Package testmock connects a resource of a sidecar to "dapr test", which responds in place of a model, or records
 // the calls of a model, an MCP server or an HTTPEndpoint.
 package testmock
 
@@ -78,7 +78,7 @@ func (c *Client) Ask(ctx context.Context, q mockapi.Question) (mockapi.Response,
 	return c.post(ctx, &body)
 }
 
-// Record passes an exchange to the recording. It counts as lost if ctx has ended, because the answer is not the server's.
+// Record passes an exchange to the recording. It counts as lost if ctx has ended, because the response is not the server's.
 func (c *Client) Record(ctx context.Context, x mockapi.Exchange) {
 	if ctx.Err() != nil {
 		x.Lost = "its caller has stopped waiting for the response"
@@ -106,19 +106,19 @@ func (c *Client) RecordTool(ctx context.Context, tool string, arguments, result 
 	c.Record(ctx, mockapi.Exchange{Question: q, Response: mockapi.Response{Body: string(result)}})
 }
 
-func (c *Client) post(ctx context.Context, body *bytes.Buffer) (answer mockapi.Response, _ error) {
+func (c *Client) post(ctx context.Context, body *bytes.Buffer) (response mockapi.Response, _ error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, body)
 	if err != nil {
-		return answer, err
+		return response, err
 	}
 	req.Header.Set(mockapi.TokenHeader, c.token)
 	res, err := c.transport.RoundTrip(req)
 	if err != nil {
-		return answer, fmt.Errorf("call the mock: %w", err)
+		return response, fmt.Errorf("call the mock: %w", err)
 	}
 	defer res.Body.Close()
-	if err := gob.NewDecoder(res.Body).Decode(&answer); err != nil {
-		return answer, fmt.Errorf("the mock responds with %s: %w", res.Status, err)
+	if err := gob.NewDecoder(res.Body).Decode(&response); err != nil {
+		return response, fmt.Errorf("the mock responds with %s: %w", res.Status, err)
 	}
-	return answer, nil
+	return response, nil
 }

@@ -26,7 +26,7 @@ func Connect(ctx context.Context, natsURL string, disconnected func(), options .
 	conn, err := nats.Connect(natsURL, append([]nats.Option{
 		nats.MaxReconnects(-1), nats.IgnoreAuthErrorAbort(), nats.ReconnectWait(500 * time.Millisecond),
 		nats.SetCustomDialer(deadpeer.Dialer(nats.DefaultTimeout)),
-		// The kernel of a server that hangs still answers the probes of TCP.
+		// The kernel of a server that hangs still responds to the probes of TCP.
 		nats.PingInterval(deadpeer.PingAfter), nats.MaxPingsOutstanding(unansweredPings), nats.FlusherTimeout(deadpeer.Limit),
 		nats.DisconnectErrHandler(func(*nats.Conn, error) { disconnected() }),
 	}, options...)...)

@@ -71,7 +71,7 @@ func (p *Pool) dialWithLimits(config *pgconn.Config, hasTimeout bool) {
 		dial = deadpeer.PatientDialer{}.DialContext
 	}
 	// A connection keeps its place in the pool while it logs in, and while pgx asks the server to cancel its statement.
-	firstAnswer := max(deadpeer.PingAfter, config.ConnectTimeout)
+	firstResponse := max(deadpeer.PingAfter, config.ConnectTimeout)
 	unlimited := hasTimeout && config.ConnectTimeout == 0
 	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
@@ -79,7 +79,7 @@ func (p *Pool) dialWithLimits(config *pgconn.Config, hasTimeout bool) {
 			return nil, err
 		}
 		if !unlimited {
-			conn = staleconn.LimitFirstAnswer(conn, firstAnswer)
+			conn = staleconn.LimitFirstAnswer(conn, firstResponse)
 		}
 		return p.connections.Add(conn), nil
 	}

@@ -24,7 +24,7 @@ var start = time.Now()
 
 func now() int64 { return int64(time.Since(start)) + 1 } // 0 means never
 
-// Group is the connections of one pool. A connection is stale if it was opened before Retire, or has had no answer
+// Group is the connections of one pool. A connection is stale if it was opened before Retire, or has had no response
 // since the start of a request that the server left unanswered. Running requests are never interrupted. The zero value
 // is ready for use, and safe for concurrent use.
 type Group struct {
@@ -38,7 +38,7 @@ func (g *Group) Retire() { g.retired.Store(now()) }
 // Add returns the connection as a member of the group. It must be below TLS.
 func (g *Group) Add(conn net.Conn) net.Conn {
 	m := &member{Conn: conn, group: g, opened: now()}
-	m.answered.Store(m.opened)
+	m.responded.Store(m.opened)
 	return m
 }
 
@@ -46,8 +46,8 @@ type member struct {
 	net.Conn
 	group  *Group
 	opened int64
-	// asked is the start of the request that waits, or 0. answered is the start of the last one that got an answer.
-	asked, answered atomic.Int64
+	// asked is the start of the request that waits, or 0. responded is the start of the last one that got a response.
+	asked, responded atomic.Int64
 }
 
 // Write implements net.Conn.
@@ -62,7 +62,7 @@ func (m *member) Read(p []byte) (int, error) {
 	switch asked := m.asked.Swap(0); {
 	case asked == 0:
 	case err == nil:
-		m.answered.Store(asked)
+		m.responded.Store(asked)
 	case time.Duration(now()-asked) >= suspectAfter && asked > m.group.unanswered.Load():
 		m.group.unanswered.Store(asked)
 	}
@@ -71,7 +71,7 @@ func (m *member) Read(p []byte) (int, error) {
 
 // SyscallConn implements syscall.Conn. Pools call it to check an idle connection before they use it.
 func (m *member) SyscallConn() (syscall.RawConn, error) {
-	if m.opened < m.group.retired.Load() || m.answered.Load() < m.group.unanswered.Load() {
+	if m.opened < m.group.retired.Load() || m.responded.Load() < m.group.unanswered.Load() {
 		return nil, ErrStale
 	}
 	if socket, ok := m.Conn.(syscall.Conn); ok {

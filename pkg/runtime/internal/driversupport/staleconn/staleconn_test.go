@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/staleconn"
 )
 
-// connect returns a connection to a server that answers each byte after that many seconds.
+// connect returns a connection to a server that responds to each byte after that many seconds.
 func connect(t *testing.T) net.Conn {
 	t.Helper()
 	client, server := net.Pipe()

@@ -16,13 +16,13 @@ import (
 var ErrNoRoute = errors.New("the local app of a session has no route")
 
 // LacksRoute reports whether ctx sends a call to a session, and the HTTP status says that its app has no handler.
-// A server that answers GET on every path, such as for files, refuses a POST with 405.
+// A server that responds to GET on every path, such as for files, refuses a POST with 405.
 func LacksRoute(ctx context.Context, status int) bool {
 	return Session(ctx) != nil && (status == http.StatusNotFound || status == http.StatusMethodNotAllowed)
 }
 
-// MayLackRoute reports whether ctx sends a call to a session, and its gRPC app has answered with an error without a
-// code. Some SDKs answer so if they have no handler, so only the app's list of its handlers can tell.
+// MayLackRoute reports whether ctx sends a call to a session, and its gRPC app has responded with an error without a
+// code. Some SDKs respond like this if they have no handler, so only the app's list of its handlers can tell.
 func MayLackRoute(ctx context.Context, err error) bool {
 	return Session(ctx) != nil && app.Answered(err) && status.Code(err) == codes.Unknown
 }

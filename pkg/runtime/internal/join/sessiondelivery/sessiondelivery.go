@@ -1,7 +1,7 @@
 // Package sessiondelivery has what events, input bindings and jobs share when a session of "dapr run --join" gets them.
 //
-// A developer stops, restarts and leaves the local app at any time. So only its answers count as failures. Without an
-// answer, the block sends the same again: to the session while it lasts, and then to the pod's app. What the local app
+// A developer stops, restarts and leaves the local app at any time. So only its responses count as failures. Without a
+// response, the block sends the same again: to the session while it lasts, and then to the pod's app. What the local app
 // has no route for goes to the pod's app at once.
 package sessiondelivery
 
@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
 )
 
-// ErrNoAnswer is in the error of a call that a session's app has not answered.
+// ErrNoAnswer is in the error of a call that a session's app has not responded.
 var ErrNoAnswer = errors.New("the local app of a session has not responded")
 
 // retryPause is the time between two attempts to reach a session's app.
@@ -46,7 +46,7 @@ func App(ctx context.Context, pod *app.Channel) *app.Channel {
 }
 
 // Explain wraps ErrNoAnswer around the error of a call of the app, or of reading its response, if ctx sends the call
-// to a session and the error is not the app's answer. It wraps ErrNoRoute around the gRPC code Unimplemented.
+// to a session and the error is not the app's response. It wraps ErrNoRoute around the gRPC code Unimplemented.
 func Explain(ctx context.Context, err error) error {
 	if Session(ctx) != nil && status.Code(err) == codes.Unimplemented {
 		return fmt.Errorf("%w: %w", ErrNoRoute, err)

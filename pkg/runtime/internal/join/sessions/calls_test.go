@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
-// The ways to call a method of the app shop. They return the answer.
+// The ways to call a method of the app shop. They return the response.
 type shopCall func(s *sidecar, method, baggage string) (string, error)
 
 func overHTTPWith(verb, body string) shopCall {
@@ -124,7 +124,7 @@ func TestSessionsRepeatNoCall(t *testing.T) {
 			}
 			if protocol == "http" {
 				shop.joinWith(hello("ada", protocol), port)
-				require.Equal(t, "ada", caller.whoAnswers("dapr-session=ada"))
+				require.Equal(t, "ada", caller.whoResponds("dapr-session=ada"))
 				_, err := overHTTPWith(http.MethodGet, "")(caller, "drop", "dapr-session=ada")
 				require.Error(t, err)
 				require.Len(t, local.held, 1, "a GET whose connection the local app drops")
@@ -139,15 +139,15 @@ func TestSessionsAreLeases(t *testing.T) {
 	shop, caller := startShop(t, newSigner("pod"), "http", "--app-max-concurrency", "1")
 	slow := newSigner("slow")
 	patient := shop.joinWith(hello("slow", "http"), slow.serve(t, "http"))
-	answers := make(chan string, 2)
+	responses := make(chan string, 2)
 	for range 2 {
 		go func() {
 			got, _ := overHTTPWith(http.MethodPost, "x")(caller, "hold", "dapr-session=slow")
-			answers <- got
+			responses <- got
 		}()
 		rig.Next(t, slow.held)
 	}
-	require.Equal(t, "pod", caller.whoAnswers("a=b"), "the breakpoint holds no slot of the pod's app")
+	require.Equal(t, "pod", caller.whoResponds("a=b"), "the breakpoint holds no slot of the pod's app")
 
 	shop.joinWith(hello("lost", "http"), newSigner("lost").serve(t, "http")).hung.Store(true)
 	got, err := overHTTPWith(http.MethodPost, strings.Repeat("x", 100<<10))(caller, "who", "dapr-session=lost")
@@ -157,10 +157,10 @@ func TestSessionsAreLeases(t *testing.T) {
 
 	left := make(chan error, 1)
 	go func() { left <- patient.Leave(t.Context()) }()
-	shop.Await("new calls go to the pod", func() bool { return caller.whoAnswers("dapr-session=slow") == "pod" })
+	shop.Await("new calls go to the pod", func() bool { return caller.whoResponds("dapr-session=slow") == "pod" })
 	require.Empty(t, left)
 	close(slow.release)
-	require.Equal(t, "slow slow", rig.Next(t, answers)+" "+rig.Next(t, answers))
+	require.Equal(t, "slow slow", rig.Next(t, responses)+" "+rig.Next(t, responses))
 	require.NoError(t, rig.Next(t, left))
 }
 
@@ -177,8 +177,8 @@ func TestSessionsShareNoHealthAndNoBreaker(t *testing.T) {
 	for range 3 {
 		guarded.Call(http.MethodGet, "/v1.0/invoke/shop/method/sick", "", "Baggage: dapr-session=ada").Is(t, http.StatusInternalServerError, "ada")
 	}
-	assert.Contains(t, guarded.whoAnswers("a=b"), "not in a healthy state")
-	assert.Contains(t, guarded.whoAnswers("a=b"), "circuit breaker")
+	assert.Contains(t, guarded.whoResponds("a=b"), "not in a healthy state")
+	assert.Contains(t, guarded.whoResponds("a=b"), "circuit breaker")
 }
 
 func TestSessionsOfAnAppWithoutAPort(t *testing.T) {
@@ -203,8 +203,8 @@ func TestSessionsOfAnAppWithoutAPort(t *testing.T) {
 		AppID: "shop", Namespace: "default", Components: []joinapi.Component{{Name: "books", Type: "state.in-memory"}},
 		Warnings: []string{"shop has no port in the cluster, so the local app gets calls, but no events and no jobs"},
 	}, l.Welcome)
-	assert.Equal(t, "ada", shop.whoAnswers("dapr-session=ada"))
-	assert.Contains(t, shop.whoAnswers("a=b"), "the app takes no calls")
+	assert.Equal(t, "ada", shop.whoResponds("dapr-session=ada"))
+	assert.Contains(t, shop.whoResponds("a=b"), "the app takes no calls")
 
 	stranger := start(t, "stranger", rig.Given{Home: shop.Home})
 	stranger.Call(http.MethodGet, "/v1.0/invoke/shop/method/who", "", "Baggage: dapr-session=ada").IsError(t, http.StatusForbidden, "ERR_DIRECT_INVOKE", "denied")

@@ -56,7 +56,7 @@ func TestTheMarkOfAPublishReachesTheSession(t *testing.T) {
 		s := pod.deploy(t, protocol, resources+component("inner", "pubsub.in-memory")+
 			component("store", "state.in-memory", setting("outboxPublishPubsub", "pubsub"), setting("outboxPublishTopic", "t"), setting("outboxPubsub", "inner"))+
 			subscription("pubsub", "t", "deadLetterTopic: dead")+subscription("pubsub", "raw", `metadata: {rawPayload: "true"}`)+subscription("pubsub", "dead"))
-		ann := &subscriber{answer: func(d delivery) string {
+		ann := &subscriber{respond: func(d delivery) string {
 			if d.data == "bad" && d.path == "/t" {
 				return "RETRY"
 			}
@@ -140,7 +140,7 @@ func TestABreakpointHoldsOnlyItsEventsAndLosesNone(t *testing.T) {
 		t.Helper()
 		pod := new(subscriber)
 		s := pod.deploy(t, protocol, resources+subscription("pubsub", "t", "deadLetterTopic: dead")+subscription("pubsub", "dead")+strictInbound, "--app-max-concurrency", "1")
-		ann := &subscriber{answer: func(delivery) string {
+		ann := &subscriber{respond: func(delivery) string {
 			<-t.Context().Done()
 			return "SUCCESS"
 		}}
@@ -221,7 +221,7 @@ func TestTheWelcomeNamesTopicsThatABreakpointHolds(t *testing.T) {
 
 // posts is an HTTP app that records its POST requests as the path and the body.
 type posts struct {
-	// hang says that the app never answers.
+	// hang says that the app never responds.
 	hang bool
 
 	mu  sync.Mutex

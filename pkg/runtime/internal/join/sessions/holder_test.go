@@ -58,11 +58,11 @@ func TestHolderTakesItsFirstSessionForItsApp(t *testing.T) {
 		shop.WaitLog("subscribed to the following topics: [[" + name + "]]")
 		publish(name)
 		require.Equal(t, "/event/"+name, rig.Next(t, events))
-		require.Equal(t, name, shop.whoAnswers("a=b"))
+		require.Equal(t, name, shop.whoResponds("a=b"))
 		shop.Await("the actor answers", func() bool { return shop.Call(http.MethodPut, "/v1.0/actors/"+name+"/1/method/who", "").Body == name })
 	}
 	unready("no session is open")
-	assert.Contains(t, shop.whoAnswers("a=b"), "not listening")
+	assert.Contains(t, shop.whoResponds("a=b"), "not listening")
 	shop.refusesJoin(hello("ada", "h2c"), joinapi.CodeProtocol, "created for an app with --app-port and --app-protocol http")
 
 	ada := shop.joinWith(hello("ada", "http"), "0")
@@ -73,7 +73,7 @@ func TestHolderTakesItsFirstSessionForItsApp(t *testing.T) {
 
 	guest := newSigner("bob").serve(t, "http")
 	assert.False(t, shop.joinWith(hello("bob", "http"), guest).Welcome.IsApp)
-	assert.Equal(t, "bob first", shop.whoAnswers("dapr-session=bob")+" "+shop.whoAnswers("dapr-session=ada"))
+	assert.Equal(t, "bob first", shop.whoResponds("dapr-session=bob")+" "+shop.whoResponds("dapr-session=ada"))
 
 	require.NoError(t, ada.Close())
 	unready("no session is open")

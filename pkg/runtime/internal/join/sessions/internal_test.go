@@ -48,7 +48,7 @@ func TestHolderCountsIdleTimeFromItsLastSession(t *testing.T) {
 	})
 }
 
-// FuzzConnection sends a request and then any bytes, as frames of yamux. The sidecar answers, and keeps no session
+// FuzzConnection sends a request and then any bytes, as frames of yamux. The sidecar responds, and keeps no session
 // after the connection's end.
 func FuzzConnection(f *testing.F) {
 	const join = `{"version":1,"join":{"name":"ada","run":"1","takeAll":true,"protocol":"http"}}`
@@ -76,7 +76,7 @@ func FuzzConnection(f *testing.F) {
 			all, _ := io.ReadAll(client)
 			received <- all
 		}()
-		r.answer(scripted{server, bytes.NewReader(append(sent, frames...))})
+		r.respond(scripted{server, bytes.NewReader(append(sent, frames...))})
 		assert.Regexp(t, `^\{("error"|"welcome"|\})`, string((<-received)[4:]))
 		assert.Empty(t, r.open)
 		assert.Nil(t, r.Pick("dapr-session=ada"))

@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
-// callbacks is a gRPC app that records what it gets as the lines "/PATH", and then answers with failure.
+// callbacks is a gRPC app that records what it gets as the lines "/PATH", and then responds with failure.
 type callbacks struct {
 	runtimev1.UnimplementedAppCallbackServer
 	failure, jobFailure error
@@ -100,12 +100,12 @@ func serveGRPC(t *testing.T, a runtimev1.AppCallbackServer) (port string) {
 func TestThePodGetsWhatASessionHasNoRouteFor(t *testing.T) {
 	t.Parallel()
 	m := rig.NewMachine(t)
-	answering := func(code int) string {
+	responding := func(code int) string {
 		return httpApp(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) })
 	}
 	plain := errors.New("not configured")
 	for protocol, localPorts := range map[string][]string{
-		"http": {answering(http.StatusNotFound), answering(http.StatusMethodNotAllowed)},
+		"http": {responding(http.StatusNotFound), responding(http.StatusMethodNotAllowed)},
 		"grpc": {
 			serveGRPC(t, runtimev1.UnimplementedAppCallbackServer{}),
 			serveGRPC(t, &callbacks{failure: plain, jobFailure: status.Error(codes.NotFound, "no such job"), topic: "other"}),

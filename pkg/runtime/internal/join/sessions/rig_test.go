@@ -82,13 +82,13 @@ func (s *sidecar) refusesJoin(h joinapi.Hello, code joinapi.Code, message string
 	assert.ErrorContains(s.T, err, message)
 }
 
-// whoAnswers returns the body of a POST to the app shop, with the baggage.
-func (s *sidecar) whoAnswers(baggage string) string {
+// whoResponds returns the body of a POST to the app shop, with the baggage.
+func (s *sidecar) whoResponds(baggage string) string {
 	s.T.Helper()
 	return s.Call(http.MethodPost, "/v1.0/invoke/shop/method/who", "x", "Baggage: "+baggage).Body
 }
 
-// signer is an app that answers with its name. A call of "hold" waits for release, as at a breakpoint.
+// signer is an app that responds with its name. A call of "hold" waits for release, as at a breakpoint.
 type signer struct {
 	runtimev1.UnimplementedAppCallbackServer
 	testgrpc.UnimplementedTestServiceServer
@@ -100,7 +100,7 @@ func newSigner(name string) *signer {
 	return &signer{name: name, held: make(chan struct{}, 100), release: make(chan struct{})}
 }
 
-func (a *signer) answer(ctx context.Context, method string) []byte {
+func (a *signer) respond(ctx context.Context, method string) []byte {
 	if method == "hold" {
 		a.held <- struct{}{}
 		select {
@@ -121,15 +121,15 @@ func (a *signer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler)
 	}
 	w.Header().Set("Seen-Token", r.Header.Get("Dapr-Api-Token"))
-	_, _ = w.Write(a.answer(r.Context(), r.URL.Path[1:]))
+	_, _ = w.Write(a.respond(r.Context(), r.URL.Path[1:]))
 }
 
 func (a *signer) OnInvoke(ctx context.Context, in *commonv1.InvokeRequest) (*commonv1.InvokeResponse, error) {
-	return &commonv1.InvokeResponse{Data: &anypb.Any{Value: a.answer(ctx, in.GetMethod())}}, nil
+	return &commonv1.InvokeResponse{Data: &anypb.Any{Value: a.respond(ctx, in.GetMethod())}}, nil
 }
 
 func (a *signer) UnaryCall(ctx context.Context, in *testgrpc.SimpleRequest) (*testgrpc.SimpleResponse, error) {
-	return &testgrpc.SimpleResponse{Username: string(a.answer(ctx, string(in.GetPayload().GetBody())))}, nil
+	return &testgrpc.SimpleResponse{Username: string(a.respond(ctx, string(in.GetPayload().GetBody())))}, nil
 }
 
 // serve runs the app and returns its port.

@@ -33,7 +33,7 @@ func (r *Registry) upgrade(w http.ResponseWriter, req *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", http.ErrAbortHandler, err)
 	}
-	go r.answer(conn)
+	go r.respond(conn)
 	return nil
 }
 
@@ -49,16 +49,16 @@ func fromPortForward(req *http.Request) bool {
 		req.Proto == "HTTP/1.1" && req.Header.Get("Upgrade") == joinapi.Upgrade && req.ContentLength == 0 && req.Header["Origin"] == nil
 }
 
-// answer reads the request of a connection and answers it. It returns at the end of the session, if that opens one.
-func (r *Registry) answer(conn net.Conn) {
+// respond reads the request of a connection and responds to it. It returns at the end of the session, if that opens one.
+func (r *Registry) respond(conn net.Conn) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(joinapi.Lease)) // if it fails, so does the read
 	request, refusal := joinapi.ReadRequest(conn)
-	var answer joinapi.Answer
+	var response joinapi.Answer
 	switch {
 	case refusal != nil:
 	case request.List:
-		answer.Sessions = r.list()
+		response.Sessions = r.list()
 	case request.End != nil:
 		refusal = r.endOnPurpose(*request.End)
 	default:
@@ -68,8 +68,8 @@ func (r *Registry) answer(conn net.Conn) {
 			return
 		}
 	}
-	answer.Error = refusal
-	_ = joinapi.WriteAnswer(conn, answer) // the client has gone
+	response.Error = refusal
+	_ = joinapi.WriteAnswer(conn, response) // the client has gone
 }
 
 // run welcomes a session, and returns after its end.

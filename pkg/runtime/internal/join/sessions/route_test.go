@@ -23,7 +23,7 @@ func TestSessionsAreAdmittedAndEnded(t *testing.T) {
 	shop.WaitLogOnce("the session ada of ada@laptop has started")
 	current := shop.joinWith(ada, newSigner("ada").serve(t, "http"))
 	require.ErrorIs(t, rig.Next(t, stale.ended), joinapi.ErrLost)
-	require.Equal(t, "ada", shop.whoAnswers("a=b"))
+	require.Equal(t, "ada", shop.whoResponds("a=b"))
 
 	for _, tt := range []struct {
 		change  func(*joinapi.Hello)
@@ -55,7 +55,7 @@ func TestSessionsAreAdmittedAndEnded(t *testing.T) {
 	assert.NotZero(t, all[0].Since)
 
 	require.NoError(t, joinapi.End(t.Context(), shop.dialAPI(), "", "ada", "bob@desk"))
-	require.Equal(t, "pod", shop.whoAnswers("dapr-session=ada"))
+	require.Equal(t, "pod", shop.whoResponds("dapr-session=ada"))
 	require.Equal(t, joinapi.Errorf(joinapi.CodeEnded, "bob@desk has ended the session ada"), rig.Next(t, current.ended))
 	shop.WaitLogOnce("the session ada of ada@laptop has ended: bob@desk has ended")
 	shop.refusesJoin(ada, joinapi.CodeEnded, "run the command again")

@@ -73,7 +73,7 @@ func (s *Session) Gone(err error) bool {
 }
 
 // WarnNoRoute tells the user and the log that the pod's app gets what, because the local app has no route for it.
-// Only the first call about a subject warns. Call it after an answer of App. It does not block.
+// Only the first call about a subject warns. Call it after a response of App. It does not block.
 func (s *Session) WarnNoRoute(about, what string) {
 	if !s.warned.Add(about) {
 		return

@@ -24,9 +24,9 @@ type delivery struct{ path, data, baggage string }
 // subscriber is an app that receives events with text, over HTTP or gRPC.
 type subscriber struct {
 	runtimev1.UnimplementedAppCallbackServer
-	// answer returns the status of an event. Nil means success.
-	answer func(delivery) string
-	// failure is the error with which a gRPC app answers each request.
+	// response returns the status of an event. Nil means success.
+	respond func(delivery) string
+	// failure is the error with which a gRPC app responds to each request.
 	failure error
 	events  chan delivery
 	// batch is the number of events in the last request of a bulk subscription.
@@ -87,10 +87,10 @@ func (a *subscriber) gets(t *testing.T, path string, data ...string) {
 
 func (a *subscriber) receive(d delivery) string {
 	a.events <- d
-	if a.answer == nil {
+	if a.respond == nil {
 		return "SUCCESS"
 	}
-	return a.answer(d)
+	return a.respond(d)
 }
 
 func (a *subscriber) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -161,7 +161,7 @@ func (c *Client) refresh(ctx context.Context) (err error) {
 	return err
 }
 
-// Tools returns a ListToolsResult with all pages, as JSON. If the server does not answer, it is the last known one.
+// Tools returns a ListToolsResult with all pages, as JSON. If the server does not respond, it is the last known one.
 func (c *Client) Tools(ctx context.Context) json.RawMessage {
 	ctx, cancel := limited(ctx, min(refreshTimeout, Timeout(c.endpoint)))
 	defer cancel()
@@ -287,8 +287,8 @@ type kind int
 const (
 	// permanent errors would come again.
 	permanent kind = iota
-	// answered is a permanent error of JSON-RPC.
-	answered
+	// responded is a permanent error of JSON-RPC.
+	responded
 	// busy means that the server has not taken the request, and may take it later.
 	busy
 	// stale means that the request was not taken, because the session has ended or its credentials are too old.

@@ -87,7 +87,7 @@ func intercept(next http.Handler, method string, f func(w http.ResponseWriter, r
 	})
 }
 
-func answer(w http.ResponseWriter, id, field string) bool {
+func respond(w http.ResponseWriter, id, field string) bool {
 	w.Header().Set("Content-Type", "application/json")
 	fmt.Fprintf(w, `{"jsonrpc":"2.0","id":%s,%s}`, id, field)
 	return true
@@ -142,7 +142,7 @@ const (
 
 func TestEveryTransport(t *testing.T) {
 	newest := intercept(streamable(newServer(), &mcp.StreamableHTTPOptions{Stateless: true}), "initialize", func(w http.ResponseWriter, _ *http.Request, id string) bool {
-		return answer(w, id, `"error":{"code":-32601,"message":"no handshake"}`)
+		return respond(w, id, `"error":{"code":-32601,"message":"no handshake"}`)
 	})
 	for name, tt := range map[string]struct{ endpoint, address string }{
 		"streams":             {overHTTP, serve(t, streamable(newServer(), nil))},
@@ -169,7 +169,7 @@ func TestOnlyACallThatWasNotTakenIsRepeated(t *testing.T) {
 		return func(w http.ResponseWriter, _ string) { http.Error(w, "because", code) }
 	}
 	with := func(field string) func(http.ResponseWriter, string) {
-		return func(w http.ResponseWriter, id string) { answer(w, id, field) }
+		return func(w http.ResponseWriter, id string) { respond(w, id, field) }
 	}
 	const unusual = `{"content":[{"type":"video"}],"structuredContent":{"z":12345678901234567891,"a":1.0}}`
 	for name, tt := range map[string]struct {
@@ -251,7 +251,7 @@ func TestEndlessLists(t *testing.T) {
 		`[{"name":"` + strings.Repeat("x", 1000) + `"}]`: "the response has more than 20000 bytes",
 	} {
 		_, err := try(t, overHTTP, serve(t, intercept(streamable(newServer(), nil), "tools/list", func(w http.ResponseWriter, _ *http.Request, id string) bool {
-			return answer(w, id, `"result":{"nextCursor":"x","tools":`+page+`}`)
+			return respond(w, id, `"result":{"nextCursor":"x","tools":`+page+`}`)
 		})))
 		assert.ErrorContains(t, err, want)
 	}
@@ -325,7 +325,7 @@ func TestACallGoesOnWithItsState(t *testing.T) {
 	c := connect(t, overHTTP, serve(t, intercept(streamable(s, nil), "tools/call", func(w http.ResponseWriter, _ *http.Request, id string) bool {
 		switch calls.Add(1) {
 		case 1:
-			return answer(w, id, `"result":{"resultType":"input_required","requestState":"half"}`)
+			return respond(w, id, `"result":{"resultType":"input_required","requestState":"half"}`)
 		case 2:
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return true

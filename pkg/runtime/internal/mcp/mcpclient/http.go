@@ -32,7 +32,7 @@ import (
 
 const (
 	versionHeader, sessionHeader = "Mcp-Protocol-Version", "Mcp-Session-Id"
-	// maxHeader limits the header of an answer, and maxExcerpt the part of its body that an error quotes, in bytes.
+	// maxHeader limits the header of a response, and maxExcerpt the part of its body that an error quotes, in bytes.
 	maxHeader, maxExcerpt = 64 << 10, 500
 	// tokenTimeout limits a request for a token of OAuth 2.
 	tokenTimeout = 10 * time.Second
@@ -269,7 +269,7 @@ func refusalOf(res *http.Response, inSession bool) error {
 		return &fault{busy, err}
 	case code >= http.StatusInternalServerError:
 		return &fault{interrupted, err}
-	case inSession && (code == http.StatusNotFound || code == http.StatusBadRequest): // many servers answer 400 after their restart
+	case inSession && (code == http.StatusNotFound || code == http.StatusBadRequest): // many servers respond with 400 after their restart
 		return &fault{stale, err}
 	}
 	return &fault{permanent, err}

@@ -69,7 +69,7 @@ func connect(ctx context.Context, e resource.MCPEndpoint, o Options) (*session, 
 		pinned = h.ProtocolVersion
 	}
 	s, err := connectAs(ctx, e, o, cmp.Or(pinned, handshakeVersion))
-	if refused, _ := errors.AsType[*statusError](err); pinned == "" && (kindOf(err) == answered || refused != nil && refused.code == http.StatusBadRequest) {
+	if refused, _ := errors.AsType[*statusError](err); pinned == "" && (kindOf(err) == responded || refused != nil && refused.code == http.StatusBadRequest) {
 		if s, newest := connectAs(ctx, e, o, ""); newest == nil {
 			return s, nil
 		}
@@ -178,7 +178,7 @@ func (s *session) request(ctx context.Context, call func(context.Context) error)
 	switch {
 	case err == nil:
 	case refusal != nil:
-		err = &fault{answered, &rpcError{refusal.Code, refusal.Message}}
+		err = &fault{responded, &rpcError{refusal.Code, refusal.Message}}
 	case ctx.Err() != nil:
 		err = context.Cause(ctx)
 	case known != nil:
@@ -249,12 +249,12 @@ func (s *session) call(ctx context.Context, params *mcp.CallToolParams) (json.Ra
 	return nil, &fault{busy, errors.New("the tool has not finished")}
 }
 
-// alive reports whether the server answers a ping, even with an error.
+// alive reports whether the server responds to a ping, even with an error.
 func (s *session) alive() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), refreshTimeout)
 	defer cancel()
 	_, err := s.request(ctx, func(ctx context.Context) error { return s.sdk.Ping(ctx, nil) })
-	return err == nil || kindOf(err) == answered
+	return err == nil || kindOf(err) == responded
 }
 
 // close waits for the running requests.

@@ -137,7 +137,7 @@ func read(history []*protos.HistoryEvent) (p progress) {
 	return p
 }
 
-// Turn answers a turn as a worker would. It returns nil if the workflow's name is not Reserved.
+// Turn responds to a turn as a worker would. It returns nil if the workflow's name is not Reserved.
 //
 // It replays no code. It goes on from the last step, with those hooks of the current resource that have not run, so a
 // change of the hooks does not break a running instance.

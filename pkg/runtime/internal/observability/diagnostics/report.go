@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// askEvery is how long the answers of the sources are reused, and askTimeout how long they may take together.
+	// askEvery is how long the responses of the sources are reused, and askTimeout how long they may take together.
 	askEvery, askTimeout = 3 * time.Second, 3 * time.Second
 	// reviewEvery is the pause between two checks of the settings for the log.
 	reviewEvery = 10 * time.Second
@@ -99,7 +99,7 @@ func (r *Recorder) ask(ctx context.Context) []symptom.Symptom {
 	if time.Since(r.asked) < askEvery {
 		return r.found
 	}
-	// Other callers get this answer too.
+	// Other callers get this response too.
 	ctx, cancel := context.WithTimeout(introspection.Mark(context.WithoutCancel(ctx)), askTimeout)
 	defer cancel()
 	r.found = nil
@@ -110,7 +110,7 @@ func (r *Recorder) ask(ctx context.Context) []symptom.Symptom {
 	return r.found
 }
 
-// ServeReport answers a request for symptom.Path.
+// ServeReport responds to a request for symptom.Path.
 func (r *Recorder) ServeReport(w http.ResponseWriter, req *http.Request) error {
 	w.Header().Set("Content-Type", "application/json")
 	return json.NewEncoder(w).Encode(r.Report(req.Context()))

@@ -91,7 +91,7 @@ func InMemory(format Format) (*File, error) {
 
 func open(path, uri string, format Format, report func(error)) (*File, error) {
 	// SQLite's own wait for a lock ignores the context, so it is short. Temporary data stays in memory, because a container
-	// with a read-only root has no folder for it.
+	// with a read-only root has no directory for it.
 	db, err := sql.Open("sqlite", uri+"&_txlock=immediate&_pragma=busy_timeout(50)&_pragma=temp_store(MEMORY)")
 	if err != nil {
 		return nil, err

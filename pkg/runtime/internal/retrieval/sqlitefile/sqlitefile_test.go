@@ -39,7 +39,7 @@ func TestLostFiles(t *testing.T) {
 	}})
 }
 
-func TestNeedsNoFolderForTemporaryFiles(t *testing.T) {
+func TestNeedsNoDirectoryForTemporaryFiles(t *testing.T) {
 	f, err := sqlitefile.New(t.Context(), filepath.Join(t.TempDir(), "notes.db"), notes)
 	require.NoError(t, err)
 	defer f.Close()

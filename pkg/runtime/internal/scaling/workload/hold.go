@@ -102,7 +102,7 @@ func (t *Tracker) Await(ctx context.Context, h *Hold, target schedulerext.WakeTa
 	}
 }
 
-// finding is an answer of schedulerext.FindWakeup.
+// finding is a response of schedulerext.FindWakeup.
 type finding struct {
 	appID string
 	at    time.Time

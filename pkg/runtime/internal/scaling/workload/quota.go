@@ -19,8 +19,8 @@ func (t *Tracker) setQuota(full string) {
 	close(t.quota.Swap(&quota{full: full, at: time.Now(), replaced: make(chan struct{})}).replaced)
 }
 
-// Full returns why the namespace may start no new workflow instance, or "". If the last answer of the scheduler is
-// older than a second, it asks again. Without an answer, the namespace has room.
+// Full returns why the namespace may start no new workflow instance, or "". If the last response of the scheduler is
+// older than a second, it asks again. Without a response, the namespace has room.
 func (t *Tracker) Full(ctx context.Context) string {
 	if t == nil {
 		return ""

@@ -19,7 +19,7 @@ const (
 	interval = time.Second
 	// callTimeout limits a call of the scheduler.
 	callTimeout = 2 * time.Second
-	// askTimeout is how long a call of the app waits for an answer of the scheduler, before it goes on without one.
+	// askTimeout is how long a call of the app waits for a response of the scheduler, before it goes on without one.
 	askTimeout = 500 * time.Millisecond
 )
 
@@ -107,8 +107,8 @@ func (t *Tracker) empty() schedulerext.Report {
 func (t *Tracker) send(ctx context.Context, conn grpc.ClientConnInterface, r schedulerext.Report) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	answer, err := schedulerext.SendReport(ctx, conn, r)
-	t.setQuota(answer.Full)
+	response, err := schedulerext.SendReport(ctx, conn, r)
+	t.setQuota(response.Full)
 	t.unsure = err != nil
 	switch {
 	case err == nil:

@@ -1,5 +1,5 @@
 // Package workload is a sidecar's part in scaling by demand. It reports the app's work to the scheduler, holds calls
-// for apps without replicas until those have woken, and learns from the answers whether the namespace is full.
+// for apps without replicas until those have woken, and learns from the responses whether the namespace is full.
 package workload
 
 import (
@@ -51,16 +51,16 @@ type Tracker struct {
 	// touched says that there was work since the last sample.
 	touched atomic.Bool
 	// began has a value after touched was set, urgent after a change that is reported at once, and asked when Full
-	// needs a new answer.
+	// needs a new response.
 	began, urgent, asked chan struct{}
 	sources              []func() (queued, running int)
 	backlogs             []func() map[string]int
 
 	// shared lets concurrent calls ask the scheduler, or probe an app, only once.
 	shared singleflight.Group
-	// found has the last answers of schedulerext.FindWakeup, by target.
+	// found has the last responses of schedulerext.FindWakeup, by target.
 	found *lru.Cache
-	// quota is the last answer to a report. It is never nil.
+	// quota is the last response to a report. It is never nil.
 	quota atomic.Pointer[quota]
 
 	mu sync.Mutex
@@ -75,7 +75,7 @@ type Tracker struct {
 
 	// The other fields belong to Run.
 
-	// last is the last report that the scheduler has answered, at lastAt. unsure says that it may have another one.
+	// last is the last report that the scheduler has responded, at lastAt. unsure says that it may have another one.
 	last   schedulerext.Report
 	lastAt time.Time
 	unsure bool

@@ -43,7 +43,7 @@ func (s *scheduler) Reconnected() <-chan struct{} { return s.reconnected }
 func (s *scheduler) Invoke(ctx context.Context, method string, in, out any, _ ...grpc.CallOption) error {
 	request := in.(*wrapperspb.BytesValue).GetValue()
 	s.mu.Lock()
-	var answer any
+	var response any
 	switch {
 	case strings.HasSuffix(method, "/Announce"):
 		var a schedulerext.Announcement
@@ -52,7 +52,7 @@ func (s *scheduler) Invoke(ctx context.Context, method string, in, out any, _ ..
 	case strings.HasSuffix(method, "/Find"):
 		s.calls = append(s.calls, "find")
 		if strings.Contains(string(request), `"bank"`) {
-			answer = "bank"
+			response = "bank"
 		}
 	default:
 		var r schedulerext.Report
@@ -62,7 +62,7 @@ func (s *scheduler) Invoke(ctx context.Context, method string, in, out any, _ ..
 			text += fmt.Sprintf(", %d for %s/%s", h.Count, h.Namespace, h.AppID)
 		}
 		s.calls = append(s.calls, text)
-		answer = schedulerext.ReportAnswer{Full: s.full}
+		response = schedulerext.ReportAnswer{Full: s.full}
 	}
 	failure, silent := s.failure, s.silent
 	s.mu.Unlock()
@@ -70,7 +70,7 @@ func (s *scheduler) Invoke(ctx context.Context, method string, in, out any, _ ..
 		<-ctx.Done()
 		return status.FromContextError(ctx.Err()).Err()
 	}
-	out.(*wrapperspb.BytesValue).Value, _ = json.Marshal(answer)
+	out.(*wrapperspb.BytesValue).Value, _ = json.Marshal(response)
 	return failure
 }
 

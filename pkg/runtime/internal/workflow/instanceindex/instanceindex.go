@@ -186,6 +186,6 @@ type Index interface {
 // Driver is a state store that can have an index. The state block calls it concurrently.
 type Driver interface {
 	// InstanceIndex returns the index of the keys with a prefix, APP||TYPE||. The first call blocks while it creates what
-	// is missing. The index is nil if the database refuses that. An error means that it has not answered.
+	// is missing. The index is nil if the database refuses that. An error means that it has not responded.
 	InstanceIndex(ctx context.Context, prefix string) (Index, error)
 }

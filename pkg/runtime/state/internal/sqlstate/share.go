@@ -46,7 +46,7 @@ type group struct {
 }
 
 // MultiFenced implements the building block's FencedWriter. A conflict or a refused value fails only its own
-// transaction. If the commit gets no answer, all its transactions fail, and none is sent again.
+// transaction. If the commit gets no response, all its transactions fail, and none is sent again.
 func (s *Sharer) MultiFenced(ctx context.Context, operations []state.TransactionalStateOperation) (string, error) {
 	writes, err := s.prepareAll(ctx, operations)
 	if err != nil {

@@ -86,7 +86,7 @@ func (s *sharing) begin(ctx context.Context, id string) <-chan error {
 	return result
 }
 
-func (s *sharing) answer(keys string, err error) {
+func (s *sharing) respond(keys string, err error) {
 	c := <-s.commits
 	require.Equal(s.t, keys, c.keys)
 	c.result <- err
@@ -97,20 +97,20 @@ func TestSharer(t *testing.T) {
 	withSharing(t, "those that wait share the next commit", func(s *sharing) {
 		b, a, began := s.begin(s.t.Context(), "b"), s.begin(s.t.Context(), "a"), time.Now()
 		s.running.result <- nil
-		s.answer(both, nil)
+		s.respond(both, nil)
 		require.NoError(s.t, errors.Join(<-a, <-b))
 		require.Zero(s.t, time.Since(began))
 	})
 	withSharing(t, "a silent commit delays the next only briefly", func(s *sharing) {
 		a, began := s.begin(s.t.Context(), "a"), time.Now()
-		s.answer("a a/row", nil)
+		s.respond("a a/row", nil)
 		require.NoError(s.t, <-a)
 		require.Equal(s.t, maxWait, time.Since(began))
 	})
 	for name, failure := range map[string]error{"a conflict": ErrConflict, "a refused value": errRefused, "a deadlock": errAborted} {
 		withSharing(t, name+" fails no other transaction", func(s *sharing) {
 			a, b := s.begin(s.t.Context(), "a"), s.begin(s.t.Context(), "b")
-			s.answer(both, failure)
+			s.respond(both, failure)
 			for range 2 {
 				c := <-s.commits
 				c.result <- map[string]error{"a a/row": ErrConflict}[c.keys]
@@ -121,7 +121,7 @@ func TestSharer(t *testing.T) {
 	}
 	withSharing(t, "a lost answer fails all", func(s *sharing) {
 		a, b := s.begin(s.t.Context(), "a"), s.begin(s.t.Context(), "b")
-		s.answer(both, io.ErrUnexpectedEOF)
+		s.respond(both, io.ErrUnexpectedEOF)
 		require.ErrorIs(s.t, <-a, io.ErrUnexpectedEOF)
 		require.ErrorIs(s.t, <-b, io.ErrUnexpectedEOF)
 	})
@@ -138,8 +138,8 @@ func TestSharer(t *testing.T) {
 	})
 	withSharing(t, "a fence is not written twice in one commit", func(s *sharing) {
 		one, two := s.begin(s.t.Context(), "a"), s.begin(s.t.Context(), "a")
-		s.answer("a a/row", nil)
-		s.answer("a a/row", nil)
+		s.respond("a a/row", nil)
+		s.respond("a a/row", nil)
 		require.NoError(s.t, errors.Join(<-one, <-two))
 	})
 }

@@ -1,4 +1,4 @@
-// Package unconfirmed keeps a write that was applied from being reported as a conflict. If the answer to a conditional
+// Package unconfirmed keeps a write that was applied from being reported as a conflict. If the response to a conditional
 // write is lost and the write is repeated, it finds its own result, and its condition is false. An app that is told of a
 // conflict would apply its change a second time.
 package unconfirmed

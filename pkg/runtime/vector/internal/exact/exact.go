@@ -1,4 +1,4 @@
-// Package exact keeps a collection in memory, and answers a query by comparing it with every record.
+// Package exact keeps a collection in memory, and responds to a query by comparing it with every record.
 package exact
 
 import (

@@ -17,21 +17,21 @@ const (
 	// maxReplayed limits the events of all replays that check a worker. It covers a history of about 100 turns. Of a
 	// longer one, the latest turns are compared.
 	maxReplayed = 15_000
-	// confirmations is how often a worker must repeat an answer that cannot be undone. Code with a random branch gets
+	// confirmations is how often a worker must repeat a response that cannot be undone. Code with a random branch gets
 	// through each with a chance of at most 1 in 4, and through all with about 1 in a million.
 	confirmations = 10
 )
 
-// answer is what a worker has answered to a turn.
-type answer struct {
+// response is what a worker has responded to a turn.
+type response struct {
 	req    *protos.WorkflowRequest
 	res    *protos.WorkflowResponse
 	worker uint64
 }
 
-// check returns an *Error if the code that has given an answer does not fit the history. last is the last turn of the
+// check returns an *Error if the code that has given a response does not fit the history. last is the last turn of the
 // history, or zero. It returns the inputs that the worker's next turns must not give to other steps.
-func (m *Matcher) check(ctx context.Context, a answer, last checkedTurn) (lost replay.Lost, err error) {
+func (m *Matcher) check(ctx context.Context, a response, last checkedTurn) (lost replay.Lost, err error) {
 	if lost = last.lost; a.worker != last.worker {
 		if lost, err = m.compare(ctx, a); err != nil {
 			return lost, err
@@ -40,7 +40,7 @@ func (m *Matcher) check(ctx context.Context, a answer, last checkedTurn) (lost r
 	if mismatch := lost.Find(a.res); mismatch != nil {
 		return lost, &Error{*mismatch}
 	}
-	err = m.checkAnswer(ctx, a)
+	err = m.checkResponse(ctx, a)
 	if e, ok := errors.AsType[*Error](err); ok && (e.Cause == replay.StepChanged || e.Cause == replay.Throws) {
 		// This worker has fitted the history before.
 		err = &Error{replay.Mismatch{Cause: replay.NotDeterministic, Workflow: e.Workflow, Detail: e.String()}}
@@ -48,8 +48,8 @@ func (m *Matcher) check(ctx context.Context, a answer, last checkedTurn) (lost r
 	return lost, err
 }
 
-// checkAnswer looks into an answer that code with a random branch would give. It costs nothing for any other.
-func (m *Matcher) checkAnswer(ctx context.Context, a answer) error {
+// checkResponse looks into a response that code with a random branch would give. It costs nothing for any other.
+func (m *Matcher) checkResponse(ctx context.Context, a response) error {
 	switch {
 	case failureOf(a.res) != nil:
 		times := confirmations
@@ -61,7 +61,7 @@ func (m *Matcher) checkAnswer(ctx context.Context, a answer) error {
 		if mismatch := replay.Diagnose(a.req.GetPastEvents(), a.req.GetNewEvents(), a.res); mismatch != nil {
 			return &Error{*mismatch}
 		}
-		return m.confirm(ctx, a, confirmations, func(res *protos.WorkflowResponse) bool { return reusesID(answer{req: a.req, res: res}) })
+		return m.confirm(ctx, a, confirmations, func(res *protos.WorkflowResponse) bool { return reusesID(response{req: a.req, res: res}) })
 	case isDeadEnd(a):
 		return m.confirm(ctx, a, confirmations, func(res *protos.WorkflowResponse) bool { return len(res.GetActions()) == 0 })
 	}
@@ -69,7 +69,7 @@ func (m *Matcher) checkAnswer(ctx context.Context, a answer) error {
 }
 
 // compare lets a worker replay the recorded turns, and compares their steps and inputs.
-func (m *Matcher) compare(ctx context.Context, a answer) (replay.Lost, error) {
+func (m *Matcher) compare(ctx context.Context, a response) (replay.Lost, error) {
 	all := replay.Checkpoints(a.req.GetPastEvents())
 	from := max(len(all)-1, 0)
 	for replayed := 0; from > 0; from-- {
@@ -93,11 +93,11 @@ func (m *Matcher) compare(ctx context.Context, a answer) (replay.Lost, error) {
 	return comparison.Lost(), nil
 }
 
-// confirm returns an *Error unless a worker always gets past the recorded events, and always answers the turn alike.
+// confirm returns an *Error unless a worker always gets past the recorded events, and always responds to the turn alike.
 //
 // Code that fits gets past all events that an earlier turn has got past. So if it fails only on the new ones, and every
 // time, the error is the workflow's own, whatever its text.
-func (m *Matcher) confirm(ctx context.Context, a answer, times int, alike func(*protos.WorkflowResponse) bool) error {
+func (m *Matcher) confirm(ctx context.Context, a response, times int, alike func(*protos.WorkflowResponse) bool) error {
 	all := replay.Checkpoints(a.req.GetPastEvents())
 	if len(all) == 0 {
 		return nil
@@ -119,7 +119,7 @@ func (m *Matcher) confirm(ctx context.Context, a answer, times int, alike func(*
 		return false, nil
 	}
 	differs, err := repeat(replay.Again(a.req, a.res))
-	if differs { // the answer may come from code that runs only outside a replay, such as logging
+	if differs { // the response may come from code that runs only outside a replay, such as logging
 		differs, err = repeat(a.req.GetPastEvents(), a.req.GetNewEvents())
 	}
 	if differs {
@@ -128,8 +128,8 @@ func (m *Matcher) confirm(ctx context.Context, a answer, times int, alike func(*
 	return err
 }
 
-// replay gives other events to the worker of an answer.
-func (m *Matcher) replay(ctx context.Context, a answer, past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error) {
+// replay gives other events to the worker of a response.
+func (m *Matcher) replay(ctx context.Context, a response, past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error) {
 	res, _, err := m.o.Workers.RunWorkflowOn(ctx, &protos.WorkflowRequest{
 		InstanceId: a.req.GetInstanceId(), ExecutionId: a.req.GetExecutionId(), PropagatedHistory: a.req.GetPropagatedHistory(),
 		PastEvents: past, NewEvents: events,
@@ -137,9 +137,9 @@ func (m *Matcher) replay(ctx context.Context, a answer, past, events []*protos.H
 	return res, err
 }
 
-// passesOnFailure reports whether an answer fails the workflow with the error of a step that has failed in this turn.
+// passesOnFailure reports whether a response fails the workflow with the error of a step that has failed in this turn.
 // The code has then got past all earlier events.
-func passesOnFailure(a answer) bool {
+func passesOnFailure(a response) bool {
 	message := failureOf(a.res).GetErrorMessage()
 	return slices.ContainsFunc(a.req.GetNewEvents(), func(e *protos.HistoryEvent) bool {
 		cause := cmp.Or(e.GetTaskFailed().GetFailureDetails(), e.GetChildWorkflowInstanceFailed().GetFailureDetails()).GetErrorMessage()
@@ -147,8 +147,8 @@ func passesOnFailure(a answer) bool {
 	}) && replay.Diagnose(a.req.GetPastEvents(), a.req.GetNewEvents(), a.res) == nil
 }
 
-// reusesID reports whether an answer gives a step a number that the history has. Code that is not deterministic does that.
-func reusesID(a answer) bool {
+// reusesID reports whether a response gives a step a number that the history has. Code that is not deterministic does that.
+func reusesID(a response) bool {
 	for _, e := range slices.Backward(a.req.GetPastEvents()) {
 		if _, begins := workflowhistory.KindOf(e); begins {
 			return slices.ContainsFunc(a.res.GetActions(), func(action *protos.WorkflowAction) bool {
@@ -159,9 +159,9 @@ func reusesID(a answer) bool {
 	return false
 }
 
-// isDeadEnd reports whether an answer leaves an instance with nothing to wait for. The Python SDK answers so if the code
-// returns before a recorded step. With an SDK that does not record every wait, it is the normal answer before a wait.
-func isDeadEnd(a answer) bool {
+// isDeadEnd reports whether a response leaves an instance with nothing to wait for. The Python SDK responds like this if the code
+// returns before a recorded step. With an SDK that does not record every wait, it is the normal response before a wait.
+func isDeadEnd(a response) bool {
 	isWait := func(e *protos.HistoryEvent) bool { return e.GetTimerCreated().GetExternalEvent() != nil }
 	if len(a.res.GetActions()) > 0 || !slices.ContainsFunc(a.req.GetPastEvents(), isWait) {
 		return false

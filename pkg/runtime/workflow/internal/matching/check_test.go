@@ -12,6 +12,6 @@ import (
 func TestAnUnrecordedWaitOfTheDotNetSDKIsNoDeadEnd(t *testing.T) {
 	for sdk, firstID := range map[string]string{".NET": "eventId:0", "Python": "eventId:1"} {
 		history := stepstest.History(t, firstID+` timerCreated{externalEvent{name:"go"}}`, `eventRaised{name:"go"}`)
-		assert.Equal(t, sdk == "Python", isDeadEnd(answer{req: &protos.WorkflowRequest{PastEvents: history[:1], NewEvents: history[1:]}}), sdk)
+		assert.Equal(t, sdk == "Python", isDeadEnd(response{req: &protos.WorkflowRequest{PastEvents: history[:1], NewEvents: history[1:]}}), sdk)
 	}
 }

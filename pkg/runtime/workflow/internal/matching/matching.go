@@ -1,7 +1,7 @@
 // Package matching gives the turn of a workflow instance to a worker whose code fits the instance's history. That is
 // what the setting onCodeMismatch: stall asks for.
 //
-// The answer to a turn does not tell enough: some SDKs pass over a changed step, and a workflow can throw any text. So
+// The response to a turn does not tell enough: some SDKs pass over a changed step, and a workflow can throw any text. So
 // a worker also replays parts of the recorded history, which package replay compares. It does that when it first meets
 // an instance, and before it fails one. All other turns take one call of the worker that has run the last one.
 package matching
@@ -34,7 +34,7 @@ func (e *Error) Error() string { return e.String() }
 // Workers are those of this sidecar. *workers.Pool implements it. The Matcher calls it from many goroutines, and only
 // RunWorkflowOn may block.
 type Workers interface {
-	// RunWorkflowOn gives a turn to a worker, and blocks until that answers or ctx ends. It returns the answer, which
+	// RunWorkflowOn gives a turn to a worker, and blocks until that responds or ctx ends. It returns the response, which
 	// belongs to the caller, and the id of the worker. It must not change the request, or use it after it has returned.
 	//
 	// It prefers the worker with the given id, unless that is 0. With only, it takes no other worker, and PastEvents may be
@@ -76,12 +76,12 @@ func New(o Options) *Matcher {
 // Changes returns a number that grows whenever a turn may find other workers than before.
 func (m *Matcher) Changes() uint64 { return m.o.Workers.Changes() + m.tables.Load() }
 
-// RunWorkflow gives a turn of the engine to a worker, and blocks until that answers or ctx ends. It does not change the
-// request, whose PastEvents must be the whole committed history. The answer belongs to the caller. The error is
+// RunWorkflow gives a turn of the engine to a worker, and blocks until that responds or ctx ends. It does not change the
+// request, whose PastEvents must be the whole committed history. The response belongs to the caller. The error is
 // workers.ErrNoWorker, workers.ErrWorkerGone, a *workers.TooLargeError, that of ctx, or that of the scheduler.
 //
 // While Options.Stalls is true, it looks for a worker whose code fits the history, also on other replicas, and returns an
-// *Error if it finds none. Otherwise any worker of this sidecar answers, and a failure by a mismatch names the setting.
+// *Error if it finds none. Otherwise any worker of this sidecar responds, and a failure by a mismatch names the setting.
 func (m *Matcher) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error) {
 	if !m.o.Stalls() {
 		res, _, err := m.o.Workers.RunWorkflowOn(ctx, req, 0, false)
@@ -109,10 +109,10 @@ func (m *Matcher) runHere(ctx context.Context, req *protos.WorkflowRequest) (*pr
 		res, worker, err := m.o.Workers.RunWorkflowOn(ctx, req, next, len(tried) > 0)
 		var lost replay.Lost
 		if err == nil {
-			lost, err = m.check(ctx, answer{req, res, worker}, last)
+			lost, err = m.check(ctx, response{req, res, worker}, last)
 		}
 		if err == nil {
-			m.remember(answer{req, res, worker}, lost)
+			m.remember(response{req, res, worker}, lost)
 			return res, nil
 		}
 		if !errors.As(err, new(*Error)) {
@@ -138,7 +138,7 @@ type checkedTurn struct {
 	lost  replay.Lost
 }
 
-func (m *Matcher) remember(a answer, lost replay.Lost) {
+func (m *Matcher) remember(a response, lost replay.Lost) {
 	if ends(a.res) {
 		m.checked.Remove(a.req.GetInstanceId())
 		return
@@ -170,7 +170,7 @@ func ends(res *protos.WorkflowResponse) bool {
 	return slices.ContainsFunc(res.GetActions(), func(a *protos.WorkflowAction) bool { return a.GetCompleteWorkflow() != nil })
 }
 
-// failureOf returns the failure with which an answer ends the workflow, or nil. res may be nil.
+// failureOf returns the failure with which a response ends the workflow, or nil. res may be nil.
 func failureOf(res *protos.WorkflowResponse) *protos.TaskFailureDetails {
 	for _, a := range res.GetActions() {
 		if failure := a.GetCompleteWorkflow().GetFailureDetails(); failure != nil {
@@ -186,7 +186,7 @@ func addHint(req *protos.WorkflowRequest, res *protos.WorkflowResponse) {
 	if failureOf(res) == nil || workflowhistory.ProgressOf(past).Started == nil || replay.Diagnose(past, req.GetNewEvents(), res) == nil {
 		return
 	}
-	// The Go SDK can fail a workflow twice in one answer, and lists its actions in any order.
+	// The Go SDK can fail a workflow twice in one response, and lists its actions in any order.
 	for _, a := range res.GetActions() {
 		if failure := a.GetCompleteWorkflow().GetFailureDetails(); failure != nil {
 			failure.ErrorMessage += " (" + Hint + ".)"

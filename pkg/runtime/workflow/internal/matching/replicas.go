@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
-// Method takes a WorkflowRequest, and answers with a WorkflowResponse. Its status is FailedPrecondition if no worker of
+// Method takes a WorkflowRequest, and responds with a WorkflowResponse. Its status is FailedPrecondition if no worker of
 // the sidecar fits. Older sidecars refuse it.
 const Method = "RunTurnIfCodeFits"
 
@@ -39,7 +39,7 @@ type Placement interface {
 
 // Peers calls other sidecars. *host.Host implements it. The Matcher calls it from many goroutines.
 type Peers interface {
-	// CallAt makes one attempt to call a method on another sidecar, and blocks until that answers or ctx ends. It may
+	// CallAt makes one attempt to call a method on another sidecar, and blocks until that responds or ctx ends. It may
 	// change the header of the request. The response has its bytes in Data. After any error, the Matcher goes on as if
 	// that replica had no worker that fits.
 	CallAt(ctx context.Context, to placementclient.Host, c host.Call) (*app.Response, error)
@@ -58,7 +58,7 @@ func (m *Matcher) TablesChanged() {
 	}
 }
 
-// runAtLastReplica returns the answer of the replica that has run the last turn, or nil. New workers of this sidecar
+// runAtLastReplica returns the response of the replica that has run the last turn, or nil. New workers of this sidecar
 // come first.
 func (m *Matcher) runAtLastReplica(ctx context.Context, req *protos.WorkflowRequest) *protos.WorkflowResponse {
 	value, _ := m.elsewhere.Get(req.GetInstanceId())
@@ -73,7 +73,7 @@ func (m *Matcher) runAtLastReplica(ctx context.Context, req *protos.WorkflowRequ
 	return m.runAt(ctx, last.Host, req)
 }
 
-// runAtOtherReplicas returns the first answer of another replica, or nil.
+// runAtOtherReplicas returns the first response of another replica, or nil.
 func (m *Matcher) runAtOtherReplicas(ctx context.Context, req *protos.WorkflowRequest) *protos.WorkflowResponse {
 	all, _ := m.o.Placement.Hosts(ctx, m.o.ActorType) // without tables there is nobody to ask
 	all = slices.DeleteFunc(all, func(h placementclient.Host) bool { return h.Local })
@@ -86,7 +86,7 @@ func (m *Matcher) runAtOtherReplicas(ctx context.Context, req *protos.WorkflowRe
 	return nil
 }
 
-// runAt returns nil if a replica gives no answer, for whatever reason. The instance then stalls, and tries again later.
+// runAt returns nil if a replica gives no response, for whatever reason. The instance then stalls, and tries again later.
 func (m *Matcher) runAt(ctx context.Context, replica placementclient.Host, req *protos.WorkflowRequest) *protos.WorkflowResponse {
 	body, err := proto.Marshal(req)
 	if err != nil {
@@ -95,11 +95,11 @@ func (m *Matcher) runAt(ctx context.Context, replica placementclient.Host, req *
 	ctx, cancel := context.WithTimeout(ctx, replicaTimeout)
 	defer cancel()
 	changes, res := m.o.Workers.Changes(), new(protos.WorkflowResponse)
-	answer, err := m.o.Peers.CallAt(ctx, replica, host.Call{
+	response, err := m.o.Peers.CallAt(ctx, replica, host.Call{
 		Actor: host.Actor{Type: m.o.ActorType, ID: "turn"}, Request: &app.Request{Verb: http.MethodPost, Path: Method, Header: make(http.Header), Data: body},
 	})
-	// A sidecar of Dapr acknowledges a call without an answer.
-	if err != nil || answer.Status != http.StatusOK || proto.Unmarshal(answer.Data, res) != nil || res.GetInstanceId() != req.GetInstanceId() {
+	// A sidecar of Dapr acknowledges a call without a response.
+	if err != nil || response.Status != http.StatusOK || proto.Unmarshal(response.Data, res) != nil || res.GetInstanceId() != req.GetInstanceId() {
 		return nil
 	}
 	if !ends(res) {
@@ -108,7 +108,7 @@ func (m *Matcher) runAt(ctx context.Context, replica placementclient.Host, req *
 	return res
 }
 
-// Serve answers another replica's call of Method. It changes no instance: the caller commits the turn.
+// Serve responds to another replica's call of Method. It changes no instance: the caller commits the turn.
 func (m *Matcher) Serve(ctx context.Context, c *host.Call) (*app.Response, error) {
 	if c.Caller.AppID != m.o.AppID {
 		return nil, fmt.Errorf("%w: only replicas of %q may give turns to its workers", host.ErrDenied, m.o.AppID)

@@ -53,7 +53,7 @@ func New(load func(ctx context.Context, id string) (*record.Instance, error)) *W
 	return &Watcher{load: load, seed: maphash.MakeSeed(), statuses: lru.New(maxStatuses), suspects: make(map[string]*suspect)}
 }
 
-// Turn takes a worker's answer to a turn.
+// Turn takes a worker's response to a turn.
 func (w *Watcher) Turn(req *protos.WorkflowRequest, res *protos.WorkflowResponse) {
 	id := req.GetInstanceId()
 	var end *protos.CompleteWorkflowAction

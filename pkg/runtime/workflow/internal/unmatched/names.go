@@ -1,4 +1,4 @@
-// Package unmatched finds the names that no code of the app answers to: those in settings, and those of raised events.
+// Package unmatched finds the names that no code of the app responds to: those in settings, and those of raised events.
 //
 // A worker does not announce what it has registered or waits for, so all of this is inferred from the work that this
 // sidecar has given to its workers.
@@ -19,11 +19,11 @@ const maxNames, maxLength = 1000, 256
 // for concurrent use.
 type Names struct {
 	mu sync.RWMutex
-	// works is true for a name that a worker has answered without a failure.
+	// works is true for a name that a worker has responded without a failure.
 	works map[string]bool
 }
 
-// Add notes that a worker has answered.
+// Add notes that a worker has responded.
 func (n *Names) Add(name string, succeeded bool) {
 	n.mu.RLock()
 	works, known := n.works[name]

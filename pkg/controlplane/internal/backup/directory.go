@@ -24,8 +24,8 @@ const (
 // fileName matches the time at which a backup was complete, and its number of jobs.
 var fileName = regexp.MustCompile(`^(\d{8}T\d{6}Z)-(\d{1,9})\.export\.gz$`)
 
-// A folder has backups, which are exports in gzip. Files with other names are never touched. Only one process may write.
-type folder string
+// A directory has backups, which are exports in gzip. Files with other names are never touched. Only one process may write.
+type dir string
 
 type file struct {
 	name string
@@ -33,10 +33,10 @@ type file struct {
 	jobs int
 }
 
-func (f folder) path(name string) string { return filepath.Join(string(f), name) }
+func (f dir) path(name string) string { return filepath.Join(string(f), name) }
 
-// prepare creates the folder.
-func (f folder) prepare() error {
+// prepare creates the directory.
+func (f dir) prepare() error {
 	if err := os.MkdirAll(string(f), 0o700); err != nil {
 		return fmt.Errorf("--folder: %w", err)
 	}
@@ -44,7 +44,7 @@ func (f folder) prepare() error {
 }
 
 // list returns the backups, with the newest first.
-func (f folder) list() ([]file, error) {
+func (f dir) list() ([]file, error) {
 	entries, err := os.ReadDir(string(f))
 	if err != nil {
 		return nil, fmt.Errorf("list the backups: %w", err)
@@ -66,7 +66,7 @@ func (f folder) list() ([]file, error) {
 }
 
 // add stores what export writes. The file gets its name only when it is complete and on the disk.
-func (f folder) add(export func(io.Writer) (jobs int, err error)) (file, error) {
+func (f dir) add(export func(io.Writer) (jobs int, err error)) (file, error) {
 	out, err := os.OpenFile(f.path(unfinished), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return file{}, err
@@ -88,7 +88,7 @@ func (f folder) add(export func(io.Writer) (jobs int, err error)) (file, error) 
 
 // prune deletes all but the newest keep backups. A scheduler that has lost its data starts empty, and its backups
 // would displace the good ones, so the last backup from before the data was created stays too.
-func (f folder) prune(keep int, created time.Time) error {
+func (f dir) prune(keep int, created time.Time) error {
 	files, err := f.list()
 	if err != nil {
 		return err
@@ -108,7 +108,7 @@ func (f folder) prune(keep int, created time.Time) error {
 }
 
 // unpack writes the export in a backup. It writes nothing if the checksum is wrong.
-func (f folder) unpack(name string, w io.Writer) error {
+func (f dir) unpack(name string, w io.Writer) error {
 	in, err := os.Open(f.path(name))
 	if err != nil {
 		return err

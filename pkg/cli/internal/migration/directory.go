@@ -68,9 +68,9 @@ func (m *Migration) writeValues(file string, values helm.Values) error {
 	return m.write(file, text)
 }
 
-// save makes the folder, and writes all but the jobs, which still change.
+// save makes the directory, and writes all but the jobs, which still change.
 func (m *Migration) save(ctx context.Context, p *Plan) error {
-	// A folder that exists may be open to others, or hold the backup of an earlier attempt.
+	// A directory that exists may be open to others, or hold the backup of an earlier attempt.
 	if err := os.Mkdir(m.record.Folder, 0o700); err != nil {
 		return fmt.Errorf("make the directory for the backup: %w; name a new one with --backup-dir", err)
 	}

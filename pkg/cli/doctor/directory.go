@@ -12,8 +12,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
 
-// checkFolder checks the owner and the permissions of the runtime folder.
-func checkFolder(_ context.Context, m *Machine) ([]Finding, error) {
+// checkDir checks the owner and the permissions of the runtime directory.
+func checkDir(_ context.Context, m *Machine) ([]Finding, error) {
 	l := m.Layout
 	info0, err := os.Stat(l.Root)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -21,7 +21,7 @@ func checkFolder(_ context.Context, m *Machine) ([]Finding, error) {
 			return []Finding{problem("%s is a link to %s, which does not exist", l.Root, target).
 				WithEffect("the runtime cannot be installed, and apps cannot run").WithFix("mkdir -p %s, or: rm %s", target, l.Root)}, nil
 		}
-		if parent := nearestFolder(l.Root); !writable(parent) {
+		if parent := nearestDir(l.Root); !writable(parent) {
 			return []Finding{problem("there is no runtime directory %s, and you may not write to %s", l.Root, parent).
 				WithEffect("\"dapr init\" and \"dapr run\" cannot create it").
 				WithFix("sudo install -d -o %d %s, or choose another directory: dapr init --runtime-path DIR", m.UserID, l.Root)}, nil
@@ -36,7 +36,7 @@ func checkFolder(_ context.Context, m *Machine) ([]Finding, error) {
 		return []Finding{problem("%s is a file, but must be a directory", l.Root).WithFix("move it away, and run \"dapr init\"")}, nil
 	}
 	if runtime.GOOS == "windows" {
-		return []Finding{okay("%s is there", l.Root)}, nil // Windows uses access lists, inherited from the home folder
+		return []Finding{okay("%s is there", l.Root)}, nil // Windows uses access lists, inherited from the home directory
 	}
 	found := m.owners()
 	for _, p := range []struct {
@@ -129,8 +129,8 @@ func (m *Machine) owners() []Finding {
 	return nil
 }
 
-// nearestFolder returns the nearest parent folder that exists.
-func nearestFolder(path string) string {
+// nearestDir returns the nearest parent directory that exists.
+func nearestDir(path string) string {
 	for {
 		parent := filepath.Dir(path)
 		if _, err := os.Stat(parent); err == nil || parent == path {

@@ -33,7 +33,7 @@ import (
 func servePlug(t *testing.T, server *grpc.Server) []string {
 	t.Helper()
 	p := newPlug(t)
-	l, err := net.Listen("unix", filepath.Join(p.folder, "memory.sock"))
+	l, err := net.Listen("unix", filepath.Join(p.directory, "memory.sock"))
 	require.NoError(t, err)
 	go func() { _ = server.Serve(l) }() // ends with Stop
 	t.Cleanup(server.Stop)
@@ -136,8 +136,8 @@ func TestErrorsOfAPluggableStore(t *testing.T) {
 // asker is an input binding that sends its events one by one, and keeps the acknowledgements.
 type asker struct {
 	componentsv1.UnimplementedInputBindingServer
-	events  []string
-	answers chan *componentsv1.ReadRequest
+	events   []string
+	responds chan *componentsv1.ReadRequest
 }
 
 func (*asker) Init(context.Context, *componentsv1.InputBindingInitRequest) (*componentsv1.InputBindingInitResponse, error) {
@@ -149,11 +149,11 @@ func (a *asker) Read(stream componentsv1.InputBinding_ReadServer) error {
 		if err := stream.Send(&componentsv1.ReadResponse{Data: []byte(event)}); err != nil {
 			return err
 		}
-		answer, err := stream.Recv()
+		response, err := stream.Recv()
 		if err != nil {
 			return err
 		}
-		a.answers <- answer
+		a.responds <- response
 	}
 	_, _ = stream.Recv() // waits until the sidecar ends the stream
 	return nil
@@ -184,17 +184,17 @@ func TestAnswersReachAPluggableBinding(t *testing.T) {
 	for protocol, reason := range map[string]string{"http": `with 409: "sold out \xff!!!`, "grpc": "code = Aborted desc = sold out"} {
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()
-			plug, server := &asker{events: []string{"apples", "pears"}, answers: make(chan *componentsv1.ReadRequest, 2)}, grpc.NewServer()
+			plug, server := &asker{events: []string{"apples", "pears"}, responds: make(chan *componentsv1.ReadRequest, 2)}, grpc.NewServer()
 			componentsv1.RegisterInputBindingServer(server, plug)
 			reflection.Register(server)
 			start(t, "a", rig.Given{
 				Resources: component("stock", "bindings.memory", "direction=input"), Env: servePlug(t, server),
 				Args: []string{"--app-port", ports[protocol], "--app-protocol", protocol},
 			})
-			answer := rig.Next(t, plug.answers)
-			require.Equal(t, "3 apples", string(answer.GetResponseData()))
-			require.Nil(t, answer.GetResponseError())
-			message := rig.Next(t, plug.answers).GetResponseError().GetMessage()
+			response := rig.Next(t, plug.responds)
+			require.Equal(t, "3 apples", string(response.GetResponseData()))
+			require.Nil(t, response.GetResponseError())
+			message := rig.Next(t, plug.responds).GetResponseError().GetMessage()
 			require.Contains(t, message, reason)
 			require.Less(t, len(message), 1200)
 		})

@@ -26,15 +26,15 @@ type limited struct {
 	limit  time.Duration
 	always bool
 
-	mu                sync.Mutex
-	waiting           *time.Timer // nil unless a request waits
-	answered, expired bool
+	mu                 sync.Mutex
+	waiting            *time.Timer // nil unless a request waits
+	responded, expired bool
 }
 
 // Write implements net.Conn.
 func (l *limited) Write(p []byte) (int, error) {
 	l.mu.Lock()
-	if l.waiting == nil && (l.always || !l.answered) {
+	if l.waiting == nil && (l.always || !l.responded) {
 		l.waiting = time.AfterFunc(l.limit, l.expire)
 	}
 	l.mu.Unlock()
@@ -57,7 +57,7 @@ func (l *limited) Read(p []byte) (int, error) {
 		l.waiting.Stop()
 		l.waiting = nil
 	}
-	l.answered = true
+	l.responded = true
 	if err != nil && l.expired {
 		err = fmt.Errorf("the server has not responded within %s: %w", l.limit, err)
 	}

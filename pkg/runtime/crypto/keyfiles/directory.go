@@ -47,26 +47,26 @@ func (l *local) Close() error { return l.library.Close() }
 
 type describer interface{ GetComponentMetadata() metadata.MetadataMap }
 
-type folder struct {
+type dir struct {
 	local
 
 	path string
 }
 
-// NewFolder returns the driver for a folder with one file for each key.
+// NewFolder returns the driver for a directory with one file for each key.
 func NewFolder(l logger.Logger) contrib.SubtleCrypto {
-	f := &folder{local: local{library: localstorage.NewLocalStorageCrypto(l)}}
+	f := &dir{local: local{library: localstorage.NewLocalStorageCrypto(l)}}
 	f.RetrieveKeyFn = f.key
 	return f
 }
 
 // Init implements contrib.SubtleCrypto.
-func (f *folder) Init(ctx context.Context, m contrib.Metadata) error {
+func (f *dir) Init(ctx context.Context, m contrib.Metadata) error {
 	f.path, _ = m.GetProperty("path")
-	return f.library.Init(ctx, m) // checks the folder
+	return f.library.Init(ctx, m) // checks the directory
 }
 
-func (f *folder) key(_ context.Context, name string) (jwk.Key, error) {
+func (f *dir) key(_ context.Context, name string) (jwk.Key, error) {
 	if strings.Contains(name, "..") {
 		return nil, errors.New("invalid key path: cannot contain '..'")
 	}

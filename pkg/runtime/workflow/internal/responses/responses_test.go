@@ -1,4 +1,4 @@
-package answers
+package responses
 
 import (
 	"bytes"
@@ -46,7 +46,7 @@ func (h hub) CompleteActivityTask(_ context.Context, res *protos.ActivityRespons
 	return new(protos.CompleteTaskResponse), nil
 }
 
-// The largest answer also shows that grpc-go's stream still has the methods of transport.
+// The largest response also shows that grpc-go's stream still has the methods of transport.
 func TestEveryAnswerReachesTheServer(t *testing.T) {
 	const limit = 1000
 	h, server := hub{results: make(chan *protos.ActivityResponse, 1)}, grpc.NewServer(grpc.MaxRecvMsgSize(4*limit))
@@ -94,15 +94,15 @@ func FuzzRead(f *testing.F) {
 	f.Add(encode(f, &protos.WorkflowResponse{InstanceId: "a", CustomStatus: wrapperspb.String("???")}), 100)
 	f.Add([]byte("\x0a\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"), 0)
 	f.Fuzz(func(t *testing.T, data []byte, limit int) {
-		for _, answer := range []proto.Message{new(protos.ActivityResponse), new(protos.WorkflowResponse)} {
-			sound := proto.CloneOf(answer)
-			refusal, err := read(bytes.NewReader(data), len(data), limit, answer)
+		for _, response := range []proto.Message{new(protos.ActivityResponse), new(protos.WorkflowResponse)} {
+			sound := proto.CloneOf(response)
+			refusal, err := read(bytes.NewReader(data), len(data), limit, response)
 			require.NoError(t, err)
-			_, err = proto.Marshal(answer)
+			_, err = proto.Marshal(response)
 			require.NoError(t, err)
 			if len(data) <= limit && proto.Unmarshal(data, sound) == nil {
 				require.NoError(t, refusal)
-				require.True(t, proto.Equal(sound, answer))
+				require.True(t, proto.Equal(sound, response))
 			}
 		}
 	})

@@ -1,4 +1,4 @@
-package answers
+package responses
 
 import (
 	"bufio"
@@ -15,7 +15,7 @@ import (
 const (
 	// maxDepth limits the nesting of the messages that are repaired.
 	maxDepth = 100
-	// maxSalvaged limits the id of an instance and a token in an answer that is not decoded, in bytes.
+	// maxSalvaged limits the id of an instance and a token in a response that is not decoded, in bytes.
 	maxSalvaged = 64 << 10
 )
 
@@ -45,12 +45,12 @@ func repair(data []byte, message protoreflect.MessageDescriptor, depth int) []by
 	return append(repaired, data...)
 }
 
-// salvage replaces an answer by the fields that name its task, as far as they can be found. It keeps no others in
+// salvage replaces a response by the fields that name its task, as far as they can be found. It keeps no others in
 // memory. The error is that of body.
-func salvage(body io.Reader, answer proto.Message) error {
-	proto.Reset(answer)
+func salvage(body io.Reader, response proto.Message) error {
+	proto.Reset(response)
 	r := bufio.NewReaderSize(body, maxSalvaged)
-	for salvageField(r, answer.ProtoReflect()) {
+	for salvageField(r, response.ProtoReflect()) {
 		continue
 	}
 	_, err := io.Copy(io.Discard, r)
@@ -58,7 +58,7 @@ func salvage(body io.Reader, answer proto.Message) error {
 }
 
 // salvageField reads a field, and reports whether another may follow. Answers have no fields of a fixed size.
-func salvageField(r *bufio.Reader, answer protoreflect.Message) bool {
+func salvageField(r *bufio.Reader, response protoreflect.Message) bool {
 	tag, tagErr := binary.ReadUvarint(r)
 	value, valueErr := binary.ReadUvarint(r)
 	number, kind := protowire.DecodeTag(tag)
@@ -66,13 +66,13 @@ func salvageField(r *bufio.Reader, answer protoreflect.Message) bool {
 		return false
 	}
 	var name protoreflect.Name
-	field := answer.Descriptor().Fields().ByNumber(number)
+	field := response.Descriptor().Fields().ByNumber(number)
 	if field != nil {
 		name = field.Name()
 	}
 	if kind == protowire.VarintType {
 		if name == "taskId" {
-			answer.Set(field, protoreflect.ValueOfInt32(int32(value)))
+			response.Set(field, protoreflect.ValueOfInt32(int32(value)))
 		}
 		return true
 	}
@@ -81,7 +81,7 @@ func salvageField(r *bufio.Reader, answer protoreflect.Message) bool {
 	}
 	if name == "instanceId" || name == "completionToken" {
 		if text, err := r.Peek(int(value)); err == nil {
-			answer.Set(field, protoreflect.ValueOfString(string(bytes.ToValidUTF8(text, nil))))
+			response.Set(field, protoreflect.ValueOfString(string(bytes.ToValidUTF8(text, nil))))
 		}
 	}
 	_, err := r.Discard(int(value))

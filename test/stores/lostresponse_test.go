@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
-// behindProxy returns the component with a proxy before the URL in the setting. The proxy answers with the status that
+// behindProxy returns the component with a proxy before the URL in the setting. The proxy responds with the status that
 // handle returns. forward passes the request on, and returns the status of the service.
 func behindProxy(t *testing.T, s component.Spec, setting string, handle func(r *http.Request, forward func() int) int) component.Spec {
 	t.Helper()
@@ -26,26 +26,26 @@ func behindProxy(t *testing.T, s component.Spec, setting string, handle func(r *
 	require.NoError(t, err)
 	reverse := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: service.Scheme, Host: service.Host})
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		answer := httptest.NewRecorder()
+		response := httptest.NewRecorder()
 		r.Header.Del("Accept-Encoding")
 		status := handle(r, func() int {
-			reverse.ServeHTTP(answer, r)
-			return answer.Code
+			reverse.ServeHTTP(response, r)
+			return response.Code
 		})
-		maps.Copy(w.Header(), answer.Header())
+		maps.Copy(w.Header(), response.Header())
 		w.Header().Del("Content-Length")
 		w.Header().Set("Retry-After-Ms", "1")
 		w.WriteHeader(status)
 		// The client of Cosmos DB calls the address that the account names.
-		io.WriteString(w, strings.NewReplacer("https://"+service.Host, "http://"+r.Host, service.Host, r.Host).Replace(answer.Body.String()))
+		io.WriteString(w, strings.NewReplacer("https://"+service.Host, "http://"+r.Host, service.Host, r.Host).Replace(response.Body.String()))
 	}))
 	t.Cleanup(proxy.Close)
 	return with(s, setting, proxy.URL+service.Path)
 }
 
-// loseAnswers checks that a write that a service has applied is no conflict, although the client repeats it after
+// loseResponses checks that a write that a service has applied is no conflict, although the client repeats it after
 // an error. setting has the URL of the service.
-func loseAnswers(t *testing.T, s component.Spec, setting string) {
+func loseResponses(t *testing.T, s component.Spec, setting string) {
 	t.Helper()
 	var loseNext atomic.Bool
 	c := newClient(t, behindProxy(t, s, setting, func(r *http.Request, forward func() int) int {

@@ -1,8 +1,8 @@
-// Package answers reads the answers of workers, also those that gRPC would refuse unread.
+// Package responses reads the responses of workers, also those that gRPC would refuse unread.
 //
-// A worker sends each answer once, so a refused one would leave its task open for ever. Text that is not UTF-8 is
-// repaired. An answer that is too large or malformed is replaced by one that says so, and the worker gets an error.
-package answers
+// A worker sends each response once, so a refused one would leave its task open for ever. Text that is not UTF-8 is
+// repaired. A response that is too large or malformed is replaced by one that says so, and the worker gets an error.
+package responses
 
 import (
 	"bytes"
@@ -21,14 +21,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
-// The replacement for the answer to a turn completes the workflow as STALLED, with a failure of one of these types.
+// The replacement for the response to a turn completes the workflow as STALLED, with a failure of one of these types.
 const (
 	TooLarge  = "AnswerTooLarge"
 	Malformed = "AnswerMalformed"
 )
 
-// Tolerant returns a description of TaskHubSidecarService whose methods for answers read them with this package. limit
-// is the size of the largest answer, in bytes.
+// Tolerant returns a description of TaskHubSidecarService whose methods for responses read them with this package. limit
+// is the size of the largest response, in bytes.
 func Tolerant(service *grpc.ServiceDesc, limit int) *grpc.ServiceDesc {
 	tolerant := *service
 	tolerant.Methods = slices.Clone(service.Methods)
@@ -40,15 +40,15 @@ func Tolerant(service *grpc.ServiceDesc, limit int) *grpc.ServiceDesc {
 	return &tolerant
 }
 
-// tolerate changes only how a handler decodes. So a replacement passes the same checks as any answer, such as that of
+// tolerate changes only how a handler decodes. So a replacement passes the same checks as any response, such as that of
 // the API token.
 func tolerate(handler grpc.MethodHandler, limit int) grpc.MethodHandler {
 	return func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
 		var refusal error
-		res, err := handler(server, ctx, func(answer any) error {
+		res, err := handler(server, ctx, func(response any) error {
 			body, size, err := receive(ctx, decode)
 			if err == nil {
-				refusal, err = read(body, size, limit, answer.(proto.Message))
+				refusal, err = read(body, size, limit, response.(proto.Message))
 			}
 			return err
 		}, intercept)
@@ -59,17 +59,17 @@ func tolerate(handler grpc.MethodHandler, limit int) grpc.MethodHandler {
 	}
 }
 
-// read fills an answer. refusal is for the worker if that is a replacement. err says that the call has broken off.
-func read(body io.Reader, size, limit int, answer proto.Message) (refusal, err error) {
+// read fills a response. refusal is for the worker if that is a replacement. err says that the call has broken off.
+func read(body io.Reader, size, limit int, response proto.Message) (refusal, err error) {
 	what := "the workflow's response"
-	if _, ok := answer.(*protos.ActivityResponse); ok {
+	if _, ok := response.(*protos.ActivityResponse); ok {
 		what = "the result of the activity"
 	}
 	if size > limit {
-		if err := salvage(body, answer); err != nil {
+		if err := salvage(body, response); err != nil {
 			return nil, err
 		}
-		replace(answer, TooLarge, &workers.TooLargeError{What: what, Size: size, Limit: limit})
+		replace(response, TooLarge, &workers.TooLargeError{What: what, Size: size, Limit: limit})
 		return status.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d vs. %d): the limit is %s; raise it with --max-body-size",
 			size, limit, quantity.Exact(int64(limit))), nil
 	}
@@ -77,20 +77,20 @@ func read(body io.Reader, size, limit int, answer proto.Message) (refusal, err e
 	if err != nil {
 		return nil, err
 	}
-	malformed := proto.Unmarshal(data, answer)
-	if malformed == nil || proto.Unmarshal(repair(data, answer.ProtoReflect().Descriptor(), maxDepth), answer) == nil {
+	malformed := proto.Unmarshal(data, response)
+	if malformed == nil || proto.Unmarshal(repair(data, response.ProtoReflect().Descriptor(), maxDepth), response) == nil {
 		return nil, nil
 	}
 	why := fmt.Errorf("%s cannot be decoded: update the SDK of the worker (%w)", what, malformed)
-	err = salvage(bytes.NewReader(data), answer)
-	replace(answer, Malformed, why)
+	err = salvage(bytes.NewReader(data), response)
+	replace(response, Malformed, why)
 	return status.Error(codes.InvalidArgument, why.Error()), err
 }
 
-// replace makes a salvaged answer say why it was not read.
-func replace(answer proto.Message, kind string, why error) {
+// replace makes a salvaged response say why it was not read.
+func replace(response proto.Message, kind string, why error) {
 	failure := &protos.TaskFailureDetails{ErrorType: kind, ErrorMessage: why.Error(), IsNonRetriable: true}
-	switch res := answer.(type) {
+	switch res := response.(type) {
 	case *protos.ActivityResponse:
 		failure.ErrorType = "ActivityRefused" // as for every activity that the sidecar fails
 		res.FailureDetails = failure
