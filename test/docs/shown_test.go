@@ -241,6 +241,7 @@ func TestYAMLIsValid(t *testing.T) {
 				runFiles++
 				dir := t.TempDir()
 				require.NoError(t, os.Mkdir(filepath.Join(dir, "node"), 0o755))
+				require.NoError(t, os.WriteFile(filepath.Join(dir, "config.yaml"), nil, 0o644))
 				require.NoError(t, os.WriteFile(filepath.Join(dir, "dapr.yaml"), []byte(text), 0o644))
 				_, err := runfile.Source{Path: dir}.Read(nil)
 				assert.NoError(t, err, b.place)
