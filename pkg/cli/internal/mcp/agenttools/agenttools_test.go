@@ -254,6 +254,7 @@ func TestManual(t *testing.T) {
 	assert.Contains(t, c.call("manual", "query", "retries of activities"), "Section guide/workflow-patterns.md#retries")
 	assert.Contains(t, c.call("manual", "query", "xyzzyq"), "No section matches")
 	first := c.call("manual", "section", "reference/cli.md")
+	assert.Equal(t, first, c.call("manual", "section", "cli.md"))
 	assert.Less(t, len(first), maxData)
 	assert.Contains(t, first, "skip=")
 	assert.NotEqual(t, first[:100], c.call("manual", "section", "reference/cli.md", "skip", 50)[:100])

@@ -111,14 +111,20 @@ func (s Section) belongsTo(name string) bool {
 	return s.Name == name || strings.HasPrefix(s.Name, name+"#")
 }
 
-// Read returns the lines of a section, or of a whole page if the name has no anchor. It returns nil for other names.
+// Read returns the lines of a section, or of a whole page if the name has no anchor. The name may lack its directory,
+// as "cli.md" does. Read returns nil for an unknown name.
 func (m Manual) Read(name string) (lines []string) {
-	for _, s := range m.all {
-		if s.belongsTo(name) {
-			lines = append(lines, s.Lines...)
+	for _, dir := range []string{"", "guide/", "reference/", "contributing/"} {
+		for _, s := range m.all {
+			if s.belongsTo(dir + name) {
+				lines = append(lines, s.Lines...)
+			}
+		}
+		if len(lines) > 0 {
+			return lines
 		}
 	}
-	return lines
+	return nil
 }
 
 // Hit is a section that matches a query.
