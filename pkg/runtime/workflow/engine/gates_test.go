@@ -323,6 +323,28 @@ func TestALeaveThatARestoreHasOutdatedFreesNoSlot(t *testing.T) {
 	})
 }
 
+func TestARestoreDuringALeaveLosesNoWaitingInstance(t *testing.T) {
+	withLimits(t, 1, 0, func(t *testing.T, env *environment) {
+		env.createAll("w", "", "a1", "a2")
+		time.Sleep(time.Hour)
+		env.mu.Lock()
+		backup := maps.Clone(env.rows)
+		env.mu.Unlock()
+		restored := false
+		// The first write after the purge is that of the queue.
+		env.inject(func(int) fault {
+			if !restored && env.rows["a2||metadata"].ETag != backup["a2||metadata"].ETag {
+				env.rows, restored = backup, true
+			}
+			return none
+		})
+		_, err := env.engine().Purge(t.Context(), "a2", engine.PurgeOptions{Force: true})
+		require.NoError(t, err)
+		require.Equal(t, "PENDING", env.status("a2", time.Minute))
+		assert.Equal(t, "a2", env.runningAfter("a1"))
+	})
+}
+
 func TestADamagedQueueSaysHowToRebuildIt(t *testing.T) {
 	withLimits(t, 1, 0, func(t *testing.T, env *environment) {
 		env.createAll("w", "", "a1", "a2", "a3")

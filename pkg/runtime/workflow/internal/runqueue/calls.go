@@ -95,20 +95,44 @@ func (q *Queues) Serve(ctx context.Context, c *host.Call) (*app.Response, error)
 	if err != nil || !known || r.Queue.actorID() != c.ID {
 		return nil, fmt.Errorf("%w: the queue does not understand the call %.100q: upgrade this sidecar", host.ErrInvalid, r.method)
 	}
+	var holds bool
 	if r.method == methodLeave && r.Queue != directory {
-		// If the store was restored while this Leave was being retried, the instance may be running again, and must keep its
-		// slot.
-		ticket, err := q.o.Records.ActiveTicket(ctx, r.Member.ID)
-		if err != nil {
-			return nil, err
-		}
-		if belongs(ticket, r.Queue, r.Member) {
-			r.method = methodAdvance
-		}
+		err = q.followRecord(ctx, r.Queue, r.Member)
+	} else {
+		holds, err = q.submit(ctx, r)
 	}
-	holds, err := q.submit(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	return &app.Response{Status: http.StatusOK, Data: strconv.AppendBool(nil, holds)}, nil
+}
+
+// followRecord removes a member, unless a restore of the store has undone the end of its instance. The restore can come
+// between the read of the record and the commit, so followRecord repeats both until the queue agrees with the record.
+// Otherwise a restored instance would run uncounted, or wait for ever.
+func (q *Queues) followRecord(ctx context.Context, name Name, m Member) error {
+	for applied := ""; ; {
+		ticket, err := q.o.Records.ActiveTicket(ctx, m.ID)
+		if err != nil {
+			return err
+		}
+		method := methodHold
+		switch {
+		case !belongs(ticket, name, m):
+			method = methodLeave
+		case ticket.Awaits == name.Gate:
+			method = methodJoin
+		}
+		if method == applied {
+			return nil
+		}
+		holds, err := q.submit(ctx, &request{Queue: name, Member: m, method: method})
+		if err != nil {
+			return err
+		}
+		if holds { // The instance has not sent this join, so no response tells it of its slot.
+			q.o.Recovery.ReviewQueue(name.actorID(), 0)
+		}
+		applied = method
+	}
 }
