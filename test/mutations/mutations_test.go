@@ -32,7 +32,7 @@ type bug struct {
 }
 
 func allBugs() []bug {
-	return slices.Concat(workflowBugs, recoveryBugs, noWorkerBugs, handlerBugs, deliveryBugs, encryptionBugs, keyBugs, sharingBugs)
+	return slices.Concat(workflowBugs, recoveryBugs, noWorkerBugs, handlerBugs, deliveryBugs, encryptionBugs, keyBugs, sharingBugs, runningBugs)
 }
 
 // switchFile is added to each package with a bug. Its argument is the name of the package.

@@ -48,6 +48,8 @@ func (s span) longestOutside(others []span) (longest time.Duration) {
 
 func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 
+func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }
+
 // periods are the spans in which a condition has held.
 type periods []span
 

@@ -73,6 +73,7 @@ func (w *world) delayOf(s slowStep) delay {
 			d.busy = append(d.busy, r.span)
 		}
 	}
+	d.busy = append(d.busy, w.queuedSpans(s.id)...)
 	if isEntity(s.id) { // Each of its turns takes several replays.
 		for _, r := range w.findRuns(func(r *workerRun) bool { return r.kind == turnRun && r.instance == s.id }) {
 			d.busy = append(d.busy, r.span)

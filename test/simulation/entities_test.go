@@ -26,7 +26,7 @@ var (
 
 const (
 	entityTopic  = "entity"
-	entityRoute  = `{rules: [{raiseEvent: {name: signal, id: event.data.id, input: event.data.input, orStart: {name: run, input: event.data.program}}}]}`
+	entityTarget = `raiseEvent: {name: signal, id: event.data.id, input: event.data.input, orStart: {name: NAME, input: event.data.program}}`
 	entitySuffix = "-entity"
 	// collectTime is how long an entity collects events, and how long its activity takes.
 	collectTime = time.Second
@@ -144,7 +144,7 @@ func (s *story) sendToEntity(event string, input program) {
 func (s *story) raiseAtEntity(id, event string, input program) (tries []outcome) {
 	query := url.Values{"input": {toJSON(input)}, "eventID": {event}}
 	for len(tries) < 3 {
-		o := s.try(http.MethodPost, "/v1.0/workflows/dapr/"+id+"/raiseEvent/"+signal+"/orStart/run?"+query.Encode(), toJSON(event))
+		o := s.try(http.MethodPost, "/v1.0/workflows/dapr/"+id+"/raiseEvent/"+signal+"/orStart/"+workflowOf(id)+"?"+query.Encode(), toJSON(event))
 		s.expectStatus(o, http.StatusAccepted)
 		tries = append(tries, o)
 		if o.refused() || o.acknowledged() && s.chance(60) {

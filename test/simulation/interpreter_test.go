@@ -11,10 +11,12 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/sdkmock"
 )
 
-// registry has the code of an app's worker: the workflow "run" and the activities "work", "metered" and "paced".
+// registry has the code of an app's worker: the workflows "run" and "limited", and the activities "work", "metered" and "paced".
 func (k worker) registry() *sdk.TaskRegistry {
 	r := sdk.NewTaskRegistry()
-	if err := errors.Join(r.AddWorkflowN("run", k.interpret), r.AddActivityN("work", k.work), r.AddActivityN(metered, k.work), r.AddActivityN(paced, k.work)); err != nil {
+	err := errors.Join(r.AddWorkflowN("run", k.interpret), r.AddWorkflowN(limitedWorkflow, k.interpret),
+		r.AddActivityN("work", k.work), r.AddActivityN(metered, k.work), r.AddActivityN(paced, k.work))
+	if err != nil {
 		panic(err)
 	}
 	return r
@@ -67,7 +69,7 @@ func (k worker) begin(ctx *sdk.WorkflowContext, s step) (await func() string) {
 		if s.App != k.app.id {
 			options = append(options, sdk.WithChildWorkflowAppID(s.App))
 		}
-		t = ctx.CallChildWorkflow("run", options...)
+		t = ctx.CallChildWorkflow(workflowOf(id), options...)
 	case opCrash:
 		k.crash(string(ctx.ID))
 	case opAbandon:

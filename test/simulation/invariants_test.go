@@ -74,7 +74,7 @@ func checkChange(h *history, before, in *instance) {
 	same := func(a, b *protos.HistoryEvent) bool { return a == b || proto.Equal(a, b) }
 	switch old := before.history; {
 	case !in.exists():
-		if before.starts > 0 && before.end == nil {
+		if before.starts > 0 && before.end == nil && !isReused(in.id) {
 			h.violate(purgedEarly, "%s has not ended", in)
 		}
 	case before.execution() == in.execution() && (len(in.history) < len(old) || !slices.EqualFunc(old, in.history[:len(old)], same)):
@@ -210,7 +210,7 @@ func (w *world) checkResults() {
 			w.anyOutage(func(o outage) bool { return o.repeats && o.backup.Before(root.deleted) })
 		// A commit that a restore has lost may still start its child, or terminate one.
 		lostCommitsAct := w.restoredLive.Load() && w.ledger.hasLostCommits(in.id)
-		mayRepeat := isEntity(in.id) || redelivered || w.mayRestartLate(in) || lostCommitsAct && in.id != in.root() && in.starts == 2
+		mayRepeat := isEntity(in.id) || isReused(in.id) || redelivered || w.mayRestartLate(in) || lostCommitsAct && in.id != in.root() && in.starts == 2
 		if in.starts > 1 && !mayRepeat {
 			w.violate(startedTwice, "%s", in)
 		}
@@ -303,7 +303,7 @@ func (w *world) checkList(a *app) {
 		for _, in := range all {
 			listed[in.ID] = in.Status
 			hasFinished := strings.Contains(in.CustomStatus, lastCustomStatus)
-			if row := w.ledger.get(in.ID); row != nil && (in.Name != "run" || in.Parent != row.parent() || in.Key != w.keyOf(in.ID) || hasFinished == (in.Status == "TERMINATED")) {
+			if row := w.ledger.get(in.ID); row != nil && (in.Name != workflowOf(in.ID) || in.Parent != row.parent() || in.Key != w.keyOf(in.ID) || hasFinished == (in.Status == "TERMINATED")) {
 				w.violate(wrongInstance, "%s lists %+v", a.name(), in)
 			}
 		}

@@ -43,5 +43,6 @@ func (s *story) queriesByKey(instances []*instance) []workflowapi.Query {
 func (w *world) matches(q workflowapi.Query, in *instance) bool {
 	hasStatus := q.Statuses == nil || slices.Contains(q.Statuses, in.status())
 	hasKey := q.Key == "" || q.Key == w.keyOf(in.id)
-	return hasStatus && hasKey && strings.HasPrefix(in.id, q.IDPrefix)
+	hasName := q.Name == "" || q.Name == workflowOf(in.id)
+	return hasName && hasStatus && hasKey && strings.HasPrefix(in.id, q.IDPrefix)
 }

@@ -23,10 +23,11 @@ type ledger struct {
 	commits   []commit
 	instances map[string]*instance // by app and ID
 	// lost has the stories of which a restore has lost a commit.
-	lost    map[string]bool
-	slow    []slowStep
-	overdue []overdueResult
-	keys    keyring
+	lost     map[string]bool
+	restores []storeRestore
+	slow     []slowStep
+	overdue  []overdueResult
+	keys     keyring
 }
 
 // overdueResult is the timeout of an activity, or a result that has come after it.
@@ -68,6 +69,8 @@ type instance struct {
 	open map[openStep]time.Time
 	// consumed has the events that the instances of an entity have consumed.
 	consumed []string
+	// incarnations has one item for each of the starts.
+	incarnations []incarnation
 }
 
 func (in *instance) String() string { return in.app + "/" + in.id }
@@ -202,6 +205,7 @@ func (l *ledger) Backup() (restore func()) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		former := l.instances
+		l.restores = append(l.restores, storeRestore{time.Now(), former})
 		l.keys.marked = nil
 		l.commits, l.instances = kept, map[string]*instance{}
 		for _, c := range kept {
@@ -237,6 +241,7 @@ func (l *ledger) apply(c commit) (in *instance, before instance, summary string)
 	in.readTables()
 	in.follow(existed, c.at)
 	in.countTurn(&before, c.at)
+	in.followIncarnation(&before, c.at)
 	if isEntity(in.id) {
 		in.consumed = slices.Concat(in.consumed, consumedIn(in.addedTo(&before)))
 	}
@@ -312,9 +317,10 @@ func (in *instance) countTurn(before *instance, at time.Time) {
 	}
 }
 
-// find is findStored without the failed runs of entities, which never ran under their IDs.
+// find is findStored without the failed runs of entities, which never ran under their IDs, and the instances that a forced purge
+// has kept from ending.
 func (l *ledger) find(matches func(*instance) bool) []*instance {
-	return l.findStored(func(in *instance) bool { return !isFailedRun(in.id) && matches(in) })
+	return l.findStored(func(in *instance) bool { return !isFailedRun(in.id) && !in.wasPurgedByForce() && matches(in) })
 }
 
 // findStored returns copies of the matching instances, in the order of their IDs.

@@ -60,7 +60,8 @@ func (w *world) missingLifecycleEvent(in *instance, events []lifecycleEvent) str
 	mayBeLost := w.mayHaveForgotten(theScheduler, in.started, time.Now()) &&
 		w.anyOutage(func(o outage) bool { return o.forgets != theScheduler })
 	for _, status := range in.lifecycleStatuses() {
-		if len(withStatus(events, status)) == 0 && !mayBeLost {
+		endedInQueue := status == "started" && w.isMember(in.id) && !in.hasRun()
+		if len(withStatus(events, status)) == 0 && !mayBeLost && !endedInQueue {
 			return in.id + " " + status
 		}
 	}
@@ -87,7 +88,7 @@ func (w *world) checkEventsOf(in *instance, events []lifecycleEvent) {
 	a, statuses := w.app(in.app), in.lifecycleStatuses()
 	for _, e := range events {
 		status := strings.TrimPrefix(e.Type, lifecyclePrefix)
-		if e.app != in.app || e.Source != a.id || e.Data != (lifecycleData{status, a.id, in.id, "run", in.parent(), w.keyOf(in.id)}) {
+		if e.app != in.app || e.Source != a.id || e.Data != (lifecycleData{status, a.id, in.id, workflowOf(in.id), in.parent(), w.keyOf(in.id)}) {
 			w.violate(wrongLifecycleEvent, "%s has %+v", in, e)
 		}
 		if len(withStatus(events, status)) > in.starts {
@@ -97,13 +98,15 @@ func (w *world) checkEventsOf(in *instance, events []lifecycleEvent) {
 			continue
 		}
 		due := in.ended
+		var queued []span
 		if status == "started" {
 			due = in.begun
+			queued = w.queuedSpans(in.id)
 		}
 		if !slices.Contains(statuses, status) || e.published.Before(due) {
 			w.violate(wrongLifecycleEvent, "%s, which is %s, has published %s at %s", in, in.status(), status, w.clock(e.published))
 		}
-		w.noteDelay(delay{span: span{due, e.published}, what: "the event " + status + " of " + in.String(), apps: []*app{a}})
+		w.noteDelay(delay{span: span{due, e.published}, what: "the event " + status + " of " + in.String(), apps: []*app{a}, busy: queued})
 	}
 	if len(events) == 2 && in.starts == 1 && events[0].Data.Status != "started" && w.isUndisturbed(in.started, events[1].published) {
 		w.violate(wrongLifecycleEvent, "%s has published its end before its start", in)

@@ -121,7 +121,7 @@ func (a *app) reconfigure(former, next string) {
 		panic(err)
 	}
 	for _, p := range a.running() {
-		p.reload <- struct{}{} // The channel has room for the only reload of a history.
+		p.reload <- struct{}{} // The channel has room for both reloads of a history.
 	}
 }
 

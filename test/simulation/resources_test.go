@@ -17,7 +17,7 @@ func (s settings) routes() map[string]string {
 		routes[appRetryTopic] = `{default: /event/app-retry}`
 	}
 	if s.has(targets) {
-		routes[startTopic] = `{rules: [{startWorkflow: {name: run, id: event.data.id, input: event.data.input}}]}`
+		routes[startTopic] = routeByWorkflow(`startWorkflow: {name: NAME, id: event.data.id, input: event.data.input}`)
 	}
 	if s.has(targets) && s.has(raisedEvents) {
 		routes[raiseTopic] = `{rules: [{raiseEvent: {name: signal, id: event.data.id, input: event.data.input}}]}`
@@ -29,7 +29,7 @@ func (s settings) routes() map[string]string {
 		routes[limitedTopic] = `{default: /event/limited}`
 	}
 	if s.has(raiseOrStart) {
-		routes[entityTopic] = entityRoute
+		routes[entityTopic] = routeByWorkflow(entityTarget)
 	}
 	if s.has(targets) && s.hasActors() {
 		routes[actorTopic] = `{rules: [{invokeActor: {type: Actor-APP, method: handle, id: event.data.id}}]}`

@@ -119,7 +119,8 @@ func freesSharedSlots(o outage) bool {
 }
 
 func (l limit) covers(kind runKind, r *workerRun) bool {
-	return r.kind == kind && (!l.byName || r.name != metered && r.name != paced)
+	hasOtherName := r.name == metered || r.name == paced || r.kind == turnRun && workflowOf(r.instance) == limitedWorkflow
+	return r.kind == kind && (!l.byName || !hasOtherName)
 }
 
 // checkRepetitions requires that only a fault repeats an attempt of an activity.

@@ -49,12 +49,15 @@ const (
 	limitedTopics   feature = "limits of subscriptions"
 	raiseOrStart    feature = "events that start their instance"
 	encryption      feature = "encryption"
+	maxRunning      feature = "maxRunning"
+	orderingKeys    feature = "ordering keys"
 )
 
 var allFeatures = []feature{
 	timers, longTimers, fanOuts, activities, retries, timeouts, raisedEvents, children, unawaited, continueAsNew, otherApps, limits, startTimes,
 	termination, suspension, purges, retention, lifecycle, lists, jobs, reminders, scheduledFlows, events, delayedEvents, targets,
 	unrecordedWaits, actorState, actorCalls, invocation, keys, rates, queues, limitedTopics, raiseOrStart, encryption, dotnetWorker,
+	maxRunning, orderingKeys,
 }
 
 // activityTimeout applies with the feature timeouts.
@@ -77,6 +80,8 @@ type settings struct {
 	meters []meter
 	// queueStory is the only story that calls the activity "paced", or nil.
 	queueStory func(*story)
+	// running is the maxRunning of the workflow "limited", which a story replaces with reloadedRunning if that differs.
+	running, reloadedRunning runningLimit
 	// retention is by the fields of stateRetentionPolicy.
 	retention map[string]time.Duration
 	// workflow is that section of the Configuration.
@@ -89,7 +94,7 @@ type settings struct {
 type limit struct {
 	most     int
 	isGlobal bool
-	// byName says that it does not apply to the activities "metered" and "paced".
+	// byName says that it does not apply to the activities "metered" and "paced", or to the workflow "limited".
 	byName bool
 }
 
@@ -118,9 +123,12 @@ func drawSettings(d *dice) settings {
 		s.limits = map[runKind]limit{activityRun: s.drawLimit(d, "Activity", "work"), turnRun: s.drawLimit(d, "Workflow", "run")}
 		s.workflow["activityDispatchMode"] = pick(d, "pull", "pull", "hashed")
 	}
-	s.features[keys] = s.has(keys) || s.has(rates)
+	s.features[keys] = s.has(keys) || s.has(rates) || s.has(maxRunning) && d.chance(60)
 	if s.has(keys) {
-		s.workflow["keys"] = []any{map[string]string{"name": "run", "key": "input.tenant"}}
+		s.workflow["keys"] = []any{map[string]string{"name": "run", "key": "input.tenant"}, map[string]string{"name": limitedWorkflow, "key": "input.tenant"}}
+	}
+	if s.has(maxRunning) {
+		s.drawRunning(d)
 	}
 	if s.has(rates) {
 		others, _ := s.workflow["activityConcurrencyLimits"].([]any)

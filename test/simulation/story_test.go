@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
 // busyTime is the time in which the stories of a history begin.
@@ -21,6 +19,8 @@ type story struct {
 	id    string
 	// inBurst says that the story is one of many alike, whose data has some padding.
 	inBurst bool
+	// orderingKey is that of the starts through the API, or "".
+	orderingKey string
 }
 
 // drawWorkload starts a few stories. With a quota or limits, one app may also get a burst of one kind,
@@ -85,6 +85,9 @@ func (w *world) drawWorkload(d *dice) {
 	if has(queues) {
 		begin((*story).useQueue, main, d.between(0, busyTime/4), false)
 	}
+	if has(maxRunning) || has(orderingKeys) {
+		begin((*story).fillQueues, main, d.between(0, busyTime/2), false)
+	}
 	if has(lists) {
 		begin((*story).list, main, d.between(0, busyTime), false)
 	}
@@ -136,11 +139,8 @@ func (s *story) request(method, path, body string) outcome {
 
 // successOf returns the status of a request that has succeeded.
 func successOf(method, path string) int {
-	switch {
-	case method == http.MethodGet || strings.Contains(path, "/method/"):
+	if method == http.MethodGet || strings.Contains(path, "/method/") {
 		return http.StatusOK
-	case path == workflowapi.Path:
-		return http.StatusCreated
 	}
 	return http.StatusNoContent
 }

@@ -3,6 +3,7 @@ package simulation
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -25,12 +26,20 @@ type tree struct {
 	// crashes counts the workers that the story has killed, which it does until it isRepaired.
 	crashes    int
 	isRepaired bool
+	// starts has the acknowledged requests that have started the root, with orderingKey.
+	starts      []span
+	orderingKey string
 }
 
 func (s *story) drawProgram(mayWait bool) program {
 	g := &generator{dice: s.dice, settings: s.world.settings, mayWait: mayWait, budget: 10}
 	if s.inBurst {
 		g.budget = 1
+	}
+	if s.mayQueue() { // The times of the instances in a queue add up.
+		g.budget = 3
+		g.features = maps.Clone(g.features)
+		g.features[longTimers] = false
 	}
 	p := program{Steps: g.program(s.app, 0)}
 	if padding := s.padding(); padding != "" {
@@ -174,7 +183,8 @@ func (s *story) launch(p program) { s.launchAt(p, time.Time{}) }
 // launchAt starts the story's instance through the API. The start time may be zero.
 func (s *story) launchAt(p program, startTime time.Time) outcome {
 	w := s.world
-	o := s.post(workflowapi.Path, workflowapi.StartRequest{Name: "run", ID: s.id, Input: new(toJSON(p)), StartTime: startTime})
+	o, success := s.sendStart(p, startTime)
+	s.expectStatus(o, success)
 	if w.ledger.get(s.id) == nil && s.keptByStore(o) {
 		w.violate(notStored, "the start of %s", s.id)
 	}
@@ -224,7 +234,7 @@ func (s *story) workflowByJob() {
 	s.changeTree(func(t *tree) { t.delivered = true })
 	after := s.drawDelay()
 	job, firings := s.drawJob(after)
-	job["data"] = map[string]any{"dapr.io/startWorkflow": map[string]string{"name": "run", "overlap": "start"}, "input": p}
+	job["data"] = map[string]any{"dapr.io/startWorkflow": map[string]string{"name": workflowOf(s.id), "overlap": "start"}, "input": p}
 	o := s.post("/v1.0/jobs/"+s.id, job)
 	s.expect(notStarted, func() string {
 		started := slices.DeleteFunc(s.instances(), func(in *instance) bool { return in.id != in.root() })
@@ -244,7 +254,8 @@ func (s *story) list() {
 	w := s.world
 	for range 3 {
 		began := time.Now()
-		listed, _, complete := s.readList(workflowapi.Query{Limit: s.number(1, 3), Name: pick(s.dice, "", "run")}, 3*time.Second)
+		name := pick(s.dice, "", "run")
+		listed, _, complete := s.readList(workflowapi.Query{Limit: s.number(1, 3), Name: name}, 3*time.Second)
 		if !complete || w.mayHaveForgotten(theStore, began, time.Now()) {
 			continue
 		}
@@ -256,7 +267,7 @@ func (s *story) list() {
 		if !slices.IsSortedFunc(placed, func(a, b workflowapi.Instance) int { return positionOf(b).Compare(positionOf(a)) }) {
 			w.violate(listDisagrees, "the list that began at %s does not have the newest first", w.clock(began))
 		}
-		for _, in := range w.ledger.find(func(in *instance) bool { return in.app == s.app.name() }) {
+		for _, in := range w.ledger.find(func(in *instance) bool { return in.app == s.app.name() && (name == "" || name == workflowOf(in.id)) }) {
 			throughout := in.starts == 1 && in.started.Before(began) && in.exists()
 			times := len(slices.DeleteFunc(slices.Clone(listed), func(l workflowapi.Instance) bool { return l.ID != in.id }))
 			if throughout && times != 1 {

@@ -46,6 +46,8 @@ type world struct {
 	outages []*outage
 	// restoredLive says that the store was restored under running sidecars, which still send the messages of lost commits.
 	restoredLive atomic.Bool
+	// runningReloaded is when a story has changed maxRunning, or nil.
+	runningReloaded atomic.Pointer[time.Time]
 	// loaded is the app that gets a burst, or nil.
 	loaded *app
 	// healed is closed when the last fault has ended, at healedAt.
@@ -82,6 +84,7 @@ func simulate(h *history, seed uint64, directory string) error {
 	w.checkLifecycleEvents()
 	w.checkRetention()
 	w.checkLimits()
+	w.checkAdmissions()
 	w.checkMeters()
 	w.checkPace()
 	w.checkTurns()
@@ -90,6 +93,7 @@ func simulate(h *history, seed uint64, directory string) error {
 	w.checkDelays()
 	if finished {
 		w.checkLeftovers()
+		w.checkQueueRows()
 		for _, a := range w.apps {
 			w.checkList(a)
 			w.checkIDsByPrefix(a)

@@ -1,0 +1,48 @@
+package mutations
+
+const lanesFile = "runtime/workflow/internal/runqueue/lanes/lanes.go"
+
+// runningBugs are in the queues of maxRunning and of ordering keys.
+var runningBugs = []bug{
+	{
+		name: "a run queue has one slot too many", file: lanesFile,
+		old: "q.Running < l.Total", new: "q.Running < l.Total || BUG && q.Running == l.Total",
+	},
+	{
+		name: "a run queue ignores the limit for each key", file: lanesFile,
+		old: "lane.Running >= q.PerKey", new: "lane.Running >= q.PerKey && !BUG",
+	},
+	{
+		name: "a run queue admits the newest instance first", file: lanesFile,
+		old: "		m = q.get(lane.Members.First).Member\n		q.removeWaiter(lane, lane.Members.First)\n",
+		new: "next := lane.Members.First\nif BUG {\nnext = lane.Members.Last\n}\nm = q.get(next).Member\nq.removeWaiter(lane, next)\n",
+	},
+	{
+		name: "the keys of a run queue take no turns", file: lanesFile,
+		old: "		q.push(list, name)\n", new: "var others List\nif BUG {\nq.splice(&others, list)\n}\nq.push(list, name)\nq.splice(list, &others)\n",
+	},
+	{
+		name: "a run queue keeps its empty lanes", file: lanesFile,
+		old: "if lane.Waiting+lane.Running == 0 {", new: "if !BUG && lane.Waiting+lane.Running == 0 {",
+	},
+	{
+		name: "an ended instance stays in its run queue", file: "runtime/workflow/engine/outbox.go",
+		old: "	o.sendLeaves()\n", new: "if !BUG {\no.sendLeaves()\n}\n",
+	},
+	{
+		name: "a child waits in the run queue of its parent", file: "runtime/workflow/engine/admit.go",
+		old: "if !nested {", new: "if BUG || !nested {",
+	},
+	{
+		name: "continue-as-new leaves its run queue", file: "runtime/workflow/engine/gates.go",
+		old: "tx.Reset && d.index.Ended != nil", new: "tx.Reset && (BUG || d.index.Ended != nil)",
+	},
+	{
+		name: "raise-or-start skips the run queue", file: "runtime/workflow/engine/orstart.go",
+		old: "in.newTicket(start)", new: "map[bool]record.Ticket{false: in.newTicket(start)}[BUG]",
+	},
+	{
+		name: "a run queue is never reviewed", file: "runtime/workflow/internal/recovery/runqueues.go",
+		old: "	if t.kind == reviewQueue {\n", new: "if BUG {\nreturn nil\n}\nif t.kind == reviewQueue {\n",
+	},
+}
