@@ -8,11 +8,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
-// turnsAhead is the most future turns that LookAhead simulates.
+// turnsAhead limits how often LookAhead runs the workflow's code beyond the recorded history, to find reordered steps.
 const turnsAhead = 10
 
-// LookAhead simulates up to turnsAhead future turns, and returns a mismatch if a future step gets a lost input. For
-// example, the history has only pay(A), and new code calls pay(B) and then pay(A), which would pay A twice.
+// LookAhead simulates up to turnsAhead future turns, and returns a mismatch if a future step gets the input that the
+// history records for an earlier, changed step. For example, the history has only pay(A), and new code calls pay(B) and
+// then pay(A), which would pay A twice.
 //
 // The simulation starts from the worker's response to the last checkpoint, and completes each open step with an empty
 // result. Code that needs real results fails, which ends the search. ask runs one turn on the worker, and is the only

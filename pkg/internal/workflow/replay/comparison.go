@@ -8,8 +8,8 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 )
 
-// maxLost is how many of the latest changed steps a Lost covers. It bounds the memory that a sidecar keeps between
-// turns.
+// maxLost is for how many steps with a changed input the recorded input is remembered, to detect reordered steps later. It
+// bounds the memory that a sidecar keeps for an instance.
 const maxLost = 100
 
 // seed is the seed of this package's hashes. It can differ between processes, because the hashes are never stored or
@@ -186,7 +186,7 @@ func (r recorded) onlyLater() bool {
 // a later time.
 type Lost struct {
 	workflow, app string
-	// positions has the steps by the hashes of their keys.
+	// positions maps the hash of a step's name and recorded input to that step's place in the history, from 1.
 	positions map[uint64]int
 }
 
@@ -219,8 +219,8 @@ func (c *Comparison) Lost() Lost {
 	return l
 }
 
-// Find returns a mismatch if a worker's response begins a new step with the recorded input that an earlier step has
-// lost.
+// Find returns a mismatch if a worker begins a new step with an input that the history records for an earlier step, whose
+// own input has changed. The code has then reordered the steps.
 func (l Lost) Find(response *protos.WorkflowResponse) *Mismatch {
 	if len(l.positions) == 0 {
 		return nil

@@ -101,7 +101,7 @@ func (h history) mismatch(cause Cause, detail string) *Mismatch {
 	return &Mismatch{Cause: cause, Workflow: h.workflow(), Detail: fmt.Sprintf("%.*s", maxDetail, detail)}
 }
 
-// changed returns a mismatch which says that the code begins the step now in place of the step recorded at h[at].
+// changed returns the mismatch for code that begins another step than the one recorded at h[at]. now is that other step.
 func (h history) changed(at int, now Step) *Mismatch {
 	m := h.mismatch(StepChanged, "")
 	m.Was, _ = stepOfEvent(h[at])

@@ -16,16 +16,18 @@ import (
 // the events of one name in order, so it is enough to leave out the last ones of each name.
 
 const (
-	// maxProbes limits the replays for one turn. Events that would need more replays are reported as Unexamined.
+	// maxProbes limits the replays that find out which raised events one run of the workflow's code has consumed. Events
+	// that would need more replays are reported as Unexamined.
 	maxProbes = 200
-	// maxCuts limits how many prefixes of one turn's events are examined separately. The longest prefixes are kept.
+	// maxCuts limits at how many points among a workflow's new events the replays check which events were consumed. The
+	// latest points are kept.
 	maxCuts = 20
 	// samples is how many replays with an event, and how many without it, must show the same difference in a payload
 	// before the difference is attributed to the event and not to chance.
 	samples = 5
 )
 
-// Run gives events to a worker, and returns its response.
+// Run has the app execute the workflow's code on past and new history events, and returns the app's response.
 type Run func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error)
 
 // Consumed finds out which raised events a turn has consumed, by replaying the turn without them. Each queue lists the
@@ -67,7 +69,7 @@ func Consumed(req *protos.WorkflowRequest, response *protos.WorkflowResponse, qu
 type experiment struct {
 	run           Run
 	events, begin []*protos.HistoryEvent
-	// originals caches the baselines: originals[n] is the behavior on the first n events with none left out.
+	// originals[n] caches what the workflow does on the first n events, for comparison with replays that leave events out.
 	originals map[int]behavior
 	probes    int
 	// doubt says why a comparison could not tell whether events were consumed. It stays Buffered if there was no doubt.

@@ -166,7 +166,7 @@ func (l *Limiter) share(ctx context.Context, limit Limit, releaseLocal func(), t
 	return p, nil
 }
 
-// Permit is one occupied slot of a limit.
+// Permit is the right to run one piece of work, such as an activity, under one concurrency limit or rate.
 type Permit struct {
 	limiter *Limiter
 	limit   Limit
@@ -240,5 +240,5 @@ func (l *Limiter) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Statu
 	testhooks.ProbeRates(&l.local, s)
 }
 
-// Forget drops the starts of all rates, for the reset of a test.
+// Forget makes all rate limits unused again in this sidecar, for a reset under `dapr test`.
 func (l *Limiter) Forget() { l.local.Forget() }

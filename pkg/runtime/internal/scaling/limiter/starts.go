@@ -22,7 +22,8 @@ type starts struct {
 	stop context.CancelFunc
 
 	mu sync.Mutex
-	// until is when the last recent start stops counting against its rate. The timer end then stops the goroutine.
+	// until is when the last work that this sidecar has started stops counting against its rate limit. The timer end then
+	// stops the watch for a restart of the scheduler.
 	end   *time.Timer
 	until time.Time
 }

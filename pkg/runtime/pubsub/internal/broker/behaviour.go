@@ -48,7 +48,7 @@ type Behaviour struct {
 	Window int
 	// WindowGrows says that the driver raises Window for a bulk subscription, to twice the MaxMessagesCount of its request.
 	WindowGrows bool
-	// WindowReason explains Window to the user whose topic is blocked.
+	// WindowReason is the explanation to log when the broker stops sending because too many events are unacknowledged.
 	WindowReason string
 	// OrderedReason is not empty if one unacknowledged event stops an ordered subscription, and says why.
 	OrderedReason string

@@ -38,11 +38,13 @@ type Broker struct {
 	// Prefix is put before the name of each topic at the broker. With the namespace "shop", the app's topic "orders" can
 	// be "shoporders" there.
 	Prefix string
-	// Former is nil unless earlier releases had other names for the component's topics and consumer.
+	// Former has the topic prefix and consumer ID that earlier releases used, under which old events may still wait. It is
+	// nil unless the component uses {namespace} and the app has no namespace.
 	Former *FormerNames
-	// internalTopics has an *InternalTopic for the name of each topic that other blocks use.
+	// internalTopics maps a name to its *InternalTopic, for the topics that the sidecar uses itself, such as for the
+	// outbox.
 	internalTopics sync.Map
-	// Hooks is nil outside "dapr test".
+	// Hooks lets "dapr test" inject faults and control the clock, and is nil outside a test.
 	Hooks testhooks.Hooks
 	// NATSURL is the component's setting natsURL, or "". "dapr test" recognizes its own broker by this URL.
 	NATSURL string
@@ -60,7 +62,7 @@ type Options struct {
 	AppID, Namespace string
 	// Rules are the declared policies for publishing, and for calls of the app with events.
 	Rules *resiliency.Rules
-	// Hooks is nil outside "dapr test".
+	// Hooks lets "dapr test" inject faults and control the clock, and is nil outside a test.
 	Hooks testhooks.Hooks
 	// AppStopped says that the sidecar only shows the data of a stopped app.
 	AppStopped bool
@@ -119,7 +121,7 @@ func (br *Broker) ValidateTopic(topic string, subscribe bool) error {
 	return br.CheckTopic(br.Prefix+topic, subscribe)
 }
 
-// DeclaredRetries returns the policy with which the user has said how often the app gets an event, or nil.
+// DeclaredRetries returns the retry policy that the user's Resiliency resource sets for deliveries to the app, or nil.
 func (br *Broker) DeclaredRetries() *resiliency.Policy {
 	if p := br.AppTarget.Declared(); p != nil {
 		return p.Retry

@@ -16,7 +16,7 @@ func (br *Broker) Forbidden(topic string) *apierror.Error {
 	return WithDetails(br.Name, "DAPR_PUBSUB_FORBIDDEN", map[string]string{"appID": br.AppID, "topic": topic, "error": Truncated(e)}, e)
 }
 
-// WithDetails adds the reason and the component to the details.
+// WithDetails adds a reason code, its metadata and the pub/sub component's name to an API error.
 func WithDetails(pubsub, reason string, metadata map[string]string, e *apierror.Error) *apierror.Error {
 	return e.WithReason(reason, metadata).WithResource("pubsub", pubsub, "", Truncated(e))
 }

@@ -39,7 +39,7 @@ type Subscriber struct{ Topic, Consumer string }
 type Stored struct {
 	Delivery
 	Position Position
-	// Time is when the broker got it.
+	// Time is when the broker received the event.
 	Time time.Time
 	// MaybeDone says that the broker cannot tell whether the subscriber has acknowledged the event.
 	MaybeDone bool

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// subscribeTimeout is how long an internal message waits for the subscription to its topic.
+// subscribeTimeout is how long a publish to one of the sidecar's own topics, such as that of the outbox, waits until the
+// sidecar has subscribed to that topic.
 const subscribeTimeout = 5 * time.Second
 
 // InternalTopic is a topic of one broker through which the sidecars of an app talk to each other.

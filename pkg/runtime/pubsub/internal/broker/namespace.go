@@ -9,7 +9,7 @@ import (
 // DefaultNamespace is the namespace of an app that has none.
 const DefaultNamespace = "default"
 
-// KeepFormerNames tells the user how to keep the names of earlier releases.
+// KeepFormerNames is the advice for a user who wants the topic and consumer names of earlier releases.
 const KeepFormerNames = `replace {namespace} with .{appID} in the component`
 
 // FormerNames are what earlier releases used as Broker.Prefix and Broker.ConsumerID for an app without a namespace.

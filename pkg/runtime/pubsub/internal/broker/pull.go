@@ -39,7 +39,7 @@ func (h *handlerCall) delivery(m *contrib.NewMessage, acknowledged *component.Ev
 	}
 }
 
-// finish lets the handler return err. Only the first result counts.
+// finish unblocks the driver's call of the subscription handler, which returns err. Only the first result counts.
 func (h *handlerCall) finish(err error) {
 	select {
 	case h.result <- err:
@@ -47,7 +47,8 @@ func (h *handlerCall) finish(err error) {
 	}
 }
 
-// FinishIfCanceled lets the handler return if the driver has taken the event back.
+// FinishIfCanceled unblocks the driver's call of the subscription handler if the driver has canceled that call, as in a
+// rebalance of Kafka.
 func (h *handlerCall) FinishIfCanceled() {
 	if err := h.Ctx.Err(); err != nil {
 		h.finish(err)
@@ -71,7 +72,7 @@ func PullBatches(ctx context.Context, subscribe func(context.Context, contrib.Bu
 	return pull(ctx, func(p *puller) error { return subscribe(p.subscribed, p.handleBatch) })
 }
 
-// puller turns the calls of a handler into deliveries.
+// puller adapts a driver that pushes events into a callback, so that the sidecar can read the events from a channel.
 type puller struct {
 	subscribed   context.Context //nolint:containedctx // the context ends with the subscription at the driver
 	deliveries   chan *Delivery
@@ -122,8 +123,8 @@ func (p *puller) handleBatch(driver context.Context, bulk *contrib.BulkMessage) 
 	return results, err
 }
 
-// offer waits until the block takes the message. If the driver or the subscription ends first, that error is the call's
-// result.
+// offer blocks until the topic's consumer reads the message. If the driver cancels or the subscription ends first, the
+// returned call has that error as its result.
 func (p *puller) offer(driver context.Context, m *contrib.NewMessage, source *DriverBatch) *handlerCall {
 	call := &handlerCall{Ctx: driver, result: make(chan error, 1)}
 	d := call.delivery(m, &p.acknowledged)
@@ -138,7 +139,8 @@ func (p *puller) offer(driver context.Context, m *contrib.NewMessage, source *Dr
 	return call
 }
 
-// await waits for the result of a call.
+// await blocks until the call's event is acknowledged or handed back, or the subscription ends. It returns the result for
+// the driver.
 func (p *puller) await(call *handlerCall) error {
 	select {
 	case err := <-call.result:
@@ -171,8 +173,8 @@ func Channel(ctx context.Context, deliveries <-chan *Delivery, failed <-chan err
 // DriverBatch is a batch that a driver has collected, such as from a partition of Kafka. A request to the app never
 // mixes these events with others. The lock of the consumer's batcher guards the fields.
 type DriverBatch struct {
-	// Missing has the messages for which the batcher still waits: their first attempt has neither reached the batcher
-	// nor ended.
+	// Missing has the batch's messages that are still expected in a bulk request to the app. The request is sent once no
+	// message is missing.
 	Missing map[*contrib.NewMessage]bool
 	// LastDone is closed when the batch's latest request to the app is done, and is nil before the first request. Routes
 	// and retries can split a batch into several requests, which must not overlap.

@@ -39,14 +39,16 @@ type Delivery struct {
 	// Reject is set if the user wants the broker to give an event up after the declared retries. The block then calls
 	// Reject in place of Acknowledge, and the broker drops the event or moves the event to its own dead-letter queue.
 	Reject func() error
-	// Failures is how often the event was postponed before.
+	// Failures counts the event's earlier deliveries that went back to the broker unacknowledged, usually because the app
+	// failed. It is 0 on the first delivery, and reliable only if the driver's Redelivery is Counted.
 	Failures int
 	// ID is the same for all deliveries of the event. It may be empty.
 	ID string
 
-	// handler is set if the driver waits in a handler for the event.
+	// handler is the callback invocation by which a push-based driver has delivered the event. That invocation blocks
+	// until the event is acknowledged or handed back. handler is nil if the sidecar has fetched the event itself.
 	handler *handlerCall
-	// source is set if the driver has passed the event on in a batch.
+	// source is the batch in which the driver has delivered the event, or nil if the event came alone.
 	source *DriverBatch
 }
 
@@ -58,7 +60,8 @@ type Unsettler interface {
 	Unsettled(ctx context.Context, topic string) (int, error)
 }
 
-// HandlerOf returns the call in which the driver waits for the event, or nil. A method would become part of the public API.
+// HandlerOf returns the blocked callback invocation by which a push-based driver has delivered the event, or nil. It is a
+// function because a method of Delivery would become public API.
 func HandlerOf(d *Delivery) *handlerCall { return d.handler }
 
 // BatchOf returns the batch in which the driver has passed the event on, or nil.

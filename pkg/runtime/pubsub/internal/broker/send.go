@@ -20,7 +20,7 @@ func (br *Broker) Send(ctx context.Context, req *contrib.PublishRequest) error {
 	return p.send(ctx, req)
 }
 
-// SendOnce is Send without the declared retries.
+// SendOnce publishes like Send, but ignores the retries of the user's resiliency policy.
 func (br *Broker) SendOnce(ctx context.Context, req *contrib.PublishRequest) error {
 	p := br.newPublication(req.Topic)
 	p.target = withoutRetries(*p.target)
@@ -96,7 +96,7 @@ func (p *publication) send(ctx context.Context, req *contrib.PublishRequest) err
 	return err
 }
 
-// address gives the request the names that the driver gets.
+// address sets the request's component name, and its topic with the prefix that the topic has at the broker.
 func (p *publication) address(req *contrib.PublishRequest) {
 	req.PubsubName = p.broker.Name
 	req.Topic = p.broker.Prefix + p.topic
@@ -132,7 +132,8 @@ func Era(ctx context.Context) string {
 	return era
 }
 
-// InEra returns a context in which the result of Era has era appended.
+// InEra returns a context that adds era to the ID by which a broker detects duplicate events. An event that is published
+// again with another era is then no duplicate.
 func InEra(ctx context.Context, era string) context.Context {
 	return context.WithValue(ctx, eraKey{}, Era(ctx)+era)
 }

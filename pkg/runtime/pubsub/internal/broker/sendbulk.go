@@ -90,13 +90,13 @@ func (br *Broker) sendBatch(ctx context.Context, topic string, messages []contri
 	return failed
 }
 
-// outgoingBatch is a batch for a contrib.BulkPublisher.
+// outgoingBatch tracks a bulk publish across its attempts, so that a retry sends only the failed messages.
 type outgoingBatch struct {
 	broker   *Broker
 	topic    string
 	messages []contrib.BulkMessageEntry
-	// published says which messages the broker has. The flags are atomic, because an attempt that has timed out can
-	// still run during the next attempt.
+	// published[i] is true once the broker has accepted messages[i]. The flags are atomic, because an attempt that has
+	// timed out can still run during the next attempt.
 	published []atomic.Bool
 }
 

@@ -29,7 +29,7 @@ func ConnectError(u *url.URL, err error) error {
 	return err
 }
 
-// hiddenError has the text of one error, and wraps another.
+// hiddenError replaces the text of an error that may contain a password. errors.Is still finds the original.
 type hiddenError struct {
 	error
 	cause error

@@ -33,7 +33,7 @@ type Options struct {
 	WhyNoScheduler string
 	// Open returns the broker for an event that is due. The Publisher releases the broker.
 	Open func(*delayedevent.Event) (*component.Instance[*broker.Broker], error)
-	// Hooks is nil outside "dapr test".
+	// Hooks has the virtual clock of "dapr test", and is nil outside a test.
 	Hooks  testhooks.Hooks
 	Report *report.Reporter
 }

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// maxProbes is how many events of a failing topic wait for the broker at a time. Further events go back to the
-	// scheduler at once, and so do not hold up the events of other topics.
+	// maxProbes limits the concurrent publishes of delayed events to a topic whose last publish has failed. Further events
+	// go back to the scheduler at once, and so do not hold up the events of other topics.
 	maxProbes = 4
-	// maxSilentProbes is how many events of all topics together wait for a broker that has timed out.
+	// maxSilentProbes limits the concurrent publishes of delayed events, over all topics, to a broker that has timed out.
 	maxSilentProbes = 16
 	// maxFailing is for how many topics the last error is kept.
 	maxFailing = 1000

@@ -28,16 +28,19 @@ type event struct {
 	Arrival
 	consumer *Consumer
 	delivery *broker.Delivery
-	// recipient is the process whose slot the event holds, or has held last. acquireSlot chooses the recipient.
+	// recipient is the app chosen for the current or last attempt: the sidecar's own, or a developer's under
+	// "dapr run --join".
 	recipient recipient
-	// release frees the event's slot, and is nil while the event holds no slot.
+	// release gives up the event's slot in the app's concurrency limit, and is nil while the event holds none.
 	release func(failed bool)
-	// permits admit the next attempt under the subscription's limits. An event holds permits only while holding a slot.
+	// permits allow the next attempt under the subscription's rate and maxConcurrent. An event holds them only while the
+	// app has room reserved for the event.
 	permits limiter.Permits
-	// permitsOf is the set of limits that has granted the permits, or nil. After a change of the limits, the event needs
-	// new permits.
+	// permitsOf is the version of rate and maxConcurrent under which the event was admitted, or nil. After a reload
+	// changes those limits, the event must be admitted again.
 	permitsOf *limitSet
-	// ticket is nil unless the event is in the queue of its actor or instance.
+	// ticket is the event's place among the events for the same actor or workflow instance, or nil if it is in no such
+	// queue.
 	ticket *ticket
 	// unsubscribe hands all events of the subscription back to the broker.
 	unsubscribe context.CancelCauseFunc
@@ -61,7 +64,7 @@ var errExpired = eventdrop.New(eventdrop.Expired, "the event has expired")
 func (e *event) process(ctx context.Context) {
 	defer e.releaseSlot(false)
 	defer e.leaveQueue()
-	// A driver that waits in a handler can take its event back before the subscription ends.
+	// A push-based driver can cancel one delivery while the subscription goes on, as in a rebalance of Kafka.
 	eventCtx := ctx
 	if h := broker.HandlerOf(e.delivery); h != nil {
 		var cancel context.CancelFunc
@@ -274,8 +277,9 @@ func (e *event) retryID(r *retrySchedule, failures int) retryID {
 	return r.id(id, failures)
 }
 
-// acquireSlot waits until the event has a slot of its recipient, and the permits of the subscription's limits. A session
-// can begin or end during each wait, so the loop picks the recipient again. The only error is that of ctx.
+// acquireSlot waits until the receiving app has room for the event, and the subscription's rate and maxConcurrent allow an
+// attempt. A "dapr run --join" session can begin or end during each wait, so the loop picks the recipient again. The only
+// error is that of ctx.
 func (e *event) acquireSlot(ctx context.Context) error {
 	c := e.consumer
 	for ctx.Err() == nil {

@@ -31,7 +31,7 @@ type batcher struct {
 	pending map[batchKey]*batch
 }
 
-// batchKey is what the events of a batch share.
+// batchKey groups events for bulk delivery: only events with equal keys reach the app in one request.
 type batchKey struct {
 	path, topic string
 	session     *sessions.Session   // nil for the pod's app
@@ -45,8 +45,8 @@ type batch struct {
 	done    chan struct{} // closed when each entry has its result
 	// wait is how long the batch waits for more events.
 	wait time.Duration
-	// after is closed when the previous request of the same driver's batch is done, and is nil if there is no such
-	// request.
+	// after keeps the order when a batch from the broker is split into several requests to the app. It is closed when the
+	// previous request is done, and is nil for the first request.
 	after <-chan struct{}
 }
 
@@ -178,7 +178,7 @@ func (q *batcher) markArrived(e Arrival) {
 	}
 }
 
-// flush ends the wait of a pending batch. The caller holds the lock.
+// flush lets a batch go to the app without waiting for more events. The caller holds the lock.
 func (q *batcher) flush(key batchKey) {
 	close(q.pending[key].full)
 	delete(q.pending, key)

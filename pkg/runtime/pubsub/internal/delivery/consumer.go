@@ -32,17 +32,17 @@ type Consumer struct {
 	broker  *broker.Broker
 	topic   string
 	send    Sender
-	// batcher is nil unless the subscription is a bulk one.
+	// batcher groups events into one request to the app, and is nil without bulkSubscribe.
 	batcher *batcher
 	// current is the subscription for the next attempt. A reload can replace the subscription while events are
 	// processed.
 	current atomic.Pointer[subscription.Subscription]
 
 	slots *slots
-	// limits are the subscription's limits, which all replicas share.
+	// limits has the subscription's rate and maxConcurrent, which all replicas share.
 	limits atomic.Pointer[limitSet]
 	queues targetQueues
-	// sessionSlots is nil unless sessions of "dapr run --join" can get the events.
+	// sessionSlots has a concurrency limit for each "dapr run --join" session, and is nil if none can get these events.
 	sessionSlots *sessionSlots
 	// memory limits the size of the events in memory, in bytes. Each event counts as at least limitSet.minSize.
 	memory *semaphore.Weighted
@@ -54,7 +54,7 @@ type Consumer struct {
 	overdue atomic.Int64
 	// hooks is where "dapr test" changes a delivery. Outside a test, the value is noHooks.
 	hooks deliveryHooks
-	// tracker is nil outside "dapr test".
+	// tracker records the unacknowledged events for which "dapr test" waits, and is nil outside a test.
 	tracker *tracker
 
 	// unsubscribe ends the current subscription at the broker.

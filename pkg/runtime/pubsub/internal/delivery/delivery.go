@@ -26,12 +26,12 @@ import (
 
 // Options configures a Manager. The fields that pubsub.Options also has are explained there.
 type Options struct {
-	// App, Targets and Sessions get the events. Each may be nil.
+	// App, Targets (actors and workflows) and Sessions (of "dapr run --join") get the events. Each may be nil.
 	App      *app.Channel
 	Targets  eventtarget.Routes
 	Sessions *sessions.Registry
 
-	// Subscriptions are those that Reconcile follows.
+	// Subscriptions has the app's subscriptions. Reconcile starts and stops consumers as they change.
 	Subscriptions *subscription.Set
 	// Listing asks the app for its subscriptions again. Listing is nil if the app is never asked.
 	Listing *discovery.Question
@@ -46,7 +46,7 @@ type Options struct {
 	Hooks  testhooks.Hooks
 }
 
-// Tap sees the events that arrive. The methods are called concurrently, and must not block.
+// Tap shows arriving events to users who watch a topic. The methods are called concurrently, and must not block.
 type Tap interface {
 	// AddSubscriber notes that a consumer of the topic runs, until remove is called.
 	AddSubscriber(name broker.TopicName) (remove func())
@@ -76,7 +76,7 @@ func NewManager(o Options) *Manager {
 // Describe adds to the sidecar's metadata why subscriptions cannot receive events.
 func (m *Manager) Describe(res *runtimev1.GetMetadataResponse) { m.statuses.Describe(res) }
 
-// Arrival is an event as a Sender gets it.
+// Arrival is a parsed event with its place in the broker's order of delivery, which bulk requests to the app preserve.
 type Arrival struct {
 	*envelope.CloudEvent
 	// number counts the events of a consumer in the order in which the driver has delivered them.

@@ -31,7 +31,7 @@ func (e *event) pickRecipient() recipient {
 	return ownApp{}
 }
 
-// pickSession returns the session that gets the event at this moment, or nil for the sidecar's own app.
+// pickSession returns the "dapr run --join" session that gets the event at this moment, or nil for the sidecar's own app.
 func (e *event) pickSession() *sessions.Session {
 	c := e.consumer
 	if c.sessionSlots == nil || e.leftToPod {
@@ -48,16 +48,17 @@ func (e *event) pickSession() *sessions.Session {
 	return session
 }
 
-// leaveToPod makes the sidecar's own app the recipient of an event for which the session has no route.
+// leaveToPod redirects the event to the pod's app, because the developer's app under "dapr run --join" has no route for
+// it.
 func (e *event) leaveToPod(session *sessions.Session) {
 	e.leftToPod = true
 	what := fmt.Sprintf("events of the topic %s in %s", e.consumer.topic, e.consumer.broker.Name)
 	session.WarnNoRoute(what, what)
 }
 
-// sessionLacksTopic reports whether a session's gRPC app has failed or dropped an event only because that app does not
-// subscribe to the topic. The response does not say so, so the app is asked for its subscriptions. An empty list proves
-// nothing for a declared subscription, which apps need not list.
+// sessionLacksTopic reports whether a gRPC app under "dapr run --join" has failed or dropped an event only because that
+// app does not subscribe to the topic. The response does not say so, so the app is asked for its subscriptions. An empty
+// list proves nothing for a declared subscription, which apps need not list.
 func sessionLacksTopic(ctx context.Context, s *subscription.Subscription, err error, dropped bool) bool {
 	session := sessiondelivery.Session(ctx)
 	suspect := dropped || sessiondelivery.MayLackRoute(ctx, err)
@@ -75,7 +76,8 @@ func sessionLacksTopic(ctx context.Context, s *subscription.Subscription, err er
 	return listsItsTopics && !listed
 }
 
-// sessionApp is the recipient that runs on a developer's machine, beside the pod's app.
+// sessionApp is an app on a developer's machine that has joined a cluster with "dapr run --join". It gets the events meant
+// for that developer, and the pod's app gets the rest.
 type sessionApp struct{ session *sessions.Session }
 
 func (a sessionApp) slots(c *Consumer) *slots { return c.sessionSlots.of(a.session, c.slots) }
@@ -83,7 +85,8 @@ func (a sessionApp) slots(c *Consumer) *slots { return c.sessionSlots.of(a.sessi
 // logSaturated logs nothing, because the other events of the topic still reach the pod's app.
 func (sessionApp) logSaturated(*Consumer) {}
 
-// prepareCall drops the policies, because a breakpoint must not run into a timeout or open the pod's circuit breaker.
+// prepareCall addresses the call to the developer's app and drops the resiliency policies, because a breakpoint must not
+// run into a timeout or open the pod's circuit breaker.
 func (a sessionApp) prepareCall(ctx context.Context, _ *outbound.Target) (context.Context, *outbound.Target) {
 	return sessiondelivery.With(ctx, a.session), new(outbound.Target)
 }
@@ -92,22 +95,24 @@ func (a sessionApp) waitInOutage(ctx context.Context, _ *event, _ error) {
 	sessiondelivery.Wait(ctx, a.session)
 }
 
-// holderApp is the recipient in a sidecar that has a developer's session in place of an app of its own.
+// holderApp receives the events of a sidecar whose only app runs on a developer's machine, through "dapr run --join".
 type holderApp struct{ ownApp }
 
-// prepareCall marks the call as one to a session. Such a call counts as a failure of the event only if the developer's
-// app has responded.
+// prepareCall marks the call as one to a "dapr run --join" session. Such a call counts as a failure of the event only if
+// the developer's app has responded.
 func (holderApp) prepareCall(ctx context.Context, target *outbound.Target) (context.Context, *outbound.Target) {
 	return sessiondelivery.With(ctx, nil), target
 }
 
-// sessionSlots has separate slots for each session, so that an event at a breakpoint takes no slot from the pod's app.
+// sessionSlots gives each "dapr run --join" session its own concurrency limit, so that an event at a breakpoint takes no
+// capacity from the pod's app.
 type sessionSlots struct {
 	mu  sync.Mutex
 	all map[*sessions.Session]*slots
 }
 
-// of returns the slots of a session. New slots get the bounds of the pod's slots.
+// of returns the concurrency limit of a "dapr run --join" session. A new limit gets the same bounds as that of the pod's
+// app.
 func (s *sessionSlots) of(session *sessions.Session, pod *slots) *slots {
 	s.mu.Lock()
 	defer s.mu.Unlock()

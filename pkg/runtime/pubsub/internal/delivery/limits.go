@@ -35,7 +35,8 @@ func limitsOf(s *subscription.Subscription) (limits []limiter.Limit) {
 // set.
 type limitSet struct {
 	all []limiter.Limit
-	// minSize is how many bytes of the consumer's memory an event takes at least.
+	// minSize is the fewest bytes that an event counts against the topic's memory limit, which thus also caps the number of
+	// events.
 	minSize int
 	valid   context.Context //nolint:containedctx // a change of the limits ends the context, and so all waits for the old limits
 	expire  context.CancelFunc
@@ -79,8 +80,8 @@ func (e *event) lacksPermits() bool {
 	return len(limits.all) > 0 && e.permitsOf != limits && e.recipient == ownApp{}
 }
 
-// renewPermits waits for the permits of the current limits. If ctx ends or the limits change first, the event is left
-// without permits.
+// renewPermits waits until the subscription's current rate and maxConcurrent admit the event. If ctx ends or the limits
+// change first, e.permits is left nil.
 func (e *event) renewPermits(ctx context.Context) {
 	c := e.consumer
 	e.releasePermits()
@@ -200,7 +201,7 @@ func (e *event) releasePermits() {
 	e.permitsOf = nil
 }
 
-// awaitLimits notes a wait for the subscription's limits, until end is called.
+// awaitLimits records that an event waits for the subscription's rate or maxConcurrent, until end is called.
 func (p *progress) awaitLimits() (end func()) {
 	if p.limited.Add(1) == 1 {
 		p.limitMoved.Store(time.Now().UnixNano())

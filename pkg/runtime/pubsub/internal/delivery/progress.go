@@ -22,8 +22,8 @@ type progress struct {
 	// moved is when the consumer started, or last settled an event. began is when running last rose from zero. Both
 	// times are Unix nanoseconds.
 	moved, began atomic.Int64
-	// limited counts the waits for the subscription's limits. limitMoved is when that count last rose from zero, or a
-	// wait ended.
+	// limited is how many events wait for the subscription's rate or maxConcurrent. limitMoved is when that count last
+	// rose from zero, or a wait ended.
 	limited, limitMoved atomic.Int64
 	// failure is the last error since an event was settled, or nil.
 	failure atomic.Pointer[error]
@@ -38,7 +38,7 @@ func (c *Consumer) subject() symptom.Subject {
 	return symptom.Subject{Kind: symptom.Events, Name: c.broker.Name, Topic: c.topic}
 }
 
-// recordedAttempt calls attemptAsListed and records the result in the sidecar's symptoms.
+// recordedAttempt sends the event once, and records a failure in the sidecar's diagnostics.
 func (e *event) recordedAttempt(ctx context.Context, s *subscription.Subscription) error {
 	c := e.consumer
 	if c.progress.running.Add(1) == 1 {

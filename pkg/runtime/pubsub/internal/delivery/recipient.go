@@ -19,7 +19,7 @@ import (
 type recipient interface {
 	// slots returns the concurrency limit for the consumer's events in this process.
 	slots(c *Consumer) *slots
-	// logSaturated is called from time to time while all those slots are taken and none is released.
+	// logSaturated is called from time to time while the process is at its concurrency limit and finishes no event.
 	logSaturated(c *Consumer)
 	// prepareCall returns the context and the policies for one call of the process. The arguments are right for the
 	// sidecar's own app. The caller may change the returned policies.
@@ -29,7 +29,7 @@ type recipient interface {
 	waitInOutage(ctx context.Context, e *event, err error)
 }
 
-// ownApp is the recipient that runs beside the sidecar.
+// ownApp is the usual recipient of events: the app that runs beside this sidecar.
 type ownApp struct{}
 
 func (ownApp) slots(c *Consumer) *slots { return c.slots }

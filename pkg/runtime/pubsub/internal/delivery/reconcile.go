@@ -37,11 +37,12 @@ type reconciler struct {
 	broker  *broker.Broker
 	ready   func()
 	group   sync.WaitGroup
-	// tasks has the current task of each topic.
+	// tasks has the current consumer of each topic, including those that were refused and do not run.
 	tasks map[string]*consumerTask
 	// ended has, by topic, a channel that is closed when its last consumer has ended.
 	ended map[string]chan struct{}
-	// logged is closed when the last change of topics is in the log, and is nil before the first change.
+	// logged keeps the log lines that list the subscribed topics in order. It is closed when the latest line is written or
+	// skipped, and is nil at first.
 	logged chan struct{}
 }
 

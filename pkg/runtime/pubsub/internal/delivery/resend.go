@@ -11,7 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
-// slotTimeout is how long a replay waits while the app is busy with other events.
+// slotTimeout is how long the replay of a dead letter waits while the app is busy with other events.
 const slotTimeout = time.Minute
 
 // Resend makes one attempt to deliver a dead letter, through the routes and within the limits of the subscription.
@@ -29,10 +29,12 @@ func (c *Consumer) Resend(ctx context.Context, s *subscription.Subscription, let
 	return e.attempt(ctx, &hurried)
 }
 
-// DeadLetterCount is a count of dead letters that the next request continues.
+// DeadLetterCount caches how many dead letters a subscription has up to a position, so that the next count reads only
+// newer ones.
 type DeadLetterCount struct {
 	topicapi.Count
-	// Key has the dead-letter topic and the replay record. A change of either makes the count outdated.
+	// Key combines the dead-letter topic and the list of replayed dead letters. A change of either invalidates the cached
+	// count.
 	Key     string
 	Begun   time.Time
 	Scanned broker.Position

@@ -40,8 +40,8 @@ func droppedByApp(err error) bool {
 	return errors.Is(err, errDropped) || errors.Is(err, errRouteNotFound)
 }
 
-// AppUnavailable reports whether an attempt has failed through no fault of the event: the app or the target did not get
-// the event, or a session has not responded. Such an attempt uses up no retry.
+// AppUnavailable reports whether an attempt has failed through no fault of the event: the app, actor or workflow did not
+// get the event, or an app under "dapr run --join" has not responded. Such an attempt uses up no retry.
 func AppUnavailable(err error) bool {
 	return errors.Is(err, errAppUnavailable) || errors.Is(err, errOutdated) || errors.Is(err, eventtarget.ErrUnavailable) ||
 		errors.Is(err, resiliency.ErrRefused) || errors.Is(err, sessiondelivery.ErrNoAnswer)

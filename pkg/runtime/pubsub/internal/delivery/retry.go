@@ -20,7 +20,7 @@ type failure struct {
 	declared *resiliency.Policy
 	// deadLetters says that the subscription has a dead-letter topic, and ordered that it keeps events in order.
 	deadLetters, ordered bool
-	// redelivery and volatile are from the driver's Behaviour.
+	// redelivery says whether the broker can deliver a failed event again. volatile says that the broker stores no events.
 	redelivery broker.Redelivery
 	volatile   bool
 	// fromDeadLetterTopic says that the event has come from the dead-letter topic.
@@ -105,11 +105,12 @@ var awaitInstance = resiliency.Policy{MaxRetries: 36, Wait: func(retry int) time
 	return min(100*time.Millisecond<<min(retry-1, 10), 10*time.Second)
 }}
 
-// quietAwaits is the number of failures from which the sidecar warns of a missing instance. With awaitInstance, the
-// warning comes after about 13 seconds.
+// quietAwaits is after how many attempts the sidecar warns that an event's workflow instance does not exist. That takes
+// about 13 seconds.
 const quietAwaits = 8
 
-// awaitsInstance reports whether awaitInstance allows another attempt.
+// awaitsInstance reports whether the event is for a workflow instance that does not exist yet, and has retries left to
+// wait for it.
 func (f failure) awaitsInstance() bool {
 	return errors.Is(f.err, eventtarget.ErrNoInstance) && f.count <= awaitInstance.MaxRetries
 }

@@ -34,7 +34,7 @@ type retrySchedule struct {
 	mu sync.Mutex
 	// scheduledUntil is when the failed events will have had their next attempt, counted from created.
 	scheduledUntil time.Duration
-	// due has the times from which the retries may begin.
+	// due has the time at which each scheduled retry may begin, from which its lateness is measured.
 	due         map[retryID]time.Time
 	lastAttempt time.Time
 	// cost estimates what one retry costs outside the app: the average time in which no attempt began although a retry

@@ -28,7 +28,7 @@ import (
 // maxResponse is how much of the app's response the sidecar reads to find the statuses, in bytes.
 const maxResponse = 16 << 20
 
-// appCaller sends events to the app's port, or to the session that the context names.
+// appCaller sends events to the app's port, or to the "dapr run --join" session that the context names.
 type appCaller struct {
 	app *app.Channel
 	log *slog.Logger

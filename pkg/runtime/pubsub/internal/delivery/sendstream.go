@@ -25,7 +25,7 @@ type Stream struct {
 	waiting map[string]*pendingAck
 }
 
-// pendingAck is an event that was sent to the client.
+// pendingAck awaits a streaming subscriber's response to one event.
 type pendingAck struct {
 	response chan error
 	done     chan struct{}
@@ -36,7 +36,7 @@ func NewStream(server runtimev1.Dapr_SubscribeTopicEventsAlpha1Server, ended <-c
 	return &Stream{Dapr_SubscribeTopicEventsAlpha1Server: server, ended: ended, started: make(chan struct{}), waiting: make(map[string]*pendingAck)}
 }
 
-// HasStarted reports whether Start has returned.
+// HasStarted reports whether the sidecar has sent, or failed to send, the client the confirmation of its subscription.
 func (s *Stream) HasStarted() bool { return isClosed(s.started) }
 
 // Start tells the client that it is subscribed.
@@ -56,7 +56,7 @@ var errStreamEnded = fmt.Errorf("%w: the stream has ended", errAppUnavailable)
 // counts against the rate.
 var errNoResponse = fmt.Errorf("%w", errStreamEnded)
 
-// Deliver implements Sender.
+// Deliver sends the event over the stream, and waits for the client's response. It implements Sender.
 func (s *Stream) Deliver(ctx context.Context, sub *subscription.Subscription, path string, e Arrival) error {
 	event := e.StreamedRequest(sub.PubsubName, path)
 	sent, err := s.register(ctx, event.GetId())

@@ -21,7 +21,8 @@ import (
 // errExpression means that a rule's id or input cannot be computed for an event.
 var errExpression = errors.New("an expression fails on the event")
 
-// unusable reports whether an event cannot reach its target until the Subscription changes.
+// unusable reports whether a routing rule cannot process the event, or its actor or workflow refuses the event. Retries
+// cannot help until the Subscription changes.
 func unusable(err error) bool {
 	return errors.Is(err, errExpression) || errors.Is(err, errRule) || errors.Is(err, eventtarget.ErrRefused)
 }
@@ -44,7 +45,8 @@ func (e *event) sendToTarget(ctx context.Context, r *subscription.Route, trace e
 	return nil
 }
 
-// arguments returns the id of the actor or instance, and its input.
+// arguments evaluates the route's expressions for the ID and the input of the actor or workflow instance that gets the
+// event.
 func (e *event) arguments(ctx context.Context, r *subscription.Route) (id string, input []byte, err error) {
 	seen := e.ForTargets()
 	if r.ID == nil {

@@ -94,7 +94,7 @@ func (s *slots) request() (granted chan struct{}) {
 	return granted
 }
 
-// withdraw undoes a request, which may have been granted meanwhile.
+// withdraw cancels a wait for a concurrency slot, and frees the slot if it was granted meanwhile.
 func (s *slots) withdraw(granted chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

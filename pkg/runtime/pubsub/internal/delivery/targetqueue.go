@@ -20,7 +20,8 @@ import (
 // for each event name, because an instance may refuse more "item" events until "checkout" arrives.
 type targetKey struct{ name, id string }
 
-// targetQueues has a queue for each target with events in the sidecar. Its zero value works.
+// targetQueues has a queue of events for each actor or workflow instance, so that a slow one does not hold up the others.
+// Its zero value works.
 type targetQueues struct {
 	// size counts the events of all queues.
 	size atomic.Int64
@@ -31,16 +32,16 @@ type targetQueues struct {
 
 type targetQueue struct {
 	key targetKey
-	// active counts the events that may make attempts.
+	// active counts the events that have reached the front of the queue, and may be sent to the actor or workflow.
 	active  int
 	waiting []*ticket
-	// moved is when the queue began, or when the target last took or failed an event.
+	// moved is when the queue was created, or its actor or workflow last accepted or failed an event.
 	moved time.Time
-	// blocked says that an attempt has found the target unavailable since the queue last moved.
+	// blocked says that the actor or workflow was found unavailable, and has finished no event since.
 	blocked bool
 }
 
-// ticket is the place of an event in a queue. ready is closed when the event may make attempts.
+// ticket is an event's place in the queue for one actor or workflow instance. ready is closed when the event may be sent.
 type ticket struct {
 	queue *targetQueue
 	ready chan struct{}
@@ -112,7 +113,7 @@ func (qs *targetQueues) stepBack(t *ticket) bool {
 	return true
 }
 
-// stoppedFor returns how long the queue of a ticket has not moved, or 0 for nil.
+// stoppedFor returns how long the actor or workflow for which the event is queued has finished no event, or 0 for nil.
 func (qs *targetQueues) stoppedFor(t *ticket) time.Duration {
 	if t == nil {
 		return 0
@@ -122,7 +123,8 @@ func (qs *targetQueues) stoppedFor(t *ticket) time.Duration {
 	return time.Since(t.queue.moved)
 }
 
-// joinQueue gives the event a ticket, if its rule names an actor or an instance. It does not block.
+// joinQueue queues the event behind earlier events for the same actor or workflow instance, if its rule names one. It does
+// not block.
 func (e *event) joinQueue(ctx context.Context) {
 	if e.ticket != nil {
 		return
@@ -153,8 +155,8 @@ func (e *event) leaveQueue() {
 	}
 }
 
-// awaitTarget waits for the event's turn in the queue of its target. The result is false if ctx has ended, or if
-// makeRoom has returned the event to the broker.
+// awaitTarget waits for the event's turn in the queue for its actor or workflow instance. The result is false if ctx has
+// ended, or if makeRoom has returned the event to the broker.
 func (e *event) awaitTarget(ctx context.Context) bool {
 	e.joinQueue(ctx)
 	if e.ticket == nil || isClosed(e.ticket.ready) {
@@ -197,7 +199,8 @@ func (e *event) makeRoom() bool {
 	return e.delivery.Postpone(delay) == nil
 }
 
-// isHalfFull reports whether events take more than half of the broker's window, or of the consumer's memory.
+// isHalfFull reports whether events take more than half of the broker's limit of unacknowledged events, or of the topic's
+// memory limit.
 func (c *Consumer) isHalfFull() bool {
 	if window := windowOf(c.broker, c.current.Load()); window > 0 && c.queues.size.Load() > int64(window/2) {
 		return true

@@ -33,7 +33,7 @@ func newDeliveryHooks(c *Consumer) deliveryHooks {
 	return testHooks{c}
 }
 
-// noHooks are the deliveryHooks outside "dapr test".
+// noHooks leaves deliveries unchanged outside "dapr test": it uses real time and injects no faults.
 type noHooks struct{}
 
 func (noHooks) now() time.Time { return time.Now() }
@@ -48,12 +48,13 @@ func (noHooks) sleep(ctx context.Context, _ *event, _ int, delay time.Duration, 
 	backoff.Sleep(ctx, delay)
 }
 
-// testHooks are the deliveryHooks under "dapr test". Faults are not injected into the messages of other blocks.
+// testHooks applies the clock and the faults of "dapr test" to deliveries. The sidecar's own messages, such as those of
+// the outbox, get no faults.
 type testHooks struct{ *Consumer }
 
 func (h testHooks) now() time.Time { return h.broker.Hooks.Now() }
 
-// discardsEvents is true while a reset empties the broker.
+// discardsEvents is true while "dapr test" empties the broker for a reset.
 func (h testHooks) discardsEvents() bool { return h.broker.Hooks.Drops(h.broker.NATSURL) }
 
 func (h testHooks) beforeCall(e *event) func(context.Context) error {

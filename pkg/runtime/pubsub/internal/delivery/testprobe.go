@@ -13,11 +13,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 )
 
-// trackers has the tracker of each running consumer under "dapr test".
+// trackers records the unacknowledged events of all subscriptions, so that "dapr test" can wait until none is left.
 type trackers struct {
 	mu  sync.Mutex
 	all map[*tracker]struct{}
-	// changes counts the changes of all trackers, so that a probe notices work that began and ended since the last one.
+	// changes grows with every update of a tracked event or subscription, so that "dapr test" notices work that began and
+	// ended between two of its polls.
 	changes uint64
 }
 
@@ -29,14 +30,14 @@ type tracker struct {
 
 	subscribed bool
 	events     map[*event]*trackedEvent
-	// awaitingRate counts the waits for the subscription's rate.
+	// awaitingRate is how many goroutines are waiting for the subscription's rate limit.
 	awaitingRate int
 }
 
-// trackedEvent is what a probe may read about an event. The event itself belongs to another goroutine.
+// trackedEvent is a copy of an event's state, which "dapr test" polls. The event itself belongs to another goroutine.
 type trackedEvent struct {
 	id string
-	// key is shared by the events that keep their order, if the subscription is ordered.
+	// key is the event's value in the subscription's orderedBy field. Events with equal keys are delivered in order.
 	key      string
 	ordered  bool
 	failures int
@@ -53,7 +54,8 @@ type retryBackoff struct {
 	end   context.CancelFunc
 }
 
-// startTracking gives the consumer a tracker under "dapr test".
+// startTracking lets "dapr test" see the consumer's unacknowledged events until end is called. Outside a test it does
+// nothing.
 func (c *Consumer) startTracking() (end func()) {
 	if c.manager.o.Hooks == nil {
 		return func() {}
@@ -83,7 +85,7 @@ func (t *tracker) setSubscribed(subscribed bool) { t.change(func() { t.subscribe
 
 func (t *tracker) remove(e *event) { t.change(func() { delete(t.events, e) }) }
 
-// setOutage records why the event's target is unavailable, or nil.
+// setOutage records why the actor or workflow that should get the event is unavailable. A nil error clears the record.
 func (t *tracker) setOutage(e *event, err error) { t.change(func() { t.events[e].outage = err }) }
 
 func (t *tracker) setAdmitted(e *event, admitted bool) {

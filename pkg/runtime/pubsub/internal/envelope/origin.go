@@ -37,7 +37,8 @@ type Origin struct {
 	Delivery string `json:"delivery,omitempty"`
 }
 
-// OriginOf returns nil if the metadata has no origin that this version understands.
+// OriginOf reads from a dead letter's metadata which subscription has failed it, and why. It returns nil if that record is
+// missing or has an unknown format.
 func OriginOf(metadata map[string]string) *Origin {
 	o := new(Origin)
 	err := json.Unmarshal([]byte(metadata[OriginKey]), o)

@@ -25,8 +25,8 @@ type CloudEvent struct {
 	Body    []byte // the CloudEvent as JSON
 	// Topic is the topic to which the message was published, even if the subscription has a wildcard.
 	Topic string
-	// Wildcard is the subscription's pattern if the broker has Behaviour.ReportsWildcard and the pattern differs from
-	// Topic. Otherwise Wildcard is empty.
+	// Wildcard is the subscribed pattern, such as "orders.*", if a gRPC app needs the pattern to find the event's handler.
+	// Otherwise Wildcard is empty.
 	Wildcard string
 	// expiration, Baggage and Trace are fields of the event, and empty if the event lacks them.
 	expiration string

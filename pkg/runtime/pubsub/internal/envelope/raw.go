@@ -61,8 +61,8 @@ func wrap(m *contrib.NewMessage, messageID, pubsub, topic string, raw bool) ([]b
 	return json.Marshal(event)
 }
 
-// BaggageInPayload returns the baggage of a CloudEvent that a raw subscription gets as its data. It returns "" for
-// data that cannot contain a session's baggage key.
+// BaggageInPayload returns the W3C baggage of a CloudEvent that a rawPayload subscription gets as its data. It returns ""
+// if the data cannot be marked for a "dapr run --join" session.
 func BaggageInPayload(data []byte) string {
 	if !bytes.Contains(data, []byte(joinapi.BaggageKey)) {
 		return ""

@@ -8,9 +8,9 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 )
 
-// ForTargets returns the event as the expressions of a target see it, with the payload as JSON in "data". So
-// event.data.id works whether the payload has arrived as an object, as JSON in a string, as base64, or without an
-// envelope.
+// ForTargets returns the event as the expressions of a route to an actor or a workflow see it, with the payload as JSON in
+// "data". So event.data.id works whether the payload has arrived as an object, as JSON in a string, as base64, or without
+// an envelope.
 func (e *CloudEvent) ForTargets() *CloudEvent {
 	if e.withData != nil {
 		return e.withData
@@ -28,7 +28,8 @@ func (e *CloudEvent) ForTargets() *CloudEvent {
 	return e.withData
 }
 
-// hiddenData returns the payload as JSON, or nil if "data" has it in that form already.
+// hiddenData extracts a payload that is inside a string, in base64 or without an envelope, and returns it as JSON. It
+// returns nil if the field "data" is usable as it is.
 func (e *CloudEvent) hiddenData() json.RawMessage {
 	if data := e.At(contrib.DataField); data != nil {
 		// Some SDKs and the outbox publish JSON as text by default.

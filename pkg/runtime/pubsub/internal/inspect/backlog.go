@@ -63,8 +63,8 @@ func StrandedEvents(ctx context.Context, consumers []*delivery.Consumer) (found 
 	return found
 }
 
-// countStranded counts the events that wait under the consumer's former names. An error counts as 0, because a failing
-// broker has a symptom of its own.
+// countStranded counts the events that wait under the topic and consumer names that earlier releases used. An error counts
+// as 0, because a failing broker has a symptom of its own.
 func countStranded(ctx context.Context, c *delivery.Consumer) int64 {
 	former := c.Broker().Former
 	inspector, ok := c.Broker().PubSub.(broker.Inspector)

@@ -19,8 +19,8 @@ import (
 const (
 	// maxScanned is how many events of a topic one request reads.
 	maxScanned = 10_000
-	// recountAfter is how long a count of dead letters is continued. Then the count starts over, because the broker may
-	// have removed old dead letters.
+	// recountAfter is how long new dead letters are added to a cached count. Then all are counted again, because the
+	// broker may have removed old ones.
 	recountAfter = time.Minute
 )
 
@@ -34,7 +34,7 @@ type DeadLetters struct {
 	replayed  *replayRecord
 }
 
-// deadLetterEvent is a dead letter as the event that the app has failed.
+// deadLetterEvent is a stored dead letter, converted back into the event that the app failed to process.
 type deadLetterEvent struct {
 	*envelope.CloudEvent
 	stored *broker.Stored

@@ -10,7 +10,7 @@ import (
 
 const (
 	replayRecordVersion = 1
-	// maxSpans keeps the record within the 100 KiB that Inspector.SetNote stores.
+	// maxSpans limits the stored ranges of replayed dead letters, so that they fit into the 100 KiB of Inspector.SetNote.
 	maxSpans = 2000
 )
 
@@ -42,7 +42,8 @@ func (r *replayRecord) note() string {
 	return string(text)
 }
 
-// spanEnd returns the last position of the span that contains p. If no span does, it returns p and false.
+// spanEnd returns the end of the range of replayed or discarded dead letters that contains p. If no range does, it returns
+// p and false.
 func (r *replayRecord) spanEnd(p broker.Position) (last broker.Position, ok bool) {
 	for _, span := range r.Spans {
 		if span[0].Compare(p) < 0 && p.Compare(span[1]) <= 0 {

@@ -82,7 +82,7 @@ func (l *Watchers) AddSubscriber(name broker.TopicName) (remove func()) {
 	return func() { count(-1) }
 }
 
-// Received shows an event that arrives for the app.
+// Received copies an event that arrives for the app to the clients that watch its topic.
 func (l *Watchers) Received(name broker.TopicName, e *envelope.CloudEvent) {
 	if all := l.all.Load(); all != nil {
 		broadcast(*all, name, e.Body)

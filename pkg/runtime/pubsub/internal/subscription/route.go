@@ -14,11 +14,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
 )
 
-// Route sends matching events to a path of the app, or to a target.
+// Route sends matching events to a path of the app, or to a target: an actor or a workflow.
 type Route struct {
 	eventrule.Rule
 	MatchText string
-	// Path is the path in the app. For a route with a target, Path describes the target for the user.
+	// Path is the path in the app. For a route to an actor or a workflow, Path describes that destination for the user.
 	Path string
 }
 
@@ -68,7 +68,7 @@ func (s *Subscription) HasTargets() bool {
 	return slices.ContainsFunc(s.RouteTable, func(r Route) bool { return r.Target != nil })
 }
 
-// OnlyTargets reports whether the subscription works without the app's port.
+// OnlyTargets reports whether all routes lead to actors or workflows, so that the subscription needs no app port.
 func (s *Subscription) OnlyTargets() bool {
 	return s.HasTargets() && !slices.ContainsFunc(s.RouteTable, func(r Route) bool { return r.Target == nil })
 }

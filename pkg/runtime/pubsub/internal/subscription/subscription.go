@@ -36,7 +36,7 @@ type Subscription struct {
 	Source string
 	// Unscoped says that the subscription is declared for every app.
 	Unscoped bool
-	// Internal says that the subscription is that of another block.
+	// Internal says that the sidecar subscribes for itself, such as for the outbox, and not for the app.
 	Internal bool
 	// Raw says that the messages of the topic are not CloudEvents.
 	Raw bool
@@ -46,7 +46,7 @@ type Subscription struct {
 	Limits    deliverylimit.Limits
 }
 
-// OrderedByKey is the name of the subscription's metadata for orderedBy.
+// OrderedByKey is the subscription metadata that names a field. Events with the same value in that field stay in order.
 const OrderedByKey = "orderedBy"
 
 // MetadataNames has the names that the sidecar reads in the metadata of a subscription. A similar name causes a warning.
@@ -129,7 +129,7 @@ func (s *Subscription) describe() *runtimev1.PubsubSubscription {
 	return d
 }
 
-// Label tells the user which subscription is meant.
+// Label identifies the subscription in messages, by where it is defined and by its routes.
 func (s *Subscription) Label() string {
 	var paths []string
 	for _, r := range s.RouteTable {

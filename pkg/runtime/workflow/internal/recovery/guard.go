@@ -64,7 +64,7 @@ func (g *Guard) Protect(marked bool) error {
 // Protect then creates a new reminder.
 func (g *Guard) Distrust() { g.c.update(g.id, func(p *protection) { p.trusted = false }) }
 
-// Unprotect ends the protection of an instance that has no work left, and deletes the instance's own recovery reminder.
+// Unprotect notes that the instance has no work left to resume after a crash, and deletes its own recovery reminder.
 func (g *Guard) Unprotect() {
 	c := g.c
 	c.mu.Lock()

@@ -28,7 +28,8 @@ const (
 // work, which is not certain for the reminders of releases up to cf984108.
 const ownPrefix = reservedactor.RecoveryPrefix + "marked-"
 
-// protection says which recovery reminder protects an instance. An empty name means the sidecar's reminder.
+// protection says which reminder would resume a workflow instance after a crash. An empty name means the reminder that the
+// sidecar's instances share.
 type protection struct {
 	name string
 	// trusted says that the reminder was created after the record was loaded, so a commit can assume that the reminder
@@ -93,7 +94,7 @@ func (c *Controller) HandleOwnReminder(ctx context.Context, id, name string) (ow
 // scheduler.
 func (c *Controller) Forget() { c.queue.cancel(func(task) bool { return true }) }
 
-// update changes the protection of an instance, if it has any.
+// update edits the entry that says which reminder would resume the instance after a crash, if there is such an entry.
 func (c *Controller) update(id string, change func(*protection)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -35,7 +35,7 @@ const (
 	// scanAfterRollout is a delayed scan of the whole app. It is cancelled when another replica starts, so that only the
 	// last replica of a rolling update scans.
 	scanAfterRollout = "scan after a rollout"
-	// reviewQueue calls RunQueues.Review, and the other two call RunQueues.ReviewAll.
+	// These tasks repair the queues of maxRunning and of ordering keys: one queue, those of this sidecar, or all.
 	reviewQueue     = "review a queue"
 	reviewOwnQueues = "review own queues"
 	reviewAllQueues = "review all queues"
@@ -46,7 +46,7 @@ type task struct {
 	// id is the instance to work on, and reminder is the name of the reminder to delete. Kinds that need neither leave
 	// them empty.
 	kind, id, reminder string
-	// runQueue is the actor ID of the run queue that a reviewQueue task reviews.
+	// runQueue is the actor ID of the queue of maxRunning, or of an ordering key, that the task repairs.
 	runQueue string
 }
 
@@ -196,8 +196,8 @@ func (q *queue) process(ctx context.Context, e *entry) {
 	}
 }
 
-// isPermanent reports whether the task of an instance has failed in a way that retries cannot fix. Scans and reviews are
-// always retried.
+// isPermanent reports whether the task of an instance has failed in a way that retries cannot fix. Tasks without an
+// instance, such as scans of the store, are always retried.
 func isPermanent(t task, err error) bool {
 	// FailedPrecondition means that the history's signatures cannot be verified at present. A plain reconciliation keeps
 	// retrying. A full one gives up, because it would block Restore indefinitely.

@@ -59,7 +59,8 @@ type Options struct {
 	Instances, Shared reminders.Client
 	// ExpiryIsScheduled reports whether a reminder is going to purge an ended instance.
 	ExpiryIsScheduled func(context.Context, record.Summary) (bool, error)
-	// RunQueues returns the run queues. They need the Controller, so they do not exist yet when New is called.
+	// RunQueues returns the queues of maxRunning and of ordering keys. They need the Controller, so they do not exist yet
+	// when New is called.
 	RunQueues func() RunQueues
 	// Clock is the source of the reminders' due times, and must agree with the scheduler's clock.
 	Clock clock.PassiveClock
@@ -82,8 +83,8 @@ type Controller struct {
 	mu        sync.Mutex
 	reminder  sidecarReminder
 	protected map[string]protection
-	// holds counts the callers that need the sidecar's reminder for work that is in neither protected nor the queue.
-	// lastUsed is when a hold or a protection last ended.
+	// holds counts the operations in progress, such as a handover of instances, that need the sidecar's crash-recovery
+	// reminder. lastUsed is when such an operation, or an instance's work, last ended.
 	holds    int
 	lastUsed time.Time
 	// nextScan is the timer of the periodic scan, or nil. earliestScan is the earliest time for a scan after a failed
@@ -101,8 +102,8 @@ func New(ctx context.Context, o Options) *Controller {
 	return c
 }
 
-// Close stops the controller and waits for its goroutines. If work is unfinished, the sidecar's reminder stays in the
-// scheduler, so that another sidecar takes over.
+// Close stops the controller and waits for its goroutines. If work is unfinished, the sidecar's crash-recovery reminder
+// stays in the scheduler, so that another sidecar takes over.
 func (c *Controller) Close() {
 	c.cancel()
 	c.start()
@@ -113,7 +114,8 @@ func (c *Controller) Close() {
 // queueFull queues a task that makes an instance's owner resend the unfinished work and recreate the reminders.
 func (c *Controller) queueFull(id string) { c.add(task{kind: reconcileFully, id: id}, 0) }
 
-// Resync queues the instances that Engine.Resync returns, without waiting for the next Interval. It does not block.
+// Resync queues another attempt for the instances that may be able to continue, such as stalled ones after a new worker
+// has connected. It does not block.
 func (c *Controller) Resync() {
 	for _, id := range c.o.Engine.Resync() {
 		c.add(task{kind: reconcile, id: id}, 0)
@@ -163,8 +165,8 @@ func (c *Controller) wakeLoop() {
 	notify.Send(c.wake)
 }
 
-// runLoop checks the sidecar's reminder and calls Resync once per Interval. When no work is left, the loop deletes the
-// reminder and sleeps until wakeLoop.
+// runLoop checks the sidecar's crash-recovery reminder and calls Resync once per Interval. When no work is left, the loop
+// deletes the reminder and sleeps until wakeLoop.
 func (c *Controller) runLoop() {
 	var tick <-chan time.Time
 	for {

@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	// reminderTrust is how long after its last firing the sidecar's reminder is assumed to exist.
+	// reminderTrust is how long after its last firing the sidecar's crash-recovery reminder is assumed to exist.
 	reminderTrust = 5 * Interval
 	// maxReminderActors limits the actor IDs ("0", "1", …) that are tried to find one that placement assigns to this
 	// sidecar. With 5 replicas, that takes about 5 tries.
 	maxReminderActors = 10_000
-	// deleteTimeout limits how long the deletion of the sidecar's reminder delays a shutdown.
+	// deleteTimeout limits how long the deletion of the sidecar's crash-recovery reminder delays a shutdown.
 	deleteTimeout = time.Second
 	// secondScanAfter is the time between the two scans for the work of a sidecar that seems dead. A sidecar that was only
 	// paused can still commit after the first scan, but such commits have timed out before the second.
@@ -30,8 +30,9 @@ const (
 	secondScanPrefix = reservedactor.RecoveryPrefix + "again-"
 )
 
-// sidecarReminder is the one recovery reminder for all work of a sidecar. It belongs to an actor that placement gives
-// to this sidecar, so it fires here while the sidecar lives.
+// sidecarReminder is the one crash-recovery reminder for all workflows of a sidecar. It belongs to an actor that placement
+// gives to this sidecar, so it fires here while the sidecar lives. After a crash it fires at another replica, which takes
+// over.
 type sidecarReminder struct {
 	// current is the reminder in use. retired is the previous reminder, which is remembered so that a late firing is not
 	// mistaken for the reminder of a dead sidecar.
@@ -41,7 +42,7 @@ type sidecarReminder struct {
 	confirmed time.Time
 }
 
-// reminderID identifies a reminder of Options.Shared. The zero value means no reminder.
+// reminderID identifies a sidecar's crash-recovery reminder in the scheduler. The zero value means no reminder.
 type reminderID struct{ actor, name string }
 
 // HandleSharedReminder handles the firing of a sidecar's recovery reminder. This sidecar's reminder only proves that it
@@ -81,7 +82,7 @@ func (c *Controller) HandleSharedReminder(ctx context.Context, actorID, name str
 	return nil
 }
 
-// hold keeps the sidecar's reminder from being deleted as idle until release is called.
+// hold keeps the sidecar's crash-recovery reminder from being deleted as idle until release is called.
 func (c *Controller) hold() (release func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -95,8 +96,8 @@ func (c *Controller) hold() (release func()) {
 	}
 }
 
-// keepReminder makes sure that the sidecar's reminder exists while tasks are queued or an instance relies on that
-// reminder.
+// keepReminder makes sure that the sidecar's crash-recovery reminder exists while tasks are queued or an instance relies
+// on that reminder.
 func (c *Controller) keepReminder() {
 	needed := !c.queue.isEmpty()
 	c.mu.Lock()
@@ -118,8 +119,8 @@ func (c *Controller) keepReminder() {
 	c.o.Engine.Report("reminder", "", err)
 }
 
-// deleteReminderIfIdle reports whether the controller is idle: no task is queued, and nothing has been protected or held
-// for the given duration. If so, it deletes the sidecar's reminder, so that the app can scale to zero.
+// deleteReminderIfIdle reports whether the controller is idle: no task is queued, and no work has needed a crash-recovery
+// reminder for the given duration. If so, it deletes the sidecar's reminder, so that the app can scale to zero.
 func (c *Controller) deleteReminderIfIdle(since time.Duration) bool {
 	c.mu.Lock()
 	idle := len(c.protected)+c.holds == 0 && time.Since(c.lastUsed) >= since && c.queue.isEmpty()
@@ -136,7 +137,7 @@ func (c *Controller) deleteReminderIfIdle(since time.Duration) bool {
 	return idle
 }
 
-// reminderIsValid reports whether the sidecar's reminder is known to exist, and to fire here.
+// reminderIsValid reports whether the sidecar's crash-recovery reminder is known to exist, and to fire here.
 func (c *Controller) reminderIsValid() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -147,7 +148,8 @@ func (c *Controller) ownsShared(actorID string) bool {
 	return c.o.Engine.Owns(c.o.Shared.ActorType, actorID)
 }
 
-// ensureReminder returns nil once the sidecar's reminder exists.
+// ensureReminder returns nil once the scheduler has the reminder that makes another replica resume this sidecar's
+// workflows after a crash.
 func (c *Controller) ensureReminder(ctx context.Context) error {
 	if c.reminderIsValid() {
 		return nil
@@ -160,8 +162,9 @@ func (c *Controller) ensureReminder(ctx context.Context) error {
 	}
 }
 
-// renewReminder replaces the sidecar's reminder if it may be lost or may fire elsewhere. The new reminder gets a new
-// name, because another sidecar may be about to delete the old name.
+// renewReminder replaces the periodic reminder that makes another replica resume this sidecar's workflows after a crash,
+// if that reminder may be lost or may fire elsewhere. The new reminder gets a new name, because another sidecar may be
+// about to delete the old name.
 func (c *Controller) renewReminder() error {
 	if c.reminderIsValid() {
 		return nil
@@ -185,8 +188,8 @@ func (c *Controller) renewReminder() error {
 	return nil
 }
 
-// deleteShared deletes a sidecar's reminder and ignores errors. A leftover reminder fires again and is deleted then, at
-// worst at the cost of needless scans.
+// deleteShared deletes a sidecar's crash-recovery reminder and ignores errors. A leftover reminder fires again and is
+// deleted then, at worst at the cost of needless scans.
 func (c *Controller) deleteShared(r reminderID) {
 	if r.name != "" {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), deleteTimeout)

@@ -8,27 +8,30 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
-// RunQueues are the queues in which instances wait for their first turn. *runqueue.Queues implements it. Its methods
-// are called from many goroutines, and block.
+// RunQueues are the queues in which workflow instances wait to start, because of maxRunning or an ordering key.
+// *runqueue.Queues implements it. Its methods are called from many goroutines, and block.
 type RunQueues interface {
-	// Review repairs the run queue with an actor ID, so that waiting instances start after a lost message or a raised
-	// limit.
+	// Review checks one queue of maxRunning or of an ordering key against the stored instances. It frees the places of
+	// ended instances, so that waiting ones start even after a lost message, and applies a changed limit.
 	Review(ctx context.Context, actorID string) error
-	// ReviewAll calls Controller.ReviewQueue for the queues that may have waiting instances.
+	// ReviewAll calls Controller.ReviewQueue for each queue in which workflows may be waiting to start. onlyOwn skips the
+	// queues of other sidecars.
 	ReviewAll(ctx context.Context, onlyOwn bool) error
 }
 
-// ReviewQueue queues a call of RunQueues.Review after a delay, even if another sidecar owns the run queue. It does not
-// block.
+// ReviewQueue schedules a check of one queue of maxRunning or of an ordering key, which starts the waiting workflows that
+// have room. Another sidecar may own the queue. ReviewQueue does not block.
 func (c *Controller) ReviewQueue(actorID string, delay time.Duration) {
 	c.add(task{kind: reviewQueue, runQueue: actorID}, delay)
 }
 
-// ReviewOwnQueues asks for the review of this sidecar's run queues. It does not block.
+// ReviewOwnQueues schedules a check of this sidecar's queues of maxRunning and of ordering keys, which starts the waiting
+// workflows that have room. It does not block.
 func (c *Controller) ReviewOwnQueues() { c.add(task{kind: reviewOwnQueues}, 0) }
 
-// Reviewing reports whether the review of a run queue is due or running, so that `dapr test` can wait for it. Retries of
-// a failed review do not count, because they may never end.
+// Reviewing reports whether a check of a queue of maxRunning or of an ordering key is due or running. Such a check can
+// start waiting workflows, so `dapr test` waits for it. Retries of a failed check do not count, because they may never
+// end.
 func (c *Controller) Reviewing() bool {
 	c.queue.mu.Lock()
 	defer c.queue.mu.Unlock()
@@ -41,7 +44,8 @@ func (c *Controller) Reviewing() bool {
 }
 
 // Cover creates the sidecar's recovery reminder if necessary, and keeps it until release is called. If this sidecar dies
-// in between, another sidecar scans the app and reviews all run queues.
+// in between, another sidecar gets the reminder, resumes the app's workflows, and repairs the queues of maxRunning and of
+// ordering keys.
 func (c *Controller) Cover(ctx context.Context) (release func(), _ error) {
 	release = c.hold()
 	if err := c.ensureReminder(ctx); err != nil {

@@ -54,7 +54,8 @@ func (c *Controller) HostsChanged(change placementclient.HostChange) {
 	}
 }
 
-// scan queues the instances that have abandoned work or a lost reminder, and a review of the run queues.
+// scan queues the instances that have abandoned work or a lost reminder, and a check of the queues of maxRunning and of
+// ordering keys.
 func (c *Controller) scan(ctx context.Context, kind string) error {
 	if kind == scanOwn {
 		c.ReviewOwnQueues()
@@ -90,7 +91,7 @@ func (c *Controller) planNextScan(reads int) {
 	c.nextScan = time.AfterFunc(backoff.Jitter(interval), c.Scan)
 }
 
-// queueWorking queues the instances with unfinished work that this sidecar does not protect.
+// queueWorking queues the recovery of instances whose records show unfinished work that this sidecar is not in charge of.
 func (c *Controller) queueWorking(ctx context.Context, agenda *record.Agenda, wanted func(id string) bool) error {
 	found := 0
 	unprotected := func(id string) bool { return wanted(id) && !c.Protects(id) }
