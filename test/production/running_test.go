@@ -45,7 +45,8 @@ func TestAQueueSurvivesAKillAndPurges(t *testing.T) {
 	app.Await("the empty queue has no rows", func() bool { return m.query("SELECT key FROM state WHERE key LIKE '%.queue||%'") == "" })
 }
 
-// The profile allows ten deployments, and one for each environment.
+// The profile allows ten deployments, and one for each environment. The clock also runs between the jumps, so each check is in
+// the middle of a deployment.
 func TestAQueueFollowsVirtualTime(t *testing.T) {
 	t.Parallel()
 	newMachine(t).sh(`dapr test -f patterns/python -a patterns -- bash -exc '` + deploy + `
@@ -53,12 +54,12 @@ func TestAQueueFollowsVirtualTime(t *testing.T) {
 		for n in {1..9}; do deploy other$n region$n; done
 		for id in v1 v2 v3 v4; do deploy $id live; done
 		deploy v5 staging
-		dapr test advance 9m59s
+		dapr test advance 5m
 		has PENDING "v2 v3 v4 v5"
-		dapr test advance 1s
+		dapr test advance 10m
 		has RUNNING "v2 v5"
-		dapr test advance 29m59s # Within one jump, each instance begins at the end of the one before it.
+		dapr test advance 20m # Within one jump, each instance begins at the end of the one before it.
 		has RUNNING v4
-		dapr test advance 1s
+		dapr test advance 10m
 		has COMPLETED "v1 v2 v3 v4 v5"'`)
 }
