@@ -323,25 +323,27 @@ func TestALeaveThatARestoreHasOutdatedFreesNoSlot(t *testing.T) {
 	})
 }
 
-func TestARestoreDuringALeaveLosesNoWaitingInstance(t *testing.T) {
+func TestARestoreDuringALeaveKeepsTheInstanceInItsQueue(t *testing.T) {
 	withLimits(t, 1, 0, func(t *testing.T, env *environment) {
-		env.createAll("w", "", "a1", "a2")
+		env.createAll("w", "", "a1")
 		time.Sleep(time.Hour)
+		status, err := env.engine().Queues().Describe(t.Context(), queueOfW, 1)
+		require.NoError(t, err)
 		env.mu.Lock()
 		backup := maps.Clone(env.rows)
 		env.mu.Unlock()
-		restored := false
-		// The first write after the purge is that of the queue.
-		env.inject(func(int) fault {
-			if !restored && env.rows["a2||metadata"].ETag != backup["a2||metadata"].ETag {
-				env.rows, restored = backup, true
+		env.dropInstance("a1")
+		// The instance returns after the queue has found it missing, and just before the queue's write.
+		commit := env.nextWrite() + 1 // The call of the queue counts as a write too.
+		env.inject(func(write int) fault {
+			if write == commit {
+				env.rows = backup
 			}
 			return none
 		})
-		_, err := env.engine().Purge(t.Context(), "a2", engine.PurgeOptions{Force: true})
-		require.NoError(t, err)
-		require.Equal(t, "PENDING", env.status("a2", time.Minute))
-		assert.Equal(t, "a2", env.runningAfter("a1"))
+		require.NoError(t, env.engine().Queues().Leave(t.Context(), queueOfW, status.Holders[0]))
+		env.createAll("w", "", "a2")
+		assert.Equal(t, "a1", env.runningAfter())
 	})
 }
 
