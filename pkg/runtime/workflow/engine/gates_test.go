@@ -334,7 +334,7 @@ func TestARestoreDuringALeaveKeepsTheInstanceInItsQueue(t *testing.T) {
 		env.mu.Unlock()
 		env.dropInstance("a1")
 		// The instance returns after the queue has found it missing, and just before the queue's write.
-		commit := env.nextWrite() + 1 // The call of the queue counts as a write too.
+		commit := env.nextWrite()
 		env.inject(func(write int) fault {
 			if write == commit {
 				env.rows = backup
