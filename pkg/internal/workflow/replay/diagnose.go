@@ -24,7 +24,8 @@ var (
 	changedStep = []*regexp.Regexp{
 		// Go
 		regexp.MustCompile(`a previous execution called \w+ (?:for '.*' and|with) sequence number (?P<id>\d+)`),
-		// Python and JavaScript. Before 3.19, JavaScript swaps the recorded and the new name of a child workflow.
+		// These match the errors of the Python and JavaScript SDKs. Before 3.19, the latter swaps the recorded and the new
+		// name of a child workflow in its error.
 		regexp.MustCompile(`A previous execution called \w* with name='(?P<name>.*)' and sequence number (?P<id>\d+), but the current execution is instead trying to call (?P<other>.*?)(?: as part of|\.$)`),
 		regexp.MustCompile(`A previous execution called \w* with ID=(?P<id>\d+)`),
 		// JavaScript from 3.19

@@ -18,7 +18,7 @@ func (c *Controller) Unprotect(ctx context.Context, id string) {
 	(&Guard{c: c, id: id, ctx: ctx}).Unprotect()
 }
 
-// Distrust makes the next Protect replace the instance's own recovery reminder.
+// Distrust notes that the instance's own recovery reminder may be lost, so that the next Protect creates a new one.
 //
 // Deprecated: Use Guard.Distrust.
 func (c *Controller) Distrust(id string) { (&Guard{c: c, id: id}).Distrust() }
