@@ -135,7 +135,7 @@ func (q *Queues) process(ctx context.Context, name Name, b *batch, requests []*r
 		return err
 	}
 	b.apply(requests, room)
-	if errors.Is(b.queue.Err, lanes.ErrMissing) {
+	if errors.Is(b.queue.Err, lanes.ErrBrokenLink) {
 		return cmp.Or(q.store.confirm(ctx, &b.head), q.store.damaged(name.actorID(), b.queue.Err))
 	}
 	if b.queue.Err != nil {

@@ -74,7 +74,7 @@ func (q *Queues) holders(ctx context.Context, actorID string, limit int) (h head
 			members, keys = append(members, row.Member), append(keys, key)
 			key = row.Next
 		case missing[key]:
-			err = q.store.damaged(actorID, fmt.Errorf("%w: %s", lanes.ErrMissing, key))
+			err = q.store.damaged(actorID, fmt.Errorf("%w: %s", lanes.ErrBrokenLink, key))
 		case len(keys) == 0:
 			missing[key] = true
 			h, err = q.store.head(ctx, actorID)

@@ -129,6 +129,11 @@ func (q *Queue) Step(l Limits) (m Member, admitted bool) {
 	}
 	name := q.Ready.First
 	lane := q.edit(name)
+	if q.listOf(lane) != &q.Ready {
+		// Rows of different transactions can link the lists to each other, and the same full lanes would take turns for ever.
+		q.noteBrokenLink(name)
+		return m, false
+	}
 	q.unlink(&q.Ready, name)
 	admitted = !q.isFull(lane)
 	if admitted {

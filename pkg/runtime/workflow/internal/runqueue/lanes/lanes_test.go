@@ -1,6 +1,7 @@
 package lanes_test
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -190,4 +191,31 @@ func TestAPlaceFarBehindAGapIsAnUpperBound(t *testing.T) {
 	assert.Equal(t, lanes.Place{Position: 250, Exact: true, Waiting: 300}, s.open().Place(lanes.Member{ID: "250"}))
 	s.do((*lanes.Queue).Leave, lanes.Member{ID: "200"})
 	assert.Equal(t, lanes.Place{Position: 250, Waiting: 299}, s.open().Place(lanes.Member{ID: "250"}))
+}
+
+// A sidecar that is paused between two reads combines an old head with rows that its successor has written.
+func TestStepsEndOnRowsOfDifferentTransactions(t *testing.T) {
+	limits := lanes.Limits{Total: 4, PerKey: 1}
+	for seed := range uint64(200) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		s := newStore(t)
+		for i := range 60 {
+			s.do((*lanes.Queue).Join, lanes.Member{ID: strconv.Itoa(i), Key: strconv.Itoa(i % 6)})
+		}
+		holders := s.fill(limits)
+		var versions []store
+		for range 12 {
+			i := random.IntN(len(holders))
+			s.do((*lanes.Queue).Leave, holders[i])
+			versions = append(versions, store{head: s.head, rows: maps.Clone(s.rows)})
+			holders = append(slices.Delete(holders, i, i+1), s.fill(limits)...)
+		}
+		for _, old := range versions {
+			q := lanes.New(old.head, func(name string) (*lanes.Row, error) { return versions[random.IntN(len(versions))].rows[name], nil })
+			for steps := 0; q.CanStep(limits); steps++ {
+				require.Less(t, steps, 100, "seed %d", seed)
+				q.Step(limits)
+			}
+		}
+	}
 }

@@ -9,8 +9,9 @@ import (
 	"maps"
 )
 
-// ErrMissing means that a link leads to no row. Either another writer has changed the queue, or the queue is damaged.
-var ErrMissing = errors.New("a row is missing")
+// ErrBrokenLink means that a link leads to no row, or to one that does not belong in its list. Either another writer has
+// changed the queue between two reads, or the queue is damaged.
+var ErrBrokenLink = errors.New("a row is missing or misplaced")
 
 // Reader returns the stored row with a name, or nil if there is none. The Queue does not change the row.
 type Reader func(name string) (*Row, error)
@@ -78,8 +79,12 @@ func (q *Queue) get(name string) *Row {
 	if row := q.find(name); row != nil {
 		return row
 	}
-	q.Err = cmp.Or(q.Err, fmt.Errorf("%w: %s", ErrMissing, name))
+	q.noteBrokenLink(name)
 	return new(Row)
+}
+
+func (q *Queue) noteBrokenLink(name string) {
+	q.Err = cmp.Or(q.Err, fmt.Errorf("%w: %s", ErrBrokenLink, name))
 }
 
 // edit returns a modifiable copy of an existing row, and adds the copy to the changes to write.
