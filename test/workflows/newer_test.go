@@ -107,12 +107,14 @@ func TestANewerClientIsNotMisread(t *testing.T) {
 			route + "deploy/start?dapr.workflow.priority=1":          "is unknown",
 			route + "deploy/start?" + key + "=a&" + key + "=b":       "appears twice",
 			route + "bad/raiseEvent/go/orStart/deploy?" + key + "=k": "takes no ordering key",
-			workflowapi.Path: "orderingKey",
+			route + "deploy/start?" + key + "=x;y":                   "percent-encode",
+			workflowapi.Path:                                         "orderingKey",
 		} {
 			response := a.Call(http.MethodPost, path, `{"name":"deploy","orderingKey":"k"}`)
 			require.Equal(t, http.StatusBadRequest, response.Status, path)
 			require.Contains(t, response.Body, text)
 		}
+		require.Contains(t, a.Call(http.MethodPost, workflowapi.Path+"?"+key+"=a.b", `{"name":"deploy"}`).Body, "the ordering key")
 		require.Equal(t, http.StatusNotFound, a.Call(http.MethodGet, route+"bad", "").Status)
 	})
 }

@@ -120,6 +120,13 @@ func (b *Block) serveStart(w http.ResponseWriter, r *http.Request) error {
 	if !in.StartTime.IsZero() {
 		req.ScheduledStartTimestamp = timestamppb.New(in.StartTime)
 	}
+	options, err := optionsInURL(r, instancesParams)
+	if err != nil {
+		return err
+	}
+	if err := applyOptions(req, options); err != nil {
+		return err
+	}
 	if err := b.create(traced(r), req); err != nil {
 		return err
 	}

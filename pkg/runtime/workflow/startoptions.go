@@ -3,6 +3,7 @@ package workflow
 import (
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -32,14 +33,21 @@ const (
 var (
 	startOptions = []string{startTimeOption, orderingKeyOption, orderingPolicyOption}
 	startParams  = jsonbody.Params(startOptions, "instanceID", "appID")
+	// instancesParams are those of the route with which the CLI starts an instance.
+	instancesParams = jsonbody.Params(startOptions)
 	// orStartParams has the options too, so that a misspelled one is refused like the option itself.
 	orStartParams = jsonbody.Params(startOptions, "input", "eventID", "appID")
 )
 
 // optionsInURL returns the options for the sidecar among the parameters of a start, which may be written as metadata.
 func optionsInURL(r *http.Request, params *jsonbody.Form) (map[string]string, error) {
+	// ParseQuery skips a malformed parameter, such as an ordering key "50%".
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil && strings.Contains(r.URL.RawQuery, optionPrefix) {
+		return nil, errInvalid(starting.code, "the options in the URL cannot be read: %v; percent-encode their values", err)
+	}
 	options := make(map[string]string)
-	for param, values := range r.URL.Query() {
+	for param, values := range query {
 		name := strings.TrimPrefix(param, "metadata.")
 		if !strings.HasPrefix(name, optionPrefix) {
 			continue
