@@ -113,7 +113,7 @@ or its status, and works while the app has no worker.`,
 	opts.ageFlag(cmd, &c.query.CreatedBefore, "all-older-than", "", "The same as --filter-min-age")
 	statusFlag(cmd, &c.query.Statuses, "all-filter-status", "", "The same as --filter-status, but needs --all-older-than")
 	cmd.MarkFlagsMutuallyExclusive("all-older-than", "filter-min-age")
-	cmd.Flags().BoolVar(&c.change.Force, "force", false, "Also delete instances that have not ended")
+	cmd.Flags().BoolVar(&c.change.Force, "force", false, "Also delete instances that have not ended; with filters, name their status")
 	cmdutil.CommandLineOnly(cmd.Flags(), "force")
 	opts.databaseFlags(cmd, cmdutil.IgnoredFlag{Name: "scheduler-namespace", Default: "", Why: "the sidecar deletes the timers"})
 	return cmd

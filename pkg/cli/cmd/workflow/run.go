@@ -15,7 +15,8 @@ func newCmdRun(opts *options) *cobra.Command {
 		Use:   "run NAME",
 		Short: "Start a workflow",
 		Long: `Start an instance of a workflow, and print its ID. The command returns after the first
-turn of the workflow, or with --start-time once the instance is stored. The ID of an
+turn of the workflow. If the instance has a start time, is queued or finds no worker, the
+command returns once it is stored; "dapr workflow explain" says why it waits. The ID of an
 instance that has ended can be used again, which replaces its history.`,
 		Example: `  dapr workflow run order --instance-id a1 --input '{"item":"hat"}'
   dapr workflow run report --start-time 2h --kubernetes --app-id shop`,

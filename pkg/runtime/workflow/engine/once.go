@@ -256,7 +256,7 @@ func (in *instance) admitStartOnce(r *request, start *event, key deliveryKey) er
 }
 
 func (in *instance) errOtherWorkflow() error {
-	return refuse(codes.AlreadyExists, "the ID %.200q is that of an instance of the workflow %.200q: use other IDs for this one", in.id, nameOf(in.data.start))
+	return refuse(codes.AlreadyExists, "the ID %.200q is that of an instance of the workflow %.200q: use other IDs for this one, or purge that instance", in.id, nameOf(in.data.start))
 }
 
 func (key deliveryKey) isOf(e *event) bool { return slices.Contains(deliveryKeysOf(e), key) }
