@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/test/helpers/rig"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 const greet, listTools = "dapr.internal.mcp.tools.CallTool.greet", "dapr.internal.mcp.tools.ListTools"
@@ -70,6 +71,17 @@ func TestMCPServerFollowsItsFile(t *testing.T) {
 	require.NoError(t, os.Remove(file))
 	a.waitMetadata(listed, false)
 	require.Contains(t, a.result(a.run(listTools)), `the app agent has no MCPServer "tools"`)
+}
+
+func TestMCPServerDoesNotHideAMissingWorker(t *testing.T) {
+	tier.Second(t, "waits for a symptom")
+	t.Parallel()
+	dir := t.TempDir()
+	replaceFile(t, filepath.Join(dir, "tools.yaml"), mcpServer(serveGreet(t, hello), ""))
+	a := startApp(rig.NewMachine(t), "agent", rig.Given{Args: []string{"--resources-path", dir}})
+	require.Contains(t, a.result(a.run(listTools)), "COMPLETED")
+	a.run("order")
+	a.waitSymptom("no-worker")
 }
 
 func TestMCPServerThatIsDown(t *testing.T) {

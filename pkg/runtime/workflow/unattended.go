@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
@@ -30,12 +31,16 @@ func (b *Block) unattendedInstances(ctx context.Context) []symptom.Symptom {
 	if b.pool.Count() > 0 || b.workerLeft.Load().After(before) || b.usable(services) != nil {
 		return nil
 	}
-	// Unlike noWorker, HostedTypes does not connect the sidecar of an app without workflows to placement.
-	if hosted, _ := b.o.Actors.Placement().HostedTypes(); slices.Contains(hosted, b.activityType()) {
+	workerType := b.activityType()
+	if b.o.MCP != nil && len(b.o.MCP.Names()) > 0 { // Such a sidecar hosts activities even without a worker.
+		workerType = b.workerType()
+	}
+	// Unlike hasNoHost, HostedTypes does not connect the sidecar of an app without workflows to placement.
+	if hosted, _ := b.o.Actors.Placement().HostedTypes(); slices.Contains(hosted, workerType) {
 		return nil
 	}
 	found, complete := b.countWorking(ctx, before)
-	if len(found) == 0 || !b.noWorker(ctx) {
+	if len(found) == 0 || !b.hasNoHost(ctx, workerType) {
 		return nil
 	}
 	for i := range found {
@@ -58,7 +63,8 @@ func (b *Block) countWorking(ctx context.Context, before time.Time) (found []sym
 	read := 0
 	err := b.records.Agenda().Walk(ctx, record.ListWorking, func(string) bool { return true }, func(in record.Summary) bool {
 		active := in.Status == protos.OrchestrationStatus_ORCHESTRATION_STATUS_PENDING || in.Status == protos.OrchestrationStatus_ORCHESTRATION_STATUS_RUNNING
-		if active && !in.Ticket.Queued() && in.Updated.Before(before) {
+		needsWorker := active && !in.Ticket.Queued() && !mcpworkflow.Reserved(in.Name)
+		if needsWorker && in.Updated.Before(before) {
 			found = countInstance(found, in)
 		}
 		read++
