@@ -103,7 +103,7 @@ func (v *appVersion) OnBindingEvent(_ context.Context, e *runtimev1.BindingEvent
 	return new(runtimev1.BindingEventResponse), nil
 }
 
-// serve runs the version on the port, until stop.
+// serve runs the version on the port, until stop. Running calls finish first, because cron does not repeat an interrupted one.
 func (v *appVersion) serve(t *testing.T, protocol, port string) (stop func()) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:"+port)
@@ -113,11 +113,11 @@ func (v *appVersion) serve(t *testing.T, protocol, port string) (stop func()) {
 		runtimev1.RegisterAppCallbackServer(s, v)
 		go s.Serve(l)
 		t.Cleanup(s.Stop)
-		return s.Stop
+		return s.GracefulStop
 	}
 	s := &http.Server{Handler: v, ReadHeaderTimeout: time.Minute}
 	go s.Serve(l)
-	stop = func() { _ = s.Close() }
+	stop = func() { _ = s.Shutdown(context.WithoutCancel(t.Context())) }
 	t.Cleanup(stop)
 	return stop
 }
