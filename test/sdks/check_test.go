@@ -41,6 +41,8 @@ type shop struct {
 	worker *rig.Process
 	// ran is the file in which activities note their runs.
 	ran string
+	// started has the IDs of the instances.
+	started []string
 }
 
 func newShop(t *testing.T, given rig.Given) *shop {
@@ -62,12 +64,19 @@ func (s *shop) start(name, id, item, until, text string) {
 	eventually.True(s.t, func() bool {
 		return strings.Contains(s.Call(http.MethodGet, workflowapi.InstancePath(until, workflowapi.HistoryPart), "").Body, text)
 	}, "the history of %s has %s", until, text)
+	s.started = append(s.started, id, until)
 }
 
 // freeze ends the worker. When the test ends, nothing may have been written to the store, and no activity may have run.
 func (s *shop) freeze() {
 	s.t.Helper()
 	s.worker.Kill()
+	// The sidecar takes over the instances that have unfinished work, which is a write. A recovery returns after that.
+	s.WaitLog("starts and events are stored")
+	for _, id := range s.started {
+		response := s.Call(http.MethodPost, workflowapi.InstancePath(id, workflowapi.Recover), "{}")
+		require.Less(s.t, response.Status, http.StatusMultipleChoices, response.Body)
+	}
 	require.NoError(s.t, os.RemoveAll(s.ran))
 	client, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{s.world.redis}, DisableCache: true})
 	require.NoError(s.t, err)
@@ -77,7 +86,13 @@ func (s *shop) freeze() {
 		require.NoError(s.t, err)
 		return regexp.MustCompile(`rdb_changes_since_last_save:[1-9]\d*`).FindString(info)
 	}
-	before := writes()
+	// A parent that has repeated the start of its child commits once more, within a quarter of a second.
+	var before string
+	eventually.True(s.t, func() bool {
+		before = writes()
+		time.Sleep(2 * time.Second)
+		return before == writes()
+	}, "the takeover ends")
 	require.NotEmpty(s.t, before)
 	s.t.Cleanup(func() {
 		defer client.Close()
