@@ -41,6 +41,13 @@ func (b *Block) actorStoreID(ctx context.Context, create bool) (string, error) {
 	if volatile {
 		return MemoryStoreID, nil
 	}
+	// Of two callers that both found no ID, one would fail, and the store's metrics would show that.
+	select {
+	case b.identifying <- struct{}{}:
+		defer func() { <-b.identifying }()
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
 	item, err := b.GetActorKey(ctx, identityType, identityActor, identityKey)
 	if err != nil {
 		return "", err

@@ -64,8 +64,10 @@ type Block struct {
 	actorCalls   actorCalls
 	importFound  *func() // the argument of RefuseDuringImport, or nil
 
-	censuses *sync.Map   // *census by *store
-	stopping atomic.Bool // EndStreams was called
+	censuses *sync.Map // *census by *store
+	// identifying has an element while a caller reads or creates the ID of the actor store.
+	identifying chan struct{}
+	stopping    atomic.Bool // EndStreams was called
 }
 
 var (
@@ -93,6 +95,7 @@ func New(o Options) *Block {
 		Of: "the metadata of a state request", Exact: []string{"ttlInSeconds", "contentType", "partitionKey", "queryIndexName", projection},
 	})
 	b.censuses = new(sync.Map)
+	b.identifying = make(chan struct{}, 1)
 	b.stores = component.NewSet(component.Kind[*store]{
 		Category: "state", Check: Drivers.Check, Open: b.openStore, Capabilities: (*store).capabilities, Log: b.log,
 	})
