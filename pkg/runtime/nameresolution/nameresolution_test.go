@@ -149,7 +149,7 @@ func TestOpen(t *testing.T) {
 	}
 }
 
-// Settings of nameresolution.local: directory.
+// Settings of nameresolution.local: folder.
 func TestLocalDirectoryOfConfiguration(t *testing.T) {
 	dir := t.TempDir()
 	register(t, dir, "", "a", "127.0.0.1:1", 1)
