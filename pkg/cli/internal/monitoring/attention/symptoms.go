@@ -110,8 +110,6 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 	case symptom.Mailbox:
 		item.Tone, item.Icon, item.Text = "warn", "actors", lastError(s)
 		item.Title = "The actor type " + s.Name + " of " + app + " keeps " + quantity.Count(s.Count, "call") + " waiting for a turn"
-	case symptom.Activity:
-		item.Icon, item.Title = "workflows", "The activity "+s.Name+" of "+app+" is failing"
 	case symptom.Logged:
 		item.Icon, item.Title = "logs", "The sidecar of "+app+" keeps logging an error"
 		item.Text = quantity.Count(s.Count, "time") + ": " + s.Name + after(", topic ", s.Topic) + ". " + lastError(s)
@@ -121,12 +119,36 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 	case symptom.Rule:
 		item.Icon, item.Title = "events", "A rule of "+app+" has failed on "+quantity.Count(s.Count, "event")+" from "+origin+", and counted as false"
 		item.Text = lastError(s)
+	case symptom.Scope:
+		item.Tone, item.Title, item.Text, item.NoSuchApp = "warn", "A resource is scoped to "+s.Name+", which does not run", s.Error, true
+	case symptom.Discovery:
+		item.Tone, item.Title, item.Text = "warn", app+" refuses its sidecar's request "+s.Name, lastError(s)
+	case symptom.Protocol:
+		item.Title, item.Text = "The port of "+app+" does not speak "+s.Name, s.Error
+	case symptom.Importing:
+		item.Title, item.Text = app+" waits for an unfinished import", s.Error
+	case symptom.StoreSwitched:
+		item.Tone, item.Title, item.Text = "warn", app+" has timers or reminders in another actor store", s.Error
+	case symptom.Setting:
+		item.Tone, item.Title, item.Text = "warn", app+": "+s.Name+" has no effect", s.Error
+	default:
+		describeWorkflowSymptom(&item, app, s)
+	}
+	if s.Instance != "" {
+		item.Place = place("workflow", "app", app, "id", s.Instance)
+	}
+	return item
+}
+
+// describeWorkflowSymptom completes the item for a symptom of workflows, or for an unknown kind.
+func describeWorkflowSymptom(item *Item, app string, s symptom.Symptom) {
+	switch s.Kind {
+	case symptom.Activity:
+		item.Icon, item.Title = "workflows", "The activity "+s.Name+" of "+app+" is failing"
 	case symptom.Key:
 		item.Tone, item.Icon, item.Text = "warn", "workflows", lastError(s)
 		item.Title = app + " has started " + quantity.Count(s.Count, "instance") + " of the workflow " + s.Name + " without a key"
 		item.Place = place("workflows", "app", app, "name", s.Name)
-	case symptom.Scope:
-		item.Tone, item.Title, item.Text, item.NoSuchApp = "warn", "A resource is scoped to "+s.Name+", which does not run", s.Error, true
 	case symptom.Stuck:
 		item.Icon, item.Title, item.Text = "workflows", app+" has "+quantity.Count(s.Count, "workflow")+" that cannot go on", lastError(s)
 	case symptom.NoWorker:
@@ -146,21 +168,7 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 	case symptom.Unconsumed:
 		item.Tone, item.Icon, item.Text = "warn", "workflows", lastError(s)
 		item.Title = "The event " + s.Name + " is unconsumed in " + quantity.Count(s.Count, "workflow") + " of " + app
-	case symptom.Discovery:
-		item.Tone, item.Title, item.Text = "warn", app+" refuses its sidecar's request "+s.Name, lastError(s)
-	case symptom.Protocol:
-		item.Title, item.Text = "The port of "+app+" does not speak "+s.Name, s.Error
-	case symptom.Importing:
-		item.Title, item.Text = app+" waits for an unfinished import", s.Error
-	case symptom.StoreSwitched:
-		item.Tone, item.Title, item.Text = "warn", app+" has timers or reminders in another actor store", s.Error
-	case symptom.Setting:
-		item.Tone, item.Title, item.Text = "warn", app+": "+s.Name+" has no effect", s.Error
 	default: // of a later release
 		item.Title = app + ": " + strings.TrimSpace(string(s.Kind)+" "+s.Name)
 	}
-	if s.Instance != "" {
-		item.Place = place("workflow", "app", app, "id", s.Instance)
-	}
-	return item
 }
