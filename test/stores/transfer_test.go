@@ -90,7 +90,7 @@ func TestTransferKeepsTheTypesOfValues(t *testing.T) {
 	require.Equal(t, 1, matches(third))
 	item, err := third.Get(ctx, store, state.GetRequest{Key: "bytes"})
 	require.NoError(t, err)
-	require.Equal(t, []byte(text), item.Data) //nolint:testifylint // the bytes must be the same
+	require.Equal(t, []byte(text), item.Data)
 
 	// Redis records no type. Its default TTL does not apply, and the keys of other programs stay behind.
 	untyped, last, server := open(t, with(with(redis(address), "keyPrefix", "none"), "ttlInSeconds", "600")), newPostgres("last"), redisClient(t, address)

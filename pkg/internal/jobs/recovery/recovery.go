@@ -35,7 +35,7 @@ const CreatedNote = "created"
 // the first data of an installation, and in that of de52dc09 and before.
 const RestoredNote = "restored"
 
-// ImportedNotes, followed by the prefix of an app's jobs, is the key of the note with the time at which "dapr state import"
+// ImportedNotes and the prefix of an app's jobs form the key of the note with the time at which "dapr state import"
 // last finished for the app. For that app, it counts like RestoredNote.
 const ImportedNotes = "imported-v1/"
 

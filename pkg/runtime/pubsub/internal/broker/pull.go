@@ -14,15 +14,15 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
-// handlerCall is one call that a push-based driver makes to the subscription's handler. The call blocks until the event
+// HandlerCall is one call that a push-based driver makes to the subscription's handler. The call blocks until the event
 // is settled.
-type handlerCall struct {
+type HandlerCall struct {
 	Ctx    context.Context //nolint:containedctx // the driver ends the context to take the event back
 	result chan error
 }
 
 // delivery returns the message as a Delivery whose acknowledgment or postponement lets the handler return.
-func (h *handlerCall) delivery(m *contrib.NewMessage, acknowledged *component.Events) *Delivery {
+func (h *HandlerCall) delivery(m *contrib.NewMessage, acknowledged *component.Events) *Delivery {
 	return &Delivery{
 		NewMessage: m,
 		handler:    h,
@@ -40,7 +40,7 @@ func (h *handlerCall) delivery(m *contrib.NewMessage, acknowledged *component.Ev
 }
 
 // finish unblocks the driver's call of the subscription handler, which returns err. Only the first result counts.
-func (h *handlerCall) finish(err error) {
+func (h *HandlerCall) finish(err error) {
 	select {
 	case h.result <- err:
 	default:
@@ -49,7 +49,7 @@ func (h *handlerCall) finish(err error) {
 
 // FinishIfCanceled unblocks the driver's call of the subscription handler if the driver has canceled that call, as in a
 // rebalance of Kafka.
-func (h *handlerCall) FinishIfCanceled() {
+func (h *HandlerCall) FinishIfCanceled() {
 	if err := h.Ctx.Err(); err != nil {
 		h.finish(err)
 	}
@@ -109,7 +109,7 @@ func (p *puller) handleBatch(driver context.Context, bulk *contrib.BulkMessage) 
 		messages[i] = &contrib.NewMessage{Topic: bulk.Topic, Data: e.Event, Metadata: e.Metadata, ContentType: protofield.Optional(e.ContentType)}
 	}
 	source := newDriverBatch(messages)
-	calls := make([]*handlerCall, len(messages))
+	calls := make([]*HandlerCall, len(messages))
 	p.offering.Lock()
 	for i, m := range messages {
 		calls[i] = p.offer(driver, m, source)
@@ -125,8 +125,8 @@ func (p *puller) handleBatch(driver context.Context, bulk *contrib.BulkMessage) 
 
 // offer blocks until the topic's consumer reads the message. If the driver cancels or the subscription ends first, the
 // returned call has that error as its result.
-func (p *puller) offer(driver context.Context, m *contrib.NewMessage, source *DriverBatch) *handlerCall {
-	call := &handlerCall{Ctx: driver, result: make(chan error, 1)}
+func (p *puller) offer(driver context.Context, m *contrib.NewMessage, source *DriverBatch) *HandlerCall {
+	call := &HandlerCall{Ctx: driver, result: make(chan error, 1)}
 	d := call.delivery(m, &p.acknowledged)
 	d.source = source
 	select {
@@ -141,7 +141,7 @@ func (p *puller) offer(driver context.Context, m *contrib.NewMessage, source *Dr
 
 // await blocks until the call's event is acknowledged or handed back, or the subscription ends. It returns the result for
 // the driver.
-func (p *puller) await(call *handlerCall) error {
+func (p *puller) await(call *HandlerCall) error {
 	select {
 	case err := <-call.result:
 		return err

@@ -47,7 +47,7 @@ type Delivery struct {
 
 	// handler is the callback invocation by which a push-based driver has delivered the event. That invocation blocks
 	// until the event is acknowledged or handed back. handler is nil if the sidecar has fetched the event itself.
-	handler *handlerCall
+	handler *HandlerCall
 	// source is the batch in which the driver has delivered the event, or nil if the event came alone.
 	source *DriverBatch
 }
@@ -62,7 +62,7 @@ type Unsettler interface {
 
 // HandlerOf returns the blocked callback invocation by which a push-based driver has delivered the event, or nil. It is a
 // function because a method of Delivery would become public API.
-func HandlerOf(d *Delivery) *handlerCall { return d.handler }
+func HandlerOf(d *Delivery) *HandlerCall { return d.handler }
 
 // BatchOf returns the batch in which the driver has passed the event on, or nil.
 func BatchOf(d *Delivery) *DriverBatch { return d.source }

@@ -8,6 +8,7 @@ import (
 	"hash/maphash"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -147,8 +148,8 @@ func (p *parser) text() uint64 {
 	var decoded string
 	p.require(json.Unmarshal(quoted, &decoded) == nil)
 	// The decoder turns half of a surrogate pair into U+FFFD.
-	halfPair := bytes.ContainsRune([]byte(decoded), utf8.RuneError) && bytes.Contains(bytes.ToLower(quoted), []byte(`\ud`))
-	p.require(!halfPair && !bytes.ContainsRune([]byte(decoded), 0))
+	halfPair := strings.ContainsRune(decoded, utf8.RuneError) && bytes.Contains(bytes.ToLower(quoted), []byte(`\ud`))
+	p.require(!halfPair && !strings.ContainsRune(decoded, 0))
 	return maphash.String(seed, decoded)
 }
 
