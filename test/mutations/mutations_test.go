@@ -29,6 +29,8 @@ const root = "../.."
 type bug struct {
 	name, file string
 	old, new   string
+	// flags narrow the histories, for a bug that only a rare combination of features shows.
+	flags []string
 }
 
 func allBugs() []bug {
@@ -98,11 +100,12 @@ var (
 )
 
 // simulate runs histories until one fails, and returns the output.
-func simulate(t *testing.T, program, bugName string) (output string, err error) {
+func simulate(t *testing.T, program string, b bug) (output string, err error) {
 	t.Helper()
 	run := exec.CommandContext(t.Context(), program, "-test.run=^TestSimulation$", "-test.v", "-stop-early",
 		fmt.Sprint("-seed=", *firstSeed), fmt.Sprint("-histories=", *histories))
-	run.Env = append(run.Environ(), "PLANTED_BUG="+bugName)
+	run.Args = append(run.Args, b.flags...)
+	run.Env = append(run.Environ(), "PLANTED_BUG="+b.name)
 	text, err := run.CombinedOutput()
 	return string(text), err
 }
@@ -117,12 +120,16 @@ func TestTheSimulationFindsEachBug(t *testing.T) {
 	require.NotEmpty(t, bugs, "no bug has a name that matches %s", names)
 	program := buildSimulation(t)
 	if *control {
-		output, err := simulate(t, program, "")
+		output, err := simulate(t, program, bug{})
 		require.NoError(t, err, "the simulation fails without a bug, so its failures would prove nothing:\n%s", output)
 	}
 	for _, b := range bugs {
 		t.Run(b.name, func(t *testing.T) {
-			output, err := simulate(t, program, b.name)
+			if *control && b.flags != nil {
+				output, err := simulate(t, program, bug{flags: b.flags})
+				require.NoError(t, err, "the narrowed histories fail without the bug:\n%s", output)
+			}
+			output, err := simulate(t, program, b)
 			require.Error(t, err, "the simulation has missed the bug in %d histories", *histories)
 			rule := violatedRule.FindStringSubmatch(output)
 			require.NotNil(t, rule, "the simulation has crashed, and no invariant has found the bug:\n%.5000s", output)
