@@ -20,7 +20,7 @@ var runningBugs = []bug{
 	{
 		name: "the keys of a run queue take no turns", file: lanesFile,
 		flags: []string{"-features=^(keys|maxRunning)$", "-faults=^$", "-histories=20"},
-		old: "		q.push(list, name)\n", new: "var others List\nif BUG {\nq.splice(&others, list)\n}\nq.push(list, name)\nq.splice(list, &others)\n",
+		old:   "		q.push(list, name)\n", new: "var others List\nif BUG {\nq.splice(&others, list)\n}\nq.push(list, name)\nq.splice(list, &others)\n",
 	},
 	{
 		name: "a run queue keeps its empty lanes", file: lanesFile,
