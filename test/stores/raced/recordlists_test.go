@@ -2,6 +2,7 @@ package raced
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -50,7 +51,10 @@ func allPages(t *testing.T, records *record.Store, q record.Query) (pages []stri
 	for {
 		page, err := records.List(t.Context(), q)
 		require.NoError(t, err)
-		pages = append(pages, fmt.Sprint(page.Instances, page.Total, page.Counts, page.Token))
+		token, err := base64.RawURLEncoding.DecodeString(page.Token)
+		require.NoError(t, err)
+		position, _, _ := strings.Cut(string(token), "\x01") // The number of a scan follows.
+		pages = append(pages, fmt.Sprint(page.Instances, page.Total, page.Counts, position))
 		if q.Token, q.Reindex = page.Token, false; q.Token == "" {
 			return pages
 		}

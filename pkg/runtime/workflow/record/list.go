@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -110,7 +111,7 @@ func (s *Store) listByScan(ctx context.Context, q Query, after *position, limit 
 		return Page{}, err
 	}
 	if c.ahead = c.ahead[len(listed):]; len(c.ahead) > 0 || c.more {
-		page.Token = listed[len(listed)-1].token()
+		page.Token = listed[len(listed)-1].tokenOfScan(c.scan)
 		q.Token = page.Token
 		s.cursors.keep(&q, c)
 	}
@@ -125,12 +126,11 @@ func (s *Store) find(ctx context.Context, q *Query, after *position, limit int) 
 	if after != nil {
 		sel.after, sel.limit = after, limit+s.cursors.maxAhead
 	}
-	scan := s.cursors.scans.Add(1)
 	if err := s.scan(ctx, q.Key != "", sel.offer); err != nil {
 		return cursor{}, err
 	}
 	sel.trim()
-	return cursor{scan: scan, total: len(sel.seen), counts: sel.counts, ahead: sel.best, more: sel.last != nil}, nil
+	return cursor{scan: rand.Uint64(), total: len(sel.seen), counts: sel.counts, ahead: sel.best, more: sel.last != nil}, nil
 }
 
 // describe reads an instance that a scan or the index has found. The error is ErrNotFound if it is gone, or matches no more.

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -31,6 +30,17 @@ func (p position) token() string {
 	return base64.RawURLEncoding.EncodeToString([]byte(tokenVersion + strconv.FormatInt(p.created, 10) + " " + p.id))
 }
 
+// scanSeparator precedes the number of a scan in a token. Older sidecars take both for a part of the ID. That is the same
+// position, because no ID has a control character.
+const scanSeparator = "\x01"
+
+// tokenOfScan returns a token that leads only to the cursor of one scan. Otherwise a list could go on with the outdated
+// cursor that an earlier list has left at the same position.
+func (p position) tokenOfScan(scan uint64) string {
+	p.id += scanSeparator + strconv.FormatUint(scan, 36)
+	return p.token()
+}
+
 func decodeToken(token string) (position, error) {
 	text, undecoded := base64.RawURLEncoding.DecodeString(token)
 	rest, versioned := strings.CutPrefix(string(text), tokenVersion)
@@ -39,6 +49,7 @@ func decodeToken(token string) (position, error) {
 	if undecoded != nil || !versioned || !whole || err != nil {
 		return position{}, fmt.Errorf("%w: the token is not that of a page: use the one that came with the page before", ErrInvalid)
 	}
+	id, _, _ = strings.Cut(id, scanSeparator)
 	return position{created, id}, nil
 }
 
@@ -98,7 +109,7 @@ const (
 // scan. It is only a cache: a token says all that is needed to go on, in any sidecar. A page from a cursor shows its
 // instances as they are, but lacks those that have come to match the filters since the scan.
 type cursor struct {
-	scan   uint64 // a later one has a higher number
+	scan   uint64 // random, so that it differs between replicas too
 	total  int
 	counts map[protos.OrchestrationStatus]int
 	ahead  []position
@@ -109,7 +120,6 @@ type cursor struct {
 // scanned again.
 type cursors struct {
 	maxAhead int
-	scans    atomic.Uint64
 
 	mu      sync.Mutex
 	waiting []*waitingCursor // the oldest first
@@ -134,14 +144,11 @@ func (cs *cursors) take(q *Query) (c cursor, ok bool) {
 	return cs.remove(cursorKey(q))
 }
 
-// keep stores the cursor for a query. Of two for the same query, that of the later scan counts.
+// keep stores the cursor for a query.
 func (cs *cursors) keep(q *Query, c cursor) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	key := cursorKey(q)
-	if other, ok := cs.remove(key); ok && other.scan > c.scan {
-		c = other
-	}
 	if len(c.ahead) == 0 {
 		return
 	}

@@ -2,6 +2,7 @@ package record
 
 import (
 	"context"
+	"encoding/base64"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -109,9 +110,14 @@ func TestAListLongerThanACursor(t *testing.T) {
 func TestATokenNeedsNoCursor(t *testing.T) {
 	b, want := newRows(10)
 	_, q := listPages(t, New(b, "flow", Options{}), Query{Limit: 2}, 3)
-	require.Equal(t, "MSA4IG9yZGVyLTAwMDA1", q.Token, "as released sidecars write and read it")
-	got, _ := listPages(t, New(b, "flow", Options{}), q, -1)
-	require.Equal(t, want[6:], got)
+	const released = "MSA4IG9yZGVyLTAwMDA1"
+	text, err := base64.RawURLEncoding.DecodeString(q.Token)
+	require.NoError(t, err)
+	require.Regexp(t, "^1 8 order-00005\x01\\w+$", string(text), "released sidecars read a position just after that instance")
+	for _, q.Token = range []string{q.Token, released} {
+		got, _ := listPages(t, New(b, "flow", Options{}), q, -1)
+		require.Equal(t, want[6:], got)
+	}
 }
 
 func TestChangesDuringAList(t *testing.T) {
@@ -176,4 +182,14 @@ func TestIDsWithPrefixSurvivePurgesBetweenPages(t *testing.T) {
 		}
 	}
 	require.Equal(t, all[20:30], listed)
+}
+
+func TestAListAcrossReplicasGetsNoCursorOfAnEarlierList(t *testing.T) {
+	b, ids := newRows(10)
+	first, second := New(b, "flow", Options{}), New(b, "flow", Options{})
+	listPages(t, first, Query{Limit: 1}, 4)
+	b.put(ids[6], 99, running) // a new instance reuses the ID
+	got, q := listPages(t, second, Query{Limit: 1}, 5)
+	rest, _ := listPages(t, first, q, -1)
+	require.Equal(t, slices.Concat(ids[6:7], ids[:6], ids[7:]), append(got, rest...))
 }
