@@ -88,6 +88,9 @@ func measureMove(b *testing.B, version string, rows int) (m stateMove) {
 			require.True(b, cmd.ProcessState.Success(), "%s", &cli.log)
 			return time.Since(cli.began)
 		}
+		// The first command unpacks the runtime, whose memory would hide any growth with the rows.
+		dapr("state", "export", "--resources-path", target, "--output-file", export)
+		m.cli, m.sidecar = 0, 0
 		m.exporting = dapr("state", "export", "--resources-path", source, "--output-file", export)
 		m.importing = dapr("state", "import", "--resources-path", target, "--input-file", export)
 		require.Equal(b, strconv.Itoa(rows), psql("SELECT count(*) FROM state WHERE key LIKE 'shop||ticket-%'"))
