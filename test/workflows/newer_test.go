@@ -115,6 +115,7 @@ func TestANewerClientIsNotMisread(t *testing.T) {
 			require.Contains(t, response.Body, text)
 		}
 		require.Contains(t, a.Call(http.MethodPost, workflowapi.Path+"?"+key+"=a.b", `{"name":"deploy"}`).Body, "the ordering key")
+		require.Contains(t, a.Call(http.MethodGet, workflowapi.Path+"?key=a;b", "").Body, "percent-encode", "a list must not drop its filter")
 		require.Equal(t, http.StatusNotFound, a.Call(http.MethodGet, route+"bad", "").Status)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -55,7 +56,12 @@ func (b *Block) serveList(w http.ResponseWriter, r *http.Request) error {
 	if err := listParams.CheckParams(r); err != nil {
 		return err
 	}
-	asked, err := workflowapi.ParseQuery(r.URL.Query())
+	// URL.Query would skip a malformed filter, such as the key "50%", and so list the instances of all keys.
+	params, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return errInvalid(codeBadRequest, "the filters in the URL cannot be read: %v; percent-encode their values", err)
+	}
+	asked, err := workflowapi.ParseQuery(params)
 	if err := cmp.Or(err, workflowkey.Check(asked.Key)); err != nil {
 		return errInvalid(codeBadRequest, "%w", err)
 	}
