@@ -3,6 +3,7 @@ package jsonbody
 import (
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -37,21 +38,35 @@ func (f *Form) CheckParams(r *http.Request) error {
 		return nil
 	}
 	l, params := f.layout(), r.URL.Query()
+	// The readers of a query skip a value such as "50%", which would drop a condition.
+	for pair := range strings.SplitSeq(r.URL.RawQuery, "&") {
+		name, value, _ := strings.Cut(pair, "=")
+		if _, err := url.QueryUnescape(value); err != nil && l.hasParam(name) {
+			return errParam(name, "cannot be decoded: write a percent sign as %25")
+		}
+	}
 	var ignored []Ignored
 	for _, key := range slices.Sorted(maps.Keys(params)) {
-		isKnown := slices.ContainsFunc(l.all, func(known *field) bool { return known.inURL && known.name == key })
-		if isKnown || strings.HasPrefix(key, "metadata.") {
+		if l.hasParam(key) || strings.HasPrefix(key, "metadata.") {
 			continue
 		}
 		name := truncate([]byte(key))
 		if problem := l.paramProblem(name); problem != "" && params.Get(key) != "" {
-			return apierror.New("ERR_MALFORMED_REQUEST", http.StatusBadRequest, codes.InvalidArgument,
-				"the parameter %q of the URL %s", name, problem).WithField(name, problem)
+			return errParam(name, problem)
 		}
 		ignored = append(ignored, Ignored{kind: unknownParam, layout: l, in: l.root, name: name})
 	}
 	warnOf(r, ignored)
 	return nil
+}
+
+func errParam(name, problem string) error {
+	return apierror.New("ERR_MALFORMED_REQUEST", http.StatusBadRequest, codes.InvalidArgument,
+		"the parameter %q of the URL %s", name, problem).WithField(name, problem)
+}
+
+func (l *layout) hasParam(name string) bool {
+	return slices.ContainsFunc(l.all, func(known *field) bool { return known.inURL && known.name == name })
 }
 
 // paramProblem returns why an unknown parameter must not be ignored, or "".
