@@ -21,7 +21,8 @@ const (
 // outages is what a sidecar has seen of the interruptions of deliveries. It is safe for concurrent use.
 type outages struct {
 	mu sync.Mutex
-	// began is when the current one was noticed, or zero. lastFailure is when a delivery last found its target unavailable.
+	// began is when the current outage was noticed, or zero. lastFailure is when a delivery last found its target
+	// unavailable.
 	began, lastFailure time.Time
 	// holdsAwake says that the app counts as busy because of a postponed purge.
 	holdsAwake bool
@@ -33,8 +34,9 @@ func (o *outages) noteFailure() {
 	o.lastFailure = time.Now()
 }
 
-// wait returns how much longer repetitions are expected, given since when the sources deliver, or that one does not.
-// began says that this is the first call in an outage.
+// wait returns how long a purge must be postponed because redeliveries may still arrive. receiving says whether jobs
+// and subscriptions are being delivered, and since has the times at which their deliveries resumed. began is true for
+// the first call in an outage.
 func (o *outages) wait(receiving bool, since ...time.Time) (rest time.Duration, began bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

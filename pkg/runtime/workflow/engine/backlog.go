@@ -22,8 +22,9 @@ const (
 	maxWaiting = 10_000
 	// maxBacklogNames is the number of names in a backlog from which an event with a new name counts as part of it.
 	maxBacklogNames = 8
-	// A throttled event follows the last one of its name after its share of throttledFillTime, by size, and at the
-	// earliest after minThrottleDelay.
+	// The throttle spaces the events of one name so that they would need throttledFillTime to fill the history's free
+	// space, and at least minThrottleDelay apart. For example, an event that takes 1% of that space is accepted 36
+	// seconds after the previous one.
 	throttledFillTime = time.Hour
 	minThrottleDelay  = 10 * time.Second
 )
@@ -113,7 +114,9 @@ func (b *backlog) consume(name string, bytes int) {
 	}
 }
 
-// checkBacklog refuses a raised event that has to wait at its sender.
+// checkBacklog applies backpressure: it returns ResourceExhausted if the sender must retry a raised event later. The
+// event is always accepted if fewer than maxWaiting events wait for a turn, and the unconsumed events fill at most half
+// of the space that the rest of the history leaves.
 func (in *instance) checkBacklog(e *event) error {
 	d := in.data
 	unconsumed := d.index.backlog.bytes + d.raised.bytes

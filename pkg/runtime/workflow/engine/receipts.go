@@ -11,9 +11,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
-// Each turn records which starting events it has consumed, while the code that has run it is still deployed.
+// A starting event is an event of raise-or-start. If its instance ends without consuming it, the event goes to a new
+// instance. SDKs do not report which events they consume, so each turn finds that out by replays, and stores the result
+// as receipts. Replays at the end of the instance would be unreliable, because other code may be deployed by then.
 
-// findReceipts returns those of a completed turn. Any goroutine may call it.
+// findReceipts finds out which starting events a completed turn has consumed, by replaying the turn without them.
+// Workflow code that relies on an omitted event may throw in such a replay, which does not fail the instance. Any
+// goroutine may call findReceipts.
 func (e *Engine) findReceipts(ctx context.Context, req *protos.WorkflowRequest, response *protos.WorkflowResponse) ([]workflowhistory.Receipt, error) {
 	events := slices.Concat(req.GetPastEvents(), req.GetNewEvents())
 	queues := workflowhistory.BufferOf(events, isStarting).Queues()

@@ -12,7 +12,8 @@ import (
 
 const (
 	// An activity probably hangs when it has run for hangsAfter, and hangFactor times as long as each of the last
-	// maxPredecessors successful runs with its name. A restart forgets those, and must not hide the next hang.
+	// maxPredecessors successful runs with its name. For example, if the slowest of those runs took 2 minutes, the
+	// threshold is 20 minutes. If no run is known, as after a restart of the sidecar, hangsAfter alone applies.
 	hangsAfter                  = 5 * time.Minute
 	hangFactor, maxPredecessors = 10, 20
 	// maxTimed limits the names whose runs are remembered, and maxTimedName the bytes that tell them apart.

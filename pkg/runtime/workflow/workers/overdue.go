@@ -7,10 +7,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/timeouts"
 )
 
-// maxOverdue is how many activities are remembered after their time limit, so that their late results are recognized.
+// maxOverdue is how many activities are remembered after their timeout, so that their late results are recognized.
 const maxOverdue = 10_000
 
-// awaitActivity waits until a posted activity has a response or an error, which may be that of its time limit.
+// awaitActivity waits until an activity that was sent to a worker has a response, fails or times out.
 func (p *Pool) awaitActivity(ctx context.Context, it *item) {
 	err := timeouts.Of(ctx).Await(it.done, func() time.Time {
 		p.mu.Lock()
@@ -40,7 +40,9 @@ func (p *Pool) awaitActivity(ctx context.Context, it *item) {
 // they take them in order, each when another has ended. So an activity has begun at the latest with the worker's last
 // result, and has certainly begun once a later one has its result.
 
-// began returns the latest time at which an activity may have begun, unless it still waits. The caller holds mu.
+// began returns the time from which an activity's timeout counts. While the activity may be queued inside the SDK, each
+// result of its worker moves that time forward. So a running activity can outlast its timeout, and a queued one times
+// out only if the worker finishes nothing for the whole timeout. The caller holds mu.
 func (it *item) began() time.Time {
 	if it.mayWait && it.worker.lastResult.After(it.since) {
 		return it.worker.lastResult
@@ -48,7 +50,8 @@ func (it *item) began() time.Time {
 	return it.since
 }
 
-// noteSent follows the posting of an activity. The caller holds mu.
+// noteSent numbers an activity that was sent to the worker. If the worker has more items than it is known to run at
+// once, the activity is marked as possibly queued inside the SDK. The caller holds mu.
 func (w *worker) noteSent(it *item) {
 	w.activities++
 	it.position = w.activities
@@ -61,7 +64,8 @@ func (w *worker) noteSent(it *item) {
 	it.mayWait, w.mayWait = true, append(w.mayWait, it)
 }
 
-// noteResult follows the result of an activity, also a late one. The caller holds mu.
+// noteResult is called for each result of an activity, even after its timeout. The result proves that all activities
+// sent before that one have left the SDK's queue. The caller holds mu.
 func (w *worker) noteResult(it *item, now time.Time) {
 	for len(w.mayWait) > 0 && w.mayWait[0].position <= it.position {
 		w.dequeue()

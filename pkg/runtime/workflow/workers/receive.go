@@ -5,13 +5,15 @@ import (
 	"time"
 )
 
-// A worker does not say how large an item it can receive. Over its limit, it loses the stream and all other items.
+// A worker does not announce its gRPC receive limit. A work item above that limit breaks the worker's stream, which
+// interrupts all its other items too. So the Pool infers the limit from broken streams, and stops sending large items.
 const (
 	// usualReceiveLimit is gRPC's default, in bytes. The SDKs for Java and for Python before 1.19 keep it.
 	usualReceiveLimit = 4 << 20
-	// After maxBreaks streams in a row have ended soon after a larger item, such items are refused.
+	// After maxBreaks streams in a row have ended soon after an item above usualReceiveLimit, such items are refused.
 	maxBreaks = 2
-	// probeAfter is when one is sent again, to a worker that has nothing else to lose.
+	// probeAfter is the time after the last broken stream at which a large item is tried again, in case the user has
+	// raised the limit. Only a worker without other items gets that item.
 	probeAfter = 10 * time.Minute
 )
 
@@ -38,14 +40,16 @@ func (p *Pool) checkReceivable(it *item) error {
 	return receiveError{&TooLargeError{What: what, Size: it.size, Limit: usualReceiveLimit}}
 }
 
-// noteReceived follows the response to an item. The caller holds mu.
+// noteReceived is called when a worker responds to an item. A response to a large item proves that the worker's limit
+// is above usualReceiveLimit, so large items are allowed again. The caller holds mu.
 func (p *Pool) noteReceived(it *item) {
 	if it.size > usualReceiveLimit {
 		it.worker.receivesMore, p.breaks = true, 0
 	}
 }
 
-// noteBreak follows the end of a worker's stream. The caller holds mu.
+// noteBreak is called when a worker's stream ends, and counts that toward maxBreaks if a recently sent large item may
+// be the cause. The caller holds mu.
 func (p *Pool) noteBreak(w *worker) {
 	for it := range w.items {
 		if it.size > usualReceiveLimit && !w.receivesMore && p.o.Clock.Since(it.since) < stuckAfter {

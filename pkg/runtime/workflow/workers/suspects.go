@@ -20,7 +20,8 @@ import (
 // stays a suspect, because it may crash its worker later. It must then run for longer to count as healthy again.
 
 const (
-	// suspectAfter is the number of losses that make a suspect. A rolling update may cause two.
+	// A task is suspected of crashing its worker once suspectAfter workers have disconnected while running it. A
+	// rolling update alone may cause two disconnections.
 	suspectAfter = 3
 	// The pause of a suspect doubles from firstCrashPause to longestCrashPause.
 	firstCrashPause, longestCrashPause = 2 * time.Second, 5 * time.Minute
@@ -65,9 +66,11 @@ type losses struct {
 	// among is how many suspects its last worker had, including this one. The healthy ones count only for each other.
 	// It is 0 unless the task is a suspect.
 	among int
-	// lasted is the longest time for which it had been running at a loss, from the one that made it a suspect.
+	// lasted is the longest that the task had been running when a worker disconnected. Only the disconnection that made
+	// the task a suspect, and later ones, count.
 	lasted time.Duration
-	// harmful says that it has crashed the worker of a healthy suspect. It then waits for those too.
+	// harmful says that the task has crashed a worker that was also running a suspect which seemed healthy. From then
+	// on, the task's retries also wait for the suspects that seem healthy, so that those can finish.
 	harmful bool
 }
 
@@ -81,7 +84,8 @@ func (l *losses) describe(t task) string {
 	return fmt.Sprintf("%s was running each of the %d times that its worker disconnected, and probably crashes it", t, l.count)
 }
 
-// suspects has the tasks that have lost a worker. Pool.mu protects it.
+// suspects has the tasks whose worker disconnected while running them. The counts are only in memory, so they survive a
+// restart of the app's container, but not of the sidecar. Pool.mu protects the fields.
 type suspects struct {
 	lost map[task]*losses
 	// running has the suspects that workers have.

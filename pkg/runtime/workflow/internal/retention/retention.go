@@ -43,7 +43,9 @@ const (
 	// fireEvery is the least time between two firings, and retryAfter the time after one in which a purge has failed.
 	fireEvery  = time.Second
 	retryAfter = 5 * time.Second
-	// Without an index, shared reminders are a scansPerRetention-th of the retention apart, and at least minScanInterval.
+	// Without an index, each firing of a shared reminder scans the store. So these reminders are the retention divided
+	// by scansPerRetention apart, and at least minScanInterval. With a retention of 16 hours, a purge can be an hour
+	// late.
 	scansPerRetention = 16
 	minScanInterval   = 10 * time.Second
 	// trust is how long a sidecar assumes that a reminder still exists. A scheduler that loses its data is down for longer.

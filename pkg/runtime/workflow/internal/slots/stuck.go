@@ -6,7 +6,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 )
 
-// A queue that has not moved for stuckAfter is a symptom.
+// A queue in which no task has got a slot for stuckAfter is reported as needing attention, even if the tasks that hold
+// the slots are healthy. That includes the queue of one key, but not a wait for a rate, which ends at a known time.
 const stuckAfter = time.Minute
 
 // Queue is work that waits at this sidecar. In an owner's queue, Since is when that last moved.
