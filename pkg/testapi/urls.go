@@ -10,7 +10,7 @@ import (
 const (
 	// urlsFile has a line for each app and each server that it has invoked by URL. A reset keeps it.
 	urlsFile = "urls"
-	// maxURLsFile limits that file, in bytes.
+	// maxURLsFile limits urlsFile, in bytes. Further servers are not recorded, and so cause no warning.
 	maxURLsFile = 16 << 10
 )
 

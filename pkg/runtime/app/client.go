@@ -28,7 +28,8 @@ type client struct {
 // maxHeader is the size limit of a response's header and of the 1xx responses before it, in bytes.
 const maxHeader = 1 << 20
 
-// unreadWithin is how soon after a request its reset must come to count for resetUnread.
+// unreadWithin is how soon after a request a connection reset must come to suggest that the app has not read the
+// request. A later reset may come from a server that aborts a running request, which is not safe to send again.
 const unreadWithin = time.Second
 
 var errLargeHeader = errors.New("the header of the app's response is too large")

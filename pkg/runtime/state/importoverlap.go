@@ -34,6 +34,7 @@ type overlap struct {
 	partitions map[keyHash]keyHash
 }
 
+// keyHash stands for a key that an import must remember, so that each key takes 8 bytes however long it is.
 type keyHash uint64
 
 var keySeed = maphash.MakeSeed()

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// censusWait is how long a request waits for the rows to be read.
+	// censusWait is how long a request waits for the census, which counts a store's rows by their encryption key.
 	censusWait = 10 * time.Second
 	// keepCensus is how long a result is kept for a later request, if the request that started the census has returned.
 	keepCensus = time.Hour

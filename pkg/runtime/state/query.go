@@ -135,7 +135,8 @@ func (s *store) queryAllApps(ctx context.Context, text []byte, metadata map[stri
 	return page, nil
 }
 
-// maxSkippedPages limits the pages without a value of the app that one query reads.
+// maxSkippedPages limits the pages that one query skips because they have no value of the app. Redis and pluggable
+// stores search the values of all apps. At the limit, the app gets an empty page with a token to continue.
 const maxSkippedPages = 100
 
 // appendOwn appends a result, unless it belongs to another app, an actor, a workflow or the outbox.

@@ -39,6 +39,8 @@ type mySQLConnections struct {
 }
 
 // NewMySQL returns the driver of bindings.mysql. Call Init before other methods.
+//
+// Unlike the state store, the binding does not lower wait_timeout, because an app may hold a lock between its calls.
 func NewMySQL(log logger.Logger) bindings.OutputBinding { return &mySQL{log: log} }
 
 // Init implements bindings.OutputBinding.

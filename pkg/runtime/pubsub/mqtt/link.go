@@ -24,7 +24,7 @@ import (
 const maxWaiting = 2000
 
 // maxUnconfirmed is how many events a connection publishes before it waits for the server. With a qos of 2, servers
-// drop the events beyond their own limit, so that has window instead.
+// drop the events beyond their own limit, so such a connection uses the lower constant window.
 const maxUnconfirmed = 1000
 
 // link is a client ID, and its current connection.

@@ -18,7 +18,8 @@ import (
 // a message that gets close to it is replaced with a copy, for which the server counts anew.
 const (
 	deliveryCountHeader = "x-delivery-count"
-	// renewAfter leaves room for a few attempts that fail.
+	// renewAfter is the delivery count at which a message is replaced with a copy. It is below the server's limit of
+	// 20, so that a few attempts can fail.
 	renewAfter = 15
 )
 

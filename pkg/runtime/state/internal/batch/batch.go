@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 )
 
-// The defaults of Limits.
+// A bulk request is split into parts of at most this many entries and bytes, unless the driver declares other Limits.
 const (
 	defaultEntries = 1000
 	defaultBytes   = 2 << 20

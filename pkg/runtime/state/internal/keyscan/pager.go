@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	// maxWindow is how many keys a Pager keeps of one dump.
+	// maxWindow is how many keys a Pager keeps in memory. A longer listing reads all of the database's keys again
+	// for each further window.
 	maxWindow = 100_000
-	// keepWindow is how long a Pager keeps them after the last request.
+	// keepWindow is how long a Pager keeps these keys after the last request for a page.
 	keepWindow = time.Minute
 )
 
