@@ -19,7 +19,7 @@ func TestFromBuildInfo(t *testing.T) {
 		{"go install of a tag", debug.Module{Path: modulePath, Version: "v1.2.3", Sum: "h1:x"}, nil, build{"1.2.3", "unknown"}},
 		{"go install of a commit", debug.Module{Path: modulePath, Version: "v" + pseudo, Sum: "h1:x"}, nil, build{pseudo, "0123456789ab"}},
 		{"checkout", debug.Module{Path: modulePath, Version: "v" + pseudo + "+dirty"}, checkout, build{"edge", "0123456789abcdef"}},
-		{"folder without git", debug.Module{Path: modulePath, Version: "(devel)"}, nil, build{"edge", "unknown"}},
+		{"directory without git", debug.Module{Path: modulePath, Version: "(devel)"}, nil, build{"edge", "unknown"}},
 		{"program of another module", debug.Module{Path: "example.com/shop", Version: "v4.5.6", Sum: "h1:x"}, nil, build{"edge", "unknown"}},
 		{"no information", debug.Module{}, nil, build{"edge", "unknown"}},
 	} {

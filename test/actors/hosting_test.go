@@ -43,7 +43,7 @@ func TestAnAppWithoutActorsNoticesNothing(t *testing.T) {
 			_, _ = io.WriteString(w, "<!doctype html>")
 		}))})
 		s.WaitFor("/v1.0/healthz")
-		s.Await("the sidecar has the answer", func() bool {
+		s.Await("the sidecar has the response", func() bool {
 			return strings.Contains(s.Call("GET", "/v1.0/metadata", "").Body, `"runtimeStatus":"RUNNING","placement":"placement: disconnected"`)
 		})
 		s.Stop()

@@ -24,7 +24,7 @@ func TestAnUnknownTypeMakesTheSidecarAskAgain(t *testing.T) {
 			http.NotFound(w, r)
 		}
 	}))})
-	s.Await("the sidecar has the first answer", func() bool { return strings.Contains(s.Call("GET", "/v1.0/metadata", "").Body, "RUNNING") })
+	s.Await("the sidecar has the first response", func() bool { return strings.Contains(s.Call("GET", "/v1.0/metadata", "").Body, "RUNNING") })
 	current.Store(&cartApp{config: cartTypes})
 	s.Await("the actor can be called", func() bool { return s.Call("POST", carts+"a/method/add", "").Status == http.StatusOK })
 	s.Call("POST", carts+"a/timers/t", `{"dueTime":"1h"}`).Is(t, 204, "")

@@ -33,7 +33,7 @@ func TestATurnThatWasCutOffCannotSaveState(t *testing.T) {
 	next := callCartLater(s, "add", "")
 	s.WaitMetric(`dapr_runtime_actor_pending_actor_calls{actor_type="Cart",app_id="shop"} 1`)
 	s.Call("POST", carts+"a/state", remove).IsError(t, 400, "ERR_ACTOR_INSTANCE_MISSING", "")
-	require.Zero(t, app.count("PUT /actors/Cart/a/method/add"), "the next turn waits for the app's answer")
+	require.Zero(t, app.count("PUT /actors/Cart/a/method/add"), "the next turn waits for the app's response")
 	close(release)
 	rig.Next(t, next)
 

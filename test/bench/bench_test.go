@@ -29,7 +29,7 @@ func TestReadAnswer(t *testing.T) {
 				return
 			}
 			require.NoError(t, err)
-			require.Zero(t, in.Buffered(), "the next answer starts where this one ends")
+			require.Zero(t, in.Buffered(), "the next response starts where this one ends")
 		})
 	}
 }

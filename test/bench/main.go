@@ -74,7 +74,7 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	flags.DurationVar(&o.turn, "turn", 50*time.Millisecond, "with -against: how long one sidecar is measured before the other")
 	flags.DurationVar(&o.soak, "soak", 0, "call the sidecars for this time, and compare their memory")
 	flags.IntVar(&o.reminders, "reminders", 0, "kill a scheduler that has so many reminders, and measure its next start")
-	flags.StringVar(&o.peers, "peers", "", "install Restate and DBOS with npm into this folder, and compare their workflow engines with ours")
+	flags.StringVar(&o.peers, "peers", "", "install Restate and DBOS with npm into this directory, and compare their workflow engines with ours")
 	flags.IntVar(&o.waiting, "waiting", 100_000, "the number of waiting workflows")
 	flags.IntVar(&o.finished, "finished", 100_000, "the number of workflows to list and purge, beside a tenth of it")
 	flags.StringVar(&role, "role", "", "what a child process is: app, actors, bare, proxy, starter, test or worker")
@@ -103,7 +103,7 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 		return fmt.Errorf("%w: run make build first", err)
 	}
 	if o.peers != "" && !filepath.IsAbs(o.peers) {
-		return fmt.Errorf("-peers: %q is not an absolute path: name a folder outside the repository", o.peers)
+		return fmt.Errorf("-peers: %q is not an absolute path: name a directory outside the repository", o.peers)
 	}
 	return within(ctx, o, progress, func(ctx context.Context, b *bench) error {
 		if o.soak > 0 {

@@ -141,7 +141,7 @@ func testQueue(t *testing.T, b *bound, ready func() bool) {
 		e := next(t, b.events)
 		require.Equal(t, order, e.body)
 		if ready != nil {
-			eventually.True(t, ready, "the queue is ready for the answer")
+			eventually.True(t, ready, "the queue is ready for the response")
 		}
 		if status == http.StatusOK { // the caller checks that it is acknowledged nevertheless
 			stop()

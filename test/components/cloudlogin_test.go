@@ -170,7 +170,7 @@ func (c *mockCloud) check(s *rig.Sidecar, proof string, u cloudUser) error {
 			return err
 		}
 		if a.Status >= http.StatusMultipleChoices {
-			return fmt.Errorf("%s answers %d %s", u.name, a.Status, a.Body)
+			return fmt.Errorf("%s responds with %d %s", u.name, a.Status, a.Body)
 		}
 	}
 	if got := c.lastProof(u.principal); got != proof {

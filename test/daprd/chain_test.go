@@ -125,14 +125,14 @@ spec:
 		app, method string
 		status      int
 	}{
-		"error 500":                           {"web", "500", http.StatusInternalServerError},
-		"error 503":                           {"web", "503", http.StatusServiceUnavailable},
-		"error 404":                           {"web", "404", http.StatusNotFound},
-		"no app on the port":                  {"gone", "", http.StatusInternalServerError},
-		"the connection ends without answer":  {"web", "close", http.StatusInternalServerError},
-		"the connection ends within the body": {"web", "half", http.StatusBadGateway},
-		"gRPC error":                          {"rpc", "fail", http.StatusConflict},
-		"failed health check":                 {"sick", "", http.StatusInternalServerError},
+		"error 500":                              {"web", "500", http.StatusInternalServerError},
+		"error 503":                              {"web", "503", http.StatusServiceUnavailable},
+		"error 404":                              {"web", "404", http.StatusNotFound},
+		"no app on the port":                     {"gone", "", http.StatusInternalServerError},
+		"the connection ends without a response": {"web", "close", http.StatusInternalServerError},
+		"the connection ends within the body":    {"web", "half", http.StatusBadGateway},
+		"gRPC error":                             {"rpc", "fail", http.StatusConflict},
+		"failed health check":                    {"sick", "", http.StatusInternalServerError},
 	} {
 		t.Run(name, func(t *testing.T) {
 			status, calls := call(t, way.app, way.method)
@@ -146,7 +146,7 @@ spec:
 		s.write("resources.yaml", policies("700ms"))
 		s.reload()
 	}
-	for name, method := range map[string]string{"no answer": "silent", "slow header": "slow"} {
+	for name, method := range map[string]string{"no response": "silent", "slow header": "slow"} {
 		t.Run(name, func(t *testing.T) {
 			before, began := chain[0].calls("sent"), time.Now()
 			status, calls := call(t, "web", method)

@@ -199,7 +199,7 @@ func TestResourcesOfAClusterThatChangeAreFollowed(t *testing.T) {
 			}
 			require.NoError(t, res.Body.Close())
 			return res.StatusCode == code
-		}, "%s answers with %d", store, code)
+		}, "%s responds with %d", store, code)
 	}
 	responds("mem", http.StatusNoContent)
 	responds("foreign", http.StatusBadRequest)

@@ -21,7 +21,7 @@ func TestComponentWhoseServerStartsLater(t *testing.T) {
 	eventually.True(t, func() bool {
 		a, err := s.Try(http.MethodPost, "/v1.0/state/mem", `[{"key":"k","value":1}]`)
 		return err == nil && a.Status == http.StatusNoContent
-	}, "the API answers")
+	}, "the API responds")
 	s.WaitLog("All outstanding components processed") // the API waits only a second for the first attempts
 	for path, code := range map[string]string{"/v1.0/healthz": "ERR_HEALTH_NOT_READY", "/v1.0/healthz/outbound": "ERR_OUTBOUND_HEALTH_NOT_READY"} {
 		a := s.Call(http.MethodGet, path, "")

@@ -119,7 +119,7 @@ func TestStartWithoutRegistry(t *testing.T) {
 	eventually.True(t, func() bool {
 		a, err := rig.Request(http.DefaultClient, http.MethodGet, "http://127.0.0.1:"+port+"/v1.0/healthz", "")
 		return err == nil && a.Status == http.StatusNoContent
-	}, "the API answers")
+	}, "the API responds")
 	p.WaitLogOnce("other apps may not find it")
 	p.Signal(syscall.SIGTERM)
 	require.Zero(t, p.Wait())

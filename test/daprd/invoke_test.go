@@ -358,7 +358,7 @@ func TestGRPCProxying(t *testing.T) {
 		require.ErrorIs(t, err, io.EOF)
 
 		_, err = client.EmptyCall(ctx, &testgrpc.Empty{})
-		require.Equal(t, codes.Unimplemented, status.Code(err), "the app answers this itself")
+		require.Equal(t, codes.Unimplemented, status.Code(err), "the app responds to this itself")
 		_, err = client.UnaryCall(metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "nobody"), &testgrpc.SimpleRequest{})
 		require.Error(t, err)
 		require.Contains(t, err.Error(), "nobody")

@@ -139,7 +139,7 @@ func TestBrokenMiddlewareRefusesRequests(t *testing.T) {
 				var err error
 				a, err = s.Try(http.MethodGet, "/v1.0/state/mem/k", "")
 				return err == nil && !strings.Contains(a.Body, "starting")
-			}, "there is an answer")
+			}, "there is a response")
 			require.Equal(t, http.StatusInternalServerError, a.Status, a.Body)
 			require.Contains(t, a.Body, `"errorCode":"ERR_MIDDLEWARE_NOT_READY"`)
 			require.Contains(t, a.Body, tt.reason)

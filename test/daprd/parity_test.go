@@ -202,7 +202,7 @@ var parities = []parity{
 		},
 	},
 	{
-		name: "a time to live shows in the answer", want: item{value: `1`, etag: true, ttl: true},
+		name: "a time to live shows in the response", want: item{value: `1`, etag: true, ttl: true},
 		do: func(c client) (any, error) {
 			w := write{key: c.name() + "-ttl", value: `1`, metadata: map[string]string{"ttlInSeconds": "100"}}
 			return after(c.save("mem", w), func() (any, error) { return read(c, "mem", w.key) })
@@ -566,8 +566,8 @@ func subtleRound(c client) (any, error) {
 
 func refusedByApp(status int, code codes.Code) parity {
 	return parity{
-		name: fmt.Sprintf("an app that answers %d", status), refused: refuse(status, "", code),
-		differ: "over HTTP the app's answer passes as it is; a gRPC status has its own words",
+		name: fmt.Sprintf("an app that responds with %d", status), refused: refuse(status, "", code),
+		differ: "over HTTP the app's response passes as it is; a gRPC status has its own words",
 		do: func(c client) (any, error) {
 			return c.invoke("callee", invocation{verb: "GET", method: fmt.Sprintf("status/%d", status)})
 		},

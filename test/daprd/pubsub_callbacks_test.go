@@ -73,7 +73,7 @@ func TestOlderNameOfTheBulkCallback(t *testing.T) {
 			require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/publish/pubsub/t", data).Status)
 			require.Equal(t, data, app.next(t).data)
 		}
-		require.EqualValues(t, i+1, refused.Load(), "the sidecar remembers the answer")
+		require.EqualValues(t, i+1, refused.Load(), "the sidecar remembers the response")
 	}
 }
 

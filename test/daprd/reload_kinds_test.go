@@ -268,7 +268,7 @@ func (w *world) reloadUnderLoad(t *testing.T, all []reloadable, put func(r reloa
 		l.run(r.name, func() error {
 			got, err := r.call()
 			if err == nil && got != r.want("old") && got != r.want("new") {
-				err = fmt.Errorf("unexpected answer %q", got)
+				err = fmt.Errorf("unexpected response %q", got)
 			}
 			return err
 		})

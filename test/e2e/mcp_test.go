@@ -63,11 +63,11 @@ func callMCP(ts *testscript.TestScript, neg bool, args []string) {
 		text = result.Content[0].(*mcp.TextContent).Text
 		fmt.Fprintln(responses, text)
 		if len(text) > 18<<10 || !strings.Contains(text, "\nNext: ") {
-			ts.Fatalf("the answer has %d bytes, or no next step:\n%s", len(text), text)
+			ts.Fatalf("the response has %d bytes, or no next step:\n%s", len(text), text)
 		}
 		return result.IsError == neg && want.MatchString(text)
 	}) {
-		ts.Fatalf("the last answer was:\n%s", text)
+		ts.Fatalf("the last response was:\n%s", text)
 	}
 	fmt.Fprintln(ts.Stdout(), text)
 	for i, value := range want.FindStringSubmatch(text) {

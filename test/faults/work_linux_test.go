@@ -61,7 +61,7 @@ func invoke(ctx context.Context, c *cluster, op *operation) error {
 		return err
 	}
 	if echo != op.name {
-		return fmt.Errorf("the answer is that of %q", echo)
+		return fmt.Errorf("the response is that of %q", echo)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func builtArchive(t *testing.T) []byte {
 	defer built.Unlock()
 	if built.archive == nil {
 		program, err := os.ReadFile("../../bin/dapr")
-		require.NoError(t, err, "run make build, or let RELEASE_DIR name a folder with "+archiveName)
+		require.NoError(t, err, "run make build, or let RELEASE_DIR name a directory with "+archiveName)
 		built.archive = archive(t, program)
 	}
 	return built.archive

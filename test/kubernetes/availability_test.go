@@ -218,7 +218,7 @@ func replacedRoot(t *testing.T, c cluster) {
 			return nil
 		})
 	}
-	require.Equal(t, "answered 200\n", c.probe(t, "call", "itself", "probe", "GET order", "shop@"+sidecar), "a client that knows only the old root trusts the new certificates")
+	require.Equal(t, "status 200\n", c.probe(t, "call", "itself", "probe", "GET order", "shop@"+sidecar), "a client that knows only the old root trusts the new certificates")
 }
 
 // watchdogRestarts deploys an app while there is no injector. The operator must replace

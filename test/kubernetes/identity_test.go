@@ -97,8 +97,8 @@ func stolenIdentity(t *testing.T, c cluster) {
 	c.probeIsRefused(t, `the certificate is for app "probe", but the report is for app "nodeapp"`, "actors", "nodeapp")
 
 	// And so does the sidecar of another app.
-	require.Equal(t, "answered 200\n", c.probe(t, "call", "itself", "probe", "GET order", sidecar))
+	require.Equal(t, "status 200\n", c.probe(t, "call", "itself", "probe", "GET order", sidecar))
 	// The sidecar replaces the name that the caller gives itself by that in the certificate.
-	require.Equal(t, "answered 200\n", c.probe(t, "call", "itself", "pythonapp", "GET order", sidecar))
+	require.Equal(t, "status 200\n", c.probe(t, "call", "itself", "pythonapp", "GET order", sidecar))
 	c.probeIsRefused(t, "remote error: tls: ", "call", "forged", "pythonapp", "GET order", sidecar)
 }

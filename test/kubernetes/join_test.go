@@ -237,7 +237,7 @@ func (j *joining) awaitCallable(t *testing.T, want string) {
 	eventually.NoError(t, 90*time.Second, func() error {
 		name, err := request(t.Context(), j.front+"/v1.0/invoke/draft/method/name", "", "")
 		if err == nil && name != want {
-			err = fmt.Errorf("%s answers", name)
+			err = fmt.Errorf("%s responds", name)
 		}
 		return err
 	})

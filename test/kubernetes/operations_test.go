@@ -27,7 +27,7 @@ func TestOperations(t *testing.T) {
 	c.kubectl(t, "wait", "--for=condition=Established", "-f", "testdata/prometheus.yaml", "--timeout=60s")
 	backup := &savedBackup{}
 	c.runSteps(t, []step{
-		{name: "the webhook refuses pods while no injector answers", do: strictWebhook},
+		{name: "the webhook refuses pods while no injector responds", do: strictWebhook},
 		{name: "a job is backed up", do: backup.made},
 		{name: "the policies and the doctor fit the cluster", do: productionChecks},
 		{name: "the injector is scaled to 0", do: injectorScaledDown},

@@ -284,7 +284,7 @@ func sidecarRefusesStrangers(t *testing.T, c cluster) {
 	node := c.waitForPod(t, "app=node", "2/2").Status.PodIP
 	c.startProbe(t)
 	defer c.endProbe(t)
-	require.Equal(t, "answered 200\n", c.probe(t, "call", "itself", "probe", "GET order", node+":50002"))
+	require.Equal(t, "status 200\n", c.probe(t, "call", "itself", "probe", "GET order", node+":50002"))
 	c.probeIsRefused(t, "error reading server preface", "call", "plaintext", "probe", "GET order", node+":50002")
 	c.probeIsRefused(t, "remote error: tls: ", "call", "nobody", "probe", "GET order", node+":50002")
 	// The ports for the app itself listen only on localhost.

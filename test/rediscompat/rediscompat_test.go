@@ -211,7 +211,7 @@ func (w *world) both(method, path, body string) (status int) {
 	eventually.True(w.t, func() bool {
 		status, got = w.call(embedded, method, path, body)
 		return status < http.StatusInternalServerError || got == want
-	}, "%s %s %s answers %d %s", method, path, body, wantStatus, want)
+	}, "%s %s %s responds with %d %s", method, path, body, wantStatus, want)
 	require.Equal(w.t, fmt.Sprint(wantStatus, want), fmt.Sprint(status, got), "%s %s %s", method, path, body)
 	return status
 }

@@ -75,7 +75,7 @@ func (m *machine) pack(fixture string) {
 		case ".wal": // etcd reserves 64 MB. A page of zeros is enough to end the last record and the log.
 			data = data[:min(len(data), len(strings.TrimRight(data, "\x00"))+4096)]
 		}
-		require.False(m.t, strings.Contains(data, m.home), "%s names the home folder", name) //nolint:testifylint // NotContains would print the file
+		require.False(m.t, strings.Contains(data, m.home), "%s names the home directory", name) //nolint:testifylint // NotContains would print the file
 		require.NoError(m.t, w.WriteHeader(&tar.Header{Name: neutral.Replace(name), Size: int64(len(data)), Mode: 0o600, ModTime: time.Now()}))
 		_, err = io.WriteString(w, data)
 		return err

@@ -33,7 +33,7 @@ import (
 
 var (
 	record = flag.String("record", "", "write testdata for this commit first; see record.sh")
-	given  = flag.String("programs", "", "folder of the programs under test (default: build them)")
+	given  = flag.String("programs", "", "directory of the programs under test (default: build them)")
 	source = flag.String("source", "../..", "root of their source")
 )
 
@@ -138,7 +138,7 @@ func (m *machine) start(url string, line ...string) (stop func()) {
 	eventually.True(m.t, func() bool {
 		res, err := http.Get(url)
 		return err == nil && res.Body.Close() == nil && res.StatusCode < 300
-	}, "%s answers", url)
+	}, "%s responds", url)
 	return stop
 }
 

@@ -99,7 +99,7 @@ func TestCosmosDB(t *testing.T) {
 	statetest.RunDurable(t, s)
 
 	t.Run("query suite", func(t *testing.T) { statetest.RunQueries(t, s, statetest.FastQueries) })
-	t.Run("lost answers", func(t *testing.T) { loseResponses(t, s, "url") })
+	t.Run("lost responses", func(t *testing.T) { loseResponses(t, s, "url") })
 	t.Run("shares a container with Dapr", func(t *testing.T) {
 		c, dapr := newClient(t, s), openLibrary(t, cosmosdb.NewCosmosDBStateStore, s)
 		shareValues(t, c, dapr)

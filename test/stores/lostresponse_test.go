@@ -62,7 +62,7 @@ func loseResponses(t *testing.T, s component.Spec, setting string) {
 			require.Equal(t, http.StatusInternalServerError, apierror.From(err).HTTP, err)
 			require.ErrorContains(t, err, "may have been applied")
 		}
-		require.False(t, loseNext.Load(), "an answer was lost")
+		require.False(t, loseNext.Load(), "a response was lost")
 	}
 
 	r := jsonValue("lost", `1`)

@@ -65,7 +65,7 @@ func TestMCPServerFollowsItsFile(t *testing.T) {
 
 	other := serveGreet(t, func(*mcp.CallToolRequest, string) string { return "hi" })
 	replaceFile(t, file, mcpServer(other, ""))
-	a.Await("the other server answers", func() bool { return a.result(a.run(greet, api.WithInput(greetingOf("Ada")))) == completedWith("hi") })
+	a.Await("the other server responds", func() bool { return a.result(a.run(greet, api.WithInput(greetingOf("Ada")))) == completedWith("hi") })
 
 	a.work(code{})
 	require.NoError(t, os.Remove(file))

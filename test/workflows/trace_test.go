@@ -132,7 +132,7 @@ func TestAWorkflowIsOneTraceAcrossRestartsChildrenAndApps(t *testing.T) {
 	sink.await(t, trace, caller, want...)
 	shop.Stop()
 	bank.Stop()
-	assert.False(t, sink.has("/TaskHubSidecarService/CompleteActivityTask"), "the answers of workers begin no traces")
+	assert.False(t, sink.has("/TaskHubSidecarService/CompleteActivityTask"), "the responses of workers begin no traces")
 	sink.mu.Lock()
 	defer sink.mu.Unlock()
 	assert.ElementsMatch(t, want, sink.below(trace, caller, ""))

@@ -161,7 +161,7 @@ func TestWorkerBehindALoadBalancer(t *testing.T) {
 		res, err := executor.ExecuteWorkflow(t.Context(), "one", kept, req.GetNewEvents(), backend.ExecuteOptions{})
 		require.NoError(t, err)
 		res.InstanceId = "one"
-		far.Await("the answer is taken", func() bool {
+		far.Await("the response is taken", func() bool {
 			_, err := far.hub.CompleteOrchestratorTask(far.ctx(), res) //nolint:staticcheck // four SDKs call it
 			return err == nil
 		})

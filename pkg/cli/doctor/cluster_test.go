@@ -296,8 +296,8 @@ func TestAClusterWithoutAControlPlane(t *testing.T) {
 	require.Equal(t, Error, found[1].Level)
 	require.Equal(t, "dapr init -k", found[1].Fix)
 
-	gone := Unreachable(errors.New("no answer"))
-	require.Equal(t, Finding{Check: "cluster", Level: Error, Found: "no answer", Fix: gone.Fix}, gone)
+	gone := Unreachable(errors.New("no response"))
+	require.Equal(t, Finding{Check: "cluster", Level: Error, Found: "no response", Fix: gone.Fix}, gone)
 }
 
 // TestEveryClusterCheckFindsItsFault breaks one thing after the other.
@@ -393,7 +393,7 @@ func TestEveryClusterCheckFindsItsFault(t *testing.T) {
 		}, Error, "has no ready endpoint", "kubectl get pods -n dapr-system -l app=dapr-sidecar-injector"},
 		{"an injector that does nothing", "injection", func(w *world) { w.mutate = func(*corev1.Pod) error { return nil } },
 			Error, "a pod that requests a sidecar would get none in the namespace default", "kubectl rollout restart deployment/dapr-sidecar-injector"},
-		{"an injector that does not answer", "injection", func(w *world) {
+		{"an injector that does not respond", "injection", func(w *world) {
 			w.mutate = func(*corev1.Pod) error {
 				return apierrors.NewInternalError(errors.New(`failed calling webhook "sidecar-injector.dapr.io"`))
 			}

@@ -22,7 +22,7 @@ func TestWhatRunningAppsUse(t *testing.T) {
 
 	found, err := checkInUse(t.Context(), m)
 	require.NoError(t, err)
-	require.Len(t, found, 1, "one finding for both apps, and none for what the check of the default folder reports")
+	require.Len(t, found, 1, "one finding for both apps, and none for what the check of the default directory reports")
 	require.Equal(t, Error, found[0].Level)
 	require.Equal(t, "a, b: store.yaml:5: no such type", found[0].Found)
 	require.Contains(t, found[0].Fix, own)

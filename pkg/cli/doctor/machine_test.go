@@ -166,7 +166,7 @@ func TestEveryCheckFindsItsFault(t *testing.T) {
 		{"a disk that is almost full", "disk", func(m testMachine) { m.DiskFree = func(string) (uint64, error) { return 500 << 20, nil } },
 			Warning, "only 500.0 MiB free", "make room", false},
 		{"a disk that does not tell", "disk", func(m testMachine) {
-			m.DiskFree = func(string) (uint64, error) { return 0, errors.New("no answer") }
+			m.DiskFree = func(string) (uint64, error) { return 0, errors.New("no response") }
 		}, Warning, "the check failed: free space at ", "", false},
 		{"a clock that is late", "clock", func(m testMachine) {
 			m.Now = func() time.Time { return time.Date(1970, 1, 1, 0, 0, 0, 0, time.UTC) }
@@ -247,7 +247,7 @@ func TestEveryCheckFindsItsFault(t *testing.T) {
 		{"an old version of a component", "sidecars", func(m testMachine) {
 			register(m.t, m.Machine, instances.Instance{AppID: "orders", PID: 7, Extended: map[string]string{"outdated": "component statestore: refused"}})
 		}, Warning, "cannot be opened: component statestore: refused", "dapr logs --app-id orders", false},
-		{"a sidecar that does not answer", "sidecars", func(m testMachine) {
+		{"a sidecar that does not respond", "sidecars", func(m testMachine) {
 			register(m.t, m.Machine, instances.Instance{AppID: "orders", PID: 7})
 			m.Outbound = func(context.Context, instances.Instance) (bool, string, error) {
 				return false, "", errors.New("timeout")

@@ -71,7 +71,7 @@ func TestInstallRefusals(t *testing.T) {
 		values  helm.Values
 		want    string
 	}{
-		"no cluster":    {prepare: func(f fixture) { f.cluster.fail["ServerVersion"] = errors.New("no answer") }, want: "no answer"},
+		"no cluster":    {prepare: func(f fixture) { f.cluster.fail["ServerVersion"] = errors.New("no response") }, want: "no response"},
 		"a wrong value": {values: wrong, want: `value global.ha.enable: there is no such value; did you mean "enabled"?`},
 		"an old cluster": {
 			prepare: func(f fixture) { f.cluster.server = "v1.20.1" },
@@ -179,9 +179,9 @@ func TestAFailedInstallationUndoesItself(t *testing.T) {
 		"the cleanup itself": {
 			prepare: func(f fixture) {
 				f.cluster.ready = []error{notReady}
-				f.helm.Fail["Uninstall"] = errors.New("no answer")
+				f.helm.Fail["Uninstall"] = errors.New("no response")
 			},
-			want:   "not ready in time: dapr-operator (0 of 1 ready)\nNot everything could be removed (no answer); run \"dapr uninstall -k -n dapr-system\"",
+			want:   "not ready in time: dapr-operator (0 of 1 ready)\nNot everything could be removed (no response); run \"dapr uninstall -k -n dapr-system\"",
 			undone: []string{"✗ Waiting for dapr-operator", "✗ Removing what was installed"},
 		},
 	} {

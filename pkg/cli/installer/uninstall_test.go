@@ -92,9 +92,9 @@ func TestUninstallRefusals(t *testing.T) {
 	require.ErrorContains(t, err, "\n  customresourcedefinitions.apiextensions.k8s.io: delete\n  services: delete in the namespace dapr-system")
 
 	f.cluster.missing = nil
-	f.cluster.fail["ServerVersion"] = errors.New("no answer")
+	f.cluster.fail["ServerVersion"] = errors.New("no response")
 	_, err = f.PlanUninstall(t.Context(), o)
-	require.EqualError(t, err, "no answer")
+	require.EqualError(t, err, "no response")
 	require.Empty(t, f.cluster.log)
 }
 

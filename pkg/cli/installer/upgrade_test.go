@@ -177,9 +177,9 @@ func TestAFailedUpgradeRollsBack(t *testing.T) {
 		"the rollback itself": {
 			prepare: func(f fixture) {
 				f.cluster.ready = []error{notReady}
-				f.helm.Fail["Rollback"] = errors.New("no answer")
+				f.helm.Fail["Rollback"] = errors.New("no response")
 			},
-			want:  "not ready in time: dapr-operator (0 of 1 ready)\nThe rollback to version 1.2.3 also failed: no answer",
+			want:  "not ready in time: dapr-operator (0 of 1 ready)\nThe rollback to version 1.2.3 also failed: no response",
 			calls: []string{"Upgrade", "Rollback to 1"},
 			end:   "✗ Rolling back to version 1.2.3",
 		},
@@ -218,7 +218,7 @@ func TestUpgradeRefusals(t *testing.T) {
 		want    string
 	}{
 		"no cluster": {
-			prepare: func(f fixture) { f.cluster.fail["ServerVersion"] = errors.New("no answer") }, want: "no answer",
+			prepare: func(f fixture) { f.cluster.fail["ServerVersion"] = errors.New("no response") }, want: "no response",
 		},
 		"nothing there": {
 			prepare: func(f fixture) { f.helm.Releases = nil },

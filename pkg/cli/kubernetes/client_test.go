@@ -56,7 +56,7 @@ func TestWhichCluster(t *testing.T) {
 		options Options
 		want    string
 	}{
-		"the home folder's":              {Options{Getenv: environment(homes...)}, "https://home"},
+		"the home directory's":           {Options{Getenv: environment(homes...)}, "https://home"},
 		"the environment's, merged":      {Options{Getenv: environment(append(homes, list)...)}, "https://one"},
 		"a context of the second file":   {Options{Context: "two", Getenv: environment(list)}, "https://two"},
 		"the flag's":                     {Options{Kubeconfig: two, Getenv: environment(list)}, "https://two"},

@@ -187,9 +187,9 @@ func TestRequire(t *testing.T) {
   namespaces: create`)
 
 	set.PrependReactor("create", "selfsubjectaccessreviews", func(k8stesting.Action) (bool, runtime.Object, error) {
-		return true, nil, errors.New("no answer")
+		return true, nil, errors.New("no response")
 	})
-	require.EqualError(t, c.RequirePermissions(t.Context(), permissions), "check the user's permissions: no answer")
+	require.EqualError(t, c.RequirePermissions(t.Context(), permissions), "check the user's permissions: no response")
 }
 
 func TestNamespaces(t *testing.T) {

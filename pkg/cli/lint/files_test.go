@@ -25,7 +25,7 @@ func TestWhichFilesCount(t *testing.T) {
 		"beside resources":        {map[string]string{"s.yaml": good, "c.yaml": "kind: Component\n"}, "c.yaml:1: apiVersion: missing; write dapr.io/v1alpha1\n"},
 		"files of other programs": {map[string]string{"s.yaml": good, "a/c.yaml": "a: [ }", "a/snap.yaml": "apps:\n  a: {}\n"}, ""},
 		"only a broken file":      {map[string]string{"c.yaml": "kind: Component\n"}, "c.yaml:1: apiVersion: missing; write dapr.io/v1alpha1\n"},
-		"hidden folders":          {map[string]string{".components/c.yaml": bad, ".cache/c.yaml": bad}, filepath.Join(".components", typo)},
+		"hidden directories":      {map[string]string{".components/c.yaml": bad, ".cache/c.yaml": bad}, filepath.Join(".components", typo)},
 		"two Configurations":      {map[string]string{"a.yaml": config, "b.yaml": config}, ""},
 	} {
 		t.Run(name, func(t *testing.T) { require.Equal(t, tt.want, check(t, tt.files)) })

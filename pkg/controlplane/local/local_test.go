@@ -158,5 +158,5 @@ func TestUnused(t *testing.T) {
 	defer l.lock.Close()
 	require.False(t, l.unused(time.Minute))
 	require.NoError(t, os.Remove(l.dir))
-	require.True(t, l.unused(time.Minute), "the folder is gone")
+	require.True(t, l.unused(time.Minute), "the directory is gone")
 }

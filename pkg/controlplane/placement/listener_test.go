@@ -120,7 +120,7 @@ func TestProbesAddNoReplicas(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, conn.SetReadDeadline(time.Now().Add(patience)))
 		_, err = bufio.NewReader(conn).ReadString('\n')
-		require.NoError(t, err, "the probe is answered")
+		require.NoError(t, err, "the probe gets a response")
 		require.NoError(t, conn.Close())
 	}
 	layer := &peerLayer{dial: new(net.Dialer).DialContext}

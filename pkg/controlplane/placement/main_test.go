@@ -513,7 +513,7 @@ func TestIdentities(t *testing.T) {
 			return err
 		}
 		own := identity(t, authority, "dapr-system", security.Placement)
-		eventually.True(t, func() bool { return ask(own) == nil }, "placement gets an answer")
+		eventually.True(t, func() bool { return ask(own) == nil }, "placement gets a response")
 		for _, p := range []*security.Provider{a, identity(t, authority, "shop", security.Placement)} {
 			require.Error(t, ask(p), "%s", p.ID())
 		}

@@ -72,7 +72,7 @@ func TestDeletingAWorkflowsReminderSharesTheNextWrite(t *testing.T) {
 		deleted := make(chan error, 1)
 		go func() { deleted <- w.delete(first) }()
 		synctest.Wait()
-		assert.Empty(t, deleted, "the answer comes only when the deletion is stored")
+		assert.Empty(t, deleted, "the response comes only when the deletion is stored")
 		w.schedule(second, in("1h"))
 		require.NoError(t, <-deleted)
 		require.NoError(t, w.delete(second), "it needs no other write")

@@ -414,7 +414,7 @@ func TestStartsThatFail(t *testing.T) {
 		{"keys without a source", []string{"--config", config("{tokenValidators: [{name: jwks}]}")}, 1, `token validator jwks: option source is missing`},
 		{"keys with a typo", []string{"--config", config("{tokenValidators: [{name: jwks, options: {sorce: x}}]}")}, 1, `token validator jwks: unknown option "sorce"; did you mean source?`},
 		{"keys that are none", []string{"--config", config("{tokenValidators: [{name: jwks, options: {source: x}}]}"), "--issuer-credentials", t.TempDir()}, 1, `token validator jwks: `},
-		{"folder that is a file", []string{"--issuer-credentials", filepath.Join(file, "certs")}, 1, `--issuer-credentials`},
+		{"directory that is a file", []string{"--issuer-credentials", filepath.Join(file, "certs")}, 1, `--issuer-credentials`},
 		{"half of a bundle", []string{"--issuer-credentials", partial}, 1, `directory ` + partial + `: issuer.crt is missing, but other parts exist`},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -210,6 +210,6 @@ func TestServeGRPCDrains(t *testing.T) {
 	<-entered
 	cancel()
 	close(leave)
-	require.NoError(t, <-response, "a call that has begun is answered")
+	require.NoError(t, <-response, "a call that has begun gets a response")
 	require.NoError(t, <-done)
 }

@@ -20,7 +20,7 @@ func TestADeactivationIsRepeatedOnceAfterABrokenConnection(t *testing.T) {
 	}{
 		"one break":  {breaks: 1, status: http.StatusOK, requests: 2},
 		"many":       {breaks: 9, status: http.StatusOK, requests: 2, fails: true},
-		"an answer":  {status: http.StatusInternalServerError, requests: 1, fails: true},
+		"a response": {status: http.StatusInternalServerError, requests: 1, fails: true},
 		"no failure": {status: http.StatusOK, requests: 1},
 	} {
 		t.Run(name, func(t *testing.T) {

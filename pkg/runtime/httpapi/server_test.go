@@ -741,7 +741,7 @@ func TestAbortedAnswer(t *testing.T) {
 		_, err = io.ReadAll(resp.Body)
 		resp.Body.Close()
 	}
-	require.Error(t, err, "a broken answer looks whole")
+	require.Error(t, err, "a broken response looks whole")
 	require.Contains(t, log.String(), "code=ERR_X", "the client does not learn the reason, so the log has it")
 }
 

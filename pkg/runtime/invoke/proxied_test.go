@@ -85,11 +85,11 @@ func TestDeclaredRetriesOfProxiedCalls(t *testing.T) {
 			begins   bool // the response has a header before it fails
 			calls    int
 		}{
-			"the last attempt's status":  {code: codes.Aborted, calls: 3},
-			"the request is sent again":  {code: codes.Aborted, succeeds: 2, calls: 2},
-			"another status":             {code: codes.NotFound, calls: 1},
-			"a large request":            {code: codes.Aborted, size: 40, calls: 3},
-			"after the answer has begun": {code: codes.Aborted, begins: true, calls: 1},
+			"the last attempt's status":    {code: codes.Aborted, calls: 3},
+			"the request is sent again":    {code: codes.Aborted, succeeds: 2, calls: 2},
+			"another status":               {code: codes.NotFound, calls: 1},
+			"a large request":              {code: codes.Aborted, size: 40, calls: 3},
+			"after the response has begun": {code: codes.Aborted, begins: true, calls: 1},
 		} {
 			t.Run(id+"/"+name, func(t *testing.T) {
 				callee.calls.Store(0)

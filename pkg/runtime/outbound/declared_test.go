@@ -45,7 +45,7 @@ func TestFailedAnswersAreRepeated(t *testing.T) {
 	}
 	got, err := outbound.Call(t.Context(), declared(resiliency.Policies{Retry: &resiliency.Policy{MaxRetries: 2}}), 0, f)
 	require.NoError(t, err)
-	require.Equal(t, 503, got.status, "the caller gets the last answer")
+	require.Equal(t, 503, got.status, "the caller gets the last response")
 	require.Equal(t, 3, calls)
 	require.Equal(t, 2, closed, "the others are closed")
 }

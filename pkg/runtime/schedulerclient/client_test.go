@@ -179,7 +179,7 @@ func TestAReplacedStreamAnswersItsFirings(t *testing.T) {
 	require.NoError(t, current.call.Send(&schedulerv1.WatchJobsResponse{Id: 4, Metadata: c.ReminderMetadata("A", "1")}))
 	require.Equal(t, schedulerv1.WatchJobsRequestResultStatus_FAILED, next(t, current.results).GetStatus())
 	current.fire(t, 5, "back")
-	require.Nil(t, next(t, current.results), "the stream ends without an answer")
+	require.Nil(t, next(t, current.results), "the stream ends without a response")
 	require.Equal(t, []string{"A", "B"}, next(t, m.streams).initial.GetActorTypes())
 }
 

@@ -42,5 +42,5 @@ func TestReachActorStore(t *testing.T) {
 		return <-result
 	}
 	require.ErrorIs(t, hangingProbe(func() {}), context.Canceled)
-	require.NoError(t, hangingProbe(func() { require.NoError(t, write()) }), "a store that answers others is only busy")
+	require.NoError(t, hangingProbe(func() { require.NoError(t, write()) }), "a store that responds to others is only busy")
 }

@@ -193,6 +193,6 @@ func TestARetryThatFindsItsOwnWriteIsNoConflict(t *testing.T) {
 		require.True(t, state.Unanswered(err), key)
 
 		err = b.Save(ctx, "s", saves)
-		require.Equal(t, http.StatusConflict, apierror.From(err).HTTP, "%s: all attempts have got an answer", key)
+		require.Equal(t, http.StatusConflict, apierror.From(err).HTTP, "%s: all attempts have got a response", key)
 	}
 }

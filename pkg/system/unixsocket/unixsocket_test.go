@@ -69,7 +69,7 @@ func TestListen(t *testing.T) {
 		require.ErrorContains(t, err, "choose a shorter --unix-domain-socket")
 	})
 
-	t.Run("missing folder", func(t *testing.T) {
+	t.Run("missing directory", func(t *testing.T) {
 		_, err := unixsocket.Listen(filepath.Join(dir, "none", "s"))
 		require.ErrorContains(t, err, "unix socket "+filepath.Join(dir, "none", "s"))
 	})

@@ -100,7 +100,7 @@ func Check(writes []Write, promises []Promise, last map[string]Value) (problems 
 		case p.Count == 0:
 			report("lost reminder: %s of %s", p.Cause, p.Actor)
 		default:
-			report("lost increment: %s of %s, which was answered with %d", p.Cause, p.Actor, p.Count)
+			report("lost increment: %s of %s, whose response was %d", p.Cause, p.Actor, p.Count)
 		}
 	}
 	return problems

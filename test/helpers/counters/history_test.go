@@ -25,7 +25,7 @@ func TestCheck(t *testing.T) {
 		Check(slices.Concat(writes, []Write{{"a", "host-2", "call-4", Value{2, 2}, true}}), promises, end))
 	require.Equal(t, []string{"lost write: count 4 of a by host-1", "lost reminder: reminder-1 of a"},
 		Check(writes, promises, last(Value{3, 4})))
-	require.Equal(t, []string{"lost increment: call-3 of a, which was answered with 2", "lost increment: call-1 of a, which was answered with 2"},
+	require.Equal(t, []string{"lost increment: call-3 of a, whose response was 2", "lost increment: call-1 of a, whose response was 2"},
 		Check(writes, []Promise{{"a", "call-3", 2}, {"a", "call-1", 2}}, end))
 	require.Equal(t, []string{"lost reminder: reminder-2 of b"}, Check(writes, []Promise{{"b", "reminder-2", 0}}, end))
 	require.Contains(t, Check(writes, promises, last(Value{9, 5})), "wrong value: nobody has written {Count:9 Write:5} for a")

@@ -129,7 +129,7 @@ func awaitRedis(tb testing.TB, address, want string, command ...any) (response s
 	defer client.Close()
 	err := waitUntilReady(func() (err error) {
 		if response, err = client.Do(tb.Context(), command...).Text(); err == nil && !strings.Contains(response, want) {
-			err = fmt.Errorf("answered %q", response)
+			err = fmt.Errorf("responded with %q", response)
 		}
 		return err
 	}, nil)

@@ -341,7 +341,7 @@ func talk(address, line, want string) error {
 		return err
 	}
 	if string(response) != want {
-		return fmt.Errorf("answered %q", response)
+		return fmt.Errorf("responded with %q", response)
 	}
 	return nil
 }

@@ -173,7 +173,7 @@ func call(ctx context.Context, as, claim, method, address string, out io.Writer)
 		return err
 	}
 	defer response.Close()
-	fmt.Fprintln(out, "answered", response.Status)
+	fmt.Fprintln(out, "status", response.Status)
 	return nil
 }
 

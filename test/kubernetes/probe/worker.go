@@ -83,7 +83,7 @@ func callSession(ctx context.Context, app, session string) error {
 	defer resp.Body.Close()
 	name, err := io.ReadAll(resp.Body)
 	if err == nil && string(name) != session {
-		err = fmt.Errorf("the answer is %s: %s", resp.Status, name)
+		err = fmt.Errorf("the response is %s: %s", resp.Status, name)
 	}
 	return err
 }

@@ -262,7 +262,7 @@ type faulty struct {
 	of *activation
 }
 
-var errNoResponse = errors.New("no answer")
+var errNoResponse = errors.New("no response")
 
 func (f faulty) TransactActorKeys(ctx context.Context, actorType, id string, operations []state.Operation) error {
 	knew := slices.Clone(f.of.knows)

@@ -39,7 +39,7 @@ func TestFlags(t *testing.T) {
 			},
 			nil,
 		},
-		"folders of resources, repeated and listed": {
+		"directories of resources, repeated and listed": {
 			[]string{"--resources-path", "a,b", "--resources-path", "c"},
 			func(o *runner.RunOptions) { o.ResourcesPaths = []string{"a", "b", "c"} },
 			nil,

@@ -141,7 +141,7 @@ func TestDeployedApp(t *testing.T) {
 		s.deployed.awaitSeen(t, "third\n")
 	})
 	t.Run("actors and workflows run in the pods", func(t *testing.T) {
-		eventually.True(t, func() bool { return l.Call(http.MethodPut, "/v1.0/actors/cart/1/method/who", "").Body == "pod" }, "the actor answers")
+		eventually.True(t, func() bool { return l.Call(http.MethodPut, "/v1.0/actors/cart/1/method/who", "").Body == "pod" }, "the actor responds")
 		res, err := l.InvokeActor(ctx, &runtimev1.InvokeActorRequest{ActorType: "cart", ActorId: "2", Method: "who"})
 		require.NoError(t, err)
 		require.Equal(t, "pod", string(res.GetData()))
@@ -367,7 +367,7 @@ func TestTokens(t *testing.T) {
 	pod := s.pod(joinapi.ModeDeployed)
 	l := mustOpen(t, s.target(pod), &app{name: "one"})
 	require.Equal(t, 401, l.Call(http.MethodGet, "/v1.0/state/store/a", "").Status)
-	t.Run("an answer before the end of the request does not spoil the next one", func(t *testing.T) {
+	t.Run("a response before the end of the request does not spoil the next one", func(t *testing.T) {
 		conn, err := net.Dial("tcp", strings.TrimPrefix(l.URL, "http://"))
 		require.NoError(t, err)
 		defer conn.Close()

@@ -196,10 +196,10 @@ func TestFailedInitChangesNothing(t *testing.T) {
 			source: damaged,
 			err:    "this copy of dapr is damaged",
 		},
-		"a file where a folder must be": {
+		"a file where a directory must be": {
 			before: func(t *testing.T, l layout.Layout) {
 				t.Helper()
-				write(t, l.Data(), "not a folder")
+				write(t, l.Data(), "not a directory")
 			},
 			source: func(t *testing.T) Source { t.Helper(); return testSource(t, "1.0.0") },
 			err:    "is a file, but must be a directory",

@@ -53,7 +53,7 @@ func TestProgramsThatOthersCanReplaceAreNotRun(t *testing.T) {
 
 func TestARuntimeDirectoryThatTheUserCannotWriteTo(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("there is no folder that root cannot write to")
+		t.Skip("there is no directory that root cannot write to")
 	}
 	_, err := Init(t.Context(), layout.Layout{Root: "/sys/" + layout.FolderName}, testSource(t, "1.0.0"), InitOptions{})
 	require.ErrorContains(t, err, "you cannot write to the runtime directory: choose another with --runtime-path DIR or the environment variable DAPR_RUNTIME_PATH: ")

@@ -213,7 +213,7 @@ func TestRequestStopEndsOtherPrograms(t *testing.T) {
 func TestABatchFileGetsItsArguments(t *testing.T) {
 	program, err := os.Executable()
 	require.NoError(t, err)
-	dir := filepath.Join(t.TempDir(), "a folder")
+	dir := filepath.Join(t.TempDir(), "a directory")
 	require.NoError(t, os.Mkdir(dir, 0o700))
 	file := filepath.Join(dir, "app.cmd")
 	require.NoError(t, os.WriteFile(file, []byte("@\""+program+"\" "+roleSay+" %*\r\n"), 0o600))

@@ -301,7 +301,7 @@ func TestDiagnoseOtherSDKs(t *testing.T) {
 		"mismatch of a child":    {fails("Sub-orchestration task #2 failed: " + ofChild), ""},
 		"another workflow":       {fails("Orchestrator 'ship' does not exist."), ""},
 		"unknown step":           {fails("A previous execution called callActivity with ID=77 but"), ""},
-		"answer too large":       {stalls + `failureDetails {errorType: "AnswerTooLarge"}}}`, ""},
+		"response too large":     {stalls + `failureDetails {errorType: "AnswerTooLarge"}}}`, ""},
 	} {
 		assert.Equal(t, c.want, describe(replay.Diagnose(past, news, respond(t, c.response))), name)
 	}

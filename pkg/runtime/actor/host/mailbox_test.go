@@ -97,7 +97,7 @@ func TestTheTimeOutBeginsWithTheTurn(t *testing.T) {
 func TestATurnWhoseConnectionBrokeCanWriteUntilTheNext(t *testing.T) {
 	for name, c := range map[string]struct{ end, want error }{
 		"a broken connection": {io.ErrUnexpectedEOF, fenced.ErrLost},
-		"an answer":           {resiliency.StatusError(http.StatusInternalServerError), nil},
+		"a response":          {resiliency.StatusError(http.StatusInternalServerError), nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newCluster(t).add(host.Settings{}, host.Options{})
@@ -143,7 +143,7 @@ func TestACancelledTurnCannotWrite(t *testing.T) {
 				const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 				require.ErrorIs(t, s.call(t.Context(), "1", "slow", "Traceparent", parent), outbound.ErrTimeout)
 				require.NoError(t, s.call(t.Context(), "1", "next", "Traceparent", parent))
-				require.NoError(t, write("next", "2"), "a turn that has answered may leave work behind")
+				require.NoError(t, write("next", "2"), "a turn that has responded may leave work behind")
 				require.ErrorIs(t, write("slow", "1"), fenced.ErrLost)
 				synctest.Wait()
 				require.Equal(t, []string{"1 slow", "1 next", "1 is lost"}, s.seen())

@@ -240,7 +240,7 @@ func TestHashedActivitiesWaitForTheirReplica(t *testing.T) {
 		assert.Empty(t, c.running(t))
 		counts := c.finish(t, first)
 		assert.Equal(t, 6, counts["b"]+counts["c"])
-		assert.LessOrEqual(t, counts["c"], 1, "until all replicas have answered")
+		assert.LessOrEqual(t, counts["c"], 1, "until all replicas have responded")
 	})
 }
 

@@ -431,7 +431,7 @@ func (s *sidecar) ReindexActors(context.Context, string, string) error { return 
 func (s *sidecar) MaxPayload() int { return maxPayload }
 
 func (s *sidecar) Delayed(id string) (workers.Delay, bool) {
-	return workers.Delay{Why: "no answer", Remedy: "restart"}, id == "hung"
+	return workers.Delay{Why: "no response", Remedy: "restart"}, id == "hung"
 }
 
 func (s *sidecar) Changes() uint64 { return s.env.deployed.Load() }

@@ -430,6 +430,6 @@ func TestWhatKeepsFailingIsNamed(t *testing.T) {
 
 		troubles, err = env.engine().Troubles(t.Context(), "hung")
 		require.NoError(t, err)
-		assert.Equal(t, []engine.Trouble{{Error: "no answer", Remedy: "restart"}}, troubles)
+		assert.Equal(t, []engine.Trouble{{Error: "no response", Remedy: "restart"}}, troubles)
 	})
 }

@@ -263,7 +263,7 @@ func TestSilence(t *testing.T) {
 	defer cases.Wait()
 	run := func(name string, test func(*testing.T)) { cases.Go(func() { t.Run(name, test) }) }
 
-	run("an upgrade is not answered", func(t *testing.T) {
+	run("an upgrade gets no response", func(t *testing.T) {
 		t.Helper()
 		c := &cluster{webSocket: func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }}
 		_, err := Open(t.Context(), c.config(t), "team", "shop-1")

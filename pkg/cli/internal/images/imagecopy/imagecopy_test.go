@@ -58,7 +58,7 @@ func TestUnpack(t *testing.T) {
 		require.ErrorContains(t, err, want)
 		written, err := os.ReadDir(parent)
 		require.NoError(t, err)
-		require.Len(t, written, 1, "nothing is written outside the folder")
+		require.Len(t, written, 1, "nothing is written outside the directory")
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package agenttools is the MCP server of "dapr mcp". Its tools give a coding agent what the dashboard shows, from
-// the same source. A tool returns a response, and only answer.render turns data into text.
+// the same source. A tool returns a response, and only resp.render turns data into text.
 package agenttools
 
 import (

@@ -59,7 +59,7 @@ func TestHolderTakesItsFirstSessionForItsApp(t *testing.T) {
 		publish(name)
 		require.Equal(t, "/event/"+name, rig.Next(t, events))
 		require.Equal(t, name, shop.whoResponds("a=b"))
-		shop.Await("the actor answers", func() bool { return shop.Call(http.MethodPut, "/v1.0/actors/"+name+"/1/method/who", "").Body == name })
+		shop.Await("the actor responds", func() bool { return shop.Call(http.MethodPut, "/v1.0/actors/"+name+"/1/method/who", "").Body == name })
 	}
 	unready("no session is open")
 	assert.Contains(t, shop.whoResponds("a=b"), "not listening")

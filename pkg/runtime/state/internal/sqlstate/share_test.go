@@ -119,7 +119,7 @@ func TestSharer(t *testing.T) {
 			require.NoError(s.t, <-b)
 		})
 	}
-	withSharing(t, "a lost answer fails all", func(s *sharing) {
+	withSharing(t, "a lost response fails all", func(s *sharing) {
 		a, b := s.begin(s.t.Context(), "a"), s.begin(s.t.Context(), "b")
 		s.respond(both, io.ErrUnexpectedEOF)
 		require.ErrorIs(s.t, <-a, io.ErrUnexpectedEOF)
