@@ -112,7 +112,7 @@ func TestSecretsAreHidden(t *testing.T) {
 	})
 	r := redact.New([]string{"DAPR_API_TOKEN=S3CRET-variable", "DB=postgres://me:S3CRET-url@db", "PROXY=http://me:none@proxy"}, project)
 	show := func(value string) string {
-		return resp{items: []any{object{"data", payload([]byte(value))}}}.render(r)
+		return response{items: []any{object{"data", payload([]byte(value))}}}.render(r)
 	}
 	for _, value := range []string{
 		"S3CRET-setting", "a S3CRET-stored b", `{"S3CRET-dotenv": 1}`, `["S3CRET\u002dvariable"]`, "S3CRET-url", `[1234567890]`,
@@ -130,8 +130,8 @@ func TestSecretsAreHidden(t *testing.T) {
 }
 
 func TestADeadLetterHasNoStartOfASecret(t *testing.T) {
-	response := strings.Repeat("x ", keptResponse/2-3) + "S3CRET"
-	assert.Contains(t, resp{long: true, items: []any{describeEvent(topicapi.Event{Origin: &topicapi.Origin{Answer: response}})}}.render(redact.Redactor{}), `x …"`)
+	body := strings.Repeat("x ", keptResponse/2-3) + "S3CRET"
+	assert.Contains(t, response{long: true, items: []any{describeEvent(topicapi.Event{Origin: &topicapi.Origin{Answer: body}})}}.render(redact.Redactor{}), `x …"`)
 }
 
 func TestEncodedSecretsAreHidden(t *testing.T) {
@@ -185,7 +185,7 @@ func FuzzDataStaysInItsBlock(f *testing.F) {
 	f.Add(strings.Repeat("é\x00", shortField), pageSize+1)
 	f.Fuzz(func(t *testing.T, data string, n int) {
 		value := object{"key", data, "value", payload([]byte(data)), "text", data}
-		a := resp{title: "Title.", about: []any{value}, problem: fmt.Errorf("%s", data), long: n%2 == 0, items: []any{value}}
+		a := response{title: "Title.", about: []any{value}, problem: fmt.Errorf("%s", data), long: n%2 == 0, items: []any{value}}
 		for range min(n, 2*pageSize) {
 			a.items = append(a.items, value)
 		}
@@ -207,7 +207,7 @@ func TestSkipReachesEveryItemOnce(t *testing.T) {
 		all = append(all, fmt.Sprintf("item-%d %s", i, strings.Repeat("x ", i*100)))
 	}
 	for skip := uint16(0); ; {
-		a := resp{long: true, whole: "Ask for one."}
+		a := response{long: true, whole: "Ask for one."}
 		list(&a, all, skip, func(text string) any { return object{"text", text} })
 		text := a.render(redact.Redactor{})
 		seen = append(seen, regexp.MustCompile(`item-\d+`).FindAllString(text, -1)...)

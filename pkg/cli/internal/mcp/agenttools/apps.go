@@ -40,7 +40,7 @@ func (c *call) system(ctx context.Context) (attention.System, error) {
 	return attention.Look(ctx, c.Source, &c.monitor)
 }
 
-func needsAttention(ctx context.Context, c *call, in paged) (resp, error) {
+func needsAttention(ctx context.Context, c *call, in paged) (response, error) {
 	var findings, items []attention.Item
 	var pending bool
 	var group panics.Group
@@ -54,10 +54,10 @@ func needsAttention(ctx context.Context, c *call, in paged) (resp, error) {
 	}
 	_ = group.Wait() // it does not fail
 	if err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	items = append(items, findings...)
-	a := resp{
+	a := response{
 		title: fmt.Sprintf("Found %s among %s, errors first.", quantity.Count(len(items), "problem"), quantity.Count(len(s.Rows), "app")),
 		whole: `The call in "details" has more.`, next: `Make the call in the field "details" of an item.`,
 	}
@@ -103,12 +103,12 @@ func detailsAt(i attention.Item, s attention.System) object {
 	return details("doctor")
 }
 
-func listApps(ctx context.Context, c *call, in appsInput) (resp, error) {
+func listApps(ctx context.Context, c *call, in appsInput) (response, error) {
 	s, err := c.system(ctx)
 	if err != nil {
-		return resp{}, err
+		return response{}, err
 	}
-	a := resp{title: quantity.Count(len(s.Rows), "app") + ".", problem: s.Problem, whole: "Give app.", next: `Give app to describe one, or call "attention".`}
+	a := response{title: quantity.Count(len(s.Rows), "app") + ".", problem: s.Problem, whole: "Give app.", next: `Give app to describe one, or call "attention".`}
 	if len(s.Rows) == 0 {
 		a.title, a.next = "No app is running.", noApps
 	}
@@ -183,9 +183,9 @@ func appFacts(row attention.App, edges map[traffic.Edge]traffic.Rate) (facts []o
 	return facts
 }
 
-func examine(ctx context.Context, c *call, in paged) (resp, error) {
+func examine(ctx context.Context, c *call, in paged) (response, error) {
 	found := attention.Examine(ctx, c.Source, "dapr doctor")
-	a := resp{
+	a := response{
 		title: fmt.Sprintf("%s, and %s passed.", quantity.Count(len(found.Problems), "problem"), quantity.Count(len(found.Passed), "check")),
 		long:  true, whole: `"dapr doctor" prints them.`, omitted: `the checks that passed. "dapr doctor" prints them.`,
 		next: `Apply the fix of each problem, and call again. "lint" checks the project's files.`,

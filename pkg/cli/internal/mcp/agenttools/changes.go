@@ -60,27 +60,27 @@ func asksForSecrets(method string) bool {
 	return false
 }
 
-func invoke(ctx context.Context, c *call, in invokeInput) (resp, error) {
+func invoke(ctx context.Context, c *call, in invokeInput) (response, error) {
 	verb := cmp.Or(strings.ToUpper(in.Verb), http.MethodPost)
 	verbs := []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete}
 	if err := cmp.Or(given("app", in.App, "method", in.Method), oneOf("verb", verb, verbs...), inPath("method", in.Method)); err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	if asksForSecrets(in.Method) {
-		return resp{}, usage("method is a route of the secrets API, and these tools never return secrets")
+		return response{}, usage("method is a route of the secrets API, and these tools never return secrets")
 	}
 	client, stop, err := c.connect(ctx, in.App)
 	if err != nil {
-		return resp{}, notSentError{err}
+		return response{}, notSentError{err}
 	}
 	defer stop()
-	response, err := client.Invoke(ctx, sidecarapi.Call{AppID: in.App, Method: in.Method, Verb: verb, Data: []byte(in.Data)})
+	stream, err := client.Invoke(ctx, sidecarapi.Call{AppID: in.App, Method: in.Method, Verb: verb, Data: []byte(in.Data)})
 	if err != nil {
-		return resp{}, err
+		return response{}, err
 	}
-	defer response.Close()
-	body, err := io.ReadAll(io.LimitReader(response, maxResponse+1))
-	a := resp{
+	defer stream.Close()
+	body, err := io.ReadAll(io.LimitReader(stream, maxResponse+1))
+	a := response{
 		title: "The app responded with success.", items: []any{object{"response", payload(body)}}, long: true, whole: `"dapr invoke" prints it, but calls the app again.`,
 		next: `"traces" and "logs" show what the call did.`,
 	}
@@ -99,19 +99,19 @@ type publishInput struct {
 	Data   string `json:"data" jsonschema:"the event's data, as JSON text"`
 }
 
-func publish(ctx context.Context, c *call, in publishInput) (resp, error) {
+func publish(ctx context.Context, c *call, in publishInput) (response, error) {
 	if err := cmp.Or(given("app", in.App, "pubsub", in.PubSub, "topic", in.Topic), inPath("pubsub", in.PubSub, "topic", in.Topic)); err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	if !json.Valid([]byte(in.Data)) {
-		return resp{}, usage("data is not JSON: put plain text in double quotes")
+		return response{}, usage("data is not JSON: put plain text in double quotes")
 	}
 	client, stop, err := c.connect(ctx, in.App)
 	if err != nil {
-		return resp{}, notSentError{err}
+		return response{}, notSentError{err}
 	}
 	defer stop()
-	a := resp{title: "The event was published.", next: `"events" shows whether it waits or became a dead letter, and "logs" what the subscribers did.`}
+	a := response{title: "The event was published.", next: `"events" shows whether it waits or became a dead letter, and "logs" what the subscribers did.`}
 	return a, client.Publish(ctx, sidecarapi.Event{Pubsub: in.PubSub, Topic: in.Topic}, []byte(in.Data))
 }
 
@@ -137,23 +137,23 @@ func (in replayInput) selection() ([]string, error) {
 	return in.Positions, nil
 }
 
-func replay(ctx context.Context, c *call, in replayInput) (resp, error) {
+func replay(ctx context.Context, c *call, in replayInput) (response, error) {
 	positions, err := in.selection()
 	if err := cmp.Or(given("topic", in.Topic), inPath("pubsub", in.PubSub, "topic", in.Topic), err); err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	all, err := c.Sidecars(ctx, "")
 	if err != nil {
-		return resp{}, notSentError{err}
+		return response{}, notSentError{err}
 	}
 	subscriber, err := topics.Find(ctx, all, topics.Selection{PubSub: in.PubSub, Topic: in.Topic, AppID: in.App}, true)
 	if err != nil {
-		return resp{}, notSentError{err}
+		return response{}, notSentError{err}
 	}
 	results, err := subscriber.By(topicapi.ByPosition).Replay(ctx, positions)
 	tried := len(results)
 	failed := slices.DeleteFunc(results, func(r topicapi.Result) bool { return r.Error == "" })
-	a := resp{
+	a := response{
 		title: fmt.Sprintf("The app processed %d of %s.", tried-len(failed), quantity.Count(tried, "dead letter")), problem: err, failed: err != nil,
 		whole: `The app's "logs" may have more.`, next: `"events" with of=dead-letters shows those that are left.`,
 	}
@@ -167,11 +167,11 @@ type restartInput struct {
 	App string `json:"app" jsonschema:"app ID"`
 }
 
-func restart(ctx context.Context, c *call, in restartInput) (resp, error) {
+func restart(ctx context.Context, c *call, in restartInput) (response, error) {
 	if err := given("app", in.App); err != nil {
-		return resp{}, err
+		return response{}, err
 	}
-	a := resp{title: "The app was restarted.", next: `"apps" shows its health, and "logs" its output.`}
+	a := response{title: "The app was restarted.", next: `"apps" shows its health, and "logs" its output.`}
 	if stopped, ok := appcontrol.Absent(c.Source, in.App); ok {
 		if len(stopped.WaitsFor) > 0 {
 			return a, usage("the app has not started yet: it waits for %s", strings.Join(stopped.WaitsFor, ", "))
@@ -211,22 +211,22 @@ func (in steerInput) validate() error {
 	return cmp.Or(oneOf("action", in.Action, actions...), given(required...), inPath("id", in.ID))
 }
 
-func steer(ctx context.Context, c *call, in steerInput) (resp, error) {
+func steer(ctx context.Context, c *call, in steerInput) (response, error) {
 	if err := in.validate(); err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	change := workflows.Change{Action: in.Action, FromFirstTask: in.EventID == nil}
 	change.Event, change.EventID = in.Name, *cmp.Or(in.EventID, new(uint32))
 	if in.Data != "" {
 		data, err := workflows.ParseData(in.Data)
 		if err != nil {
-			return resp{}, usage("data: %w", err)
+			return response{}, usage("data: %w", err)
 		}
 		change.Data = &data
 	}
 	app, err := c.workflows(ctx, in.App)
 	if err != nil {
-		return resp{}, notSentError{err}
+		return response{}, notSentError{err}
 	}
 	defer app.Close()
 	var result workflows.Result
@@ -235,7 +235,7 @@ func steer(ctx context.Context, c *call, in steerInput) (resp, error) {
 	} else {
 		result = app.Apply(ctx, change, in.ID)
 	}
-	a := resp{title: "Done.", about: []any{object{"id", cmp.Or(result.NewID, in.ID), "skipped", result.Skipped}}, long: true, next: `"workflows" with this id shows its status.`}
+	a := response{title: "Done.", about: []any{object{"id", cmp.Or(result.NewID, in.ID), "skipped", result.Skipped}}, long: true, next: `"workflows" with this id shows its status.`}
 	switch {
 	case result.Skipped != "":
 		a.title = "There was nothing to do."

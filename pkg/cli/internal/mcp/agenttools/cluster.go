@@ -17,7 +17,7 @@ func (s *server) kubeContext() string {
 }
 
 // nameCluster makes the context the first line of a response's data.
-func (s *server) nameCluster(a *resp) {
+func (s *server) nameCluster(a *response) {
 	name := s.kubeContext()
 	if name == "" {
 		return
@@ -37,14 +37,14 @@ func (d destination) meant() string { return d.Context }
 
 // addChange adds a tool that refuses a change which is meant for another cluster.
 func addChange[In interface{ meant() string }](s *server, tool *mcp.Tool, h handler[In]) {
-	add(s, tool, withSource(func(ctx context.Context, c *call, in In) (resp, error) {
+	add(s, tool, withSource(func(ctx context.Context, c *call, in In) (response, error) {
 		switch actual := c.kubeContext(); {
 		case in.meant() == "" || in.meant() == actual:
 			return h(ctx, c, in)
 		case actual == "":
-			return resp{}, usage("context is %q, but this server changes the apps of this machine: the user must start it with -k", in.meant())
+			return response{}, usage("context is %q, but this server changes the apps of this machine: the user must start it with -k", in.meant())
 		default:
-			return resp{}, usage("context is %q, but this server changes %q: ask the user, who can start it with --kubeconfig and --context", in.meant(), actual)
+			return response{}, usage("context is %q, but this server changes %q: ask the user, who can start it with --kubeconfig and --context", in.meant(), actual)
 		}
 	}))
 }

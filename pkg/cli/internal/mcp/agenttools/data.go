@@ -42,24 +42,24 @@ type eventsInput struct {
 	paged
 }
 
-func readEvents(ctx context.Context, c *call, in eventsInput) (resp, error) {
+func readEvents(ctx context.Context, c *call, in eventsInput) (response, error) {
 	if err := cmp.Or(oneOf("of", in.Of, topicapi.DeadLetters, topicapi.Waiting, topicapi.Stored, attention.OfDelayed), inPath("pubsub", in.PubSub, "topic", in.Topic)); err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	if in.Of == attention.OfDelayed || in.Key != "" {
 		return readDelayed(ctx, c, in)
 	}
 	all, err := c.Sidecars(ctx, "")
 	if err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	q := topics.Query{Selection: topics.Selection{PubSub: in.PubSub, Topic: in.Topic, AppID: in.App}, Of: in.Of}
 	if in.Topic == "" {
 		subscribers, err := topics.List(ctx, all, q.Selection)
 		if len(subscribers) == 0 && err != nil {
-			return resp{}, err
+			return response{}, err
 		}
-		a := resp{
+		a := response{
 			title: quantity.Count(len(subscribers), "subscription") + ".", problem: err, whole: `"dapr topics" prints them.`,
 			next: "Give topic, app and of=dead-letters or of=waiting to see events. of=delayed counts those that were published for later.",
 		}
@@ -77,13 +77,13 @@ func readEvents(ctx context.Context, c *call, in eventsInput) (resp, error) {
 		}
 		page, err := topics.Peek(ctx, all, q)
 		if err != nil {
-			return resp{}, err
+			return response{}, err
 		}
 		events = append(events, slices.DeleteFunc(page.Events, func(e topicapi.Event) bool { return in.Position != "" && e.Position != in.Position })...)
 		q.Of, q.After = page.Of, page.Next
 		more = page.Next != "" && len(events) < wanted(in.Skip) && (in.Position == "" || len(events) == 0)
 	}
-	a := resp{title: "Events, oldest first. None was consumed.", about: []any{object{"of", q.Of}}, whole: "Give position.", next: `Pass an event's trace to "traces" as id, or read the subscriber's "logs".`}
+	a := response{title: "Events, oldest first. None was consumed.", about: []any{object{"of", q.Of}}, whole: "Give position.", next: `Pass an event's trace to "traces" as id, or read the subscriber's "logs".`}
 	if len(events) == 0 {
 		a.title, a.next = "No such events.", "Give another value for of, or leave out topic to see the counts."
 	} else if q.Of == topicapi.Stored && in.Of == "" {
@@ -125,27 +125,27 @@ type stateInput struct {
 	paged
 }
 
-func readState(ctx context.Context, c *call, in stateInput) (resp, error) {
+func readState(ctx context.Context, c *call, in stateInput) (response, error) {
 	if err := cmp.Or(given("app", in.App), inPath("store", in.Store, "key", in.Key)); err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	all, err := c.Sidecars(ctx, in.App)
 	if err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	app, err := states.Open(ctx, all)
 	if err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	defer app.Close()
 	store, err := app.Store(ctx, in.Store)
 	if err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	describe := func(key string, v states.Value) object {
 		return object{"key", key, "value", payload(v.Data), "etag", v.ETag, "expires", v.Expires}
 	}
-	a := resp{title: "Keys and values.", about: []any{object{"store", store.Name}}, whole: "Give key.", next: `Give key for one value, or prefix to narrow the list. "actors" has the state of actors.`}
+	a := response{title: "Keys and values.", about: []any{object{"store", store.Name}}, whole: "Give key.", next: `Give key for one value, or prefix to narrow the list. "actors" has the state of actors.`}
 	if in.Key != "" {
 		v, err := store.Get(ctx, in.Key)
 		a.title, a.items, a.long, a.whole = "One value.", []any{describe(in.Key, v)}, true, `"dapr state get" prints it.`
@@ -176,28 +176,28 @@ type actorsInput struct {
 	paged
 }
 
-func readActors(ctx context.Context, c *call, in actorsInput) (resp, error) {
+func readActors(ctx context.Context, c *call, in actorsInput) (response, error) {
 	if err := inPath("type", in.Type, "id", in.ID, "key", in.Key); err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	if in.ID != "" && in.Type == "" || in.Key != "" && in.ID == "" {
-		return resp{}, usage("id needs type, and key needs id")
+		return response{}, usage("id needs type, and key needs id")
 	}
 	if actors.IsInternal(in.Type) { // its state has the inputs of workflows in a form that cannot be redacted
-		return resp{}, usage(`this type belongs to the workflow engine: use the tool "workflows"`)
+		return response{}, usage(`this type belongs to the workflow engine: use the tool "workflows"`)
 	}
 	all, err := c.Sidecars(ctx, in.App)
 	if err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	if in.ID != "" {
 		return actorState(ctx, all, in)
 	}
 	found, err := all.List(ctx, in.Type, wanted(in.Skip))
 	if len(found.Hosted) == 0 && err != nil {
-		return resp{}, err
+		return response{}, err
 	}
-	a := resp{title: quantity.Count(found.Total, "active actor") + ".", problem: err, whole: `"dapr actor list" prints them.`, next: "Give id for the state of an actor, active or not."}
+	a := response{title: quantity.Count(found.Total, "active actor") + ".", problem: err, whole: `"dapr actor list" prints them.`, next: "Give id for the state of an actor, active or not."}
 	if in.Type != "" {
 		list(&a, found.Actors, in.Skip, same)
 		return a, nil
@@ -213,8 +213,8 @@ func readActors(ctx context.Context, c *call, in actorsInput) (resp, error) {
 	return a, nil
 }
 
-func actorState(ctx context.Context, all actors.Sidecars, in actorsInput) (resp, error) {
-	a := resp{whole: "Give key.", next: `"jobs" with filter=actor/TYPE/ID has its reminders.`}
+func actorState(ctx context.Context, all actors.Sidecars, in actorsInput) (response, error) {
+	a := response{whole: "Give key.", next: `"jobs" with filter=actor/TYPE/ID has its reminders.`}
 	var keys []string
 	if in.Key != "" {
 		keys, a.long, a.whole = []string{in.Key}, true, `"dapr actor state" prints it.`
@@ -232,20 +232,20 @@ type jobsInput struct {
 	paged
 }
 
-func readJobs(ctx context.Context, c *call, in jobsInput) (resp, error) {
+func readJobs(ctx context.Context, c *call, in jobsInput) (response, error) {
 	prefixes, err := schedules.Prefixes(c.Namespace, cmp.Or(in.Filter, schedules.All))
 	if err != nil {
-		return resp{}, usageError{err}
+		return response{}, usageError{err}
 	}
 	slices.Reverse(prefixes) // the few jobs of apps come before the many reminders
 	var notes []string
 	scheduler, stop, err := appcontrol.Scheduler(ctx, c.Source, func(note string) { notes = append(notes, note) })
 	if err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	defer stop()
 	jobs, _, err := scheduler.Page(ctx, prefixes, "", wanted(in.Skip))
-	a := resp{title: "Jobs, reminders and timers.", whole: `"dapr scheduler list" prints them.`, next: `For one with failedAttempts, read the "logs" of its app.`}
+	a := response{title: "Jobs, reminders and timers.", whole: `"dapr scheduler list" prints them.`, next: `For one with failedAttempts, read the "logs" of its app.`}
 	if len(notes) > 0 {
 		a.problem = errors.New(strings.Join(notes, ". "))
 	}

@@ -16,13 +16,13 @@ import (
 const noSuchKey = "No delayed event has this key. It may have been published already."
 
 // readDelayed is the tool events with of=delayed.
-func readDelayed(ctx context.Context, c *call, in eventsInput) (resp, error) {
+func readDelayed(ctx context.Context, c *call, in eventsInput) (response, error) {
 	found := delayedevents.Find(ctx, c.Source, topics.Selection{PubSub: in.PubSub, Topic: in.Topic, AppID: in.App})
 	describe := func(t delayedevents.Topic) any {
 		return object{"topic", t.Topic, "pubsub", t.PubSub, "publisher", t.AppID, "delayed", t.Events, "next", t.Next, "overdue", attention.WhyOverdue(c.Source, t)}
 	}
 	if in.Topic == "" || len(found.Topics) != 1 {
-		a := resp{
+		a := response{
 			title: "Delayed events wait for " + quantity.Count(len(found.Topics), "topic") + ".", problem: found.Unreached, whole: `"dapr topics delayed" prints them.`,
 			next: "Give topic, pubsub and the publisher as app to see the events.",
 		}
@@ -33,7 +33,7 @@ func readDelayed(ctx context.Context, c *call, in eventsInput) (resp, error) {
 		return a, nil
 	}
 	page, err := found.Topics[0].Page(ctx, in.Key, min(wanted(in.Skip), topicapi.MaxLimit))
-	a := resp{
+	a := response{
 		title: "Delayed events, the earliest first.", about: []any{describe(found.Topics[0])}, whole: "Give key.",
 		next: "To remove one by its key, use " + c.change("cancel_delayed", "dapr topics cancel") + ".",
 	}
@@ -61,16 +61,16 @@ type cancelInput struct {
 	PubSub string `json:"pubsub,omitempty" jsonschema:"name of the pub/sub component, if there are several"`
 }
 
-func cancelDelayed(ctx context.Context, c *call, in cancelInput) (resp, error) {
+func cancelDelayed(ctx context.Context, c *call, in cancelInput) (response, error) {
 	if err := cmp.Or(given("topic", in.Topic, "key", in.Key), inPath("pubsub", in.PubSub, "topic", in.Topic)); err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	t, err := delayedevents.Find(ctx, c.Source, topics.Selection{PubSub: in.PubSub, Topic: in.Topic, AppID: in.App}).One(in.Topic)
 	if err != nil {
-		return resp{}, notSentError{err}
+		return response{}, notSentError{err}
 	}
 	done, err := t.Cancel(ctx, []string{in.Key})
-	a := resp{title: "The event was canceled.", next: `"events" with of=delayed shows those that are left.`}
+	a := response{title: "The event was canceled.", next: `"events" with of=delayed shows those that are left.`}
 	if len(done.Missing) > 0 {
 		a.title, a.failed, a.refused = noSuchKey, true, true
 	}

@@ -63,12 +63,12 @@ func (in logsInput) filter(c *call) (f *logsearch.Filter, err error) {
 	return f, nil
 }
 
-func readLogs(ctx context.Context, c *call, in logsInput) (resp, error) {
+func readLogs(ctx context.Context, c *call, in logsInput) (response, error) {
 	filter, err := in.filter(c)
 	if err != nil {
-		return resp{}, err
+		return response{}, err
 	}
-	a := resp{
+	a := response{
 		title: "The last lines, oldest first.", size: logPage, long: filter.Search != nil, whole: `Give contains to see more of a line, or run "dapr logs".`,
 		next: `Narrow the log with level or contains, give at for the lines around a time, or pass a trace ID to "traces".`,
 	}

@@ -49,18 +49,18 @@ func (c *call) inProject(path string) (string, bool) {
 	return relative, err == nil && filepath.IsLocal(relative)
 }
 
-func lintProject(ctx context.Context, c *call, in lintInput) (resp, error) {
+func lintProject(ctx context.Context, c *call, in lintInput) (response, error) {
 	if c.Folder == "" {
-		return resp{}, usage("the server runs in a home or root directory, not in a project: the user must start it with --project DIR")
+		return response{}, usage("the server runs in a home or root directory, not in a project: the user must start it with --project DIR")
 	}
 	path, ok := c.inProject(in.Path)
 	if !ok { // the same words for all causes, so that they do not tell which files exist
-		return resp{}, usage("path must be an existing directory or YAML file within %s", c.Folder)
+		return response{}, usage("path must be an existing directory or YAML file within %s", c.Folder)
 	}
 	// It gets no environment, whose values a message about a Configuration would quote.
 	result, err := lint.Check([]string{filepath.Join(c.Folder, path)}, c.Home)
 	if err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	var unchecked error
 	if c.Programs.Payload != nil {
@@ -74,7 +74,7 @@ func lintProject(ctx context.Context, c *call, in lintInput) (resp, error) {
 			mistakes = append(mistakes, *m)
 		}
 	}
-	a := resp{
+	a := response{
 		title: fmt.Sprintf("%s in %s.", quantity.Count(len(mistakes), "mistake"), quantity.Count(result.Files, "file")), long: true, whole: `"dapr lint" prints them.`,
 		next: `Correct the files, and call again. "manual" has the fields and settings.`,
 	}
@@ -107,16 +107,16 @@ type manualInput struct {
 }
 
 // readManual returns the manual as plain text: it is part of the program, not data.
-func readManual(_ context.Context, c *call, in manualInput) (resp, error) {
+func readManual(_ context.Context, c *call, in manualInput) (response, error) {
 	var text strings.Builder
 	if in.Section == "" {
 		if err := given("query or section", strings.TrimSpace(in.Query)); err != nil {
-			return resp{}, err
+			return response{}, err
 		}
 		hits := c.manual().Search(in.Query, int(in.Skip)+manualHits+1)
 		hits = hits[min(len(hits), int(in.Skip)):]
 		if len(hits) == 0 {
-			return resp{title: "No section matches.", next: "Try other keywords, in English."}, nil
+			return response{title: "No section matches.", next: "Try other keywords, in English."}, nil
 		}
 		for _, hit := range hits[:min(len(hits), manualHits)] {
 			fmt.Fprintf(&text, "Section %s\n", hit.Name)
@@ -124,7 +124,7 @@ func readManual(_ context.Context, c *call, in manualInput) (resp, error) {
 				fmt.Fprintf(&text, "  %.*s\n", maxHitLine, line)
 			}
 		}
-		a := resp{title: "The best lines of the best sections.\n" + text.String(), next: "Give section to read one."}
+		a := response{title: "The best lines of the best sections.\n" + text.String(), next: "Give section to read one."}
 		if len(hits) > manualHits {
 			a.omitted = fmt.Sprintf("sections that match less. Repeat the call with skip=%d.", int(in.Skip)+manualHits)
 		}
@@ -132,9 +132,9 @@ func readManual(_ context.Context, c *call, in manualInput) (resp, error) {
 	}
 	lines := c.manual().Read(in.Section)
 	if int(in.Skip) >= len(lines) {
-		return resp{}, usage("the manual has no such section, or skip is past its end: give query to find one")
+		return response{}, usage("the manual has no such section, or skip is past its end: give query to find one")
 	}
-	a := resp{next: "Give the target of a link as section, or search with query."}
+	a := response{next: "Give the target of a link as section, or search with query."}
 	for i := int(in.Skip); i < len(lines); i++ {
 		if text.Len() > 0 && text.Len()+len(lines[i]) > maxData/2 {
 			a.omitted = fmt.Sprintf("%s. Repeat the call with skip=%d.", quantity.Count(len(lines)-i, "more line"), i)

@@ -23,9 +23,9 @@ const (
 	shortField, longField = 400, 6000
 )
 
-// resp is the result of a tool. Its texts are the server's own words: whatever comes from an app, a file or the
+// response is the result of a tool. Its texts are the server's own words: whatever comes from an app, a file or the
 // caller belongs in about, items or problem, where it is redacted and marked as data.
-type resp struct {
+type response struct {
 	title string
 	// about is shown before the items. Both have structs or objects.
 	about []any
@@ -55,8 +55,8 @@ func usage(format string, args ...any) error { return usageError{fmt.Errorf(form
 // notSentError is a failure before a change was sent, such as an app that does not run.
 type notSentError struct{ error }
 
-func failure(err error) resp {
-	a := resp{
+func failure(err error) response {
+	a := response{
 		title: "The call failed.", about: []any{object{"error", err.Error()}}, long: true, failed: true, whole: "The matching dapr command prints it in full.",
 		next: `"apps" lists what runs, "doctor" checks the installation, and "manual" explains error codes.`,
 	}
@@ -69,7 +69,7 @@ func failure(err error) resp {
 }
 
 // list makes the items from all elements of a list up to some point. It converts only those that can be shown.
-func list[T any](a *resp, all []T, skip uint16, item func(T) any) {
+func list[T any](a *response, all []T, skip uint16, item func(T) any) {
 	a.skip = int(skip)
 	all = all[min(len(all), a.skip):]
 	for _, one := range all[:min(len(all), cmp.Or(a.size, pageSize)+1)] {
@@ -83,7 +83,7 @@ func wanted(skip uint16) int { return int(skip) + pageSize + 1 }
 func same[T any](v T) any { return v }
 
 // render returns the text. A line of data is JSON without "<", so it can neither end its block nor forge another.
-func (a resp) render(r redact.Redactor) string {
+func (a response) render(r redact.Redactor) string {
 	room, truncated := maxData, false
 	// line returns "" if the value does not fit into limit bytes. One that must be shown is truncated until it fits.
 	line := func(value any, limit int, must bool) string {

@@ -1,5 +1,5 @@
 // Package agenttools is the MCP server of "dapr mcp". Its tools give a coding agent what the dashboard shows, from
-// the same source. A tool returns a response, and only resp.render turns data into text.
+// the same source. A tool returns a response, and only response.render turns data into text.
 package agenttools
 
 import (
@@ -92,7 +92,7 @@ type call struct {
 	redactor redact.Redactor
 }
 
-type handler[In any] func(context.Context, *call, In) (resp, error)
+type handler[In any] func(context.Context, *call, In) (response, error)
 
 // reads describes a tool that changes nothing.
 func reads(name, title, description string) *mcp.Tool {
@@ -108,11 +108,11 @@ func changes(name, title, description string) *mcp.Tool {
 
 // withSource gives a tool the machine or the cluster.
 func withSource[In any](h handler[In]) handler[In] {
-	return func(ctx context.Context, c *call, in In) (resp, error) {
+	return func(ctx context.Context, c *call, in In) (response, error) {
 		if c.opened.Load() == nil {
 			src, err := c.open(ctx)
 			if err != nil {
-				return resp{}, err
+				return response{}, err
 			}
 			c.opened.CompareAndSwap(nil, &src) // the first call decides, even if the current context changes
 		}
@@ -126,7 +126,7 @@ func add[In any](s *server, tool *mcp.Tool, h handler[In]) {
 		if tool.Annotations.ReadOnlyHint {
 			ctx = sidecarapi.Untraced(ctx) // else reading would be traffic, and fill the list of traces
 		}
-		a, redactor := s.run(ctx, func(ctx context.Context, c *call) (resp, error) { return h(ctx, c, in) })
+		a, redactor := s.run(ctx, func(ctx context.Context, c *call) (response, error) { return h(ctx, c, in) })
 		if a.failed && !a.refused && !tool.Annotations.ReadOnlyHint {
 			a.next = "The change may have taken effect, in whole or in part. Check that before you repeat it. " + a.next
 		}
@@ -163,7 +163,7 @@ func (c *call) whyEmpty(ctx context.Context, app string, what instances.Default)
 var errTimeout = fmt.Errorf("no response within %s from a sidecar, an app, a store or the cluster", callTimeout)
 
 // run returns in time, also if f waits for something that knows no context, such as a file or a cluster's login.
-func (s *server) run(ctx context.Context, f func(context.Context, *call) (resp, error)) (resp, redact.Redactor) {
+func (s *server) run(ctx context.Context, f func(context.Context, *call) (response, error)) (response, redact.Redactor) {
 	patience, cancel := context.WithTimeout(ctx, callTimeout+grace)
 	defer cancel()
 	ctx, cancel = context.WithTimeoutCause(ctx, callTimeout, errTimeout)
@@ -173,10 +173,10 @@ func (s *server) run(ctx context.Context, f func(context.Context, *call) (resp, 
 	case <-ctx.Done():
 		return failure(context.Cause(ctx)), redact.Redactor{}
 	}
-	c, done := &call{server: s}, make(chan resp, 1)
+	c, done := &call{server: s}, make(chan response, 1)
 	go func() {
 		defer func() { <-s.slots }()
-		var a resp
+		var a response
 		var err error
 		if bug := panics.Catch(func() {
 			c.redactor = s.newRedactor()

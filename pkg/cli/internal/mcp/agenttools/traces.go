@@ -34,14 +34,14 @@ var traceID = regexp.MustCompile(`^[0-9a-f]{1,32}$`)
 
 func (s *server) addTraces() {
 	add(s, reads("traces", "Traces", "Lists recent traces with the span that caused each failure, or shows the spans of one trace, or the attributes of one span."),
-		withSource(func(ctx context.Context, c *call, in tracesInput) (resp, error) {
+		withSource(func(ctx context.Context, c *call, in tracesInput) (response, error) {
 			read := listTraces
 			if in.ID != "" || in.Span != "" {
 				read = readTrace
 			}
 			a, err := read(ctx, c, in)
 			if errors.Is(err, source.ErrNoZipkin) {
-				return resp{
+				return response{
 					title: "This namespace sends no traces to a Zipkin in the cluster.",
 					next:  `Use "logs". For traces, set spec.tracing.zipkin.endpointAddress in the apps' Configuration to a Service of Zipkin.`,
 				}, nil
@@ -50,7 +50,7 @@ func (s *server) addTraces() {
 		}))
 }
 
-func listTraces(ctx context.Context, c *call, in tracesInput) (a resp, err error) {
+func listTraces(ctx context.Context, c *call, in tracesInput) (a response, err error) {
 	q := local.TraceQuery{AppID: in.App, Failed: in.Errors, Limit: wanted(in.Skip)}
 	if q.Longer, err = schedule.ParseDuration(cmp.Or(in.Slow, "0")); err != nil {
 		return a, usage("slow is %q: use a duration such as 200ms", in.Slow)
@@ -59,7 +59,7 @@ func listTraces(ctx context.Context, c *call, in tracesInput) (a resp, err error
 	if err != nil && !errors.Is(err, local.ErrNoTraces) {
 		return a, err
 	}
-	a = resp{title: "The newest traces.", whole: "Give id.", next: `Give id for the spans of a trace, or pass its time to "logs" as at.`}
+	a = response{title: "The newest traces.", whole: "Give id.", next: `Give id for the spans of a trace, or pass its time to "logs" as at.`}
 	list(&a, slices.DeleteFunc(found, func(spans []zipkin.Span) bool { return len(spans) == 0 }), in.Skip, func(spans []zipkin.Span) any {
 		nodes, cause := tracetree.Of(spans)
 		first := nodes[0]
@@ -84,14 +84,14 @@ func spanError(n *tracetree.Node) string {
 	return cmp.Or(n.Tags[zipkin.ErrorTag], "failed")
 }
 
-func readTrace(ctx context.Context, c *call, in tracesInput) (resp, error) {
+func readTrace(ctx context.Context, c *call, in tracesInput) (response, error) {
 	id := strings.ToLower(in.ID)
 	if !traceID.MatchString(id) {
-		return resp{}, usage("id must be a trace ID of up to 32 hexadecimal digits")
+		return response{}, usage("id must be a trace ID of up to 32 hexadecimal digits")
 	}
 	spans, err := c.Trace(ctx, id)
 	if len(spans) == 0 {
-		return resp{}, errors.Join(errors.New("the trace was not found: spans arrive a few seconds after their request, if they are sampled"), err)
+		return response{}, errors.Join(errors.New("the trace was not found: spans arrive a few seconds after their request, if they are sampled"), err)
 	}
 	nodes, cause := tracetree.Of(spans)
 	describe := func(n *tracetree.Node) any {
@@ -101,7 +101,7 @@ func readTrace(ctx context.Context, c *call, in tracesInput) (resp, error) {
 		}
 		return item
 	}
-	a := resp{
+	a := response{
 		title: "A trace with " + quantity.Count(len(nodes), "span") + ", each below its caller.", size: 2 * pageSize, whole: "Give span.",
 		next: `Give span for its attributes, or pass its app and time to "logs" as app and at.`,
 	}

@@ -38,14 +38,14 @@ func (c *call) workflows(ctx context.Context, app string) (*workflows.App, error
 	return workflows.Open(ctx, all, c.Namespace)
 }
 
-func readWorkflows(ctx context.Context, c *call, in workflowsInput) (resp, error) {
+func readWorkflows(ctx context.Context, c *call, in workflowsInput) (response, error) {
 	status := strings.ToUpper(in.Status)
 	if err := cmp.Or(given("app", in.App), oneOf("status", status, workflowapi.Statuses()...), inPath("id", in.ID)); err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	app, err := c.workflows(ctx, in.App)
 	if err != nil {
-		return resp{}, err
+		return response{}, err
 	}
 	defer app.Close()
 	switch {
@@ -56,7 +56,7 @@ func readWorkflows(ctx context.Context, c *call, in workflowsInput) (resp, error
 	}
 	found, _, err := app.List(ctx, workflowapi.Query{Name: in.Name, Key: in.Key, IDPrefix: in.IDPrefix, Statuses: strings.Fields(status), Limit: wanted(in.Skip)})
 	slices.Reverse(found)
-	a := resp{title: "Instances, newest first.", whole: "Give id.", next: "Give id to see why an instance failed, or what it waits for."}
+	a := response{title: "Instances, newest first.", whole: "Give id.", next: "Give id to see why an instance failed, or what it waits for."}
 	list(&a, found, in.Skip, func(i workflowapi.Instance) any { return describeInstance(i) })
 	if len(a.items) == 0 {
 		a.title, a.next = "No instances match.", `Leave out the filters, or give another app.`
@@ -73,9 +73,9 @@ func describeInstance(i workflowapi.Instance) object {
 
 func optional(text *string) any { return payload([]byte(*cmp.Or(text, new(string)))) }
 
-func (c *call) explain(ctx context.Context, app *workflows.App, in workflowsInput) (resp, error) {
+func (c *call) explain(ctx context.Context, app *workflows.App, in workflowsInput) (response, error) {
 	e, err := app.Explain(ctx, in.ID)
-	a := resp{
+	a := response{
 		title: "One instance, then its failed steps, what it waits for, and the events that it has not consumed.", long: true, whole: `"dapr workflow explain -o json" prints them.`,
 		about: []any{append(describeInstance(e.Instance), "errorType", e.ErrorType, "stackTrace", e.StackTrace, "input", optional(e.Input), "output", optional(e.Output))},
 		next:  "Give history=true for all events. After a fix, " + c.change("steer_workflow", "dapr workflow") + " can rerun or resume it, or raise an event.",
@@ -102,9 +102,9 @@ func (c *call) explain(ctx context.Context, app *workflows.App, in workflowsInpu
 	return a, err
 }
 
-func history(ctx context.Context, app *workflows.App, in workflowsInput) (resp, error) {
+func history(ctx context.Context, app *workflows.App, in workflowsInput) (response, error) {
 	events, err := app.History(ctx, in.ID)
-	a := resp{
+	a := response{
 		title: "A history of " + quantity.Count(len(events), "event") + ", oldest first.", size: 2 * pageSize, whole: `"dapr workflow history -o json" prints them.`,
 		next: `Leave out history for the explanation, or pass the time of an event to "logs" as at.`,
 	}
