@@ -48,7 +48,7 @@ func TestEverySettingHasAnEffectOrAWarning(t *testing.T) {
 			}
 			var inDapr catalog.Component
 			about.addTo(&inDapr)
-			assert.Empty(t, without(inDapr.Settings, covered), "%s: add a test of each setting's effect, or a warning in pkg/catalog/noeffects.go", name)
+			assert.Empty(t, without(inDapr.Settings, covered), "%s: add a test of each setting's effect, or a warning in pkg/catalog/noeffecttable.go", name)
 			checked += len(inDapr.Settings)
 		}
 	}
