@@ -23,7 +23,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
-// event is a delivery on its way to the app. Only one goroutine at a time uses an event, so the fields need no lock.
+// event is a message from the broker together with the state of its delivery to the app. Only one goroutine at a time
+// uses an event, so the fields need no lock.
 type event struct {
 	Arrival
 	consumer *Consumer
@@ -33,8 +34,8 @@ type event struct {
 	recipient recipient
 	// release gives up the event's slot in the app's concurrency limit, and is nil while the event holds none.
 	release func(failed bool)
-	// permits allow the next attempt under the subscription's rate and maxConcurrent. An event holds them only while the
-	// app has room reserved for the event.
+	// permits allow the event's next attempt under the subscription's rate and maxConcurrent, which all replicas share.
+	// An event holds permits only while the event also holds a slot in this sidecar's concurrency limit.
 	permits limiter.Permits
 	// permitsOf is the version of rate and maxConcurrent under which the event was admitted, or nil. After a reload
 	// changes those limits, the event must be admitted again.
@@ -42,13 +43,14 @@ type event struct {
 	// ticket is the event's place among the events for the same actor or workflow instance, or nil if it is in no such
 	// queue.
 	ticket *ticket
-	// unsubscribe hands all events of the subscription back to the broker.
+	// unsubscribe ends the subscription at the broker, which can then redeliver all unacknowledged events.
 	unsubscribe context.CancelCauseFunc
 	// lastTraceParent identifies the span of the last attempt, and is empty if no attempt had a span.
 	lastTraceParent string
 	// outage counts the attempts in a row that have not reached the app.
 	outage appOutage
-	// routed says that an attempt has evaluated the rules, so later attempts do not report the same failing rule again.
+	// routed says that an attempt has evaluated the routing rules for this event, so that retries do not report the
+	// same failing rule again.
 	routed bool
 	// leftToPod says that a session of "dapr run --join" has no route for the event, so the pod's own app gets the
 	// event.
@@ -60,7 +62,8 @@ const slowResponse = 30 * time.Second
 
 var errExpired = eventdrop.New(eventdrop.Expired, "the event has expired")
 
-// process delivers the event and settles it. ctx ends with the subscription.
+// process delivers the event, and then acknowledges the event or leaves it for the broker to redeliver. ctx ends with
+// the subscription.
 func (e *event) process(ctx context.Context) {
 	defer e.releaseSlot(false)
 	defer e.leaveQueue()
@@ -73,7 +76,10 @@ func (e *event) process(ctx context.Context) {
 		stopWatching := context.AfterFunc(h.Ctx, cancel)
 		defer stopWatching()
 		defer h.FinishIfCanceled()
-		if h.Ctx.Err() != nil { // AfterFunc cancels too late to keep this event from overtaking one that was taken back
+		if h.Ctx.Err() != nil {
+			// The driver has already canceled this delivery, but AfterFunc cancels eventCtx asynchronously. Without
+			// this check, the event could reach the app ahead of an earlier event whose delivery the driver has
+			// canceled too.
 			return
 		}
 	}
@@ -87,8 +93,11 @@ func (e *event) process(ctx context.Context) {
 	e.settle(ctx, o, start)
 }
 
-// deliver sends the event to the app, unless a wildcard has matched a protected topic. ctx ends with the subscription.
-// eventCtx also ends when the driver takes this event back, and no attempt begins after that.
+// deliver sends the event to the app, with retries. An event is dropped instead if a wildcard subscription has matched
+// one of the component's protectedTopics that the app may not receive.
+//
+// ctx ends with the subscription. eventCtx also ends when the driver cancels this one delivery, and no attempt begins
+// after that.
 func (e *event) deliver(ctx, eventCtx context.Context) outcome {
 	c := e.consumer
 	if e.Topic != c.topic && !c.broker.Scopes.MayReceive(e.Topic, c.broker.Matches) {
@@ -104,8 +113,8 @@ func (e *event) deliver(ctx, eventCtx context.Context) outcome {
 	return c.hooks.afterSuccess(ctx, eventCtx, e)
 }
 
-// sendWithRetries makes attempts until the event is done or back at the broker. failures is how often the event has
-// failed before.
+// sendWithRetries sends the event until an attempt succeeds, the sidecar gives up, or the next retry is left to the
+// broker. failures is how often the event has failed before.
 func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) outcome {
 	c := e.consumer
 	for {
@@ -143,7 +152,9 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) out
 		}
 		responded := next == drop && droppedByApp(err)
 		if ctx.Err() != nil && !responded {
-			return outcome{} // the end of the subscription may have caused the failure
+			// The end of the subscription may have caused the failure, so the event stays unacknowledged for
+			// redelivery.
+			return outcome{}
 		}
 		if next == drop || next == deadLetter || next == reject {
 			e.releaseSlot(next == deadLetter)
@@ -194,13 +205,15 @@ func (e *event) attempt(ctx context.Context, s *subscription.Subscription) (err 
 	}()
 	stopFollowing := e.followLimits(callCtx)
 	defer stopFollowing()
-	// An app that never responds must not block the next subscription.
+	// The call is canceled a grace period after the subscription has ended. The sidecar subscribes to the topic again
+	// only when all calls have returned, so an app that never responds would otherwise block the topic.
 	stopWatching := context.AfterFunc(ctx, func() { c.manager.o.AfterGrace(graceOf(r, c.manager.o.Grace), cancel) })
 	defer stopWatching()
 	slowWarning := time.AfterFunc(slowResponse, func() { e.warn(fmt.Sprintf("the app has not responded to an event for %s", slowResponse)) })
 	defer slowWarning.Stop()
 
-	sent := *e.CloudEvent // each attempt has its own trace context
+	// The event is copied, because each attempt sends its own trace context.
+	sent := *e.CloudEvent
 	if t := c.report.Tracer; t.On() {
 		var link tracing.Link
 		var span trace.Span
@@ -216,17 +229,18 @@ func (e *event) attempt(ctx context.Context, s *subscription.Subscription) (err 
 		callCtx, policies = e.recipient.prepareCall(callCtx, policies)
 		send = func(ctx context.Context) error { return c.send(ctx, s, r.Path, Arrival{&sent, e.number, e.source}) }
 	} else if c.batcher != nil {
-		c.batcher.stopWaitingFor(e.Arrival) // an event for a target joins no batch
+		// An event for an actor or a workflow is sent alone, so the bulk request to the app must not wait for it.
+		c.batcher.stopWaitingFor(e.Arrival)
 	}
 	policies.Fault = c.hooks.beforeCall(e)
 	return outbound.Do(callCtx, policies, 0, send)
 }
 
-// waitForApp waits after an attempt that has not reached its destination. The event usually keeps its slot, so that the
-// consumer stops reading events that could not be delivered either.
+// waitForApp waits after an attempt that has not reached the app, actor or workflow. The event usually keeps its
+// concurrency slot, so that the consumer stops reading events that could not be delivered either.
 //
-// An unavailable actor or workflow is different if the subscription has other routes, or if only that one instance is
-// blocked. Later events may then succeed, so the event frees its slot.
+// An event for an unavailable actor or workflow frees its slot if the subscription has other routes, or if only that
+// one instance is blocked, because later events may then succeed.
 func (e *event) waitForApp(ctx context.Context, err error) {
 	if errors.Is(err, eventtarget.ErrUnavailable) {
 		e.consumer.tracker.setOutage(e, err)
@@ -263,9 +277,9 @@ func (e *event) retryDelay(f failure, declared bool, took time.Duration) time.Du
 	return delay
 }
 
-// retryID identifies the attempt that follows the given number of failures. A first attempt gets the zero ID, which
-// retrySchedule does not measure. So does a retry on the virtual time of "dapr test", whose delay says nothing about
-// real costs.
+// retryID returns the ID under which retrySchedule measures how late the event's retry begins, after the given number
+// of failures. The zero ID turns the measurement off. It is returned for a first attempt, and on the virtual time of
+// "dapr test", where a delay says nothing about real load.
 func (e *event) retryID(r *retrySchedule, failures int) retryID {
 	if failures == 0 || e.consumer.broker.VirtualTime {
 		return retryID{}
@@ -277,9 +291,9 @@ func (e *event) retryID(r *retrySchedule, failures int) retryID {
 	return r.id(id, failures)
 }
 
-// acquireSlot waits until the receiving app has room for the event, and the subscription's rate and maxConcurrent allow an
-// attempt. A "dapr run --join" session can begin or end during each wait, so the loop picks the recipient again. The only
-// error is that of ctx.
+// acquireSlot waits until the receiving app has room for the event, and the subscription's rate and maxConcurrent allow
+// an attempt. A "dapr run --join" session can begin or end during each wait, so the loop picks the recipient again. The
+// only error is that of ctx.
 func (e *event) acquireSlot(ctx context.Context) error {
 	c := e.consumer
 	for ctx.Err() == nil {
@@ -325,8 +339,8 @@ func (e *event) logRetry(f failure) {
 	}
 }
 
-// warn logs a warning about the event. Every event of a topic can cause the same warning, so warnings above a rate limit
-// get the debug level.
+// warn logs a warning about the event. Every event of a topic can cause the same warning, so warnings above a rate
+// limit get the debug level.
 func (e *event) warn(message string, args ...any) {
 	level := slog.LevelDebug
 	withinLimit := e.consumer.warnLimit.Allow()
@@ -344,8 +358,9 @@ func (e *event) log(level slog.Level, message string, args ...any) {
 	}
 }
 
-// attemptPolicies returns the policies for one attempt: the declared timeout and circuit breaker. The declared retries
-// are removed, because decide applies them and may leave the retry to the broker.
+// attemptPolicies returns the resiliency policies for one attempt: the timeout and the circuit breaker. The user's
+// retry policy is left out, because the function decide applies that policy between attempts, and may leave the retry
+// to the broker.
 func attemptPolicies(br *broker.Broker, s *subscription.Subscription) *outbound.Target {
 	target := &outbound.Target{Final: concernsOnlyTheEvent}
 	if s.OrderedBy == nil {
@@ -359,9 +374,9 @@ func attemptPolicies(br *broker.Broker, s *subscription.Subscription) *outbound.
 	return target
 }
 
-// graceOf returns how long an attempt on the route may go on after its subscription has ended. period is Options.Grace,
-// after which a stopping sidecar reports that the app has not responded. An attempt that only waits for a target must
-// end earlier, or the report would blame the app.
+// graceOf returns how long an attempt on the route may go on after its subscription has ended. period is the grace
+// period of a shutdown, after which the sidecar reports that the app has not responded. An attempt that waits for an
+// actor or a workflow must end earlier, or the report would wrongly blame the app.
 //
 // With a period of 8 s, a call of the app gets 9 s, an actor 6 s, and a workflow 1 s.
 func graceOf(r *subscription.Route, period time.Duration) time.Duration {
@@ -371,5 +386,6 @@ func graceOf(r *subscription.Route, period time.Duration) time.Duration {
 	case r.Target.Kind == eventrule.InvokeActor:
 		return period * 3 / 4
 	}
-	return min(time.Second, period/2) // a workflow recognizes the redelivery
+	// Canceling a call to a workflow early is safe, because the workflow deduplicates the redelivered event.
+	return min(time.Second, period/2)
 }

@@ -23,8 +23,8 @@ const orderedWait = 5 * time.Millisecond
 type batcher struct {
 	call func(ctx context.Context, s *subscription.Subscription, path string, entries []*entry) error
 	// maxSize is how many events a batch can have. maxSize never exceeds the number of events that the sidecar can hold
-	// unacknowledged, because a larger batch would never fill. A batch that the driver has collected is exempt. mu
-	// guards the field.
+	// unacknowledged, because a larger batch would never fill. The limit does not apply to events that the driver
+	// already delivers as a batch. mu guards the field.
 	maxSize int
 
 	mu      sync.Mutex
@@ -34,15 +34,18 @@ type batcher struct {
 // batchKey groups events for bulk delivery: only events with equal keys reach the app in one request.
 type batchKey struct {
 	path, topic string
-	session     *sessions.Session   // nil for the pod's app
-	source      *broker.DriverBatch // may be nil
+	// session is the "dapr run --join" session that gets the events, or nil for the sidecar's own app.
+	session *sessions.Session
+	// source is the batch in which the driver delivered the events, or nil if they arrived one by one.
+	source *broker.DriverBatch
 }
 
 // batch is a list of events for one call of the app.
 type batch struct {
 	entries []*entry
 	full    chan struct{}
-	done    chan struct{} // closed when each entry has its result
+	// done is closed when the call of the app has ended, and each event of the batch has its result.
+	done chan struct{}
 	// wait is how long the batch waits for more events.
 	wait time.Duration
 	// after keeps the order when a batch from the broker is split into several requests to the app. It is closed when the
@@ -52,7 +55,8 @@ type batch struct {
 
 // entry is an event in a batch.
 type entry struct {
-	// id is unique among all batches, because SDKs use an entry's ID as the ID of a raw payload.
+	// id is the entryId in the bulk request. The ID is unique among all batches, because SDKs use it as the event's ID
+	// if the payload is raw.
 	id     string
 	event  Arrival
 	result error
@@ -67,7 +71,8 @@ func (a *appCaller) newBatcher(br *broker.Broker, s *subscription.Subscription) 
 	return q
 }
 
-// resize sets maxSize. For example, maxMessagesCount 100 with a concurrency of 10 gives batches of 10 events.
+// resize recomputes the maximum size of a batch, which cannot exceed the number of events in flight. For example, if
+// maxMessagesCount is 100 but the user has limited the concurrency to 10, a batch has at most 10 events.
 func (q *batcher) resize(br *broker.Broker, s *subscription.Subscription) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -75,8 +80,9 @@ func (q *batcher) resize(br *broker.Broker, s *subscription.Subscription) {
 	q.maxSize = min(s.BatchSize(), parallel, cmp.Or(windowOf(br, s), subscription.MaxBatch))
 }
 
-// send implements Sender. The goroutine of a batch's first event waits for more events, and then calls the app for the
-// whole batch. The other goroutines only wait for their results.
+// send adds the event to a batch, and returns the app's result for that event. The goroutine of a batch's first event
+// waits for more events, and then calls the app for the whole batch. The other goroutines only wait for their results.
+// send implements Sender.
 func (q *batcher) send(ctx context.Context, s *subscription.Subscription, path string, e Arrival) error {
 	item := &entry{id: uuid.NewString(), event: e}
 	key := batchKey{path, e.Topic, sessiondelivery.Session(ctx), e.source}
@@ -145,14 +151,16 @@ func newBatch(s *subscription.Subscription, source *broker.DriverBatch) *batch {
 	switch {
 	case s.OrderedBy != nil:
 		b.wait = min(b.wait, orderedWait)
-	case source != nil && len(source.Missing) > 0: // the missing events are on their way, so a short wait would only split the batch
+	case source != nil && len(source.Missing) > 0:
+		// The driver has delivered more events in the same batch, and they will reach the batcher soon. A short wait
+		// would split that batch into several requests to the app.
 		b.wait = max(b.wait, subscription.DefaultWait)
 	}
 	return b
 }
 
-// stopWaitingFor tells the batcher not to expect an event of a driver's batch. Otherwise an event that expires, or goes
-// to an actor, would hold up the rest of that batch.
+// stopWaitingFor tells the batcher that the event will join no bulk request. When a driver delivers events as a batch,
+// the request to the app waits for all of them, so an event that expires or goes to an actor would delay the rest.
 func (q *batcher) stopWaitingFor(e Arrival) {
 	if e.source == nil {
 		return
@@ -162,8 +170,8 @@ func (q *batcher) stopWaitingFor(e Arrival) {
 	q.markArrived(e)
 }
 
-// markArrived removes the event from the missing events of its driver's batch. When no event is missing any more, the
-// pending requests of that batch are sent. The caller holds the lock.
+// markArrived records that the batcher no longer waits for this event of a batch that the driver has delivered. After
+// the last event of that batch, the collected events are sent to the app. The caller holds the lock.
 func (q *batcher) markArrived(e Arrival) {
 	missing := e.source.Missing
 	last := len(missing) == 1 && missing[e.Message]

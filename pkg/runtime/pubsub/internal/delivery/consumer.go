@@ -44,25 +44,28 @@ type Consumer struct {
 	queues targetQueues
 	// sessionSlots has a concurrency limit for each "dapr run --join" session, and is nil if none can get these events.
 	sessionSlots *sessionSlots
-	// memory limits the size of the events in memory, in bytes. Each event counts as at least limitSet.minSize.
+	// memory limits the total bytes of the topic's events that the sidecar holds. A small event is rounded up to a
+	// minimum size, so the semaphore also limits the number of events.
 	memory *semaphore.Weighted
-	// reserved is how many bytes of memory are taken, which the semaphore does not reveal.
+	// reserved is how many bytes the held events have acquired from the memory semaphore, which has no method to report
+	// that number.
 	reserved atomic.Int64
 	// delivered counts the events that the driver has delivered.
 	delivered atomic.Uint64
-	// overdue counts the events that the sidecar has had for longer than blockedAfter.
+	// overdue counts the events that the sidecar has held unacknowledged for longer than blockedAfter. If so many are
+	// overdue that the broker sends no more, the sidecar warns that the topic is blocked.
 	overdue atomic.Int64
-	// hooks is where "dapr test" changes a delivery. Outside a test, the value is noHooks.
+	// hooks lets "dapr test" inject faults and virtual time into deliveries. Outside a test, the hooks change nothing.
 	hooks deliveryHooks
 	// tracker records the unacknowledged events for which "dapr test" waits, and is nil outside a test.
 	tracker *tracker
 
 	// unsubscribe ends the current subscription at the broker.
 	unsubscribe atomic.Pointer[context.CancelCauseFunc]
-	// Replaying is held during a replay of dead letters.
+	// Replaying is a lock that allows only one replay of the subscription's dead letters at a time.
 	Replaying *semaphore.Weighted
-	// LastCount is the last count of dead letters, or nil. Package inspect keeps the count here, so that the count ends
-	// with the consumer.
+	// LastCount caches the number of the subscription's dead letters, and is nil before the first count. Package
+	// inspect keeps its cache here, so that the cache is discarded with the consumer.
 	LastCount atomic.Pointer[DeadLetterCount]
 
 	// These fields rate-limit the log messages about failures.
@@ -76,7 +79,7 @@ type Consumer struct {
 }
 
 // NewConsumer returns a consumer that passes the subscription's events to send, once Run is called. send may be nil if
-// no route has a path, or if the consumer never runs.
+// all routes lead to actors or workflows, or if the consumer never runs.
 func (m *Manager) NewConsumer(br *broker.Broker, s *subscription.Subscription, send Sender) *Consumer {
 	m.spelling.Check(s.Metadata)
 	c := &Consumer{
@@ -89,10 +92,12 @@ func (m *Manager) NewConsumer(br *broker.Broker, s *subscription.Subscription, s
 	return c
 }
 
-// newAppConsumer returns the consumer for the app's protocol and for the subscription.
+// newAppConsumer returns a consumer that calls the app over the app's protocol, HTTP or gRPC, and in batches if the
+// subscription has bulkSubscribe.
 func (m *Manager) newAppConsumer(br *broker.Broker, s *subscription.Subscription) (c *Consumer) {
 	switch {
-	case m.o.App == nil: // all routes have targets
+	case m.o.App == nil:
+		// A sidecar without an app consumes only subscriptions whose routes all lead to actors or workflows.
 		return m.NewConsumer(br, s, nil)
 	case s.BulkSubscribe.Enabled:
 		q := m.caller.newBatcher(br, s)
@@ -140,8 +145,8 @@ func (c *Consumer) Run(ctx context.Context, tried func(error)) {
 	}
 }
 
-// consume subscribes once, and processes events until that subscription ends. Before returning, consume backs off after
-// a failure of the broker, or waits for an app that is away.
+// consume subscribes once, and processes events until that subscription ends. The caller then subscribes again, so
+// consume first backs off if the broker has failed, or waits for the app's port to open if the app is down.
 func (c *Consumer) consume(ctx context.Context, status *receiving.Status, tried func(error)) {
 	subscriptionCtx, cancel := status.Begin(ctx)
 	c.unsubscribe.Store(&cancel)
@@ -174,7 +179,8 @@ func (c *Consumer) consume(ctx context.Context, status *receiving.Status, tried 
 		_ = c.manager.o.App.WaitListening(ctx) // the wait fails only if ctx ends
 		return
 	}
-	if !errors.Is(cause, context.Canceled) { // the driver has requested a restart
+	if !errors.Is(cause, context.Canceled) {
+		// The driver has ended the subscription to make the consumer subscribe again, so the driver's reason is logged.
 		err = cause
 	}
 	err = c.broker.Secrets.Err(err)
@@ -183,8 +189,8 @@ func (c *Consumer) consume(ctx context.Context, status *receiving.Status, tried 
 	backoff.Sleep(ctx, backoff.Jitter(time.Second))
 }
 
-// dispatch starts the processing of each event, until the events end or the driver fails, and then waits for the started
-// events. An event that has not reached the app by then stays unacknowledged.
+// dispatch starts the processing of each event, until the events end or the driver fails, and then waits for the
+// started events. An event that has not reached the app by then stays unacknowledged.
 func (c *Consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc, events iter.Seq2[*broker.Delivery, error]) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -215,15 +221,21 @@ func (c *Consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc,
 			continue
 		}
 		start := func() {
-			_ = e.acquireSlot(ctx) // process notices that ctx has ended
-			e.joinQueue(ctx)       // here, so that the queue has the order of the broker
+			// The wait for a concurrency slot fails only if ctx has ended, which event.process checks again.
+			_ = e.acquireSlot(ctx)
+			// The event joins the queue of its actor or workflow instance before its goroutine starts, so that the
+			// queue keeps the order in which the broker delivered the events.
+			e.joinQueue(ctx)
 			running.Go(process)
 		}
 		if session := e.pickSession(); session != nil {
-			bySession.add(session.Name, start) // the events of other people must not wait for a breakpoint
+			// An event for a "dapr run --join" session waits for its concurrency slot in another goroutine, so that a
+			// developer's breakpoint does not stop this loop from reading everyone else's events.
+			bySession.add(session.Name, start)
 			continue
 		}
-		start() // the next event stays at the broker until the app is ready for this one
+		// This call blocks until the app has room for the event, so that a backlog stays at the broker.
+		start()
 		if c.broker.NoReadAhead {
 			c.awaitFreeSlot(ctx)
 		}
@@ -245,8 +257,8 @@ func (c *Consumer) awaitFreeSlot(ctx context.Context) {
 	}
 }
 
-// newEvent converts a message of the broker. With a wildcard, the event keeps its own topic: a subscription to
-// "orders.*" gets events of "orders.paid".
+// newEvent parses a message from the broker into an event. Under a wildcard subscription such as "orders.*", the event
+// keeps the topic to which it was published, such as "orders.paid".
 func (c *Consumer) newEvent(d *broker.Delivery) (*event, error) {
 	s := c.current.Load()
 	topic := c.topic
@@ -261,8 +273,9 @@ func (c *Consumer) newEvent(d *broker.Delivery) (*event, error) {
 	return &event{Arrival: Arrival{r, c.delivered.Add(1), broker.BatchOf(d)}, consumer: c, delivery: d}, nil
 }
 
-// ReportedWildcard returns the subscription's wildcard if the app must see the wildcard in place of the event's topic,
-// and otherwise "". See Behaviour.ReportsWildcard.
+// ReportedWildcard returns the subscription's wildcard, such as "orders.*", if a gRPC app must get the wildcard in
+// place of the event's topic, and otherwise "". The SDKs look up the handler by that name, and can match only the
+// wildcards of MQTT themselves.
 func (c *Consumer) ReportedWildcard(topic string) string {
 	if c.broker.ReportsWildcard && topic != c.topic {
 		return c.topic
@@ -300,8 +313,8 @@ func (c *Consumer) SubscribesTo(topic string) bool {
 
 var errPurged = errors.New("the waiting events were purged")
 
-// Resubscribe ends the subscription at the broker, so that Run subscribes again. After a purge, the consumer thereby
-// forgets the purged events that are still in memory.
+// Resubscribe ends the subscription at the broker, so that Run subscribes again. It is called after a user has purged
+// the topic's backlog, so that the consumer discards the purged events that are still in its memory.
 func (c *Consumer) Resubscribe() {
 	if unsubscribe := c.unsubscribe.Load(); unsubscribe != nil {
 		(*unsubscribe)(errPurged)

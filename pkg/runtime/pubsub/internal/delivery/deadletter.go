@@ -15,12 +15,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
-// deadLetter publishes the message to the dead-letter topic, and retries until the broker accepts the message. A message
-// that the broker will never accept, such as one that is too large, is reported as dropped. The error means that ctx has
-// ended, or that the driver has taken the event back.
+// deadLetter publishes the message to the dead-letter topic, and retries until the broker accepts the message. A
+// message that the broker will never accept, such as one that is too large, is reported as dropped. An error means that
+// ctx has ended, or that the driver has canceled the delivery.
 func (e *event) deadLetter(ctx context.Context, s *subscription.Subscription, reason error) error {
 	c := e.consumer
-	if e.lastTraceParent == "" { // no attempt has a span that shows the failure
+	if e.lastTraceParent == "" {
+		// No attempt has created a span, as when the event has expired, so a new span shows the failure in the trace.
 		e.lastTraceParent = c.report.TraceFailure(ctx, c.topic, e.Trace, reason)
 	}
 	retrying, cancel := context.WithCancel(ctx)
@@ -36,8 +37,8 @@ func (e *event) deadLetter(ctx context.Context, s *subscription.Subscription, re
 	}
 	data := e.deadLetterData(s)
 	err := outbound.Do(retrying, &outbound.Target{Retry: policy}, 0, func(context.Context) error {
-		// A running publish uses ctx, so taking the event back ends only the retries. Otherwise each rebalance of Kafka
-		// could cancel the publish, and the app would get the event again.
+		// When the driver cancels the delivery, the retries end, but a running publish of the dead letter goes on under
+		// ctx. Otherwise each rebalance of Kafka could cancel the publish, and the app would get the event again.
 		return c.broker.SendDeadLetter(ctx, &contrib.PublishRequest{
 			Data: data, Topic: s.DeadLetterTopic, Metadata: e.withOrigin(reason), ContentType: e.Message.ContentType,
 		})
@@ -47,16 +48,17 @@ func (e *event) deadLetter(ctx context.Context, s *subscription.Subscription, re
 		e.log(slog.LevelWarn, "event moved to the dead-letter topic "+s.DeadLetterTopic, "reason", reason)
 		c.report.Metrics.DeadLetter(c.broker.Name, c.topic)
 	case broker.IsRefusedDeadLetter(err):
-		// err is wrapped first, because the first drop reason in the chain is the one that is reported.
+		// The broker's refusal is wrapped before the event's original failure, because the first reason in the error
+		// chain is reported as the reason for the drop.
 		e.reportDrop(ctx, fmt.Errorf("the dead-letter topic %s does not accept the event: %w; it has failed with: %w", s.DeadLetterTopic, err, reason))
 		return nil
 	}
 	return err
 }
 
-// deadLetterData returns the message for the dead-letter topic. For a broker that ignores known IDs, a CloudEvent with
-// the ID "7" gets the ID "7-dead" in the topic "dead". The app can then publish the dead letter to the original topic
-// without the broker ignoring it.
+// deadLetterData returns the payload for the dead-letter topic. If the broker deduplicates CloudEvents by ID, the name
+// of that topic is appended to the ID: "7" becomes "7-dead" in the topic "dead". The app can then publish the dead
+// letter to the original topic again, and the broker does not discard it as a duplicate.
 func (e *event) deadLetterData(s *subscription.Subscription) []byte {
 	data := e.Message.Data
 	if !e.consumer.broker.IgnoresKnownIDs || s.Raw {
@@ -69,8 +71,9 @@ func (e *event) deadLetterData(s *subscription.Subscription) []byte {
 	return envelope.WithID(data, id+"-"+s.DeadLetterTopic)
 }
 
-// withOrigin returns the metadata for the event's dead letter, with the subscription and the reason of the failure. A
-// broker without an Inspector may interpret or limit metadata, and so gets only the event's own metadata.
+// withOrigin returns the metadata for the event's dead letter: the event's own metadata, plus the subscription in which
+// the event failed and the reason. Nothing is added unless the driver can list stored messages (broker.Inspector),
+// because other brokers may interpret or limit metadata.
 func (e *event) withOrigin(reason error) map[string]string {
 	c := e.consumer
 	if _, ok := c.broker.PubSub.(broker.Inspector); !ok {

@@ -1,7 +1,9 @@
 // Package delivery takes events from a broker to the app, an actor or a workflow.
 //
-// The way of an event is: consumer.go reads the event, memory.go, slots.go and limits.go admit it, and attempt.go calls
-// one of the files send*.go. After a failure, retry.go decides who tries again. Only settle.go acknowledges the event.
+// An event passes through the files in this order: consumer.go reads the event from the broker. memory.go, slots.go and
+// limits.go make it wait for memory, for a slot in this sidecar's concurrency limit, and for permits of the limits that
+// all replicas share. attempt.go sends it through one of the files send*.go. After a failure, retry.go decides whether
+// the sidecar or the broker retries. Only settle.go acknowledges the event.
 package delivery
 
 import (
@@ -24,7 +26,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
 )
 
-// Options configures a Manager. The fields that pubsub.Options also has are explained there.
+// Options configures a Manager with the subscriptions, the recipients of their events, and the limits of delivery. A
+// field without a comment here that pubsub.Options also has is documented there.
 type Options struct {
 	// App, Targets (actors and workflows) and Sessions (of "dapr run --join") get the events. Each may be nil.
 	App      *app.Channel
@@ -50,7 +53,8 @@ type Options struct {
 type Tap interface {
 	// AddSubscriber notes that a consumer of the topic runs, until remove is called.
 	AddSubscriber(name broker.TopicName) (remove func())
-	// Received is called before the first attempt of an event.
+	// Received shows an event to the users who watch its topic. It is called before the first attempt to deliver the
+	// event.
 	Received(name broker.TopicName, e *envelope.CloudEvent)
 }
 
@@ -79,14 +83,14 @@ func (m *Manager) Describe(res *runtimev1.GetMetadataResponse) { m.statuses.Desc
 // Arrival is a parsed event with its place in the broker's order of delivery, which bulk requests to the app preserve.
 type Arrival struct {
 	*envelope.CloudEvent
-	// number counts the events of a consumer in the order in which the driver has delivered them.
+	// number is the event's sequence number in the order in which the driver has delivered the consumer's events.
 	number uint64
 	// source is the driver's batch in which the event arrived, or nil.
 	source *broker.DriverBatch
 }
 
 // Sender passes an event to the app and waits for the response. A nil error means that the app has processed the event.
-// response.go has the errors with a special meaning.
+// The statuses DROP and RETRY are returned as errDropped and errRetry, and an unreachable app as errAppUnavailable.
 type Sender func(ctx context.Context, s *subscription.Subscription, path string, e Arrival) error
 
 func isClosed(c <-chan struct{}) bool {

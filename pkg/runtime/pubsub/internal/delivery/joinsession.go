@@ -31,7 +31,8 @@ func (e *event) pickRecipient() recipient {
 	return ownApp{}
 }
 
-// pickSession returns the "dapr run --join" session that gets the event at this moment, or nil for the sidecar's own app.
+// pickSession returns the "dapr run --join" session that gets the event at this moment, or nil for the sidecar's own
+// app.
 func (e *event) pickSession() *sessions.Session {
 	c := e.consumer
 	if c.sessionSlots == nil || e.leftToPod {
@@ -57,8 +58,8 @@ func (e *event) leaveToPod(session *sessions.Session) {
 }
 
 // sessionLacksTopic reports whether a gRPC app under "dapr run --join" has failed or dropped an event only because that
-// app does not subscribe to the topic. The response does not say so, so the app is asked for its subscriptions. An empty
-// list proves nothing for a declared subscription, which apps need not list.
+// app does not subscribe to the topic. The response does not say so, so the app is asked for its subscriptions. An
+// empty list proves nothing for a declarative subscription, which apps need not list.
 func sessionLacksTopic(ctx context.Context, s *subscription.Subscription, err error, dropped bool) bool {
 	session := sessiondelivery.Session(ctx)
 	suspect := dropped || sessiondelivery.MayLackRoute(ctx, err)
@@ -76,17 +77,18 @@ func sessionLacksTopic(ctx context.Context, s *subscription.Subscription, err er
 	return listsItsTopics && !listed
 }
 
-// sessionApp is an app on a developer's machine that has joined a cluster with "dapr run --join". It gets the events meant
-// for that developer, and the pod's app gets the rest.
+// sessionApp is an app on a developer's machine that has joined a cluster with "dapr run --join". It gets the events
+// meant for that developer, and the pod's app gets the rest.
 type sessionApp struct{ session *sessions.Session }
 
 func (a sessionApp) slots(c *Consumer) *slots { return c.sessionSlots.of(a.session, c.slots) }
 
-// logSaturated logs nothing, because the other events of the topic still reach the pod's app.
+// logSaturated logs no warning when a developer's app under "dapr run --join" is stuck at its concurrency limit,
+// because the other events of the topic still reach the pod's app.
 func (sessionApp) logSaturated(*Consumer) {}
 
-// prepareCall addresses the call to the developer's app and drops the resiliency policies, because a breakpoint must not
-// run into a timeout or open the pod's circuit breaker.
+// prepareCall addresses the call to the developer's app and drops the resiliency policies, because a breakpoint must
+// not run into a timeout or open the pod's circuit breaker.
 func (a sessionApp) prepareCall(ctx context.Context, _ *outbound.Target) (context.Context, *outbound.Target) {
 	return sessiondelivery.With(ctx, a.session), new(outbound.Target)
 }
@@ -98,21 +100,21 @@ func (a sessionApp) waitInOutage(ctx context.Context, _ *event, _ error) {
 // holderApp receives the events of a sidecar whose only app runs on a developer's machine, through "dapr run --join".
 type holderApp struct{ ownApp }
 
-// prepareCall marks the call as one to a "dapr run --join" session. Such a call counts as a failure of the event only if
-// the developer's app has responded.
+// prepareCall marks the call as one to a "dapr run --join" session. Such a call counts as a failure of the event only
+// if the developer's app has responded.
 func (holderApp) prepareCall(ctx context.Context, target *outbound.Target) (context.Context, *outbound.Target) {
 	return sessiondelivery.With(ctx, nil), target
 }
 
-// sessionSlots gives each "dapr run --join" session its own concurrency limit, so that an event at a breakpoint takes no
-// capacity from the pod's app.
+// sessionSlots gives each "dapr run --join" session its own concurrency limit, so that an event at a breakpoint takes
+// no capacity from the pod's app.
 type sessionSlots struct {
 	mu  sync.Mutex
 	all map[*sessions.Session]*slots
 }
 
-// of returns the concurrency limit of a "dapr run --join" session. A new limit gets the same bounds as that of the pod's
-// app.
+// of returns the concurrency limit of a "dapr run --join" session. A new limit gets the same bounds as that of the
+// pod's app.
 func (s *sessionSlots) of(session *sessions.Session, pod *slots) *slots {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -123,8 +125,9 @@ func (s *sessionSlots) of(session *sessions.Session, pod *slots) *slots {
 	return s.all[session]
 }
 
-// JoinWarnings returns a sentence for each topic whose events cannot reach a session of "dapr run --join", and for
-// each one in which a breakpoint also holds the events of others.
+// JoinWarnings returns the warnings for a developer who starts "dapr run --join": one for each topic whose events
+// cannot reach the developer's app, and one for each topic in which a breakpoint would also hold up other people's
+// events.
 func (m *Manager) JoinWarnings() []string {
 	m.running.mu.Lock()
 	defer m.running.mu.Unlock()

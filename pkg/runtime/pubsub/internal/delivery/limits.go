@@ -15,11 +15,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
 )
 
-// Each attempt of an event needs a slot of this sidecar, and then a permit of each of the subscription's limits, rate and
-// maxConcurrent. The consumer reads the next event only when the last event has both, so a backlog waits at the broker.
+// Each attempt to deliver an event needs a slot in this sidecar's concurrency limit, and then a permit of each limit
+// that all replicas share: the subscription's rate and maxConcurrent. The consumer of an unordered subscription reads
+// the next event only when the previous event has its slot and permits, so a backlog waits at the broker.
 
-// limitsOf returns the limits of a subscription in the order in which an event acquires them. The rate is first, because
-// a permit of the rate costs nothing until the attempt begins, whereas a permit of maxConcurrent keeps other events out.
+// limitsOf returns the subscription's rate and maxConcurrent, in the order in which an event acquires their permits.
+// The rate is first, because its permit counts only when the attempt begins. In the opposite order, an event would
+// occupy a permit of maxConcurrent for as long as it waits for the rate.
 func limitsOf(s *subscription.Subscription) (limits []limiter.Limit) {
 	key := fmt.Sprintf("subscription %q %q", s.PubsubName, s.Topic)
 	if rate := s.Limits.Rate; rate.Count > 0 {
@@ -31,12 +33,12 @@ func limitsOf(s *subscription.Subscription) (limits []limiter.Limit) {
 	return limits
 }
 
-// limitSet is one version of a subscription's limits. A reload that changes the limits expires the set and makes a new
-// set.
+// limitSet is one version of a subscription's rate and maxConcurrent. A hot reload that changes either limit cancels
+// the waits for the old set, and creates a new set.
 type limitSet struct {
 	all []limiter.Limit
-	// minSize is the fewest bytes that an event counts against the topic's memory limit, which thus also caps the number of
-	// events.
+	// minSize is the fewest bytes that an event counts against the topic's memory limit, which thus also caps the
+	// number of events.
 	minSize int
 	valid   context.Context //nolint:containedctx // a change of the limits ends the context, and so all waits for the old limits
 	expire  context.CancelFunc
@@ -50,8 +52,9 @@ func (c *Consumer) switchTo(s *subscription.Subscription) {
 	minLimit, maxLimit := slotBounds(c.broker, s)
 	callsForEach := c.callsApp() && !s.HasTargets() && !s.BulkSubscribe.Enabled
 	if most := c.manager.o.AppConcurrency; most > 0 && callsForEach && len(limits.all) > 0 {
-		// With maxConcurrent 50 and an app that takes 2 calls at a time, 48 events would hold permits that other
-		// replicas could use. So the consumer gets only 2 slots.
+		// This sidecar's concurrency is capped at the app's own limit. With maxConcurrent 50 and an app that takes 2
+		// calls at a time, 48 waiting events would otherwise hold permits of maxConcurrent that other replicas could
+		// use.
 		minLimit, maxLimit = min(minLimit, most), min(maxLimit, most)
 	}
 	if old := c.limits.Load(); old == nil || !slices.Equal(old.all, limits.all) {
@@ -68,7 +71,8 @@ func (c *Consumer) switchTo(s *subscription.Subscription) {
 	c.slots.resize(minLimit, maxLimit)
 }
 
-// callsApp reports whether the paths of the subscription are reached through the app's port.
+// callsApp reports whether the consumer delivers events by calling the app's port. The result is false for a streaming
+// subscription, and in a sidecar without an app.
 func (c *Consumer) callsApp() bool {
 	return c.manager.o.App != nil && c.current.Load().Type != subscription.Streaming
 }
@@ -92,20 +96,25 @@ func (e *event) renewPermits(ctx context.Context) {
 	}
 }
 
-// acquirePermits returns a permit of each limit, or nil if ctx ends or the limits change first.
+// acquirePermits waits for a permit of each of the subscription's limits, rate and maxConcurrent. It returns nil if ctx
+// ends or a reload changes the limits first.
 //
-// With forApp, the permits are requested only when the app has room for a call, so that a busy replica leaves the
-// permits to idle replicas. The room is not kept: if another call takes the room, the event waits with its permits.
+// With forApp, the permits are requested only when the app is below its own concurrency limit, so that a busy replica
+// leaves the permits to idle replicas. The app's capacity is not reserved: if another call takes that capacity
+// meanwhile, the event waits for the app while holding its permits.
 func (c *Consumer) acquirePermits(ctx context.Context, limits *limitSet, forApp bool) (permits limiter.Permits) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stopWatching := context.AfterFunc(limits.valid, cancel)
 	defer stopWatching()
-	c.slots.waitingForApp.Add(1) // more slots would not help
+	// The sidecar's concurrency limit must not grow during this wait, because more events would only wait for the
+	// subscription's rate or maxConcurrent too.
+	c.slots.waitingForApp.Add(1)
 	defer c.slots.waitingForApp.Add(-1)
 	defer c.progress.awaitLimits()()
 	if forApp {
-		if release, err := c.manager.o.App.Reserve(ctx); err == nil { // the attempt reports an unhealthy app
+		// An error, such as that of an unhealthy app, is ignored here, because the attempt to deliver reports it.
+		if release, err := c.manager.o.App.Reserve(ctx); err == nil {
 			release()
 		}
 	}
@@ -132,9 +141,9 @@ func (c *Consumer) acquirePermit(ctx context.Context, limit limiter.Limit) (*lim
 	if c.tracker == nil || limit.Period == 0 {
 		return c.manager.o.Limiter.Acquire(ctx, limit)
 	}
-	// "dapr test" treats a wait for the rate as idle time. That is right only if the rate has no room until a known
-	// time, and wrong while the limiter still connects to the scheduler. So the loop polls until the limiter names a
-	// time.
+	// "dapr test" counts the sidecar as idle while an event waits for the subscription's rate limit. That is right if
+	// the rate is used up until a known time, but wrong while the limiter is still connecting to the scheduler. So the
+	// wait is recorded only after the limiter has returned the time of the next permit.
 	for ; ctx.Err() == nil; backoff.Sleep(ctx, 10*time.Millisecond) {
 		permit, until, err := c.manager.o.Limiter.Try(ctx, limit)
 		if permit != nil || err != nil {
@@ -149,8 +158,8 @@ func (c *Consumer) acquirePermit(ctx context.Context, limit limiter.Limit) (*lim
 	return c.manager.o.Limiter.Acquire(ctx, limit)
 }
 
-// beginPermits counts the attempt against the rate. refund undoes the count. An error is an ErrUnavailable, so the event
-// waits and uses up no retry.
+// beginPermits counts the attempt against the subscription's rate limit, and refund undoes the count. An error wraps
+// eventtarget.ErrUnavailable, so the event waits and uses up no retry.
 func (e *event) beginPermits(ctx context.Context) (refund func(), err error) {
 	refund, err = e.permits.BeginRefundable(ctx)
 	if err != nil {
@@ -160,8 +169,8 @@ func (e *event) beginPermits(ctx context.Context) (refund func(), err error) {
 }
 
 // followLimits counts a running call against a concurrency limit that a reload adds during the call. For example, if
-// maxConcurrent 3 is added while 10 calls run, each call takes a permit by force, and no replica starts another call
-// until 8 have ended.
+// maxConcurrent 3 is added while 10 calls run, all 10 get a permit despite the limit, and no replica starts another
+// call until 8 have ended.
 //
 // The permit is released when ctx ends. The caller calls stop after the call.
 func (e *event) followLimits(ctx context.Context) (stop func() bool) {
@@ -190,7 +199,9 @@ func hasReached(r *subscription.Route, err error) bool {
 	case err == nil, errors.Is(err, errNoResponse):
 		return true
 	case r.Target != nil && r.Target.Kind != eventrule.InvokeActor:
-		return false // if the event was stored all the same, its redelivery succeeds and counts
+		// A failed call to a workflow does not count against the rate limit. If the workflow has stored the event
+		// despite the error, the redelivery succeeds and is counted then.
+		return false
 	}
 	return !AppUnavailable(err) && !unusable(err)
 }
@@ -212,8 +223,9 @@ func (p *progress) awaitLimits() (end func()) {
 	}
 }
 
-// whyLimitsStall explains to the user that no event has got its permits for too long, or returns "". Too long is one
-// period of the rate plus slowHandler: 65 minutes for a rate of 1 per hour.
+// whyLimitsStall returns a message for the user if the subscription's rate or maxConcurrent has let no event through
+// for too long, and otherwise "". Too long is one period of the rate plus the 5 minutes of slowHandler: 65 minutes for
+// a rate of 1 per hour.
 func (c *Consumer) whyLimitsStall() string {
 	patience := c.current.Load().Limits.Rate.Period + slowHandler
 	if time.Since(time.Unix(0, c.progress.limitMoved.Load())) < patience {

@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	// maxHeld and maxHeldBytes limit the events of a topic in the sidecar's memory. An event stays there while the app
-	// is slow, while waiting for a retry that the broker cannot make, or behind an earlier event with the same key.
+	// maxHeld and maxHeldBytes limit the number and the total size of a topic's events in the sidecar's memory. An
+	// event stays there while the app is slow, while waiting for a retry that the broker cannot make, or behind an
+	// earlier event with the same ordering key.
 	maxHeld      = 1000
 	maxHeldBytes = 64 << 20
 	// blockedAfter is how long a topic may be blocked before the sidecar logs the reason.
@@ -21,8 +22,8 @@ const (
 // reserveMemory waits until the consumer has memory for an event, and returns nil if ctx ends first. A small event
 // counts as limitSet.minSize, usually 64 MiB / 1000, so one semaphore limits both size and number.
 //
-// An event that is not released within blockedAfter is overdue. When overdue events fill the broker's window, the log
-// says that the topic is blocked.
+// reserveMemory also warns that the topic is blocked when the events held for longer than blockedAfter reach the
+// broker's limit of unacknowledged events.
 func (c *Consumer) reserveMemory(ctx context.Context, d *broker.Delivery) (release func()) {
 	weight := int64(min(max(len(d.Data), c.limits.Load().minSize), maxHeldBytes))
 	acquired := c.memory.TryAcquire(weight)
@@ -61,14 +62,16 @@ func (c *Consumer) reserveMemory(ctx context.Context, d *broker.Delivery) (relea
 	}
 }
 
-// window returns the number of unacknowledged events after which the broker stops sending, or 0, and the
-// explanation for the user.
+// window returns the number of unacknowledged events after which the broker stops sending, or 0 if there is no such
+// limit. reason explains the limit in the warning that the topic is blocked.
 func (c *Consumer) window(d *broker.Delivery) (size int, reason string) {
 	s := c.current.Load()
 	if c.broker.OrderedReason != "" && s.OrderedBy != nil {
 		return 1, c.broker.OrderedReason
 	}
-	if broker.BatchOf(d) != nil && c.broker.Window > 0 { // one unacknowledged event keeps its whole batch in the window
+	if broker.BatchOf(d) != nil && c.broker.Window > 0 {
+		// One unacknowledged event makes its whole batch count against the broker's limit of unacknowledged events.
+		// With a limit of 100 and batches of 20, 5 stuck events can therefore block the topic.
 		return max(c.broker.Window/s.BatchSize(), 1), c.broker.WindowReason
 	}
 	return windowOf(c.broker, c.current.Load()), c.broker.WindowReason
@@ -83,7 +86,8 @@ func windowOf(br *broker.Broker, s *subscription.Subscription) int {
 }
 
 func (c *Consumer) logBlocked(reason string) {
-	if c.progress.limited.Load() > 0 { // the user wants the events to wait
+	if c.progress.limited.Load() > 0 {
+		// Events are waiting for the rate or maxConcurrent that the user has set, which is no reason for a warning.
 		return
 	}
 	c.blockedLog.Do(func() {

@@ -11,21 +11,22 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
 )
 
-// slowHandler is how long the app may work without finishing any event before the topic counts as stopped.
+// slowHandler is how long the app may work without finishing any event before the sidecar's diagnostics report the
+// topic as stalled.
 const slowHandler = 5 * time.Minute
 
-// progress records whether a consumer's events move, so that the symptoms can tell a busy topic from a stopped topic.
-// The zero value works.
+// progress records when a consumer last finished an event and what it is waiting for, so that the sidecar's diagnostics
+// can tell a busy topic from a stalled topic. The zero value is ready to use.
 type progress struct {
 	// running counts the attempts that have no result yet.
 	running atomic.Int64
-	// moved is when the consumer started, or last settled an event. began is when running last rose from zero. Both
-	// times are Unix nanoseconds.
+	// moved is when the consumer started, or last acknowledged an event. began is when the number of running attempts
+	// last rose from zero. Both times are Unix nanoseconds.
 	moved, began atomic.Int64
 	// limited is how many events wait for the subscription's rate or maxConcurrent. limitMoved is when that count last
 	// rose from zero, or a wait ended.
 	limited, limitMoved atomic.Int64
-	// failure is the last error since an event was settled, or nil.
+	// failure is the consumer's latest delivery error. Acknowledging any event resets it to nil.
 	failure atomic.Pointer[error]
 }
 
@@ -53,8 +54,9 @@ func (e *event) recordedAttempt(ctx context.Context, s *subscription.Subscriptio
 	return err
 }
 
-// recordFailure notes why the event cannot be settled yet. A workflow with a backlog only slows events down, and becomes
-// a symptom only when its queue has stood still for symptom.Patience.
+// recordFailure records in the sidecar's diagnostics why the event cannot be acknowledged yet. A workflow instance that
+// refuses events because of its backlog is normal backpressure, so that error is reported only when the instance has
+// taken no event for symptom.Patience.
 func (e *event) recordFailure(err error) {
 	c := e.consumer
 	c.progress.failure.Store(&err)
@@ -64,17 +66,18 @@ func (e *event) recordFailure(err error) {
 	}
 }
 
-// recordSettled notes progress, and removes the event from the failing events in the symptoms. A dropped event or a dead
-// letter is removed too, because each has a symptom of its own.
+// recordSettled records that the consumer has finished the event, and removes the event from the failing events in the
+// sidecar's diagnostics. A dropped or dead-lettered event is removed too, because those are reported separately.
 func (e *event) recordSettled() {
 	c := e.consumer
 	c.progress.move()
-	if c.report.Symptoms.Failing() { // finding the ID takes time
+	// Reading the event's ID takes time, so it is skipped when the diagnostics have no failure to clear.
+	if c.report.Symptoms.Failing() {
 		c.report.Symptoms.Record(c.subject(), e.ID(), nil)
 	}
 }
 
-// ListProgress returns the state of each running consumer.
+// ListProgress reports for each running consumer whether its events make progress, and otherwise the reason, if known.
 func (m *Manager) ListProgress() (all []symptom.Subscription) {
 	m.running.mu.Lock()
 	defer m.running.mu.Unlock()

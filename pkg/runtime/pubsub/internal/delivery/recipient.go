@@ -17,15 +17,17 @@ import (
 // recipient is the process that gets an event: the sidecar's own app, or a session of "dapr run --join". The goroutine
 // of an event calls its methods, and only waitInOutage blocks. Two values are equal if they stand for the same process.
 type recipient interface {
-	// slots returns the concurrency limit for the consumer's events in this process.
+	// slots returns the limit on how many of the consumer's events the receiving app handles concurrently.
 	slots(c *Consumer) *slots
-	// logSaturated is called from time to time while the process is at its concurrency limit and finishes no event.
+	// logSaturated may warn that the topic is blocked. It is called periodically while the receiving app is at its
+	// concurrency limit and finishes no event.
 	logSaturated(c *Consumer)
-	// prepareCall returns the context and the policies for one call of the process. The arguments are right for the
-	// sidecar's own app. The caller may change the returned policies.
+	// prepareCall returns the context and the resiliency policies for one call of the receiving app. It gets those for
+	// the sidecar's own app, and adapts them for a "dapr run --join" session. The caller may change the returned
+	// policies.
 	prepareCall(ctx context.Context, target *outbound.Target) (context.Context, *outbound.Target)
-	// waitInOutage waits after an attempt that has failed with err without reaching the process. The wait also ends with
-	// ctx.
+	// waitInOutage delays the next attempt after one that has failed with err without reaching the receiving app. It
+	// returns early when ctx ends.
 	waitInOutage(ctx context.Context, e *event, err error)
 }
 
@@ -47,7 +49,8 @@ func (ownApp) prepareCall(ctx context.Context, target *outbound.Target) (context
 	return ctx, target
 }
 
-// longOutage is how long the sidecar keeps events for an app that does not listen.
+// longOutage is how long the app's port may be closed before the sidecar unsubscribes from a durable broker, and so
+// leaves the events to other replicas.
 const longOutage = 5 * time.Second
 
 // appOutage is a series of attempts that have not reached the app.
@@ -63,9 +66,9 @@ func (ownApp) waitInOutage(ctx context.Context, e *event, err error) {
 	if e.outage.attempts == 1 {
 		e.outage.since = time.Now()
 	}
-	// Only a port that accepts no connection is a reason to unsubscribe, because the consumer subscribes again as soon
-	// as the port accepts one. With an open port and a failing handshake, the consumer would come and go without end,
-	// and the broker would count each round as a delivery.
+	// Only a closed app port is a reason to unsubscribe, because the consumer subscribes again as soon as the port
+	// accepts a connection. With an open port and a failing handshake, the consumer would unsubscribe and subscribe in
+	// an endless loop, and the broker would count each round as a delivery.
 	portIsAway := errors.Is(err, app.ErrNotListening) || app.DialFailed(err)
 	if e.consumer.broker.Durable && portIsAway && time.Since(e.outage.since) >= longOutage {
 		e.unsubscribe(errAppUnavailable)

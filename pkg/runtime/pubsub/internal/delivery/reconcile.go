@@ -37,9 +37,11 @@ type reconciler struct {
 	broker  *broker.Broker
 	ready   func()
 	group   sync.WaitGroup
-	// tasks has the current consumer of each topic, including those that were refused and do not run.
+	// tasks has the current consumer of each topic, including consumers that do not run because the app must not
+	// subscribe to their topic.
 	tasks map[string]*consumerTask
-	// ended has, by topic, a channel that is closed when its last consumer has ended.
+	// ended has a channel for each topic, which is closed when the topic's latest consumer has stopped. A new consumer
+	// of the topic waits for that channel.
 	ended map[string]chan struct{}
 	// logged keeps the log lines that list the subscribed topics in order. It is closed when the latest line is written or
 	// skipped, and is nil at first.
@@ -62,7 +64,8 @@ func (r *reconciler) apply(ctx context.Context, wanted map[string]*subscription.
 			t.switchTo(s)
 			delete(wanted, topic)
 		default:
-			t.cancel() // the next loop starts a new consumer
+			// The changed subscription needs a new consumer, which the loop over wanted starts below.
+			t.cancel()
 		}
 	}
 	var attempts sync.WaitGroup
@@ -75,8 +78,8 @@ func (r *reconciler) apply(ctx context.Context, wanted map[string]*subscription.
 	}
 }
 
-// start runs a consumer for the subscription, or logs why the subscription is refused. The consumer counts in attempts
-// until its first attempt to subscribe has ended.
+// start runs a consumer for the subscription, or logs why the subscription is refused. The wait group attempts lets the
+// caller wait until the consumer has tried once to subscribe.
 func (r *reconciler) start(ctx context.Context, topic string, s *subscription.Subscription, attempts *sync.WaitGroup) {
 	t := r.manager.newConsumerTask(ctx, r.broker, s)
 	r.tasks[topic] = t
@@ -95,7 +98,9 @@ func (r *reconciler) start(ctx context.Context, topic string, s *subscription.Su
 		defer close(t.ended)
 		defer tried()
 		if previousEnded != nil {
-			<-previousEnded // two consumers at once could deliver an event twice, or out of order
+			// The topic's previous consumer must stop first, because two at once could deliver an event twice, or out
+			// of order.
+			<-previousEnded
 		}
 		t.Run(t.ctx, func(error) { tried() })
 	})
@@ -103,8 +108,9 @@ func (r *reconciler) start(ctx context.Context, topic string, s *subscription.Su
 
 // announce logs the subscribed topics if they have changed, and calls ready the first time.
 //
-// Users and tools publish when they see that line. Some brokers drop events that come before the
-// subscription, so the line waits for the attempts. Lines keep the order of the changes.
+// Users and tools start to publish when they see that log line, and some brokers drop events that have no subscriber
+// yet. So the line is written only after each new consumer has tried to subscribe. The lines appear in the order of the
+// changes.
 func (r *reconciler) announce(ctx context.Context, topicsChanged bool, attempts *sync.WaitGroup) {
 	topics := subscribedTopics(r.tasks)
 	previous := r.logged
@@ -141,7 +147,8 @@ func (m *Manager) newConsumerTask(ctx context.Context, br *broker.Broker, s *sub
 	return t
 }
 
-// canSwitchTo reports whether the consumer can use s for its next events, without subscribing again.
+// canSwitchTo reports whether the consumer can apply the changed subscription s without subscribing again at the
+// broker.
 func (t *consumerTask) canSwitchTo(s *subscription.Subscription) bool {
 	old := t.current.Load()
 	if old == s {

@@ -25,12 +25,13 @@ func (c *Consumer) Resend(ctx context.Context, s *subscription.Subscription, let
 		return fmt.Errorf("%w: it has not finished its other events, or the subscription's limits have had no room, within %s", errAppUnavailable, slotTimeout)
 	}
 	hurried := *s
-	hurried.BulkSubscribe.MaxAwaitDurationMs = 1 // the next dead letter comes only after the app's response
+	// Dead letters are replayed one at a time, so a bulk request would wait in vain for more events.
+	hurried.BulkSubscribe.MaxAwaitDurationMs = 1
 	return e.attempt(ctx, &hurried)
 }
 
-// DeadLetterCount caches how many dead letters a subscription has up to a position, so that the next count reads only
-// newer ones.
+// DeadLetterCount caches how many dead letters a subscription has up to a position in the dead-letter topic, so that
+// the next count reads only newer messages.
 type DeadLetterCount struct {
 	topicapi.Count
 	// Key combines the dead-letter topic and the list of replayed dead letters. A change of either invalidates the cached

@@ -22,7 +22,7 @@ import (
 var (
 	// errDropped means that the app does not want the event, now or later.
 	errDropped = eventdrop.New(eventdrop.AppDropped, "the app drops the event")
-	// errRouteNotFound means that an HTTP app has responded with 404, which drops the event too.
+	// errRouteNotFound means that an HTTP app has responded with 404, which has the same effect as the status DROP.
 	errRouteNotFound = eventdrop.New(eventdrop.RouteNotFound, "the app drops the event")
 	// errRetry means that the app wants the event again.
 	errRetry = errors.New("the app asks for the event again")
@@ -40,14 +40,15 @@ func droppedByApp(err error) bool {
 	return errors.Is(err, errDropped) || errors.Is(err, errRouteNotFound)
 }
 
-// AppUnavailable reports whether an attempt has failed through no fault of the event: the app, actor or workflow did not
-// get the event, or an app under "dapr run --join" has not responded. Such an attempt uses up no retry.
+// AppUnavailable reports whether an attempt has failed through no fault of the event: the app, actor or workflow did
+// not get the event, or an app under "dapr run --join" has not responded. Such an attempt uses up no retry.
 func AppUnavailable(err error) bool {
 	return errors.Is(err, errAppUnavailable) || errors.Is(err, errOutdated) || errors.Is(err, eventtarget.ErrUnavailable) ||
 		errors.Is(err, resiliency.ErrRefused) || errors.Is(err, sessiondelivery.ErrNoAnswer)
 }
 
-// statusToError converts the status in the app's response to the error of a sender.
+// statusToError converts the status in the app's response to an error: nil for SUCCESS or no status, errRetry for
+// RETRY, and errDropped for DROP. An unknown status is an ordinary failure.
 func statusToError(status string) error {
 	switch status {
 	case "", runtimev1.TopicEventResponse_SUCCESS.String():
@@ -60,8 +61,8 @@ func statusToError(status string) error {
 	return fmt.Errorf("the app responded with the status %.50q: use SUCCESS, RETRY or DROP", status)
 }
 
-// classifyCallError wraps the error of a call that has not reached the app, so that AppUnavailable recognizes the error.
-// The error for a message that is too large gets the flag to change.
+// classifyCallError marks the error of a call that has not reached the app with errAppUnavailable, so that the attempt
+// uses up no retry. To the error for an oversized gRPC message, it adds the advice to raise --max-body-size.
 func classifyCallError(ctx context.Context, err error) error {
 	if status.Code(err) == codes.ResourceExhausted {
 		return fmt.Errorf("%w: raise the limit with --max-body-size", err)
@@ -87,10 +88,10 @@ type responseError struct {
 	body []byte
 }
 
-// Unwrap returns the failure.
+// Unwrap returns the delivery error without the app's response body.
 func (e *responseError) Unwrap() error { return e.error }
 
-// withResponse adds the start of a response's body to err, which may be nil.
+// withResponse attaches the start of the app's response body to err, for the dead letter. It returns nil if err is nil.
 func withResponse(err error, body []byte) error {
 	if err == nil {
 		return nil
@@ -98,7 +99,7 @@ func withResponse(err error, body []byte) error {
 	return &responseError{err, bytes.Clone(body[:min(len(body), maxKeptResponse)])}
 }
 
-// responseOf returns what withResponse has added, or nil.
+// responseOf returns the start of the app's response body that is attached to err, or nil if there is none.
 func responseOf(err error) []byte {
 	if e, ok := errors.AsType[*responseError](err); ok {
 		return e.body
@@ -111,8 +112,10 @@ func readErrorBody(resp *app.Response) []byte {
 	if resp.Body == nil {
 		return resp.Data
 	}
-	timeout := time.AfterFunc(responseWait, func() { _ = resp.Close() }) // closing ends the read
+	// Closing the response interrupts the read of a body that never ends.
+	timeout := time.AfterFunc(responseWait, func() { _ = resp.Close() })
 	defer timeout.Stop()
-	body, _ := io.ReadAll(io.LimitReader(resp.Reader(), maxKeptResponse)) // the status is the failure, so a read error adds nothing
+	// A read error is ignored, because the HTTP status has already made the attempt fail.
+	body, _ := io.ReadAll(io.LimitReader(resp.Reader(), maxKeptResponse))
 	return body
 }

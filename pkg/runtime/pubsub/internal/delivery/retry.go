@@ -11,7 +11,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
-// failure describes a failed attempt, with everything that decide needs to choose the next action.
+// failure describes a failed attempt to deliver an event, with all that is needed to choose between retrying,
+// dead-lettering and dropping the event.
 type failure struct {
 	err error
 	// count is how often the event has failed, including this attempt.
@@ -23,13 +24,15 @@ type failure struct {
 	// redelivery says whether the broker can deliver a failed event again. volatile says that the broker stores no events.
 	redelivery broker.Redelivery
 	volatile   bool
-	// fromDeadLetterTopic says that the event has come from the dead-letter topic.
+	// fromDeadLetterTopic says that the event has come from the subscription's own dead-letter topic, as when the
+	// wildcard "orders.*" matches "orders.dead".
 	fromDeadLetterTopic bool
 	// rejectable says that the driver has set Delivery.Reject, so that the broker can dead-letter or drop the event.
 	rejectable bool
 }
 
-// newFailure describes the failed attempt with the number count, for an event of the subscription.
+// newFailure describes an attempt that has failed with err. count is how often the event has failed, including this
+// attempt.
 func newFailure(br *broker.Broker, s *subscription.Subscription, err error, count int) failure {
 	return failure{
 		err: err, count: count, declared: br.DeclaredRetries(),
@@ -52,7 +55,8 @@ const (
 	deadLetter
 	// reject lets the broker move the event to its own dead-letter queue, or drop it.
 	reject
-	// waitForApp keeps the event in the sidecar until the app is back. No other event could be delivered either.
+	// waitForApp keeps the event in the sidecar until the unavailable app, actor or workflow is back. The wait uses up
+	// no retry.
 	waitForApp
 	// keep keeps the event in the sidecar, which redelivers it after a backoff delay.
 	keep
@@ -61,17 +65,21 @@ const (
 )
 
 // decide returns what happens to a failed event, and so whether the broker, the sidecar or nobody tries again. declared
-// says that the backoff delay comes from the user's retry policy, or from awaitInstance.
+// says that the delay before the retry is not the default backoff: it comes from the user's retry policy, or from the
+// policy that waits for a missing workflow instance.
 //
-// For example, with 3 declared retries and a dead-letter topic, failures 1 to 3 are retried, and failure 4 makes a dead
-// letter. Without a dead-letter topic, the retries go on with the default backoff, unless the driver can reject the
-// event or the broker is volatile.
+// For example, with a policy of 3 retries and a dead-letter topic, failures 1 to 3 are retried, and failure 4 makes a
+// dead letter. Without a dead-letter topic, the retries go on with the default backoff, unless the driver can reject
+// the event or the broker stores no events.
 func decide(f failure) (next action, declared bool) {
 	unwanted := eventdrop.ReasonOf(f.err) != ""
 	switch {
 	case AppUnavailable(f.err):
 		return waitForApp, false
-	case unwanted && f.fromDeadLetterTopic, errors.Is(f.err, eventtarget.ErrRunning): // a rule names an id so that the workflow starts only once
+	case unwanted && f.fromDeadLetterTopic, errors.Is(f.err, eventtarget.ErrRunning):
+		// An unwanted event from the dead-letter topic is dropped, because as a dead letter it would come back without
+		// end. An event that would start an already running workflow instance is dropped too, because a rule sets the
+		// instance ID precisely so that the workflow starts only once.
 		return drop, false
 	case (unwanted || unusable(f.err)) && f.deadLetters:
 		return deadLetter, false
@@ -88,11 +96,14 @@ func decide(f failure) (next action, declared bool) {
 		return reject, false
 	case exhausted && f.volatile && f.declared != nil:
 		return drop, false
-	case f.ordered: // later events must not overtake the failed event
+	case f.ordered:
+		// The sidecar retries an ordered event itself, because later events would overtake one returned to the broker.
 		return keep, declared
 	case f.redelivery == broker.Never:
 		return keep, declared
-	case f.redelivery == broker.Uncounted && declared: // only the sidecar can count the attempts
+	case f.redelivery == broker.Uncounted && declared:
+		// This broker does not count deliveries, so the sidecar keeps the event to enforce the policy's number of
+		// retries.
 		return keep, declared
 	}
 	return postpone, declared
@@ -105,8 +116,8 @@ var awaitInstance = resiliency.Policy{MaxRetries: 36, Wait: func(retry int) time
 	return min(100*time.Millisecond<<min(retry-1, 10), 10*time.Second)
 }}
 
-// quietAwaits is after how many attempts the sidecar warns that an event's workflow instance does not exist. That takes
-// about 13 seconds.
+// quietAwaits is the number of failed attempts after which the sidecar warns that an event's workflow instance does not
+// exist. These attempts take about 13 seconds.
 const quietAwaits = 8
 
 // awaitsInstance reports whether the event is for a workflow instance that does not exist yet, and has retries left to

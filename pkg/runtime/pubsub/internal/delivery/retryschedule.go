@@ -7,23 +7,25 @@ import (
 )
 
 const (
-	// minRetryCost and maxRetryCost limit what one retry is assumed to cost apart from the app's time.
+	// minRetryCost and maxRetryCost bound the estimated overhead of one retry: the time spent in the broker, the
+	// network and the sidecar, without the app's handler.
 	minRetryCost = 500 * time.Microsecond
 	maxRetryCost = 100 * time.Millisecond
-	// retryInterval is the grid on which spread retries become due, so that retries come in bursts. The gaps within a
-	// burst show what one retry costs. The lateness of a single retry would show only the latency of the broker.
+	// retryInterval is the step to which the times of scheduled retries are rounded down, so that retries become due in
+	// bursts. The time between two attempts of a burst measures the overhead of one retry. The lateness of a lone retry
+	// would measure only the latency of the broker.
 	retryInterval = 250 * time.Millisecond
 	// averageOf is roughly how many recent samples make up a moving average. maxSample limits each sample, so that one
 	// long pause does not dominate.
 	averageOf = 32
 	maxSample = time.Second
-	// maxTimedRetries limits the size of retrySchedule.due. A retry that the broker gives to another instance of the app
-	// never leaves that map.
+	// maxTimedRetries limits how many due times of retries are remembered. Without a limit the map would grow forever,
+	// because the entry of a retry that the broker gives to another replica is never removed.
 	maxTimedRetries = 10_000
 )
 
-// retrySchedule spreads the retries of a topic, so that retries take at most half of the time. Brokers send retries
-// first, so new events would starve otherwise.
+// retrySchedule spreads out the retries of a topic, so that they use at most half of the time available for deliveries.
+// Brokers send retries before new events, so new events would starve otherwise.
 //
 // For example, if 1000 events fail and one retry costs 10 ms, each retry reserves 20 ms. The last retry is then due
 // after about 20 s, even if the policy's delay is 1 s.
@@ -32,7 +34,8 @@ type retrySchedule struct {
 	seed    maphash.Seed
 
 	mu sync.Mutex
-	// scheduledUntil is when the failed events will have had their next attempt, counted from created.
+	// scheduledUntil is the end of the time reserved for all retries so far, as an offset from the schedule's creation.
+	// The next retry is scheduled from there.
 	scheduledUntil time.Duration
 	// due has the time at which each scheduled retry may begin, from which its lateness is measured.
 	due         map[retryID]time.Time
@@ -40,14 +43,16 @@ type retrySchedule struct {
 	// cost estimates what one retry costs outside the app: the average time in which no attempt began although a retry
 	// was due. The broker, the network and a lack of CPU time all add to cost.
 	cost time.Duration
-	// gap is the average time between the starts of two attempts. A retry cannot cost more than gap, so gap caps an
-	// outdated cost when many events fail at once.
+	// gap is the average time between the starts of two attempts. The overhead of one retry cannot exceed that time, so
+	// gap caps an outdated estimate of the overhead when many events fail at once.
 	gap time.Duration
 }
 
-// retryID identifies the attempt that follows a given number of failures of an event. The zero value is an attempt that is not measured.
+// retryID identifies one retry of an event, so that the schedule can measure how late the retry begins. The zero value
+// stands for an attempt that is not measured.
 type retryID struct {
-	event    uint64 // a hash, because a publisher chooses the length of an ID
+	// event is a hash of the event's ID. The ID itself is not kept, because a publisher can make it arbitrarily long.
+	event    uint64
 	failures int
 }
 
@@ -60,7 +65,8 @@ func (r *retrySchedule) id(event string, failures int) retryID {
 	return retryID{maphash.String(r.seed, event), failures}
 }
 
-// begin updates the averages at the start of each attempt, including an event's first attempt.
+// begin updates the moving averages of the time between attempts and of a retry's overhead. It is called at the start
+// of each attempt, including an event's first attempt.
 func (r *retrySchedule) begin(id retryID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -80,7 +86,7 @@ func average(old, sample time.Duration) time.Duration {
 }
 
 // reserve schedules a retry behind the retries that are scheduled already, and returns its delay, which is at least
-// policyDelay. appCost is the failed attempt's share of the app's time: see slots.share.
+// policyDelay. appCost is the duration of the failed attempt divided by the app's concurrency limit.
 func (r *retrySchedule) reserve(id retryID, policyDelay, appCost time.Duration) (delay time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

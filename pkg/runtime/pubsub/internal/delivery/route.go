@@ -13,12 +13,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
 )
 
-// errRule means that the match of a rule cannot be evaluated for an event, such as for a field of the wrong type.
+// errRule means that the match expression of a routing rule cannot be evaluated for an event, for example because a
+// field has the wrong type.
 var errRule = errors.New("a rule fails on the event")
 
-// route returns the route for an attempt. A rule that reads a missing field is false. A rule that fails otherwise, such
-// as by comparing "5000" with 1000, fails the attempt if the event can become a dead letter, and is else false with a
-// warning. Only an event's first attempt counts a failing rule and warns.
+// route evaluates the subscription's routing rules, and returns the event's route. A rule that reads a missing field
+// does not match. Any other error in a rule, such as comparing "5000" with 1000, fails the attempt if the event can go
+// to a dead-letter topic. Otherwise that rule does not match, and a warning is logged. The warning and the metric of
+// failing rules are limited to an event's first attempt.
 func (e *event) route(ctx context.Context, s *subscription.Subscription) (*subscription.Route, error) {
 	c := e.consumer
 	first := !e.routed && e.delivery != nil && e.delivery.Failures == 0
@@ -41,8 +43,8 @@ func (e *event) route(ctx context.Context, s *subscription.Subscription) (*subsc
 	})
 }
 
-// targetRoute returns the event's route under the current subscription if the route leads to an actor or a workflow, and
-// otherwise nil.
+// targetRoute returns the event's route under the current subscription if the route leads to an actor or a workflow,
+// and otherwise nil.
 func (e *event) targetRoute() *subscription.Route {
 	s := e.consumer.current.Load()
 	if !s.HasTargets() {
@@ -55,11 +57,11 @@ func (e *event) targetRoute() *subscription.Route {
 	return r
 }
 
-// attemptAsListed is attempt for an app that may have restarted with other routes. After a known restart, the app's list
-// of subscriptions is read again before the attempt.
+// attemptAsListed sends the event once, and guards against an app that has restarted with other programmatic
+// subscriptions. After a known restart, the app is asked for its subscriptions again before the attempt.
 //
-// The sidecar can miss a restart, so the list is also read after a 404. If the app has moved from /orders to /v2/orders,
-// the event then waits for the new route, and is not dropped.
+// The sidecar can miss a restart, so the list is also read after a 404. If the app has moved from /orders to
+// /v2/orders, the event then waits for the new route, and is not dropped.
 func (e *event) attemptAsListed(ctx context.Context, s *subscription.Subscription) error {
 	m := e.consumer.manager
 	listedByRecipient := s.Type == subscription.Programmatic && e.recipient == ownApp{} && !s.OnlyTargets()
@@ -76,8 +78,8 @@ func (e *event) attemptAsListed(ctx context.Context, s *subscription.Subscriptio
 	return err
 }
 
-// confirmListed returns nil if the app still lists the subscription after refresh. Each error satisfies AppUnavailable,
-// and so uses up no retry.
+// confirmListed calls refresh to update the app's list of subscriptions, and returns nil if the list still has s. Any
+// error counts as an unavailable app, so the event waits and uses up no retry.
 func (m *Manager) confirmListed(ctx context.Context, s *subscription.Subscription, refresh func(context.Context) error) error {
 	switch err := refresh(ctx); {
 	case app.NotSent(err):

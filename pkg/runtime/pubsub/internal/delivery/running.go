@@ -25,8 +25,8 @@ func (r *runningConsumers) add(c *Consumer) (remove func()) {
 	}
 }
 
-// ConsumersOf returns the running consumers of a broker by topic. Streams can give a topic several consumers. Consumers
-// with a dead-letter topic come first.
+// ConsumersOf returns the running consumers of a broker by topic. With streaming subscriptions, a topic can have
+// several consumers. Consumers with a dead-letter topic come first.
 func (m *Manager) ConsumersOf(br *broker.Broker) map[string][]*Consumer {
 	m.running.mu.Lock()
 	defer m.running.mu.Unlock()

@@ -25,7 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
-// maxResponse is how much of the app's response the sidecar reads to find the statuses, in bytes.
+// maxResponse is how many bytes of an HTTP app's response the sidecar reads to find each event's status, such as RETRY.
 const maxResponse = 16 << 20
 
 // appCaller sends events to the app's port, or to the "dapr run --join" session that the context names.
@@ -34,7 +34,7 @@ type appCaller struct {
 	log *slog.Logger
 	// omittedLog rate-limits the warning about metadata that does not reach the app.
 	omittedLog rate.Sometimes
-	// onBulkTopicEvent remembers which of the callback's two names a gRPC app implements.
+	// onBulkTopicEvent remembers whether a gRPC app implements OnBulkTopicEvent or OnBulkTopicEventAlpha1.
 	onBulkTopicEvent *app.Renamed[*runtimev1.TopicEventBulkRequest, runtimev1.TopicEventBulkResponse]
 }
 
@@ -121,8 +121,8 @@ func (a *appCaller) header(s *subscription.Subscription, e *envelope.CloudEvent)
 	return h
 }
 
-// withHeader returns the context for a call of a gRPC app. Unlike in a service invocation, names such as "date" stay
-// as they are.
+// withHeader returns a context that sends the header to a gRPC app as metadata. Unlike in a service invocation,
+// reserved HTTP names such as "date" do not get the prefix "dapr-".
 func withHeader(ctx context.Context, h http.Header) context.Context {
 	md := make(metadata.MD, len(h)+2)
 	for name, values := range h {

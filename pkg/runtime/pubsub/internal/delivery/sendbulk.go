@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
 )
 
-// pubsubNameKey is the metadata of a delivery that names its component.
+// pubsubNameKey is the metadata key under which a bulk request tells the app the name of the pub/sub component.
 const pubsubNameKey = "pubsubName"
 
 // callHTTP sends a batch to an HTTP app, and sets the result of each entry. An error applies to the whole batch.
@@ -100,7 +100,8 @@ func (a *appCaller) callGRPC(ctx context.Context, s *subscription.Subscription, 
 	return nil
 }
 
-// setResults sets the results of the entries. An event without a status is sent again.
+// setResults gives each event of a batch the result that the app's bulk response has for its entry ID. An event that
+// the response omits is retried.
 func setResults(entries []*entry, statuses map[string]string) {
 	for _, e := range entries {
 		if status := statuses[e.id]; status == "" {
@@ -120,7 +121,8 @@ func dropsAll(response *runtimev1.TopicEventBulkResponse) bool {
 
 func (e *entry) message(s *subscription.Subscription) *runtimev1.TopicEventBulkRequestEntry {
 	m := &runtimev1.TopicEventBulkRequestEntry{EntryId: e.id, ContentType: envelope.ContentType, Metadata: make(map[string]string)}
-	for name, value := range e.event.Metadata() { // protobuf refuses invalid text
+	for name, value := range e.event.Metadata() {
+		// Invalid UTF-8 in the metadata is replaced, because protobuf cannot marshal such a string.
 		m.Metadata[strings.ToValidUTF8(name, "\uFFFD")] = strings.ToValidUTF8(value, "\uFFFD")
 	}
 	if s.Raw {

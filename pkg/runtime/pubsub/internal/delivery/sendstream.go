@@ -16,8 +16,10 @@ import (
 // client need not be the app of the sidecar.
 type Stream struct {
 	runtimev1.Dapr_SubscribeTopicEventsAlpha1Server
-	ended   <-chan struct{} // closed when the client gets no more events
-	started chan struct{}   // closed when the client knows that it is subscribed
+	// ended is closed when the streaming subscriber gets no more events.
+	ended <-chan struct{}
+	// started is closed after the subscription's confirmation was sent to the client. No event is sent before that.
+	started chan struct{}
 	sending sync.Mutex
 
 	mu sync.Mutex
@@ -31,12 +33,14 @@ type pendingAck struct {
 	done     chan struct{}
 }
 
-// NewStream wraps a gRPC stream whose initial request has been read. The caller closes ended when the client gets no more events.
+// NewStream wraps a gRPC stream whose initial request has been read. The caller closes ended when the client gets no
+// more events.
 func NewStream(server runtimev1.Dapr_SubscribeTopicEventsAlpha1Server, ended <-chan struct{}) *Stream {
 	return &Stream{Dapr_SubscribeTopicEventsAlpha1Server: server, ended: ended, started: make(chan struct{}), waiting: make(map[string]*pendingAck)}
 }
 
-// HasStarted reports whether the sidecar has sent, or failed to send, the client the confirmation of its subscription.
+// HasStarted reports whether the sidecar has tried to send the initial response, which confirms the subscription to the
+// client.
 func (s *Stream) HasStarted() bool { return isClosed(s.started) }
 
 // Start tells the client that it is subscribed.
@@ -49,11 +53,11 @@ func (s *Stream) Start() error {
 	})
 }
 
-// errStreamEnded means that the client left without a response.
+// errStreamEnded means that a streaming subscriber's stream has ended before the subscriber responded to the event.
 var errStreamEnded = fmt.Errorf("%w: the stream has ended", errAppUnavailable)
 
-// errNoResponse is an errStreamEnded after the event was sent. The client may have worked on the event, so the attempt
-// counts against the rate.
+// errNoResponse means that a streaming subscriber's stream has ended after the event was sent, but before a response.
+// The subscriber may have worked on the event, so the attempt counts against the subscription's rate limit.
 var errNoResponse = fmt.Errorf("%w", errStreamEnded)
 
 // Deliver sends the event over the stream, and waits for the client's response. It implements Sender.
@@ -131,7 +135,8 @@ func (s *Stream) Read() error {
 		if sent := s.waiting[processed.GetId()]; sent != nil {
 			select {
 			case sent.response <- statusToError(processed.GetStatus().GetStatus().String()):
-			default: // the client has responded already
+			default:
+				// The client has already responded to this event, so the second response is ignored.
 			}
 		}
 		s.mu.Unlock()

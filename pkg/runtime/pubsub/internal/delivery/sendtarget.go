@@ -18,7 +18,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
-// errExpression means that a rule's id or input cannot be computed for an event.
+// errExpression means that a routing rule's expression for the ID or the input of an actor or workflow cannot be
+// evaluated for an event.
 var errExpression = errors.New("an expression fails on the event")
 
 // unusable reports whether a routing rule cannot process the event, or its actor or workflow refuses the event. Retries
@@ -27,7 +28,8 @@ func unusable(err error) bool {
 	return errors.Is(err, errExpression) || errors.Is(err, errRule) || errors.Is(err, eventtarget.ErrRefused)
 }
 
-// concernsOnlyTheEvent reports whether an error must not open a circuit breaker, which would also stop good events.
+// concernsOnlyTheEvent reports whether an error is specific to one event, or to its actor or workflow instance. Such an
+// error must not open the circuit breaker, which would stop all other events too.
 func concernsOnlyTheEvent(err error) bool {
 	return eventdrop.ReasonOf(err) != "" || errors.Is(err, eventtarget.ErrNoInstance) || errors.Is(err, eventtarget.ErrBlocked) ||
 		errors.Is(err, eventtarget.ErrInstance) || unusable(err)
@@ -95,10 +97,11 @@ func (e *event) callTarget(ctx context.Context, r *subscription.Route, id string
 // change.
 func (e *event) key() string {
 	c := e.consumer
-	// The type is part of the key, because some publishers give "order.placed" and "order.paid" the same id, that of the
-	// order.
+	// The CloudEvent's type is part of the deduplication key, because some publishers use an order's ID as the ID of
+	// both "order.placed" and "order.paid".
 	origin, id := fmt.Sprintf("event %q %q", e.Text(contrib.SourceField), e.Text(contrib.TypeField)), e.ID()
-	// In a JSON object that is no CloudEvent, "id" may name an order that has many events.
+	// Without a CloudEvent ID from the publisher, the broker's message ID identifies the event. The field "id" of a
+	// plain JSON object is not used, because it may name an order that has many events.
 	if e.GeneratedID || id == "" || e.Text(contrib.SpecVersionField) == "" {
 		origin, id = "message", e.stableMessageID()
 	}

@@ -11,9 +11,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
 )
 
-// outcome is how the delivery of an event ends. The zero value leaves the event with the broker.
+// outcome is how the delivery of an event ends. The zero value leaves the event unacknowledged, for the broker to
+// redeliver.
 type outcome struct {
-	// action is accept, discard, drop, deadLetter or reject.
+	// action says how the event is finished: accept, discard, drop, deadLetter or reject. It is never a kind of retry.
 	action action
 	// cause is why the event was not handled.
 	cause error
@@ -21,7 +22,7 @@ type outcome struct {
 	subscription *subscription.Subscription
 }
 
-// The results of an event in the metrics.
+// These constants are the statuses with which the metrics count a received event.
 const (
 	statusSuccess = "success"
 	statusRetry   = "retry"

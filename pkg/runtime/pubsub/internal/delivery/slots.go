@@ -13,26 +13,29 @@ import (
 )
 
 const (
-	// maxSlots is how many events of a topic the app gets at the same time if all of them are slow.
+	// maxSlots is how far a topic's concurrency limit usually grows while all events that the app is handling are slow.
+	// A subscription with large batches or a high initial limit can exceed maxSlots.
 	maxSlots = 100
-	// stallPerSlot and longestStall set how long the app may go without a response before all running events count as
-	// slow: 1 s with 2 slots, and 5 s with 10 or more slots. The time grows with the slots, so that an app that
-	// processes events serially does not get ever more events.
+	// stallPerSlot and longestStall set how long the app may finish no event before the topic's concurrency limit
+	// doubles: 1 s at a limit of 2, and 5 s at a limit of 10 or more. The time grows with the limit, so that an app
+	// that processes events serially does not get ever more events.
 	stallPerSlot = 500 * time.Millisecond
 	longestStall = 5 * time.Second
 )
 
-// slots limits how many events of a topic the app processes concurrently. The limit doubles while all running events are
-// slow, so that slow events do not hold up quick events.
+// slots limits how many events of a topic the app processes concurrently. The limit doubles while all running events
+// are slow, so that slow events do not hold up quick events.
 //
 // For example, if 10 events hang in 10 slots, the limit becomes 20 after 5 s. The limit shrinks again by one slot at a
 // time, as events finish.
 type slots struct {
-	// waitingForApp counts the events that keep their slot while waiting for the app or for a permit. More slots would
-	// not help such events, so the limit does not grow meanwhile.
+	// waitingForApp counts the events that occupy a concurrency slot while waiting for an unavailable app, or for the
+	// subscription's rate or maxConcurrent. Further events would only wait too, so the concurrency limit does not grow
+	// meanwhile.
 	waitingForApp atomic.Int64
 
-	// retries keeps failed events from taking more than half of the slots, or of the broker's time.
+	// retries spreads out the retries of failed events, so that new events keep at least half of the app's and the
+	// broker's time.
 	retries *retrySchedule
 
 	mu                        sync.Mutex
@@ -40,8 +43,10 @@ type slots struct {
 	// running counts the slots in use. After limit was lowered, running exceeds limit until enough events have finished.
 	running int
 	// waiting has a channel for each waiting event, which is closed when the event has its slot.
-	waiting      []chan struct{}
-	stalledSince time.Time // is reset when the app makes progress or has been idle, and when the limit grows
+	waiting []chan struct{}
+	// stalledSince is the time since which the app has made no progress with its events. The time is also reset when an
+	// idle app gets an event, and when the concurrency limit grows.
+	stalledSince time.Time
 }
 
 func newSlots(minLimit, maxLimit int) *slots {
@@ -54,7 +59,7 @@ func (s *slots) bounds() (minLimit, maxLimit int) {
 	return s.minLimit, s.maxLimit
 }
 
-// resize sets new bounds for the limit. Running events keep their slots, even above the new limit.
+// resize sets the minimum and the maximum of the concurrency limit. Running events go on, even above the new limit.
 func (s *slots) resize(minLimit, maxLimit int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,8 +72,9 @@ func stallTimeout(limit int) time.Duration {
 	return min(time.Duration(limit)*stallPerSlot, longestStall)
 }
 
-// acquire waits for a slot, and returns nil if ctx ends first. The caller calls release exactly once. During the wait,
-// saturated is called from time to time if the app makes no progress and the limit cannot grow.
+// acquire waits for a slot in the concurrency limit, and returns nil if ctx ends first. The caller calls release
+// exactly once. During the wait, saturated is called periodically if the app makes no progress and the limit cannot
+// grow.
 func (s *slots) acquire(ctx context.Context, saturated func()) (release func(failed bool)) {
 	if granted := s.request(); granted != nil {
 		if err := s.wait(ctx, granted, saturated); err != nil {
@@ -141,8 +147,8 @@ func (s *slots) wait(ctx context.Context, granted <-chan struct{}, saturated fun
 	}
 }
 
-// grow doubles the limit if the app has made no progress for a while. It reports whether the app has stalled
-// although the limit is at its maximum.
+// grow doubles the concurrency limit if the app has made no progress for a while. It reports whether the app has
+// stalled although the limit is at its maximum.
 func (s *slots) grow() (atMaximum bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -163,12 +169,14 @@ func (s *slots) grow() (atMaximum bool) {
 func (s *slots) release(took time.Duration, failed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// A slow failure is no progress: an event that times out again and again occupies its slot like an event that hangs.
+	// A slow failure does not count as progress, so the concurrency limit can still grow. An event that times out again
+	// and again occupies its slot just like an event that hangs.
 	progress := !failed || took < stallPerSlot
 	if progress {
 		s.stalledSince = time.Now()
 	}
-	// The limit shrinks when a slow event, for which the limit has grown, is done, or when most slots are unused.
+	// The concurrency limit has grown to make up for slow events, so it shrinks by one when a slow event finishes, or
+	// when most slots are unused.
 	slowEventDone := progress && took >= stallTimeout(s.minLimit)
 	mostlyUnused := 2*s.running < s.limit
 	shrink := slowEventDone || mostlyUnused

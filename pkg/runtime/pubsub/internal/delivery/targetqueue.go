@@ -12,18 +12,20 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
-// One actor or workflow instance must not hold up the events of other targets. So each target has a queue, and only the
-// first events of a queue make attempts. The remaining events wait without a slot or a permit, and return to the broker
-// before filling the sidecar's memory.
+// A target is the actor or workflow instance to which a rule routes an event. A slow target must not hold up the events
+// of other targets, so each target has a queue, and only the first events of a queue are sent. The remaining events
+// count against no concurrency or rate limit. If the broker allows it, they are returned to the broker before they fill
+// the sidecar's memory.
 
-// targetKey identifies a queue by an actor's type and ID, or by a route and an instance's ID. An instance has a queue
-// for each event name, because an instance may refuse more "item" events until "checkout" arrives.
+// targetKey identifies a queue of events by an actor's type and ID, or by a route and a workflow instance's ID. A
+// workflow instance has a queue for each event name: the instance may refuse more "item" events until "checkout"
+// arrives, so "checkout" must not wait behind them.
 type targetKey struct{ name, id string }
 
-// targetQueues has a queue of events for each actor or workflow instance, so that a slow one does not hold up the others.
-// Its zero value works.
+// targetQueues has a queue of events for each actor or workflow instance, so that a slow one does not hold up the
+// others. Its zero value works.
 type targetQueues struct {
-	// size counts the events of all queues.
+	// size counts the events in the queues of all actors and workflow instances, including the events being sent.
 	size atomic.Int64
 
 	mu  sync.Mutex
@@ -41,14 +43,16 @@ type targetQueue struct {
 	blocked bool
 }
 
-// ticket is an event's place in the queue for one actor or workflow instance. ready is closed when the event may be sent.
+// ticket is an event's place in the queue for one actor or workflow instance. ready is closed when the event may be
+// sent.
 type ticket struct {
 	queue *targetQueue
 	ready chan struct{}
 }
 
-// join adds an event to the target's queue without blocking. The ticket is ready at once if fewer than width events are
-// active and the target is not blocked.
+// join adds an event to the queue of an actor or workflow instance, without blocking. width is how many events of the
+// queue may be sent concurrently. The event may be sent at once if there is room for it within width, unless the actor
+// or workflow was found unavailable.
 func (qs *targetQueues) join(key targetKey, width int) *ticket {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
@@ -95,8 +99,9 @@ func (qs *targetQueues) leave(t *ticket) {
 	}
 }
 
-// stepBack moves an active event back to the front of its queue, and reports whether the event has moved. The last
-// active event stays active, because one event must find out when the blocked target is back.
+// stepBack makes an event whose actor or workflow instance is unavailable wait at the front of its queue again, and
+// reports whether the event now waits. The only event of the queue that is still being sent does not wait, because its
+// retries must detect when the instance is back.
 func (qs *targetQueues) stepBack(t *ticket) bool {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
@@ -113,7 +118,8 @@ func (qs *targetQueues) stepBack(t *ticket) bool {
 	return true
 }
 
-// stoppedFor returns how long the actor or workflow for which the event is queued has finished no event, or 0 for nil.
+// stoppedFor returns how long the actor or workflow for which an event is queued has finished no event. It returns 0 if
+// the event is in no queue.
 func (qs *targetQueues) stoppedFor(t *ticket) time.Duration {
 	if t == nil {
 		return 0
@@ -123,8 +129,8 @@ func (qs *targetQueues) stoppedFor(t *ticket) time.Duration {
 	return time.Since(t.queue.moved)
 }
 
-// joinQueue queues the event behind earlier events for the same actor or workflow instance, if its rule names one. It does
-// not block.
+// joinQueue queues the event behind earlier events for the same actor or workflow instance, if its rule names one. It
+// does not block.
 func (e *event) joinQueue(ctx context.Context) {
 	if e.ticket != nil {
 		return
@@ -135,15 +141,19 @@ func (e *event) joinQueue(ctx context.Context) {
 	}
 	id, err := r.ID.Text(ctx, e.ForTargets().At)
 	if err != nil {
-		return // the attempt reports the error
+		// Without the ID of its actor or workflow, the event joins no queue. The attempt to deliver the event evaluates
+		// the ID again, and reports the error.
+		return
 	}
 	c := e.consumer
-	if r.Target.Kind == eventrule.InvokeActor { // a second call would only wait in the mailbox
+	if r.Target.Kind == eventrule.InvokeActor {
+		// An actor handles one call at a time, so only one event is sent. A second event would occupy a concurrency
+		// slot just to wait for the actor.
 		e.ticket = c.queues.join(targetKey{r.Target.Name, id}, 1)
 		return
 	}
-	// An instance can store several events in one commit, so several events are active. The events of one name take at
-	// most half of the slots, so that other targets keep the rest.
+	// A workflow instance can store several events in one commit, so several are sent concurrently. Its events of one
+	// name take at most half of the topic's concurrency limit, which leaves the rest to other instances and actors.
 	slots, _ := c.slots.bounds()
 	e.ticket = c.queues.join(targetKey{r.Path, id}, max(slots/2, 1))
 }
@@ -155,8 +165,8 @@ func (e *event) leaveQueue() {
 	}
 }
 
-// awaitTarget waits for the event's turn in the queue for its actor or workflow instance. The result is false if ctx has
-// ended, or if makeRoom has returned the event to the broker.
+// awaitTarget waits for the event's turn in the queue for its actor or workflow instance. The result is false if ctx
+// has ended, or if the event was returned to the broker to make room for other events.
 func (e *event) awaitTarget(ctx context.Context) bool {
 	e.joinQueue(ctx)
 	if e.ticket == nil || isClosed(e.ticket.ready) {
@@ -180,16 +190,18 @@ func (e *event) awaitTarget(ctx context.Context) bool {
 	return false
 }
 
-// makeRoom returns a waiting event to the broker, and reports whether the broker has taken the event. The broker counts
-// a return as a failure, so makeRoom acts only if the target has not moved for blockedAfter and the consumer is half
-// full.
+// makeRoom returns an event that is queued for a stuck actor or workflow instance to the broker, and reports whether
+// the broker has taken the event. The broker counts a return as a failed delivery. So makeRoom acts only if the
+// instance has finished no event for blockedAfter, and events fill over half of the topic's memory or of the broker's
+// limit of unacknowledged events.
 //
-// For example, 20 events for one hanging actor would fill a window of 20, and the broker would send nothing for other
-// actors. So events return while more than 10 are queued.
+// For example, if the broker allows 20 unacknowledged events, 20 events for one hanging actor would stop the events for
+// all other actors. So events are returned while more than 10 are queued.
 func (e *event) makeRoom() bool {
 	c := e.consumer
-	// A broker whose redelivery is not Counted may give up on an event that returns often, and an ordered event would
-	// lose its place.
+	// An event is returned only to a broker that counts deliveries for the sidecar, because other brokers may give up
+	// on an event that is returned often. An event of an ordered subscription is never returned, because later events
+	// would overtake it.
 	returnable := c.broker.Redelivery == broker.Counted && c.current.Load().OrderedBy == nil
 	allWait := c.slots.waitingForApp.Load() > 0
 	if !returnable || allWait || c.queues.stoppedFor(e.ticket) < blockedAfter || !c.isHalfFull() {
@@ -199,8 +211,8 @@ func (e *event) makeRoom() bool {
 	return e.delivery.Postpone(delay) == nil
 }
 
-// isHalfFull reports whether events take more than half of the broker's limit of unacknowledged events, or of the topic's
-// memory limit.
+// isHalfFull reports whether events take more than half of the broker's limit of unacknowledged events, or of the
+// topic's memory limit.
 func (c *Consumer) isHalfFull() bool {
 	if window := windowOf(c.broker, c.current.Load()); window > 0 && c.queues.size.Load() > int64(window/2) {
 		return true

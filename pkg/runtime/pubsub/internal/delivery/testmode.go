@@ -12,14 +12,15 @@ import (
 // deliveryHooks are the points at which "dapr test" changes the delivery of a consumer's events. The goroutines of all
 // events call the methods concurrently. Only the methods that take a context may block.
 type deliveryHooks interface {
-	// now returns the time by which events expire.
+	// now returns the current time for checking whether an event has expired. Under "dapr test", the time is virtual.
 	now() time.Time
-	// discardsEvents reports whether events are acknowledged without a further attempt.
+	// discardsEvents reports whether events are acknowledged without being delivered, as during the reset of a test.
 	discardsEvents() bool
 	// beforeCall returns the function that injects faults into one attempt (outbound.Target.Fault), or nil.
 	beforeCall(e *event) func(context.Context) error
-	// afterSuccess is called once, when the app has processed the event, with the contexts of event.deliver. The hook
-	// may send the event again, and returns the final outcome.
+	// afterSuccess is called once, when the app has processed the event. The hook may send a duplicate of the event,
+	// and returns the final outcome. ctx ends with the subscription, and eventCtx also when the driver cancels the
+	// delivery.
 	afterSuccess(ctx, eventCtx context.Context, e *event) outcome
 	// sleep waits before the next attempt of an event that the sidecar keeps, or until ctx ends. failures is how
 	// often the event has failed, and err is the last error.
@@ -64,7 +65,8 @@ func (h testHooks) beforeCall(e *event) func(context.Context) error {
 	return outbound.Inject(h.broker.Hooks, testhooks.Site{Name: e.Topic})
 }
 
-// afterSuccess sends the event a second time if an injected fault requests a duplicate. The duplicate has its own retries.
+// afterSuccess sends the event a second time if an injected fault requests a duplicate. The duplicate has its own
+// retries.
 func (h testHooks) afterSuccess(ctx, eventCtx context.Context, e *event) outcome {
 	if h.current.Load().Internal {
 		return outcome{action: accept}
@@ -84,9 +86,9 @@ func (h testHooks) sleep(ctx context.Context, e *event, failures int, delay time
 	h.tracker.sleepReal(ctx, e, failures, delay, err)
 }
 
-// Drain serves the reset of a test, and returns how many events are still to be discarded. Drain forgets the dead-letter
-// counts and the used rates. Failed events of the test's own broker stop backing off, and are then discarded. The events
-// of other brokers go on to the app.
+// Drain is called when "dapr test" resets the sidecar, and returns how many events are still to be discarded. Drain
+// clears the cached dead-letter counts and the usage of the rate limits. Failed events of the test's own broker stop
+// backing off, and are then discarded. The events of other brokers are still delivered to the app.
 func (m *Manager) Drain() (found int) {
 	m.o.Limiter.Forget()
 	ts := &m.trackers

@@ -22,11 +22,12 @@ type trackers struct {
 	changes uint64
 }
 
-// tracker has a consumer's unsettled events, so that "dapr test" can wait until the consumer is idle. Outside a test the
-// tracker is nil, and the setters, add and remove do nothing.
+// tracker records a consumer's unacknowledged events, so that "dapr test" can wait until the consumer is idle. Outside
+// a test the tracker is nil, and its methods that record a change do nothing.
 type tracker struct {
-	*trackers // the shared lock guards all fields of the tracker
-	consumer  *Consumer
+	// The trackers of all consumers share one lock, which guards all fields of each tracker.
+	*trackers
+	consumer *Consumer
 
 	subscribed bool
 	events     map[*event]*trackedEvent
@@ -41,14 +42,18 @@ type trackedEvent struct {
 	key      string
 	ordered  bool
 	failures int
-	err      error         // is the error of the last attempt
-	outage   error         // is set while the event waits for its target
-	pause    *retryBackoff // is nil unless the event waits for a retry
-	admitted bool          // is set while the event does not need the subscription's limits to go on
+	// err is the error of the event's last failed attempt, or nil.
+	err error
+	// outage is why the event's actor or workflow is unavailable, or nil.
+	outage error
+	// pause is the backoff delay before the event's next retry, or nil if the event is not backing off.
+	pause *retryBackoff
+	// admitted says that the event has passed the subscription's rate and maxConcurrent, or is not subject to them.
+	admitted bool
 }
 
-// retryBackoff is the backoff delay of a failed event, during which a test run counts as idle. On real time, both fields
-// are zero.
+// retryBackoff is the backoff delay of a failed event, during which "dapr test" counts the sidecar as idle. The fields
+// let the test end a delay in virtual time, and are zero for a delay in real time.
 type retryBackoff struct {
 	until time.Time
 	end   context.CancelFunc
@@ -90,7 +95,8 @@ func (t *tracker) setOutage(e *event, err error) { t.change(func() { t.events[e]
 
 func (t *tracker) setAdmitted(e *event, admitted bool) {
 	t.change(func() {
-		if held := t.events[e]; held != nil { // a replay is not tracked
+		// A dead letter that is being replayed has no entry among the tracked events.
+		if held := t.events[e]; held != nil {
 			held.admitted = admitted
 		}
 	})
@@ -123,7 +129,8 @@ func (t *tracker) sleepReal(ctx context.Context, e *event, failures int, delay t
 	t.change(func() { t.events[e].pause = nil })
 }
 
-// sleepVirtual waits before the next attempt of an event, in virtual time.
+// sleepVirtual waits before the next attempt of an event, until the virtual clock of "dapr test" has passed the delay.
+// The first testhooks.QuickRetries retries instead wait briefly in real time, without the test advancing the clock.
 func (t *tracker) sleepVirtual(ctx context.Context, e *event, failures int, usual time.Duration, err error) {
 	hooks := t.consumer.manager.o.Hooks
 	t.change(func() {
@@ -181,9 +188,12 @@ func (t *tracker) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Sta
 	case err != nil:
 		s.Add(testhooks.Running, fmt.Sprintf("the events of %s cannot be counted: %v", topic, err))
 	case t.awaitingRate > 0:
-		// The events at the broker wait for the rate too. Like a timer, such a wait is no unfinished work, and the
-		// limiter reports when the wait ends.
-	case unsettled > len(t.events) && !c.broker.VirtualTime: // a real broker may hold a failed event for any time
+		// While the subscription's rate limit is used up, the backlog at the broker cannot be delivered either.
+		// "dapr test" treats that wait like a timer, not as unfinished work, and learns from the limiter when the wait
+		// ends.
+	case unsettled > len(t.events) && !c.broker.VirtualTime:
+		// A broker that does not follow the test's clock may delay a failed event for any time, so its events are
+		// reported as waiting, not as running work.
 		s.Add(testhooks.Waiting, "events of "+topic+" wait at the broker")
 	case unsettled > len(t.events):
 		s.Add(testhooks.Running, "events of "+topic+" wait at the broker")
@@ -225,9 +235,10 @@ func (e *trackedEvent) endBackoff() {
 	e.pause = nil
 }
 
-// endBackoffs ends the virtual backoff delays that are over, or every virtual delay if all is set. pausedKeys has the
-// keys of the ordered events that still back off. active counts the events that wait neither for a backoff, nor behind a
-// paused key, nor for the rate. The caller holds the lock.
+// endBackoffs lets failed events retry if their backoff delay in virtual time is over, or regardless of that delay if
+// all is set. pausedKeys has the ordering keys of the events that still back off. active counts the events that can
+// proceed: those that wait neither for a backoff, nor behind an event with a paused key, nor for the rate limit. The
+// caller holds the lock.
 func (t *tracker) endBackoffs(all bool) (pausedKeys map[string]bool, active int) {
 	now := t.consumer.manager.o.Hooks.Now()
 	pausedKeys = make(map[string]bool)
@@ -250,8 +261,9 @@ func (t *tracker) endBackoffs(all bool) (pausedKeys map[string]bool, active int)
 	return pausedKeys, active
 }
 
-// flushIfCollected reports whether the pending batches hold at least the given number of events, so that no further
-// event is on its way. With flush, such batches are sent at once.
+// flushIfCollected reports whether all deliverable events, whose number is events, already wait in unsent bulk
+// requests. If so, and if flush is set, the requests are sent at once, so that "dapr test" need not wait for
+// maxAwaitDurationMs.
 func (q *batcher) flushIfCollected(events int, flush bool) (collected bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
