@@ -8,16 +8,17 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
-// turnsAhead limits how often LookAhead runs the workflow's code beyond the recorded history, to find reordered steps.
+// turnsAhead is the most turns (runs of the workflow's code) that LookAhead simulates past the end of the recorded
+// history, in search of steps that new code has reordered.
 const turnsAhead = 10
 
-// LookAhead simulates up to turnsAhead future turns, and returns a mismatch if a future step gets the input that the
-// history records for an earlier, changed step. For example, the history has only pay(A), and new code calls pay(B) and
-// then pay(A), which would pay A twice.
+// LookAhead runs the workflow's code for up to turnsAhead turns past the end of the history, to find reordered steps.
+// It returns a mismatch if an input that the history records for one step now goes to a future step instead. For
+// example, the history has only pay(A), and new code calls pay(B) and then pay(A), which would pay A twice.
 //
-// The simulation starts from the worker's response to the last checkpoint, and completes each open step with an empty
-// result. Code that needs real results fails, which ends the search. ask runs one turn on the worker, and is the only
-// source of errors.
+// The simulation starts from response, which is the worker's response to a replay of the whole history (last). No
+// activity runs: each pending step gets an empty result. Code that needs real results fails, which ends the search. ask
+// runs one turn on the worker, and is the only source of errors.
 func (l Lost) LookAhead(last Checkpoint, response *protos.WorkflowResponse, ask func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error)) (*Mismatch, error) {
 	past := last.Past
 	for range turnsAhead {
@@ -67,7 +68,8 @@ func eventOfAction(a *protos.WorkflowAction) *protos.HistoryEvent {
 	return e
 }
 
-// emptyResults invents a successful result without data for each step that still awaits its result.
+// emptyResults invents a successful result without data for each pending activity, child workflow, timer and wait for
+// an event. With these events, a simulation can run the workflow's code past the end of the history.
 func (h history) emptyResults() (results []*protos.HistoryEvent) {
 	var steps workflowhistory.Steps
 	for _, e := range h {

@@ -10,9 +10,10 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 )
 
-// behavior is a comparable summary of a worker's response, which shows whether two replays did the same.
+// behavior summarizes what a workflow's code did in one replay. Two replays did the same if their behaviors are ==.
 type behavior struct {
-	// steps lists the number, kind and name of each action. values lists the actions' payloads and the custom status.
+	// steps lists the sequence number, kind and name of each action in the worker's response. values lists the actions'
+	// payloads and the custom status. The two are kept apart because payloads can differ by chance, as timestamps do.
 	steps, values string
 	// fails says that the workflow failed or stalled, for example because the worker lacks the workflow's version.
 	fails bool
@@ -40,8 +41,9 @@ var stamps = regexp.MustCompile(`(\d{4}-\d\d-\d\d.)?\d\d?:\d\d:\d\d(\.\d+)?|\d{1
 
 func withoutStamps(text string) string { return stamps.ReplaceAllString(withoutUUIDs(text), "") }
 
-// differOnlyInStamps reports whether texts are equal apart from times and UUIDs, which are harmless noise between
-// replays. Other noise, such as a random ciphertext, could hide that an event has changed the text.
+// differOnlyInStamps reports whether the outputs of several replays are equal apart from timestamps and UUIDs. If so,
+// the external event that some of the replays left out had no effect. If the outputs vary in another way, as a random
+// ciphertext does, the variation could hide an effect of the event.
 func differOnlyInStamps(texts []string) bool {
 	first := withoutStamps(texts[0])
 	return !slices.ContainsFunc(texts[1:], func(text string) bool { return withoutStamps(text) != first })
@@ -55,9 +57,10 @@ func countWords(text string) map[string]int {
 	return counts
 }
 
-// quotes reports whether a word of an event's data, such as "alice" in {"user":"alice"}, appears in the workflow's
-// output with the event but not without it. That shows that the workflow has read the event. Numbers, booleans, null and
-// single letters do not count, because they can appear by chance.
+// quotes reports whether a workflow's output repeats a word from an external event's data, such as "alice" from
+// {"user":"alice"}, which shows that the workflow has read the event. The word must appear in a replay with the event,
+// and not in a replay without the event. Numbers, booleans, null and single letters do not count, because they can
+// appear by chance.
 func quotes(with, without, data string) bool {
 	present, others := countWords(with), countWords(without)
 	for word := range countWords(withoutStamps(data)) {

@@ -15,20 +15,23 @@ import (
 type Checkpoint struct {
 	// Past and New are the events to send to the worker. Past shares memory with the history.
 	//
-	// All recorded events are in Past, and New is an empty turn. An SDK enables every patch that the code reaches on a new
-	// event, so recorded events in New would send the code down branches that the instance never took.
+	// All recorded events are in Past, and New has only a WorkflowStarted event. The reason is that IsPatched returns
+	// true for every patch while an SDK processes new events. Recorded events in New would therefore send the code down
+	// patched branches that the instance never took.
 	Past, New []*protos.HistoryEvent
 
 	history history
-	// steps is how many steps the history begins directly after Past. before is how many steps it begins within Past.
+	// steps counts the steps (activities, timers and so on) that the history records directly after the replayed events
+	// in Past. The worker must respond with these steps. before counts the steps within Past.
 	steps, before int
-	// patches names the patches that the history records up to this point. The worker must report them too.
+	// patches names the patches (branches behind IsPatched) that the instance had taken up to this checkpoint. A worker
+	// that replays the history must report the same patches, or its code does not match.
 	patches []string
 }
 
-// Checkpoints returns a checkpoint for each turn that has begun steps, and one for the end of the history. Code fits the
-// history if Compare returns nil for all of them; the first mismatch is the one to report. A history without a start
-// has none.
+// Checkpoints splits a history into replay tests: one for each turn in which the workflow began steps, and one for the
+// end of the history. Code matches the history if Compare returns nil for every checkpoint. Otherwise, report the first
+// mismatch. A history without an ExecutionStarted event has no checkpoints.
 func Checkpoints(events []*protos.HistoryEvent) []Checkpoint {
 	var (
 		all      []Checkpoint
@@ -53,9 +56,12 @@ func Checkpoints(events []*protos.HistoryEvent) []Checkpoint {
 		if steps == 0 {
 			continue
 		}
-		if progress.Started != nil && progress.Suspension == nil { // SDKs differ in their responses during a suspension
-			// In a rerun, a child's creation can be recorded in the middle of a turn. The code may not have reached the turn's
-			// patches at that point, so this checkpoint requires none.
+		// Steps that were recorded while the instance was suspended are not tested, because the SDKs respond
+		// differently to a replay that ends during a suspension.
+		if progress.Started != nil && progress.Suspension == nil {
+			// A checkpoint normally requires the worker to report all patches of the turn. But a rerun's history can
+			// record the creation of a child workflow in the middle of a turn. A replay that stops there may not have
+			// reached the turn's IsPatched calls yet, so such a checkpoint requires no patches.
 			if next := at + steps; next < end && h[next].GetWorkflowStarted() == nil {
 				add(at, steps, nil)
 			} else {
@@ -71,8 +77,9 @@ func Checkpoints(events []*protos.HistoryEvent) []Checkpoint {
 	return all
 }
 
-// Again returns the events that make a worker repeat a turn to which it has responded. The turn's events become past
-// events, so code that logs or counts only outside a replay does not do so twice.
+// Again returns the past and new events of a request that makes a worker repeat the turn req. The new events of req
+// become past events, so the SDK treats them as a replay. Code that logs or counts only when it is not replaying
+// therefore does not do so twice.
 func Again(req *protos.WorkflowRequest, response *protos.WorkflowResponse) (past, events []*protos.HistoryEvent) {
 	patches := distinct(response.GetVersion().GetPatches())
 	for _, e := range req.GetPastEvents() {
@@ -87,13 +94,15 @@ func Again(req *protos.WorkflowRequest, response *protos.WorkflowResponse) (past
 	return slices.Concat(req.GetPastEvents(), begin, req.GetNewEvents()[1:]), emptyTurn(first)
 }
 
-// emptyTurn returns the events of a turn in which nothing happens, with the timestamp of the event at.
+// emptyTurn returns new events that make a worker run the workflow's code without delivering anything to it: a single
+// WorkflowStarted event. Its timestamp is copied from the given event.
 func emptyTurn(at *protos.HistoryEvent) []*protos.HistoryEvent {
 	return []*protos.HistoryEvent{{EventId: -1, Timestamp: at.GetTimestamp(),
 		EventType: &protos.HistoryEvent_WorkflowStarted{WorkflowStarted: &protos.WorkflowStartedEvent{}}}}
 }
 
-// Path is a place in the code of a workflow, between two steps.
+// Path identifies a transition between two consecutive steps in one version of a workflow, such as from the activity
+// "reserve" to the activity "charge".
 type Path struct {
 	workflow, version string
 	from, to          Step
@@ -158,8 +167,9 @@ func (c Checkpoint) Compare(response *protos.WorkflowResponse) *Mismatch {
 	return c.compare(response, func(int, *protos.WorkflowAction) {})
 }
 
-// compare is Compare with a callback. For each recorded step that matches, fitting gets the step's index in the history
-// and the worker's action.
+// compare returns how a worker's response differs from the steps that the history records at this checkpoint, or nil.
+// For each step whose kind and name match, compare calls fitting with the step's index in the history and the worker's
+// action, so that the caller can compare the inputs too.
 func (c Checkpoint) compare(response *protos.WorkflowResponse, fitting func(int, *protos.WorkflowAction)) *Mismatch {
 	h, actions := c.history, sorted(response)
 	if m := h.diagnose(len(c.Past), actions); m != nil {
@@ -194,8 +204,9 @@ func (c Checkpoint) compareSteps(actions []*protos.WorkflowAction, fitting func(
 	// Sort the steps by number, because Dapr records them in the order of the worker's response, which can be arbitrary.
 	slices.SortStableFunc(indexes, func(a, b int) int { return cmp.Compare(h[a].GetEventId(), h[b].GetEventId()) })
 
-	// Newer SDKs create an endless timer for a wait without a timeout, but a history from an older SDK lacks that timer.
-	// So the recorded step 3 can be step 4 of the response. shift counts the timers that were skipped for this reason.
+	// When a workflow waits for an event without a timeout, newer SDKs create a timer that never fires, and older SDKs
+	// create none. The timer takes a sequence number, so step 3 of an old history can be step 4 of a new SDK's
+	// response. shift counts these extra timers, and is added to the recorded numbers.
 	var shift int32
 	for _, at := range indexes {
 		id, optional := h[at].GetEventId(), workflowhistory.Endless(h[at])
@@ -204,7 +215,10 @@ func (c Checkpoint) compareSteps(actions []*protos.WorkflowAction, fitting func(
 		}
 		a := byID[id+shift]
 		if optional && !endless(a) {
-			continue // Python lets a step replace a recorded endless timer. A stricter SDK fails the next checkpoint.
+			// The history has the never-firing timer of a wait without a timeout, and the code no longer creates that
+			// timer. The Python SDK tolerates this, so it is no mismatch here. An SDK that does not will fail when it
+			// replays the timer at the next checkpoint.
+			continue
 		}
 		now := absent
 		if a != nil {

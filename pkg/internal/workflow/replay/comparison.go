@@ -8,8 +8,9 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 )
 
-// maxLost is for how many steps with a changed input the recorded input is remembered, to detect reordered steps later. It
-// bounds the memory that a sidecar keeps for an instance.
+// maxLost bounds the memory that a sidecar spends per instance on detecting reordered steps. When a replay gives steps
+// other inputs than the history records, the sidecar remembers the recorded inputs of at most this many steps, and
+// watches for those inputs in later steps.
 const maxLost = 100
 
 // seed is the seed of this package's hashes. It can differ between processes, because the hashes are never stored or
@@ -29,8 +30,8 @@ type Comparison struct {
 	same, changed []recorded
 }
 
-// recorded is an activity or a child workflow in the history, with its recorded call (was) and its call in the replay
-// (now).
+// recorded is an activity or a child workflow of the history, paired with its replay. was has the input and target app
+// that the history records, and now has those that the current code passes.
 type recorded struct {
 	Step
 	at, position int
@@ -45,15 +46,16 @@ type Change struct {
 	// Difference has excerpts of the recorded and the new call, such as `{"amount":5} → {"amount":7}`. It can contain
 	// sensitive data.
 	Difference string
-	// Stamp says that the inputs differ only in times and UUIDs, or in the instance ID of a rerun.
+	// Stamp is true if the recorded and the new input differ only in timestamps and UUIDs, or in the instance ID of a
+	// rerun. Such a change is usually harmless.
 	Stamp bool
 
 	// now is a hash of the whole new call, so that two Changes are unequal even if they differ only outside the excerpt.
 	now uint64
 }
 
-// Add compares a worker's response with a checkpoint, like Checkpoint.Compare. It also remembers the steps' inputs for
-// Changes, Moved and Lost.
+// Add returns a mismatch if a worker's response lacks the steps that the history records at a checkpoint. A changed
+// input is no mismatch here: Add only collects the recorded and the new inputs, which Changes, Moved and Lost analyze.
 func (c *Comparison) Add(point Checkpoint, response *protos.WorkflowResponse) *Mismatch {
 	if c.history == nil {
 		c.history = point.history
@@ -77,8 +79,9 @@ func (c *Comparison) Add(point Checkpoint, response *protos.WorkflowResponse) *M
 	})
 }
 
-// Changes returns the steps whose input or target app has changed, except those that Copied returns. Each activity or
-// child name appears at most twice: with its first change in only times and UUIDs, and with its first other change.
+// Changes returns the steps to which the replay gave another input or target app than the history records. It omits
+// differences that only come from the new IDs of a rerun. To keep the list short, each activity or child workflow name
+// appears at most twice: for its first change in only timestamps and UUIDs, and for its first other change.
 func (c *Comparison) Changes() (all []Change) {
 	for _, r := range c.changed {
 		if c.copied.explains(r) {
@@ -92,9 +95,10 @@ func (c *Comparison) Changes() (all []Change) {
 	return all
 }
 
-// Copied returns the steps that a rerun has copied from its original instance, and whose inputs differ only in UUIDs or
-// the instance ID. That is expected, because a rerun has new IDs. To rule out random UUIDs, check that two replays give
-// equal results.
+// Copied returns the steps that a rerun has copied from its original instance, and whose inputs in the replay differ
+// from the recorded ones only in UUIDs or the instance ID. Unchanged code causes such differences, because SDKs derive
+// deterministic UUIDs from the rerun's new IDs. So does code that wrongly uses random UUIDs. To tell the two apart,
+// replay twice: only deterministic UUIDs give equal results.
 func (c *Comparison) Copied() (all []Change) {
 	for _, r := range c.changed {
 		if c.copied.explains(r) {
@@ -129,19 +133,22 @@ var views = [...]func(call) call{
 	call.masked,
 }
 
-// exactViews is the number of leading entries of views that compare the input exactly, including times and UUIDs.
+// exactViews is how many of the comparisons in the list views, counted from the first, require identical inputs. The
+// remaining comparison ignores timestamps and UUIDs, which is too loose for matching a future step with a recorded one.
 const exactViews = 2
 
-// key is a map key for a step's name and call. view is the index of the function in views that has normalized the call.
+// key is a map key for finding the step that has a given name, input and target app. view says which function of the
+// list views has normalized the call, for example by dropping the target app, so that only like forms are compared.
 type key struct {
 	view int
 	step Step
 	call call
 }
 
-// Moved returns a mismatch if the replay gives a step the recorded input of another step whose own input has changed
-// too, as when pay(A), pay(B) becomes pay(B), pay(C). Steps with different names often share an input, such as an order
-// ID, so between those only a full swap counts.
+// Moved returns a mismatch if the inputs show that the code has reordered recorded steps. That is so if one step no
+// longer gets its recorded input and another step of the same name now does, as when pay(A), pay(B) becomes pay(B),
+// pay(C). Steps with different names often share an input, such as an order ID, so they count as reordered only if each
+// gets the other's input.
 func (c *Comparison) Moved() *Mismatch {
 	for _, view := range views {
 		type exchange struct{ was, now call }
@@ -171,27 +178,30 @@ func (c *Comparison) Moved() *Mismatch {
 	return nil
 }
 
-// onlyLater reports whether a step's input differs from the recorded one only by later times. That is no reordering:
-// code that passed May 1 and May 2 as today and tomorrow passes May 2 and May 3 a day later. A real reordering is still
-// found, because it gives some step an earlier date.
+// onlyLater reports whether a step's input differs from the recorded one only by later dates or times. Such a change
+// can look like a reordering without being one. Code that passed today and tomorrow to two steps, May 1 and May 2,
+// passes May 2 and May 3 a day later, so the first step gets the recorded input of the second. A real reordering is
+// still found, because it gives some step an earlier date.
 func (r recorded) onlyLater() bool {
 	return r.now.input > r.was.input && r.was.withoutTimes() == r.now.withoutTimes()
 }
 
-// Lost has hashes of the recorded inputs that their steps did not get in a replay. If a future step of the same name
-// gets such an input, the steps were reordered. Lost is small and immutable, and its zero value is empty.
+// Lost remembers, as hashes, the recorded inputs that the current code no longer passes to their steps. If the history
+// has pay(A) and the replay calls pay(B), the input A is "lost", and a future call of pay(A) shows that the code has
+// reordered the steps. Lost is small and immutable, and its zero value is empty.
 //
-// The old code might have given that future step the same input, and no history can tell. So Lost needs more evidence
-// than Moved: the input must match exactly, and the original step's input must have changed by more than added fields or
-// a later time.
+// The old code might also have called pay(A) a second time, and the history cannot tell. To avoid false alarms, the
+// future input must match exactly. An input also does not count as lost if the code has only added fields to it, or has
+// made its times later.
 type Lost struct {
 	workflow, app string
 	// positions maps the hash of a step's name and recorded input to that step's place in the history, from 1.
 	positions map[uint64]int
 }
 
-// Lost returns the recorded inputs of the last maxLost changed steps, so that future turns can be searched for them. It
-// omits an input that an unchanged step of the same name also has.
+// Lost returns the recorded inputs that the replay no longer passed to their steps, for the last maxLost such steps. If
+// one of these inputs turns up in a future step, the code has reordered the steps. Lost omits an input that an
+// unchanged step of the same name also has, because the workflow evidently uses that input more than once.
 func (c *Comparison) Lost() Lost {
 	if len(c.changed) == 0 {
 		return Lost{}
@@ -219,8 +229,9 @@ func (c *Comparison) Lost() Lost {
 	return l
 }
 
-// Find returns a mismatch if a worker begins a new step with an input that the history records for an earlier step, whose
-// own input has changed. The code has then reordered the steps.
+// Find returns a mismatch if a worker's response begins a new step with an input that an earlier step had in the
+// history, but no longer has in the replay. For example, the recorded pay(A) replays as pay(B), and the response now
+// begins pay(A). The code has then reordered the steps.
 func (l Lost) Find(response *protos.WorkflowResponse) *Mismatch {
 	if len(l.positions) == 0 {
 		return nil
@@ -250,7 +261,7 @@ func hashes(step Step, c call) (all [exactViews]uint64) {
 // response.
 type Digest uint64
 
-// Add returns the digest extended by one more response.
+// Add returns a hash that covers the worker responses already hashed in d, followed by this response.
 func (d Digest) Add(response *protos.WorkflowResponse) Digest {
 	type link struct {
 		previous Digest

@@ -13,7 +13,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
-// maxDetail limits the characters that a Mismatch takes from a worker's message.
+// maxDetail is the length, in characters, at which Mismatch.Detail is truncated. The text can be an app's error message
+// of any length.
 const maxDetail = 300
 
 // The protocol has no error code for code that does not match its history, so a mismatch is recognized by the SDKs'
@@ -22,16 +23,17 @@ var (
 	// changedStep matches the SDKs' errors for a step that differs from the history. The capture group id is the step's
 	// number, detached is the ID of a detached workflow, name is the step's recorded name, and other is its new name.
 	changedStep = []*regexp.Regexp{
-		// Go
+		// This matches the Go SDK's error for a step that differs from the history.
 		regexp.MustCompile(`a previous execution called \w+ (?:for '.*' and|with) sequence number (?P<id>\d+)`),
-		// These match the errors of the Python and JavaScript SDKs. Before 3.19, the latter swaps the recorded and the new
-		// name of a child workflow in its error.
+		// These match the Python and JavaScript SDKs' errors for a step that differs from the history. Before 3.19, the
+		// JavaScript SDK swaps the recorded and the new name of a child workflow in its error.
 		regexp.MustCompile(`A previous execution called \w* with name='(?P<name>.*)' and sequence number (?P<id>\d+), but the current execution is instead trying to call (?P<other>.*?)(?: as part of|\.$)`),
 		regexp.MustCompile(`A previous execution called \w* with ID=(?P<id>\d+)`),
-		// JavaScript from 3.19
+		// These match the errors of the JavaScript SDK, from 3.19, for a sent event or a detached workflow that differs
+		// from the history.
 		regexp.MustCompile(`A previous execution sent event '.*' with ID=(?P<id>\d+)`),
 		regexp.MustCompile(`A previous execution scheduled a detached workflow with instanceId='(?P<detached>.*)', but`),
-		// Java
+		// This matches the Java SDK's error for a step that differs from the history.
 		regexp.MustCompile(`Non-deterministic orchestrator detected: .*? ID (?P<id>\d+)`),
 	}
 	// missingWorkflow has the errors for an unregistered workflow in Go, Python, JavaScript up to 3.18, later JavaScript,
@@ -45,15 +47,16 @@ var (
 // Diagnose returns the mismatch that a worker's response to an ordinary turn reveals, or nil. past and events are the
 // past and the new events of the request. The cost grows with the length of the history.
 //
-// Nil does not prove that the code matches. Use Patches to compare patches, and Checkpoints for changes that an SDK does
-// not report, such as two swapped activities in Go, Java and .NET.
+// Nil does not prove that the code matches. Use Patches to compare patches, and Checkpoints for changes that an SDK
+// does not report, such as two swapped activities in Go, Java and .NET.
 func Diagnose(past, events []*protos.HistoryEvent, response *protos.WorkflowResponse) *Mismatch {
 	h := history(slices.Concat(past, events))
 	return h.diagnose(len(h), sorted(response))
 }
 
-// Patches returns "" if the recorded patches are a prefix of those that a worker reports, as [a] is of [a, b]. Otherwise
-// it describes the difference. Repeated names are ignored.
+// Patches compares the patch names that a history records with those that the code has passed to IsPatched in a replay.
+// It returns "" if the recorded names are a prefix of the reported ones, as [a] is of [a, b], and otherwise describes
+// the difference. Repeated names are ignored.
 func Patches(recorded, reported []string) (difference string) {
 	recorded, reported = distinct(recorded), distinct(reported)
 	if len(reported) >= len(recorded) && slices.Equal(reported[:len(recorded)], recorded) {
@@ -88,7 +91,8 @@ func (h history) workflow() string {
 	return ""
 }
 
-// Version returns the named version that a history records, or "".
+// Version returns the name of the workflow version that an instance's history records, or "" if the workflow is not
+// versioned by name.
 func Version(events []*protos.HistoryEvent) string {
 	for _, e := range events {
 		if name := e.GetWorkflowStarted().GetVersion().GetName(); name != "" {
@@ -102,7 +106,8 @@ func (h history) mismatch(cause Cause, detail string) *Mismatch {
 	return &Mismatch{Cause: cause, Workflow: h.workflow(), Detail: fmt.Sprintf("%.*s", maxDetail, detail)}
 }
 
-// changed returns the mismatch for code that begins another step than the one recorded at h[at]. now is that other step.
+// changed builds the StepChanged mismatch which says that the history records one step, at the index at, and that the
+// current code begins the step now in its place.
 func (h history) changed(at int, now Step) *Mismatch {
 	m := h.mismatch(StepChanged, "")
 	m.Was, _ = stepOfEvent(h[at])
@@ -119,7 +124,9 @@ func (h history) changed(at int, now Step) *Mismatch {
 	return m
 }
 
-// diagnose returns the mismatch that a worker's actions reveal after it has replayed the first n events, or nil.
+// diagnose looks for signs of changed code in the actions that a worker returns after replaying the first n events: a
+// missing version, an SDK's own mismatch error, or another step under a recorded sequence number. It returns nil if
+// there are none.
 func (h history) diagnose(n int, actions []*protos.WorkflowAction) *Mismatch {
 	if len(actions) == 0 {
 		return nil
@@ -156,8 +163,9 @@ func (h history) diagnose(n int, actions []*protos.WorkflowAction) *Mismatch {
 // reported returns the mismatch that an SDK reports by failing or stalling the workflow, or nil. begun maps the ID of
 // each recorded step to its index in the history.
 func (h history) reported(n int, begun map[int32]int, end *protos.CompleteWorkflowAction, actions []*protos.WorkflowAction) *Mismatch {
-	// The Java SDK reports a missing version as a stall without details, and the .NET SDK a changed patch as a stall with
-	// details. No SDK adds a failure to a stall.
+	// Two SDKs report changed code by ending the turn with the status STALLED. The Java SDK does so without details if
+	// it lacks the workflow's version, and the .NET SDK does so with details if a patch has changed. Neither sets
+	// FailureDetails, so a response that has them is examined below like any failure.
 	if end.GetWorkflowStatus() == protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED && end.GetFailureDetails() == nil {
 		if details := end.GetDetails().GetValue(); details != "" {
 			return h.mismatch(PatchChanged, details)

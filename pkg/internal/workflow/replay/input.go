@@ -14,15 +14,16 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
-// The description of a changed input shows at most maxShown characters of each version. The excerpt starts sharedShown
-// characters before the first difference, or earlier if the inputs end soon after it.
+// A changed input is shown to the user as two excerpts, of the recorded and the new input, with at most maxShown
+// characters each. The excerpts start sharedShown characters before the first difference, or earlier if the inputs end
+// soon after that difference.
 const (
 	maxShown    = 60
 	sharedShown = 20
 )
 
-// uuids and times match values that often change between replays, and are usually harmless in an input. times covers ISO
-// 8601, and Unix times of the years 2014 to 2033 in seconds, milliseconds, microseconds or nanoseconds.
+// uuids and times match values that often change between replays, and are usually harmless in an input. times covers
+// ISO 8601, and Unix times of the years 2014 to 2033 in seconds, milliseconds, microseconds or nanoseconds.
 var (
 	uuids = regexp.MustCompile(`(?i)[\da-f]{8}(?:-?[\da-f]{4}){3}-?[\da-f]{12}`)
 	times = regexp.MustCompile(`\d{4}-\d\d-\d\d|\d\d:\d\d:\d\d(?:\.\d+)?|\b1[4-9]\d{8}(?:\d{3}){0,3}(?:\.\d+)?\b`)
@@ -30,7 +31,7 @@ var (
 
 // call is the target app and the input of an activity or a child workflow.
 type call struct {
-	// app is the target, or empty for the workflow's own app.
+	// app is the ID of the app that runs the activity or child workflow. It is empty for the workflow's own app.
 	app, input string
 }
 
@@ -57,7 +58,8 @@ func target(router *protos.TaskRouter, ownApp string) string {
 	return app
 }
 
-// canonical returns a call whose JSON has sorted keys, no spacing and no needless escapes. Other text stays as it is.
+// canonical returns the call with its JSON input normalized (sorted keys, no spacing, no needless escapes), so that
+// formatting does not count as a change. An empty input becomes null, and other input that is not JSON stays as it is.
 func (c call) canonical() call {
 	c.input = canonicaljson.Format(cmp.Or(c.input, "null"), "")
 	return c
@@ -69,8 +71,9 @@ func (c call) masked() call {
 	return c
 }
 
-// withoutUUIDs replaces the UUIDs in an input with a placeholder. A reference to a payload in a binary store is replaced
-// entirely, because its hash cannot show whether only a UUID in the payload has changed.
+// withoutUUIDs replaces the UUIDs in an input with a placeholder, so that inputs which differ only in UUIDs are equal.
+// If the payload was offloaded to a binary store, the input is only a reference with the payload's hash. A new UUID
+// changes that hash like any other edit, so the whole reference is replaced.
 func withoutUUIDs(input string) string {
 	if isStored(input) {
 		return "STORED"
@@ -105,7 +108,8 @@ func (c call) extends(old call) bool {
 	return true
 }
 
-// difference returns a short text such as `{"amount":5} → {"amount":7}`.
+// difference describes for the user how a step's input or target app differs between the history (was) and the replay
+// (now), such as `{"amount":5} → {"amount":7}`.
 func difference(was, now call) string {
 	var parts []string
 	if was.app != now.app {

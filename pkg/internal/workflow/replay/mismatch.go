@@ -1,5 +1,8 @@
 // Package replay checks whether the code of a workflow matches the history of an instance. It does no I/O.
 //
+// A worker is the SDK in the app that runs the workflow's code. A turn is one run of that code: the worker replays the
+// past events, processes the new ones, and responds with the steps to begin, such as activities and timers.
+//
 // The SDKs do not detect changed code reliably. Python and JavaScript fail the workflow if a step has another kind or
 // name. Go and Java compare only the kind, and pass the error to the workflow, which may swallow it. .NET compares
 // nothing.
@@ -19,26 +22,29 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
-// Cause is the way in which code does not fit a history.
+// Cause classifies why a workflow's current code cannot replay an instance's history.
 type Cause string
 
-// The causes of a Mismatch.
+// These are the reasons why a workflow's current code can fail to replay an instance's history.
 const (
-	// StepChanged says that the code does not begin a step that the history has.
+	// StepChanged says that the history records a step, such as an activity call, which the current code omits or
+	// replaces with another step.
 	StepChanged Cause = "step"
-	// WorkflowMissing says that the worker has no workflow of this name.
+	// WorkflowMissing says that the app has not registered a workflow with the name that the history records.
 	WorkflowMissing Cause = "workflow"
 	// VersionMissing says that the worker lacks the named version with which the instance has begun.
 	VersionMissing Cause = "version"
-	// PatchChanged says that the code does not ask for the recorded patches in their order.
+	// PatchChanged says that the code no longer calls IsPatched for the patches that the history records, or does so in
+	// another order.
 	PatchChanged Cause = "patch"
-	// Throws says that the code fails on events that the instance once processed without failing. Only a Checkpoint finds
-	// this.
+	// Throws says that the code fails on events that the instance once processed without failing. Only a replay of
+	// recorded events alone (a Checkpoint) shows this, because a failure on new events can be a legitimate result.
 	Throws Cause = "error"
-	// InputMoved says that the code gives the recorded input of one step to another step. Only Comparison and Lost find
-	// this.
+	// InputMoved says that the code gives the recorded input of one step to another step, as when pay(A), pay(B)
+	// becomes pay(B), pay(A). No SDK notices this. Comparison and Lost find it by comparing inputs.
 	InputMoved Cause = "moved"
-	// NotDeterministic says that replays of one history get different responses.
+	// NotDeterministic says that the same code behaves differently in repeated replays of one history, for example
+	// because it uses random numbers.
 	NotDeterministic Cause = "nondeterministic"
 )
 
@@ -46,10 +52,11 @@ const (
 // would not fix. `dapr workflow explain` looks for the phrase in the stall's description.
 const IsNotDeterministic = "is not deterministic"
 
-// Kind is what a step does.
+// Kind is the type of a workflow step, such as an activity, a child workflow or a timer.
 type Kind string
 
-// The kinds of a Step. End, Missing and Other are never recorded steps: they say what the code does in place of one.
+// These are the types of workflow steps. End, Missing and Other never describe a recorded step. They appear in a
+// Mismatch, to say what the current code does where the history has a step.
 const (
 	Activity Kind = "activity"
 	Child    Kind = "child"
@@ -60,9 +67,10 @@ const (
 	Detached Kind = "detached"
 	// End is the end of the workflow, or continue-as-new.
 	End Kind = "end"
-	// Missing says that the code begins no step at this point.
+	// Missing says that the current code begins nothing where the history records a step.
 	Missing Kind = "missing"
-	// Other says that the worker has not revealed what the code does.
+	// Other says that the code does not begin the recorded step, and that the worker's response does not show what the
+	// code does instead.
 	Other Kind = "other"
 )
 
@@ -73,7 +81,8 @@ type Step struct {
 	Name string `json:"name,omitempty"`
 }
 
-// String returns a phrase that can follow "was" or "is now".
+// String names the step for a message to the user, such as "a timer" in "step 4 of order was charge, and is now a
+// timer".
 func (s Step) String() string {
 	switch s.Kind {
 	case Activity:
@@ -99,8 +108,8 @@ func (s Step) String() string {
 	return "missing or different"
 }
 
-// Mismatch says how code differs from a history. It is comparable, and its texts come from the app: escape them for a
-// terminal.
+// Mismatch says how a workflow's current code differs from an instance's history. Mismatches can be compared with ==.
+// The strings come from the app, so escape control characters before printing them to a terminal.
 type Mismatch struct {
 	Cause    Cause  `json:"cause"`
 	Workflow string `json:"workflow"`
@@ -109,15 +118,15 @@ type Mismatch struct {
 	Position int  `json:"step,omitempty"`
 	Was      Step `json:"was,omitzero"`
 	Now      Step `json:"now,omitzero"`
-	// Open says that the recorded step has no result yet. If it is an activity, the new code must keep that activity
-	// registered.
+	// Open is true if the recorded step, which the code no longer matches, is still waiting for its result. A pending
+	// activity may still have to run, so the new code must keep that activity registered.
 	Open bool `json:"open,omitempty"`
 	// Detail is the version's name for VersionMissing, and otherwise an optional description. This package puts no inputs
 	// into it, but for Throws it is the first line of the app's error, which may quote data.
 	Detail string `json:"detail,omitempty"`
 }
 
-// String returns a clause such as "step 4 of order was charge, and is now reserve".
+// String describes the mismatch for the user, such as "step 4 of order was charge, and is now reserve".
 func (m Mismatch) String() string {
 	switch m.Cause {
 	case StepChanged:
@@ -139,7 +148,8 @@ func (m Mismatch) String() string {
 	return fmt.Sprintf("%s fails on its recorded history: %s", m.Workflow, m.Detail)
 }
 
-// stepOfEvent returns the step that an event begins, if it begins one.
+// stepOfEvent returns the step whose beginning a history event records, such as the activity of a TaskScheduled event.
+// It returns false for other events, such as results.
 func stepOfEvent(e *protos.HistoryEvent) (Step, bool) {
 	switch t := e.GetEventType().(type) {
 	case *protos.HistoryEvent_TaskScheduled:
@@ -181,8 +191,8 @@ func timerStep(wait *protos.TimerOriginExternalEvent) Step {
 	return Step{Kind: Timer}
 }
 
-// fits reports whether the step that the code begins can take the result of a recorded step. Only kinds and names count.
-// A timer and a wait for an event match each other, because older SDKs record a wait's timeout as a plain timer.
+// fits reports whether the step that the code begins can take the result of a recorded step. Only kinds and names
+// count. A timer and a wait for an event match each other, because older SDKs record a wait's timeout as a plain timer.
 func fits(was, now Step) bool {
 	switch {
 	case was.Kind == Wait && now.Kind == Wait:
@@ -193,7 +203,8 @@ func fits(was, now Step) bool {
 	return was == now
 }
 
-// endless reports whether an action creates the timer of a wait without a time-out.
+// endless reports whether an action creates a timer that never fires. Newer SDKs create such a timer when a workflow
+// waits for an external event without a timeout.
 func endless(a *protos.WorkflowAction) bool {
 	timer := a.GetCreateTimer()
 	return timer != nil && workflowhistory.Endless(&protos.HistoryEvent{

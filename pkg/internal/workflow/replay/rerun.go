@@ -14,11 +14,11 @@ import (
 // their deterministic UUIDs from those IDs, so even unchanged code gives the copied steps different inputs. Replaying
 // with the original IDs is impossible, because the history does not keep both of them.
 
-// copiedPart describes the leading events that a rerun has copied from its original instance. It is zero if the instance
-// is no rerun.
+// copiedPart describes the leading events that a rerun has copied from its original instance. It is zero if the
+// instance is no rerun.
 type copiedPart struct {
 	events int
-	// instance is the ID of the rerun.
+	// instance is the ID of the new workflow instance that the rerun has created, not that of the original.
 	instance string
 }
 
@@ -42,8 +42,9 @@ func (p copiedPart) explains(r recorded) bool {
 	if r.at >= p.events || r.was.app != r.now.app {
 		return false
 	}
-	// The original instance ID is unknown, so the new ID acts as a wildcard. Splitting at quotes keeps the wildcard from
-	// matching beyond one JSON string.
+	// Where the new input has the rerun's instance ID, the recorded input has the original's ID, which is not known
+	// here. So each occurrence of the rerun's ID matches any text. The inputs are split at quotes, so that such a match
+	// cannot extend beyond one JSON string.
 	recordedParts := strings.Split(withoutUUIDs(r.was.input), `"`)
 	currentParts := strings.Split(withoutUUIDs(r.now.input), `"`)
 	id := withoutUUIDs(p.instance)

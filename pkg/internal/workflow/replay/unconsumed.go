@@ -16,14 +16,16 @@ import (
 // the events of one name in order, so it is enough to leave out the last ones of each name.
 
 const (
-	// maxProbes limits the replays that find out which raised events one run of the workflow's code has consumed. Events
-	// that would need more replays are reported as Unexamined.
+	// maxProbes limits the extra replays per turn that test whether the workflow has consumed an external event, by
+	// leaving the event out. Events that would need more replays are reported as Unexamined.
 	maxProbes = 200
-	// maxCuts limits at how many points among a workflow's new events the replays check which events were consumed. The
-	// latest points are kept.
+	// maxCuts limits how many prefixes of a turn's new events are replayed to find out which external events the
+	// workflow has consumed. Prefixes are needed because a later event can overwrite the effect of an earlier one. If
+	// there are more prefixes, only the longest are replayed.
 	maxCuts = 20
-	// samples is how many replays with an event, and how many without it, must show the same difference in a payload
-	// before the difference is attributed to the event and not to chance.
+	// samples is how often a turn is replayed with an external event, and how often without it, when leaving the event
+	// out changes only a payload. Payloads can contain random values, so the event counts as consumed only if all these
+	// replays show the same difference.
 	samples = 5
 )
 
@@ -65,21 +67,25 @@ func Consumed(req *protos.WorkflowRequest, response *protos.WorkflowResponse, qu
 	return receipts, x.err
 }
 
-// experiment replays one turn repeatedly with some events left out. Once err is set, all results are meaningless.
+// experiment finds out which external events a workflow has consumed, by replaying one turn repeatedly with some events
+// left out. err is the first error from calling the worker. Once err is set, all results are meaningless.
 type experiment struct {
 	run           Run
 	events, begin []*protos.HistoryEvent
 	// originals[n] caches what the workflow does on the first n events, for comparison with replays that leave events out.
 	originals map[int]behavior
 	probes    int
-	// doubt says why a comparison could not tell whether events were consumed. It stays Buffered if there was no doubt.
+	// doubt says why the replays could not tell whether an external event was consumed: Unexamined if the replays ran
+	// out or the worker's code changed, and Unclear if the output varies randomly. Otherwise doubt is Buffered, which
+	// means that an event without any effect is still waiting in the worker's buffer.
 	doubt workflowhistory.Fate
 	err   error
 }
 
-// cuts returns the lengths of the prefixes to examine: one wherever the event name changes within the turn, and the
-// whole turn. The whole turn alone could mislead. For example, if the events "scan" and "ship" each set the custom
-// status, leaving out "scan" changes nothing in the end.
+// cuts returns the lengths of the history prefixes on which to test whether external events were consumed. A prefix
+// ends wherever the event name changes within the turn, and at the end of the turn. Testing only the whole turn could
+// mislead: if the events "scan" and "ship" each set the custom status, leaving out "scan" does not change the final
+// status, although the workflow has consumed "scan".
 func (x *experiment) cuts(from int) (cuts []int) {
 	for at := from + 1; at < len(x.events); at++ {
 		if workflowhistory.EventName(x.events[at]) != workflowhistory.EventName(x.events[at-1]) {
@@ -90,8 +96,9 @@ func (x *experiment) cuts(from int) (cuts []int) {
 	return cuts[max(len(cuts)-maxCuts, 0):]
 }
 
-// countConsumed returns how many leading events of queue the workflow consumes when it replays the first end events. To
-// save replays, it tries the common results (all, none, one) before a binary search.
+// countConsumed returns how many external events of one name the workflow consumes when it replays the history up to
+// the index end. queue has the indexes of those events, the oldest first. To save replays, countConsumed tries the
+// common results (all, none, one) before a binary search.
 func (x *experiment) countConsumed(end int, queue []int) int {
 	last := len(queue) - 1
 	if x.needs(end, queue[last:]) {
@@ -105,8 +112,9 @@ func (x *experiment) countConsumed(end int, queue []int) int {
 	return 2 + sort.Search(last-2, func(i int) bool { return !x.needs(end, queue[2+i:]) })
 }
 
-// needs reports whether a replay of the first end events behaves differently without the events at the indexes absent.
-// If the replays are inconclusive, needs returns false and sets x.doubt.
+// needs reports whether the workflow consumes any of the external events whose indexes are in absent. It replays the
+// history up to the index end with and without those events, and looks for a difference. If the replays are
+// inconclusive, needs returns false and records the reason in x.doubt.
 func (x *experiment) needs(end int, absent []int) bool {
 	if x.probes+2*samples > maxProbes {
 		x.doubt = workflowhistory.Unexamined
@@ -128,8 +136,9 @@ func (x *experiment) needs(end int, absent []int) bool {
 	if changed.steps != original.steps || quotes(original.values, changed.values, x.events[absent[0]].GetEventRaised().GetInput().GetValue()) {
 		return true
 	}
-	// Only payloads differ, which may be chance, so take more samples. Replays with and without the events alternate, so
-	// that one tick of a clock cannot look like a consistent difference.
+	// Leaving the events out has changed only payloads, which a random value or a timestamp could also do. So repeat
+	// both replays, and see whether the difference persists. The replays with and without the events alternate, so that
+	// one tick of a clock cannot look like a consistent difference.
 	with, without := []string{original.values}, []string{changed.values}
 	for range samples - 1 {
 		with = append(with, x.replay(end, nil).values)
