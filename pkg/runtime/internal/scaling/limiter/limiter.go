@@ -26,29 +26,32 @@ import (
 	"github.com/hyperdapr/dapr/pkg/semaphores"
 )
 
-// tryTimeout limits calls to the scheduler that should not wait. They would otherwise hang while the scheduler is down,
-// or when an older scheduler treats Try like Acquire.
+// tryTimeout is the timeout of the scheduler calls that should return at once: a non-blocking request for a permit, and
+// a refund. Without it, they would hang while the scheduler is down. An older scheduler also ignores that a request is
+// non-blocking, and waits for a free permit.
 const tryTimeout = time.Second
 
-// A start counts against a rate for marginPercent longer than the period, capped at maxMargin: 1.02 s for a second, and
-// 60.1 s for a minute. The margin absorbs variations in the time that work takes to reach the app.
+// Started work counts against a rate limit for the limit's period plus a margin. The margin is marginPercent of the
+// period, and at most maxMargin: a second becomes 1.02 s, and a minute 60.1 s. Without the margin, varying delivery
+// times could make the app see more starts in one period than the limit allows.
 const (
 	marginPercent = 2
 	maxMargin     = 100 * time.Millisecond
 )
 
-// Scheduler counts permits across all replicas. *schedulerclient.Client implements it, and documents the methods. If
-// AcquirePermit returns errors.ErrUnsupported, as with Dapr's scheduler, each sidecar enforces the limit separately.
+// Scheduler is the client of the scheduler service, which counts permits across all replicas. *schedulerclient.Client
+// implements it, and documents the methods. If AcquirePermit returns errors.ErrUnsupported, as with Dapr's scheduler,
+// each sidecar enforces the limit separately.
 type Scheduler interface {
 	AcquirePermit(ctx context.Context, p schedulerext.Permit) (release func(), err error)
 	Hold(ctx context.Context, p schedulerext.Permit) (lost func(), err error)
 }
 
-// Limit is a concurrency limit or a rate.
+// Limit is a concurrency limit, such as 10 activities at once, or a rate limit, such as 10 starts per minute.
 type Limit struct {
 	// Key identifies the limit within the app.
 	Key string
-	// Size is the number of concurrent permits, or of starts per Period. It is at least 1.
+	// Size is how many pieces of work may run at once or, for a rate limit, may start per Period. It is at least 1.
 	Size int
 	// Period is the window of a rate, which allows Size starts per Period. It is 0 for a concurrency limit.
 	Period time.Duration
@@ -88,8 +91,9 @@ func New(scheduler Scheduler, c clock.PassiveClock, log *slog.Logger) *Limiter {
 	}
 }
 
-// Close cancels the background calls to the scheduler. Recent starts still count against their rates there, except with
-// an older scheduler, which counts a start only while its call is open.
+// Close cancels the background calls to the scheduler. The scheduler still counts recently started work against the
+// shared rate limits until the period ends. An older scheduler forgets that work at once, because it counts a start
+// only while the call that reported the start is open.
 func (l *Limiter) Close() { l.starts.stop() }
 
 // Acquire waits for a permit, first come, first served. For a shared limit, it also waits while the scheduler is down.
@@ -102,8 +106,9 @@ func (l *Limiter) Acquire(ctx context.Context, limit Limit) (*Permit, error) {
 	return l.share(ctx, limit, release, false)
 }
 
-// Try returns a permit if one is free, and otherwise nil. until is then the time at which a rate has room again, or
-// zero if that is not known. Try blocks for at most tryTimeout.
+// Try returns a permit if the limit has room, and otherwise nil, without waiting for room. If a rate limit is full,
+// until is when it will have room again, or zero if that is not known. For a shared limit, Try waits at most tryTimeout
+// for the scheduler, and treats a timeout as a full limit.
 func (l *Limiter) Try(ctx context.Context, limit Limit) (p *Permit, until time.Time, err error) {
 	release, until := l.local.Try(limit.key(), limit.Size)
 	if release == nil {
@@ -123,8 +128,8 @@ func (l *Limiter) Try(ctx context.Context, limit Limit) (p *Permit, until time.T
 	return p, until, err
 }
 
-// Force returns a permit of a concurrency limit at once, even if the limit is full. It is for work that was running when
-// the limit was added. The scheduler learns of the permit in the background.
+// Force returns a permit of a concurrency limit at once, even if the limit is full. It is for work that was running
+// when the limit was added. The scheduler learns of the permit in the background.
 func (l *Limiter) Force(limit Limit) *Permit {
 	p := &Permit{limiter: l, limit: limit}
 	p.releaseLocal, _ = l.local.Try(limit.key(), 0)
@@ -134,7 +139,8 @@ func (l *Limiter) Force(limit Limit) *Permit {
 	held, cancel := context.WithCancel(l.starts.life)
 	p.releaseShared = cancel
 	go func() {
-		// If the scheduler refuses, only this sidecar counts the work. Reporting the error is left to the next Acquire.
+		// The work is already running, so an error from the scheduler is ignored, and only this sidecar counts the work
+		// against the limit. If the error persists, the next Acquire returns it.
 		if release, err := l.scheduler.AcquirePermit(held, schedulerext.Permit{Key: limit.key()}); err == nil {
 			context.AfterFunc(held, release)
 		}
@@ -170,14 +176,14 @@ func (l *Limiter) share(ctx context.Context, limit Limit, releaseLocal func(), t
 type Permit struct {
 	limiter *Limiter
 	limit   Limit
-	// releaseLocal frees the slot in this sidecar. releaseShared frees the slot in the scheduler, and is nil if there is
-	// none.
+	// releaseLocal frees the permit's slot in this sidecar's semaphore. releaseShared frees its slot in the scheduler,
+	// and is nil if the scheduler does not count this limit.
 	releaseLocal, releaseShared func()
 	released                    atomic.Bool
 }
 
-// Release frees the permit. It does not block, and may be repeated. A permit that is released before Begin does not
-// count against its rate.
+// Release frees the permit. It does not block, and is idempotent. If the permit of a rate limit is released before
+// Permits.Begin has recorded the start of the work, none of the rate is used up.
 func (p *Permit) Release() {
 	if p.released.Swap(true) {
 		return
@@ -196,9 +202,10 @@ func (all Permits) Has(limit Limit) bool {
 	return slices.ContainsFunc(all, func(p *Permit) bool { return p.limit.key() == limit.key() })
 }
 
-// Begin records that the work starts: each permit of a rate is exchanged for a start that counts for the rate's period.
-// Permits of concurrency limits stay held. Call Begin immediately before the work, and do not run the work after an
-// error. For a shared rate, Begin blocks while the scheduler is down.
+// Begin records that the work starts now. Under each rate limit, the work then occupies a slot for one period, even if
+// its permit is released earlier. Permits of concurrency limits stay held until Release. Call Begin immediately before
+// the work, and do not run the work after an error. For a rate that replicas share, Begin blocks while the scheduler is
+// down.
 func (all Permits) Begin(ctx context.Context) error {
 	for _, p := range all {
 		if p.limit.Period == 0 || p.released.Load() {
@@ -234,11 +241,13 @@ func (all Permits) Release() {
 	}
 }
 
-// Probe implements testhooks.Prober. It tells `dapr test` when a rate next has room for work that waits in this sidecar,
-// so the test treats that work like a pending timer. The scheduler reports the work that waits there.
+// Probe implements testhooks.Prober. If work waits in this sidecar for a rate limit, Probe tells `dapr test` when the
+// limit will have room, so that the test treats the work like a pending timer. Work that waits in the scheduler for a
+// shared limit is reported by the scheduler.
 func (l *Limiter) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status) {
 	testhooks.ProbeRates(&l.local, s)
 }
 
-// Forget makes all rate limits unused again in this sidecar, for a reset under `dapr test`.
+// Forget discards this sidecar's record of recently started work, so that every rate limit has its full allowance
+// again. It is for a reset under `dapr test`.
 func (l *Limiter) Forget() { l.local.Forget() }

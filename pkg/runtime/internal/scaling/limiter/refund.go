@@ -7,9 +7,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
-// BeginRefundable is Begin for work that may fail before it reaches the app. After such a failure, call refund once, so
-// that the work does not count against the rates. refund blocks for at most tryTimeout per rate. Counting only after the
-// delivery would let a crash in between exceed the rate.
+// BeginRefundable counts the start of work against its rate limits, as Begin does, and returns a function that undoes
+// the count. Call refund once if the work fails before it reaches the app. refund blocks for at most tryTimeout per
+// rate limit.
+//
+// Counting only after a successful delivery would need no refund. But a crash between the delivery and the count would
+// leave work uncounted, and the replicas could exceed the rate.
 func (all Permits) BeginRefundable(ctx context.Context) (refund func(), err error) {
 	if err := all.Begin(ctx); err != nil || len(all) == 0 {
 		return func() {}, err
@@ -36,7 +39,7 @@ func (p *Permit) refund(began time.Time) {
 	}
 	ctx, cancel := context.WithTimeout(l.starts.life, tryTimeout)
 	defer cancel()
-	// A negative duration asks the scheduler for a refund. If that fails, the rate merely allows one start fewer for one
-	// period.
+	// A negative duration asks the scheduler to stop counting one start against the rate limit. An error is ignored,
+	// because the limit then merely allows one start fewer for one period.
 	_, _ = l.scheduler.Hold(ctx, schedulerext.Permit{Key: p.limit.key(), Lasts: -left})
 }

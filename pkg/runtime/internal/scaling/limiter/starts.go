@@ -9,11 +9,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
-// The scheduler keeps the recent starts of each rate only in memory, and forgets them when it restarts. To notice a
-// restart, a sidecar with recent starts holds a sentinel permit. When that permit is lost, the sidecar reports its
-// starts again.
+// To enforce a rate limit, the scheduler remembers when work has recently started. It keeps these starts only in
+// memory, and loses them when it restarts. So a sidecar with recent starts keeps a call to the scheduler open, by
+// holding a sentinel permit that limits nothing. When that call breaks, the sidecar reports its starts again.
 
-// watchKey is the key of the sentinel permit, whose loss signals that the scheduler may have restarted.
+// watchKey is the key of a permit that limits nothing. A sidecar holds this permit only to notice a restart of the
+// scheduler, which breaks the call that holds the permit.
 const watchKey = "starts"
 
 // starts is the state of the goroutine that watches for a restart of the scheduler.
@@ -22,17 +23,17 @@ type starts struct {
 	stop context.CancelFunc
 
 	mu sync.Mutex
-	// until is when the last work that this sidecar has started stops counting against its rate limit. The timer end then
-	// stops the watch for a restart of the scheduler.
+	// end is the timer that stops watching for a restart of the scheduler, and until is when it fires. By then, no work
+	// of this sidecar counts against a shared rate limit any more, so a restart would lose nothing.
 	end   *time.Timer
 	until time.Time
 }
 
-// announce makes the scheduler count one start against the rate with a key, for the duration lasts. Cancelling ctx after
-// announce has returned does not take the start back.
+// announce tells the scheduler that one piece of work has started under the rate limit named key. The scheduler counts
+// the work against the limit for the given duration, even if ctx is cancelled after announce has returned.
 func (l *Limiter) announce(ctx context.Context, key string, lasts time.Duration) error {
-	// A current scheduler remembers the start and ends the call immediately. An older one counts the start only while the
-	// call is open, so the call must outlive ctx.
+	// A current scheduler remembers that the work has started, and ends the Hold call immediately. An older scheduler
+	// counts the work against the rate limit only while the call is open, so the call must outlive ctx.
 	held, release := context.WithCancel(l.starts.life)
 	keep := context.AfterFunc(ctx, release)
 	lost, err := l.scheduler.Hold(held, schedulerext.Permit{Key: key, Lasts: lasts})
@@ -48,7 +49,8 @@ func (l *Limiter) announce(ctx context.Context, key string, lasts time.Duration)
 	return nil
 }
 
-// watch makes sure that a goroutine watches for a restart of the scheduler for at least the duration lasts.
+// watch makes sure that a goroutine watches for a restart of the scheduler for at least the given duration. A restarted
+// scheduler has lost its counts for the rate limits, so the goroutine reports the recently started work again.
 func (l *Limiter) watch(lasts time.Duration) {
 	s := &l.starts
 	s.mu.Lock()
@@ -67,14 +69,15 @@ func (l *Limiter) watch(lasts time.Duration) {
 	go l.announceAfterLoss(ctx)
 }
 
-// announceAfterLoss reports this sidecar's recent starts again whenever the connection to the scheduler breaks, until
-// ctx ends. If the scheduler has not restarted, it counts those starts twice, which lowers the rate for one period.
+// announceAfterLoss restores the scheduler's counts for the rate limits, until ctx ends. Whenever the connection
+// breaks, the scheduler may have restarted, so this sidecar reports its recently started work again. A scheduler that
+// has not restarted then counts that work twice, and admits less work for one period.
 func (l *Limiter) announceAfterLoss(ctx context.Context) {
 	lost, err := l.scheduler.Hold(ctx, schedulerext.Permit{Key: watchKey})
 	for err == nil {
 		lost()
-		// Copy the starts before reconnecting. Begin reports later starts to the new scheduler itself, so they would count
-		// twice.
+		// Take the list of recently started work before reconnecting to the scheduler. Work that starts after the
+		// reconnection is reported by Begin, and would count twice against its rate limit if it were in this list too.
 		kept, since := l.local.Kept(), time.Now()
 		lost, err = l.scheduler.Hold(ctx, schedulerext.Permit{Key: watchKey})
 		for key, starts := range kept {
