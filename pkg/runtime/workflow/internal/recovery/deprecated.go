@@ -2,16 +2,19 @@ package recovery
 
 import "context"
 
-// This package is internal, but these methods are released API, because the engine's method Recovery returns the Controller.
+// The deprecated methods in this file must stay although the package is internal. The workflow engine's public method
+// Recovery returns the Controller, so code outside this module can call them.
 
-// Protect makes sure that a recovery reminder exists for an instance. ctx must end before the instance moves.
+// Protect makes sure that a reminder exists which makes another sidecar resume the instance if this sidecar crashes.
+// The caller must cancel ctx before placement moves the instance to another sidecar.
 //
 // Deprecated: Use Guard.Protect.
 func (c *Controller) Protect(ctx context.Context, id string, marked bool) error {
 	return (&Guard{c: c, id: id, ctx: ctx}).Protect(marked)
 }
 
-// Unprotect ends the protection of an instance, unless ctx has ended.
+// Unprotect notes that an instance has no work left to resume after a crash, and deletes the instance's own recovery
+// reminder. It does nothing if ctx has ended.
 //
 // Deprecated: Use Guard.Unprotect.
 func (c *Controller) Unprotect(ctx context.Context, id string) {
@@ -33,12 +36,14 @@ func (c *Controller) DeleteReminder(id, name string) { (&Guard{c: c, id: id}).De
 // Deprecated: Use Guard.ReconcileLater.
 func (c *Controller) Enqueue(id string) { c.queueFull(id) }
 
-// WriteFailed queues a scan for the time when the store can no longer apply a failed write.
+// WriteFailed handles a write that returned an error, but that the state store may still apply. It schedules a scan of
+// the store for after the write's deadline, to find and dispatch any work that the write has added.
 //
 // Deprecated: Use Guard.WriteFailed.
 func (c *Controller) WriteFailed() { (&Guard{c: c}).WriteFailed() }
 
-// Moved ends the protection of the instances that have left this sidecar. Call drained once their commits have ended.
+// Moved gives up this sidecar's responsibility for recovering the instances that placement has moved to other sidecars.
+// Call drained once their writes to the store have ended. With handOver, drained asks the new owners to resume them.
 //
 // Deprecated: Use BeginMove.
 func (c *Controller) Moved(gone func(id string) bool, handOver bool) (drained func()) {

@@ -7,8 +7,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 )
 
-// Guard is the handle through which an instance in memory uses the controller. A closed Guard can neither begin nor end
-// a protection. So if an instance moves away and returns, its old goroutine cannot unprotect the work of the new one.
+// Guard is the handle with which a workflow instance in memory turns its crash recovery on (Protect) and off
+// (Unprotect). A closed Guard can do neither. So if an instance moves to another sidecar and returns, a goroutine left
+// over from before the move cannot turn off the recovery that the reloaded instance needs.
 type Guard struct {
 	c      *Controller
 	id     string
@@ -23,14 +24,16 @@ func (c *Controller) Guard(id string) (Guard, context.Context) {
 	return Guard{c: c, id: id, ctx: ctx, cancel: cancel}, ctx
 }
 
-// Close ends the guard's context, and may be repeated. A protected instance stays protected, because its activities
-// still run after the instance is evicted from memory.
+// Close cancels the guard's context, and is idempotent. It leaves the instance's crash-recovery reminder in place,
+// because the instance's activities still run after the instance is evicted from memory.
 func (g *Guard) Close() { g.cancel() }
 
-// Protect makes sure that a recovery reminder exists for the instance, so that another sidecar takes over if this one dies.
+// Protect makes sure that a recovery reminder exists for the instance, so that another sidecar takes over if this one
+// dies.
 //
-// marked says that the stored record is already marked as working, so any scan finds it. If the sidecar's reminder
-// protects such an instance, Protect does not check that reminder, and the instance continues while the scheduler is down.
+// marked says that the instance's stored record already has the Working flag, by which any scan of the store finds
+// unfinished work. If such an instance already relies on the reminder that the sidecar's instances share, Protect does
+// not call the scheduler. The instance can therefore continue while the scheduler is down.
 func (g *Guard) Protect(marked bool) error {
 	c := g.c
 	var old protection
@@ -60,8 +63,8 @@ func (g *Guard) Protect(marked bool) error {
 	return nil
 }
 
-// Distrust notes that the instance's own recovery reminder may have been deleted, for example by another owner. The next
-// Protect then creates a new reminder.
+// Distrust notes that the instance's own recovery reminder may have been deleted, for example by another owner. The
+// next Protect then creates a new reminder.
 func (g *Guard) Distrust() { g.c.update(g.id, func(p *protection) { p.trusted = false }) }
 
 // Unprotect notes that the instance has no work left to resume after a crash, and deletes its own recovery reminder.
@@ -90,9 +93,10 @@ func (g *Guard) DeleteReminder(name string) {
 // unfinished work and recreate the reminders.
 func (g *Guard) ReconcileLater() { g.c.queueFull(g.id) }
 
-// WriteFailed handles a write whose outcome is unknown, such as one that timed out. The store may still apply the write,
-// and nobody would send the work that it adds. So a scan is queued for at least CommitTimeout later. The queued scan
-// also keeps the sidecar's reminder, which stops the app from scaling to zero.
+// WriteFailed handles a write to the state store whose outcome is unknown, such as one that timed out. The store may
+// still apply the write, and nobody would dispatch the activities or messages that it adds. So WriteFailed schedules a
+// scan of the store for at least CommitTimeout later, when the outcome is final. Until then the sidecar keeps its
+// crash-recovery reminder, which stops the app from scaling to zero.
 func (g *Guard) WriteFailed() {
 	c := g.c
 	c.mu.Lock()

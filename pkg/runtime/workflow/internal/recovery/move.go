@@ -2,8 +2,9 @@ package recovery
 
 import "time"
 
-// Move is a departure of instances from this sidecar that is in progress. It keeps the sidecar's recovery reminder
-// alive, so the work of those instances is recovered even if the sidecar dies halfway.
+// Move is a handover in progress of workflow instances that leave this sidecar, as after a change of placement. The
+// sidecar's crash-recovery reminder is kept during a Move, so those instances are resumed even if the sidecar dies
+// before it has told their new owners.
 type Move struct {
 	c *Controller
 	// handOver has the IDs of the instances whose next owners must be told of unfinished work.
@@ -11,8 +12,11 @@ type Move struct {
 	release  func()
 }
 
-// BeginMove ends the protection of the instances for which gone is true. inMemory has their guards, which BeginMove closes
-// first, so that a running commit cannot protect an instance again. Without handOver, the next owners are told nothing.
+// BeginMove gives up this sidecar's responsibility for recovering the instances that leave it, which are those for
+// which gone is true. inMemory has the guards of those that are loaded. BeginMove closes these guards first, so that a
+// commit in progress cannot register an instance for recovery here again.
+//
+// The caller must call Finish. If handOver is true, Finish asks the new owners to resume the unfinished work.
 func (c *Controller) BeginMove(gone func(id string) bool, inMemory []*Guard, handOver bool) *Move {
 	for _, g := range inMemory {
 		g.Close()
@@ -21,14 +25,16 @@ func (c *Controller) BeginMove(gone func(id string) bool, inMemory []*Guard, han
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.reminder.confirmed.IsZero() && !c.ownsShared(c.reminder.current.actor) {
-		// The actor that has the sidecar's reminder has moved too. Its next host may delete the reminder, so the reminder
-		// must be replaced even if the actor returns.
+		// Placement has also moved the actor to which this sidecar's crash-recovery reminder belongs. If the reminder
+		// fires at the actor's new host, that host deletes it. So mark the reminder for replacement, even if the actor
+		// returns.
 		c.reminder.confirmed = time.Time{}
 	}
 	for id, p := range c.protected {
 		if gone(id) {
 			delete(c.protected, id)
-			// An instance with its own reminder needs no handover, because that reminder fires at the next owner.
+			// The new owner must be told only of instances that rely on this sidecar's shared recovery reminder. An
+			// instance's own reminder follows the instance, and makes the new owner resume the work when it fires.
 			if handOver && p.name == "" {
 				m.handOver = append(m.handOver, id)
 			}

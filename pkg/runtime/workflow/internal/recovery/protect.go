@@ -24,34 +24,37 @@ const (
 	slowInterval = 30 * time.Second
 )
 
-// ownPrefix begins the name of an instance's own recovery reminder. "marked-" says that the record marks its unfinished
-// work, which is not certain for the reminders of releases up to cf984108.
+// ownPrefix begins the name of a crash-recovery reminder for a single instance. "marked-" tells the receiver that the
+// instance's stored record has the Working flag whenever work is unfinished. Releases up to cf984108 name their
+// reminders without "marked-", and may not have set the flag.
 const ownPrefix = reservedactor.RecoveryPrefix + "marked-"
 
-// protection says which reminder would resume a workflow instance after a crash. An empty name means the reminder that the
-// sidecar's instances share.
+// protection says which reminder would resume a workflow instance after a crash. An empty name means the reminder that
+// the sidecar's instances share.
 type protection struct {
 	name string
-	// trusted says that the reminder was created after the record was loaded, so a commit can assume that the reminder
-	// exists. Another owner would write the record before deleting the reminder, and the commit would then fail on its
-	// ETag.
+	// trusted is true if this sidecar created the instance's own recovery reminder after it last loaded the instance. A
+	// commit then need not create the reminder again. That is safe even if another sidecar has taken over and deleted
+	// the reminder: that sidecar writes the instance's record first, so the commit here fails on its ETag.
 	trusted bool
-	// firings counts how often the reminder has fired since the last Protect, which precedes each commit that leaves work.
+	// firings counts how often the instance's own recovery reminder has fired since the last commit that left
+	// unfinished work. When the count reaches slowAfter, the reminder gets a longer period.
 	firings int32
 }
 
 // IsReminder reports whether a name is that of a recovery reminder.
 func IsReminder(name string) bool { return strings.HasPrefix(name, reservedactor.RecoveryPrefix) }
 
-// IsLegacyReminder reports whether a recovery reminder has the name that older releases use. Its instance may have
-// unfinished work even though the record is not marked as working.
+// IsLegacyReminder reports whether a crash-recovery reminder is named as in older releases. Those releases may not set
+// the Working flag in an instance's stored record, so the instance can have unfinished work even without the flag.
 func IsLegacyReminder(name string) bool {
 	return IsReminder(name) && !strings.HasPrefix(name, ownPrefix)
 }
 
 func randomName(prefix string) string { return prefix + strings.ToLower(rand.Text()[:12]) }
 
-// Protects reports whether this sidecar is in charge of unfinished work of an instance, under a recovery reminder.
+// Protects reports whether this sidecar is handling unfinished work of an instance, and has set up a reminder that
+// makes another sidecar resume the work after a crash.
 func (c *Controller) Protects(id string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,9 +62,14 @@ func (c *Controller) Protects(id string) bool {
 	return ok
 }
 
-// createReminder creates a recovery reminder for one instance and returns its name, or returns "" if the sidecar's
-// reminder covers the instance instead. The sidecar's reminder causes a scan after a crash, which is slow without an
-// index. So on a store without an index, that reminder is only the fallback for a full scheduler.
+// createReminder makes sure that a reminder would resume an instance after a crash. It either creates a reminder for
+// this instance alone and returns its name, or relies on the reminder that the sidecar's instances share and returns
+// "".
+//
+// The shared reminder saves calls to the scheduler, but its receiver must scan the store for the instances. So an
+// instance gets its own reminder if the store has no index to make that scan fast, if some replica is too old to scan,
+// or if the instance already has one (hasOwn). If the scheduler is full and a scan is possible, the shared reminder is
+// the fallback.
 func (c *Controller) createReminder(ctx context.Context, id string, hasOwn bool) (name string, _ error) {
 	allScan := c.o.Engine.AllScan(ctx)
 	if hasOwn || !allScan || !c.o.Records.Indexed() {
@@ -73,8 +81,9 @@ func (c *Controller) createReminder(ctx context.Context, id string, hasOwn bool)
 	return "", c.ensureReminder(ctx)
 }
 
-// HandleOwnReminder counts a firing and returns true if this sidecar protects the instance with the named reminder. Such
-// a firing needs no takeover, because the owner is alive.
+// HandleOwnReminder handles the firing of a crash-recovery reminder for a single instance. It returns true if this
+// sidecar currently uses that reminder for the instance: the owner is then alive, and there is nothing to recover.
+// After slowAfter such firings without a commit, it lengthens the reminder's period.
 func (c *Controller) HandleOwnReminder(ctx context.Context, id, name string) (own bool) {
 	slowsDown := false
 	c.update(id, func(p *protection) {
@@ -85,7 +94,8 @@ func (c *Controller) HandleOwnReminder(ctx context.Context, id, name string) (ow
 		}
 	})
 	if slowsDown {
-		_ = c.o.Instances.Create(ctx, reminders.Reminder{ActorID: id, Name: name, Every: slowInterval}) // After an error, the reminder keeps its short period.
+		// An error in slowing the recovery reminder down is harmless: the reminder keeps firing at its short period.
+		_ = c.o.Instances.Create(ctx, reminders.Reminder{ActorID: id, Name: name, Every: slowInterval})
 	}
 	return own
 }

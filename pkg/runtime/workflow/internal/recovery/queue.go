@@ -23,41 +23,47 @@ const (
 	maxRetryDelay = 5 * time.Second
 )
 
-// The kinds of tasks.
+// These are the kinds of background tasks that the recovery controller queues and retries.
 const (
 	// reconcile resends the unfinished work of an instance. reconcileFully also recreates the instance's reminders.
 	reconcile      = "reconcile"
 	reconcileFully = "reconcile fully"
 	deleteReminder = "delete a reminder"
-	// scanOwn covers the instances of this sidecar, and scanApp all instances.
+	// scanOwn searches the state store for stuck instances that placement assigns to this sidecar. scanApp searches for
+	// those of all replicas.
 	scanOwn = "scan own instances"
 	scanApp = "scan the app"
 	// scanAfterRollout is a delayed scan of the whole app. It is cancelled when another replica starts, so that only the
 	// last replica of a rolling update scans.
 	scanAfterRollout = "scan after a rollout"
-	// These tasks repair the queues of maxRunning and of ordering keys: one queue, those of this sidecar, or all.
+	// These tasks repair the run queues, in which workflows wait to start because of a maxRunning limit or an ordering
+	// key. They cover one run queue, the run queues of this sidecar, and all run queues of the app.
 	reviewQueue     = "review a queue"
 	reviewOwnQueues = "review own queues"
 	reviewAllQueues = "review all queues"
 )
 
-// task is an item of the queue. Equal tasks that wait are merged.
+// task is one piece of recovery work, such as resuming an instance or scanning the store. A task is its own key in the
+// queue, so adding a task that is already waiting creates no second entry.
 type task struct {
 	// id is the instance to work on, and reminder is the name of the reminder to delete. Kinds that need neither leave
 	// them empty.
 	kind, id, reminder string
-	// runQueue is the actor ID of the queue of maxRunning, or of an ordering key, that the task repairs.
+	// runQueue is set for the kind reviewQueue. It is the actor ID of the queue to repair, in which workflows wait to
+	// start because of a maxRunning limit or an ordering key.
 	runQueue string
 }
 
-// entry is the state of a task. The queue's lock guards all fields but task.
+// entry holds the schedule and the retry state of a queued task. queue.mu guards all fields except task, which never
+// changes.
 type entry struct {
 	task task
-	// next is the earliest time for which a run is requested, or zero. timer fires at that time, and is nil while the task
-	// is active.
+	// next is when the task should run next, which is the earliest of the requested times, or zero if there is none.
+	// timer fires at that time. timer is nil while the task runs or waits for a free worker.
 	next  time.Time
 	timer *time.Timer
-	// last is the latest time for which a run was requested. It is zero after a cancellation.
+	// last is the latest of the times for which the task was requested. If the task runs before that time, it runs
+	// again then. Zero means that the task is cancelled.
 	last time.Time
 	// active is true while the task waits for a worker or runs. failed is true if its last run has failed.
 	active, failed bool
@@ -65,7 +71,8 @@ type entry struct {
 }
 
 // queue retries tasks until they succeed or fail permanently, and never runs equal tasks concurrently. It is safe for
-// concurrent use. It resembles the work queue of client-go, which the sidecar must not link.
+// concurrent use. It resembles the work queue of Kubernetes' client-go, which is not used because the sidecar's binary
+// must not depend on client-go.
 type queue struct {
 	o   *Options
 	run func(context.Context, task) error
@@ -132,8 +139,9 @@ func (q *queue) add(t task, delay time.Duration) {
 	q.schedule(e, due)
 }
 
-// schedule hands an entry to the workers at due, or at an earlier time that is already requested. For an active entry,
-// schedule only notes the time, and process schedules the entry after the run. The caller holds mu.
+// schedule hands a task to the workers at the time due, or earlier if an earlier run is already requested. If the task
+// is running or waiting for a free worker, schedule only notes the time, and the task is scheduled again after that
+// run. The caller holds q.mu.
 func (q *queue) schedule(e *entry, due time.Time) {
 	if e.next.IsZero() || due.Before(e.next) {
 		e.next = due
@@ -148,7 +156,9 @@ func (q *queue) schedule(e *entry, due time.Time) {
 		e.timer = time.AfterFunc(wait, func() {
 			q.mu.Lock()
 			defer q.mu.Unlock()
-			if !e.next.IsZero() { // Otherwise the timer was stopped too late.
+			// A timer can fire just before it is stopped. If next is zero, the task has already been handed to the
+			// workers, and must not be scheduled again.
+			if !e.next.IsZero() {
 				q.schedule(e, e.next)
 			}
 		})
@@ -199,13 +209,14 @@ func (q *queue) process(ctx context.Context, e *entry) {
 // isPermanent reports whether the task of an instance has failed in a way that retries cannot fix. Tasks without an
 // instance, such as scans of the store, are always retried.
 func isPermanent(t task, err error) bool {
-	// FailedPrecondition means that the history's signatures cannot be verified at present. A plain reconciliation keeps
-	// retrying. A full one gives up, because it would block Restore indefinitely.
+	// FailedPrecondition means that the signatures of the instance's history cannot be verified at present. That can
+	// change, so most tasks keep retrying. A reconcileFully task gives up, because Restore waits for all tasks of that
+	// kind, and one unverifiable instance would block Restore indefinitely.
 	unverified := t.kind == reconcileFully && status.Code(err) == codes.FailedPrecondition
 	return t.id != "" && (unverified || permanent.FromInstance(err) || permanent.FromStore(err))
 }
 
-// cancel drops the matching tasks. Those that run are not interrupted.
+// cancel drops the queued tasks for which matches is true. A task that is already running is not interrupted.
 func (q *queue) cancel(matches func(task) bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -1,4 +1,5 @@
-// Package recovery resumes workflow instances after a crash, a move, or a restore of the store or the scheduler.
+// Package recovery resumes workflow instances after a sidecar crashes, after placement moves them to another sidecar,
+// or after the state store or the scheduler is restored from a backup.
 //
 // It is shaped like a Kubernetes controller, and has three parts:
 //   - The queue has the IDs of instances that may be stuck. Workers retry Engine.ReconcileInstance for each ID.
@@ -25,7 +26,8 @@ import (
 )
 
 const (
-	// Interval is how often a recovery reminder fires, and how often the controller calls Engine.Resync.
+	// Interval is how often a crash-recovery reminder fires. It is also how often a busy controller asks the engine for
+	// instances that are worth another attempt (Engine.Resync).
 	Interval = 3 * time.Second
 	// CommitTimeout is the deadline of a write to the state store. Recovery assumes that the store never applies a write
 	// later than this, even a write that timed out.
@@ -46,8 +48,9 @@ type Engine interface {
 	Report(task, id string, err error)
 	// Owns reports whether placement gives an actor to this sidecar. It must not block or call the controller.
 	Owns(actorType, id string) bool
-	// AllScan reports whether every replica of the app scans the store when it receives the recovery reminder of a dead
-	// sidecar. Older releases understand only the reminders of single instances.
+	// AllScan reports whether every replica of the app supports crash recovery with one reminder per sidecar, whose
+	// receiver scans the store for the dead sidecar's instances. Older releases do not, so while one of them runs, each
+	// instance needs a recovery reminder of its own.
 	AllScan(ctx context.Context) bool
 }
 
@@ -59,15 +62,16 @@ type Options struct {
 	Instances, Shared reminders.Client
 	// ExpiryIsScheduled reports whether a reminder is going to purge an ended instance.
 	ExpiryIsScheduled func(context.Context, record.Summary) (bool, error)
-	// RunQueues returns the queues of maxRunning and of ordering keys. They need the Controller, so they do not exist yet
-	// when New is called.
+	// RunQueues returns the queues in which workflows wait to start because of a maxRunning limit or an ordering key.
+	// It is a function because those queues depend on the Controller, and so do not exist yet when New is called.
 	RunQueues func() RunQueues
 	// Clock is the source of the reminders' due times, and must agree with the scheduler's clock.
 	Clock clock.PassiveClock
 	Log   *slog.Logger
 }
 
-// Controller recovers the instances of one app. It has no goroutine before its first use, and is safe for concurrent use.
+// Controller recovers the instances of one app. It has no goroutine before its first use, and is safe for concurrent
+// use.
 type Controller struct {
 	o      Options
 	ctx    context.Context //nolint:containedctx // of the workers and the loop
@@ -143,8 +147,9 @@ func (c *Controller) run(ctx context.Context, t task) error {
 	}
 	mayBeOlderSidecar := !c.owns(t.id) && !c.o.Engine.AllScan(ctx)
 	if t.kind == reconcile && mayBeOlderSidecar {
-		// The owner may run an older release, which resends the messages of an ended instance only when a recovery reminder
-		// fires. So a reminder that is due immediately replaces the call.
+		// The sidecar that owns the instance may run an older release. If asked directly, such a sidecar would not
+		// resend the pending messages of an ended instance, such as a child's result for its parent. It does so only
+		// when a recovery reminder fires, so create one that is due immediately.
 		return c.o.Instances.Create(ctx, reminders.Reminder{ActorID: t.id, Name: randomName(reservedactor.RecoveryPrefix), Due: c.o.Clock.Now()})
 	}
 	return c.o.Engine.ReconcileInstance(ctx, t.id, t.kind == reconcileFully)
@@ -165,8 +170,9 @@ func (c *Controller) wakeLoop() {
 	notify.Send(c.wake)
 }
 
-// runLoop checks the sidecar's crash-recovery reminder and calls Resync once per Interval. When no work is left, the loop
-// deletes the reminder and sleeps until wakeLoop.
+// runLoop does the controller's periodic work. Once per Interval, it renews the sidecar's crash-recovery reminder if
+// necessary, and queues the instances that are worth another attempt. When no work is left, the loop deletes the
+// reminder and sleeps until wakeLoop is called.
 func (c *Controller) runLoop() {
 	var tick <-chan time.Time
 	for {
@@ -180,8 +186,9 @@ func (c *Controller) runLoop() {
 			c.mu.Lock()
 			moved := c.reminder.current.name != "" && c.reminder.confirmed.IsZero()
 			c.mu.Unlock()
-			// The sidecar's reminder has moved to another host with its actor. Replace the reminder before it fires there, or
-			// that host would take this sidecar for dead and scan the whole app.
+			// If placement has moved the actor to which this sidecar's crash-recovery reminder belongs, the reminder
+			// will fire at another replica. Replace the reminder before then, or that replica would conclude that this
+			// sidecar has crashed, and scan all of the app's instances.
 			if moved && !c.deleteReminderIfIdle(0) {
 				c.keepReminder()
 			}

@@ -17,50 +17,57 @@ import (
 const (
 	// reminderTrust is how long after its last firing the sidecar's crash-recovery reminder is assumed to exist.
 	reminderTrust = 5 * Interval
-	// maxReminderActors limits the actor IDs ("0", "1", …) that are tried to find one that placement assigns to this
-	// sidecar. With 5 replicas, that takes about 5 tries.
+	// maxReminderActors limits the search for an actor to hold the sidecar's crash-recovery reminder. The reminder must
+	// fire at this sidecar, so the actor IDs "0", "1", … are tried until placement assigns one here. With 5 replicas,
+	// that takes about 5 tries.
 	maxReminderActors = 10_000
 	// deleteTimeout limits how long the deletion of the sidecar's crash-recovery reminder delays a shutdown.
 	deleteTimeout = time.Second
-	// secondScanAfter is the time between the two scans for the work of a sidecar that seems dead. A sidecar that was only
-	// paused can still commit after the first scan, but such commits have timed out before the second.
+	// secondScanAfter is how long after a sidecar's apparent crash the store is scanned a second time for unfinished
+	// work. A sidecar that was only paused can still complete a write that the first scan has missed. By the second
+	// scan, every such write has been applied or has timed out.
 	secondScanAfter = 2 * CommitTimeout
 
 	sidecarPrefix    = reservedactor.RecoveryPrefix + "sidecar-"
 	secondScanPrefix = reservedactor.RecoveryPrefix + "again-"
 )
 
-// sidecarReminder is the one crash-recovery reminder for all workflows of a sidecar. It belongs to an actor that placement
-// gives to this sidecar, so it fires here while the sidecar lives. After a crash it fires at another replica, which takes
-// over.
+// sidecarReminder is the one crash-recovery reminder for all workflows of a sidecar. It belongs to an actor that
+// placement gives to this sidecar, so it fires here while the sidecar lives. After a crash it fires at another replica,
+// which takes over.
 type sidecarReminder struct {
 	// current is the reminder in use. retired is the previous reminder, which is remembered so that a late firing is not
 	// mistaken for the reminder of a dead sidecar.
 	current, retired reminderID
-	// confirmed is when the current reminder was created or last fired. It is zero once the reminder's actor has moved
-	// away.
+	// confirmed is when the sidecar's crash-recovery reminder was last known to exist, because it was created or fired.
+	// confirmed is zero once placement has moved the reminder's actor to another sidecar, which may delete the
+	// reminder.
 	confirmed time.Time
 }
 
 // reminderID identifies a sidecar's crash-recovery reminder in the scheduler. The zero value means no reminder.
 type reminderID struct{ actor, name string }
 
-// HandleSharedReminder handles the firing of a sidecar's recovery reminder. This sidecar's reminder only proves that it
-// still exists. An unknown reminder means that another sidecar may have died, so the whole app is scanned for unfinished
-// work, immediately and again after secondScanAfter.
+// HandleSharedReminder handles the firing of a crash-recovery reminder that covers all instances of one sidecar. If the
+// reminder is this sidecar's, the firing only confirms that the scheduler still has it. An unknown reminder means that
+// another sidecar may have died, so the whole app is scanned for unfinished work, immediately and again after
+// secondScanAfter.
 func (c *Controller) HandleSharedReminder(ctx context.Context, actorID, name string) error {
 	fired := reminderID{actorID, name}
 	c.mu.Lock()
 	known := c.reminder
-	// Once the reminder's actor has moved (confirmed is zero), a firing proves nothing: the other host may be about to
-	// delete the reminder.
+	// A firing normally confirms that this sidecar's crash-recovery reminder still exists. That does not hold if the
+	// reminder's actor has been on another host in the meantime (confirmed is zero). That host may have received the
+	// reminder too, and may be about to delete it.
 	if fired == known.current && !known.confirmed.IsZero() {
 		c.reminder.confirmed = time.Now()
 	}
 	c.mu.Unlock()
 	switch fired {
 	case known.current:
-		c.wakeLoop() // The loop deletes the reminder if the work ended while the reminder was being created.
+		// If the sidecar's work ended while its crash-recovery reminder was still being created, runLoop went to sleep
+		// without deleting the reminder. Wake the loop, so that it deletes a reminder that is no longer needed.
+		c.wakeLoop()
 		return nil
 	case known.retired:
 		c.deleteShared(fired)
@@ -96,8 +103,8 @@ func (c *Controller) hold() (release func()) {
 	}
 }
 
-// keepReminder makes sure that the sidecar's crash-recovery reminder exists while tasks are queued or an instance relies
-// on that reminder.
+// keepReminder makes sure that the sidecar's crash-recovery reminder exists while tasks are queued or an instance
+// relies on that reminder.
 func (c *Controller) keepReminder() {
 	needed := !c.queue.isEmpty()
 	c.mu.Lock()
@@ -111,16 +118,17 @@ func (c *Controller) keepReminder() {
 	if needed {
 		err = c.ensureReminder(c.ctx)
 	}
-	// A sidecar to which placement assigns no actors cannot have a reminder. Neither that nor a shutdown is worth a
-	// report.
+	// Two failures to create the crash-recovery reminder are expected, and are not shown to users: the sidecar is
+	// shutting down, or placement assigns it no actor that could hold the reminder (ErrMoved).
 	if errors.Is(err, host.ErrMoved) || c.ctx.Err() != nil {
 		err = nil
 	}
 	c.o.Engine.Report("reminder", "", err)
 }
 
-// deleteReminderIfIdle reports whether the controller is idle: no task is queued, and no work has needed a crash-recovery
-// reminder for the given duration. If so, it deletes the sidecar's reminder, so that the app can scale to zero.
+// deleteReminderIfIdle reports whether the controller is idle: no task is queued, and no work has needed a
+// crash-recovery reminder for the given duration. If so, it deletes the sidecar's reminder, so that the app can scale
+// to zero.
 func (c *Controller) deleteReminderIfIdle(since time.Duration) bool {
 	c.mu.Lock()
 	idle := len(c.protected)+c.holds == 0 && time.Since(c.lastUsed) >= since && c.queue.isEmpty()
@@ -162,9 +170,9 @@ func (c *Controller) ensureReminder(ctx context.Context) error {
 	}
 }
 
-// renewReminder replaces the periodic reminder that makes another replica resume this sidecar's workflows after a crash,
-// if that reminder may be lost or may fire elsewhere. The new reminder gets a new name, because another sidecar may be
-// about to delete the old name.
+// renewReminder replaces the periodic reminder that makes another replica resume this sidecar's workflows after a
+// crash, if that reminder may be lost or may fire elsewhere. The new reminder gets a new name, because another sidecar
+// may be about to delete the old name.
 func (c *Controller) renewReminder() error {
 	if c.reminderIsValid() {
 		return nil

@@ -15,20 +15,25 @@ import (
 )
 
 const (
-	// The interval of periodic scans is minScanInterval, or scanIntervalPerRead for each instance that the last scan read
-	// if that is longer: 3,600 reads give an hour. Jitter shortens each wait by up to half. A scan for a failed write
-	// waits at least the interval divided by failedWriteSpeedup.
+	// The store is scanned periodically for stuck instances, and less often if a scan is expensive. The interval is
+	// scanIntervalPerRead for each instance that the last scan read, and at least minScanInterval: 3,600 reads give an
+	// hour. Jitter shortens each wait by up to half. A failed write causes an extra scan, which keeps a distance from
+	// the last scan of at least the interval divided by failedWriteSpeedup: 6 minutes in this example.
 	minScanInterval     = 10 * time.Minute
 	scanIntervalPerRead = time.Second
 	failedWriteSpeedup  = 10
 	// retryDelayPerRead makes an expensive scan retry less often: a scan that fails after 10,000 reads pauses for 20
 	// seconds.
 	retryDelayPerRead = 2 * time.Millisecond
-	// rolloutQuietTime is how long no further replica must start before a rolling update counts as finished.
+	// rolloutQuietTime is how long a new replica waits before it scans a store without an index for stuck instances. If
+	// another replica starts in that time, the scan is cancelled, so that only the last replica of a rolling update
+	// scans.
 	rolloutQuietTime = 30 * time.Second
-	// A scan checks reminders in the order of their due times, and stops once scanSample future reminders in a row exist.
+	// scanSample bounds the search for reminders that the scheduler has lost. A scan checks the instances' reminders in
+	// the order of their due times. Once it has found this many future reminders in a row intact, it assumes that the
+	// rest are intact too.
 	scanSample = 32
-	// restorePoll is how often Restore checks the progress of the queue.
+	// restorePoll is how often Restore checks whether the instances that it has queued for recovery are done.
 	restorePoll = 20 * time.Millisecond
 )
 
@@ -36,11 +41,13 @@ const (
 // The search runs in the background, immediately and then periodically.
 func (c *Controller) Scan() { c.add(task{kind: scanOwn}, 0) }
 
-// HostsChanged queues a scan when this sidecar may have gained instances, because it has joined or another replica has
-// left. It may block while the store's index is created.
+// HostsChanged handles a change in the app's replicas. It schedules a scan of the store for stuck instances when this
+// sidecar may have gained instances, because it has joined or another replica has left. It may block while the store's
+// index is created.
 //
-// Without an index, a scan must read every instance, and the instances' own reminders already cover crashes. So a
-// leaving replica causes no scan, and only the last replica to start scans the app, in case the store was restored.
+// On a store without an index, a scan must read every instance, and each instance has its own reminder to recover it
+// after a crash. There, a leaving replica causes no scan. Only the last replica to start scans the app, in case the
+// store was restored from a backup.
 func (c *Controller) HostsChanged(change placementclient.HostChange) {
 	indexed := c.o.Records.Indexed()
 	switch {
@@ -54,8 +61,8 @@ func (c *Controller) HostsChanged(change placementclient.HostChange) {
 	}
 }
 
-// scan queues the instances that have abandoned work or a lost reminder, and a check of the queues of maxRunning and of
-// ordering keys.
+// scan searches the state store for instances that have abandoned work or a lost reminder, and queues them for
+// recovery. It also schedules a repair of the queues in which workflows wait to start.
 func (c *Controller) scan(ctx context.Context, kind string) error {
 	if kind == scanOwn {
 		c.ReviewOwnQueues()
@@ -71,8 +78,8 @@ func (c *Controller) scan(ctx context.Context, kind string) error {
 	if kind == scanOwn {
 		c.planNextScan(agenda.Reads)
 	}
-	// A store that cannot list its instances needs no scan after a crash, because each instance has its own reminders
-	// there.
+	// ErrCannotList is not retried. On a store that cannot list its instances, each instance has its own recovery
+	// reminder, so recovery after a crash does not depend on a scan.
 	if err == nil || errors.Is(err, state.ErrCannotList) || errors.Is(err, state.ErrNoActorStore) {
 		return nil
 	}
@@ -91,7 +98,8 @@ func (c *Controller) planNextScan(reads int) {
 	c.nextScan = time.AfterFunc(backoff.Jitter(interval), c.Scan)
 }
 
-// queueWorking queues the recovery of instances whose records show unfinished work that this sidecar is not in charge of.
+// queueWorking queues the recovery of instances whose stored records show unfinished work. It skips the instances whose
+// work this sidecar is already handling.
 func (c *Controller) queueWorking(ctx context.Context, agenda *record.Agenda, wanted func(id string) bool) error {
 	found := 0
 	unprotected := func(id string) bool { return wanted(id) && !c.Protects(id) }
@@ -106,9 +114,10 @@ func (c *Controller) queueWorking(ctx context.Context, agenda *record.Agenda, wa
 	return err
 }
 
-// queueWithoutReminder queues the instances in a list whose timer or expiry has no reminder in the scheduler. It checks
-// all overdue instances, and then later ones until scanSample in a row are intact. With an index, only the first expiry
-// is checked, because its reminder creates the reminder for the next.
+// queueWithoutReminder queues the recovery of instances for which the scheduler has lost a reminder. list selects the
+// reminders to check: those for workflow timers, or those that purge ended instances. All overdue instances are
+// checked, and then later ones until scanSample in a row have their reminders. On a store with an index, only the
+// earliest purge is checked, because each purge reminder creates the next.
 func (c *Controller) queueWithoutReminder(ctx context.Context, agenda *record.Agenda, list record.DueList, wanted func(id string) bool) error {
 	var checkErr error
 	intact, lost := 0, 0
@@ -146,7 +155,8 @@ func (c *Controller) lacksReminder(ctx context.Context, s record.Summary) (missi
 	if exists || err != nil {
 		return false, err
 	}
-	// The reminder may be absent only because it has just fired. It is lost if the record still has the same alarm.
+	// The scheduler may lack the reminder only because it has fired since the scan read the instance. So read the
+	// instance again: the reminder is lost only if the instance still exists and its next timer (Alarm) is unchanged.
 	current, err := c.o.Records.Get(ctx, s.ID)
 	if errors.Is(err, record.ErrNotFound) {
 		return false, nil
@@ -154,9 +164,10 @@ func (c *Controller) lacksReminder(ctx context.Context, s record.Summary) (missi
 	return err == nil && current.Alarm.ID == s.Alarm.ID, err
 }
 
-// Restore recreates the reminders and resends the work of all instances that match q, and blocks until that is done. It
-// is for a scheduler that has lost its data, where a scan would miss the timers in records written by Dapr or older
-// sidecars. Restore advances q.Token, so a call after an error resumes at the unfinished page.
+// Restore recreates the reminders and resends the work of all instances that match q, and blocks until that is done.
+// Call it when the scheduler has lost its data. The periodic scan is not enough then, because it misses the timers of
+// instances that Dapr or an older release has stored. Restore advances q.Token, so a call after an error resumes at the
+// unfinished page.
 func (c *Controller) Restore(ctx context.Context, q *record.Query) error {
 	for {
 		page, err := c.o.Records.List(ctx, *q)
@@ -169,8 +180,9 @@ func (c *Controller) Restore(ctx context.Context, q *record.Query) error {
 		for _, s := range page.Instances {
 			c.queueFull(s.ID)
 		}
-		// Wait for this page before queueing the next, so that other tasks get a turn. Instances that keep failing are
-		// awaited only after the last page.
+		// Wait until this page of instances is recovered before queueing the next, so that other recovery tasks are not
+		// starved. Instances whose recovery keeps failing must not hold up later pages, so only the last page waits for
+		// them.
 		isLast := page.Token == ""
 		for c.queue.has(func(t task, failed bool) bool { return t.kind == reconcileFully && (isLast || !failed) }) {
 			if !backoff.Sleep(ctx, restorePoll) {
