@@ -27,13 +27,13 @@ import (
 type Broker struct {
 	contrib.PubSub
 	Name, Type    string
-	PublishTarget *outbound.Target  // for publishing
-	AppTarget     *outbound.Target  // for calls of the app with events
-	Secrets       *credential.Hider // for the errors of calls without a target
+	PublishTarget *outbound.Target  // applies the outbound resiliency policies to publishes
+	AppTarget     *outbound.Target  // applies the inbound resiliency policies to deliveries to the app
+	Secrets       *credential.Hider // redacts the component's secrets from errors that bypass the two targets
 	features      []contrib.Feature
 	Scopes        Scopes
 	AppID         string
-	// ConsumerID is the app's name at the broker.
+	// ConsumerID names the app's consumer group at the broker. It is the setting consumerID, or else the app ID.
 	ConsumerID string
 	// Prefix is put before the name of each topic at the broker. With the namespace "shop", the app's topic "orders" can
 	// be "shoporders" there.
@@ -48,25 +48,26 @@ type Broker struct {
 	Hooks testhooks.Hooks
 	// NATSURL is the component's setting natsURL, or "". "dapr test" recognizes its own broker by this URL.
 	NATSURL string
-	// VirtualTime says that this is the broker of a test run, whose retries follow the clock of the test.
+	// VirtualTime says that "dapr test" has started this broker, so retries wait on the test's virtual clock.
 	VirtualTime bool
 	observe     Observer
 	Behaviour
 }
 
-// Observer gets the result of each message that the sidecar has tried to publish. start is when the first attempt began.
+// Observer gets the result of each message that the sidecar has tried to publish. start is when the first attempt
+// began.
 type Observer func(name TopicName, req *contrib.PublishRequest, start time.Time, err error)
 
 // Options describes the sidecar that opens a broker. Only AppID and Log are required.
 type Options struct {
 	AppID, Namespace string
-	// Rules are the declared policies for publishing, and for calls of the app with events.
+	// Rules are the user's resiliency policies, which apply to publishes and to deliveries to the app.
 	Rules *resiliency.Rules
 	// Hooks lets "dapr test" inject faults and control the clock, and is nil outside a test.
 	Hooks testhooks.Hooks
-	// AppStopped says that the sidecar only shows the data of a stopped app.
+	// AppStopped says that the app is not running, and that the sidecar was started only to inspect the app's data.
 	AppStopped bool
-	// ObeysContext says that a call of the driver returns when its context ends.
+	// ObeysContext says that the driver's methods can be trusted to return when their context is canceled.
 	ObeysContext bool
 	Observe      Observer
 	Log          *slog.Logger
@@ -96,7 +97,9 @@ func Open(ctx context.Context, driver contrib.PubSub, spec component.Spec, o Opt
 		br.KeepsOrder = true
 	}
 	if br.Matches == nil && br.Has(contrib.FeatureSubscribeWildcards) {
-		// The driver has wildcards, but does not say which. With Matches set, each event keeps its own topic.
+		// The driver supports wildcards but supplies no matcher, so only equal names can be matched. Matches is set
+		// anyway, because a non-nil Matches makes the sidecar take an event's topic from the message, and not from the
+		// subscription.
 		br.Matches = func(pattern, topic string) bool { return pattern == topic }
 	}
 	br.Prefix = Setting(properties, testhooks.TopicPrefixSetting)
@@ -110,7 +113,8 @@ func Open(ctx context.Context, driver contrib.PubSub, spec component.Spec, o Opt
 	return br, nil
 }
 
-// ValidateTopic returns an error that states the rule for names, if the broker cannot have the topic.
+// ValidateTopic returns an error that states the naming rule, if the topic's name is invalid for this broker. Wildcards
+// are valid only if subscribe is true.
 func (br *Broker) ValidateTopic(topic string, subscribe bool) error {
 	switch {
 	case !utf8.ValidString(topic):

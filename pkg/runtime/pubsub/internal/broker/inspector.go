@@ -12,30 +12,33 @@ import (
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
-// Inspector is implemented by drivers that can show what their broker stores. Its methods are called concurrently,
-// for the routes of package topicapi, and end with their context. Only Purge changes what a subscriber gets.
-// Publish must store the metadata OriginKey, and Stored must return it.
+// Inspector is implemented by drivers that can list and count the events in their broker, for the CLI and the dashboard
+// (package topicapi). The methods are called concurrently, and must return when their context ends. Only Purge changes
+// what a subscriber gets. The driver's Publish must store the metadata OriginKey, which says where a dead letter has
+// failed, and Stored must return that metadata.
 type Inspector interface {
-	// Subscribers returns the consumers that the broker has for a topic, or for all if it is "".
+	// Subscribers returns the consumer groups that the broker has for a topic, or for all topics if topic is "".
 	Subscribers(ctx context.Context, topic string) ([]Subscriber, error)
 	// Backlog counts the events that the subscriber has not acknowledged.
 	Backlog(ctx context.Context, s Subscriber) (topicapi.Count, error)
-	// Waiting returns the subscriber's unacknowledged events after a position, in order. They end with the first error.
+	// Waiting iterates in order over the subscriber's unacknowledged events after a position, and stops at an error.
 	Waiting(ctx context.Context, s Subscriber, after Position) iter.Seq2[*Stored, error]
-	// Stored returns all events of a topic after a position, in order. They end with the first error.
+	// Stored iterates in order over a topic's events after a position, acknowledged or not, and stops at an error.
 	Stored(ctx context.Context, topic string, after Position) iter.Seq2[*Stored, error]
-	// Purge acknowledges all events of a topic for the driver's own consumer.
+	// Purge discards the app's backlog: it acknowledges all events of the topic, for the driver's own consumerID only.
 	Purge(ctx context.Context, topic string) error
-	// Note returns what SetNote has stored, or "".
+	// Note returns the text that SetNote has stored in the broker under the topic and name, or "" if there is none.
 	Note(ctx context.Context, topic, name string) (string, error)
-	// SetNote stores up to 100 KiB of text, for as long as the positions of the topic are valid.
+	// SetNote stores up to 100 KiB of text in the broker, under a topic and a name. The sidecar records there the
+	// positions of replayed dead letters, so the text must last as long as the topic's positions stay valid.
 	SetNote(ctx context.Context, topic, name, text string) error
 }
 
 // Subscriber is a consumer of a topic, named by its consumerID.
 type Subscriber struct{ Topic, Consumer string }
 
-// Stored is an event in a broker. Its Delivery has only the message and the ID.
+// Stored is an event that was read from a broker for inspection. It cannot be acknowledged: of the embedded Delivery,
+// only the message and the ID are set.
 type Stored struct {
 	Delivery
 	Position Position
@@ -45,15 +48,16 @@ type Stored struct {
 	MaybeDone bool
 }
 
-// Position is the place of an event in its topic. Later events have greater ones, and the zero value is before all.
+// Position is the offset of an event in its topic, such as the two numbers of a Redis stream ID. Later events have
+// greater positions, and the zero value comes before every event.
 type Position struct{ Major, Minor uint64 }
 
-// Compare is cmp.Compare for positions.
+// Compare returns -1 if p comes before other in the topic, 0 if they are equal, and +1 if p comes after other.
 func (p Position) Compare(other Position) int {
 	return cmp.Or(cmp.Compare(p.Major, other.Major), cmp.Compare(p.Minor, other.Minor))
 }
 
-// String returns the numbers with a hyphen between them, and leaves out a Minor of 0.
+// String formats the position as Major-Minor, such as "17-2", or as "17" if Minor is 0.
 func (p Position) String() string {
 	if p.Minor == 0 {
 		return strconv.FormatUint(p.Major, 10)
@@ -64,7 +68,7 @@ func (p Position) String() string {
 // MarshalText implements encoding.TextMarshaler.
 func (p Position) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
-// UnmarshalText reads what String returns. No text is the zero value.
+// UnmarshalText parses a position such as "17" or "17-2". Empty text gives the zero position, before every event.
 func (p *Position) UnmarshalText(text []byte) (err error) {
 	major, minor, hasMinor := strings.Cut(cmp.Or(string(text), "0"), "-")
 	*p = Position{}

@@ -7,17 +7,19 @@ import (
 	"time"
 )
 
-// subscribeTimeout is how long a publish to one of the sidecar's own topics, such as that of the outbox, waits until the
-// sidecar has subscribed to that topic.
+// subscribeTimeout is how long a publish to one of the sidecar's own topics, such as that of the outbox, waits until
+// the sidecar has subscribed to that topic.
 const subscribeTimeout = 5 * time.Second
 
-// InternalTopic is a topic of one broker through which the sidecars of an app talk to each other.
+// InternalTopic is a topic that an app's sidecars use for their own messages, such as those of the outbox. It tracks
+// whether this sidecar has subscribed yet, so that a publish can wait for the subscription.
 type InternalTopic struct {
 	subscribed chan struct{} // is closed when this sidecar has subscribed for the first time
 	once       sync.Once
 }
 
-// InternalTopic returns the topic with the name, and marks it as internal the first time.
+// InternalTopic registers the named topic as one that the sidecar uses itself, such as for the outbox. Every call with
+// the same name returns the same value.
 func (br *Broker) InternalTopic(name string) *InternalTopic {
 	t, ok := br.internalTopics.Load(name)
 	if !ok {
@@ -26,7 +28,8 @@ func (br *Broker) InternalTopic(name string) *InternalTopic {
 	return t.(*InternalTopic)
 }
 
-// Tried takes the result of an attempt to subscribe. The first success ends all calls of Wait.
+// Tried records the result of the sidecar's attempt to subscribe to the internal topic. The first success unblocks the
+// publishers that are waiting in Wait.
 func (t *InternalTopic) Tried(err error) {
 	if err == nil {
 		t.once.Do(func() { close(t.subscribed) })
@@ -50,7 +53,7 @@ func (t *InternalTopic) Wait(ctx context.Context) error {
 	}
 }
 
-// IsInternal reports whether another building block uses the topic.
+// IsInternal reports whether the sidecar uses the topic for its own messages, such as those of the outbox.
 func (br *Broker) IsInternal(topic string) bool {
 	_, internal := br.internalTopics.Load(topic)
 	return internal

@@ -12,7 +12,8 @@ const DefaultNamespace = "default"
 // KeepFormerNames is the advice for a user who wants the topic and consumer names of earlier releases.
 const KeepFormerNames = `replace {namespace} with .{appID} in the component`
 
-// FormerNames are what earlier releases used as Broker.Prefix and Broker.ConsumerID for an app without a namespace.
+// FormerNames are the topic prefix and the consumer ID that earlier releases used if a component contained {namespace}
+// and the app had no namespace. Both names now include "default", so old events may be left under the former names.
 type FormerNames struct{ Prefix, ConsumerID string }
 
 // addNamespace puts the namespace before the topics of a component that uses the template {namespace}, as Dapr does.

@@ -14,14 +14,15 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
-// HandlerCall is one call that a push-based driver makes to the subscription's handler. The call blocks until the event
-// is settled.
+// HandlerCall is one call that a push-based driver makes to the subscription's handler. The call blocks until the
+// sidecar acknowledges the event or hands it back for redelivery.
 type HandlerCall struct {
 	Ctx    context.Context //nolint:containedctx // the driver ends the context to take the event back
 	result chan error
 }
 
-// delivery returns the message as a Delivery whose acknowledgment or postponement lets the handler return.
+// delivery wraps a message that the driver has pushed to a handler, which is now blocked. Acknowledging the Delivery
+// makes that handler return nil to the driver, and postponing it makes the handler return ErrPostponed.
 func (h *HandlerCall) delivery(m *contrib.NewMessage, acknowledged *component.Events) *Delivery {
 	return &Delivery{
 		NewMessage: m,
@@ -55,19 +56,21 @@ func (h *HandlerCall) FinishIfCanceled() {
 	}
 }
 
-// ErrPostponed is what the handler of Pull returns for an event that the driver must deliver again.
+// ErrPostponed is the error that the subscription handler returns to a push-based driver, so that the driver delivers a
+// failed event again.
 var ErrPostponed = errors.New("the event has failed")
 
-// Pull implements Receiver.Receive with a function such as contrib.PubSub.Subscribe. Each call of the
-// handler lasts until its event is settled. The context of subscribe is canceled only when end is called, because many
-// drivers cannot acknowledge an event after that.
+// Pull turns a push-based subscription, such as contrib.PubSub.Subscribe, into the iterator that Receiver.Receive
+// returns. Each call of the handler blocks until its event is acknowledged or handed back. Once subscribe has
+// succeeded, its context outlives ctx and is canceled only by end, because many drivers cannot acknowledge an event
+// after that cancellation.
 func Pull(ctx context.Context, subscribe func(context.Context, contrib.Handler) error) (events iter.Seq2[*Delivery, error], end func(), err error) {
 	return pull(ctx, func(p *puller) error { return subscribe(p.subscribed, p.handle) })
 }
 
-// PullBatches is Pull for a function such as contrib.BulkSubscriber.BulkSubscribe. The events of one call of the handler
-// reach a bulk subscription together and in their order. The handler returns a result for each entry, in that order, and
-// the first error among them.
+// PullBatches turns a push-based bulk subscription, such as contrib.BulkSubscriber.BulkSubscribe, into an iterator,
+// with the same rules as Pull. The events of one call of the handler reach a bulk subscription together and in their
+// order. The handler returns a result for each entry, in that order, and the first error among them.
 func PullBatches(ctx context.Context, subscribe func(context.Context, contrib.BulkHandler) error) (events iter.Seq2[*Delivery, error], end func(), err error) {
 	return pull(ctx, func(p *puller) error { return subscribe(p.subscribed, p.handleBatch) })
 }
@@ -77,8 +80,9 @@ type puller struct {
 	subscribed   context.Context //nolint:containedctx // the context ends with the subscription at the driver
 	deliveries   chan *Delivery
 	acknowledged component.Events
-	// offering is held while a batch is handed over. If two batches of 100 events interleaved for 100 slots, each batch
-	// could get 50 slots and wait for the rest.
+	// offering is held while the events of one batch are sent to the channel, so that batches do not interleave. If the
+	// sidecar had room for 100 events and two batches of 100 interleaved, each batch could get 50 events in and then
+	// wait for its other 50.
 	offering sync.Mutex
 }
 
@@ -123,8 +127,8 @@ func (p *puller) handleBatch(driver context.Context, bulk *contrib.BulkMessage) 
 	return results, err
 }
 
-// offer blocks until the topic's consumer reads the message. If the driver cancels or the subscription ends first, the
-// returned call has that error as its result.
+// offer passes a message from the driver's handler to the sidecar, and blocks until the sidecar reads it. If the driver
+// cancels or the subscription ends first, the returned call is already finished, with the context's error.
 func (p *puller) offer(driver context.Context, m *contrib.NewMessage, source *DriverBatch) *HandlerCall {
 	call := &HandlerCall{Ctx: driver, result: make(chan error, 1)}
 	d := call.delivery(m, &p.acknowledged)
@@ -139,20 +143,20 @@ func (p *puller) offer(driver context.Context, m *contrib.NewMessage, source *Dr
 	return call
 }
 
-// await blocks until the call's event is acknowledged or handed back, or the subscription ends. It returns the result for
-// the driver.
+// await blocks until the call's event is acknowledged or handed back, or the subscription ends. It returns the result
+// for the driver.
 func (p *puller) await(call *HandlerCall) error {
 	select {
 	case err := <-call.result:
 		return err
 	case <-p.subscribed.Done():
-		call.finish(p.subscribed.Err()) // an earlier result wins
+		call.finish(p.subscribed.Err()) // has no effect if the event is already acknowledged or handed back
 		return <-call.result
 	}
 }
 
-// Channel returns the events of a channel for Receiver.Receive. They end with the context, or with the first
-// error from failed, which may be nil.
+// Channel turns a channel of deliveries into the iterator that Receiver.Receive returns. The iteration stops when ctx
+// ends, or after yielding the first error from the channel failed, which may be nil.
 func Channel(ctx context.Context, deliveries <-chan *Delivery, failed <-chan error) iter.Seq2[*Delivery, error] {
 	return func(yield func(*Delivery, error) bool) {
 		for ctx.Err() == nil {
@@ -170,11 +174,12 @@ func Channel(ctx context.Context, deliveries <-chan *Delivery, failed <-chan err
 	}
 }
 
-// DriverBatch is a batch that a driver has collected, such as from a partition of Kafka. A request to the app never
-// mixes these events with others. The lock of the consumer's batcher guards the fields.
+// DriverBatch tracks events that a driver has delivered together, such as from one Kafka partition. A bulk request to
+// the app never mixes these events with others. The fields are guarded by the lock of the batcher in package delivery,
+// which assembles those requests.
 type DriverBatch struct {
-	// Missing has the batch's messages that are still expected in a bulk request to the app. The request is sent once no
-	// message is missing.
+	// Missing holds the messages of the driver's batch that have yet to be added to a bulk request to the app. The
+	// request is sent as soon as this set is empty.
 	Missing map[*contrib.NewMessage]bool
 	// LastDone is closed when the batch's latest request to the app is done, and is nil before the first request. Routes
 	// and retries can split a batch into several requests, which must not overlap.

@@ -19,9 +19,9 @@ func (s *Scopes) MayPublish(topic string) bool { return s.Allows(s.Publish, topi
 
 func (s *Scopes) maySubscribe(topic string) bool { return s.Allows(s.Subscribe, topic) }
 
-// MayReceive reports whether an allowed subscription may get an event of the topic. A wildcard must not bypass
-// protectedTopics: if "pay.card" is protected, a subscription to "pay.*" gets the events of "pay.card" only if the app's
-// subscriptionScopes name "pay.card". matches is Behaviour.Matches.
+// MayReceive reports whether the app may get an event of the topic through a subscription that is itself allowed. A
+// wildcard must not bypass protectedTopics: if "pay.card" is protected, a subscription to "pay.*" gets the events of
+// "pay.card" only if the app's subscriptionScopes name "pay.card". matches is the broker's wildcard matcher, or nil.
 func (s *Scopes) MayReceive(topic string, matches func(pattern, topic string) bool) bool {
 	if slices.Contains(s.Subscribe.Topics, topic) {
 		return true
@@ -38,7 +38,7 @@ func (s *Scopes) MayReceive(topic string, matches func(pattern, topic string) bo
 	return true
 }
 
-// RestrictReading reports whether the scopes can hide a topic from the app.
+// RestrictReading reports whether subscriptionScopes, allowedTopics or protectedTopics can hide any topic from the app.
 func (s *Scopes) RestrictReading() bool {
 	return s.Subscribe.Restricted || len(s.Allowed) > 0 || len(s.Protected) > 0
 }

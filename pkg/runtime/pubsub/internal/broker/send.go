@@ -13,8 +13,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
-// Send publishes a message with the component's policies. The request names the topic as apps do, and Send adds the
-// Prefix.
+// Send publishes a message under the component's resiliency policies. req.Topic is the name that the app uses, and Send
+// changes it to the name at the broker by adding Prefix, such as the namespace.
 func (br *Broker) Send(ctx context.Context, req *contrib.PublishRequest) error {
 	p := br.newPublication(req.Topic)
 	return p.send(ctx, req)
@@ -27,8 +27,9 @@ func (br *Broker) SendOnce(ctx context.Context, req *contrib.PublishRequest) err
 	return p.send(ctx, req)
 }
 
-// withoutRetries returns the target with only the declared timeout and circuit breaker. Declared retries can be endless,
-// and a delayed event would meanwhile hold up other events, miss its cancellation, and keep the sidecar from stopping.
+// withoutRetries returns a copy of the target whose resiliency policy keeps the timeout and the circuit breaker, but
+// has no retries. Delayed events are published this way, because the user's retries can be endless. An event stuck in
+// them would hold up other events, miss its cancellation, and keep the sidecar from stopping.
 func withoutRetries(t outbound.Target) *outbound.Target {
 	if declared := t.Declared(); declared != nil {
 		once := *declared
@@ -40,9 +41,9 @@ func withoutRetries(t outbound.Target) *outbound.Target {
 
 // deadLetterPublisher is implemented by drivers that can tell whether the broker will ever accept a message.
 type deadLetterPublisher interface {
-	// PublishDeadLetter replaces Publish for a dead letter. If the broker refuses the message for its size or content,
-	// the error has the reason eventdrop.DeadLetterRefused, and the block drops the event. The block retries after any
-	// other error, such as that of a missing topic or permission, which an operator can repair.
+	// PublishDeadLetter is called in place of Publish for a dead letter. If the broker refuses the message for its size
+	// or content, the error has the reason eventdrop.DeadLetterRefused, and the sidecar drops the event. The sidecar
+	// retries after any other error, such as a missing topic or permission, which an operator can repair.
 	PublishDeadLetter(ctx context.Context, req *contrib.PublishRequest) error
 }
 
@@ -51,8 +52,8 @@ func IsRefusedDeadLetter(err error) bool {
 	return eventdrop.ReasonOf(err) == eventdrop.DeadLetterRefused
 }
 
-// SendDeadLetter is Send for a dead letter. If the broker will never accept the dead letter, the declared retries are
-// skipped.
+// SendDeadLetter publishes a failed event to a dead-letter topic, under the component's resiliency policies. It does
+// not retry if the broker will never accept the message, such as one that is too large.
 func (br *Broker) SendDeadLetter(ctx context.Context, req *contrib.PublishRequest) error {
 	p := br.newPublication(req.Topic)
 	target := *p.target
@@ -72,10 +73,11 @@ func (br *Broker) SendDeadLetter(ctx context.Context, req *contrib.PublishReques
 type publication struct {
 	broker *Broker
 	target *outbound.Target
-	topic  string // the name that apps use
+	topic  string // the topic as the app names it, without Broker.Prefix
 	start  time.Time
-	// testStart is the start by the clock of "dapr test". An event is recorded with the start of its publish, because a
-	// subscriber can publish further events before that publish returns.
+	// testStart is when the publish began, on the virtual clock of "dapr test". The test records the event with this
+	// time, so that causes come before effects: a subscriber can get the event and publish further events before the
+	// first publish returns.
 	testStart time.Time
 }
 
@@ -124,16 +126,17 @@ func (p *publication) report(req *contrib.PublishRequest, err error) {
 
 type eraKey struct{}
 
-// Era returns a text that a driver with Behaviour.IgnoresKnownIDs adds to the ID of an event. So an app can publish an
-// event again with a delay, and a test can use the IDs of an earlier one after a reset. ctx is that of Publish. The
-// text is empty for an event without a delay outside "dapr test".
+// Era returns the text that a deduplicating driver (Behaviour.IgnoresKnownIDs) adds to an event's deduplication key, so
+// that an ID can be reused on purpose. For a delayed event, the text has the due time, so an app can publish the same
+// event again with a delay. Under "dapr test", the text changes with each reset, so tests can use the same IDs.
+// Otherwise the text is empty. ctx is the context that the driver's Publish has received.
 func Era(ctx context.Context) string {
 	era, _ := ctx.Value(eraKey{}).(string)
 	return era
 }
 
-// InEra returns a context that adds era to the ID by which a broker detects duplicate events. An event that is published
-// again with another era is then no duplicate.
+// InEra returns a context for a publish that appends the text era to the event's deduplication key. A broker does not
+// treat two events with the same ID as duplicates if their eras differ.
 func InEra(ctx context.Context, era string) context.Context {
 	return context.WithValue(ctx, eraKey{}, Era(ctx)+era)
 }

@@ -12,27 +12,29 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
-// MaxPublishBatch and MaxPublishBytes limit a batch for a driver, so that the timeout for one event is also enough for a
-// batch.
+// MaxPublishBatch and MaxPublishBytes limit the events and the bytes in one BulkPublish call of a driver. The call has
+// the same timeout as the publish of a single event, so a larger bulk request is split.
 const (
 	MaxPublishBatch = 1000
 	MaxPublishBytes = 1 << 20
 )
 
-// Failure is an event that was not published.
+// Failure is an entry of a bulk publish that was not published, with its entry ID and the error.
 type Failure struct {
 	ID  string
 	Err error
 }
 
-// SendInBatches publishes the messages in order, in batches if the driver takes batches, and returns the failed entries.
+// SendInBatches publishes the messages in order, in batches if the driver takes batches, and returns the failed
+// entries.
 func (br *Broker) SendInBatches(ctx context.Context, topic string, messages []contrib.BulkMessageEntry) (failed []Failure) {
 	for len(messages) > 0 {
 		n := br.batchLen(messages)
 		failures := br.sendBatch(ctx, topic, messages[:n])
 		failed = append(failed, failures...)
 		messages = messages[n:]
-		// After a timeout, the remaining events fail with the same error, because each batch would take as long.
+		// Once a batch has timed out, the remaining events fail with the same error and are not sent. Otherwise the
+		// caller could wait a full timeout for each remaining batch.
 		timedOut := slices.IndexFunc(failures, func(f Failure) bool { return errors.Is(f.Err, outbound.ErrTimeout) })
 		if timedOut >= 0 {
 			for _, m := range messages {
@@ -47,7 +49,7 @@ func (br *Broker) SendInBatches(ctx context.Context, topic string, messages []co
 // batchLen returns how many of the first messages the driver gets in one call, which is at least 1.
 func (br *Broker) batchLen(messages []contrib.BulkMessageEntry) int {
 	_, takesBatches := br.PubSub.(contrib.BulkPublisher)
-	if !takesBatches || br.Hooks != nil { // a fault of "dapr test" hits single events
+	if !takesBatches || br.Hooks != nil { // "dapr test" injects faults per event, so it needs one call for each
 		return 1
 	}
 	messages = messages[:min(len(messages), MaxPublishBatch)]
@@ -103,7 +105,7 @@ type outgoingBatch struct {
 // attempt sends the messages that the broker does not have yet.
 func (b *outgoingBatch) attempt(ctx context.Context) error {
 	req := &contrib.BulkPublishRequest{PubsubName: b.broker.Name, Topic: b.broker.Prefix + b.topic}
-	sent := make(map[string]int, len(b.messages)) // the index for each ID
+	sent := make(map[string]int, len(b.messages)) // maps an entry ID to its index in b.messages
 	for i, m := range b.messages {
 		if !b.published[i].Load() {
 			req.Entries = append(req.Entries, m)
@@ -121,7 +123,7 @@ func (b *outgoingBatch) attempt(ctx context.Context) error {
 	for _, f := range res.FailedEntries {
 		cause := cmp.Or(f.Error, err, ErrNoReason)
 		if _, known := sent[f.EntryId]; !known {
-			return cause // any entry could be meant
+			return cause // the driver blames an unknown entry ID, so no entry of this attempt counts as published
 		}
 		failed.byID[f.EntryId] = cause
 		failed.first = cmp.Or(failed.first, cause)

@@ -13,7 +13,7 @@ func Setting(settings map[string]string, name string) string {
 	return strings.TrimSpace(value)
 }
 
-// Replace replaces a setting of a component, which accepts its name in any case.
+// Replace sets a component's setting. Names are case-insensitive, so Replace first deletes any other spelling.
 func Replace(settings map[string]string, name, value string) {
 	maps.DeleteFunc(settings, func(given, _ string) bool { return strings.EqualFold(given, name) })
 	settings[name] = value

@@ -11,12 +11,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
-// chooseClock puts the broker of a test run on virtual time. A broker that --real keeps has its normal retries,
-// because that is what the user wants to test. The caller has set the broker's Behaviour.
+// chooseClock decides whether retries under "dapr test" wait in virtual or in real time. The test's own broker uses
+// virtual time. The user's broker, kept with --real, retries in real time, because its real behaviour is what the user
+// wants to test. The caller must set br.Behaviour first, because chooseClock can override Redelivery.
 func (br *Broker) chooseClock() {
 	br.VirtualTime = br.Hooks.OwnsBroker(br.NATSURL)
 	if br.VirtualTime {
-		// The sidecar keeps failed events, because the broker's redelivery would not follow the virtual clock.
+		// The sidecar retries failed events itself, because the broker's redelivery would not follow the virtual clock.
 		br.Redelivery = Never
 		return
 	}
@@ -26,7 +27,8 @@ func (br *Broker) chooseClock() {
 	}
 }
 
-// callUnderTest replaces publication.call under "dapr test". It also injects faults.
+// callUnderTest runs a publish under "dapr test". It applies the component's resiliency policies, injects the faults
+// that the test has set for the topic, and keeps the broker from deduplicating against events from before a reset.
 func (p *publication) callUnderTest(ctx context.Context, attempt func(context.Context) error) error {
 	br := p.broker
 	target := *p.target

@@ -9,12 +9,12 @@ import (
 
 const encodingAdvice = "percent-encode special characters in the password, such as %2F for / and %23 for #"
 
-// ParseURL returns the URL in a setting, and keeps the password out of its error. ParseURL accepts spaces in the
-// password, and the line break after a secret from a file.
+// ParseURL parses a broker's URL from a component setting, and keeps the password out of its error. ParseURL tolerates
+// spaces in the password, and the trailing newline of a secret that was read from a file.
 func ParseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(strings.ReplaceAll(strings.TrimSpace(text), " ", "%20"))
 	if err != nil {
-		return nil, fmt.Errorf("it is not a URL: %s", encodingAdvice) // the parser quotes what it cannot read
+		return nil, fmt.Errorf("it is not a URL: %s", encodingAdvice) // url.Parse's error would reveal the password
 	}
 	return u, nil
 }

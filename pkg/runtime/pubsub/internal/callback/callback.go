@@ -1,4 +1,5 @@
-// Package callback gives a pubsub.Receiver the method Subscribe of components-contrib, for callers other than the block.
+// Package callback implements the handler-based Subscribe of components-contrib on top of a pull-based driver
+// (pubsub.Receiver). The sidecar pulls events directly, so only other users of such a driver call Subscribe.
 package callback
 
 import (
@@ -14,8 +15,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
-// Subscribe passes the events of a topic to the handler, one at a time. It returns when it has subscribed, and goes
-// on until ctx ends, or until the receiver fails with the error closed.
+// Subscribe subscribes to a topic and returns. In the background, it passes the events to the handler one at a time,
+// and resubscribes after an error. Delivery stops when ctx ends, or when the receiver fails with the error given as
+// closed, which means that the driver was closed.
 func Subscribe(ctx context.Context, r pubsub.Receiver, req contrib.SubscribeRequest, handler contrib.Handler, log logger.Logger, closed error) error {
 	events, end, err := r.Receive(ctx, req, false)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 )
 
-// Scheduler keeps delayed events. *schedulerclient.Client implements it, and describes the methods. The Block calls them
-// concurrently.
+// Scheduler is the client of the scheduler service, which stores delayed events and fires them when they are due.
+// *schedulerclient.Client implements and documents the methods, which are called concurrently.
 type Scheduler interface {
 	delayedevent.Scheduler
 	Schedule(context.Context, *schedulerv1.ScheduleJobRequest) error
@@ -28,10 +28,12 @@ type Scheduler interface {
 // Options configures a Publisher.
 type Options struct {
 	AppID, Namespace string
-	// Scheduler keeps the events. If Scheduler is nil, WhyNoScheduler says why, and what to change.
+	// Scheduler stores the delayed events. If it is nil, a delayed publish fails with the message WhyNoScheduler, which
+	// tells the user why the sidecar has no scheduler and what to change.
 	Scheduler      Scheduler
 	WhyNoScheduler string
-	// Open returns the broker for an event that is due. The Publisher releases the broker.
+	// Open returns the pub/sub component to which a due event is published. The Publisher calls Release on the result
+	// after each attempt.
 	Open func(*delayedevent.Event) (*component.Instance[*broker.Broker], error)
 	// Hooks has the virtual clock of "dapr test", and is nil outside a test.
 	Hooks  testhooks.Hooks
@@ -52,5 +54,5 @@ func (p *Publisher) Stored() delayedevent.Store {
 	return delayedevent.Store{Scheduler: p.o.Scheduler, Namespace: cmp.Or(p.o.Namespace, broker.DefaultNamespace), AppID: p.o.AppID}
 }
 
-// Problem returns why the due events of a topic are not published, or nil.
+// Problem returns the error that keeps a topic's delayed events from being published when they are due, or nil.
 func (p *Publisher) Problem(name broker.TopicName) error { return p.failing.problem(name) }

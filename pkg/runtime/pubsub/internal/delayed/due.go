@@ -35,16 +35,18 @@ func (p *Publisher) Run(ctx context.Context) {
 	})
 }
 
-// fire publishes a delayed event. After an error, the scheduler keeps the event. An event of a topic that was failing
-// already gets one attempt, without quick retries.
+// fire publishes a delayed event that the scheduler reports as due, and retries a failure up to quickRetries times. If
+// publishes to the topic were already failing, fire makes only one attempt. If fire returns an error, the scheduler
+// keeps the event and fires it again later.
 //
-// ctx ends with the connection to the scheduler. working ends when the sidecar stops, which interrupts the waits, but no
-// running attempt.
+// ctx ends with the connection to the scheduler. The context working ends when the sidecar stops, which interrupts a
+// wait for the due time or for a retry, but lets a running publish finish.
 func (p *Publisher) fire(ctx, working context.Context, firing *schedulerv1.WatchJobsResponse) error {
 	var name broker.TopicName
 	name.PubSub, name.Topic = delayedevent.TopicOf(firing.GetMetadata().GetTarget().GetActor().GetId())
-	// Another app must not store events for this app, because they would be published under this app's scopes. Dapr's
-	// scheduler and older versions of our scheduler accept such events.
+	// Drop a delayed event that another app has stored for this app. Publishing it here would let the other app use
+	// this app's topic scopes. The sidecar must check, because Dapr's scheduler and older versions of our scheduler
+	// accept such events.
 	if by := firing.GetMetadata().GetAppId(); by != "" && by != p.o.AppID {
 		cause := eventdrop.New(eventdrop.Foreign, "a delayed event that another app has stored for this one is ignored: it comes from "+by)
 		p.o.Report.Drop(ctx, name, firing.GetName(), envelope.Trace{}, cause)
@@ -100,7 +102,7 @@ func (p *Publisher) awaitDue(ctx context.Context, due time.Time) (waited bool, e
 	switch {
 	case left <= 0:
 		return false, nil
-	case p.o.Hooks != nil: // the scheduler's virtual clock was advanced first
+	case p.o.Hooks != nil: // "dapr test" has advanced the scheduler's virtual clock, and this sidecar's will follow
 		waited = p.o.Hooks.SleepUntil(ctx, due)
 	case left > delayedevent.RetryInterval:
 		p.o.Report.Log.Warn("a delayed event waits, because "+errEarly.Error()+": synchronize the clocks", "by", left.Round(time.Second))
@@ -114,8 +116,8 @@ func (p *Publisher) awaitDue(ctx context.Context, due time.Time) (waited bool, e
 	return true, nil
 }
 
-// withdrawn reports whether the event was canceled or replaced since its firing. If the scheduler does not respond, the
-// result is false, because a guess must not drop the event.
+// withdrawn asks the scheduler whether a delayed event was canceled or replaced after the scheduler fired it. If the
+// scheduler does not respond, the result is false: publishing a canceled event is better than losing a valid one.
 func (p *Publisher) withdrawn(ctx context.Context, firing *schedulerv1.WatchJobsResponse) bool {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
@@ -129,17 +131,18 @@ func (p *Publisher) publishDue(ctx context.Context, e *delayedevent.Event) error
 		return err
 	}
 	defer open.Release()
-	// Some brokers ignore an ID that they know. With the due time in the era, such a broker ignores a repeated firing,
-	// but accepts the same event with a new delay. An unchecked event gets no era, because the event repeats a direct
-	// publish that may have succeeded.
+	// Some brokers deduplicate events by ID. With the due time added to the deduplication key, such a broker drops an
+	// event that the scheduler fires twice, but accepts the same event with a new delay. An event from
+	// PublishEventually (Unchecked) keeps the plain key: it repeats a direct publish that may have succeeded, and must
+	// then be dropped as a duplicate.
 	if !e.Unchecked {
 		ctx = broker.InEra(ctx, e.Due.UTC().Format(time.RFC3339Nano))
 	}
-	// Some drivers change the metadata.
+	// The metadata is cloned because some drivers modify the map, and a retry needs the original.
 	return open.Component.SendOnce(ctx, &contrib.PublishRequest{Data: e.Data, Topic: e.Topic, Metadata: maps.Clone(e.Metadata), ContentType: &e.ContentType})
 }
 
-// noteDue records the result of an attempt, and logs when a topic begins or ceases to fail.
+// noteDue records the result of publishing a delayed event, and logs when the topic starts to fail or recovers.
 func (p *Publisher) noteDue(name broker.TopicName, err error) {
 	switch changed := p.failing.set(name, err); {
 	case changed && err != nil:

@@ -14,23 +14,24 @@ const (
 	maxProbes = 4
 	// maxSilentProbes limits the concurrent publishes of delayed events, over all topics, to a broker that has timed out.
 	maxSilentProbes = 16
-	// maxFailing is for how many topics the last error is kept.
+	// maxFailing limits the number of failing topics whose last publish error is kept in memory.
 	maxFailing = 1000
 )
 
-// failingTopics has the topics whose last delayed event could not be published. A name without a topic stands for the
-// whole broker, which counts as unresponsive from a timeout until the next success.
+// failingTopics tracks the topics whose last delayed event could not be published, to limit concurrent attempts on
+// them. A map key with an empty Topic stands for the whole broker, which counts as unresponsive from a timeout until
+// the next successful publish.
 type failingTopics struct {
 	mu      sync.Mutex
 	errs    map[broker.TopicName]error
-	running map[broker.TopicName]int // attempts
+	running map[broker.TopicName]int // the number of publishes in progress, per topic and per broker
 }
 
 func wholeBroker(n broker.TopicName) broker.TopicName { return broker.TopicName{PubSub: n.PubSub} }
 
-// admit decides whether an event of the topic may make an attempt, after which the caller calls end. failing says that
-// the topic's last attempt has failed. If a failing topic or broker has too many running attempts, err is its last
-// error, and the caller makes no attempt.
+// admit decides whether a delayed event may be published to the topic now. If so, the caller publishes and then calls
+// end. If the topic or its broker is failing and already has too many publishes in progress, err is the last publish
+// error, and the caller must not publish. failing says that the topic's last publish has failed.
 func (f *failingTopics) admit(name broker.TopicName) (end func(), failing bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -59,7 +60,7 @@ func (f *failingTopics) count(name broker.TopicName, attempts int) {
 	}
 }
 
-// set records the result of an attempt, and reports whether the topic has begun or ceased to fail.
+// set records the result of publishing a delayed event, and reports whether the topic has started to fail or recovered.
 func (f *failingTopics) set(name broker.TopicName, err error) (changed bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -69,7 +70,8 @@ func (f *failingTopics) set(name broker.TopicName, err error) (changed bool) {
 		delete(f.errs, wholeBroker(name))
 		return failed
 	}
-	if f.errs == nil || !failed && len(f.errs) >= maxFailing { // the topics that still fail return with their next attempt
+	// A full map of errors is cleared. A topic that still fails is added again by its next failed publish.
+	if f.errs == nil || !failed && len(f.errs) >= maxFailing {
 		f.errs = make(map[broker.TopicName]error)
 	}
 	f.errs[name] = err
@@ -79,7 +81,7 @@ func (f *failingTopics) set(name broker.TopicName, err error) (changed bool) {
 	return !failed
 }
 
-// problem returns the last error of a topic or of its unresponsive broker, or nil.
+// problem returns the error of the topic's last publish, or else the timeout error of its broker, or nil.
 func (f *failingTopics) problem(name broker.TopicName) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -17,21 +17,24 @@ const (
 	// maxStoring is how many entries of a bulk request are sent to the scheduler concurrently, so that the scheduler can
 	// write several entries together.
 	maxStoring = 64
-	// headerRoom is what a message needs at its broker beside its data and its metadata, in bytes.
+	// headerRoom is how many bytes are allowed for protocol overhead when a message is checked against the broker's
+	// size limit.
 	headerRoom = 256
 )
 
-// Request is a publish that goes to the scheduler: an event to store, or the key of one to cancel.
+// Request asks the scheduler to store a delayed event or, if Cancel is set, to delete the event with the same key.
 type Request struct {
 	delayedevent.Event
 	Cancel bool
-	// Optional makes the scheduler reject the event once half of the namespace's quota is used.
+	// Optional gives the event a low priority: the scheduler rejects it once half of the namespace's quota is used,
+	// which leaves room for other work.
 	Optional bool
 	// EntryID is the ID of the entry in a bulk request.
 	EntryID string
 }
 
-// Store returns when the scheduler has stored or removed the event. The error has a gRPC status.
+// Store saves a delayed event in the scheduler, or deletes it if r.Cancel is set, and waits for the scheduler's
+// confirmation. The error has a gRPC status.
 func (p *Publisher) Store(ctx context.Context, br *broker.Broker, r *Request) error {
 	if p.o.Scheduler == nil {
 		return status.Error(codes.FailedPrecondition, cmp.Or(p.o.WhyNoScheduler, "this sidecar has no scheduler"))
@@ -55,8 +58,8 @@ func (p *Publisher) Store(ctx context.Context, br *broker.Broker, r *Request) er
 	return err
 }
 
-// checkSize refuses an event that is too large for the broker. At the due time, the publisher could not be told any
-// more.
+// checkSize refuses a delayed event that is too large for the broker. The check runs before the event is stored,
+// because at the due time the app's request is over, and the broker's error could no longer be returned to the app.
 func checkSize(br *broker.Broker, e *delayedevent.Event) error {
 	if br.MaxSize == nil {
 		return nil
@@ -71,9 +74,9 @@ func checkSize(br *broker.Broker, e *delayedevent.Event) error {
 	return nil
 }
 
-// StoreAll stores the entries of a bulk request, whose keys must differ, and returns an error or nil for each entry.
-// Once the scheduler has not responded, the remaining entries fail with the same error, because each entry would wait
-// just as long.
+// StoreAll stores the delayed events of a bulk request, whose keys must differ, and returns an error or nil for each.
+// Once the scheduler is unavailable or times out, the remaining events fail with the same error and are not sent,
+// because each of them would wait just as long.
 func (p *Publisher) StoreAll(ctx context.Context, br *broker.Broker, all []*Request) []error {
 	responding, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
@@ -91,6 +94,6 @@ func (p *Publisher) StoreAll(ctx context.Context, br *broker.Broker, all []*Requ
 			return nil
 		})
 	}
-	_ = group.Wait() // the errors are in errs
+	_ = group.Wait() // the goroutines always return nil, and put their errors into errs
 	return errs
 }

@@ -22,19 +22,21 @@ import (
 // OverridePrefix begins the names of metadata that replace fields of the envelope, such as cloudevent.id.
 const OverridePrefix = "cloudevent."
 
-// Options has the fields of an envelope that do not come from the publisher.
+// Options has the values that the sidecar, and not the publishing app, contributes to a CloudEvent.
 type Options struct {
 	AppID, PubSub, Topic string
-	// Now becomes the time of the event.
+	// Now is the time of the publish, which is written to the CloudEvent's field "time".
 	Now time.Time
-	// Due is zero unless the event is delayed. The time to live of a delayed event counts from Due.
+	// Due is when a delayed event will be published, and is zero for other events. The time to live of a delayed event
+	// counts from Due.
 	Due time.Time
 	// BrokerExpires says that the broker enforces the time to live, so the envelope needs no expiration.
 	BrokerExpires bool
 }
 
-// New returns the event as a CloudEvent. If the app has sent a CloudEvent, only
-// missing fields are added. The app's JSON is not decoded, so numbers keep their digits.
+// New wraps a published event in a CloudEvent, and returns the JSON. If the app has sent a CloudEvent itself, New fills
+// in missing fields, and overwrites topic, pubsubname and, if the sidecar enforces a time to live, expiration. The
+// app's numbers are never converted to floats, so they keep their precision.
 func New(e *Event, o Options) ([]byte, error) {
 	parent := cmp.Or(e.Metadata[OverridePrefix+TraceParentKey], e.Trace.Parent, noTrace)
 	state := cmp.Or(e.Metadata[OverridePrefix+TraceStateKey], e.Trace.State)
@@ -76,11 +78,12 @@ func New(e *Event, o Options) ([]byte, error) {
 			object = appendMember(object, field.name, field.value)
 		}
 	}
-	object[len(object)-1] = '}' // instead of a comma
+	object[len(object)-1] = '}' // the closing brace replaces the comma after the last field
 	return object, nil
 }
 
-// appendData adds the event's data and a comma to the text of an object: as base64, as JSON or as a string.
+// appendData appends the event's payload and a comma to an unfinished CloudEvent. Binary data goes into data_base64.
+// Other data goes into the field data: as JSON if it is valid and has a JSON content type, and otherwise as a string.
 func appendData(object []byte, e *Event) []byte {
 	if !utf8.Valid(e.Data) || contenttype.IsBinaryContentType(e.ContentType) || contenttype.IsCloudEventProtobuf(e.ContentType, e.Data) {
 		return appendMember(object, contrib.DataBase64Field, base64.StdEncoding.EncodeToString(e.Data))
@@ -94,7 +97,7 @@ func appendData(object []byte, e *Event) []byte {
 	return appendMember(object, contrib.DataField, string(e.Data))
 }
 
-// IsCloudEvent reports whether the app has sent a complete CloudEvent.
+// IsCloudEvent reports whether the content type, such as application/cloudevents+json, declares a CloudEvent.
 func IsCloudEvent(contentType string) bool {
 	mediaType, _, _ := strings.Cut(contentType, ";")
 	mediaType = strings.TrimSpace(mediaType)
@@ -110,9 +113,9 @@ func WithID(data []byte, id string) []byte {
 	return changed
 }
 
-// completeEnvelope returns an app's own CloudEvent with two changes: defaults fill the missing fields, and the non-empty
-// values of set overwrite fields. If the default baggage marks a session of "dapr run --join", the event's own baggage
-// gets the mark too.
+// completeEnvelope returns an app's own CloudEvent with two changes: defaults fill the missing fields, and the
+// non-empty values of set overwrite fields. If the baggage in defaults has the entry that routes traffic to a
+// developer's "dapr run --join" session, that entry is also added to the event's own baggage.
 func completeEnvelope(data []byte, defaults, set map[string]string) ([]byte, error) {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(data, &fields); err != nil {

@@ -6,13 +6,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
 
-// MaxDepth is how many levels of objects and arrays a CloudEvent may have. encoding/json, and so the
-// sidecar of a subscriber, reads no more.
+// MaxDepth is how deeply the objects and arrays of a CloudEvent may be nested. It is the limit of encoding/json, so a
+// subscriber's sidecar could not parse a deeper event.
 const MaxDepth = 10000
 
 // TooDeep reports whether the event is JSON, and its CloudEvent would have more than MaxDepth levels.
 func TooDeep(e *Event) bool {
-	if bytes.Count(e.Data, []byte("["))+bytes.Count(e.Data, []byte("{")) < MaxDepth { // counting is much quicker than nesting
+	// JSON with few opening brackets cannot be too deep, and counting them is much faster than measuring the depth.
+	if bytes.Count(e.Data, []byte("["))+bytes.Count(e.Data, []byte("{")) < MaxDepth {
 		return false
 	}
 	if IsCloudEvent(e.ContentType) {
@@ -21,7 +22,7 @@ func TooDeep(e *Event) bool {
 	return jsontext.IsType(e.ContentType) && nesting(e.Data)+1 > MaxDepth
 }
 
-// nesting returns the number of levels in JSON text, which need not be valid.
+// nesting returns the greatest depth of nested objects and arrays in JSON text, which need not be valid.
 func nesting(data []byte) (deepest int) {
 	depth := 0
 	inString := false

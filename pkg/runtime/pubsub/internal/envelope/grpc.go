@@ -11,7 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventmetadata"
 )
 
-// Request returns the event for an app that speaks gRPC.
+// Request converts the event to the TopicEventRequest that a gRPC app receives.
 func (e *CloudEvent) Request(pubsub, path string) *runtimev1.TopicEventRequest {
 	return &runtimev1.TopicEventRequest{
 		Id: e.ID(), Source: e.Text(contrib.SourceField), Type: e.Text(contrib.TypeField), SpecVersion: e.Text(contrib.SpecVersionField),
@@ -20,14 +20,14 @@ func (e *CloudEvent) Request(pubsub, path string) *runtimev1.TopicEventRequest {
 	}
 }
 
-// StreamedRequest returns the event for a streaming subscription. A stream has no headers for each event, so the
-// metadata is among the extensions.
+// StreamedRequest converts the event to the gRPC message for a streaming subscription. A stream has no headers for each
+// event, so the event's metadata is added to the message's CloudEvent extensions.
 func (e *CloudEvent) StreamedRequest(pubsub, path string) *runtimev1.TopicEventRequest {
 	request := e.Request(pubsub, path)
 	if request.Extensions == nil {
 		request.Extensions = &structpb.Struct{Fields: make(map[string]*structpb.Value)}
 	}
-	for name, value := range e.Metadata() { // protobuf refuses invalid text
+	for name, value := range e.Metadata() { // invalid UTF-8 is replaced, because protobuf refuses it in strings
 		request.Extensions.Fields[eventmetadata.Prefix+strings.ToValidUTF8(name, "\uFFFD")] = structpb.NewStringValue(strings.ToValidUTF8(value, "\uFFFD"))
 	}
 	return request
@@ -54,5 +54,6 @@ func (e *CloudEvent) extensions() *structpb.Struct {
 	return s
 }
 
-// CallbackTopic returns the topic by which a gRPC app finds the handler of the event.
+// CallbackTopic returns the name by which a gRPC app looks up the event's handler: the subscribed pattern if Wildcard
+// is set, and otherwise the event's topic.
 func (e *CloudEvent) CallbackTopic() string { return cmp.Or(e.Wildcard, e.Topic) }

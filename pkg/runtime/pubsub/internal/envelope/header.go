@@ -10,8 +10,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventmetadata"
 )
 
-// BatchHeader returns the header of a request whose batch begins with the event: the component and the trace context,
-// without the event's metadata.
+// BatchHeader returns the headers for a bulk delivery to the app whose first event is e. They have the component's name
+// and e's trace context, but not e's metadata.
 func (e *CloudEvent) BatchHeader(pubsub string) http.Header {
 	h := make(http.Header, 2*len(e.Message.Metadata)+5)
 	app.SetHeader(h, "Pubsubname", pubsub)
@@ -24,8 +24,8 @@ func (e *CloudEvent) BatchHeader(pubsub string) http.Header {
 	return h
 }
 
-// Header returns the header of a call for the event. omitted has the names of the metadata that does not fit into the
-// header.
+// Header returns the headers for delivering this single event to the app: the component's name, the trace context, the
+// baggage and the metadata. omitted names the metadata entries that could not be sent as headers.
 func (e *CloudEvent) Header(pubsub string, raw bool, protocol app.Protocol) (h http.Header, omitted []string) {
 	h = e.BatchHeader(pubsub)
 	app.SetHeader(h, BaggageKey, e.Baggage)

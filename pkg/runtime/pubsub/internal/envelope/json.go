@@ -19,7 +19,7 @@ func members(object []byte) iter.Seq2[[]byte, json.RawMessage] {
 		}
 		var name []byte
 		depth := 0
-		valueStart := 0 // is 0 until the colon after a name
+		valueStart := 0 // the offset of the current field's value, or 0 before the field's colon
 		for i := 0; i < len(object); i++ {
 			switch object[i] {
 			case '"':
@@ -78,11 +78,11 @@ func unquote(value []byte) []byte {
 		return inner
 	}
 	var s string
-	_ = json.Unmarshal(value, &s) // the string is valid
+	_ = json.Unmarshal(value, &s) // cannot fail, because callers pass valid JSON
 	return []byte(s)
 }
 
-// appendMember adds a field and a comma to the text of an object.
+// appendMember appends "name":"value" and a comma to an unfinished JSON object. Only the value is escaped.
 func appendMember(object []byte, name, value string) []byte {
 	object = append(object, '"')
 	object = append(object, name...)

@@ -9,7 +9,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
-// OriginKey is the metadata in which a dead letter says where it comes from, as JSON.
+// OriginKey is the metadata key under which a dead letter records, as JSON, in which subscription it failed and why.
 const OriginKey = "deadLetterOrigin"
 
 const (
@@ -18,27 +18,29 @@ const (
 	maxReason = 500
 )
 
-// Origin says which subscription has failed a dead letter, and why. The metadata OriginKey stores the origin. The dead
-// letters of Dapr and of older sidecars have no origin.
+// Origin records in which subscription an event failed before it became a dead letter, and why. It is stored in the
+// dead letter's metadata, under OriginKey. The dead letters of Dapr and of older sidecars have no origin.
 type Origin struct {
 	Version  int    `json:"version"`
 	AppID    string `json:"appId"`
 	Consumer string `json:"consumer"`
-	// Subscribed is the topic of the subscription, which can have a wildcard. Topic is that of the event.
+	// Subscribed is the subscription's topic or pattern, such as "orders.*". Topic is the topic to which the failed
+	// event was published, such as "orders.new".
 	Subscribed string `json:"subscribed"`
 	Topic      string `json:"topic"`
 	Reason     string `json:"reason"`
-	// Answer is the start of an HTTP app's response. JSON encodes the bytes as base64, so any response fits into a
-	// header.
+	// Answer is the start of the response body with which an HTTP app failed the event. JSON encodes the bytes as
+	// base64, so even a binary response can be stored in a message header.
 	Answer []byte `json:"answer,omitempty"`
-	// TraceParent identifies the span of the last attempt, even if the publisher had no trace.
+	// TraceParent identifies the span of the last failed delivery to the app, even if the publisher had no trace.
 	TraceParent string `json:"traceparent,omitempty"`
-	// Delivery is the broker's ID of the message, from which a raw payload gets its id.
+	// Delivery is the broker's ID of the original message. The CloudEvent id of a raw payload is derived from that ID,
+	// so a replayed dead letter gets the id that the app saw the first time.
 	Delivery string `json:"delivery,omitempty"`
 }
 
-// OriginOf reads from a dead letter's metadata which subscription has failed it, and why. It returns nil if that record is
-// missing or has an unknown format.
+// OriginOf reads from a dead letter's metadata which subscription has failed it, and why. It returns nil if that record
+// is missing or has an unknown format.
 func OriginOf(metadata map[string]string) *Origin {
 	o := new(Origin)
 	err := json.Unmarshal([]byte(metadata[OriginKey]), o)
@@ -48,13 +50,14 @@ func OriginOf(metadata map[string]string) *Origin {
 	return o
 }
 
-// Describe returns the origin as the CLI and the dashboard show it.
+// Describe returns where and why a dead letter has failed, in the form that the CLI and the dashboard show.
 func (o *Origin) Describe() topicapi.Origin {
 	return topicapi.Origin{AppID: o.AppID, Topic: o.Topic, Reason: o.Reason, Answer: strings.TrimSpace(strings.ToValidUTF8(string(o.Answer), "\uFFFD"))}
 }
 
-// FailedBy returns a text that is the same for the dead letters of one subscription, and "" for other events.
-// A broker that drops known events must keep one dead letter for each subscription that has failed the event.
+// FailedBy returns a key for the subscription in which a dead letter has failed, or "" if the metadata names none. A
+// deduplicating driver adds the key to the event's ID. Otherwise, if two subscriptions failed the same event and shared
+// a dead-letter topic, the broker would drop the second dead letter as a duplicate.
 func FailedBy(metadata map[string]string) string {
 	if metadata[OriginKey] == "" {
 		return ""
@@ -66,12 +69,13 @@ func FailedBy(metadata map[string]string) string {
 	return fmt.Sprintf("%q %q", o.Consumer, o.Subscribed)
 }
 
-// AddTo returns a copy of the metadata with the origin, in the current version and with a reason of limited length.
+// AddTo returns a copy of a dead letter's metadata, with o added as JSON under OriginKey. The stored record has the
+// current format version, and its Reason is cut to maxReason characters.
 func (o *Origin) AddTo(metadata map[string]string) map[string]string {
 	stored := *o
 	stored.Version = originVersion
 	stored.Reason = fmt.Sprintf("%.*s", maxReason, o.Reason)
-	text, _ := json.Marshal(stored) // strings, bytes and a number cannot fail
+	text, _ := json.Marshal(stored) // encoding strings, bytes and a number cannot fail
 	all := make(map[string]string)
 	maps.Copy(all, metadata)
 	all[OriginKey] = string(text)

@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
 
-// CloudEvent is a message of a broker as a CloudEvent.
+// CloudEvent is a message received from a broker, together with the CloudEvent JSON that a subscriber gets for it.
 type CloudEvent struct {
 	Message *contrib.NewMessage
 	Body    []byte // the CloudEvent as JSON
@@ -28,16 +28,17 @@ type CloudEvent struct {
 	// Wildcard is the subscribed pattern, such as "orders.*", if a gRPC app needs the pattern to find the event's handler.
 	// Otherwise Wildcard is empty.
 	Wildcard string
-	// expiration, Baggage and Trace are fields of the event, and empty if the event lacks them.
+	// expiration, Baggage and Trace are read from the CloudEvent when it is parsed, and are empty if absent. Baggage
+	// and Trace fall back to the message's metadata.
 	expiration string
 	Baggage    string
 	Trace      Trace
-	fields     map[string]any // nil until decoded is called
+	fields     map[string]any // caches the decoded Body, and is nil until Decoded is called
 	// MessageID is the broker's ID of the message, or "". GeneratedID says that the sidecar has made up the CloudEvent's
 	// ID.
 	MessageID   string
 	GeneratedID bool
-	withData    *CloudEvent // nil until ForTargets is called
+	withData    *CloudEvent // caches the result of ForTargets, and is nil until its first call
 }
 
 // Parse returns a broker's message as a CloudEvent. A JSON object is taken as the CloudEvent itself. Any other message,
@@ -82,8 +83,9 @@ func (e *CloudEvent) readFields() {
 	if e.Trace.Parent == "" {
 		e.Trace.Parent = cmp.Or(text(traceID), m.Metadata[TraceParentKey])
 	}
-	// A subscriber does not belong to the turn that has published the event. The mark of that turn is still in the trace
-	// state if an older sidecar or the app has made the envelope.
+	// If an actor has published the event, tracestate may name the actor's turn, that is, the method call that was
+	// running. The name is removed, so that the subscriber's requests are not taken for part of that turn. It is only
+	// present if an older sidecar or the app itself has built the CloudEvent.
 	e.Trace.State = turntrace.Without(cmp.Or(e.Trace.State, m.Metadata[TraceStateKey]))
 	e.Baggage = joinapi.Carry(m.Metadata[BaggageKey], cmp.Or(e.Baggage, m.Metadata[BaggageKey]))
 }
@@ -108,14 +110,14 @@ func (e *CloudEvent) At(path ...string) json.RawMessage {
 		found = nil
 		for name, value := range members(object) {
 			if string(name) == wanted {
-				found = value // the last one counts, as in encoding/json
+				found = value // if a name occurs twice, the last value wins, as in encoding/json
 			}
 		}
 	}
 	return found
 }
 
-// Text returns a field that is a string, or "" if its value is something else.
+// Text returns the value of a top-level field of the CloudEvent, or "" if the field is missing or not a string.
 func (e *CloudEvent) Text(name string) string { return text(e.At(name)) }
 
 // ID returns the event's ID for logs.
@@ -130,7 +132,7 @@ func (e *CloudEvent) Expired(now func() time.Time) bool {
 	return err == nil && end.Before(now())
 }
 
-// Decoded returns all fields as Go values.
+// Decoded returns the CloudEvent's JSON decoded into a map. The map is cached, so callers share it.
 func (e *CloudEvent) Decoded() (map[string]any, error) {
 	if e.fields != nil {
 		return e.fields, nil
@@ -152,14 +154,16 @@ func (e *CloudEvent) Data() []byte {
 		return data
 	}
 	inner := unquote(data)
-	// Some publishers write the other JSON types, such as application/problem+json, as text.
+	// For JSON types other than application/json, such as application/problem+json, some publishers put the JSON into a
+	// string. So a string that holds an object or an array is unquoted, as is the string of any non-JSON type.
 	if !jsontext.IsType(contentType) || isObjectOrArray(inner) {
 		return inner
 	}
 	return data
 }
 
-// Metadata returns the metadata for the app. The caller must not change it.
+// Metadata returns the message's metadata as the app gets it, which includes the event's actual topic if Wildcard is
+// set. The caller must not change the map.
 func (e *CloudEvent) Metadata() map[string]string {
 	if e.Wildcard == "" {
 		return e.Message.Metadata
@@ -170,9 +174,10 @@ func (e *CloudEvent) Metadata() map[string]string {
 	return all
 }
 
-// ParsePublished returns a published message as a subscriber gets it. topic is the name that apps use.
+// ParsePublished converts an outgoing message to the CloudEvent that a subscriber would get. topic is the name that the
+// app uses, without a prefix such as the namespace.
 func ParsePublished(req *contrib.PublishRequest, pubsub, topic string) (*CloudEvent, error) {
-	raw, _ := contribmetadata.IsRawPayload(req.Metadata) // the publish has checked the value
+	raw, _ := contribmetadata.IsRawPayload(req.Metadata) // an invalid rawPayload was refused before publishing
 	return Parse(&contrib.NewMessage{Data: req.Data}, "", pubsub, topic, raw)
 }
 

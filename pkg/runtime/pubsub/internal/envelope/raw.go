@@ -15,9 +15,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
 
-// RawMetadata returns the event's metadata with the trace context and the baggage, for which a raw payload has no
-// envelope. Values that the publisher has put into the metadata win, but the baggage keeps the mark of a session of
-// "dapr run --join".
+// RawMetadata returns the metadata for a rawPayload publish. No CloudEvent carries the trace context and the baggage,
+// so they are added to the metadata, unless the publisher has set them there. The baggage entry that routes traffic to
+// a developer's "dapr run --join" session is added in either case.
 func RawMetadata(e *Event) map[string]string {
 	metadata := make(map[string]string, len(e.Metadata))
 	maps.Copy(metadata, e.Metadata)
@@ -61,8 +61,9 @@ func wrap(m *contrib.NewMessage, messageID, pubsub, topic string, raw bool) ([]b
 	return json.Marshal(event)
 }
 
-// BaggageInPayload returns the W3C baggage of a CloudEvent that a rawPayload subscription gets as its data. It returns ""
-// if the data cannot be marked for a "dapr run --join" session.
+// BaggageInPayload returns the W3C baggage of a CloudEvent that a rawPayload subscription gets as its data. The baggage
+// is only needed to route the event to a "dapr run --join" session. So if the data does not contain the baggage key of
+// such sessions, BaggageInPayload returns "" without parsing.
 func BaggageInPayload(data []byte) string {
 	if !bytes.Contains(data, []byte(joinapi.BaggageKey)) {
 		return ""

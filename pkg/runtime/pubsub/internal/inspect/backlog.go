@@ -41,7 +41,7 @@ func countDeadLetters(ctx context.Context, c *delivery.Consumer, in broker.Inspe
 	return d.count(ctx)
 }
 
-// CountWaiting sets the backlog in s, or else the reason why it is unknown.
+// CountWaiting stores the number of the subscription's unacknowledged events in s.Waiting, or an error in s.Problem.
 func CountWaiting(ctx context.Context, br *broker.Broker, in broker.Inspector, s *topicapi.Subscription) {
 	count, err := in.Backlog(ctx, broker.Subscriber{Topic: br.Prefix + s.Topic, Consumer: s.Consumer})
 	if err != nil {
@@ -51,8 +51,9 @@ func CountWaiting(ctx context.Context, br *broker.Broker, in broker.Inspector, s
 	s.Waiting = &count
 }
 
-// StrandedEvents returns a symptom for each consumer whose events wait under the topic name of an earlier release. See
-// broker.FormerNames.
+// StrandedEvents returns a diagnostic for each subscription that has undelivered events under the topic name of an
+// earlier release. For example, with {namespace} in the component and no namespace set, "orders" is now "defaultorders"
+// at the broker, and the app no longer gets the events left in "orders".
 func StrandedEvents(ctx context.Context, consumers []*delivery.Consumer) (found []symptom.Symptom) {
 	for _, c := range consumers {
 		if events := countStranded(ctx, c); events > 0 {
@@ -63,8 +64,8 @@ func StrandedEvents(ctx context.Context, consumers []*delivery.Consumer) (found 
 	return found
 }
 
-// countStranded counts the events that wait under the topic and consumer names that earlier releases used. An error counts
-// as 0, because a failing broker has a symptom of its own.
+// countStranded counts the events that wait under the topic and consumer names that earlier releases used. An error
+// counts as 0, because the diagnostics report a failing broker separately.
 func countStranded(ctx context.Context, c *delivery.Consumer) int64 {
 	former := c.Broker().Former
 	inspector, ok := c.Broker().PubSub.(broker.Inspector)

@@ -17,14 +17,14 @@ import (
 )
 
 const (
-	// maxScanned is how many events of a topic one request reads.
+	// maxScanned limits how many stored events are read from the broker for one page of results or one count.
 	maxScanned = 10_000
-	// recountAfter is how long new dead letters are added to a cached count. Then all are counted again, because the
-	// broker may have removed old ones.
+	// recountAfter is how long a cached count of dead letters is updated by reading only the new ones. After that time
+	// the count starts from scratch, because the broker may have removed old dead letters.
 	recountAfter = time.Minute
 )
 
-// DeadLetters gives one request access to the dead letters of a running subscription.
+// DeadLetters reads, counts and replays the dead letters of a running subscription. A value serves one API request.
 type DeadLetters struct {
 	consumer  *delivery.Consumer
 	broker    *broker.Broker
@@ -39,12 +39,12 @@ type deadLetterEvent struct {
 	*envelope.CloudEvent
 	stored *broker.Stored
 	origin topicapi.Origin
-	// traceParent identifies the span of the failure.
+	// traceParent identifies the trace span of the failed delivery that made the event a dead letter.
 	traceParent string
 }
 
-// OpenDeadLetters loads the record of the consumer's replayed dead letters, if the scopes let the app read the
-// dead-letter topic.
+// OpenDeadLetters gives access to a subscription's dead letters, and loads from the broker which of them were already
+// replayed or discarded. It fails if the component's scopes do not let the app read the dead-letter topic.
 func OpenDeadLetters(ctx context.Context, c *delivery.Consumer, in broker.Inspector) (*DeadLetters, error) {
 	d := &DeadLetters{consumer: c, broker: c.Broker(), topic: c.Topic(), inspector: in, s: c.Subscription()}
 	if !c.Broker().MayRead(d.s.DeadLetterTopic) {
@@ -62,9 +62,9 @@ func (d *DeadLetters) deadLetterTopic() string { return d.broker.Prefix + d.s.De
 
 func (d *DeadLetters) noteName() string { return d.broker.ConsumerID + "||" + d.topic }
 
-// scan calls visit with each of the subscription's dead letters behind a position, and skips the replayed ones. The scan
-// stops when visit returns false, or after maxScanned events. more says that a scan from reached may find further dead
-// letters.
+// scan calls visit with each of the subscription's dead letters after a position, and skips those that were replayed or
+// discarded. The scan stops when visit returns false, or after maxScanned events. reached is the last position that was
+// read, and more says that further dead letters may follow it.
 func (d *DeadLetters) scan(ctx context.Context, after broker.Position, visit func(*deadLetterEvent) bool) (reached broker.Position, more bool, err error) {
 	scanned := 0
 	for {
@@ -75,7 +75,7 @@ func (d *DeadLetters) scan(ctx context.Context, after broker.Position, visit fun
 			}
 			after, inSpan = d.replayed.spanEnd(stored.Position)
 			if inSpan {
-				break // reading begins again behind the span of replayed events
+				break // skip the whole range of replayed events, by starting a new read at its end
 			}
 			l, err := d.decode(stored)
 			if err != nil {
@@ -102,8 +102,8 @@ func (d *DeadLetters) decode(stored *broker.Stored) (*deadLetterEvent, error) {
 	br := d.broker
 	o := envelope.OriginOf(stored.Metadata)
 	if o == nil {
-		// Without an origin, only the topic in the CloudEvent can show that the dead letter belongs to another
-		// subscription.
+		// Dead letters from Dapr or from an older sidecar do not record in which subscription they failed. Such a dead
+		// letter counts as this subscription's, unless its CloudEvent names a topic outside the subscription.
 		published := envelope.FieldOf(stored.Data, contrib.TopicField)
 		if published != "" && !d.consumer.SubscribesTo(published) {
 			return nil, nil
@@ -118,7 +118,9 @@ func (d *DeadLetters) decode(stored *broker.Stored) (*deadLetterEvent, error) {
 	m.Topic = br.Prefix + topic
 	m.Metadata = maps.Clone(m.Metadata)
 	delete(m.Metadata, envelope.OriginKey)
-	if br.IgnoresKnownIDs && !d.s.Raw { // event.deadLetterData has changed the ID
+	// To get past the broker's deduplication, the sidecar appended "-" and the dead-letter topic to the event's ID. The
+	// suffix is removed here, so that the app sees the original ID.
+	if br.IgnoresKnownIDs && !d.s.Raw {
 		changedID := envelope.FieldOf(m.Data, contrib.IDField)
 		if id, ok := strings.CutSuffix(changedID, "-"+d.s.DeadLetterTopic); ok {
 			m.Data = envelope.WithID(m.Data, id)
@@ -132,7 +134,8 @@ func (d *DeadLetters) decode(stored *broker.Stored) (*deadLetterEvent, error) {
 	return &deadLetterEvent{e, stored, o.Describe(), o.TraceParent}, nil
 }
 
-// count counts the dead letters. A recent count is continued, so a dashboard that polls reads only the new dead letters.
+// count counts the subscription's dead letters. It resumes from a recent cached count, so a dashboard that polls reads
+// only the new dead letters.
 func (d *DeadLetters) count(ctx context.Context) (topicapi.Count, error) {
 	t := delivery.DeadLetterCount{Key: d.s.DeadLetterTopic + " " + d.replayed.note(), Begun: time.Now()}
 	if old := d.consumer.LastCount.Load(); old != nil && old.Key == t.Key && time.Since(old.Begun) < recountAfter {
@@ -152,7 +155,7 @@ func (d *DeadLetters) count(ctx context.Context) (topicapi.Count, error) {
 	return t.Count, err
 }
 
-// Peek fills the page with the dead letters behind a position.
+// Peek fills the page with the subscription's dead letters after a position, without consuming them.
 func (d *DeadLetters) Peek(ctx context.Context, after broker.Position, p *Pager) error {
 	reached, more, err := d.scan(ctx, after, func(l *deadLetterEvent) bool {
 		e := describeEvent(l.CloudEvent, l.stored, l.traceParent)

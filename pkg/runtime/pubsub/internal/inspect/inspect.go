@@ -15,7 +15,7 @@ import (
 // Timeout is the timeout for a read-only request to the broker.
 const Timeout = 50 * time.Second
 
-// CannotInspect is the message for a driver that is no Inspector.
+// CannotInspect is the error message for a pub/sub driver that cannot list the events in its broker.
 const CannotInspect = "this broker cannot show, replay or purge its events; the local broker, NATS JetStream and Redis can"
 
 // Errorf returns an error of the inspection API with the HTTP status.

@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
-// maxPageBytes is the size of data after which a page ends.
+// maxPageBytes limits a page of listed events: once their payloads total this many bytes, no more events are added.
 const maxPageBytes = 8 << 20
 
 // Pager collects events until the page has Limit events or maxPageBytes of data.
@@ -35,7 +35,8 @@ func (p *Pager) add(e topicapi.Event) bool {
 	return true
 }
 
-// Peek fills the page with those events of a topic that the app may see.
+// Peek fills the page with a topic's stored events, without consuming them. If topic is a wildcard, Peek skips the
+// events of protected topics that the app may not read.
 func Peek(br *broker.Broker, topic string, events iter.Seq2[*broker.Stored, error], p *Pager) error {
 	scanned := 0
 	for stored, err := range events {
@@ -62,7 +63,8 @@ func Peek(br *broker.Broker, topic string, events iter.Seq2[*broker.Stored, erro
 	return nil
 }
 
-// describeStored returns a stored event for a page. For a dead letter, the result also has the origin.
+// describeStored converts an event in the broker to the form that the CLI and the dashboard list. For a dead letter,
+// the result also says where and why the event has failed, as far as that is known.
 func describeStored(br *broker.Broker, stored *broker.Stored, topic string) (topicapi.Event, error) {
 	e, err := envelope.Parse(stored.NewMessage, stored.ID, br.Name, topic, false)
 	if err != nil {
@@ -78,7 +80,8 @@ func describeStored(br *broker.Broker, stored *broker.Stored, topic string) (top
 	return d, nil
 }
 
-// describeEvent returns the event for a page. A non-empty traceParent replaces the event's own trace.
+// describeEvent converts a CloudEvent to the form that the CLI and the dashboard list. The trace ID is taken from
+// traceParent, or from the event if traceParent is empty.
 func describeEvent(e *envelope.CloudEvent, stored *broker.Stored, traceParent string) topicapi.Event {
 	d := topicapi.Event{
 		Position: stored.Position.String(), ID: e.ID(), Time: stored.Time, Topic: e.Topic, MaybeDone: stored.MaybeDone,
@@ -89,7 +92,7 @@ func describeEvent(e *envelope.CloudEvent, stored *broker.Stored, traceParent st
 		return d
 	}
 	data := e.Data()
-	if e.At(contrib.SpecVersionField) == nil { // a JSON object that was published as a raw payload
+	if e.At(contrib.SpecVersionField) == nil { // the message is plain JSON, not a CloudEvent, so all of it is data
 		data = e.Body
 	}
 	switch {
@@ -99,7 +102,7 @@ func describeEvent(e *envelope.CloudEvent, stored *broker.Stored, traceParent st
 	case envelope.ObjectOf(data) != nil:
 		d.Data = data
 	default:
-		d.Data, _ = json.Marshal(string(data)) // a string cannot fail
+		d.Data, _ = json.Marshal(string(data)) // encoding a string cannot fail
 	}
 	return d
 }

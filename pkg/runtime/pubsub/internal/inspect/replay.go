@@ -15,8 +15,9 @@ import (
 // maxReplayed is how many dead letters one request replays.
 const maxReplayed = 100
 
-// ReplayDeadLetters sends the selected dead letters behind a position to the app again, or discards them. The replays of
-// one consumer take turns, because each replay rewrites the consumer's replayRecord.
+// ReplayDeadLetters sends the selected dead letters after a position to the app again, or discards them if req.Discard
+// is set. Only one replay runs at a time for a consumer, because each replay rewrites the stored record of which dead
+// letters are done.
 func ReplayDeadLetters(ctx context.Context, c *delivery.Consumer, in broker.Inspector, req *topicapi.Replay, after broker.Position) (topicapi.Replayed, error) {
 	if err := c.Replaying.Acquire(ctx, 1); err != nil {
 		return topicapi.Replayed{}, fmt.Errorf("wait for another replay: %w", err)
@@ -26,7 +27,8 @@ func ReplayDeadLetters(ctx context.Context, c *delivery.Consumer, in broker.Insp
 	if err != nil {
 		return topicapi.Replayed{}, err
 	}
-	if req.By == "" && req.After == "" { // later pages have been checked with the first
+	// The check for ambiguous IDs scans all dead letters, so only the request for the first page needs to run it.
+	if req.By == "" && req.After == "" {
 		if err := d.checkUnambiguous(ctx, req.IDs); err != nil {
 			return topicapi.Replayed{}, err
 		}
@@ -38,7 +40,9 @@ func ReplayDeadLetters(ctx context.Context, c *delivery.Consumer, in broker.Insp
 // an interruption can repeat a dead letter, but never lose one.
 func (d *DeadLetters) replay(ctx context.Context, req *topicapi.Replay, after broker.Position) (topicapi.Replayed, error) {
 	response := topicapi.Replayed{Results: []topicapi.Result{}}
-	lastKept := after // the last event that remains a dead letter, behind which the next replayed span begins
+	// lastKept is the position of the latest dead letter that was not selected or has failed again. A range that is
+	// recorded as replayed starts after lastKept, so that this dead letter stays available.
+	lastKept := after
 	reached, more, err := d.scan(ctx, after, func(l *deadLetterEvent) bool {
 		at := l.stored.Position
 		result := topicapi.Result{Position: at.String(), ID: l.ID()}
@@ -70,7 +74,7 @@ func (d *DeadLetters) replay(ctx context.Context, req *topicapi.Replay, after br
 	}
 	if err != nil && len(response.Results) > 0 {
 		response.Stopped = d.broker.Secrets.Text(err.Error())
-		err = nil // the client needs the results so far
+		err = nil // an error response would hide from the client which dead letters were already replayed
 	}
 	return response, err
 }
@@ -83,8 +87,8 @@ func selects(req *topicapi.Replay, id, position string) bool {
 	return len(req.IDs) == 0 || byID || byPosition
 }
 
-// checkUnambiguous returns an error if a name could mean two dead letters. Brokers number their events, and so do many
-// apps, so "7" can be the position of one dead letter and the id of another.
+// checkUnambiguous returns an error if a value by which the user selects a dead letter could mean two of them. Brokers
+// number their events, and so do many apps, so "7" can be the position of one dead letter and the id of another.
 func (d *DeadLetters) checkUnambiguous(ctx context.Context, names []string) (err error) {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isPosition(name) })
 	positions := make(map[string]bool)
@@ -117,8 +121,8 @@ func isPosition(text string) bool {
 	return err == nil
 }
 
-// markReplayed stores that the positions behind after, up to last, are done. The write goes on even if the client has
-// left, because the app has already processed the event.
+// markReplayed records in the broker that the dead letters in the range (after, last] were replayed or discarded. The
+// write goes on even if the client has disconnected, because the app may already have processed the event.
 func (d *DeadLetters) markReplayed(ctx context.Context, after, last broker.Position) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), Timeout)
 	defer cancel()

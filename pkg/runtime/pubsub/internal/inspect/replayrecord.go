@@ -18,8 +18,9 @@ const (
 // the dead-letter topic, because other apps may subscribe to that topic.
 type replayRecord struct {
 	Version int `json:"version"`
-	// Spans are sorted and do not touch. A span excludes its first position: [3, 6] covers 4, 5 and 6. Each event in a
-	// span was replayed or discarded, or belongs to another subscription.
+	// Spans are sorted ranges of positions in the dead-letter topic, which neither overlap nor touch. A span excludes
+	// its first position: [3, 6] covers 4, 5 and 6. Each event in a span was replayed or discarded, or belongs to
+	// another subscription.
 	Spans [][2]broker.Position `json:"spans"`
 }
 
@@ -38,12 +39,12 @@ func parseReplayRecord(note string) (*replayRecord, error) {
 }
 
 func (r *replayRecord) note() string {
-	text, _ := json.Marshal(r) // positions cannot fail
+	text, _ := json.Marshal(r) // encoding a number and positions cannot fail
 	return string(text)
 }
 
-// spanEnd returns the end of the range of replayed or discarded dead letters that contains p. If no range does, it returns
-// p and false.
+// spanEnd returns the end of the range of replayed or discarded dead letters that contains p. If no range does, it
+// returns p and false.
 func (r *replayRecord) spanEnd(p broker.Position) (last broker.Position, ok bool) {
 	for _, span := range r.Spans {
 		if span[0].Compare(p) < 0 && p.Compare(span[1]) <= 0 {
@@ -53,8 +54,8 @@ func (r *replayRecord) spanEnd(p broker.Position) (last broker.Position, ok bool
 	return p, false
 }
 
-// add adds the span [after, last], and merges spans that touch: [0, 3] and [3, 6] become [0, 6]. After an error, the
-// record must not be stored.
+// add records a range of positions as replayed, and merges ranges that touch: [0, 3] and [3, 6] become [0, 6]. It fails
+// if more than maxSpans ranges result, and the caller must then not store the record.
 func (r *replayRecord) add(after, last broker.Position) error {
 	all := append(slices.Clone(r.Spans), [2]broker.Position{after, last})
 	slices.SortFunc(all, func(a, b [2]broker.Position) int { return a[0].Compare(b[0]) })

@@ -20,9 +20,9 @@ import (
 // Watchers are the clients that see a topic's events pass through the sidecar. A watcher gets copies and is unknown to
 // the broker, so the app still gets every event. The zero value works.
 type Watchers struct {
-	all atomic.Pointer[[]*watcher] // nil if nobody watches, so that events cost nothing
+	all atomic.Pointer[[]*watcher] // nil if nobody watches, so that an event then costs only an atomic load
 
-	mu sync.Mutex // held while a field changes
+	mu sync.Mutex // guards subscribed, and serializes changes to the list of watchers
 	// subscribed counts the running subscriptions of each topic.
 	subscribed map[broker.TopicName]int
 }
@@ -31,10 +31,10 @@ type watcher struct {
 	broker.TopicName
 	events  chan []byte
 	waiting atomic.Int64 // the size of all events in the channel, in bytes
-	missed  atomic.Int64 // events that found no room
+	missed  atomic.Int64 // the number of events skipped because the watcher's queue was full
 }
 
-// The limits of the events that wait for a slow watcher.
+// These constants limit the queue of a client that watches a topic. A client whose queue is full misses events.
 const (
 	maxWaitingEvents = 1000
 	maxWaitingBytes  = 8 << 20
@@ -65,7 +65,8 @@ func (l *Watchers) change(f func([]*watcher) []*watcher) {
 	l.all.Store(&all)
 }
 
-// AddSubscriber notes that the app receives the events of the topic, until remove is called.
+// AddSubscriber records that the app subscribes to the topic, until remove is called. Meanwhile, clients that watch the
+// topic see an event when the app receives it, and not a second time when the app publishes it.
 func (l *Watchers) AddSubscriber(name broker.TopicName) (remove func()) {
 	count := func(n int) {
 		l.mu.Lock()
@@ -89,8 +90,8 @@ func (l *Watchers) Received(name broker.TopicName, e *envelope.CloudEvent) {
 	}
 }
 
-// Published shows an event that the app has published. If the app also subscribes to the topic, only Received shows the
-// event, so that watchers do not see the event twice.
+// Published copies an event that the app has published to the clients that watch its topic. If the app also subscribes
+// to the topic, Published leaves the copying to Received, so that the clients do not see the event twice.
 func (l *Watchers) Published(name broker.TopicName, req *contrib.PublishRequest) {
 	all := l.all.Load()
 	if all == nil {
@@ -107,8 +108,8 @@ func (l *Watchers) Published(name broker.TopicName, req *contrib.PublishRequest)
 	}
 }
 
-// broadcast gives each watcher of the topic a copy of the event, as one line. A slow watcher misses the event, and never
-// holds up a delivery.
+// broadcast gives each watcher of the topic a copy of the event, as one line. A slow watcher misses the event, and
+// never holds up a delivery.
 func broadcast(all []*watcher, name broker.TopicName, event []byte) {
 	for _, w := range all {
 		if w.TopicName != name {
@@ -123,11 +124,11 @@ func broadcast(all []*watcher, name broker.TopicName, event []byte) {
 	}
 }
 
-// offer queues a line for the watcher, or counts it as missed if the queue is full.
+// offer queues an event, as one line of JSON, for a watching client. If the queue is full, the event counts as missed.
 func (w *watcher) offer(line []byte) {
 	size := int64(len(line))
 	total := w.waiting.Add(size)
-	if total-size < maxWaitingBytes { // a line of any size fits into an empty queue
+	if total-size < maxWaitingBytes { // only the bytes already queued count, so even an oversized event can be watched
 		select {
 		case w.events <- line:
 			return
@@ -138,12 +139,13 @@ func (w *watcher) offer(line []byte) {
 	w.missed.Add(1)
 }
 
-// Serve writes the events of a topic to the response, until the client leaves or shutdown ends.
+// Serve streams a topic's events to the client as lines of JSON, until the client disconnects or the context shutdown
+// is canceled. A line with only a number says how many events the client has missed by reading too slowly.
 func (l *Watchers) Serve(shutdown context.Context, w http.ResponseWriter, r *http.Request, name broker.TopicName) {
 	watcher, remove := l.add(name)
 	defer remove()
 	control := http.NewResponseController(w)
-	// A client that reads nothing must not keep the server from stopping.
+	// A write blocks if the client stops reading. At shutdown, a write deadline ends that write so the server can stop.
 	deadlineSet := make(chan struct{})
 	stop := context.AfterFunc(shutdown, func() {
 		defer close(deadlineSet)
@@ -152,7 +154,8 @@ func (l *Watchers) Serve(shutdown context.Context, w http.ResponseWriter, r *htt
 	defer func() {
 		stopped := stop()
 		if !stopped {
-			<-deadlineSet // the deadline must not hit the next request that gets the writer
+			// Wait for the shutdown callback, or it could set its deadline on a later request that reuses the writer.
+			<-deadlineSet
 		}
 	}()
 	w.Header().Set("Content-Type", "application/x-ndjson")
@@ -168,7 +171,7 @@ func (l *Watchers) Serve(shutdown context.Context, w http.ResponseWriter, r *htt
 			if missed > 0 {
 				fmt.Fprintf(w, "%d\n", missed)
 			}
-			_, _ = w.Write(event) // Flush returns the error
+			_, _ = w.Write(event) // the next Flush reports a failed write
 		case <-r.Context().Done():
 			return
 		case <-shutdown.Done():

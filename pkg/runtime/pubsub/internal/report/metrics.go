@@ -79,7 +79,7 @@ func NewMetrics(m *telemetry.Metrics, namespace string) *Metrics {
 	}
 }
 
-// Publish counts a published or failed event, and the time since start.
+// Publish counts one successful or failed publish, and records the time since start as its latency.
 func (m *Metrics) Publish(component, topic string, start time.Time, err error) {
 	key := egressLabels{component, strings.ToValidUTF8(topic, "\uFFFD"), err == nil}
 	s := m.published.Get(key, func(p egressLabels) series {
@@ -89,7 +89,8 @@ func (m *Metrics) Publish(component, topic string, start time.Time, err error) {
 	s.add(start)
 }
 
-// PublishBulk counts a bulk request. Its events are also counted one by one.
+// PublishBulk records a bulk publish in the bulk metrics: the request, its latency, and how many events succeeded and
+// failed. The ordinary publish metrics count the same events too, through Publish.
 func (m *Metrics) PublishBulk(component, topic string, start time.Time, events, failed int) {
 	topic = m.bulkTopics.Limit(strings.ToValidUTF8(topic, "\uFFFD"))
 	labels := func(success bool) []string {
@@ -114,7 +115,7 @@ func (m *Metrics) Receive(component, topic, status string, start time.Time) {
 	s.add(start)
 }
 
-// DeadLetter counts an event of the topic that has failed permanently.
+// DeadLetter counts an event of the topic that was sent to a dead-letter topic, or rejected to the broker.
 func (m *Metrics) DeadLetter(component, topic string) {
 	m.DeadLetters.WithLabelValues(component, m.namespace, m.deadLetterTopics.Limit(strings.ToValidUTF8(topic, "\uFFFD"))).Inc()
 }
@@ -123,7 +124,7 @@ func (m *Metrics) drop(component, topic string, reason eventdrop.Reason, events 
 	m.Dropped.WithLabelValues(component, m.namespace, string(reason), m.droppedTopics.Limit(strings.ToValidUTF8(topic, "\uFFFD"))).Add(float64(events))
 }
 
-// RuleError counts a rule that could not be evaluated for an event.
+// RuleError counts a subscription's routing rule that could not be evaluated for an event.
 func (m *Metrics) RuleError(component, topic string, missingField bool) {
 	reason := "failed"
 	if missingField {
@@ -132,7 +133,8 @@ func (m *Metrics) RuleError(component, topic string, missingField bool) {
 	m.RuleErrors.WithLabelValues(component, m.namespace, reason, m.ruleTopics.Limit(strings.ToValidUTF8(topic, "\uFFFD"))).Inc()
 }
 
-// Delay counts the operation "store" or "cancel". A delayed event also counts as published when it is due.
+// Delay counts a request to store or to cancel a delayed event: operation is "store" or "cancel". The publish metrics
+// count the event later, when it is due and goes to the broker.
 func (m *Metrics) Delay(component, topic, operation string, err error) {
 	m.delayed.WithLabelValues(component, m.namespace, operation, strconv.FormatBool(err == nil), m.delayedTopics.Limit(topic)).Inc()
 }

@@ -17,13 +17,15 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
-// Reporter has the places in which a user learns what has happened to events. Tracer and Symptoms may be nil.
+// Reporter tells the user what has happened to events, through logs, metrics, traces and diagnostics. Tracer and
+// Symptoms may be nil.
 type Reporter struct {
 	Log      *slog.Logger
 	Metrics  *Metrics
 	Tracer   *tracing.Tracer
 	Symptoms *diagnostics.Recorder
-	// dropLogLimit keeps a subscription whose rules filter a busy topic from flooding the log.
+	// dropLogLimit rate-limits the warnings about dropped events, and the excess is logged at debug level. Otherwise a
+	// subscription whose routing rules match few events of a busy topic would flood the log.
 	dropLogLimit *rate.Limiter
 }
 
@@ -32,8 +34,8 @@ func New(log *slog.Logger, m *Metrics, tracer *tracing.Tracer, symptoms *diagnos
 	return &Reporter{Log: log, Metrics: m, Tracer: tracer, Symptoms: symptoms, dropLogLimit: rate.NewLimiter(10, 1000)}
 }
 
-// Drop writes the log line, the span and the metric for a dropped event. A cause without a drop reason is the
-// error of the last attempt, after the retries were exhausted.
+// Drop reports a dropped event in the log, the trace, the metrics and the diagnostics. If cause carries no
+// eventdrop.Reason, Drop takes it for the error of the last delivery, and reports that the retries were exhausted.
 func (r *Reporter) Drop(ctx context.Context, name broker.TopicName, id string, parent envelope.Trace, cause error) {
 	message := "event dropped"
 	reason := eventdrop.ReasonOf(cause)

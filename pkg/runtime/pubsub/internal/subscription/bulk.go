@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// The defaults of a subscription with bulkSubscribe.
+// These constants are the defaults and the limit for the batches of a subscription with bulkSubscribe.
 const (
 	defaultBatch = 100
 	DefaultWait  = time.Second
@@ -13,12 +13,13 @@ const (
 	MaxBatch = 10_000
 )
 
-// BatchSize returns how many events the subscription wants in one request.
+// BatchSize returns the most events that a bulk subscription gets in one request: its maxMessagesCount, which defaults
+// to 100 and is capped at MaxBatch.
 func (s *Subscription) BatchSize() int {
 	return min(max(cmp.Or(s.BulkSubscribe.MaxMessagesCount, defaultBatch), 1), MaxBatch)
 }
 
-// BatchWait returns how long the subscription lets an event wait for others.
+// BatchWait returns how long a bulk subscription waits for a batch to fill: its maxAwaitDurationMs, by default 1 s.
 func (s *Subscription) BatchWait() time.Duration {
 	return cmp.Or(time.Duration(s.BulkSubscribe.MaxAwaitDurationMs)*time.Millisecond, DefaultWait)
 }

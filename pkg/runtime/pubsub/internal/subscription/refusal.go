@@ -7,7 +7,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 )
 
-// Refusal says why the app must not have the subscription, or returns "".
+// Refusal returns why the sidecar refuses to start the subscription, such as a topic that the component's scopes
+// forbid. It returns "" if the subscription is acceptable.
 func Refusal(br *broker.Broker, s *Subscription) string {
 	if err := CheckNames(br, s); err != nil {
 		return err.Error()
@@ -25,7 +26,8 @@ func Refusal(br *broker.Broker, s *Subscription) string {
 	return ""
 }
 
-// CheckNames returns an error if the broker cannot have a topic of the subscription, or a setting that protects its events.
+// CheckNames returns an error if the subscription's topic or dead-letter topic is not a valid name for the broker. It
+// also fails if the metadata asks for a protection of the events that the driver would silently ignore.
 func CheckNames(br *broker.Broker, s *Subscription) error {
 	if err := catalog.CheckSubscription(br.Type, s.Metadata); err != nil {
 		return err

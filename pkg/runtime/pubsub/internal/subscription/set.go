@@ -15,8 +15,8 @@ type Set struct {
 	mu                     sync.RWMutex
 	declared, programmatic []*Subscription
 	streaming              []*Subscription
-	effective              []*Subscription // the declared or programmatic one that counts for each topic
-	changed                chan struct{}   // closed and replaced at every change
+	effective              []*Subscription // for each topic, the declared or programmatic subscription in effect
+	changed                chan struct{}   // closed and replaced whenever the set changes, to wake those who wait
 }
 
 // NewSet returns a set without subscriptions.
@@ -31,10 +31,11 @@ func (l *Set) update(change func()) {
 	l.changed = make(chan struct{})
 }
 
-// oldestFirst keeps known topics in their previous order, and puts new topics last. If the topics were c, a and become
-// d, a, c, the result is c, a, d.
+// oldestFirst sorts subscriptions so that the topics that were already subscribed keep their order, and new topics come
+// last. If the topics were c, a and become d, a, c, the result is c, a, d.
 func (l *Set) oldestFirst(all []*Subscription) []*Subscription {
-	// Known topics get negative ranks in their old order, so new ones sort last with the rank 0.
+	// Topics that were already subscribed get negative ranks in their old order. A new topic is missing from the map,
+	// so it has the rank 0 and sorts last.
 	ranks := make(map[broker.TopicName]int)
 	for i, s := range l.effective {
 		ranks[s.TopicName()] = i - len(l.effective)
@@ -43,15 +44,15 @@ func (l *Set) oldestFirst(all []*Subscription) []*Subscription {
 	return all
 }
 
-// SetDeclared replaces the subscriptions that come from resources.
+// SetDeclared replaces the declarative subscriptions, which come from Subscription resources.
 func (l *Set) SetDeclared(all []*Subscription) { l.update(func() { l.declared = all }) }
 
-// SetProgrammatic replaces the subscriptions that the app lists.
+// SetProgrammatic replaces the programmatic subscriptions, which the app returns from /dapr/subscribe or over gRPC.
 func (l *Set) SetProgrammatic(all []*Subscription) {
 	l.update(func() { l.programmatic = all })
 }
 
-// Lists reports whether the app's latest list has s, or a subscription that equals it.
+// Lists reports whether s, or a subscription with an equal spec, is among the app's current programmatic subscriptions.
 func (l *Set) Lists(s *Subscription) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -59,7 +60,7 @@ func (l *Set) Lists(s *Subscription) bool {
 	return slices.Contains(l.programmatic, s) || slices.ContainsFunc(l.programmatic, equal)
 }
 
-// AddStreaming shows the subscription of a stream in the metadata API, until remove is called.
+// AddStreaming adds a streaming subscription to those that the metadata API lists, until remove is called.
 func (l *Set) AddStreaming(s *Subscription) (remove func()) {
 	l.update(func() { l.streaming = append(l.streaming, s) })
 	return func() {
@@ -69,8 +70,8 @@ func (l *Set) AddStreaming(s *Subscription) (remove func()) {
 	}
 }
 
-// merged returns one subscription for each topic. The last subscription that the app lists wins. If the app lists none
-// for the topic, the first declared subscription wins. The caller holds the lock.
+// merged chooses one subscription for each topic. The topic's last programmatic subscription wins, or else its first
+// declarative one. The caller holds the lock.
 func (l *Set) merged() []*Subscription {
 	var all []*Subscription
 	index := make(map[broker.TopicName]int)
@@ -101,14 +102,16 @@ func (l *Set) Of(pubsub string) (byTopic map[string]*Subscription, changed <-cha
 	return byTopic, l.changed
 }
 
-// Effective returns the declared or programmatic subscription that counts for each topic.
+// Effective returns the one subscription that is in effect for each topic. A programmatic subscription overrides a
+// declarative one, and streaming subscriptions are left out.
 func (l *Set) Effective() []*Subscription {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return slices.Clone(l.effective)
 }
 
-// Candidates returns all declared and programmatic subscriptions, and those among them that count.
+// Candidates returns all declarative and programmatic subscriptions, including those that another subscription to the
+// same topic overrides. effective has only the one in effect for each topic.
 func (l *Set) Candidates() (all, effective []*Subscription) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()

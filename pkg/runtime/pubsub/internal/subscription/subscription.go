@@ -1,5 +1,5 @@
-// Package subscription checks subscriptions, chooses the one that counts for each topic, and finds the route of an event.
-// The package does no I/O.
+// Package subscription validates subscriptions, chooses which one applies if a topic has several, and finds the route
+// of an event. The package does no I/O.
 package subscription
 
 import (
@@ -19,22 +19,22 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 )
 
-// The three ways to subscribe.
+// An app subscribes with a Subscription resource, in its response to the sidecar's query, or by opening a gRPC stream.
 const (
 	Declared     = runtimev1.PubsubSubscriptionType_DECLARATIVE
 	Programmatic = runtimev1.PubsubSubscriptionType_PROGRAMMATIC
 	Streaming    = runtimev1.PubsubSubscriptionType_STREAMING
 )
 
-// Subscription is a checked subscription. A Subscription never changes once it is in use, so goroutines share it without
-// a lock.
+// Subscription is a validated subscription with compiled routing rules. It never changes once it is in use, so
+// goroutines share it without a lock.
 type Subscription struct {
 	resource.SubscriptionSpec
 	Type       runtimev1.PubsubSubscriptionType
 	RouteTable []Route
 	// Source is the file and line of a declared subscription.
 	Source string
-	// Unscoped says that the subscription is declared for every app.
+	// Unscoped says that the Subscription resource has no scopes, and so applies to every app.
 	Unscoped bool
 	// Internal says that the sidecar subscribes for itself, such as for the outbox, and not for the app.
 	Internal bool
@@ -49,19 +49,20 @@ type Subscription struct {
 // OrderedByKey is the subscription metadata that names a field. Events with the same value in that field stay in order.
 const OrderedByKey = "orderedBy"
 
-// MetadataNames has the names that the sidecar reads in the metadata of a subscription. A similar name causes a warning.
+// MetadataNames lists the keys that the sidecar reads in a subscription's metadata. A key that looks like a misspelling
+// of one of them causes a warning.
 var MetadataNames = nearmiss.Names{
 	Of:    "the metadata of a subscription",
 	Exact: []string{contribmetadata.RawPayloadKey, "isRawPayload", OrderedByKey, deliverylimit.MaxConcurrentKey, deliverylimit.RateKey},
 }
 
-// FieldError is a mistake in a subscription.
+// FieldError names an invalid field of a subscription, such as spec.metadata, and says what is wrong with it.
 type FieldError struct{ Field, Message string }
 
 // Error implements error.
 func (e *FieldError) Error() string { return e.Field + ": " + e.Message }
 
-// New checks a subscription. The error is a *FieldError.
+// New validates a subscription's spec and compiles its routing rules. The error is a *FieldError.
 func New(spec resource.SubscriptionSpec, typ runtimev1.PubsubSubscriptionType) (*Subscription, error) {
 	s := &Subscription{SubscriptionSpec: spec, Type: typ}
 	for i, rule := range spec.Routes.Rules {
@@ -109,7 +110,8 @@ func (s *Subscription) NeedsRestart(other *Subscription) bool {
 	return !maps.Equal(s.brokerMetadata(), other.brokerMetadata()) || s.BulkSubscribe != other.BulkSubscribe
 }
 
-// brokerMetadata returns the metadata without the limits, which only the sidecar applies.
+// brokerMetadata returns the subscription's metadata without the limits on concurrency and rate, which the sidecar
+// enforces and the broker does not need.
 func (s *Subscription) brokerMetadata() map[string]string {
 	metadata := maps.Clone(s.Metadata)
 	delete(metadata, deliverylimit.MaxConcurrentKey)
