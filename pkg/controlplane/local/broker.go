@@ -19,7 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
 	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
@@ -255,5 +255,5 @@ func (l natsLog) Fatalf(format string, v ...any) { l.Errorf(format, v...) }
 
 func (l natsLog) Errorf(format string, v ...any) {
 	l.log.Error("broker: " + fmt.Sprintf(format, v...))
-	notify.Send(l.failed)
+	goroutine.Wake(l.failed)
 }

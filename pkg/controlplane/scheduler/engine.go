@@ -14,7 +14,7 @@ import (
 	"k8s.io/utils/clock"
 	"k8s.io/utils/third_party/forked/golang/btree"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/semaphores"
@@ -327,7 +327,7 @@ func (e *engine) enqueue(job *entry, now time.Time) {
 		r.app.notify()
 	}
 	if e.future.first() == job {
-		notify.Send(e.hasEarlierJob)
+		goroutine.Wake(e.hasEarlierJob)
 	}
 }
 
@@ -380,7 +380,7 @@ func (e *engine) finish(job *entry) {
 
 func (e *engine) markUnstored(key string) {
 	e.unstored[key] = struct{}{}
-	notify.Send(e.hasProgress)
+	goroutine.Wake(e.hasProgress)
 }
 
 // schedule avoids reading the file of a time zone for each firing.

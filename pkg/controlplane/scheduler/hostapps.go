@@ -8,7 +8,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -75,7 +75,7 @@ func (e *engine) noteHost(r *route) {
 	canHaveReminders := len(r.actorType) <= 4*schedulerapi.MaxKeyLength && len(a.id) <= schedulerapi.MaxKeyLength
 	if canHaveReminders && e.hostApps.set(a.namespace, r.key, a.id) && e.notes != nil {
 		e.hostApps.unstored[r.key] = a.id
-		notify.Send(e.hasNewHost)
+		goroutine.Wake(e.hasNewHost)
 	}
 }
 
@@ -103,7 +103,7 @@ func (e *engine) keepStoringHosts(ctx context.Context) {
 		}
 		if err := e.storeHosts(ctx); err != nil && backoff.Sleep(ctx, fullDelay) {
 			e.log.Debug("The app of an actor type is not stored yet; trying again", "error", err)
-			notify.Send(e.hasNewHost)
+			goroutine.Wake(e.hasNewHost)
 		}
 	}
 }

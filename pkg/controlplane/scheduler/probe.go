@@ -8,7 +8,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/testapi"
@@ -29,7 +29,7 @@ func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.
 		status.Add(testapi.Workflow, "work with a limit waits for the scheduler, which has just started")
 	}
 	e.fireDue()
-	notify.Send(e.hasEarlierJob) // its timer does not notice that the virtual clock was advanced
+	goroutine.Wake(e.hasEarlierJob) // its timer does not notice that the virtual clock was advanced
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	status.Count += e.lastFiring

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -220,7 +220,7 @@ func (e *engine) dispatch(r *route) {
 		e.lastFiring++
 		f := &firing{id: e.lastFiring, job: job, member: m, concurrencyKey: key, sent: e.clock.Now()}
 		m.stream.unanswered[f.id], m.stream.unsent = f, append(m.stream.unsent, f)
-		notify.Send(m.stream.hasUnsent)
+		goroutine.Wake(m.stream.hasUnsent)
 		m.stream.app.notify() // several apps can host one actor type
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/fileguard"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 const (
@@ -81,9 +81,9 @@ func (e *engine) commit(ctx context.Context, writes ...*write) error {
 	}
 	e.mu.Unlock()
 	if writes[0].unhurried {
-		notify.Send(e.hasProgress)
+		goroutine.Wake(e.hasProgress)
 	} else {
-		notify.Send(e.hasWrites)
+		goroutine.Wake(e.hasWrites)
 	}
 	select {
 	case <-r.done:
@@ -234,7 +234,7 @@ func (e *engine) nextBatch(withProgress, progressFirst bool) *batch {
 		e.takeProgress(b)
 	}
 	if len(e.writes) > 0 || withProgress && len(e.unstored) > 0 {
-		notify.Send(e.hasWrites)
+		goroutine.Wake(e.hasWrites)
 	}
 	return b
 }

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/credential"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/svid"
@@ -107,7 +107,7 @@ func (o *Instance[T]) WhileOpen(parent context.Context) (ctx context.Context, ca
 // Release ends the use of the component.
 func (o *Instance[T]) Release() {
 	if o.users.Add(-1) == closing {
-		notify.Send(o.unused) // use may have turned another caller away before
+		goroutine.Wake(o.unused) // use may have turned another caller away before
 	}
 }
 

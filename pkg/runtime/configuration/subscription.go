@@ -14,7 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -203,7 +203,7 @@ func (s *subscription) put(items Items) {
 	if len(s.order) > maxWaiting {
 		s.end(errSlow(s.Store))
 	}
-	notify.Send(s.wake)
+	goroutine.Wake(s.wake)
 }
 
 // take yields the waiting items in the order in which their keys have changed.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 const (
@@ -95,7 +95,7 @@ func (p *partition) receive(fetch kgo.FetchPartition) {
 		}
 		p.logStart = fetch.LogStartOffset
 		p.fetchErr = nil
-		notify.Send(p.arrived)
+		goroutine.Wake(p.arrived)
 	}
 	// After lost data, the client continues where the logs have diverged, and the goroutine notices the lower offsets.
 	if _, truncated := errors.AsType[*kgo.ErrDataLoss](fetch.Err); fetch.Err != nil && !truncated {
@@ -142,7 +142,7 @@ func (p *partition) setLogStart(offset int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.logStart = offset
-	notify.Send(p.arrived)
+	goroutine.Wake(p.arrived)
 }
 
 // peek is take without the removal.

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 const (
@@ -104,7 +104,7 @@ func (r *receiver) subscribe(ctx context.Context, s *subscription, topics ...str
 }
 
 // checkSoon does not block.
-func (r *receiver) checkSoon() { notify.Send(r.wake) }
+func (r *receiver) checkSoon() { goroutine.Wake(r.wake) }
 
 func (r *receiver) run(ctx context.Context) {
 	defer r.leave()

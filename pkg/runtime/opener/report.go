@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/instances"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 // SetIgnored replaces the list of components that have mistakes in their files.
@@ -29,7 +29,7 @@ func (o *Opener) SetIgnored(all []instances.Component) {
 // markChanged lets Run report the components. A report has all of them, so one for
 // each change would take quadratic time.
 func (o *Opener) markChanged() {
-	notify.Send(o.changed)
+	goroutine.Wake(o.changed)
 }
 
 // setOutdated records why an old version of the resource is in use, or with an empty

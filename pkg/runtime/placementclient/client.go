@@ -20,7 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/selfcheck"
 )
 
@@ -131,7 +131,7 @@ func (c *Client) SetTypes(types []string) {
 			v.types = types
 		}
 	})
-	notify.Send(c.newTypes)
+	goroutine.Wake(c.newTypes)
 	if len(types) > 0 {
 		c.Connect()
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -168,7 +168,7 @@ func (c *Client) callHost(ctx context.Context, attempt func(context.Context, *ho
 			}
 		}
 		c.noteNoResponse(ctx)
-		notify.Send(c.callWaits)
+		goroutine.Wake(c.callWaits)
 		if giveUp.IsZero() {
 			giveUp = time.Now().Add(c.o.Patience)
 		}

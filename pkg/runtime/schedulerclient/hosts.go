@@ -15,7 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 const (
@@ -161,7 +161,7 @@ func (c *Client) keep(ctx context.Context, h *host) {
 			c.warned.Store(false)
 			c.o.Log.Info("connected to the scheduler (" + h.address + ")")
 			c.try()
-			notify.Send(c.reconnected)
+			goroutine.Wake(c.reconnected)
 		case connectivity.TransientFailure:
 			c.failed(errors.New("there is no connection to " + h.address))
 		}

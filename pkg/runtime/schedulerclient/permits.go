@@ -11,7 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -60,7 +60,7 @@ func (c *Client) Hold(ctx context.Context, p schedulerapi.Permit) (lost func(), 
 				return lost, err
 			}
 		}
-		notify.Send(c.callWaits)
+		goroutine.Wake(c.callWaits)
 		_ = delays.Wait(ctx) // the loop checks ctx
 	}
 	return nil, ctx.Err()

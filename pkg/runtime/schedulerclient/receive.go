@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -230,7 +230,7 @@ func (s *stream) run(ctx context.Context, h *host, o offer) {
 	_ = call.Send(&schedulerv1.WatchJobsRequest{WatchJobRequestType: &schedulerv1.WatchJobsRequest_Initial{Initial: initial}}) // Recv has the error
 	s.update(func() { s.call, s.cancel = call, cancel })
 	if len(o.types) > 0 {
-		notify.Send(c.opened)
+		goroutine.Wake(c.opened)
 	}
 	for {
 		firing, err := call.Recv()

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 var errNoScope = errors.New("the state store for actors has not responded yet")
@@ -32,7 +32,7 @@ func (c *Client) RenewScope() {
 	if c.o.Scope != nil {
 		c.change(func() {
 			c.noScope = errNoScope
-			notify.Send(c.scopeStale)
+			goroutine.Wake(c.scopeStale)
 		})
 	}
 }

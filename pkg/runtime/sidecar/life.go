@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
@@ -208,7 +208,7 @@ func (s *Sidecar) follow(ctx context.Context, updates chan<- []opener.Resource, 
 		go func() {
 			defer close(ended)
 			err := s.source.Watch(watchCtx, func() {
-				notify.Send(changed)
+				goroutine.Wake(changed)
 			})
 			if err != nil {
 				s.log.Warn("changes of resources take effect only after SIGHUP: " + err.Error())

@@ -14,7 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 // Only a sidecar with the same database can find the marker of a transaction. But two projects can have the same app ID
@@ -70,7 +70,7 @@ func (s *store) databaseID(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("the key %s does not have the ID of the database for the outbox: delete it", databaseKey)
 	}
 	if old := s.outbox.database.Swap(&database{id, time.Now()}); old == nil || old.id != id {
-		notify.Send(s.outbox.newID)
+		goroutine.Wake(s.outbox.newID)
 	}
 	return id, nil
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -34,7 +34,7 @@ func (b *Block) connected(ctx context.Context, connected bool) {
 		if err := b.usable(services); err != nil {
 			b.log.Warn("a worker has connected, but " + err.Error())
 		}
-		notify.Send(b.temporaryHost.wanted)
+		goroutine.Wake(b.temporaryHost.wanted)
 		b.engine.Recovery().Resync()
 	} else {
 		b.workerLeft.Store(new(b.o.Clock.Now()))

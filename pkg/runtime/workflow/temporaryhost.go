@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 )
@@ -85,7 +85,7 @@ func (b *Block) awaitOwner(ctx context.Context) {
 	if b.pool.Count() > 0 {
 		return
 	}
-	notify.Send(b.temporaryHost.wanted)
+	goroutine.Wake(b.temporaryHost.wanted)
 	if instances := engine.WorkflowType(b.o.Namespace, b.o.AppID); b.hasNoHost(ctx, instances) {
 		b.awaitHost(ctx, instances, ownerWait)
 	}

@@ -20,7 +20,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
-	"github.com/hyperdapr/dapr/pkg/internal/system/longlock"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
@@ -132,7 +132,7 @@ type Block struct {
 	// recallNames limits how often spellingHint reads the store.
 	recallNames *rate.Limiter
 
-	hosting               longlock.Mutex // orders the changes of the hosted types, and guards what they depend on
+	hosting               goroutine.LongMutex // orders the changes of the hosted types, and guards what they depend on
 	hasWorker, cannotSign bool
 	builtin               builtinRole
 	temporaryHost         temporaryHost

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 // ErrForced is the cause of Forced after a second signal.
@@ -48,7 +48,7 @@ func Notify(ctx context.Context) (s Signals, stop func()) {
 			case sig := <-in:
 				switch {
 				case slices.Contains(reloadSignals, sig):
-					notify.Send(reload)
+					goroutine.Wake(reload)
 				case stopCtx.Err() == nil:
 					cancelStop()
 				default:

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/system/sameuser"
 )
 
@@ -270,7 +270,7 @@ func (s *Session) AppIsUp(ctx context.Context, again bool) {
 	if again {
 		s.eachLink(func(l *link) { _ = l.wire.AppStarted(ctx) }) // a sidecar that is joined again reads the app anyway
 	}
-	notify.Send(s.appUp)
+	goroutine.Wake(s.appUp)
 }
 
 // Leave gives the session's traffic back to the cluster, and waits until the running calls and events have ended, or

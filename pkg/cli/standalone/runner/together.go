@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/instances"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 // announcer prints the status lines of apps. Scripts read them, and they differ between a single app and a run file.
@@ -248,7 +248,7 @@ func (t *together) connect(r *run) {
 	}
 	r.stopping = t.stopCtx.Done()
 	r.stopAll = func() {
-		notify.Send(t.keys) // only the first two stop requests have an effect
+		goroutine.Wake(t.keys) // only the first two stop requests have an effect
 	}
 }
 

@@ -3,7 +3,7 @@ package host
 import (
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 // idleList has the idle actors of a type. They share a timeout, so the first one is the next to be deactivated.
@@ -60,7 +60,7 @@ func (h *Host) longestIdle() *mailbox {
 }
 
 func (h *Host) wakeSweeper() {
-	notify.Send(h.wake)
+	goroutine.Wake(h.wake)
 }
 
 // sweep starts a worker whenever an idle actor is due. A worker that ends wakes it.

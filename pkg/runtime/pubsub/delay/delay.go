@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 // Queue keeps values until they are due. Any goroutine may add values, and one takes them.
@@ -35,7 +35,7 @@ func (q *Queue[T]) Add(value T, pause time.Duration) {
 	defer q.mu.Unlock()
 	q.count++
 	heap.Push(&q.items, item[T]{value, time.Now().Add(pause), q.count})
-	notify.Send(q.added)
+	goroutine.Wake(q.added)
 }
 
 // Len returns the number of values.

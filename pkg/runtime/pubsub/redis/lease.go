@@ -13,7 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 // This file says which instance of an app has which events.
@@ -154,7 +154,7 @@ func (s *session) reclaimAtStart(ctx context.Context, ordered bool) error {
 
 // requestReclaim makes the session look at the other consumers once more. It does not while the topic is idle.
 func (s *session) requestReclaim() {
-	notify.Send(s.reclaimWanted)
+	goroutine.Wake(s.reclaimWanted)
 }
 
 // reclaimLater waits for a request and for redeliverInterval, and then reclaims the events that others have left.

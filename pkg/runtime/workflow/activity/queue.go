@@ -13,7 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
@@ -168,7 +168,7 @@ func (r *Runner) vacate(t *Task, used *slot, hasRun bool) {
 // signal lets the feeders that wait for a change look again. The caller holds mu.
 func (q *queue) signal() {
 	for _, f := range q.feeders {
-		notify.Send(f.changed)
+		goroutine.Wake(f.changed)
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/system/stack"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
@@ -189,7 +189,7 @@ func (r *Runner) spawn(s *start, offered *slot) {
 	s.group.running++
 	r.running++
 	r.working.Go(func() {
-		stack.Grow()
+		goroutine.GrowStack()
 		r.runUntilDelivered(ctx, s, offered)
 	})
 }

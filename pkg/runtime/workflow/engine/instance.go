@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/system/stack"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/recovery"
@@ -75,7 +75,7 @@ func newInstance(e *Engine, id string) *instance {
 
 // run is the instance's goroutine. It works until the mailbox is empty.
 func (in *instance) run() {
-	stack.Grow()
+	goroutine.GrowStack()
 	e := in.engine
 	for {
 		e.mu.Lock()

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/stack"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
@@ -105,7 +105,7 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 	customStatus := r.data.rec.CustomStatus.GetValue()
 	r.engine.openTurns.Add(1)
 	r.engine.goroutines.Go(func() {
-		stack.Grow()
+		goroutine.GrowStack()
 		response, err := r.engine.opts.Workers.RunWorkflow(t.ctx, t.request)
 		r.engine.openTurns.Add(-1)
 		var receipts []workflowhistory.Receipt

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 )
 
@@ -44,7 +44,7 @@ func newUpkeep() upkeep {
 }
 
 func (u *upkeep) request() {
-	notify.Send(u.wanted)
+	goroutine.Wake(u.wanted)
 }
 
 // noteWrite requests the upkeep for the first entry that this sidecar has written, and then regularly.

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 )
 
@@ -126,7 +126,7 @@ func (p *Pool) postEncoded(it *item, encoded []byte, err error) {
 		w.noteSent(it)
 	}
 	w.unsent = append(w.unsent, encoded)
-	notify.Send(w.hasUnsent)
+	goroutine.Wake(w.hasUnsent)
 }
 
 func (it *item) finished() bool { return it.response != nil || it.err != nil }

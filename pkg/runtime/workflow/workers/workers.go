@@ -29,7 +29,7 @@ import (
 	"k8s.io/utils/lru"
 
 	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
-	"github.com/hyperdapr/dapr/pkg/internal/system/longlock"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
@@ -90,7 +90,7 @@ type Pool struct {
 	changes     atomic.Uint64
 	warnings    *rate.Limiter
 
-	announcing longlock.Mutex
+	announcing goroutine.LongMutex
 	announced  bool
 
 	closed chan struct{}

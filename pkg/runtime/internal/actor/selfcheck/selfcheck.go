@@ -13,7 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 const (
@@ -76,7 +76,7 @@ func (c *Checker) SuspectPeer(p reachability.Peer) {
 }
 
 func (c *Checker) wakeUp() {
-	notify.Send(c.wake)
+	goroutine.Wake(c.wake)
 }
 
 // Aside returns the parts for which placement leaves this sidecar out of the tables.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -129,7 +129,7 @@ func (q *Question) end(r *round, restarted <-chan struct{}, err error) {
 func (q *Question) Refresh(ctx context.Context) error {
 	q.mu.Lock()
 	r := q.next
-	notify.Send(q.wake)
+	goroutine.Wake(q.wake)
 	q.mu.Unlock()
 	select {
 	case <-r.done:

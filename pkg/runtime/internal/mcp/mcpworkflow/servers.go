@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
@@ -68,7 +68,7 @@ func (s *Servers) Apply(_ context.Context, set *resource.Settings) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.declared = declared
-	notify.Send(s.changed)
+	goroutine.Wake(s.changed)
 	return nil
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 const (
@@ -80,7 +80,7 @@ func sweep(ctx context.Context, log *slog.Logger, work string, step Step) {
 
 // Wake says that there is new work. It does not block.
 func (s *Sweeper) Wake() {
-	notify.Send(s.wake)
+	goroutine.Wake(s.wake)
 }
 
 // Check looks for work that another sidecar has left, unless it has done so recently. Call it when the store is used,

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 const (
@@ -157,7 +157,7 @@ func (t *Tracker) admit(app schedulerext.App) bool {
 	if len(t.held)+len(t.missed) >= maxApps {
 		return false
 	}
-	notify.Send(t.urgent)
+	goroutine.Wake(t.urgent)
 	return true
 }
 

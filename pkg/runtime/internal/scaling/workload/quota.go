@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 // quota is what the scheduler has said about the namespace at some time.
@@ -29,7 +29,7 @@ func (t *Tracker) Full(ctx context.Context) string {
 	if time.Since(last.at) < interval {
 		return last.full
 	}
-	notify.Send(t.asked)
+	goroutine.Wake(t.asked)
 	select {
 	case <-last.replaced:
 	case <-ctx.Done():

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 const (
@@ -148,7 +148,7 @@ func (t *Tracker) AddActorTypes(types []string) {
 	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.actorTypes, types))))
 	if len(all) > len(t.actorTypes) {
 		t.actorTypes, t.announced = all, false
-		notify.Send(t.urgent)
+		goroutine.Wake(t.urgent)
 	}
 }
 

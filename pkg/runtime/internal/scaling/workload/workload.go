@@ -14,7 +14,7 @@ import (
 	"k8s.io/utils/lru"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 // Scheduler is the connection to the scheduler. *schedulerclient.Client implements it. The Tracker calls it from many
@@ -116,7 +116,7 @@ func (t *Tracker) End() {
 func (t *Tracker) Touch() {
 	if t != nil && !t.touched.Load() {
 		t.touched.Store(true)
-		notify.Send(t.began)
+		goroutine.Wake(t.began)
 	}
 }
 

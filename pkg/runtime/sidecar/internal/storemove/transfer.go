@@ -16,7 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
@@ -63,7 +63,7 @@ func (t *Transfer) Routes() []httpapi.Route {
 	rows := t.app.States.TransferRoutes(func(_, key string, row []byte) error { return record.CheckImported(t.signer, key, row) })
 	return append(rows,
 		route("KeepTransferAlive", statetransfer.AlivePath, func(w http.ResponseWriter, _ *http.Request) error {
-			notify.Send(t.alive)
+			goroutine.Wake(t.alive)
 			return httpapi.Empty(w)
 		}),
 		route("ReadEntries", statetransfer.ReadEntriesPath, withJSON(t.read)),

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 )
 
@@ -166,7 +166,7 @@ func (q *queue) schedule(e *entry, due time.Time) {
 	}
 	e.active, e.next, e.timer = true, time.Time{}, nil
 	q.ready = append(q.ready, e)
-	notify.Send(q.wake)
+	goroutine.Wake(q.wake)
 }
 
 // process runs a task once, and then schedules its retry or its next requested run. A cancelled task is skipped but

@@ -20,7 +20,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/internal/system/notify"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reminders"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
@@ -167,7 +167,7 @@ func (c *Controller) start() {
 
 func (c *Controller) wakeLoop() {
 	c.start()
-	notify.Send(c.wake)
+	goroutine.Wake(c.wake)
 }
 
 // runLoop does the controller's periodic work. Once per Interval, it renews the sidecar's crash-recovery reminder if

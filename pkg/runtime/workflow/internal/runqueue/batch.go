@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/stack"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/runqueue/lanes"
 )
@@ -31,7 +31,7 @@ func (q *Queues) submit(ctx context.Context, r *request) (holds bool, _ error) {
 
 // run commits batches until a queue has neither requests nor slots to fill.
 func (q *Queues) run(ctx context.Context, name Name) {
-	stack.Grow()
+	goroutine.GrowStack()
 	for unfinished := false; ; {
 		q.mu.Lock()
 		requests := q.pending[name]

@@ -1,4 +1,4 @@
-package longlock_test
+package goroutine_test
 
 import (
 	"sync"
@@ -8,12 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/longlock"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 func TestHoldersSleepOneAfterTheOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var mu longlock.Mutex
+		var mu goroutine.LongMutex
 		var holders sync.WaitGroup
 		began := time.Now()
 		for range 3 {

@@ -1,4 +1,4 @@
-package stack
+package goroutine
 
 import (
 	"runtime"
@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A compiler that drops the unused frame would make Grow do nothing.
-func TestGrowEnlargesTheStack(t *testing.T) {
+// A compiler that drops the unused frame would make GrowStack do nothing.
+func TestGrowStackEnlargesTheStack(t *testing.T) {
 	const goroutines = 200
 	var before, after runtime.MemStats
 	var grown, ended sync.WaitGroup
@@ -20,7 +20,7 @@ func TestGrowEnlargesTheStack(t *testing.T) {
 	grown.Add(goroutines)
 	for range goroutines {
 		ended.Go(func() {
-			Grow()
+			GrowStack()
 			grown.Done()
 			<-end
 		})
