@@ -21,7 +21,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/internal/tuning"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/serveraddress"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
@@ -51,7 +50,7 @@ func describe(spec component.Spec) about {
 	if strings.EqualFold(setting("apiType"), "azure") {
 		provider = "azure.ai.openai"
 	}
-	a.attributes = append(serveraddress.Attributes(setting("endpoint")),
+	a.attributes = append(genai.ServerAttributes(setting("endpoint")),
 		attribute.String(genai.Operation, genai.Chat), attribute.String(genai.Provider, cmp.Or(providers[provider], provider)), attribute.String(genai.Component, spec.Name))
 	if a.model = setting("model"); a.model != "" {
 		a.attributes = append(a.attributes, attribute.String(genai.RequestModel, a.model))

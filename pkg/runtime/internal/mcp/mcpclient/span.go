@@ -15,7 +15,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/serveraddress"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
@@ -31,7 +30,7 @@ func StartSpan(ctx context.Context, t *tracing.Tracer, server string, e resource
 	const method = "tools/call"
 	attributes := []attribute.KeyValue{attribute.String("network.transport", "pipe")}
 	if h, _ := e.HTTP(); h != nil {
-		attributes = append(serveraddress.Attributes(h.URL), attribute.String("network.transport", "tcp"), attribute.String("network.protocol.name", "http"))
+		attributes = append(genai.ServerAttributes(h.URL), attribute.String("network.transport", "tcp"), attribute.String("network.protocol.name", "http"))
 	}
 	attributes = append(attributes,
 		attribute.String("mcp.method.name", method), attribute.String(genai.Operation, genai.ExecuteTool), attribute.String(genai.ToolName, tool),

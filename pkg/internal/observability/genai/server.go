@@ -1,5 +1,4 @@
-// Package serveraddress describes the server of a URL in a span.
-package serveraddress
+package genai
 
 import (
 	"cmp"
@@ -10,8 +9,8 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 )
 
-// Attributes returns server.address and server.port, or nil if the text is no URL. The other parts of a URL can have credentials.
-func Attributes(address string) []attribute.KeyValue {
+// ServerAttributes returns server.address and server.port, or nil if the text is no URL. The other parts of a URL can have credentials.
+func ServerAttributes(address string) []attribute.KeyValue {
 	u, err := url.Parse(strings.TrimSpace(address))
 	if err != nil || u.Hostname() == "" {
 		return nil
