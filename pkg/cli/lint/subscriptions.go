@@ -9,7 +9,6 @@ import (
 	kitstrings "github.com/dapr/kit/strings"
 
 	"github.com/hyperdapr/dapr/pkg/catalog"
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/deliverylimit"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -18,7 +17,7 @@ import (
 func (c *checker) checkSubscription(s *resource.Subscription) {
 	h := s.Head()
 	c.checkProtections(s)
-	if _, err := deliverylimit.Parse(s.Spec.Metadata); err != nil {
+	if _, err := eventrule.ParseLimits(s.Spec.Metadata); err != nil {
 		c.problem(h, "spec.metadata", "%v", err)
 	}
 	// These are the first fields with a target, with one of a workflow, and with one that can fail for good.

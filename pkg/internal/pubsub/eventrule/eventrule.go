@@ -1,5 +1,5 @@
 // Package eventrule compiles a rule of a Subscription, for the sidecar and for "dapr lint". It also computes the id and
-// the input that a rule's target gets for an event.
+// the input that a rule's target gets for an event, and reads the limits on a Subscription's concurrency and rate.
 package eventrule
 
 import (

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/deliverylimit"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
@@ -232,5 +231,5 @@ func (c *Consumer) whyLimitsStall() string {
 		return ""
 	}
 	return fmt.Sprintf("no event has got past the subscription's %s or %s for %s: check the scheduler, and the handlers of all replicas",
-		deliverylimit.MaxConcurrentKey, deliverylimit.RateKey, patience)
+		eventrule.MaxConcurrentKey, eventrule.RateKey, patience)
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/deliverylimit"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -40,7 +40,7 @@ func (ownApp) logSaturated(c *Consumer) {
 	setting := cmp.Or(c.broker.ParallelSetting, "the sidecar")
 	_, most := c.slots.bounds()
 	if c.current.Load().Limits.MaxConcurrent == most {
-		setting = deliverylimit.MaxConcurrentKey
+		setting = eventrule.MaxConcurrentKey
 	}
 	c.logBlocked(fmt.Sprintf("the app has processed none of its %d events for %s; that is the limit of %s", most, longestStall, setting))
 }

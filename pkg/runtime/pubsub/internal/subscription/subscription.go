@@ -12,7 +12,6 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/deliverylimit"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
@@ -43,7 +42,7 @@ type Subscription struct {
 	// OrderedBy is the path of a field, such as data.orderId. Events with the same value in that field stay in order.
 	// OrderedBy is nil if events can arrive in any order.
 	OrderedBy []string
-	Limits    deliverylimit.Limits
+	Limits    eventrule.Limits
 }
 
 // OrderedByKey is the subscription metadata that names a field. Events with the same value in that field stay in order.
@@ -53,7 +52,7 @@ const OrderedByKey = "orderedBy"
 // of one of them causes a warning.
 var MetadataNames = nearmiss.Names{
 	Of:    "the metadata of a subscription",
-	Exact: []string{contribmetadata.RawPayloadKey, "isRawPayload", OrderedByKey, deliverylimit.MaxConcurrentKey, deliverylimit.RateKey},
+	Exact: []string{contribmetadata.RawPayloadKey, "isRawPayload", OrderedByKey, eventrule.MaxConcurrentKey, eventrule.RateKey},
 }
 
 // FieldError names an invalid field of a subscription, such as spec.metadata, and says what is wrong with it.
@@ -93,7 +92,7 @@ func New(spec resource.SubscriptionSpec, typ runtimev1.PubsubSubscriptionType) (
 		}
 	}
 	var err error
-	if s.Limits, err = deliverylimit.Parse(spec.Metadata); err != nil {
+	if s.Limits, err = eventrule.ParseLimits(spec.Metadata); err != nil {
 		return nil, &FieldError{"spec.metadata", err.Error()}
 	}
 	return s, nil
@@ -114,8 +113,8 @@ func (s *Subscription) NeedsRestart(other *Subscription) bool {
 // enforces and the broker does not need.
 func (s *Subscription) brokerMetadata() map[string]string {
 	metadata := maps.Clone(s.Metadata)
-	delete(metadata, deliverylimit.MaxConcurrentKey)
-	delete(metadata, deliverylimit.RateKey)
+	delete(metadata, eventrule.MaxConcurrentKey)
+	delete(metadata, eventrule.RateKey)
 	return metadata
 }
 

@@ -1,5 +1,4 @@
-// Package deliverylimit reads the limits in the metadata of a subscription, for the sidecar and for "dapr lint".
-package deliverylimit
+package eventrule
 
 import (
 	"fmt"
@@ -8,7 +7,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
-// The names of the metadata.
+// These entries of a Subscription's metadata set its limits.
 const (
 	MaxConcurrentKey = "maxConcurrent"
 	RateKey          = "rate"
@@ -23,8 +22,8 @@ type Limits struct {
 	Rate          resource.Rate
 }
 
-// Parse returns the limits of a subscription. The error names the entry, and says what to write instead.
-func Parse(metadata map[string]string) (l Limits, err error) {
+// ParseLimits returns the limits of a subscription. The error names the entry, and says what to write instead.
+func ParseLimits(metadata map[string]string) (l Limits, err error) {
 	if text := metadata[MaxConcurrentKey]; text != "" {
 		l.MaxConcurrent, err = strconv.Atoi(text)
 		if err != nil || l.MaxConcurrent < 1 || l.MaxConcurrent > maxConcurrent {
