@@ -88,7 +88,7 @@ func (a *appCaller) post(ctx context.Context, path string, header http.Header, c
 		err = resp.Discard()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the app's answer: %w", sessiondelivery.Explain(ctx, err))
+		return nil, fmt.Errorf("read the app's response: %w", sessiondelivery.Explain(ctx, err))
 	}
 	return body, nil
 }

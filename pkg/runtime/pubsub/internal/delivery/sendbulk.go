@@ -60,7 +60,7 @@ func (a *appCaller) callHTTP(ctx context.Context, s *subscription.Subscription, 
 		Statuses []struct{ EntryID, Status string }
 	}
 	if err := json.Unmarshal(response, &result); err != nil {
-		return withResponse(fmt.Errorf("POST %s did not answer with the statuses of the events: %w", path, err), response)
+		return withResponse(fmt.Errorf("POST %s did not respond with the statuses of the events: %w", path, err), response)
 	}
 	statuses := make(map[string]string, len(entries))
 	for _, s := range result.Statuses {
