@@ -81,8 +81,7 @@ type Step struct {
 	Name string `json:"name,omitempty"`
 }
 
-// String names the step for a message to the user, such as "a timer" in "step 4 of order was charge, and is now a
-// timer".
+// String names the step for a message to the user, such as "a timer" or "the child workflow ship".
 func (s Step) String() string {
 	switch s.Kind {
 	case Activity:

@@ -19,8 +19,9 @@ const (
 	blockedAfter = 5 * time.Second
 )
 
-// reserveMemory waits until the consumer has memory for an event, and returns nil if ctx ends first. A small event
-// counts as limitSet.minSize, usually 64 MiB / 1000, so one semaphore limits both size and number.
+// reserveMemory waits until the consumer has memory for an event. It returns the function that frees the memory, or nil
+// if ctx ends first. A topic may hold 64 MiB and usually 1000 events. A small event counts as a thousandth of that memory
+// (limitSet.minSize), so one semaphore enforces both limits.
 //
 // reserveMemory also warns that the topic is blocked when the events held for longer than blockedAfter reach the
 // broker's limit of unacknowledged events.

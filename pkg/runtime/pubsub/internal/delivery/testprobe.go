@@ -38,7 +38,7 @@ type tracker struct {
 // trackedEvent is a copy of an event's state, which "dapr test" polls. The event itself belongs to another goroutine.
 type trackedEvent struct {
 	id string
-	// key is the event's value in the subscription's orderedBy field. Events with equal keys are delivered in order.
+	// key is the value of the event's field that orderedBy names. Events with equal keys are delivered in order.
 	key      string
 	ordered  bool
 	failures int

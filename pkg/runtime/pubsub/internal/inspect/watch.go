@@ -83,7 +83,7 @@ func (l *Watchers) AddSubscriber(name broker.TopicName) (remove func()) {
 	return func() { count(-1) }
 }
 
-// Received copies an event that arrives for the app to the clients that watch its topic.
+// Received sends a copy of an incoming event to each client that watches the topic, such as the CLI.
 func (l *Watchers) Received(name broker.TopicName, e *envelope.CloudEvent) {
 	if all := l.all.Load(); all != nil {
 		broadcast(*all, name, e.Body)
