@@ -83,6 +83,8 @@ type environment struct {
 	retention func(protos.OrchestrationStatus) (time.Duration, bool)
 	// redeliveries is the time until which deliveries may be repeated after an outage, in Unix nanoseconds.
 	redeliveries atomic.Int64
+	// beforeCall runs before each call of an instance.
+	beforeCall func(host.Call)
 	// respond may change the response of the worker, or delay it.
 	respond func(context.Context, *protos.WorkflowResponse) error
 
@@ -505,6 +507,9 @@ func (s *sidecar) Call(ctx context.Context, c host.Call) (*app.Response, error) 
 		return new(app.Response), nil
 	}
 	c.Caller.AppID = "shop"
+	if s.env.beforeCall != nil {
+		s.env.beforeCall(c)
+	}
 	if s.env.losesNextResponse.Swap(false) {
 		_, _ = s.Turn(ctx, new(c))
 		time.Sleep(time.Minute)

@@ -108,7 +108,7 @@ func (e *Engine) WaitEnded(ctx context.Context, id string) (*protos.WorkflowStat
 // wait returns the state of an instance once a condition holds. It waits at the owner, and polls the store while there
 // is none.
 func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.WorkflowState, error) {
-	creationDeadline := time.Now().Add(creationTimeout)
+	creationDeadline := creationDeadlineOf(condition)
 	for {
 		hasOwner := e.hasOwner(ctx, id)
 		if hasOwner {
@@ -136,6 +136,15 @@ func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.Workfl
 		}
 		backoff.Sleep(ctx, pollEvery)
 	}
+}
+
+// creationDeadlineOf returns until when a wait for a condition tolerates a missing instance. A start, a suspension and a
+// resumption wait only after their instance has accepted them. If it is missing then, it was purged and will not come.
+func creationDeadlineOf(condition string) time.Time {
+	if condition == untilFirstTurn || condition == untilApplied {
+		return time.Time{}
+	}
+	return time.Now().Add(creationTimeout)
 }
 
 // endsWait reports whether an error of Get makes further polling useless.
@@ -189,7 +198,7 @@ func (in *instance) satisfies(condition string) bool {
 func (e *Engine) serveWait(ctx context.Context, id, condition string) (proto.Message, error) {
 	var state *protos.WorkflowState
 	var wakeTimer *time.Timer
-	deadline := time.Now().Add(creationTimeout)
+	deadline := creationDeadlineOf(condition)
 	err := e.submit(ctx, id, &request{isWaiter: condition != untilApplied, do: func(in *instance) error {
 		d := in.data
 		if !d.rec.Exists() {
