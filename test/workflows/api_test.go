@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -79,8 +80,11 @@ func TestAPI(t *testing.T) {
 
 	a.run("greet", api.WithInstanceID("left"), api.WithInput("hi"))
 	stop()
-	why := getJSON[workflowapi.Explanation](a, workflowapi.InstancePath("left", workflowapi.ExplainPart))
-	assert.Contains(t, kindsOf(why), "worker")
+	// Only placement knows whether any replica has a worker, and it learns of the disconnection after the sidecar.
+	a.Await("the explanation names the missing worker", func() bool {
+		why := getJSON[workflowapi.Explanation](a, workflowapi.InstancePath("left", workflowapi.ExplainPart))
+		return slices.Contains(kindsOf(why), "worker")
+	})
 	a.Call(http.MethodPost, workflowapi.InstancePath("left", workflowapi.Purge), `{"force":true}`).Is(t, http.StatusNoContent, "")
 }
 
