@@ -21,6 +21,18 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 // not be negative.
 func Jitter(d time.Duration) time.Duration { return d - rand.N(d/2+1) }
 
+// The pauses that replace a declared pause of zero.
+const firstUndeclared, longestUndeclared = 10 * time.Millisecond, time.Second
+
+// NonZero returns the pause before a retry, of which the first has the number 1. That is declared, unless declared is
+// shorter than a millisecond. Then the pauses double from 10 ms to 1 s, so that a lasting failure floods nobody.
+func NonZero(declared time.Duration, retry int) time.Duration {
+	if declared >= time.Millisecond {
+		return declared
+	}
+	return min(firstUndeclared<<min(max(retry-1, 0), 10), longestUndeclared)
+}
+
 // Doubling is a series of pauses, each twice as long as the one before. It is not safe for concurrent use.
 type Doubling struct {
 	// First is the first pause, and Longest limits all of them. Both must be positive.

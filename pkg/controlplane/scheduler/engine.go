@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/clock"
 	"k8s.io/utils/third_party/forked/golang/btree"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -335,7 +336,8 @@ func (e *engine) enqueue(job *entry, now time.Time) {
 func (e *engine) advance(job *entry, succeeded bool, sent, now time.Time) {
 	d, p := job.definition(), job.progress
 	p.attempts++
-	due := instant(now.UnixMicro() + d.retryInterval)
+	pause := backoff.NonZero(time.Duration(d.retryInterval)*time.Microsecond, int(p.attempts))
+	due := instant(now.UnixMicro() + pause.Microseconds())
 	retry := !succeeded && (d.retries == forever || int64(job.attempts) < d.retries) && !d.expired(due)
 	if !retry {
 		next, more, err := e.nextFiring(job, d, sent)

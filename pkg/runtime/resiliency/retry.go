@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -33,10 +34,11 @@ func newRetry(declared resource.Retry) (p Policy, field string, err error) {
 		}
 		return time.Duration(*given)
 	}
-	p.Wait = Constant(duration(declared.Duration, constantPause))
+	wait := Constant(duration(declared.Duration, constantPause))
 	if declared.Policy == "exponential" {
-		p.Wait = Exponential(exponentialPause, duration(declared.MaxInterval, longestPause))
+		wait = Exponential(exponentialPause, duration(declared.MaxInterval, longestPause))
 	}
+	p.Wait = func(retry int) time.Duration { return backoff.NonZero(wait(retry), retry) }
 	var m matching
 	if m.http, err = newRanges(declared.Matching.HTTPStatusCodes, 100, 599); err != nil {
 		return p, "matching.httpStatusCodes", err
