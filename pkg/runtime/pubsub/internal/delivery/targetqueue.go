@@ -35,7 +35,9 @@ type targetQueues struct {
 type targetQueue struct {
 	key targetKey
 	// active counts the events that have reached the front of the queue, and may be sent to the actor or workflow.
-	active  int
+	active int
+	// width is how many events may be active while the actor or workflow is available.
+	width   int
 	waiting []*ticket
 	// moved is when the queue was created, or its actor or workflow last accepted or failed an event.
 	moved time.Time
@@ -67,14 +69,15 @@ func (qs *targetQueues) join(key targetKey, width int) *ticket {
 	qs.size.Add(1)
 	t := &ticket{q, make(chan struct{})}
 	q.waiting = append(q.waiting, t)
+	q.width = width
 	if !q.blocked {
-		q.activate(width)
+		q.activate()
 	}
 	return t
 }
 
-func (q *targetQueue) activate(width int) {
-	for q.active < width && len(q.waiting) > 0 {
+func (q *targetQueue) activate() {
+	for q.active < q.width && len(q.waiting) > 0 {
 		close(q.waiting[0].ready)
 		q.waiting = q.waiting[1:]
 		q.active++
@@ -93,7 +96,7 @@ func (qs *targetQueues) leave(t *ticket) {
 	q.moved = time.Now()
 	q.blocked = false
 	q.active--
-	q.activate(q.active + 1)
+	q.activate()
 	if q.active == 0 {
 		delete(qs.all, q.key)
 	}
