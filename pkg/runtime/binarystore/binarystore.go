@@ -107,7 +107,7 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (*store, err
 	}
 	s.maxSize = cmp.Or(maxSize, s.Driver.MaxSize())
 	s.disposable = testhooks.Disposable(b.hooks, spec)
-	s.target = outbound.ToComponent(b.rules, spec, true, b.metrics.Of(spec.Name))
+	s.target = outbound.ToComponent(b.rules, spec, true, b.metrics.Of(spec.Name)).WithDriver(s.Driver)
 	s.target.Final = func(err error) bool { return errors.Is(err, ErrFull) } // a breaker must not stop the deletes that make room
 	s.uploads = new(*s.target)
 	s.uploads.Timeout = 0

@@ -209,7 +209,7 @@ func (b *Block) openBinding(ctx context.Context, spec component.Spec) (*binding,
 	for _, o := range opened.output.Operations() {
 		opened.operations = append(opened.operations, string(o))
 	}
-	opened.target = outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), b.calls.Of(spec.Name, opened.operations...))
+	opened.target = outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), b.calls.Of(spec.Name, opened.operations...)).WithDriver(opened.output)
 	return opened, nil
 }
 

@@ -105,7 +105,7 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (*store, err
 	if err != nil {
 		return nil, err
 	}
-	return &store{driver, spec, outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name))}, nil
+	return &store{driver, spec, outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name)).WithDriver(driver)}, nil
 }
 
 // open returns the store with the name. The caller must release it.

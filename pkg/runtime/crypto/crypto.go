@@ -74,7 +74,7 @@ func (b *Block) openProvider(ctx context.Context, spec component.Spec) (*provide
 	if err != nil {
 		return nil, err
 	}
-	return &provider{driver, outbound.ToComponent(b.rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name))}, nil
+	return &provider{driver, outbound.ToComponent(b.rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name)).WithDriver(driver)}, nil
 }
 
 // open returns the provider with the name. The caller must release it.

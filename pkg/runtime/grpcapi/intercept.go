@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
 )
 
@@ -29,13 +30,13 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	defer s.running.Add(-1)
 	defer s.catch(info.FullMethod, &err)
 	start, set := time.Now(), s.current.Load()
-	var received int
-	if set.Metrics != nil {
-		received = size(req) // the handler may pass the request on to a goroutine that changes it
-	}
+	received := size(req) // the handler may pass the request on to a goroutine that changes it
 	admitted, end, err := s.admit(ctx, set, info.FullMethod)
 	if err == nil {
-		resp, err = s.callUnary(admitted, req, info.FullMethod, handler)
+		request := s.load.NewRequest(admitted)
+		admission.AddBody(request, received)
+		resp, err = s.callUnary(request, req, info.FullMethod, handler)
+		err = request.End(err)
 		returnTrace(admitted)
 	}
 	s.recordCall(info.FullMethod, req, err)

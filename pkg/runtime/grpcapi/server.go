@@ -19,6 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -60,6 +61,8 @@ type Options struct {
 	Log *slog.Logger
 	// Symptoms records the calls that are refused. It may be nil.
 	Symptoms *diagnostics.Recorder
+	// Load learns of the requests that are refused because of overload. It may be nil.
+	Load *admission.Load
 	// Settings are in use until Apply replaces them.
 	Settings
 
@@ -112,13 +115,14 @@ type Server struct {
 	log      *slog.Logger
 	ignored  *jsonbody.Warner
 	symptoms *diagnostics.Recorder
+	load     *admission.Load
 }
 
 var _ grpc.ServiceRegistrar = (*Server)(nil)
 
 // New returns a server.
 func New(o Options) *Server {
-	s := &Server{token: []byte(o.Token), methods: make(map[string]method), grace: o.Grace, log: o.Log, symptoms: o.Symptoms}
+	s := &Server{token: []byte(o.Token), methods: make(map[string]method), grace: o.Grace, log: o.Log, symptoms: o.Symptoms, load: o.Load}
 	if s.log == nil {
 		s.log = telemetry.Discard()
 	}

@@ -106,7 +106,7 @@ func (a *api) dispatch(rec *recorder, r *http.Request) {
 	if r.Header[introspection.Header] != nil {
 		r = r.WithContext(introspection.Mark(r.Context()))
 	}
-	err := route.Handler(rec, r)
+	err := a.handle(route, rec, r)
 	if err != nil {
 		a.fail(rec, r, route, err)
 	}
@@ -114,6 +114,15 @@ func (a *api) dispatch(rec *recorder, r *http.Request) {
 	if route == &a.fallback && rec.status == http.StatusNotFound && (err != nil || route.Name == notFoundName) {
 		a.explainNoRoute(rec, r)
 	}
+}
+
+// handle calls the handler of a route, with a context by which the components' queues can refuse the request.
+func (a *api) handle(route *Route, rec *recorder, r *http.Request) error {
+	if route.Group == invokeGroup { // it calls no component
+		return route.Handler(rec, r)
+	}
+	request := a.o.Load.NewRequest(r.Context())
+	return request.End(route.Handler(rec, r.WithContext(request)))
 }
 
 func notFound(w http.ResponseWriter, r *http.Request) error {

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 )
 
@@ -116,7 +117,8 @@ func readInto(buf *bytes.Buffer, r *http.Request) error {
 	if n := r.ContentLength; n > 0 && n <= maxPooledBuffer {
 		buf.Grow(int(n) + bytes.MinRead) // room for the read that returns io.EOF
 	}
-	_, err := buf.ReadFrom(r.Body)
+	n, err := buf.ReadFrom(r.Body)
+	admission.AddBody(r.Context(), int(n))
 	return err
 }
 

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"strconv"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 )
 
 // fail writes, logs and counts an error. No other code does.
@@ -25,6 +27,9 @@ func (a *api) fail(w *recorder, r *http.Request, route *Route, err error) {
 	w.err = err
 	e := apierror.From(err)
 	status := a.report(r, route, e, err)
+	if e.Code == admission.Code {
+		w.Header().Set("Retry-After", strconv.Itoa(int(admission.RetryAfter(err).Seconds())))
+	}
 	body, err := json.Marshal(e)
 	if err != nil { // a detail cannot be encoded
 		body, _ = json.Marshal(&apierror.Error{Code: e.Code, Message: e.Message})

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -57,6 +58,8 @@ type Options struct {
 	Log *slog.Logger
 	// Symptoms records the requests that are refused. It may be nil.
 	Symptoms *diagnostics.Recorder
+	// Load learns of the requests that are refused because of overload. It may be nil.
+	Load *admission.Load
 	// Settings are in use until Apply replaces them.
 	Settings
 }

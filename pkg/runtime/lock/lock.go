@@ -78,7 +78,7 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (*store, err
 		return nil, err
 	}
 	const own = "lock" + component.KeySeparator // a state store can be in the same database
-	return &store{driver, own + prefix, outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name))}, nil
+	return &store{driver, own + prefix, outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name)).WithDriver(driver)}, nil
 }
 
 // TryLock takes the lock of a resource for the owner. It returns false if the lock is taken, also

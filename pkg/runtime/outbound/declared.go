@@ -18,10 +18,7 @@ type response interface {
 
 // callDeclared is Call with policies that the user has declared.
 func callDeclared[R any](ctx context.Context, t *Target, p *resiliency.Policies, operation int, f func(context.Context) (R, error)) (R, error) {
-	target := *t
-	if p.Timeout > 0 {
-		target.Timeout = p.Timeout
-	}
+	target := t.under(p)
 	if _, ok := any(*new(R)).(response); ok && target.Timeout > 0 {
 		f = untilResponse(target.Timeout, f)
 		target.Timeout = 0
@@ -60,7 +57,14 @@ func callDeclared[R any](ctx context.Context, t *Target, p *resiliency.Policies,
 	if p.Retry != nil {
 		policies = []resiliency.Policy{*p.Retry, builtIn}
 	}
-	err := resiliency.Do(ctx, policies[0], once, policies[1:]...)
+	err := resiliency.Do(ctx, policies[0], func(ctx context.Context) error {
+		err := once(ctx)
+		if t.hasRefused(err) {
+			final = err
+			return nil
+		}
+		return err
+	}, policies[1:]...)
 	if last != nil || final != nil {
 		return result, final
 	}

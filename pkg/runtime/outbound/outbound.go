@@ -1,6 +1,6 @@
 // Package outbound makes every call that leaves the sidecar: to a component, to the app or to another sidecar. It
-// applies the timeout and the retries of the call's target and counts the call, so that no building block can forget
-// them.
+// applies the queue, the timeout and the retries of the call's target and counts the call, so that no building block can
+// forget them.
 package outbound
 
 import (
@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/svid"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -28,7 +29,7 @@ var ErrTimeout = errors.New("no response")
 // Target is what the sidecar calls: a component, the app or other sidecars. The zero value is called once, without a
 // timeout. It is safe for concurrent use.
 type Target struct {
-	// Timeout is how long one attempt may take. 0 means no limit.
+	// Timeout is how long one attempt may take after it has left the component's queue. 0 means no limit.
 	Timeout time.Duration
 	// Retry is the retry policy for failed attempts.
 	Retry resiliency.Policy
@@ -54,6 +55,12 @@ type Target struct {
 	driver   bool         // a panic becomes an error, even without a timeout
 	identity *svid.Source // for a driver's authentication; may be nil
 	recorded recorded
+
+	queue *admission.Queue // nil unless the target is a component
+	// retries is the number of declared retries, and negative for no limit. Without any, a declared timeout includes a
+	// request's wait in the queue.
+	retries             int
+	timeoutIncludesWait bool
 }
 
 // ToComponent returns the target for a component. obeysContext is true if its driver returns when its context ends.
@@ -69,6 +76,7 @@ func ToComponent(rules *resiliency.Rules, spec resource.ResolvedComponent, obeys
 		Fault:    Inject(hooksOf(rules), testhooks.Site{Component: spec.Name}),
 		Secrets:  spec.Hider(),
 		recorded: recordedAs(rules, symptom.Component, spec.Name),
+		queue:    rules.Admission().Queue(spec.Name),
 	}
 }
 
@@ -127,7 +135,10 @@ func attempt[R any](ctx context.Context, t *Target, operation int, f func(contex
 		return f(ctx)
 	}
 	start := time.Now()
-	result, err := limit(ctx, start, t, f)
+	result, err := queued(ctx, start, t, f)
+	if t.hasRefused(err) { // the component has not failed, and its queue reports the refusal
+		return result, err
+	}
 	if t.Metrics != nil && !introspection.Marked(ctx) {
 		t.Metrics.Record(operation, start, err)
 	}
@@ -143,7 +154,7 @@ func limit[R any](ctx context.Context, start time.Time, t *Target, f func(contex
 	limited := ctx
 	if t.Timeout > 0 {
 		var cancel context.CancelFunc
-		limited, cancel = context.WithTimeout(ctx, t.Timeout)
+		limited, cancel = context.WithDeadline(ctx, start.Add(t.Timeout))
 		defer cancel()
 	}
 	if !t.IgnoresContext {

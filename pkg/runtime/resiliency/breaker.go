@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/settings/celexpr"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 )
 
 // Breaker stops the calls of a target that keeps failing. After a pause it lets some calls
@@ -119,6 +120,8 @@ var errNotCounted = errors.New("not counted")
 // policy matches is a failure. Any other response is a success, and any other error is not counted.
 func (p *Policies) ForBreaker(err error) error {
 	switch {
+	case errors.Is(err, admission.ErrBusy), errors.Is(err, admission.ErrOverloaded): // the target is not at fault
+		return errNotCounted
 	case err == nil || p.matching == nil || p.matching.Retryable == nil || p.matching.Retryable(err):
 		return err
 	case errors.As(err, new(StatusError)):

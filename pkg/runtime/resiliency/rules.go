@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/svid"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
@@ -38,6 +39,8 @@ type Rules struct {
 	// Symptoms gets the results of the calls of components and of the events of bindings. It may be nil. Set it before
 	// the rules are used.
 	Symptoms *diagnostics.Recorder
+	// Load has the queues of the components. It may be nil. Set it before the rules are used.
+	Load *admission.Load
 
 	log     *slog.Logger
 	metrics *metrics
@@ -119,6 +122,14 @@ type declared struct {
 // NewRules returns Rules without policies. The namespace is that of the app.
 func NewRules(namespace string, reg *telemetry.Metrics, log *slog.Logger) *Rules {
 	return &Rules{log: log, metrics: newMetrics(namespace, reg), breakers: make(map[breakerKey]*Breaker)}
+}
+
+// Admission returns Load, or nil for nil Rules.
+func (r *Rules) Admission() *admission.Load {
+	if r == nil {
+		return nil
+	}
+	return r.Load
 }
 
 // For returns the policies for the target, or nil if there are none.

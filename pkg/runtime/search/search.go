@@ -87,7 +87,7 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (*store, err
 	if err != nil {
 		return nil, err
 	}
-	s := &store{Driver: driver, name: spec.Name, target: outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name))}
+	s := &store{Driver: driver, name: spec.Name, target: outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name)).WithDriver(driver)}
 	s.target.Final = storeapi.Final
 	s.disposable = testhooks.Disposable(b.o.Hooks, spec)
 	return s, nil

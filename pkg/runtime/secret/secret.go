@@ -109,7 +109,7 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (*store, err
 	if !ok {
 		names = plainNames{}
 	}
-	return &store{driver, outbound.ToComponent(b.rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name)), names}, nil
+	return &store{driver, outbound.ToComponent(b.rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name)).WithDriver(driver), names}, nil
 }
 
 func (s *store) capabilities() []string {

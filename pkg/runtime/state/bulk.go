@@ -12,6 +12,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 )
@@ -87,7 +88,7 @@ func writeAll[R write](ctx context.Context, s *store, operation int, requests []
 			failed = append(failed, rest...)
 			errs = append(errs, err)
 		}
-		return !Unanswered(err) && ctx.Err() == nil
+		return !Unanswered(err) && !errors.Is(err, admission.ErrBusy) && ctx.Err() == nil
 	}
 	for _, round := range batch.Rounds(requests) {
 		if !batch.Each(batch.Cut(round, s.batches.Writes, s.batches.Bytes, sizeOf), s.batches.Parallel, sendPart) {

@@ -169,6 +169,9 @@ func (b *Block) transactAndPublish(ctx context.Context, s *store, operations []O
 	}
 	err = b.broker.MayPublish(a.Pubsub, a.Topic)
 	if err == nil {
+		err = s.target.CheckRoom(ctx)
+	}
+	if err == nil {
 		err = b.announce(ctx, s, &a)
 	}
 	if err != nil {

@@ -121,6 +121,7 @@ func (s *store) connect(ctx context.Context, spec component.Spec, log *slog.Logg
 		component.CloseFailed(s.driver)
 		return err
 	}
+	s.target.WithDriver(s.driver)
 	s.features = s.driver.Features()
 	if slices.Contains(s.features, contrib.FeatureTransactional) {
 		s.transactional, _ = s.driver.(contrib.TransactionalStore)

@@ -94,7 +94,7 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (*store, err
 	if err != nil {
 		return nil, err
 	}
-	target := outbound.ToComponent(b.rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name))
+	target := outbound.ToComponent(b.rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name)).WithDriver(driver)
 	target.Final = storeapi.Final
 	return &store{Driver: driver, name: spec.Name, target: target, disposable: testhooks.Disposable(b.hooks, spec)}, nil
 }

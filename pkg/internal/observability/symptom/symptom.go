@@ -68,6 +68,9 @@ const (
 	// HeldUp stands for the queued workflow instances that wait for the slot of a stalled or suspended one, which is the
 	// Instance. Its Reason is "workflow" or "ordering key", and says what the Name is.
 	HeldUp Kind = "held-up"
+	// Saturated stands for the component with the Name, which gets more calls than it can carry. Its Count is the number of
+	// refused calls, and 0 if work is only late.
+	Saturated Kind = "saturated"
 	// Mailbox stands for the calls of the actor type with the Name that wait for a turn which does not end.
 	Mailbox Kind = "mailbox"
 	// Unconsumed is an event of workflows that no step has taken.

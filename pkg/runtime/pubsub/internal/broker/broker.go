@@ -82,7 +82,7 @@ func Open(ctx context.Context, driver contrib.PubSub, spec component.Spec, o Opt
 		return nil, fmt.Errorf("open pub/sub component %s: %w", spec.LogName(), err)
 	}
 	br := &Broker{
-		PubSub: driver, Name: spec.Name, Type: spec.Type, PublishTarget: outbound.ToComponent(o.Rules, spec, o.ObeysContext, nil),
+		PubSub: driver, Name: spec.Name, Type: spec.Type, PublishTarget: outbound.ToComponent(o.Rules, spec, o.ObeysContext, nil).WithDriver(driver),
 		AppTarget: outbound.FromComponent(o.Rules, spec, nil), Secrets: spec.Hider(),
 		features: driver.Features(), Scopes: newScopes(spec, o.AppID), ConsumerID: Setting(properties, contrib.RuntimeConsumerIDKey),
 		AppID: o.AppID, Hooks: o.Hooks, observe: o.Observe, NATSURL: Setting(properties, "natsURL"),

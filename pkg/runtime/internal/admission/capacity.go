@@ -1,0 +1,112 @@
+package admission
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// Limited is implemented by a driver that knows how many calls it can have in flight, such as the size of its pool.
+type Limited interface {
+	// MaxInFlight is called for each call of the component, so it must be cheap and must not block. Its result may
+	// change at any time. 0 means that the number is unknown.
+	MaxInFlight() int
+}
+
+const (
+	// A call is slow if it uses more than slowShare of its timeout.
+	slowShare = 0.2
+	// fewCalls are so few calls in flight that they hardly wait for each other. Slow calls never cause a lower limit.
+	fewCalls = 4
+	// smoothing is the weight of the latest call in an average.
+	smoothing = 1.0 / 8
+)
+
+// latency notices that calls wait for each other in the driver or the server. That happens if a server is slower than
+// its driver assumes, or if the driver declares no limit.
+type latency struct {
+	// usual is the average duration of recent calls, and share the average share of their timeouts that they have used.
+	usual time.Duration
+	share float64
+	// unloaded is the duration of the latest call that began among few others, and got a response.
+	unloaded time.Duration
+	// lastQuick is when the latest call began that was not slow.
+	lastQuick time.Time
+	// target is how long calls should take while the server is congested, and otherwise 0.
+	target time.Duration
+}
+
+// observe notes the end of a call. isFull says that calls wait in the component's queue.
+func (l *latency) observe(s Slot, took time.Duration, responded, isFull bool) {
+	share := 0.0
+	if s.timeout > 0 {
+		share = float64(took) / float64(s.timeout)
+	}
+	overtaken := l.lastQuick.Sub(s.Start) > period
+	switch {
+	case share > slowShare && overtaken:
+		return // the server was quick for a later call, so this one had a cause of its own, such as a locked row
+	case share <= slowShare && responded && s.Start.After(l.lastQuick):
+		l.lastQuick = s.Start
+	}
+	if responded && s.inFlight <= fewCalls {
+		l.unloaded = took
+	}
+	l.usual += time.Duration(smoothing * float64(took-l.usual))
+	l.share += smoothing * (share - l.share)
+
+	isCongested := l.share > slowShare && l.usual > 2*l.unloaded && s.inFlight > fewCalls
+	// Calls may be quick only because of the limit, so it stays for as long as it holds calls back.
+	isLimiting := l.target > 0 && isFull
+	switch {
+	case !isCongested && !isLimiting:
+		l.target = 0
+	case s.timeout > 0:
+		l.target = max(s.timeout/2, 2*l.unloaded)
+	}
+}
+
+// limit returns how many calls may be in flight, by Little's law. For example, a congested server that responds to 40
+// calls a second gets 100 at a time, so that each takes 2.5 s of its 5 s.
+func (l *latency) limit(t *throughput) int {
+	if l.target == 0 {
+		return math.MaxInt
+	}
+	return max(fewCalls, int(t.perSecond()*l.target.Seconds()))
+}
+
+// period is the interval in which throughput is measured. It is also about the longest wait of a request under a
+// lasting overload.
+const period = 500 * time.Millisecond
+
+// throughput counts the responses of a component in each of the last periods.
+type throughput struct {
+	began  time.Time // the start of the current period
+	counts [8]int    // the current period first
+}
+
+func (t *throughput) advance(now time.Time) {
+	passed := int(min(now.Sub(t.began)/period, time.Duration(len(t.counts))))
+	if passed <= 0 {
+		return
+	}
+	copy(t.counts[passed:], t.counts[:])
+	clear(t.counts[:passed])
+	t.began = now.Add(-now.Sub(t.began) % period)
+}
+
+// best returns the most responses in one recent period, and at least 1. The estimate is optimistic on purpose: a short
+// pause of the server must not refuse requests that will succeed.
+func (t *throughput) best() int { return max(1, slices.Max(t.counts[:])) }
+
+// steady reports whether both of the last two complete periods had responses.
+func (t *throughput) steady() bool { return t.counts[1] > 0 && t.counts[2] > 0 }
+
+// perSecond returns the average over all recent periods.
+func (t *throughput) perSecond() float64 {
+	sum := 0
+	for _, n := range t.counts {
+		sum += n
+	}
+	return float64(sum) / (period.Seconds() * float64(len(t.counts)))
+}

@@ -1,0 +1,205 @@
+package outbound_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+)
+
+func TestOverloadDoesNotLowerThroughput(t *testing.T) {
+	for _, c := range []struct {
+		name             string
+		declared         int
+		policy, deadline time.Duration
+		leavesAfter      time.Duration
+	}{
+		{name: "the driver knows its limit", declared: 4},
+		{name: "the driver declares none"},
+		{name: "the server is slower than the pool", declared: 1000},
+		{name: "a declared timeout and a breaker", declared: 4, policy: time.Second},
+		{name: "callers have deadlines", declared: 4, deadline: time.Second},
+		{name: "callers have short deadlines", declared: 4, deadline: 400 * time.Millisecond},
+		{name: "callers leave without notice", declared: 4, leavesAfter: 2 * time.Second},
+		{name: "callers leave soon", declared: 4, leavesAfter: 500 * time.Millisecond},
+	} {
+		for _, factor := range []int{2, 10} {
+			t.Run(fmt.Sprintf("%s, %d times", c.name, factor), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					d := newDatabase(c.declared)
+					if c.policy > 0 {
+						d.declare(t, func(r *resource.Resiliency) {
+							r.Spec.Policies.Timeouts = map[string]resource.Duration{"DefaultTimeoutPolicy": resource.Duration(c.policy)}
+							r.Spec.Policies.CircuitBreakers = map[string]resource.CircuitBreaker{"DefaultCircuitBreakerPolicy": {}}
+						})
+					}
+					start := time.Now()
+					results := offer(t.Context(), 40*40*factor, time.Second/time.Duration(40*factor), func(ctx context.Context) error {
+						ctx, cancel := context.WithCancel(ctx)
+						defer cancel()
+						if c.leavesAfter > 0 {
+							time.AfterFunc(c.leavesAfter, cancel)
+						}
+						if c.deadline > 0 {
+							ctx, cancel = context.WithTimeout(ctx, c.deadline)
+							defer cancel()
+						}
+						return d.save(ctx)
+					})
+					assert.GreaterOrEqual(t, successes(results), 40*40*9/10, "90 % of the capacity")
+					assert.Less(t, time.Since(start), 45*time.Second, "no backlog is left")
+					for _, r := range results[len(results)/2:] {
+						if r.err != nil {
+							require.Equal(t, http.StatusTooManyRequests, apierror.From(r.err).HTTP, "%+v", r)
+							require.Less(t, r.took, 500*time.Millisecond, "a refusal is quick: %+v", r)
+						}
+					}
+					found := d.load.Symptoms(t.Context())
+					require.Len(t, found, 1)
+					assert.Equal(t, symptom.Subject{Kind: symptom.Saturated, Name: "orders"}, found[0].Subject)
+					time.Sleep(2 * time.Minute)
+					assert.Empty(t, d.load.Symptoms(t.Context()))
+				})
+			})
+		}
+	}
+}
+
+func TestBurstsThatFitTheTimeoutSucceed(t *testing.T) {
+	for name, c := range map[string]struct {
+		count    int
+		interval time.Duration
+		prepare  func(*testing.T, *database)
+	}{
+		"all at once":            {count: 196},
+		"twice the rate for 4 s": {count: 320, interval: time.Second / 80},
+		"during a pause of the server": {count: 4000, interval: time.Millisecond, prepare: func(_ *testing.T, d *database) {
+			d.duration.Store(int64(3 * time.Second))
+			time.AfterFunc(time.Second, func() { d.duration.Store(int64(time.Millisecond)) })
+		}},
+		"a slow server without a limit": {count: 3000, interval: 5 * time.Millisecond, prepare: func(_ *testing.T, d *database) {
+			d.workers, d.declared = make(chan struct{}, 3000), 0
+			d.duration.Store(int64(2 * time.Second))
+		}},
+		"a very slow server without a limit": {count: 3000, interval: 20 * time.Millisecond, prepare: func(_ *testing.T, d *database) {
+			d.workers, d.declared = make(chan struct{}, 3000), 0
+			d.duration.Store(int64(4 * time.Second))
+		}},
+		"with declared retries": {count: 500, prepare: func(t *testing.T, d *database) {
+			t.Helper()
+			d.declare(t, func(r *resource.Resiliency) {
+				r.Spec.Policies.Retries = map[string]resource.Retry{"DefaultRetryPolicy": {MaxRetries: new(2)}}
+			})
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newDatabase(4)
+				if c.prepare != nil {
+					c.prepare(t, d)
+				}
+				assert.Equal(t, c.count, successes(offer(t.Context(), c.count, c.interval, d.save)))
+			})
+		})
+	}
+}
+
+// Requests have several calls, in parallel and in turn, as bulk saves do.
+func TestRequestIsRefusedWholeOrNotAtAll(t *testing.T) {
+	for seed := range uint64(10) {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDatabase(4)
+			var number, acknowledged atomic.Int64
+			results := offer(t.Context(), 500, 30*time.Millisecond, func(ctx context.Context) error {
+				random := rand.New(rand.NewPCG(seed, uint64(number.Add(1))))
+				request := d.load.NewRequest(ctx)
+				var errs []error
+				for range 1 + random.IntN(2) {
+					for _, r := range offer(request, 1+random.IntN(3), time.Duration(random.IntN(50))*time.Millisecond, d.call) {
+						errs = append(errs, r.err)
+					}
+				}
+				err := request.End(errors.Join(errs...))
+				if err == nil {
+					acknowledged.Add(int64(len(errs)))
+				}
+				return err
+			})
+			require.Less(t, successes(results), len(results), "seed %d", seed)
+			require.Equal(t, acknowledged.Load(), d.begun.Load(), "seed %d", seed)
+		})
+	}
+}
+
+func TestStoredWorkWaitsAndLeavesAShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(4)
+		var group sync.WaitGroup
+		defer group.Wait()
+		group.Go(func() { assert.Equal(t, 2000, successes(offer(t.Context(), 2000, 0, d.call))) })
+		for _, r := range offer(t.Context(), 350, 100*time.Millisecond, d.save) {
+			require.NoError(t, r.err)
+			require.Less(t, r.took, 300*time.Millisecond)
+		}
+		found := d.load.Symptoms(t.Context())
+		require.Len(t, found, 1)
+		assert.Contains(t, found[0].Error, "work is late")
+	})
+}
+
+func TestFrozenServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(4)
+		d.duration.Store(int64(time.Hour))
+		for _, r := range offer(t.Context(), 100, 0, d.call) {
+			require.ErrorIs(t, r.err, outbound.ErrTimeout)
+			require.NotErrorIs(t, r.err, admission.ErrOverloaded, "an outage counts for a circuit breaker")
+			require.LessOrEqual(t, r.took, 10*time.Second)
+		}
+		held := 0
+		for _, r := range offer(t.Context(), 200, 20*time.Millisecond, func(ctx context.Context) error {
+			request := d.load.NewRequest(ctx)
+			admission.AddBody(request, 1<<20)
+			return request.End(d.call(request))
+		}) {
+			if r.took > 0 {
+				held++
+			}
+		}
+		assert.Equal(t, 31, held, "the bodies stay within 32 MiB")
+	})
+}
+
+func TestLockedRowDoesNotLimitOtherCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(0)
+		var group sync.WaitGroup
+		defer group.Wait()
+		group.Go(func() {
+			offer(t.Context(), 600, 50*time.Millisecond, func(ctx context.Context) error {
+				return outbound.Do(ctx, d.target, 0, func(ctx context.Context) error {
+					<-ctx.Done()
+					return ctx.Err()
+				})
+			})
+		})
+		for _, r := range offer(t.Context(), 60, 500*time.Millisecond, d.save) {
+			require.Equal(t, 100*time.Millisecond, r.took)
+		}
+	})
+}

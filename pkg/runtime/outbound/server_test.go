@@ -1,0 +1,109 @@
+package outbound_test
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+)
+
+// database is a component whose server works on a fixed number of calls at a time. Like a real server, it finishes a
+// call that it has begun, even if the caller has left.
+type database struct {
+	load     *admission.Load
+	rules    *resiliency.Rules
+	target   *outbound.Target
+	workers  chan struct{}
+	declared int
+
+	duration atomic.Int64
+	begun    atomic.Int64
+}
+
+// newDatabase returns a state store that carries 40 calls a second. Its driver declares the given limit.
+func newDatabase(declared int) *database {
+	d := &database{load: admission.NewLoad(0, telemetry.Discard()), workers: make(chan struct{}, 4), declared: declared}
+	d.duration.Store(int64(100 * time.Millisecond))
+	d.rules = resiliency.NewRules("", telemetry.NewMetrics("shop"), telemetry.Discard())
+	d.rules.Load = d.load
+	d.target = outbound.ToComponent(d.rules, resource.ResolvedComponent{Name: "orders", Type: "state.postgresql"}, true, nil).WithDriver(d)
+	return d
+}
+
+func (d *database) MaxInFlight() int { return d.declared }
+
+// declare applies policies to all targets.
+func (d *database) declare(t *testing.T, edit func(*resource.Resiliency)) {
+	t.Helper()
+	policies := new(resource.Resiliency)
+	edit(policies)
+	require.NoError(t, d.rules.Apply(t.Context(), &resource.Settings{Resources: []resource.Resource{policies}}))
+}
+
+// call makes one call. Unless ctx is that of a request, the call is stored work.
+func (d *database) call(ctx context.Context) error {
+	return outbound.Do(ctx, d.target, 0, func(ctx context.Context) error {
+		select {
+		case d.workers <- struct{}{}:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		d.begun.Add(1)
+		done := make(chan struct{})
+		time.AfterFunc(time.Duration(d.duration.Load()), func() {
+			<-d.workers
+			close(done)
+		})
+		select {
+		case <-done:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	})
+}
+
+// save is a request of the API with one call.
+func (d *database) save(ctx context.Context) error {
+	request := d.load.NewRequest(ctx)
+	return request.End(d.call(request))
+}
+
+type result struct {
+	sent, took time.Duration
+	err        error
+}
+
+// offer starts a request after each interval, whether or not the earlier ones have ended.
+func offer(ctx context.Context, count int, interval time.Duration, request func(context.Context) error) []result {
+	results, start := make([]result, count), time.Now()
+	var group sync.WaitGroup
+	for i := range results {
+		group.Go(func() {
+			sent := time.Now()
+			err := request(ctx)
+			results[i] = result{sent.Sub(start), time.Since(sent), err}
+		})
+		time.Sleep(interval)
+	}
+	group.Wait()
+	return results
+}
+
+func successes(results []result) (n int) {
+	for _, r := range results {
+		if r.err == nil {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,111 @@
+package outbound_test
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// fire runs count handlers that are due together in one window, as the sidecar does with reminders.
+func (d *database) fire(ctx context.Context, count int, handler func(context.Context) error) []result {
+	window := d.load.NewWindow()
+	return offer(ctx, count, 0, func(ctx context.Context) error {
+		return window.Run(ctx, context.Canceled, func() error {
+			overload := d.load.Watch()
+			if handler(ctx) != nil {
+				return overload.Excuse(errors.New("the app responds with 500"))
+			}
+			return nil
+		})
+	})
+}
+
+func TestHandlersSlowDownToWhatTheStoreCarries(t *testing.T) {
+	for name, c := range map[string]struct {
+		declared, saves int
+		thinks          time.Duration
+	}{
+		"one save each":            {declared: 4, saves: 1},
+		"ten saves each":           {declared: 4, saves: 10},
+		"the driver declares none": {saves: 1},
+		"slow handlers that save":  {declared: 4, saves: 1, thinks: 2 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newDatabase(c.declared)
+				var group sync.WaitGroup
+				defer group.Wait()
+				group.Go(func() {
+					if c.thinks > 0 { // the window learns only from the first saves that these handlers need the store
+						time.Sleep(20 * time.Second)
+					}
+					for _, r := range offer(t.Context(), 50, time.Second, d.save) {
+						assert.NoError(t, r.err)
+						assert.Less(t, r.took, 1500*time.Millisecond, "an unrelated request after %s", r.sent)
+					}
+				})
+				start := time.Now()
+				results := d.fire(t.Context(), 3000/c.saves, func(ctx context.Context) (err error) {
+					time.Sleep(c.thinks)
+					for i := 0; i < c.saves && err == nil; i++ {
+						err = d.save(ctx)
+					}
+					return err
+				})
+				assert.Len(t, results, successes(results))
+				assert.Less(t, time.Since(start), 90*time.Second, "the store needs 76 s")
+			})
+		})
+	}
+}
+
+func TestSlowHandlersWithoutAStoreAllRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, r := range newDatabase(4).fire(t.Context(), 3000, func(context.Context) error {
+			time.Sleep(time.Minute)
+			return nil
+		}) {
+			require.Less(t, r.took, time.Minute+time.Second)
+		}
+	})
+}
+
+func TestHandlersBesideAnOverloadOfTheAPI(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(4)
+		var group sync.WaitGroup
+		defer group.Wait()
+		group.Go(func() { offer(t.Context(), 12000, 5*time.Millisecond, d.save) })
+		time.Sleep(10 * time.Second)
+		group.Go(func() {
+			var attempts atomic.Int64
+			assert.Equal(t, 200, successes(d.fire(t.Context(), 200, func(ctx context.Context) error {
+				attempts.Add(1)
+				return d.save(ctx)
+			})), "a refused save uses up no retry")
+			assert.Greater(t, attempts.Load(), int64(200))
+		})
+		start := time.Now()
+		d.fire(t.Context(), 2000, func(context.Context) error {
+			time.Sleep(time.Second)
+			return nil
+		})
+		assert.Less(t, time.Since(start), 15*time.Second, "handlers that need no store are not slowed down to its pace")
+	})
+}
+
+func TestFailureWithoutOverloadCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(4)
+		results := d.fire(t.Context(), 500, func(ctx context.Context) error { return errors.Join(d.save(ctx), errors.New("no such customer")) })
+		assert.Zero(t, successes(results))
+		assert.EqualValues(t, 500, d.begun.Load())
+	})
+}
