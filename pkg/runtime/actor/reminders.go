@@ -20,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
@@ -159,7 +160,7 @@ func (b *Block) allReminders(ctx context.Context, o reminderOperation, actorType
 	return b.o.Scheduler.ReminderMetadata(actorType, only), nil
 }
 
-// fullDelay is how long a firing that was rejected with host.ErrFull is held before it is returned to the scheduler.
+// fullDelay is how long a firing for which its host had no room is held before it is returned to the scheduler.
 // Returning it ends a stream to the scheduler, so without a delay it would hold up the other firings.
 const fullDelay = 2 * time.Second
 
@@ -178,12 +179,13 @@ func (b *Block) fireReminder(ctx context.Context, firing *schedulerv1.WatchJobsR
 	reminder := &internalsv1.Reminder{ActorType: actor.Type, ActorId: actor.ID, Name: name, Data: firing.GetData()}
 	schedulerext.SetStamp(reminder, schedulerext.StampOf(firing))
 	err := b.fire(ctx, host.Call{Actor: actor, Reminder: reminder})
-	if errors.Is(err, host.ErrFull) {
+	if isAny(err, host.ErrFull, admission.ErrBusy, admission.ErrOverloaded) {
 		b.log.Warn("a firing of a reminder waits for room", "actor", actor.String(), "name", name, "error", err)
 		backoff.Sleep(ctx, fullDelay)
 	}
 	for _, away := range []error{
 		host.ErrNotRun, host.ErrMoved, host.ErrCutOff, host.ErrFull, placementclient.ErrNoPlacement, placementclient.ErrMoving, placementclient.ErrNoHost,
+		admission.ErrBusy, admission.ErrOverloaded,
 	} {
 		if errors.Is(err, away) {
 			b.log.Debug("a firing of a reminder goes back to the scheduler", "actor", actor.String(), "name", name, "error", err)

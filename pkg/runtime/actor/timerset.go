@@ -22,6 +22,9 @@ const (
 	maxTimerBytes = 256 << 20
 )
 
+// maxFiringTimers is how many timers of one actor type fire at the same time. The others wait without a goroutine.
+const maxFiringTimers = 4096
+
 // timer is a registered timer.
 type timer struct {
 	actor  Ref
@@ -59,10 +62,15 @@ type timers struct {
 	all          map[Ref]map[string]*timer
 	byType       map[string]int
 	count, bytes int
+	// firing counts the goroutines that fire the timers of each actor type, and overdue has the timers that wait for one.
+	firing  map[string]int
+	overdue map[string][]*timer
 }
 
 func newTimers(c clock.WithDelayedExecution, fire func(context.Context, *timer)) *timers {
 	ts := &timers{clock: c, fire: fire, maxCount: maxTimers, maxBytes: maxTimerBytes, all: make(map[Ref]map[string]*timer), byType: make(map[string]int)}
+	ts.firing = make(map[string]int)
+	ts.overdue = make(map[string][]*timer)
 	ts.ctx, ts.cancel = context.WithCancel(context.Background())
 	return ts
 }
@@ -96,7 +104,7 @@ func (ts *timers) add(t *timer) error {
 func (ts *timers) arm(t *timer, at time.Time, done uint32) {
 	t.due, t.done = at, done
 	// A fake clock calls the function with its own lock held, and only when it is moved.
-	start := func() { go ts.run(t, at, done) }
+	start := func() { go ts.run(t) }
 	if wait := at.Sub(ts.clock.Now()); wait > 0 {
 		t.alarm = ts.clock.AfterFunc(wait, start)
 	} else {
@@ -104,22 +112,39 @@ func (ts *timers) arm(t *timer, at time.Time, done uint32) {
 	}
 }
 
-func (ts *timers) run(t *timer, at time.Time, done uint32) {
+// run fires a timer that is due, and then those of its actor type that are overdue.
+func (ts *timers) run(t *timer) {
+	actorType := t.actor.Type
 	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.overdue[actorType] = append(ts.overdue[actorType], t)
+	if ts.firing[actorType] == maxFiringTimers {
+		return
+	}
+	ts.firing[actorType]++
+	for len(ts.overdue[actorType]) > 0 {
+		next := ts.overdue[actorType][0]
+		ts.overdue[actorType] = ts.overdue[actorType][1:]
+		ts.fireAndRearm(next)
+	}
+	delete(ts.overdue, actorType)
+	if ts.firing[actorType]--; ts.firing[actorType] == 0 {
+		delete(ts.firing, actorType)
+	}
+}
+
+// fireAndRearm fires a timer, unless it has ended. The caller holds mu, which is released during the firing.
+func (ts *timers) fireAndRearm(t *timer) {
 	if t.ended.Load() || ts.ctx.Err() != nil {
-		ts.mu.Unlock()
 		return
 	}
 	ts.running.Add(1)
-	ts.mu.Unlock()
 	defer ts.running.Done()
-
+	ts.mu.Unlock()
 	ts.fire(ts.ctx, t)
-
 	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	if next, ok := t.plan.NextAfter(at, ts.clock.Now(), done+1); ok && !t.ended.Load() {
-		ts.arm(t, next, done+1)
+	if next, ok := t.plan.NextAfter(t.due, ts.clock.Now(), t.done+1); ok && !t.ended.Load() {
+		ts.arm(t, next, t.done+1)
 	} else {
 		ts.end(t)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventmetadata"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
@@ -76,6 +77,7 @@ func (b *Block) keepReading(ctx context.Context, name string, in *binding) {
 // read subscribes with the driver. It returns when the context has ended and the app has responded to the running events.
 func (b *Block) read(ctx context.Context, name string, in *binding, state *receiving.Status) {
 	r := &receiver{block: b, name: name, in: in, running: make(chan struct{}, maxEvents), waitingLog: rate.Sometimes{Interval: time.Minute}}
+	r.window = b.o.Rules.Admission().NewWindow()
 	// An app that never responds must not block a new version of the component. When the
 	// sidecar ends, it notices such an app itself after the grace period.
 	eventCtx, cut := context.WithCancel(context.WithoutCancel(ctx))
@@ -112,6 +114,7 @@ type receiver struct {
 	in      *binding
 	running chan struct{} // one value for each event
 	events  component.Events
+	window  *admission.Window
 	// waitingLog keeps an outage of the app from filling the log.
 	waitingLog rate.Sometimes
 }
@@ -164,13 +167,24 @@ func (r *receiver) deliver(ctx, eventCtx context.Context, event *contrib.ReadRes
 	return nil, ctx.Err()
 }
 
-// callApp calls send for the pod's app. An event that cannot reach the app waits for it, because brokers count each
-// failure, and some give an event up after ten. The events of a timer would only pile up.
+// callApp calls send for the pod's app. An event that cannot reach the app, or fails during an overload, waits and is sent
+// again, because brokers count each failure, and some give an event up after ten. The events of a timer would only pile
+// up.
 func (r *receiver) callApp(ctx, eventCtx context.Context, send func(context.Context) ([]byte, error)) ([]byte, error) {
 	for attempt := 1; ; attempt++ {
-		response, err := outbound.Call(eventCtx, r.in.events, 0, send)
+		pass, err := r.window.Enter(ctx)
+		if err != nil {
+			return nil, err
+		}
+		response, err := outbound.Call(eventCtx, r.in.events, 0, func(ctx context.Context) ([]byte, error) {
+			overload := r.block.o.Rules.Admission().Watch()
+			response, err := send(ctx)
+			return response, overload.Excuse(err)
+		})
+		pass.Leave(err != nil)
 		unseen := app.NotSent(err) || errors.Is(err, resiliency.ErrRefused)
-		if !unseen || r.in.spec.Type == cronType {
+		overloaded := err != nil && pass.Overloaded() // during any of the declared attempts
+		if !unseen && !overloaded || r.in.spec.Type == cronType {
 			return response, err
 		}
 		r.waitingLog.Do(func() { r.block.log.Warn("events wait for the app", "component", r.name, "error", err) })

@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
@@ -53,6 +54,8 @@ type Options struct {
 	Test *testapi.Mode
 	// Symptoms gets what fails. It may be nil.
 	Symptoms *diagnostics.Recorder
+	// Load slows the firings down to what the components carry. It may be nil.
+	Load *admission.Load
 }
 
 // Block is the jobs API of one app. Its errors are of the type *apierror.Error.
@@ -61,6 +64,7 @@ type Block struct {
 	log      *slog.Logger
 	spelling *nearmiss.Checker
 	metrics  *metrics
+	window   *admission.Window
 	onJob    *app.Renamed[*runtimev1.JobEventRequest, runtimev1.JobEventResponse]
 	// warnNoPort logs only at its first call.
 	warnNoPort  func()
@@ -83,7 +87,7 @@ func New(o Options) *Block {
 	o.Hooks = testhooks.Or(o.Hooks, o.Test)
 	log := telemetry.Scope(o.Log, "dapr.runtime.jobs")
 	b := &Block{
-		o: o, log: log, metrics: newMetrics(o.Metrics, o.Namespace), warnWaiting: rate.Sometimes{Interval: time.Minute},
+		o: o, log: log, window: o.Load.NewWindow(), metrics: newMetrics(o.Metrics, o.Namespace), warnWaiting: rate.Sometimes{Interval: time.Minute},
 		onJob: app.NewRenamed[*runtimev1.JobEventRequest, runtimev1.JobEventResponse](
 			runtimev1.AppCallback_OnJobEvent_FullMethodName, runtimev1.AppCallbackAlpha_OnJobEventAlpha1_FullMethodName),
 		spelling:   nearmiss.New(log, nearmiss.Names{Of: "the data of a job", Exact: []string{workflowKey}}),

@@ -26,6 +26,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -41,6 +42,9 @@ var errNoHandler = errors.New("the app has no handler for it")
 
 // errWithdrawn ends a firing whose job was deleted or replaced while the firing waited for the app.
 var errWithdrawn = errors.New("the job was deleted or replaced")
+
+// confirmAfter is how long a firing may wait for room before the scheduler must confirm that its job still exists.
+const confirmAfter = 100 * time.Millisecond
 
 // checkTimeout limits how long a firing waits for the scheduler to confirm its job.
 const checkTimeout = 2 * time.Second
@@ -63,7 +67,7 @@ func (b *Block) Receive(ctx context.Context) {
 		present, absent := context.WithCancel(ctx)
 		b.receiving.Go(func() {
 			b.o.Scheduler.ReceiveJobs(present, func(ctx context.Context, firing *schedulerv1.WatchJobsResponse) error {
-				err := b.fire(ctx, firing)
+				err := b.fireWhenRoom(ctx, present, firing)
 				if errors.Is(err, schedulerclient.ErrNotDelivered) {
 					absent()
 				}
@@ -81,6 +85,21 @@ func (b *Block) Receive(ctx context.Context) {
 	}
 }
 
+// fireWhenRoom passes a firing to the app when the components have room for its work, and again if it fails during an
+// overload. A firing that still waits when receiving ends goes back to the scheduler.
+func (b *Block) fireWhenRoom(ctx, receiving context.Context, firing *schedulerv1.WatchJobsResponse) error {
+	waiting, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(receiving, cancel)()
+	arrived := time.Now()
+	return b.window.Run(waiting, schedulerclient.ErrNotDelivered, func() error {
+		if time.Since(arrived) > confirmAfter && errors.Is(b.confirm(ctx, firing), errWithdrawn) {
+			return nil
+		}
+		return b.fire(ctx, firing)
+	})
+}
+
 // fire passes one firing to the app.
 func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse) error {
 	name, start := firing.GetName(), time.Now()
@@ -94,6 +113,7 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 	attempt := func(ctx context.Context) error {
 		return send(app.WithCheck(ctx, func() error { return b.confirm(ctx, firing) }), name, firing.GetData(), link)
 	}
+	overload := b.o.Load.Watch()
 	err := b.deliver(ctx, name, func(ctx context.Context) error { return outbound.Do(ctx, &target, 0, attempt) })
 	if errors.Is(err, errWithdrawn) {
 		tracing.End(span, nil)
@@ -113,6 +133,11 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 		b.log.Warn(fmt.Sprintf("a firing of the job %q is dropped, because %v", name, err))
 		b.recordDrop(name, err)
 		return nil
+	case err != nil && overload.Overloaded():
+		b.warnWaiting.Do(func() {
+			b.log.Warn(fmt.Sprintf("the job %q has failed during an overload, so it runs again: %v", name, err))
+		})
+		err = admission.Excused(err)
 	case err != nil:
 		b.log.Warn(fmt.Sprintf("the job %q has failed, so its failure policy applies: %v", name, err))
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -90,7 +91,7 @@ func (b *Block) startWorkflow(ctx context.Context, firing *schedulerv1.WatchJobs
 	if err != nil && ctx.Err() != nil {
 		return schedulerclient.ErrNotDelivered
 	}
-	if errors.Is(err, eventtarget.ErrUnavailable) {
+	if errors.Is(err, eventtarget.ErrUnavailable) || admission.IsBusy(err) {
 		b.warnWaiting.Do(func() { b.log.Warn(fmt.Sprintf("a firing of the job %q waits, because %v", name, err)) })
 		b.record(name, err)
 		backoff.Sleep(ctx, unavailableBackoff)

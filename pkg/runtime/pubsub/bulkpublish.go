@@ -7,6 +7,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/pubsub"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/delayed"
 )
@@ -63,6 +64,9 @@ func (b *Block) BulkPublish(ctx context.Context, pubsub, topic string, entries [
 	}
 	start := time.Now()
 	failed = append(failed, br.SendInBatches(ctx, topic, messages)...)
+	if n := len(failed); n > 0 && errors.Is(failed[n-1].Err, admission.ErrBusy) { // a queue refuses all calls of a request or none
+		return nil, failed[n-1].Err
+	}
 	for i, err := range b.delayed.StoreAll(ctx, br, stored) {
 		if err != nil {
 			failed = append(failed, Failure{ID: stored[i].EntryID, Err: errDelay(stored[i], err)})

@@ -154,7 +154,7 @@ func New(o Options) *Block {
 	b.delivery = delivery.NewManager(delivery.Options{
 		App: o.App, Targets: o.Targets, Sessions: o.Sessions, Subscriptions: b.subscriptions, Listing: b.listing,
 		AppConcurrency: o.AppConcurrency, Limiter: o.Limiter, Grace: o.Grace, AfterGrace: o.AfterGrace,
-		Report: reporter, Tap: &b.watchers, Hooks: o.Hooks,
+		Report: reporter, Tap: &b.watchers, Hooks: o.Hooks, Load: o.Rules.Admission(),
 	})
 	b.delayed = delayed.NewPublisher(delayed.Options{
 		AppID: o.AppID, Namespace: o.Namespace, Scheduler: o.Scheduler, WhyNoScheduler: o.WhyNoScheduler,

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 )
 
 // Call wraps these errors, also if they come from another sidecar of this project.
@@ -73,6 +74,8 @@ var kinds = []struct {
 	{ErrFull, "ACTOR_FULL", codes.ResourceExhausted, false},
 	{ErrCutOff, "ACTOR_CUT_OFF", codes.Internal, false},
 	{ErrNotRun, "ACTOR_NOT_RUN", codes.Unavailable, false},
+	{admission.ErrBusy, admission.Code, codes.ResourceExhausted, false},
+	{admission.ErrOverloaded, "ACTOR_OVERLOADED", codes.Internal, false},
 }
 
 func isFinal(err error) bool {

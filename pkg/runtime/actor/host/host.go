@@ -152,6 +152,8 @@ type Host struct {
 	secrets                 secrets
 	caller, callerNamespace []string // the values of headers
 	turnPrefix              string   // makes the names of turns unique among sidecars
+	// windows has the *admission.Window for the firings of each hosted type.
+	windows sync.Map
 
 	background context.Context //nolint:containedctx // of deactivations; ends with Close
 	stop       context.CancelFunc

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"time"
 
@@ -168,10 +167,7 @@ func (r *route) attempt(ctx context.Context) (*app.Response, error) {
 		}
 		return resp, err
 	}
-	// The handler may change its call, which a later attempt must not see.
-	own, request := *c, *c.Request
-	own.Request, request.Header = &request, maps.Clone(request.Header)
-	return h.run(ctx, &own)
+	return h.run(ctx, c.clone())
 }
 
 // locate returns the host of a call's actor.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -27,6 +28,14 @@ func (h *Host) run(ctx context.Context, c *Call) (*app.Response, error) {
 	if handler := h.concurrent(c.Type); handler != nil {
 		return h.runAtOnce(ctx, handler, c)
 	}
+	if c.Reminder != nil && !reservedactor.Is(c.Type) {
+		return h.runFiring(ctx, c)
+	}
+	return h.runTurn(ctx, c)
+}
+
+// runTurn waits for the actor's mailbox, and then calls its handler.
+func (h *Host) runTurn(ctx context.Context, c *Call) (*app.Response, error) {
 	header := c.Request.Header
 	if get(header, ReentrancyHeader) != "" {
 		if resp, err := h.reenterPredecessor(ctx, c); !errors.Is(err, ErrMoved) {
@@ -63,6 +72,7 @@ func (h *Host) run(ctx context.Context, c *Call) (*app.Response, error) {
 	header[ActivationHeader] = []string{h.turnName(c.Actor, t.in.instance.first)}
 	announce(header, t.name)
 	t.sent = true
+	overload := h.o.Rules.Admission().Watch()
 	resp, err := h.perform(own, t.handler, c)
 	switch {
 	case err == nil:
@@ -83,7 +93,10 @@ func (h *Host) run(ctx context.Context, c *Call) (*app.Response, error) {
 	if errors.Is(err, outbound.ErrTimeout) {
 		err = h.withSuspicion(t, err)
 	}
-	return nil, err
+	if isFinal(err) {
+		return nil, err
+	}
+	return nil, overload.Excuse(err)
 }
 
 // mayContinue returns nil while running turns may go on: with valid tables, or after a planned shutdown of placement.

@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
@@ -124,14 +125,20 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) out
 		if err := e.acquireSlot(eventCtx); err != nil {
 			return outcome{}
 		}
+		pass, err := c.pace.Enter(eventCtx)
+		if err != nil {
+			return outcome{}
+		}
 		s := c.current.Load()
 		start := time.Now()
 		if c.hooks.discardsEvents() {
+			pass.Leave(true)
 			return outcome{action: discard}
 		}
 		retries := e.recipient.slots(c).retries
 		retries.begin(e.retryID(retries, failures))
-		err := e.recordedAttempt(ctx, s)
+		err = e.recordedAttempt(ctx, s)
+		pass.Leave(err != nil)
 		e.releasePermits()
 		if c.batcher != nil {
 			c.batcher.stopWaitingFor(e.Arrival)
@@ -233,15 +240,27 @@ func (e *event) attempt(ctx context.Context, s *subscription.Subscription) (err 
 		c.batcher.stopWaitingFor(e.Arrival)
 	}
 	policies.Fault = c.hooks.beforeCall(e)
-	return outbound.Do(callCtx, policies, 0, send)
+	overload := c.manager.o.Load.Watch()
+	return outbound.Do(callCtx, policies, 0, func(ctx context.Context) error {
+		err := send(ctx)
+		if err == nil || concernsOnlyTheEvent(err) || AppUnavailable(err) {
+			return err
+		}
+		return overload.Excuse(err)
+	})
 }
 
 // waitForApp waits after an attempt that has not reached the app, actor or workflow. The event usually keeps its
 // concurrency slot, so that the consumer stops reading events that could not be delivered either.
 //
 // An event for an unavailable actor or workflow frees its slot if the subscription has other routes, or if only that
-// one instance is blocked, because later events may then succeed.
+// one instance is blocked, because later events may then succeed. So does an event that has failed during an overload.
 func (e *event) waitForApp(ctx context.Context, err error) {
+	if !AppUnavailable(err) {
+		e.releaseSlot(true)
+		e.recipient.waitInOutage(ctx, e, err)
+		return
+	}
 	if errors.Is(err, eventtarget.ErrUnavailable) {
 		e.consumer.tracker.setOutage(e, err)
 		if len(e.consumer.current.Load().RouteTable) > 1 || errors.Is(err, eventtarget.ErrBlocked) {
@@ -332,6 +351,8 @@ func (e *event) logRetry(f failure) {
 		e.warn("event is sent again, but will fail until the Subscription changes: correct its rule, or give it a deadLetterTopic", "error", err)
 	case errors.Is(err, eventtarget.ErrUnavailable):
 		e.warn("event waits for its target", "error", err)
+	case errors.Is(err, admission.ErrOverloaded):
+		e.warn("event has failed during an overload, so it is sent again without using up a retry", "error", err)
 	case errors.Is(err, outbound.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
 		e.warn("event is sent again, because the app has not responded in time: raise the declared timeout, or the limit of the component, such as processingTimeout for Redis")
 	default:

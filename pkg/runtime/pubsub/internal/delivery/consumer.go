@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
@@ -39,6 +40,9 @@ type Consumer struct {
 	current atomic.Pointer[subscription.Subscription]
 
 	slots *slots
+	// pace holds events back while the app's requests wait for a component. It is nil with bulkSubscribe, where it would
+	// keep the batches from filling.
+	pace *admission.Window
 	// limits has the subscription's rate and maxConcurrent, which all replicas share.
 	limits atomic.Pointer[limitSet]
 	queues targetQueues
@@ -86,6 +90,9 @@ func (m *Manager) NewConsumer(br *broker.Broker, s *subscription.Subscription, s
 		manager: m, report: m.o.Report, broker: br, topic: s.Topic, send: send, slots: newSlots(1, 1),
 		memory:    semaphore.NewWeighted(maxHeldBytes),
 		warnLimit: rate.NewLimiter(1, 100), blockedLog: rate.Sometimes{Interval: time.Minute}, Replaying: semaphore.NewWeighted(1),
+	}
+	if !s.BulkSubscribe.Enabled {
+		c.pace = m.o.Load.NewWindow()
 	}
 	c.switchTo(s)
 	c.hooks = newDeliveryHooks(c)

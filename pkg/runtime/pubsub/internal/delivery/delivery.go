@@ -13,6 +13,7 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/discovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
@@ -43,6 +44,9 @@ type Options struct {
 	Limiter        *limiter.Limiter
 	Grace          time.Duration
 	AfterGrace     func(grace time.Duration, cut func())
+
+	// Load slows deliveries down to what the components carry. It may be nil.
+	Load *admission.Load
 
 	Report *report.Reporter
 	Tap    Tap

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
@@ -55,8 +56,8 @@ const (
 	deadLetter
 	// reject lets the broker move the event to its own dead-letter queue, or drop it.
 	reject
-	// waitForApp keeps the event in the sidecar until the unavailable app, actor or workflow is back. The wait uses up
-	// no retry.
+	// waitForApp keeps the event in the sidecar until the unavailable app, actor or workflow is back, or an overload
+	// has passed. The wait uses up no retry.
 	waitForApp
 	// keep keeps the event in the sidecar, which redelivers it after a backoff delay.
 	keep
@@ -74,7 +75,7 @@ const (
 func decide(f failure) (next action, declared bool) {
 	unwanted := eventdrop.ReasonOf(f.err) != ""
 	switch {
-	case AppUnavailable(f.err):
+	case AppUnavailable(f.err), errors.Is(f.err, admission.ErrOverloaded):
 		return waitForApp, false
 	case unwanted && f.fromDeadLetterTopic, errors.Is(f.err, eventtarget.ErrRunning):
 		// An unwanted event from the dead-letter topic is dropped, because as a dead letter it would come back without

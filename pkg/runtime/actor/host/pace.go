@@ -1,0 +1,35 @@
+package host
+
+import (
+	"context"
+	"maps"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+)
+
+// runFiring runs the turn of a reminder or a timer when the components have room for its work. The actor's host does
+// that, and not the sidecar that got the firing, because the turn uses the host's queues. A firing that fails during an
+// overload runs again here, so its failure policy does not see that failure.
+func (h *Host) runFiring(ctx context.Context, c *Call) (resp *app.Response, err error) {
+	err = h.windowOf(c.Type).Run(ctx, ErrNotRun, func() (err error) {
+		resp, err = h.runTurn(ctx, c.clone())
+		return err
+	})
+	return resp, err
+}
+
+func (h *Host) windowOf(actorType string) *admission.Window {
+	window, ok := h.windows.Load(actorType)
+	if !ok {
+		window, _ = h.windows.LoadOrStore(actorType, h.o.Rules.Admission().NewWindow())
+	}
+	return window.(*admission.Window)
+}
+
+// clone returns a copy for one attempt. The handler may change its call, which a later attempt must not see.
+func (c *Call) clone() *Call {
+	own, request := *c, *c.Request
+	own.Request, request.Header = &request, maps.Clone(request.Header)
+	return &own
+}
