@@ -60,6 +60,7 @@ func (s *Sidecar) newServers() (*servers, error) {
 	api := public
 	api.Public, api.Fallback, api.Origins, api.Token = false, s.invoke.Fallback, o.AllowedOrigins, o.APIToken
 	api.Symptoms = s.symptoms
+	api.Load = s.admission
 	api.RefuseWebsites = o.SameUserOnly && o.UnixDomainSocket == "" // browsers do not use sockets
 	if s.o.transfer {
 		api.Fallback = nil
@@ -69,7 +70,7 @@ func (s *Sidecar) newServers() (*servers, error) {
 	rpc := grpcapi.Options{
 		Methods: methods(s.blocks), Services: services(s.blocks), Unknown: s.invoke.ProxyFromApp, Token: o.APIToken,
 		MaxMessage: o.messageLimit(), ExplainLimit: true, MaxHeader: int(o.ReadBufferSize) + moreHeader, Grace: o.GracefulShutdown,
-		Log: telemetry.Scope(s.base, "dapr.runtime.grpc.api"), Symptoms: s.symptoms,
+		Log: telemetry.Scope(s.base, "dapr.runtime.grpc.api"), Symptoms: s.symptoms, Load: s.admission,
 		Extra: []grpc.ServerOption{
 			grpc.ForceServerCodecV2(peer.Codec()), // to pass on calls of services of apps
 			grpc.ChainStreamInterceptor(s.gateSubscriptions),

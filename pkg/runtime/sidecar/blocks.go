@@ -20,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
@@ -53,8 +54,12 @@ var (
 // newBlocks lists the building blocks. A new block is one line here.
 func (s *Sidecar) newBlocks() []block.Block {
 	hooks := testhooks.Of(s.test)
+	s.admission = admission.NewLoad(s.o.memoryLimit, s.log)
+	s.metrics.MustRegister(s.admission)
+	s.symptoms.AddSource(s.admission.Symptoms)
 	rules := resiliency.NewRules(s.o.Namespace, s.metrics, telemetry.Scope(s.base, "dapr.runtime.resiliency"))
 	rules.Hooks = hooks
+	rules.Load = s.admission
 	rules.Symptoms = s.symptoms
 	rules.Identity = s.identity.forDrivers()
 	s.tracer = tracing.New(tracing.Options{
@@ -126,7 +131,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		s.workflows,
 		jobs.New(jobs.Options{
 			Scheduler: s.scheduler, WhyNoScheduler: s.o.whyNoScheduler(), AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app,
-			Symptoms: s.symptoms, Names: workflows,
+			Symptoms: s.symptoms, Names: workflows, Load: s.admission,
 			Workflows: &s.targets, Sessions: s.sessions, Tracer: s.tracer, Log: s.base, Metrics: s.metrics, Hooks: hooks,
 		}),
 		files,

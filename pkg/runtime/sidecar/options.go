@@ -155,6 +155,8 @@ type Options struct {
 	logs logoutput.Flags
 	// transfer makes a transfer sidecar.
 	transfer bool
+	// memoryLimit is how many bytes the sidecar may use, or 0 if that is unknown.
+	memoryLimit int64
 	// workerPings is the interval of pings to workflow workers, or 0 for the default.
 	workerPings time.Duration
 	// restartCheck says how restarts of the app are noticed.

@@ -23,6 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/lostfiles"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpworkflow"
@@ -84,6 +85,7 @@ type Sidecar struct {
 	metrics    *telemetry.Metrics
 	tracer     *tracing.Tracer
 	symptoms   *diagnostics.Recorder
+	admission  *admission.Load
 	lostFiles  lostfiles.List
 	app        *app.Channel            // nil when the app takes no calls
 	sessions   *sessions.Registry      // nil unless "dapr run --join" is allowed
