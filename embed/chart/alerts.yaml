@@ -177,3 +177,13 @@ groups:
         annotations:
           summary: App {{ $labels.namespace }}/{{ $labels.app_id }} has given up events of the topic {{ $labels.topic }} in {{ $labels.component }}.
           description: The sidecar's log has the reason. "dapr topics -k -n {{ $labels.namespace }} -a {{ $labels.app_id }}" shows the dead letters.
+      # The rate of the time spent waiting is the average number of waiting calls.
+      - alert: DaprComponentSaturated
+        expr: >-
+          max by (namespace, app_id, component) (
+          rate(dapr_component_calls_refused_total[5m]) > 0 or rate(dapr_component_calls_waited_seconds_total[5m]) > 2)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Component {{ $labels.component }} of {{ $labels.namespace }}/{{ $labels.app_id }} gets more calls than it can carry, so work is late or refused.
+          description: If its server has capacity left, raise the component's connection pool. Otherwise give the server more resources, or spread the work.

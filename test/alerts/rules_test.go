@@ -45,23 +45,25 @@ func readRules(t *testing.T) (all []rule) {
 type series map[string]string
 
 const (
-	system      = `{namespace="dapr-system"}`
-	operator    = `dapr_control_plane_ready{namespace="dapr-system",control_plane="operator",pod="o`
-	injector    = `dapr_control_plane_ready{namespace="dapr-system",control_plane="injector",pod="i`
-	sentry      = `dapr_control_plane_ready{namespace="dapr-system",control_plane="sentry",pod="c`
-	leader      = `dapr_operator_leader{namespace="dapr-system",pod="o`
-	placement   = `dapr_placement_leader_status{namespace="dapr-system",pod="p`
-	scheduler   = `dapr_scheduler_leader{namespace="dapr-system",pod="s`
-	memory      = "dapr_scheduler_jobs_memory_bytes" + system
-	used        = `dapr_scheduler_storage_used_bytes{namespace="dapr-system",pod="s0"}`
-	room        = `dapr_scheduler_storage_room_bytes{namespace="dapr-system",pod="s0"}`
-	tenant      = `dapr_scheduler_namespace_memory_bytes{namespace="dapr-system",job_namespace="shop"}`
-	late        = `dapr_scheduler_jobs_late_seconds{namespace="dapr-system",job_namespace="shop",type="job",target="orders"}`
-	backupDue   = "dapr_scheduler_backup_due_timestamp" + system
-	expiry      = "dapr_sentry_chain_expiry_timestamp" + system
-	renewals    = `dapr_runtime_mtls_workload_cert_rotated_fail_total{namespace="shop",app_id="orders",reason="sign"}`
-	stalled     = `dapr_runtime_workflow_stalled_instances{namespace="shop",app_id="orders",workflow_name="ship",reason="code_mismatch"}`
-	deadLetters = `dapr_component_pubsub_dead_letter_count{namespace="shop",app_id="orders",component="events",topic="paid"}`
+	system       = `{namespace="dapr-system"}`
+	operator     = `dapr_control_plane_ready{namespace="dapr-system",control_plane="operator",pod="o`
+	injector     = `dapr_control_plane_ready{namespace="dapr-system",control_plane="injector",pod="i`
+	sentry       = `dapr_control_plane_ready{namespace="dapr-system",control_plane="sentry",pod="c`
+	leader       = `dapr_operator_leader{namespace="dapr-system",pod="o`
+	placement    = `dapr_placement_leader_status{namespace="dapr-system",pod="p`
+	scheduler    = `dapr_scheduler_leader{namespace="dapr-system",pod="s`
+	memory       = "dapr_scheduler_jobs_memory_bytes" + system
+	used         = `dapr_scheduler_storage_used_bytes{namespace="dapr-system",pod="s0"}`
+	room         = `dapr_scheduler_storage_room_bytes{namespace="dapr-system",pod="s0"}`
+	tenant       = `dapr_scheduler_namespace_memory_bytes{namespace="dapr-system",job_namespace="shop"}`
+	late         = `dapr_scheduler_jobs_late_seconds{namespace="dapr-system",job_namespace="shop",type="job",target="orders"}`
+	backupDue    = "dapr_scheduler_backup_due_timestamp" + system
+	expiry       = "dapr_sentry_chain_expiry_timestamp" + system
+	renewals     = `dapr_runtime_mtls_workload_cert_rotated_fail_total{namespace="shop",app_id="orders",reason="sign"}`
+	stalled      = `dapr_runtime_workflow_stalled_instances{namespace="shop",app_id="orders",workflow_name="ship",reason="code_mismatch"}`
+	refusedCalls = `dapr_component_calls_refused_total{namespace="shop",app_id="orders",component="store"}`
+	waitedTime   = `dapr_component_calls_waited_seconds_total{namespace="shop",app_id="orders",component="store"}`
+	deadLetters  = `dapr_component_pubsub_dead_letter_count{namespace="shop",app_id="orders",component="events",topic="paid"}`
 	// gone is a pod that ends after half an hour.
 	gone = "0x29 stale"
 )
@@ -147,6 +149,10 @@ var topics = [][]scenario{{
 	{"a further dead letter", series{deadLetters: "1x55 2x4"}, map[string]string{"DaprDeadLetters": "paid"}},
 	{"old dead letters", series{deadLetters: "_x10 1x20 2x29"}, nil},
 	{"old dead letters after an outage of Prometheus", series{deadLetters: "2x29 _x25 2x5"}, nil},
+}, {
+	{"a short burst", series{refusedCalls: "0x56 900x3", waitedTime: "0+6x60"}, nil},
+	{"requests keep being refused", series{refusedCalls: "0x30 0+10x29"}, map[string]string{"DaprComponentSaturated": "store of shop/orders"}},
+	{"calls keep waiting", series{refusedCalls: "0x60", waitedTime: "0+600x60"}, map[string]string{"DaprComponentSaturated": "store of shop/orders"}},
 }}
 
 // combined returns scenarios that each have one of every topic, because promtool needs much CPU time for a scenario.

@@ -147,3 +147,16 @@ func TestAMisspelledTopic(t *testing.T) {
 		assert.Len(t, s.misspelledTopics(), entries)
 	}
 }
+
+func TestSaturatedComponentHasItsRemedy(t *testing.T) {
+	for refused, title := range map[int]string{
+		0:  "warn: The component statestore of shop is saturated",
+		12: "bad: The component statestore of shop is saturated, and has refused 12 calls",
+	} {
+		subject := symptom.Subject{Kind: symptom.Saturated, Name: "statestore"}
+		items, _ := System{Rows: []App{shop(&symptom.Report{Symptoms: []symptom.Symptom{{Subject: subject, Count: refused, Since: longAgo}}})}}.Items()
+		require.Len(t, items, 1)
+		assert.Equal(t, title, items[0].Tone+": "+items[0].Title)
+		assert.Contains(t, items[0].Text, "raise its connection pool")
+	}
+}

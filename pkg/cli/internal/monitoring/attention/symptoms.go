@@ -92,6 +92,8 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 	switch s.Kind {
 	case symptom.Component:
 		item.Icon, item.Title = "component", "Calls from "+app+" to "+s.Name+" are failing"
+	case symptom.Saturated:
+		describeSaturation(&item, app, s)
 	case symptom.Rejected:
 		item.Icon, item.Title = "component", fmt.Sprintf("The store %s keeps rejecting %ss of %s in %q", s.Name, s.Reason, app, s.Topic)
 	case symptom.Refused:
@@ -138,6 +140,18 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 		item.Place = place("workflow", "app", app, "id", s.Instance)
 	}
 	return item
+}
+
+// describeSaturation completes the item for a saturated component. It is only a warning while no call is refused.
+func describeSaturation(item *Item, app string, s symptom.Symptom) {
+	item.Icon, item.Title = "component", "The component "+s.Name+" of "+app+" is saturated"
+	item.Text = "Since " + ago(s.Since) + ", " + s.Error + ". If its server has capacity left, raise its connection pool, such as " +
+		"maxConns or poolSize. Otherwise give the server more resources, or spread the work."
+	if s.Count == 0 {
+		item.Tone = "warn"
+		return
+	}
+	item.Title += ", and has refused " + quantity.Count(s.Count, "call")
 }
 
 // describeWorkflowSymptom completes the item for a symptom of workflows, or for an unknown kind.
