@@ -60,7 +60,7 @@ func TestFiresWhenTheClockJumps(t *testing.T) {
 func TestFailurePolicies(t *testing.T) {
 	drop := &commonv1.JobFailurePolicy{Policy: &commonv1.JobFailurePolicy_Drop{Drop: &commonv1.JobFailurePolicyDrop{}}}
 	for want, policy := range map[string]*commonv1.JobFailurePolicy{
-		"111100": nil, "100000": drop, "300000": constant(0, new(uint32(2))), "101010": constant(2*time.Second, nil),
+		"111100": nil, "100000": drop, "111000": constant(0, new(uint32(2))), "101010": constant(2*time.Second, nil),
 	} {
 		w := start(t, newStore(), scheduler.Options{})
 		s := w.connect(shop())
@@ -242,4 +242,16 @@ func TestMetrics(t *testing.T) {
 		"jobs_triggered_total job": 1, "trigger_latency job": 1000, "sidecar_errors_total auth_failed": 1,
 		"sidecars_connected": 1, "jobs": 1, "jobs_waiting": 1,
 	})
+}
+
+func TestIntervalOfZeroStillPauses(t *testing.T) {
+	w := start(t, newStore(), scheduler.Options{})
+	s := w.connect(shop())
+	w.schedule(job("a"), &pb.Job{DueTime: new("0s"), FailurePolicy: constant(0, new(uint32(20)))})
+	for _, milliseconds := range []int{10, 20, 40, 80, 160, 320, 640, 1000, 1000} {
+		pause := time.Duration(milliseconds) * time.Millisecond
+		require.Len(t, s.respondToAll(false), 1)
+		require.Equal(t, w.clock.Now().Add(pause), w.status().Next)
+		w.clock.Step(pause)
+	}
 }

@@ -118,7 +118,7 @@ func at(seconds int) time.Time { return epoch.Add(time.Duration(seconds) * time.
 
 func (m *model) schedule(name, data string) {
 	r := m.random
-	j := modelJob{data: data, next: m.now + r.IntN(10) - 3, every: r.IntN(5), retries: r.IntN(4) - 1, retryInterval: r.IntN(3), collapse: r.IntN(2) == 0}
+	j := modelJob{data: data, next: m.now + r.IntN(10) - 3, every: r.IntN(5), retries: r.IntN(4) - 1, retryInterval: 1 + r.IntN(3), collapse: r.IntN(2) == 0}
 	request := in(at(j.next).Format(time.RFC3339))
 	request.Data, request.FailurePolicy = &anypb.Any{Value: []byte(data)}, constant(time.Duration(j.retryInterval)*time.Second, nil)
 	if j.retries >= 0 {

@@ -2,7 +2,10 @@ package actor
 
 import (
 	"context"
+	"strconv"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -75,4 +78,26 @@ func TestTimersHaveLimits(t *testing.T) {
 	require.NoError(t, c.start("a", "2", "", "2h", ""), "a replacement needs no room")
 	c.remove(Ref{Type: "T", ID: "a"}, "1")
 	require.NoError(t, c.start("a", "3", "", "1h", ""))
+}
+
+func TestDueTimersWaitWithoutGoroutines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newClockwork(t)
+		var fired atomic.Int64
+		release := make(chan struct{})
+		c.fire = func(context.Context, *timer) {
+			fired.Add(1)
+			<-release
+		}
+		for i := range maxFiringTimers + 100 {
+			require.NoError(t, c.start(strconv.Itoa(i), "expire", "", "", ""))
+		}
+		synctest.Wait()
+		atOnce := fired.Load()
+		close(release)
+		synctest.Wait()
+		require.EqualValues(t, maxFiringTimers, atOnce)
+		require.EqualValues(t, maxFiringTimers+100, fired.Load())
+		require.Empty(t, c.counts())
+	})
 }

@@ -203,3 +203,15 @@ func TestLockedRowDoesNotLimitOtherCalls(t *testing.T) {
 		}
 	})
 }
+
+func TestDeclaredRetryWithoutADurationStillPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(4)
+		d.declare(t, func(r *resource.Resiliency) {
+			r.Spec.Policies.Retries = map[string]resource.Retry{"DefaultRetryPolicy": {Duration: new(resource.Duration), MaxRetries: new(3)}}
+		})
+		start := time.Now()
+		require.Error(t, outbound.Do(t.Context(), d.target, 0, func(context.Context) error { return errors.New("connection refused") }))
+		assert.Equal(t, 70*time.Millisecond, time.Since(start))
+	})
+}

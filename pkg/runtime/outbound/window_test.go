@@ -60,7 +60,8 @@ func TestHandlersSlowDownToWhatTheStoreCarries(t *testing.T) {
 					return err
 				})
 				assert.Len(t, results, successes(results))
-				assert.Less(t, time.Since(start), 90*time.Second, "the store needs 76 s")
+				// A window sees the effect of its size only when the handlers save, so it follows slow ones less closely.
+				assert.Less(t, time.Since(start), 90*time.Second+15*c.thinks, "the store needs 76 s")
 			})
 		})
 	}

@@ -139,3 +139,18 @@ func TestABlockedTargetHoldsUpNoOther(t *testing.T) {
 		})
 	}
 }
+
+func TestQueueReturnsToItsWidthAfterAnOutage(t *testing.T) {
+	var queues targetQueues
+	var tickets []*ticket
+	for range 20 {
+		tickets = append(tickets, queues.join(targetKey{"vote", "poll-1"}, 5))
+	}
+	for _, failed := range tickets[:5] {
+		queues.stepBack(failed)
+	}
+	probe := tickets[4]
+	require.Equal(t, 1, probe.queue.active)
+	queues.leave(probe)
+	require.Equal(t, 5, probe.queue.active)
+}

@@ -1,0 +1,126 @@
+package actors
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/test/helpers/rig"
+)
+
+const overloadResources = `
+apiVersion: dapr.io/v1alpha1
+kind: Component
+metadata: {name: store}
+spec: {type: state.in-memory, version: v1, metadata: [{name: actorStateStore, value: "true"}]}
+---
+apiVersion: dapr.io/v1alpha1
+kind: Component
+metadata: {name: archive}
+spec: {type: bindings.http, version: v1, metadata: [{name: url, value: "http://127.0.0.1:%d"}]}
+---
+apiVersion: dapr.io/v1alpha1
+kind: Component
+metadata: {name: events}
+spec: {type: pubsub.in-memory, version: v1}
+---
+apiVersion: dapr.io/v2alpha1
+kind: Subscription
+metadata: {name: orders}
+spec: {pubsubname: events, topic: orders, deadLetterTopic: dead, routes: {default: /orders}}
+---
+apiVersion: dapr.io/v1alpha1
+kind: Resiliency
+metadata: {name: strict}
+spec:
+  policies:
+    circuitBreakers:
+      DefaultCircuitBreakerPolicy: {trip: consecutiveFailures >= 1, timeout: 1h}
+`
+
+// The app's handlers each archive a report while the archive's queue is full. None of them has a retry, and one counted
+// failure would open a circuit breaker for an hour.
+func TestRefusedRequestsLoseNoStoredWork(t *testing.T) {
+	t.Parallel()
+	var archived atomic.Int64
+	release := make(chan struct{})
+	archive := rig.ServeApp(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body)
+		archived.Add(1)
+		select {
+		case <-release:
+		case <-t.Context().Done():
+		}
+	}))
+	var sidecar atomic.Pointer[rig.Sidecar]
+	send := func(size int) rig.Answer {
+		response, _ := sidecar.Load().Try("POST", "/v1.0/bindings/archive", `{"operation":"post","data":"`+strings.Repeat("x", size)+`"}`)
+		return response
+	}
+	var statuses sync.Map // of each handler's last request
+	app := rig.ServeApp(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/dapr/config":
+			io.WriteString(w, `{"entities":["Cart"]}`)
+		case r.URL.Path == "/dapr/subscribe":
+			io.WriteString(w, `[]`)
+		case r.Method == "POST" || r.Method == "PUT":
+			code := send(300_000).Status
+			statuses.Store(r.URL.Path, code)
+			if code != http.StatusOK && code != http.StatusNoContent {
+				w.WriteHeader(http.StatusInternalServerError)
+			}
+		}
+	}))
+	// The requests of one component may then take 8 MiB.
+	s := rig.NewMachine(t).Start("shop", rig.Given{AppPort: app, Resources: fmt.Sprintf(overloadResources, archive), Env: []string{"GOMEMLIMIT=128MiB"}})
+	sidecar.Store(s)
+	s.WaitFor("/v1.0/healthz")
+	held := make(chan rig.Answer, 2)
+	for range cap(held) {
+		go func() { held <- send(4_100_000) }()
+	}
+	s.Await("the archive holds two requests", func() bool { return archived.Load() == 2 })
+
+	refusal := send(300_000)
+	require.Equal(t, http.StatusTooManyRequests, refusal.Status)
+	assert.Contains(t, refusal.Body, `"errorCode":"ERR_OVERLOADED"`)
+	assert.Equal(t, "1", refusal.Header.Get("Retry-After"))
+	_, err := s.InvokeBinding(t.Context(), &runtimev1.InvokeBindingRequest{Name: "archive", Operation: "post", Data: make([]byte, 300_000)})
+	require.Equal(t, codes.ResourceExhausted, status.Code(err))
+	assert.Equal(t, time.Second, status.Convert(err).Details()[0].(*errdetails.RetryInfo).GetRetryDelay().AsDuration())
+	s.WaitMetric(`dapr_component_calls_refused_total{app_id="shop",component="archive"} 2`)
+	assert.Contains(t, s.Call("GET", "/v1.0-alpha1/symptoms", "").Body, `"kind":"saturated","name":"archive"`)
+
+	s.Call("POST", "/v1.0-alpha1/jobs/report", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`).Is(t, 204, "")
+	s.Call("POST", carts+"a/reminders/report", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`).Is(t, 204, "")
+	s.Call("POST", carts+"b/timers/report", `{"dueTime":"0s"}`).Is(t, 204, "")
+	s.Call("POST", "/v1.0/publish/events/orders", `{}`).Is(t, 204, "")
+	awaitHandlers := func(want int) {
+		for _, path := range []string{"/job/report", "/actors/Cart/a/method/remind/report", "/actors/Cart/b/method/timer/report", "/orders"} {
+			s.Await(fmt.Sprintf("the handler of %s gets %d", path, want), func() bool {
+				got, _ := statuses.Load(path)
+				return got == want
+			})
+		}
+	}
+	awaitHandlers(http.StatusTooManyRequests)
+	require.EqualValues(t, 2, archived.Load(), "a refused request has no effect")
+	close(release)
+	accepted := rig.Next(t, held).Status
+	require.Less(t, accepted, 300)
+	awaitHandlers(accepted)
+	assert.EqualValues(t, 6, archived.Load())
+}
