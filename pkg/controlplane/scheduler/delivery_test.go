@@ -161,6 +161,16 @@ func TestStuckActorTypeHoldsUpNoOther(t *testing.T) {
 	assert.Equal(t, "quick", s.next().GetName())
 }
 
+func TestLargeFiringsWaitInTheScheduler(t *testing.T) {
+	w := start(t, newStore(), scheduler.Options{})
+	for i := range 12 {
+		w.schedule(job(strconv.Itoa(i)), &pb.Job{DueTime: new("0s"), Data: &anypb.Any{Value: make([]byte, 1<<20)}})
+	}
+	s := w.connect(shop())
+	assert.Equal(t, 4, w.status().Waiting)
+	assert.Len(t, s.respondToAll(true), 12)
+}
+
 func limited(limits map[string]int32) *pb.WatchJobsRequestInitial {
 	initial := shop("Work")
 	for name, limit := range limits {

@@ -31,13 +31,20 @@ type route struct {
 	runningByKey map[string]int
 }
 
+// maxUnansweredBytes is the size of a member's unacknowledged firings from which it gets no more. A sidecar keeps them in
+// memory until its app has room, so a backlog of large jobs must wait here.
+const maxUnansweredBytes = 8 << 20
+
 // A member is one stream's part in a route.
 type member struct {
 	stream  *stream
 	route   *route
 	limits  map[string]int
 	running int
+	bytes   int // of the running firings
 }
+
+func (m *member) hasRoom() bool { return m.bytes < maxUnansweredBytes && !m.stream.retired }
 
 // A stream is one call of WatchJobs.
 type stream struct {
@@ -107,7 +114,7 @@ func (r *route) setLimits() {
 func (r *route) leastBusy() int {
 	best, fewest := -1, schedulerapi.MaxUnanswered
 	for n := 0; n < len(r.members) && fewest > 0; n++ {
-		if i := (r.turn + n) % len(r.members); r.members[i].running < fewest && !r.members[i].stream.retired {
+		if i := (r.turn + n) % len(r.members); r.members[i].running < fewest && r.members[i].hasRoom() {
 			best, fewest = i, r.members[i].running
 		}
 	}
@@ -213,6 +220,7 @@ func (e *engine) dispatch(r *route) {
 		m := r.members[i]
 		r.turn = i + 1
 		m.running++
+		m.bytes += job.size()
 		r.running++
 		if key != "" {
 			r.runningByKey[key]++
@@ -230,6 +238,7 @@ func (f *firing) release() *route {
 	m, r := f.member, f.member.route
 	delete(m.stream.unanswered, f.id)
 	m.running--
+	m.bytes -= f.job.size()
 	r.running--
 	if key := f.concurrencyKey; key != "" {
 		if r.runningByKey[key]--; r.runningByKey[key] == 0 {
