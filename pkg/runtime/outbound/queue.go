@@ -79,10 +79,21 @@ func queued[R any](ctx context.Context, start time.Time, t *Target, f func(conte
 	if !slot.Fresh || !t.timeoutIncludesWait {
 		start = slot.Start
 	}
+	if t.IgnoresContext && slot.Fresh {
+		f = outliving(slot, f)
+	}
 	result, err := limit(ctx, start, t, f)
 	responded := err == nil || ctx.Err() == nil && !errors.Is(err, ErrTimeout)
 	if crowdedOut := slot.Release(responded); crowdedOut {
 		err = admission.Excused(err)
 	}
 	return result, err
+}
+
+// outliving returns f for a driver that ignores its context, and so keeps the request in memory after a timeout.
+func outliving[R any](slot admission.Slot, f func(context.Context) (R, error)) func(context.Context) (R, error) {
+	return func(ctx context.Context) (R, error) {
+		defer slot.Outlive(ctx)()
+		return f(ctx)
+	}
 }

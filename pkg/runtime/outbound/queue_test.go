@@ -185,6 +185,30 @@ func TestFrozenServer(t *testing.T) {
 	})
 }
 
+func TestFrozenDriverThatIgnoresItsContextKeepsFewBodies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(0)
+		d.target.IgnoresContext = true
+		var held atomic.Int64
+		thaw := make(chan struct{})
+		upload := func(ctx context.Context) error {
+			request := d.load.NewRequest(ctx)
+			admission.AddBody(request, 1<<20)
+			return request.End(outbound.Do(request, d.target, 0, func(context.Context) error {
+				held.Add(1)
+				<-thaw
+				time.Sleep(time.Second)
+				return nil
+			}))
+		}
+		offer(t.Context(), 600, 100*time.Millisecond, upload)
+		assert.LessOrEqual(t, held.Load(), int64(32+12), "32 MiB, and one request in each timeout that tries the server")
+		close(thaw)
+		time.Sleep(2 * time.Second)
+		assert.Equal(t, 250, successes(offer(t.Context(), 250, 0, upload)))
+	})
+}
+
 func TestLockedRowDoesNotLimitOtherCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDatabase(0)
@@ -198,7 +222,8 @@ func TestLockedRowDoesNotLimitOtherCalls(t *testing.T) {
 				})
 			})
 		})
-		for _, r := range offer(t.Context(), 60, 500*time.Millisecond, d.save) {
+		time.Sleep(8 * time.Second) // at first, the server responds to nothing
+		for _, r := range offer(t.Context(), 44, 500*time.Millisecond, d.save) {
 			require.Equal(t, 100*time.Millisecond, r.took)
 		}
 	})

@@ -55,7 +55,10 @@ func (l *latency) observe(s Slot, took time.Duration, responded, isFull bool) {
 	l.usual += time.Duration(smoothing * float64(took-l.usual))
 	l.share += smoothing * (share - l.share)
 
-	isCongested := l.share > slowShare && l.usual > 2*l.unloaded && s.inFlight > fewCalls
+	// Only a late response begins a congestion. Timeouts alone may come from one topic or row that hangs, whose calls
+	// would then fill the limit.
+	isEvidence := l.target > 0 || responded && share > slowShare
+	isCongested := isEvidence && l.share > slowShare && l.usual > 2*l.unloaded && s.inFlight > fewCalls
 	// Calls may be quick only because of the limit, so it stays for as long as it holds calls back.
 	isLimiting := l.target > 0 && isFull
 	switch {

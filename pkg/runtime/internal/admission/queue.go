@@ -136,7 +136,7 @@ func (q *Queue) Acquire(ctx context.Context, call Call) (Slot, error) {
 	q.admit(now) // the driver's limit may have grown
 	if q.length() == 0 && q.inFlight < q.limit() {
 		defer q.mu.Unlock()
-		if q.inFlight == 0 {
+		if wasIdle := q.inFlight == 0 && q.bytes == size; wasIdle {
 			q.lastProgress = now
 		}
 		err := q.start(&slot, request, now)
@@ -210,6 +210,22 @@ func (s Slot) Release(responded bool) (crowdedOut bool) {
 	return crowdedOut
 }
 
+// Outlive is for a call whose driver may go on after ctx has ended. The request's body then counts against the queue's
+// bytes until returned is called, although the slot is free.
+func (s Slot) Outlive(ctx context.Context) (returned func()) {
+	add := func(bytes int64) {
+		s.queue.mu.Lock()
+		defer s.queue.mu.Unlock()
+		s.queue.bytes += bytes
+	}
+	stop := context.AfterFunc(ctx, func() { add(s.size) })
+	return func() {
+		if wasAdded := !stop(); wasAdded {
+			add(-s.size)
+		}
+	}
+}
+
 // abandon ends the wait of a call whose caller has left.
 func (q *Queue) abandon(w *waiter, cause error) {
 	q.mu.Lock()
@@ -251,7 +267,7 @@ func (q *Queue) check(ctx context.Context, request *Request, size int64, call Ca
 	if stalled := call.Timeout > 0 && now.Sub(q.lastProgress) > period; stalled || shedding {
 		maxBytes = min(maxBytes, maxStalledBodies)
 	}
-	if q.bytes > 0 && q.bytes+size > maxBytes {
+	if q.inFlight > 0 && q.bytes > 0 && q.bytes+size > maxBytes {
 		return q.refuse(request, fmt.Sprintf("has requests of %s waiting for its server, which is the limit", quantity.Exact(maxBytes)), now)
 	}
 	if q.waiting[fresh].Len() == 0 {
