@@ -108,6 +108,7 @@ func TestPostgreSQL(t *testing.T) {
 		t.Parallel()
 		statetest.RunQueries(t, pgVersion{version: "v1"}.spec(newPGSchema(t, server).url))
 	})
+	t.Run("connection limit", func(t *testing.T) { testPGConnectionLimit(t, server) })
 	t.Run("an index for the queries of Dapr", func(t *testing.T) { testPGQueryIndex(t, newPGSchema(t, server)) })
 	t.Run("a table of the other version", func(t *testing.T) {
 		url := newPGSchema(t, server).url

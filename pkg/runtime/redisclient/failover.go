@@ -30,6 +30,7 @@ func (c *Client) newClient(o *redis.UniversalOptions) redis.UniversalClient {
 	case *redis.Client:
 		prepare(client)
 		client.AddHook(observer(c.observeServer))
+		c.gates.add(client, false)
 	case *redis.ClusterClient:
 		client.OnNewNode(func(node *redis.Client) {
 			prepare(node)
@@ -39,6 +40,7 @@ func (c *Client) newClient(o *redis.UniversalOptions) redis.UniversalClient {
 				}
 				return err
 			}})
+			c.gates.add(node, true)
 		})
 	}
 	return client

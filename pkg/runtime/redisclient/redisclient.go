@@ -33,6 +33,7 @@ type Client struct {
 	Settings library.Settings
 
 	connections staleconn.Group
+	gates       *gates
 }
 
 // ForStore returns a client with the defaults of state and lock stores. Without a readTimeout,
@@ -72,7 +73,7 @@ func New(ctx context.Context, properties map[string]string, defaults library.Set
 
 // connect is New. With redisType cluster, it selects redisDB only behind Sentinel, and only if selectDB is true.
 func connect(ctx context.Context, properties map[string]string, defaults library.Settings, selectDB bool) (*Client, error) {
-	c, properties := &Client{Settings: defaults}, maps.Clone(properties)
+	c, properties := &Client{Settings: defaults, gates: new(gates)}, maps.Clone(properties)
 	s := &c.Settings
 	for name, value := range properties {
 		// Later errors would quote the address, with the password in it.
@@ -210,9 +211,7 @@ func Exec(ctx context.Context, pipe redis.Pipeliner) {
 	if err == nil || slices.ContainsFunc(commands, func(c redis.Cmder) bool { return c.Err() != nil }) {
 		return
 	}
-	for _, command := range commands {
-		command.SetErr(err)
-	}
+	setErr(commands, err)
 }
 
 // Refused reports whether WhileRefused may call again after this error.
@@ -256,7 +255,7 @@ func moves(err error) bool {
 
 func refused(err error) bool {
 	var network *net.OpError
-	return errors.As(err, &network) && network.Op == "dial" ||
+	return errors.As(err, &network) && network.Op == "dial" || errors.Is(err, errFull) ||
 		redis.IsReadOnlyError(err) || redis.IsLoadingError(err) || redis.IsClusterDownError(err) || redis.IsMasterDownError(err)
 }
 

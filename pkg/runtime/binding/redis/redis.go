@@ -36,16 +36,20 @@ const getDeleteScript = `local value = redis.call("GET", KEYS[1])
 redis.call("DEL", KEYS[1])
 return value`
 
-type driver struct{ client *redisclient.Client }
+type driver struct {
+	log    logger.Logger
+	client *redisclient.Client
+}
 
 // New returns the driver. Call Init before other methods.
-func New(logger.Logger) bindings.OutputBinding { return new(driver) }
+func New(log logger.Logger) bindings.OutputBinding { return &driver{log: log} }
 
 // Init connects to the server.
 func (d *driver) Init(ctx context.Context, m bindings.Metadata) (err error) {
 	if d.client, err = redisclient.New(ctx, m.Properties, library.Settings{RedisMinRetryInterval: library.Duration(8 * time.Millisecond)}); err != nil {
 		return err
 	}
+	d.client.SetLogger(d.log)
 	if err := d.client.Ping(ctx).Err(); err != nil {
 		return fmt.Errorf("connect to Redis at %s: %w", d.client.Settings.Host, err)
 	}
@@ -124,6 +128,9 @@ func (*driver) GetComponentMetadata() (names metadata.MetadataMap) {
 	_ = metadata.GetMetadataInfoFromStructType(reflect.TypeFor[library.Settings](), &names, metadata.BindingType)
 	return names
 }
+
+// MaxInFlight tells the sidecar how many calls to admit.
+func (d *driver) MaxInFlight() int { return d.client.MaxInFlight() }
 
 // Close closes the connections.
 func (d *driver) Close() error {

@@ -15,6 +15,7 @@ import (
 	"github.com/dapr/kit/logger"
 	kit "github.com/dapr/kit/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/connlimit"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/mysqlpool"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/staleconn"
@@ -25,6 +26,8 @@ type mySQL struct {
 
 	log     logger.Logger
 	pool    *sql.DB
+	gate    *connlimit.Gate
+	maxOpen int
 	maxIdle int
 }
 
@@ -63,6 +66,8 @@ func (m *mySQL) Init(ctx context.Context, md bindings.Metadata) error {
 		return err
 	}
 	m.db = m
+	m.gate = mysqlpool.NewGate(m.log, func() int { return m.pool.Stats().OpenConnections })
+	m.maxOpen = s.MaxOpenConns
 	m.maxIdle = s.MaxIdleConns
 	if s.MaxIdleConns > 0 {
 		m.pool.SetMaxIdleConns(s.MaxIdleConns)
@@ -79,6 +84,9 @@ func (*mySQL) GetComponentMetadata() (names metadata.MetadataMap) {
 	return names
 }
 
+// MaxInFlight tells the sidecar how many calls to admit.
+func (m *mySQL) MaxInFlight() int { return m.gate.Limit(m.maxOpen) }
+
 func (m *mySQL) close() error {
 	_ = m.pool.Close() // it fails only if an idle connection was already lost
 	return nil
@@ -92,7 +100,11 @@ func (m *mySQL) leaveStaleServer(err error) {
 }
 
 func (m *mySQL) exec(ctx context.Context, statement string, params []any) (int64, error) {
-	result, err := m.pool.ExecContext(ctx, statement, mySQLParams(params)...)
+	var result sql.Result
+	err := m.gate.Do(ctx, func() (err error) {
+		result, err = m.pool.ExecContext(ctx, statement, mySQLParams(params)...)
+		return err
+	})
 	if err != nil {
 		m.leaveStaleServer(err)
 		return 0, err
@@ -101,7 +113,15 @@ func (m *mySQL) exec(ctx context.Context, statement string, params []any) (int64
 }
 
 func (m *mySQL) query(ctx context.Context, statement string, params []any) (array []byte, err error) {
-	defer func() { m.leaveStaleServer(err) }() // after the rows have released their connection
+	err = m.gate.Do(ctx, func() error {
+		array, err = m.readRows(ctx, statement, params)
+		return err
+	})
+	m.leaveStaleServer(err)
+	return array, err
+}
+
+func (m *mySQL) readRows(ctx context.Context, statement string, params []any) (array []byte, err error) {
 	rows, err := m.pool.QueryContext(ctx, statement, mySQLParams(params)...)
 	if err != nil {
 		return nil, err

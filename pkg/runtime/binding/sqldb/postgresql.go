@@ -50,6 +50,9 @@ func (*postgreSQL) GetComponentMetadata() (names metadata.MetadataMap) {
 	return names
 }
 
+// MaxInFlight tells the sidecar how many calls to admit.
+func (p *postgreSQL) MaxInFlight() int { return p.pool.Size() }
+
 func (p *postgreSQL) close() error {
 	p.pool.Close()
 	return nil

@@ -85,6 +85,9 @@ func (*driver) GetComponentMetadata() (names metadata.MetadataMap) {
 	return names
 }
 
+// MaxInFlight tells the sidecar how many calls to admit.
+func (d *driver) MaxInFlight() int { return d.pool.Size() }
+
 // Close implements io.Closer.
 func (d *driver) Close() error {
 	if d.pool != nil {

@@ -55,9 +55,13 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
 	if d.client, err = redisclient.New(ctx, m.Properties, defaults); err != nil {
 		return err
 	}
+	d.client.SetLogger(d.log)
 	d.channel = fmt.Sprintf("__keyspace@%d__:", d.client.Settings.DB)
 	return d.client.Ping(ctx).Err()
 }
+
+// MaxInFlight tells the sidecar how many calls to admit.
+func (d *driver) MaxInFlight() int { return d.client.MaxInFlight() }
 
 // Close closes the connections.
 func (d *driver) Close() error {

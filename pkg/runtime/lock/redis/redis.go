@@ -42,12 +42,13 @@ const replicasAdvice = "set " + replicasSetting + ` to the number of replicas of
 const replicaTimeout = time.Second
 
 type store struct {
+	log      logger.Logger
 	client   *redisclient.Client
 	replicas int // the value of replicasSetting
 }
 
 // New returns a store. Call InitLockStore before other methods.
-func New(logger.Logger) lock.Store { return new(store) }
+func New(log logger.Logger) lock.Store { return &store{log: log} }
 
 // InitLockStore connects to the server.
 func (s *store) InitLockStore(ctx context.Context, md lock.Metadata) (err error) {
@@ -62,6 +63,7 @@ func (s *store) InitLockStore(ctx context.Context, md lock.Metadata) (err error)
 	if s.client, err = redisclient.ForStore(ctx, md.Properties); err != nil {
 		return err
 	}
+	s.client.SetLogger(s.log)
 	if err := s.client.Ping(ctx).Err(); err != nil {
 		return fmt.Errorf("connect to Redis: %w", err)
 	}
@@ -97,13 +99,14 @@ func (s *store) setReplicated(ctx context.Context, r *lock.TryLockRequest, set [
 		if err != nil {
 			return err
 		}
-		conn := primary.Conn() // WAIT covers only the writes of its own connection
-		defer conn.Close()
-		if err := redisclient.Send(ctx, conn, set...).Err(); err != nil {
-			return err
-		}
-		unconfirmed = s.confirmOrRelease(ctx, conn, r)
-		return nil
+		// WAIT covers only the writes of its own connection.
+		return s.client.WithConn(ctx, primary, func(ctx context.Context, conn *redis.Conn) error {
+			if err := redisclient.Send(ctx, conn, set...).Err(); err != nil {
+				return err
+			}
+			unconfirmed = s.confirmOrRelease(ctx, conn, r)
+			return nil
+		})
 	})
 	if unconfirmed == nil {
 		return err
@@ -142,6 +145,9 @@ func (*store) GetComponentMetadata() (names metadata.MetadataMap) {
 	names[replicasSetting] = metadata.MetadataField{Type: "int"}
 	return names
 }
+
+// MaxInFlight tells the sidecar how many calls to admit.
+func (s *store) MaxInFlight() int { return s.client.MaxInFlight() }
 
 // Close closes the connections.
 func (s *store) Close() error {

@@ -46,6 +46,7 @@ func newReader(ctx context.Context, log logger.Logger, connection map[string]str
 	if err != nil {
 		return nil, err
 	}
+	client.SetLogger(log)
 	// Even without a readTimeout, a silent connection must not hold up all topics for ever.
 	limit := max(time.Duration(client.Settings.ReadTimeout), time.Minute)
 	return &reader{

@@ -58,12 +58,16 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 	if err != nil {
 		return err
 	}
+	d.client.SetLogger(d.log)
 	if err := d.client.Ping(ctx).Err(); err != nil {
 		return fmt.Errorf("connect to Redis at %s: %w", d.client.Settings.Host, err)
 	}
 	d.reader, err = newReader(ctx, d.log, connection)
 	return err
 }
+
+// MaxInFlight tells the sidecar how many calls to admit.
+func (d *driver) MaxInFlight() int { return d.client.MaxInFlight() }
 
 // Close closes the connections.
 func (d *driver) Close() (err error) {

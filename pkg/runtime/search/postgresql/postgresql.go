@@ -129,6 +129,9 @@ func (s *store) checkRights(ctx context.Context, notCreated error) error {
 
 const formatVersion = "SELECT version FROM {formats} WHERE name = 'search'"
 
+// MaxInFlight tells the sidecar how many calls to admit.
+func (s *store) MaxInFlight() int { return s.pool.SizeWithReaders() }
+
 // Close implements search.Driver.
 func (s *store) Close() error {
 	s.Stop()

@@ -38,6 +38,9 @@ const timeout = 5 * time.Second
 // repeats no write for a server that is not in a replica set.
 const maxIdleTime = time.Minute
 
+// defaultPoolSize is the client's default of maxPoolSize.
+const defaultPoolSize = 100
+
 type store struct {
 	keyrule.Rule
 
@@ -47,6 +50,7 @@ type store struct {
 	primary     *mongo.Collection // the same, but it never reads a secondary, which may be behind
 	transaction *options.TransactionOptions
 	listTimeout time.Duration
+	poolSize    int // 0 means unlimited
 }
 
 // New returns a store. Call Init before other methods.
@@ -108,7 +112,7 @@ func (c *settings) client(ctx context.Context) (*options.ClientOptions, *connstr
 	if err != nil {
 		return nil, nil, err
 	}
-	client := options.Client().SetAppName("dapr").SetDialer(deadpeer.Dialer(0)).SetMaxConnIdleTime(maxIdleTime)
+	client := options.Client().SetAppName("dapr").SetDialer(deadpeer.Dialer(0)).SetMaxConnIdleTime(maxIdleTime).SetMaxPoolSize(defaultPoolSize)
 	if given.ConnectTimeoutSet { // the client applies it through the context
 		client.SetDialer(deadpeer.PatientDialer{})
 	}
@@ -140,6 +144,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	if err := dryrun.Stop(ctx); err != nil {
 		return err
 	}
+	s.poolSize = int(*client.MaxPoolSize)
 	s.transaction = transactionOptions(given)
 	if s.client, err = mongo.Connect(ctx, client); err != nil {
 		return err
@@ -164,6 +169,9 @@ func (*store) Features() []state.Feature {
 func (*store) GetComponentMetadata() metadata.MetadataMap {
 	return new(library.MongoDB).GetComponentMetadata()
 }
+
+// MaxInFlight tells the sidecar how many calls to admit.
+func (s *store) MaxInFlight() int { return s.poolSize }
 
 // Close closes the connections.
 func (s *store) Close() error {

@@ -92,7 +92,7 @@ func (s *Store) checkPadding(ctx context.Context, key string) error {
 		return nil
 	}
 	var stored string
-	err := s.db.QueryRowContext(ctx, "SELECT id FROM "+s.table+" WHERE id = ?", key).Scan(&stored)
+	err := s.queryValue(ctx, &stored, "SELECT id FROM "+s.table+" WHERE id = ?", key)
 	if err != nil && !errors.Is(err, sql.ErrNoRows) {
 		return s.explain(err)
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/dapr/kit/metadata"
 	client "github.com/go-sql-driver/mysql"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/connlimit"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/mysqlpool"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlstate"
@@ -39,8 +40,9 @@ type Store struct {
 	log       logger.Logger
 	db        *sql.DB
 	forTx     *sql.DB // for transactions of several statements; it can be db
-	name      string  // of the table
-	table     string  // the name in quotes
+	gate      *connlimit.Gate
+	name      string // of the table
+	table     string // the name in quotes
 	id        column
 	timeout   time.Duration
 	maxPacket int // the server's max_allowed_packet at the start, in bytes
@@ -56,7 +58,9 @@ type settings struct {
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	return &Store{MySQL: driver.NewMySQLStateStore(log).(*driver.MySQL), log: log}
+	s := &Store{MySQL: driver.NewMySQLStateStore(log).(*driver.MySQL), log: log}
+	s.gate = mysqlpool.NewGate(log, s.reclaimIdle)
+	return s
 }
 
 // Init connects to the server and creates missing tables.
@@ -154,12 +158,12 @@ func (s *Store) startCleanup(notes string, interval time.Duration) (err error) {
 
 // Ping returns an error unless the server responds.
 func (s *Store) Ping(ctx context.Context) error {
-	if s.db == nil {
+	if s.forTx == nil {
 		return sql.ErrConnDone
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	return s.db.PingContext(ctx)
+	return s.gate.Do(ctx, func() error { return s.db.PingContext(ctx) })
 }
 
 // PingWithContext is Ping.

@@ -50,7 +50,7 @@ func (s *Store) rows(ctx context.Context, keys []string) (rows []sqlstate.Row, e
 		args[i] = key
 	}
 	query := "SELECT id, value, isbinary, eTag, UNIX_TIMESTAMP(expiredate) FROM " + s.table + " WHERE id IN (" + repeat("?", len(keys)) + ") AND " + live
-	err = eachRow(ctx, s.db, query, args, func(result *sql.Rows) error {
+	err = s.query(ctx, query, args, func(result *sql.Rows) error {
 		var row sqlstate.Row
 		var expires sql.NullFloat64
 		err := result.Scan(&row.Key, &row.Value, &row.InBase64, &row.ETag, &expires)
@@ -70,7 +70,7 @@ func (s *Store) KeysLike(ctx context.Context, r *state.KeysLikeRequest) (*state.
 	// With NO_BACKSLASH_ESCAPES, the backslash is not the default, and is written in another way.
 	query := "SELECT id, row_id FROM " + s.table + " WHERE id LIKE ? ESCAPE X'5C' AND row_id > ? AND " + live + " ORDER BY row_id LIMIT ?"
 	return sqlstate.KeysLike(r, func(after, limit int64) (keys []sqlstate.ListedKey, err error) {
-		err = eachRow(ctx, s.db, query, []any{r.Pattern, after, limit}, func(result *sql.Rows) error {
+		err = s.query(ctx, query, []any{r.Pattern, after, limit}, func(result *sql.Rows) error {
 			var key sqlstate.ListedKey
 			err := result.Scan(&key.Key, &key.RowID)
 			keys = append(keys, key)

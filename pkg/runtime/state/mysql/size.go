@@ -36,7 +36,7 @@ func (s *Store) checkSize(ctx context.Context, w *sqlstate.Write) error {
 	if size <= limit {
 		return nil
 	}
-	if err := s.db.QueryRowContext(ctx, "SELECT @@global.max_allowed_packet").Scan(&limit); err != nil || size <= limit { // it may have been raised
+	if err := s.queryValue(ctx, &limit, "SELECT @@global.max_allowed_packet"); err != nil || size <= limit { // it may have been raised
 		return err
 	}
 	return keyrule.Errorf("a key and its value must fit into the server's max_allowed_packet of %d bytes, and these need %d; binary values are sent in base64", limit, size)
@@ -54,7 +54,7 @@ func (s *Store) CheckWrite(ctx context.Context, r *state.SetRequest) error {
 	}
 	// In MySQL, the function has a wider range than the column.
 	var fits bool
-	if err := s.db.QueryRowContext(ctx, "SELECT VERSION() LIKE '%MariaDB%' AND FROM_UNIXTIME(?) IS NOT NULL", expires).Scan(&fits); err != nil || fits {
+	if err := s.queryValue(ctx, &fits, "SELECT VERSION() LIKE '%MariaDB%' AND FROM_UNIXTIME(?) IS NOT NULL", expires); err != nil || fits {
 		return err
 	}
 	return keyrule.Errorf("a value must expire before 19 January 2038 (2106 from MariaDB 11.5), or never")

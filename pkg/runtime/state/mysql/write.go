@@ -13,7 +13,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/mysqlpool"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/staleconn"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlstate"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
@@ -67,14 +66,16 @@ func (table) Refused(err error) bool {
 func (t table) Execute(ctx context.Context, writes []sqlstate.Write, allOrNone bool) (conflicts []int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
-	// Locking a key that is missing locks its neighbours too, so the first attempt just inserts new keys.
-	conflicts, err = t.attempt(ctx, writes, allOrNone, false)
-	if is(err, duplicateEntry) {
-		conflicts, err = t.attempt(ctx, writes, allOrNone, true)
-	}
+	err = t.gate.Do(ctx, func() error {
+		// Locking a key that is missing locks its neighbours too, so the first attempt just inserts new keys.
+		conflicts, err = t.attempt(ctx, writes, allOrNone, false)
+		if is(err, duplicateEntry) {
+			conflicts, err = t.attempt(ctx, writes, allOrNone, true)
+		}
+		return err
+	})
 	if mysqlpool.Stale(err) {
-		staleconn.DropIdle(t.db, 0)
-		staleconn.DropIdle(t.forTx, 0)
+		t.dropIdle()
 	}
 	if is(err, duplicateEntry) { // another writer was faster, or the table takes two of the keys for one
 		return nil, sqlstate.ErrConflict

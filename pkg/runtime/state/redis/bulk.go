@@ -93,21 +93,31 @@ func (s *Store) sendAndWait(ctx context.Context, entries []*entry) {
 	}
 	var all sync.WaitGroup
 	for primary, entries := range byPrimary {
-		all.Go(func() {
-			conn := primary.Conn()
-			defer conn.Close()
-			send(ctx, conn, entries)
-			waiting := slices.DeleteFunc(entries, func(e *entry) bool { return !e.strong || e.err != nil || e.failed != 0 })
-			if len(waiting) == 0 {
-				return
-			}
-			err := s.wait(ctx, conn)
-			for _, e := range waiting {
-				e.unconfirmed = err
-			}
-		})
+		all.Go(func() { s.sendAndWaitAt(ctx, primary, entries) })
 	}
 	all.Wait()
+}
+
+func (s *Store) sendAndWaitAt(ctx context.Context, primary *redis.Client, entries []*entry) {
+	attempted := false
+	err := s.client.WithConn(ctx, primary, func(ctx context.Context, conn *redis.Conn) error {
+		attempted = true
+		send(ctx, conn, entries)
+		waiting := slices.DeleteFunc(slices.Clone(entries), func(e *entry) bool { return !e.strong || e.err != nil || e.failed != 0 })
+		if len(waiting) == 0 {
+			return entries[0].err // a refused connection fails all entries
+		}
+		err := s.wait(ctx, conn)
+		for _, e := range waiting {
+			e.unconfirmed = err
+		}
+		return nil
+	})
+	if !attempted {
+		for _, e := range entries {
+			e.err = err
+		}
+	}
 }
 
 // pipeliner is a client or a connection.

@@ -39,6 +39,9 @@ const (
 	responseLimit = deadpeer.Limit - pingInterval
 )
 
+// ringScale lets up to 256 commands wait for their responses.
+const ringScale = 8
+
 func newPipeline(s *library.Settings) (*pipeline, error) {
 	p := &pipeline{once: rueidis.NewLuaScript(writeScript), repeatable: rueidis.NewLuaScriptRetryable(writeScript), readTimeout: time.Duration(s.ReadTimeout)}
 	o := rueidis.ClientOption{
@@ -52,7 +55,7 @@ func newPipeline(s *library.Settings) (*pipeline, error) {
 		ConnWriteTimeout:    max(time.Duration(s.WriteTimeout), responseLimit),
 		PipelineMultiplex:   -1, // one connection: the more callers share it, the better
 		AlwaysPipelining:    true,
-		RingScaleEachConn:   8, // up to 256 commands wait for their responses
+		RingScaleEachConn:   ringScale,
 		ReadBufferEachConn:  32 << 10,
 		WriteBufferEachConn: 32 << 10,
 

@@ -67,6 +67,7 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	if err := reach(ctx, client.Settings.Host); err != nil {
 		return errors.Join(err, client.Close())
 	}
+	client.SetLogger(s.log)
 	s.client = client
 	if err := s.Ping(ctx); err != nil {
 		return err
@@ -164,6 +165,14 @@ func reach(ctx context.Context, hosts string) error {
 		errs = append(errs, err)
 	}
 	return fmt.Errorf("redis: %w", errors.Join(errs...))
+}
+
+// MaxInFlight tells the sidecar how many calls to admit.
+func (s *Store) MaxInFlight() int {
+	if s.pipeline == nil {
+		return s.client.MaxInFlight()
+	}
+	return 1<<ringScale + s.client.MaxInFlight()
 }
 
 // Close closes the connections.

@@ -123,6 +123,9 @@ func withoutTempFiles(properties map[string]string) map[string]string {
 // Ping returns an error if the database cannot be used.
 func (s *Store) Ping(ctx context.Context) error { return s.guard.Explain(s.SQLiteStore.Ping(ctx)) }
 
+// MaxInFlight tells the sidecar how many calls to admit. The writes of one shared commit wait while another runs.
+func (*Store) MaxInFlight() int { return 2 * maxGroupOperations }
+
 // Close closes the database. It also works after a failed Init.
 func (s *Store) Close() error {
 	s.guard.Close()

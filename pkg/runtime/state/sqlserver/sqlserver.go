@@ -29,6 +29,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state/textvalue"
 )
 
+// maxInFlight bounds the driver's pool, which opens a connection for each call. It is the default pool size of ADO.NET.
+const maxInFlight = 100
+
 // driver is what both versions have.
 type driver interface {
 	state.Store
@@ -73,6 +76,9 @@ func (s *store) Init(ctx context.Context, md state.Metadata) (err error) {
 	s.locks, err = connect(md.Properties)
 	return err
 }
+
+// MaxInFlight tells the sidecar how many calls to admit.
+func (*store) MaxInFlight() int { return maxInFlight }
 
 // Close closes the connections.
 func (s *store) Close() error {

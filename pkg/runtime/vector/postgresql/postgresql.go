@@ -98,6 +98,9 @@ func (s settings) validate() error {
 	return s.TablePrefix.Check()
 }
 
+// MaxInFlight tells the sidecar how many calls to admit.
+func (s *store) MaxInFlight() int { return s.pool.SizeWithReaders() }
+
 func (s *store) Close() error {
 	s.sweeper.Close()
 	if s.pool != nil {

@@ -139,7 +139,7 @@ func (s *store) run(ctx context.Context, c collection, lookups []lookup) error {
 			return err
 		})
 	}
-	return s.pool.SendBatch(ctx, &batch).Close()
+	return s.pool.Send(ctx, &batch)
 }
 
 // statement has a form for which PostgreSQL can keep a good plan: the limit is no parameter, and a subquery converts the

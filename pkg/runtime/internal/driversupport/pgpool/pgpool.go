@@ -24,6 +24,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"golang.org/x/time/rate"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/connlimit"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/staleconn"
 )
@@ -40,7 +41,9 @@ type Settings struct {
 
 // Pool has the connections of one component.
 type Pool struct {
-	*pgxpool.Pool
+	pool   *pgxpool.Pool
+	config *pgxpool.Config
+	gate   *connlimit.Gate
 
 	timeout     time.Duration
 	connections staleconn.Group
@@ -75,16 +78,17 @@ func Open(ctx context.Context, log logger.Logger, s Settings, properties map[str
 	if err := dryrun.Stop(ctx); err != nil {
 		return nil, err
 	}
-	p := &Pool{timeout: cmp.Or(s.Timeout, defaultTimeout), reconnects: rate.NewLimiter(rate.Every(reconnectInterval), 1)}
+	p := &Pool{config: config, timeout: cmp.Or(s.Timeout, defaultTimeout), reconnects: rate.NewLimiter(rate.Every(reconnectInterval), 1)}
+	p.gate = p.newGate(log)
 	p.readers = make(chan struct{}, readerSlots(config.MaxConns))
 	p.followFailovers(config, address.Query())
 	explainPoolerErrors(config.ConnConfig)
-	if p.Pool, err = pgxpool.NewWithConfig(context.WithoutCancel(ctx), config); err != nil {
+	if p.pool, err = pgxpool.NewWithConfig(context.WithoutCancel(ctx), config); err != nil {
 		return nil, err
 	}
 	ctx, cancel := p.Limit(ctx)
 	defer cancel()
-	if err := p.Ping(ctx); err != nil {
+	if err := p.pool.Ping(ctx); err != nil {
 		p.Close()
 		return nil, err
 	}
@@ -134,6 +138,14 @@ func configure(ctx context.Context, log logger.Logger, s Settings, address *url.
 	return config, nil
 }
 
+// Close waits for the connections that are in use, and closes all.
+func (p *Pool) Close() { p.pool.Close() }
+
+// CachesStatements reports whether connections keep their statements prepared, as queryExecMode says.
+func (p *Pool) CachesStatements() bool {
+	return p.config.ConnConfig.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement
+}
+
 // Limit returns a context for one round trip, which ends after the component's timeout.
 func (p *Pool) Limit(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, p.timeout)
@@ -143,7 +155,7 @@ func (p *Pool) Limit(ctx context.Context) (context.Context, context.CancelFunc) 
 func (p *Pool) Connect(ctx context.Context) (*pgx.Conn, error) {
 	ctx, cancel := p.Limit(ctx)
 	defer cancel()
-	config := p.Config()
+	config := p.config.Copy()
 	if config.BeforeConnect != nil {
 		if err := config.BeforeConnect(ctx, config.ConnConfig); err != nil {
 			return nil, err

@@ -16,3 +16,9 @@ func Read[T any](ctx context.Context, p *Pool, do func() (T, error)) (none T, _ 
 		return none, ctx.Err()
 	}
 }
+
+// callsPerConnection is above 1 for a driver that uses Read, so that writes can pass the reads that wait there.
+const callsPerConnection = 4
+
+// SizeWithReaders returns how many calls a driver that uses Read should have in flight.
+func (p *Pool) SizeWithReaders() int { return callsPerConnection * p.Size() }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/pgpool"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
@@ -45,7 +46,7 @@ func (s *store) copyRows(ctx context.Context, rows []rawrow.Row, writes []sqlsta
 	if s.layout.json {
 		columns = append(columns, "isbinary")
 	}
-	_, err := s.pool.CopyFrom(ctx, s.name, columns, pgx.CopyFromSlice(len(writes), func(i int) ([]any, error) {
+	source := pgx.CopyFromSlice(len(writes), func(i int) ([]any, error) {
 		w := &writes[i]
 		value := w.Value
 		if s.layout.json && w.Binary {
@@ -53,6 +54,9 @@ func (s *store) copyRows(ctx context.Context, rows []rawrow.Row, writes []sqlsta
 		}
 		expires := pgtype.Timestamptz{Time: rows[i].Expires, Valid: w.TTL != nil}
 		return []any{w.Key, expires, value, w.Binary}[:len(columns)], nil
-	}))
-	return err
+	})
+	return s.pool.Use(ctx, func(conn *pgxpool.Conn) error {
+		_, err := conn.CopyFrom(ctx, s.name, columns, source)
+		return err
+	})
 }

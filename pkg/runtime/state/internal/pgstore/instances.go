@@ -145,5 +145,5 @@ func (d indexDatabase) send(ctx context.Context, queue func(*pgx.Batch)) error {
 	pipeline.Queue("BEGIN ISOLATION LEVEL READ COMMITTED")
 	queue(&pipeline)
 	pipeline.Queue("COMMIT")
-	return d.noteLoss(d.pool.SendBatch(ctx, &pipeline).Close()) // the pool closes a connection whose transaction has failed
+	return d.noteLoss(d.pool.Send(ctx, &pipeline)) // the pool closes a connection whose transaction has failed
 }

@@ -115,5 +115,5 @@ func (s *store) defineForDapr(ctx context.Context, levelKey string, exists bool,
 	}
 	pipeline.Queue(note+onConflict, levelKey, strconv.Itoa(s.layout.migrations))
 	pipeline.Queue("COMMIT")
-	return s.pool.SendBatch(ctx, &pipeline).Close() // the pool closes a connection whose transaction has failed
+	return s.pool.Send(ctx, &pipeline) // the pool closes a connection whose transaction has failed
 }

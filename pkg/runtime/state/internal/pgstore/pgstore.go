@@ -124,7 +124,7 @@ func (s *store) startCleanup(interval time.Duration) (err error) {
 	claim := "INSERT INTO " + s.metadata + ` AS noted (key, value) VALUES (@key, now()::text) ON CONFLICT (key) DO UPDATE SET value = now()::text
 		WHERE noted.value::timestamptz < now() - @milliseconds::int8 * interval '1 millisecond'`
 	s.collector, err = commonsql.ScheduleGarbageCollector(commonsql.GCOptions{
-		Logger: s.log, CleanupInterval: interval, DB: commonsql.AdaptPgxConn(s.pool.Pool),
+		Logger: s.log, CleanupInterval: interval, DB: commonsql.AdaptPgxConn(s.pool),
 		UpdateLastCleanupQuery: func(milliseconds any) (string, any) {
 			return claim, pgx.NamedArgs{"key": "last-cleanup-" + s.table, "milliseconds": milliseconds}
 		},
@@ -132,6 +132,9 @@ func (s *store) startCleanup(interval time.Duration) (err error) {
 	})
 	return err
 }
+
+// MaxInFlight tells the sidecar how many calls to admit.
+func (s *store) MaxInFlight() int { return s.pool.Size() }
 
 // Close implements io.Closer.
 func (s *store) Close() (err error) {

@@ -40,7 +40,7 @@ func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, _ state.BulkG
 	args := []any{sqlstate.Keys(r)}
 	// A prepared statement would keep the plan for a nearly empty table, a full scan, while an import fills that table.
 	ofCommand := len(r) > 0 && r[0].Metadata[stateexpiry.AskKey] != ""
-	if ofCommand && s.pool.Config().ConnConfig.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement {
+	if ofCommand && s.pool.CachesStatements() {
 		args = []any{pgx.QueryExecModeDescribeExec, args[0]}
 	}
 	rows, err := s.rows(ctx, "key = ANY($1::text[])", args...)

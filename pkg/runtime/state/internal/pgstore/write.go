@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/pgpool"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlstate"
@@ -68,11 +69,6 @@ func (*store) Refused(err error) bool {
 func (s *store) Execute(ctx context.Context, writes []sqlstate.Write, allOrNone bool) (conflicts []int, err error) {
 	ctx, cancel := s.pool.Limit(ctx)
 	defer cancel()
-	conn, err := s.pool.Acquire(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Release()
 
 	entries := s.entries(writes)
 	several := len(writes)+len(entries) > 1
@@ -101,12 +97,14 @@ func (s *store) Execute(ctx context.Context, writes []sqlstate.Write, allOrNone 
 	if several {
 		pipeline.Queue("COMMIT")
 	}
-	err = conn.SendBatch(ctx, &pipeline).Close()
-
-	const failedTransaction = 'E'
-	if conn.Conn().PgConn().TxStatus() == failedTransaction {
-		_, _ = conn.Exec(ctx, "ROLLBACK") // if this fails, the pool closes the connection
-	}
+	err = s.pool.Use(ctx, func(conn *pgxpool.Conn) error {
+		err := conn.SendBatch(ctx, &pipeline).Close()
+		const failedTransaction = 'E'
+		if conn.Conn().PgConn().TxStatus() == failedTransaction {
+			_, _ = conn.Exec(ctx, "ROLLBACK") // if this fails, the pool closes the connection
+		}
+		return err
+	})
 	switch code := pgpool.Code(err); {
 	case guarded && code == divisionByZero, shared && code == lockNotAvailable, allOrNone && err == nil && len(conflicts) > 0:
 		return nil, sqlstate.ErrConflict

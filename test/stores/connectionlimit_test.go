@@ -1,0 +1,135 @@
+package stores
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	goredis "github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
+)
+
+// The servers of these tests allow fewConnections, and get burstCallers calls at once.
+const fewConnections, burstCallers = 3, 16
+
+// wantBurst checks that all requests of a burst succeed. The delay keeps the open connections busy.
+func wantBurst(t *testing.T, cable *servers.Cable, request func(context.Context) error) {
+	t.Helper()
+	cable.SetDelay(5 * time.Millisecond)
+	var callers sync.WaitGroup
+	for range burstCallers {
+		callers.Go(func() {
+			assert.NoError(t, request(t.Context()))
+			assert.NoError(t, request(t.Context()))
+		})
+	}
+	callers.Wait()
+}
+
+// limitedRole returns a connection string for a new owner of the schema, who may open only few connections.
+func (s pgSchema) limitedRole() string {
+	s.t.Helper()
+	s.exec(fmt.Sprintf("CREATE USER %[1]s CONNECTION LIMIT %[2]d; ALTER SCHEMA %[1]s OWNER TO %[1]s; GRANT pg_read_all_data TO %[1]s", s.name, fewConnections))
+	return strings.Replace(s.url, "postgres@", s.name+"@", 1)
+}
+
+func largePool(typ, url string) component.Spec {
+	return spec(typ, "v1", map[string]string{"connectionString": url, "maxConns": fmt.Sprint(burstCallers), "table": "settings"})
+}
+
+func testPGConnectionLimit(t *testing.T, server string) {
+	t.Helper()
+	for kind, tables := range map[string]string{"state": "", "search": "", "configuration": settingsTable, "bindings": "CREATE TABLE state ()"} {
+		t.Run(kind, func(t *testing.T) {
+			db := newPGSchema(t, server)
+			db.exec(tables)
+			cable, url := throughCable(t, db.limitedRole())
+			request := requestOf(t, largePool(kind+".postgresql", url))
+			wantBurst(t, cable, request)
+			if kind != "state" {
+				return
+			}
+			db.exec("ALTER USER " + db.name + " CONNECTION LIMIT -1")
+			eventually.True(t, func() bool {
+				wantBurst(t, cable, request)
+				return db.value(fmt.Sprintf("SELECT count(*) > %d FROM pg_stat_activity WHERE usename = '%s'", fewConnections, db.name)) == "true"
+			}, "the pool grows again")
+		})
+	}
+}
+
+func TestConnectionLimitOfMySQL(t *testing.T) {
+	t.Parallel()
+	server := servers.MySQL(t)
+	admin, err := sql.Open("mysql", server)
+	require.NoError(t, err)
+	defer admin.Close()
+	as := func(user string) (*servers.Cable, string) {
+		_, err := admin.ExecContext(t.Context(), fmt.Sprintf("GRANT ALL ON dapr_state_store.* TO %s@localhost IDENTIFIED BY 'x' WITH MAX_USER_CONNECTIONS %d", user, fewConnections))
+		require.NoError(t, err)
+		return throughCable(t, strings.Replace(server, "root@", user+":x@", 1))
+	}
+
+	cable, source := as("store")
+	c := newClient(t, spec("state.mysql", "v1", map[string]string{"connectionString": source}))
+	var keys atomic.Int32
+	wantBurst(t, cable, func(ctx context.Context) error { // reads and transactions have different pools
+		key := fmt.Sprint(keys.Add(1))
+		if _, err := c.Get(ctx, "statestore", state.GetRequest{Key: key}); err != nil {
+			return err
+		}
+		return c.transact(upsertOf(jsonValue(key, "1"), state.Condition{Concurrency: "first-write"}), deleteOf("none", state.Condition{}))
+	})
+
+	cable, source = as("binding")
+	wantBurst(t, cable, requestOf(t, spec("bindings.mysql", "v1", map[string]string{"url": source + "dapr_state_store"})))
+}
+
+// All drivers for Redis send their commands in these ways.
+func TestConnectionLimitOfRedis(t *testing.T) {
+	t.Parallel()
+	for name, increment := range map[string]func(context.Context, *redisclient.Client) error{
+		"a command":      func(ctx context.Context, c *redisclient.Client) error { return c.Incr(ctx, "n").Err() },
+		"a command once": func(ctx context.Context, c *redisclient.Client) error { return c.Once(ctx, "incr", "n").Err() },
+		"a pipeline": func(ctx context.Context, c *redisclient.Client) error {
+			pipeline := c.Pipeline()
+			command := pipeline.Incr(ctx, "n")
+			redisclient.Exec(ctx, pipeline)
+			return command.Err()
+		},
+		"a connection of its own": func(ctx context.Context, c *redisclient.Client) error {
+			return c.WithConn(ctx, c.UniversalClient.(*goredis.Client), func(ctx context.Context, conn *goredis.Conn) error { return conn.Incr(ctx, "n").Err() })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server := servers.Redis(t)
+			admin := redisClient(t, server)
+			require.NoError(t, admin.ConfigSet(t.Context(), "maxclients", fmt.Sprint(fewConnections+1)).Err())
+			cable := servers.NewCable(t, server)
+			c, err := redisclient.ForStore(t.Context(), map[string]string{"redisHost": cable.Address, "redisDB": "1", "redisMaxRetries": "-1", "poolSize": "1000"})
+			require.NoError(t, err)
+			defer c.Close()
+			require.Equal(t, 1000, c.MaxInFlight())
+
+			increments := 0
+			eventually.True(t, func() bool {
+				wantBurst(t, cable, func(ctx context.Context) error { return increment(ctx, c) })
+				increments += 2 * burstCallers
+				return t.Failed() || c.MaxInFlight() < burstCallers
+			}, "the client follows the server's limit")
+			require.Equal(t, fmt.Sprint(increments), c.Get(t.Context(), "n").Val())
+		})
+	}
+}
