@@ -99,6 +99,7 @@ func TestPostgreSQL(t *testing.T) {
 				"round trips": v.roundTrips, "refused entries": v.refusedEntries, "tables of ours": v.ownTables, "tables of Dapr": v.daprTables,
 				"old tables": v.oldTables, "sidecars that start together": v.startTogether, "ended connections": v.endedConnections,
 				"a user without rights": v.plainUser, "other defaults": v.otherDefaults, "order of locks": v.lockOrder,
+				"shared round trips": v.sharedRoundTrips, "own results": v.ownResults,
 			} {
 				t.Run(name, func(t *testing.T) { test(t, newPGSchema(t, server)) })
 			}

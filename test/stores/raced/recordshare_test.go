@@ -114,6 +114,7 @@ func testSharedCommits(t *testing.T, url string) { //nolint:thelper // it is the
 			store := &countedReads{Block: open(t, spec("state.postgresql", version, map[string]string{
 				"connectionString": url, "actorStateStore": "true", "queryExecMode": mode,
 				"tableName": table + "state", "tablePrefix": table, "metadataTableName": table + "notes",
+				"maxConns": "16", // on the last free connection, a single commit would set lock_timeout too
 			}))}
 			conn, err := pgx.Connect(ctx, url)
 			require.NoError(t, err)

@@ -8,14 +8,15 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
-// concurrency checks that many callers can use different keys at the same time.
+// concurrency checks that many callers can use different keys at the same time, and that one
+// caller's conflict fails no other.
 func (s *suite) concurrency(t *testing.T) {
 	const callers, rounds = 32, 10
 	var wg sync.WaitGroup
 	for caller := range callers {
 		wg.Go(func() {
 			for round := range rounds {
-				if err := s.turn(t, fmt.Sprintf("concurrency-%d-%d", caller, round)); err != nil {
+				if err := s.turn(t, fmt.Sprintf("concurrency-%d-%d", caller, round), round == caller%rounds); err != nil {
 					t.Error(err)
 					return
 				}
@@ -25,7 +26,7 @@ func (s *suite) concurrency(t *testing.T) {
 	wg.Wait()
 }
 
-func (s *suite) turn(t *testing.T, key string) error {
+func (s *suite) turn(t *testing.T, key string, conflicts bool) error {
 	t.Helper()
 	ctx, value := t.Context(), fmt.Sprintf(`{"key":%q}`, key)
 	if err := s.trySave(t, key, value, state.Condition{}); err != nil {
@@ -44,6 +45,10 @@ func (s *suite) turn(t *testing.T, key string) error {
 	}
 	if err := s.block.Transact(ctx, s.store, operations, nil); err != nil {
 		return err
+	}
+	operations[0] = upsert(key+"-beside", `"undone"`, state.Condition{})
+	if conflicts && s.has(ETags) && s.block.Transact(ctx, s.store, operations, nil) == nil {
+		return fmt.Errorf("key %s has accepted an old ETag", key)
 	}
 	items, err := s.block.BulkGet(ctx, s.store, []string{key, key + "-beside"}, 0, nil)
 	if err != nil {

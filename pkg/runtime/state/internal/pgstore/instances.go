@@ -101,14 +101,18 @@ func (s *store) checkEntry(ctx context.Context, w *sqlstate.Write) error {
 	return err
 }
 
-// entries returns the statements for the entries that the fences of transactions have.
-func (s *store) entries(writes []sqlstate.Write) (statements []sqlindex.Statement) {
+func hasEntry(w *sqlstate.Write) bool { return w.Entry != nil && w.NewETag != nil }
+
+// addEntries adds the statements for the entries that the fences of transactions have.
+func (s *store) addEntries(p *pipeline, writes []sqlstate.Write) {
 	for i := range writes {
-		if w := &writes[i]; w.Entry != nil && w.NewETag != nil {
-			statements = append(statements, s.instances.schema.Save(w.Entry)...)
+		if !hasEntry(&writes[i]) {
+			continue
+		}
+		for _, statement := range s.instances.schema.Save(writes[i].Entry) {
+			p.add(i, discard, statement.SQL, statement.Args...)
 		}
 	}
-	return statements
 }
 
 // indexDatabase implements sqlindex.Database.
@@ -137,13 +141,12 @@ func (d indexDatabase) Transact(ctx context.Context, statements ...sqlindex.Stat
 // send runs a transaction as one pipeline, so that the server never holds a lock while it waits for a host that may
 // have vanished.
 func (d indexDatabase) send(ctx context.Context, queue func(*pgx.Batch)) error {
-	ctx, cancel := d.pool.Limit(ctx)
-	defer cancel()
 	var pipeline pgx.Batch
 	// With a stricter isolation, a statement would not see what was done while it waited for a lock, and concurrent
 	// commits would make reads fail.
 	pipeline.Queue("BEGIN ISOLATION LEVEL READ COMMITTED")
 	queue(&pipeline)
 	pipeline.Queue("COMMIT")
-	return d.noteLoss(d.pool.Send(ctx, &pipeline)) // the pool closes a connection whose transaction has failed
+	// The pool closes a connection whose transaction has failed.
+	return d.noteLoss(d.Alone(ctx, func(ctx context.Context) error { return d.pool.Send(ctx, &pipeline) }))
 }

@@ -71,7 +71,18 @@ func NewCockroachDB(log logger.Logger) state.Store { return jsonStore{newStore(l
 func newStore(log logger.Logger, l *layout) *store {
 	s := &store{Rule: keyrule.Rule{UTF8: true, Forbidden: "\x00"}, log: log, layout: l}
 	s.Writer = sqlstate.Writer{Table: s}
+	s.Server = server{s}
+	s.FencedOnly = l == &cockroachDB // unrelated keys are in different ranges, which makes a transaction slower
 	return s
+}
+
+// server implements sqlstate.Server.
+type server struct{ *store }
+
+func (s server) Connections() int { return s.pool.Size() }
+
+func (s server) Limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	return s.pool.Limit(ctx)
 }
 
 type settings struct {
@@ -132,9 +143,6 @@ func (s *store) startCleanup(interval time.Duration) (err error) {
 	})
 	return err
 }
-
-// MaxInFlight tells the sidecar how many calls to admit.
-func (s *store) MaxInFlight() int { return s.pool.Size() }
 
 // Close implements io.Closer.
 func (s *store) Close() (err error) {

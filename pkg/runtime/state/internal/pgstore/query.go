@@ -26,7 +26,7 @@ func (s jsonStore) Features() []state.Feature {
 func (s jsonStore) Find(ctx context.Context, q *jsonquery.Query) ([]jsonquery.Result, error) {
 	var b builder
 	condition := b.query(q)
-	rows, err := s.rows(ctx, condition, b.args...)
+	rows, err := collectAlone(ctx, s.store, scanRow, s.sql.selectRows+" AND "+condition, b.args...)
 	if err != nil {
 		return nil, err
 	}

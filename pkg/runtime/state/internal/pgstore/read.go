@@ -12,23 +12,51 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlstate"
 )
 
-// rows returns the values that meet a condition. Clauses such as ORDER BY may follow that.
-func (s *store) rows(ctx context.Context, condition string, args ...any) ([]sqlstate.Row, error) {
-	ctx, cancel := s.pool.Limit(ctx)
-	defer cancel()
-	rows, err := s.pool.Query(ctx, s.sql.selectRows+" AND "+condition, args...)
+func scanRow(row pgx.CollectableRow) (r sqlstate.Row, err error) {
+	err = row.Scan(&r.Key, &r.Value, &r.InBase64, &r.ETag, &r.Expires)
+	return r, err
+}
+
+func collect[T any](ctx context.Context, s *store, scan pgx.RowToFunc[T], sql string, args ...any) ([]T, error) {
+	rows, err := s.pool.Query(ctx, sql, args...)
 	if err != nil {
 		return nil, err
 	}
-	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (r sqlstate.Row, err error) {
-		err = row.Scan(&r.Key, &r.Value, &r.InBase64, &r.ETag, &r.Expires)
-		return r, err
+	return pgx.CollectRows(rows, scan)
+}
+
+// collectAlone returns the rows of a query that shares no round trip.
+func collectAlone[T any](ctx context.Context, s *store, scan pgx.RowToFunc[T], sql string, args ...any) (all []T, err error) {
+	err = s.Alone(ctx, func(ctx context.Context) error {
+		all, err = collect(ctx, s, scan, sql, args...)
+		return err
 	})
+	return all, err
+}
+
+// Read implements sqlstate.Server.
+func (s server) Read(ctx context.Context, queries []sqlstate.Query) ([][]sqlstate.Row, error) {
+	if len(queries) == 1 { // a pipeline takes more CPU time
+		rows, err := collect(ctx, s.store, scanRow, queries[0].SQL, queries[0].Args...)
+		return [][]sqlstate.Row{rows}, err
+	}
+	var p pipeline
+	all := make([][]sqlstate.Row, len(queries))
+	for i, q := range queries {
+		p.add(i, func(results pgx.BatchResults) error {
+			rows, err := results.Query()
+			if err == nil {
+				all[i], err = pgx.CollectRows(rows, scanRow)
+			}
+			return err
+		}, q.SQL, q.Args...)
+	}
+	return all, p.send(ctx, s.pool, func(error) bool { return true })
 }
 
 // Get implements state.Store.
 func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
-	rows, err := s.rows(ctx, "key = $1", r.Key)
+	rows, err := s.Lookup(ctx, sqlstate.Query{SQL: s.sql.selectRows + " AND key = $1", Args: []any{r.Key}}, r.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -37,13 +65,7 @@ func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetRespons
 
 // BulkGet implements state.BulkStore.
 func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, _ state.BulkGetOpts) ([]state.BulkGetResponse, error) {
-	args := []any{sqlstate.Keys(r)}
-	// A prepared statement would keep the plan for a nearly empty table, a full scan, while an import fills that table.
-	ofCommand := len(r) > 0 && r[0].Metadata[stateexpiry.AskKey] != ""
-	if ofCommand && s.pool.CachesStatements() {
-		args = []any{pgx.QueryExecModeDescribeExec, args[0]}
-	}
-	rows, err := s.rows(ctx, "key = ANY($1::text[])", args...)
+	rows, err := s.bulkRows(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -53,16 +75,22 @@ func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, _ state.BulkG
 	return sqlstate.BulkGetResponses(r, rows), nil
 }
 
+func (s *store) bulkRows(ctx context.Context, r []state.GetRequest) ([]sqlstate.Row, error) {
+	keys := sqlstate.Keys(r)
+	query := s.sql.selectRows + " AND key = ANY($1::text[])"
+	// A prepared statement would keep the plan for a nearly empty table, a full scan, while an import fills that table.
+	ofCommand := len(r) > 0 && r[0].Metadata[stateexpiry.AskKey] != ""
+	if ofCommand && s.pool.CachesStatements() {
+		return collectAlone(ctx, s, scanRow, query, pgx.QueryExecModeDescribeExec, keys)
+	}
+	return s.Lookup(ctx, sqlstate.Query{SQL: query, Args: []any{keys}}, keys...)
+}
+
 // KeysLike implements state.KeysLiker.
 func (s *store) KeysLike(ctx context.Context, r *state.KeysLikeRequest) (*state.KeysLikeResponse, error) {
-	ctx, cancel := s.pool.Limit(ctx)
-	defer cancel()
+	query := s.sql.selectKeys + " AND key LIKE $1 AND row_id > $2 ORDER BY row_id LIMIT $3"
 	return sqlstate.KeysLike(r, func(after, limit int64) ([]sqlstate.ListedKey, error) {
-		rows, err := s.pool.Query(ctx, s.sql.selectKeys+" AND key LIKE $1 AND row_id > $2 ORDER BY row_id LIMIT $3", r.Pattern, after, limit)
-		if err != nil {
-			return nil, err
-		}
-		return pgx.CollectRows(rows, pgx.RowToStructByPos[sqlstate.ListedKey])
+		return collectAlone(ctx, s, pgx.RowToStructByPos[sqlstate.ListedKey], query, r.Pattern, after, limit)
 	})
 }
 

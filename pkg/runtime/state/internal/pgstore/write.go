@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/pgpool"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlstate"
@@ -20,6 +18,7 @@ import (
 const (
 	divisionByZero       = "22012"
 	serializationFailure = "40001"
+	completionUnknown    = "40003"
 	deadlockDetected     = "40P01"
 	undefinedTable       = "42P01"
 	programLimitExceeded = "54000"
@@ -32,8 +31,8 @@ const maxIndexed = 2692
 // maxArrayBytes limits the values of one statement with several rows, because servers limit the size of a message.
 const maxArrayBytes = 1 << 20
 
-// limitLockWait keeps a locked row from delaying the other transactions of a shared commit for long.
-const limitLockWait = "SET LOCAL lock_timeout = '250ms'"
+// setLockTimeout keeps a locked row from delaying other calls for long.
+const setLockTimeout = "SET LOCAL lock_timeout = '250ms'"
 
 // hasValue is one more condition for the update of a JSON column. Its parameters are the value in base64, and as bytes.
 const hasValue = ` AND CASE WHEN isbinary THEN value::text = '"' || $6::text || '"' ELSE convert_to(value::text, 'UTF8') = $7::bytea END`
@@ -65,88 +64,77 @@ func (*store) Refused(err error) bool {
 	return ofData || errors.As(err, new(*keyrule.Error))
 }
 
-// Execute implements sqlstate.Table. It takes one round trip, and one more to roll back.
-func (s *store) Execute(ctx context.Context, writes []sqlstate.Write, allOrNone bool) (conflicts []int, err error) {
-	ctx, cancel := s.pool.Limit(ctx)
-	defer cancel()
-
-	entries := s.entries(writes)
-	several := len(writes)+len(entries) > 1
-	shared := len(writes) > 1 && writes[1].NewETag != nil // the fences come first
-	var pipeline pgx.Batch
+// Commit implements sqlstate.Server.
+func (s server) Commit(ctx context.Context, writes []sqlstate.Write, limitLockWait bool) (conflicts []int, err error) {
+	var p pipeline
+	several := len(writes) > 1 || hasEntry(&writes[0]) || limitLockWait
 	if several {
-		pipeline.Queue("BEGIN")
+		p.add(noIndex, discard, "BEGIN")
 	}
-	if shared {
-		pipeline.Queue(limitLockWait)
+	if limitLockWait {
+		p.add(noIndex, discard, setLockTimeout)
 	}
-	guarded := allOrNone && several || writes[0].NewETag != nil
 	for i := 0; i < len(writes); {
 		n := plainSaves(writes[i:])
 		if n > 1 {
-			pipeline.Queue(s.sql.upsertAll, s.arrays(writes[i:i+n])...)
+			p.add(i, discard, s.sql.upsertAll, s.arrays(writes[i:i+n])...)
 		} else {
-			at := i
-			s.queue(&pipeline, &writes[i], guarded, func() { conflicts = append(conflicts, at) })
+			s.addWrite(&p, i, &writes[i], &conflicts)
 		}
 		i += max(n, 1)
 	}
-	for _, entry := range entries {
-		pipeline.Queue(entry.SQL, entry.Args...)
-	}
+	s.addEntries(&p, writes)
 	if several {
-		pipeline.Queue("COMMIT")
+		p.add(noIndex, discard, "COMMIT")
 	}
-	err = s.pool.Use(ctx, func(conn *pgxpool.Conn) error {
-		err := conn.SendBatch(ctx, &pipeline).Close()
-		const failedTransaction = 'E'
-		if conn.Conn().PgConn().TxStatus() == failedTransaction {
-			_, _ = conn.Exec(ctx, "ROLLBACK") // if this fails, the pool closes the connection
-		}
-		return err
-	})
-	switch code := pgpool.Code(err); {
-	case guarded && code == divisionByZero, shared && code == lockNotAvailable, allOrNone && err == nil && len(conflicts) > 0:
-		return nil, sqlstate.ErrConflict
+	err = p.send(ctx, s.pool, wasRejected)
+	failure, ok := errors.AsType[*sqlstate.RolledBack](err)
+	if !ok {
+		return conflicts, err
+	}
+	switch code := pgpool.Code(s.noteLoss(failure.Err)); {
+	case code == divisionByZero && failure.Index != noIndex && writes[failure.Index].Guarded:
+		failure.Err = sqlstate.ErrConflict
+	case code == lockNotAvailable:
+		failure.Locked = limitLockWait
 	case code == programLimitExceeded && slices.ContainsFunc(writes, func(w sqlstate.Write) bool { return len(w.Key) > maxIndexed }):
-		return nil, keyrule.Errorf("a key must have at most %d bytes with its prefix, after the server has compressed it", maxIndexed)
+		failure.Err = keyrule.Errorf("a key must have at most %d bytes with its prefix, after the server has compressed it", maxIndexed)
 	}
-	return conflicts, s.noteLoss(err)
+	return nil, failure
 }
 
-// queue adds the statement for one write. If its condition is not met, the transaction fails if it is guarded, and
-// otherwise the pipeline calls onConflict.
-func (s *store) queue(pipeline *pgx.Batch, w *sqlstate.Write, guarded bool, onConflict func()) {
+// addWrite adds the statement for the write with an index. If its condition is not met, a guarded write fails the
+// transaction, and any other appends its index to conflicts.
+func (s *store) addWrite(p *pipeline, index int, w *sqlstate.Write, conflicts *[]int) {
 	statement, args := s.statement(w)
+	receive := discard
 	switch {
-	case !w.Conditional():
-		pipeline.Queue(statement, args...)
-	case guarded: // the server must fail, because COMMIT is already on its way
+	case w.Guarded: // the server must fail, because COMMIT is already on its way
 		statement = "WITH written AS (" + statement + " RETURNING (" + s.layout.writtenETag + ")::text AS etag) SELECT 1 / count(*), max(etag) FROM written"
-		pipeline.Queue(statement, args...).QueryRow(func(row pgx.Row) error {
-			if w.NewETag == nil || w.Delete {
-				return row.Scan(nil, nil)
+		if w.NewETag != nil && !w.Delete {
+			receive = func(results pgx.BatchResults) error { return results.QueryRow().Scan(nil, w.NewETag) }
+		}
+	case w.Conditional():
+		receive = func(results pgx.BatchResults) error {
+			tag, err := results.Exec()
+			if err == nil && tag.RowsAffected() == 0 {
+				*conflicts = append(*conflicts, index)
 			}
-			return row.Scan(nil, w.NewETag)
-		})
-	default:
-		pipeline.Queue(statement, args...).Exec(func(tag pgconn.CommandTag) error {
-			if tag.RowsAffected() == 0 {
-				onConflict()
-			}
-			return nil
-		})
+			return err
+		}
 	}
+	p.add(index, receive, statement, args...)
 }
 
 // plainSaves returns how many of the first writes can share a statement: saves without a condition, of ascending keys.
+// They belong to one call, so that an error or a locked row shows which call it concerns.
 func plainSaves(writes []sqlstate.Write) int {
 	size := 0
 	for i := range writes {
 		w := &writes[i]
 		size += len(w.Value)
 		repeats := i > 0 && w.Key <= writes[i-1].Key
-		if w.Delete || w.Conditional() || repeats || size > maxArrayBytes {
+		if w.Delete || w.Conditional() || repeats || w.Call != writes[0].Call || size > maxArrayBytes {
 			return i
 		}
 	}

@@ -35,10 +35,16 @@ type Write struct {
 	Create bool
 	// TTL is in seconds. It is nil if the value never expires.
 	TTL *int
-	// NewETag is not nil for the fence of a transaction of Sharer. Table.Execute stores the key's new ETag there.
+	// NewETag is not nil for the fence of a transaction of Sharer. Server.Commit stores the key's new ETag there.
 	NewETag *string
 	// Entry goes into the index of workflow instances with a fence, if it is not nil.
 	Entry *instanceindex.Update
+
+	// Guarded says that a conflict must roll the transaction back. Sharer sets it.
+	Guarded bool
+	// Call numbers the calls that share a transaction of Sharer.
+	Call  int
+	index int // among the writes of that call
 }
 
 // Conditional reports whether the write can have a conflict.
