@@ -61,6 +61,8 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 		return err
 	}
 	next, progress := in.next(c, waiting)
+	sizes := in.tableBytes.after(&edits)
+	next.bytes = sizes.total(after.customStatus, after.propagated)
 	rows := w.place(&next, &edits, false)
 	all := append(rows, singles...)
 	if !w.fits(all) {
@@ -81,6 +83,7 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 
 	in.Generation, in.Inbox, in.progress = next.generation, waiting, progress
 	in.child = child
+	in.tableBytes = sizes
 	in.CustomStatus, in.Propagated, in.hasCustomStatus, in.hasPropagated = after.customStatus, after.propagated, after.hasCustomStatus, after.hasPropagated
 	if c.Reset {
 		in.History, in.RawHistory, in.Signatures, in.Certificates, in.ExternalCertificates, in.damaged = nil, nil, nil, nil, nil, false

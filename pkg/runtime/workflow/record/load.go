@@ -31,17 +31,29 @@ const (
 // was in the inbox or the metadata. One that cannot be decrypted has no rows and may only be purged. Its status is
 // STALLED, unless it has ended.
 func (s *Store) Load(ctx context.Context, id string) (*Instance, error) {
-	in, err := s.load(ctx, id)
+	return s.LoadReserving(ctx, id, nil)
+}
+
+// LoadReserving is Load, but passes the expected Instance.Footprint to reserve before it reads the history. reserve may
+// block or be nil, and its error ends the load.
+func (s *Store) LoadReserving(ctx context.Context, id string, reserve func(footprint int64) error) (*Instance, error) {
+	in, err := s.load(ctx, id, reserve)
 	if in == nil {
 		return nil, fmt.Errorf("load workflow instance %s: %w", id, err)
 	}
 	return in, err
 }
 
-func (s *Store) load(ctx context.Context, id string) (*Instance, error) {
+func (s *Store) load(ctx context.Context, id string, reserve func(int64) error) (*Instance, error) {
 	before, err := s.backend.GetActorKey(ctx, s.actorType, id, metadataKey)
 	if err != nil {
 		return nil, err
+	}
+	if reserve != nil && found(before) {
+		m, _ := decodeMetadata(before.Data) // readInstance reports the damage.
+		if err := reserve(m.footprint()); err != nil {
+			return nil, err
+		}
 	}
 	for range loadAttempts {
 		if !found(before) {
@@ -160,6 +172,7 @@ func (s *Store) readInstance(ctx context.Context, l *loader, meta state.Item) er
 		l.addChildRows(items[2], items[3])
 	}
 	l.Generation = l.meta.generation
+	l.meta.bytes = l.tableBytes.total(l.CustomStatus, l.Propagated)
 	l.progress.summarize(&l.meta, l.Inbox)
 	return nil
 }
@@ -169,6 +182,7 @@ func (l *loader) addRow(table, position int, key string, row []byte, keepRaw boo
 		l.report(key, nil)
 		return
 	}
+	l.tableBytes[table] += int64(len(row))
 	if table != history && table != inbox {
 		rows := l.signing(table)
 		*rows = append(*rows, row)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"time"
 
@@ -75,6 +76,8 @@ type metadata struct {
 
 	unpublished Unpublished
 	ticket      Ticket
+	// bytes is the size of the other rows, or 0 if their writer has not recorded it.
+	bytes int64
 }
 
 // format is the version of our field.
@@ -117,7 +120,9 @@ const (
 	awaitsField  = ticketField + 1
 	orderedField = awaitsField + 1
 	limitedField = orderedField + 1
-	ownFields    = limitedField + 1
+
+	bytesField = limitedField + 1
+	ownFields  = bytesField + 1
 )
 
 var errNewer = errors.New("a newer sidecar has written it: upgrade this one")
@@ -170,6 +175,7 @@ func (m *metadata) encode(write uint64) []byte {
 		own[alarmNanosField] = uint64(m.alarm.Due.Nanosecond())
 	}
 	own[firstCreatedField] = uint64(m.firstCreated)
+	own[bytesField] = uint64(m.bytes)
 	dapr[generationField] = m.generation
 	for t, s := range m.spans {
 		dapr[lengthField[t]], own[startField+t] = uint64(s.length), uint64(s.start)
@@ -270,6 +276,7 @@ func decodeMetadata(row []byte) (m metadata, err error) {
 		m.alarm = Alarm{ID: id, Due: time.Unix(int64(own[alarmSecondsField]), int64(own[alarmNanosField])).UTC()}
 	}
 	m.firstCreated = int64(own[firstCreatedField])
+	m.bytes = int64(min(own[bytesField], math.MaxUint32))
 	m.key, m.knowsKey = string(texts[keyField]), texts[keyField] != nil
 	for t := range tables {
 		length, start, extent := dapr[lengthField[t]], own[startField+t], own[extentField+t]

@@ -137,6 +137,7 @@ type stored struct {
 	child                          childRows
 	damaged                        bool
 	progress                       progress
+	tableBytes                     tableBytes
 }
 
 // Blank returns an instance that is assumed not to exist, which saves a read. If it does, Commit returns ErrConflict.
