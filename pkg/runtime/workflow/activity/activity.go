@@ -22,14 +22,17 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"k8s.io/utils/clock"
+	"k8s.io/utils/lru"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 	"github.com/hyperdapr/dapr/pkg/testapi"
@@ -124,6 +127,11 @@ type Options struct {
 	// and may keep and change the event.
 	Deliver func(ctx context.Context, appID, instanceID, executionID string, result *protos.HistoryEvent) error
 
+	// Reread returns a task from the history of an instance that this sidecar owns, or nil if that no longer has the task. It
+	// may block, and is repeated after an error. If it is nil, all waiting tasks keep their inputs in memory.
+	Reread func(ctx context.Context, instanceID, executionID string, taskID int32) (*protos.ActivityInvocation, error)
+	// Load has the memory limit of the sidecar, and paces the activities that pass Reserve. It may be nil.
+	Load *admission.Load
 	// Reserve blocks until this sidecar has a free slot for an activity with a name, or until ctx ends. The Runner then
 	// passes at most one activity to Workers, with a context from workers.Admitted, and calls release once. Its errors
 	// are temporary. Nil means that there is always a free slot.
@@ -162,11 +170,17 @@ type Runner struct {
 	stop    context.CancelFunc
 	working sync.WaitGroup
 
+	transfers     *budget.Budget
+	maxInputBytes int64
+
 	mu        sync.Mutex // also protects all groups, starts, queues and feeders
 	instances map[string]*group
 	queues    map[queueKey]*queue
 	runs      map[key]*run
 	reserved  map[ticket]*reservation
+	windows   *lru.Cache // of *admission.Window, by the name of the activity
+	// inputBytes is the size of the inputs that waiting tasks keep.
+	inputBytes int64
 	// ended has the starts of ended executions that may be waiting. It is nil unless a goroutine reviews them.
 	ended map[*start]struct{}
 	// waiting counts the starts without a goroutine, by the app that is to run them and their name.
@@ -216,6 +230,9 @@ func New(o Options) *Runner {
 		o: o, instances: make(map[string]*group), queues: make(map[queueKey]*queue), runs: make(map[key]*run),
 		reserved: make(map[ticket]*reservation), waiting: make(map[queueKey]int), sent: make(map[route]int),
 	}
+	r.windows = lru.New(maxWindows)
+	r.maxInputBytes = o.Load.Budget(payloadsDivisor, defaultPayloads)
+	r.transfers = budget.New(r.maxInputBytes, r.maxInputBytes/transferShares)
 	r.life, r.stop = context.WithCancel(context.Background())
 	return r
 }

@@ -40,7 +40,7 @@ type slot struct {
 // feed reserves one slot of a replica after the other, and sends a task to each.
 func (r *Runner) feed(ctx context.Context, f *feeder) {
 	pauses := newPauses()
-	for r.awaitLane(ctx, f) {
+	for r.awaitLane(ctx, f) && r.awaitTransfers(ctx, f.name) {
 		t := ticket{r.o.AppID, f.name, rand.Text()}
 		response, err := r.reserveAt(ctx, f, t)
 		granted := response != ""

@@ -56,7 +56,11 @@ func (r *Runner) runUntilDelivered(ctx context.Context, s *start, offered *slot)
 		mustWait := errors.Is(err, errNoSlot) || errors.Is(err, placementclient.ErrNoHost)
 		switch {
 		case held != nil:
-			r.deliver(ctx, k, held)
+			r.deliver(ctx, k, s.task.name(), held)
+		case errors.Is(err, errNoInput):
+			r.o.Log.Warn("a queued activity is dropped, because its workflow's history no longer has it, as after a restore",
+				"instance", k.instanceID, "activity", s.task.name())
+			err = nil
 		case err != nil && !mustWait:
 			r.failed(ctx, s, err)
 			_ = s.tries.pauses.Wait(ctx) // checked below
@@ -103,6 +107,9 @@ func (r *Runner) actorOf(t *Task) (host.Actor, error) {
 func (r *Runner) attempt(ctx context.Context, s *start, k key, offered *slot) (*run, error) {
 	actor, err := r.actorOf(s.task)
 	if err != nil {
+		return nil, err
+	}
+	if err := r.restoreInput(ctx, s, offered != nil); err != nil {
 		return nil, err
 	}
 	to := placementclient.Host{Local: true}

@@ -75,12 +75,13 @@ func (r *Runner) enqueue(s *start) {
 		r.working.Go(func() { r.followHeadroom(ctx, q) })
 	}
 	s.lane = q.lane(s.task.Key)
+	r.stowInput(s)
 	// The bytes need a quarter of the memory of the messages. A task that cannot be encoded stays as it is.
 	if encoded, err := s.task.encode(); err == nil {
 		s.encoded, s.task = encoded, nil
 	}
 	r.countWaiting(s, 1)
-	if t := s.tries; t != nil && t.failures > 0 {
+	if t := s.tries; t != nil && (t.failures > 0 || s.missedSlot()) {
 		t.sent = time.Time{}
 		s.place = s.lane.starts.PushFront(s) // it has had its turn before
 		return

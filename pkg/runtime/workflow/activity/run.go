@@ -6,7 +6,6 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
@@ -95,7 +94,7 @@ func (r *Runner) await(ctx context.Context, k key, joined *run) (*run, error) {
 
 // execute gives a task to a worker of this sidecar, unless one has it. The caller must leave the returned run. The error
 // is errNoSlot if the task has to wait at its owner.
-func (r *Runner) execute(ctx context.Context, k key, t *Task, entry admission) (*run, error) {
+func (r *Runner) execute(ctx context.Context, k key, t *Task, entry entrance) (*run, error) {
 	scheduled := t.Event.GetTaskScheduled()
 	claim := &slots.Claim{Instance: k.instanceID, TaskID: k.taskID, Key: entry.key}
 	if k.appID != r.o.AppID {
@@ -146,11 +145,11 @@ func (r *Runner) resultOf(t *Task, res *protos.ActivityResponse, reason error) *
 }
 
 // deliver passes the result of a run to its instance, and leaves the run. Until then, a new owner finds it here.
-func (r *Runner) deliver(ctx context.Context, k key, finished *run) {
+func (r *Runner) deliver(ctx context.Context, k key, name string, finished *run) {
 	pauses := newPauses()
 	began, failures := time.Now(), 0
 	for ctx.Err() == nil {
-		err := r.o.Deliver(ctx, k.appID, k.instanceID, k.executionID, proto.CloneOf(finished.result))
+		err := r.deliverOnce(ctx, k, name, finished.result)
 		if err == nil {
 			break
 		}

@@ -185,7 +185,7 @@ func (r *Runner) serveExecute(ctx context.Context, c *host.Call) (*app.Response,
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if r.life.Err() == nil {
-			r.working.Go(func() { r.deliver(r.life, k, finished) })
+			r.working.Go(func() { r.deliver(r.life, k, event.GetTaskScheduled().GetName(), finished) })
 		}
 		return nil, ctx.Err()
 	}

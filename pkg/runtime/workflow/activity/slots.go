@@ -9,6 +9,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
@@ -36,6 +37,9 @@ type share struct {
 	// permits are those of the slot, and with keyAdmitted also those of the key.
 	permits     *slots.Share
 	keyAdmitted bool
+	// pass is its place in the window of its activity, and succeeded what that window learns when the share is freed.
+	pass      *admission.Pass
+	succeeded bool
 }
 
 // waive frees a share.
@@ -43,6 +47,7 @@ func (s share) waive() {
 	if s.release != nil {
 		s.permits.Release()
 		s.release()
+		s.pass.Leave(!s.succeeded)
 	}
 }
 
@@ -52,8 +57,8 @@ type reservation struct {
 	expiry *time.Timer
 }
 
-// admission says how a task gets its slot.
-type admission struct {
+// entrance says how a task gets its slot.
+type entrance struct {
 	// share is that of its reservation.
 	share
 	// mayDecline says that the task's owner can queue it, and hasKey that it knows keys.
@@ -61,20 +66,24 @@ type admission struct {
 	key                string
 }
 
-func (a admission) withKey(key string) admission {
+func (a entrance) withKey(key string) entrance {
 	a.key, a.hasKey = key, true
 	return a
 }
 
 func (r *Runner) hashed(name string) bool { return r.o.Hashed != nil && r.o.Hashed(name) }
 
-// takeSlot waits for Options.Reserve.
+// takeSlot waits for the window of an activity, and then for Options.Reserve, whose slots other activities may need.
 func (r *Runner) takeSlot(ctx context.Context, name string) (taken share, err error) {
+	if taken.pass, err = r.windowOf(name).Enter(ctx); err != nil {
+		return share{}, err
+	}
 	claim := slots.ClaimOf(ctx)
 	taken.permits = new(slots.Share)
 	claim.Share = taken.permits
 	release, err := r.o.Reserve(slots.WithClaim(ctx, &claim), name)
 	if err != nil {
+		taken.pass.Leave(true)
 		return share{}, err
 	}
 	taken.release = release
@@ -114,8 +123,8 @@ func (r *Runner) reserve(ctx context.Context, t ticket, knowsKeys bool) (respons
 }
 
 // claim takes the reservation of a ticket, if there is one. The caller must pass the result to execute, or waive it.
-func (r *Runner) claim(t ticket) admission {
-	entry := admission{mayDecline: t.id != ""}
+func (r *Runner) claim(t ticket) entrance {
+	entry := entrance{mayDecline: t.id != ""}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if kept := r.reserved[t]; kept != nil {
@@ -128,11 +137,11 @@ func (r *Runner) claim(t ticket) admission {
 
 // runInSlot gives a worker an activity once that has a slot. The error is errNoSlot if none has become free in time, or
 // if its key is at a limit.
-func (r *Runner) runInSlot(ctx context.Context, appID string, entry admission, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
+func (r *Runner) runInSlot(ctx context.Context, appID string, entry entrance, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
 	if r.o.Reserve != nil {
 		claim := slots.ClaimOf(ctx)
 		err := r.enterSlot(claim.Wait, req.GetName(), &entry)
-		defer entry.waive()
+		defer func() { entry.waive() }()
 		if err != nil {
 			return nil, err
 		}
@@ -141,11 +150,18 @@ func (r *Runner) runInSlot(ctx context.Context, appID string, entry admission, r
 	}
 	r.executing.Add(1)
 	defer r.executing.Add(-1)
-	return r.runFor(ctx, appID, req)
+	// The pass of the slot is older than the run by the wait for the limits.
+	run := r.o.Load.Watch()
+	res, err := r.runFor(ctx, appID, req)
+	if err != nil {
+		return nil, err
+	}
+	entry.succeeded = res.GetFailureDetails() == nil
+	return res, checkRefused(run, res.GetFailureDetails())
 }
 
 // enterSlot waits for a slot, unless the task has reserved one, and then admits its key.
-func (r *Runner) enterSlot(ctx context.Context, name string, entry *admission) (err error) {
+func (r *Runner) enterSlot(ctx context.Context, name string, entry *entrance) (err error) {
 	if entry.release == nil {
 		if entry.share, err = r.awaitSlot(ctx, name, entry.mayDecline); err != nil {
 			return err
@@ -160,7 +176,7 @@ func (r *Runner) enterSlot(ctx context.Context, name string, entry *admission) (
 }
 
 // admitKey takes the permits of a task's key, unless its reservation has them.
-func (r *Runner) admitKey(ctx context.Context, name string, entry *admission) error {
+func (r *Runner) admitKey(ctx context.Context, name string, entry *entrance) error {
 	if entry.hasKey && !entry.keyAdmitted {
 		ofKey, refused, err := r.tryKey(ctx, name, entry.key)
 		if err != nil {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dapr/durabletask-go/api/protos"
+
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -41,6 +43,11 @@ type start struct {
 	released, forgotten bool
 	// held says that it is in group.held.
 	held bool
+	// inputBytes is the size of the input that counts for Runner.inputBytes, or that it lacks. See stowInput.
+	inputBytes int32
+	lacksInput bool
+	// kept is nil while the history has its input. See KeepInputs.
+	kept *protos.ActivityInvocation
 	// end is nil until its execution has ended.
 	end *ending
 	// since is when it began to wait or to fail.
@@ -68,6 +75,8 @@ type tries struct {
 	atLimit bool
 	// reviews counts the times that reviewEnded has found no such limit.
 	reviews int
+	// rereadInSlot says that an attempt with a reservation has had to read the input first.
+	rereadInSlot bool
 
 	// The remaining fields belong to the goroutine.
 
@@ -147,6 +156,7 @@ func (r *Runner) hold(s *start) {
 		s.recovered = s.tries.mayRun
 		s.tries = nil
 	}
+	r.stowInput(s)
 	s.held = true
 	s.since = r.o.Clock.Now()
 	s.group.held = append(s.group.held, s)
@@ -165,9 +175,10 @@ func (r *Runner) activateHeld(g *group) {
 	}
 }
 
-// activate tries a task at once, unless older ones wait for a slot. The caller holds mu.
+// activate tries a task at once, unless older ones wait for a slot or for the store. The caller holds mu.
 func (r *Runner) activate(s *start) {
-	if !s.recovered && r.queues[r.queueKeyOf(s.task)] != nil {
+	othersWait := r.queues[r.queueKeyOf(s.task)] != nil || r.transfers.Waiting(transfersOf(s.task.name())) > 0
+	if !s.recovered && (othersWait || s.lacksInput) {
 		if _, err := r.actorOf(s.task); err == nil {
 			r.enqueue(s)
 			return
@@ -181,6 +192,7 @@ func (r *Runner) spawn(s *start, offered *slot) {
 	if r.life.Err() != nil {
 		return
 	}
+	r.uncountInput(s)
 	if s.tries == nil {
 		s.tries = &tries{pauses: newPauses(), mayRun: s.recovered}
 	}
@@ -232,6 +244,7 @@ func (r *Runner) forget(s *start) {
 // giveUp takes a start out of its queue, or ends its goroutine. The caller holds mu, and removes it from its group.
 func (r *Runner) giveUp(s *start) {
 	s.forgotten = true
+	r.uncountInput(s)
 	delete(r.ended, s)
 	if s.held {
 		r.countWaiting(s, -1)

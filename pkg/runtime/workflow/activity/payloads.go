@@ -1,0 +1,141 @@
+package activity
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
+)
+
+// Two budgets bound the payloads at an owner. Waiting tasks keep their inputs while these fit into the first, and
+// otherwise read them again from the history. The second is for transfers: those reads, and the deliveries of results.
+// While transfers wait, no task with their name is sent, so activities run no faster than the store takes their results.
+
+const (
+	// Each budget is the sidecar's memory limit divided by payloadsDivisor, or defaultPayloads without a limit.
+	payloadsDivisor = 32
+	defaultPayloads = 16 << 20
+	// transferShares gives each activity 1/32 of the budget of transfers, even if other activities fill it.
+	transferShares = 32
+	// transferOverhead is added to the size of a transfer, in bytes.
+	transferOverhead = 8 << 10
+	// A task keeps an input of up to smallInput bytes in any case, because the task itself is about as large.
+	smallInput = 512
+)
+
+// errNoInput means that a task cannot run, because a restore or another sidecar has removed it from the history.
+var errNoInput = errors.New("the history no longer has the activity")
+
+// stowInput counts the input of a task that begins to wait, or drops it if the budget is full. The caller holds mu.
+func (r *Runner) stowInput(s *start) {
+	if s.inputBytes > 0 || r.o.Reread == nil {
+		return
+	}
+	size := len(s.task.Event.GetTaskScheduled().GetInput().GetValue()) + proto.Size(s.task.PropagatedHistory)
+	if size <= smallInput {
+		return
+	}
+	s.inputBytes = int32(size)
+	if r.inputBytes+int64(size) <= r.maxInputBytes || s.missedSlot() {
+		r.inputBytes += int64(size)
+		return
+	}
+	bare := *s.task
+	bare.Event = proto.CloneOf(bare.Event)
+	bare.Event.GetTaskScheduled().Input = nil
+	bare.PropagatedHistory = nil
+	s.task = &bare
+	s.lacksInput = true
+}
+
+// missedSlot reports whether a task's reservation may have expired while it read its input. It then keeps that input and
+// its place in the queue, or it would never run while the store is slow.
+func (s *start) missedSlot() bool { return s.tries != nil && s.tries.rereadInSlot }
+
+// uncountInput reverses stowInput for a task that has kept its input. The caller holds mu.
+func (r *Runner) uncountInput(s *start) {
+	if !s.lacksInput {
+		r.inputBytes -= int64(s.inputBytes)
+		s.inputBytes = 0
+	}
+}
+
+// restoreInput gives a task the input that stowInput has dropped. It runs on the task's goroutine.
+func (r *Runner) restoreInput(ctx context.Context, s *start, inSlot bool) error {
+	if !s.lacksInput {
+		return nil
+	}
+	permit, err := r.transfers.Acquire(ctx, transfersOf(s.task.name()), s.group.id, transferOverhead+int64(s.inputBytes))
+	if err != nil {
+		return err
+	}
+	defer permit.Release()
+	read, err := r.o.Reread(ctx, s.group.id, s.executionID, s.taskID)
+	if err != nil {
+		return fmt.Errorf("read the input of the activity: %w", err)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	read = cmp.Or(s.kept, read)
+	if read == nil {
+		return errNoInput
+	}
+	whole := *s.task
+	whole.Event = read.GetHistoryEvent()
+	whole.PropagatedHistory = read.GetPropagatedHistory()
+	s.task = &whole
+	s.lacksInput = false
+	s.inputBytes = 0
+	s.tries.rereadInSlot = inSlot
+	return nil
+}
+
+// KeepInputs must be called before the history of an instance is deleted, because its unawaited tasks may still run. They
+// keep their inputs in memory from then on. read is like Options.Reread, but must not block. Its error is returned.
+func (r *Runner) KeepInputs(instanceID string, read func(executionID string, taskID int32) (*protos.ActivityInvocation, error)) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	g := r.instances[instanceID]
+	if g == nil {
+		return nil
+	}
+	for _, s := range g.starts {
+		isSmall := !s.hasGoroutine() && s.inputBytes == 0
+		if s.kept != nil || isSmall {
+			continue
+		}
+		kept, err := read(s.executionID, s.taskID)
+		if err != nil {
+			return err
+		}
+		s.kept = kept
+	}
+	return nil
+}
+
+// deliverOnce makes one attempt to deliver a result of the activity with a name. A delivery makes several copies of it.
+func (r *Runner) deliverOnce(ctx context.Context, k key, name string, result *protos.HistoryEvent) error {
+	permit, err := r.transfers.Acquire(ctx, transfersOf(name), k.instanceID, transferOverhead+int64(proto.Size(result)))
+	if err != nil {
+		return err
+	}
+	defer permit.Release()
+	return r.o.Deliver(ctx, k.appID, k.instanceID, k.executionID, proto.CloneOf(result))
+}
+
+func transfersOf(activity string) budget.Class { return budget.Class{Name: activity} }
+
+// awaitTransfers waits until the waiting transfers of an activity have begun. It returns false once ctx has ended.
+func (r *Runner) awaitTransfers(ctx context.Context, activity string) bool {
+	permit, err := r.transfers.Acquire(ctx, transfersOf(activity), "", 1)
+	permit.Release()
+	return err == nil
+}
+
+// WaitingTransfers counts the results that wait for their delivery, and the inputs that wait to be read again.
+func (r *Runner) WaitingTransfers() int { return r.transfers.AllWaiting() }
