@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -74,7 +75,7 @@ func (d deliveries) Raise(ctx context.Context, e eventtarget.Event) error {
 	}
 	return d.deliver(ctx, observe.AddEvent, func(ctx context.Context) error {
 		effect, err := send(ctx)
-		if status.Code(err) == codes.ResourceExhausted {
+		if status.Code(err) == codes.ResourceExhausted && !admission.IsBusy(err) {
 			return fmt.Errorf("%w: %s", eventtarget.ErrBacklog, status.Convert(err).Message())
 		}
 		if err != nil {
@@ -147,6 +148,8 @@ func (d deliveries) deliver(ctx context.Context, metric string, operation func(c
 	switch code := status.Code(cause); {
 	case err == nil, errors.Is(err, eventtarget.ErrOverlap), errors.Is(err, eventtarget.ErrBacklog), eventdrop.ReasonOf(err) != "":
 		return err
+	case admission.IsBusy(cause):
+		return cause
 	case code == codes.NotFound:
 		return fmt.Errorf("%w: %s", eventtarget.ErrNoInstance, status.Convert(cause).Message())
 	case permanent.FromInstance(cause), permanent.FromStore(cause):

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
@@ -35,8 +36,8 @@ var (
 
 // fail converts an error, which may be nil, for the management API.
 func (o operation) fail(subject string, err error) error {
-	if err == nil {
-		return nil
+	if err == nil || admission.IsBusy(err) {
+		return err
 	}
 	cause := apierror.From(err)
 	refused := cause.HTTP == http.StatusBadRequest || cause.HTTP == http.StatusTooManyRequests
@@ -62,8 +63,8 @@ func (o operation) fail(subject string, err error) error {
 
 // forOperator converts an error, which may be nil, for the routes of package workflowapi.
 func forOperator(id string, err error) error {
-	if err == nil {
-		return nil
+	if err == nil || admission.IsBusy(err) {
+		return err
 	}
 	e := *apierror.From(err)
 	switch {

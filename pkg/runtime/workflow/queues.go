@@ -137,5 +137,12 @@ func (b *Block) stuckQueues(ctx context.Context) (found []symptom.Symptom) {
 			found = append(found, s)
 		}
 	}
+	for _, deferred := range b.engine.StuckTurns() {
+		if i := slices.IndexFunc(found, func(s symptom.Symptom) bool { return s.Subject == deferred.Subject }); i >= 0 {
+			found[i].Count += deferred.Count
+		} else {
+			found = append(found, deferred)
+		}
+	}
 	return found
 }

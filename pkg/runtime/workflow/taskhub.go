@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/responses"
@@ -175,6 +176,9 @@ func (h taskHub) ListInstanceIDs(ctx context.Context, req *protos.ListInstanceID
 
 // GetInstanceHistory implements protos.TaskHubSidecarServiceServer.
 func (h taskHub) GetInstanceHistory(ctx context.Context, req *protos.GetInstanceHistoryRequest) (*protos.GetInstanceHistoryResponse, error) {
+	if h.block.pool.HasTurn(req.GetInstanceId()) {
+		admission.Begin(ctx) // A worker that is refused the history of its turn may fail the workflow.
+	}
 	instance, err := h.block.load(ctx, req.GetInstanceId())
 	if err != nil {
 		return nil, err

@@ -26,6 +26,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
@@ -70,6 +71,8 @@ type Options struct {
 	Work *workload.Tracker
 	// Gate is passed by each activity, so that whoever stops the app can wait for it.
 	Gate *app.Gate
+	// Load has the memory limit of the sidecar, and paces the activities. It may be nil.
+	Load *admission.Load
 	// MaxBodySize limits a message to or from a worker, in bytes. 0 means 4 MiB.
 	MaxBodySize int
 	// PingInterval is the time between two pings to a worker. 0 means 15 seconds.
@@ -184,7 +187,10 @@ func New(o Options) *Block {
 		Deliver: func(ctx context.Context, appID, instanceID, executionID string, result *protos.HistoryEvent) error {
 			return b.engine.Deliver(ctx, appID, instanceID, executionID, result)
 		},
-		Reserve: b.reserveSlot, Hashed: b.hashed, Limits: b.activityLimits, Limiter: b.limiter,
+		Reread: func(ctx context.Context, instanceID, executionID string, taskID int32) (*protos.ActivityInvocation, error) {
+			return b.engine.Reread(ctx, instanceID, executionID, taskID)
+		},
+		Reserve: b.reserveSlot, Load: o.Load, Hashed: b.hashed, Limits: b.activityLimits, Limiter: b.limiter,
 		Reports:  func(ctx context.Context, appID string) []slots.Report { return b.slotReports(ctx, "")(appID) },
 		Balanced: func() bool { return b.config.Load().FeatureEnabled("WorkflowsClusteredDeployment") },
 		Access:   o.Access, Signer: o.Signer, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,
@@ -197,6 +203,7 @@ func New(o Options) *Block {
 	b.engine = engine.New(engine.Options{
 		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: countedWorkers{turnWorkers{b.pool, b.matcher, o.MCP, b}, o.Work}, Activities: b.activities, Scheduler: o.Scheduler,
 		Actors: wakingActors{o.Actors.Host(), b}, Placement: o.Actors.Placement(), Lifecycle: b.publisher, AwaitRedeliveries: b.awaitRedeliveries, AssignKey: b.assignKey, Replay: b.replay,
+		Load:       o.Load,
 		MaxRunning: b.maxRunning, Retention: b.retention, AllSweep: b.allHostSweeper, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
 	})
 	o.Symptoms.AddSettings(b.misspelledSettings)
@@ -208,6 +215,8 @@ func New(o Options) *Block {
 	o.Symptoms.AddSource(b.unattendedInstances)
 	b.queueView = queueview.View{AppID: o.AppID, Queues: b.engine.Queues(), Get: b.records.Get}
 	o.Symptoms.AddSource(b.heldUpQueues)
+	observer.WatchWaiting("payload", b.activities.WaitingTransfers)
+	o.Work.AddSource(func() (queued, running int) { return b.engine.DeferredTurns(), 0 })
 	o.Work.AddSource(b.activities.Load)
 	o.Work.AddBacklog(b.activities.Backlog)
 	return b

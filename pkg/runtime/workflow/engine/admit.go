@@ -20,6 +20,8 @@ const (
 	callerSaveDelay = 250 * time.Millisecond
 	// resultSaveDelay is the same limit for results and timers. It is longer, because no client waits for them.
 	resultSaveDelay = 5 * time.Second
+	// Above maxUnsavedBytes, results get callerSaveDelay too, because their senders keep copies until the commit.
+	maxUnsavedBytes = 256 << 10
 )
 
 // queue makes an event wait for a turn.
@@ -39,11 +41,12 @@ func (e *Engine) serveAddEvent(ctx context.Context, id string, expected expectat
 	if added.GetTimestamp() == nil {
 		added.Timestamp = timestamppb.New(e.uniqueTimestamp())
 	}
-	r := &request{caller: expected.caller}
+	r := &request{caller: expected.caller, source: expected.source(), size: proto.Size(added)}
 	_, isSignal := signalOf(added)
 	kind, _, endsStep := dedup.Of(added)
 	switch {
 	case endsStep && kind != dedup.KindTimer:
+		r.source = fromBegunWork
 		r.do = func(in *instance) error { return in.admitResult(r, expected.execution, added) }
 	case added.GetExecutionTerminated() != nil:
 		r.do = terminationOf(r, expected, added)
@@ -77,6 +80,9 @@ func (in *instance) admitResult(r *request, execution string, result *event) err
 	if !awaited || d.index.Ended != nil {
 		in.outbox.forgetActivity(execution, id)
 		return nil
+	}
+	if d.unsavedBytes+r.size > maxUnsavedBytes {
+		return in.queue(r, result, callerSaveDelay)
 	}
 	return in.queue(r, result, resultSaveDelay)
 }
@@ -181,7 +187,7 @@ func (e *Engine) serveCreate(ctx context.Context, id string, expected expectatio
 		started.WorkflowInstance = newExecution(id)
 	}
 	e.assignKey(ctx, start)
-	r := &request{caller: expected.caller}
+	r := &request{caller: expected.caller, source: expected.source(), size: proto.Size(req)}
 	// An older sidecar does not mark the start of a child.
 	nested := expected.nested || parentOf(start) != nil
 	r.do = func(in *instance) error { return in.admitStart(r, start, req.GetPropagatedHistory(), unique, nested) }
@@ -189,7 +195,7 @@ func (e *Engine) serveCreate(ctx context.Context, id string, expected expectatio
 	if err != nil {
 		return nil, err
 	}
-	if queued {
+	if queued || r.deferred {
 		// The status only tells Create whether to wait for the first turn, which older sidecars do for each pending instance.
 		r.status = protos.OrchestrationStatus_ORCHESTRATION_STATUS_SUSPENDED
 	}

@@ -39,7 +39,7 @@ func (c *committer) commit(next change) error {
 		return err
 	}
 	if tx.Reset {
-		if err := c.outbox.flushLifecycle(); err != nil {
+		if err := c.outbox.beforeDeletion(); err != nil {
 			return err
 		}
 	}
@@ -187,7 +187,7 @@ func (c *committer) dispatch(from int) {
 // purge deletes the instance, and gives up all its work. The caller has aborted the turn.
 func (c *committer) purge() error {
 	d := c.data
-	if err := c.outbox.flushLifecycle(); err != nil {
+	if err := c.outbox.beforeDeletion(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), recovery.CommitTimeout)

@@ -23,9 +23,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/lifecycle"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reminders"
@@ -128,6 +130,8 @@ type Options struct {
 	Replay func(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error)
 	// Lifecycle publishes the lifecycle events, or is nil.
 	Lifecycle *lifecycle.Publisher
+	// Load has the memory limit of the sidecar. It may be nil.
+	Load *admission.Load
 	// Observer may be nil.
 	Observer *observe.Observer
 	// Clock gives the times of events. It must be the scheduler's. Nil means the real one.
@@ -143,8 +147,9 @@ type Options struct {
 // for concurrent use.
 //
 // The errors of its operations are gRPC statuses for what an instance refuses: NotFound, AlreadyExists,
-// FailedPrecondition, InvalidArgument, ResourceExhausted and PermissionDenied. Others wrap ErrNoWorker, or come from
-// the store, the scheduler or the network; after those, the operation may have taken effect.
+// FailedPrecondition, InvalidArgument, ResourceExhausted and PermissionDenied. An *admission.BusyError has had no
+// effect either. Others wrap ErrNoWorker, or come from the store, the scheduler or the network; after those, the
+// operation may have taken effect.
 type Engine struct {
 	opts                    Options
 	workflowType, queueType string
@@ -154,6 +159,9 @@ type Engine struct {
 	retention                     *retention.Purger
 	queues                        *runqueue.Queues
 	troubles                      troubleLog
+	intake                        intake
+	// loads and turns are budgets of bytes.
+	loads, turns *budget.Budget
 
 	lastTimestamp                                 atomic.Int64
 	checkActivities, warnUnverified, warnReminder rate.Sometimes
@@ -170,6 +178,7 @@ type Engine struct {
 	instances map[string]*instance
 	dormant   map[string]dormant
 	mailboxes mailboxCounts
+	cache     cache
 }
 
 var (
@@ -197,6 +206,11 @@ func New(o Options) *Engine {
 		opts: o, workflowType: WorkflowType(o.Namespace, o.AppID), instances: make(map[string]*instance), dormant: make(map[string]dormant),
 		reminders: remindersOf(reservedactor.Workflow), retentionReminders: remindersOf(reservedactor.Retentioner), queueType: QueueType(o.Namespace, o.AppID),
 	}
+	e.intake = intake{permits: budget.New(maxAtStore, atStorePerSource-1), maxBytes: o.Load.Budget(requestsDivisor, defaultRequests)}
+	e.loads = budget.New(o.Load.Budget(loadsDivisor, defaultLoads), 0)
+	turnBytes := o.Load.Budget(turnsDivisor, defaultTurns)
+	e.turns = budget.New(turnBytes, turnBytes/turnShares)
+	e.cache.limit = o.Load.Budget(cacheDivisor, defaultCache)
 	e.checkActivities.Interval = lostActivitiesEvery
 	e.warnUnverified.Interval = warnEvery
 	e.warnReminder.Interval = warnEvery
@@ -213,6 +227,9 @@ func New(o Options) *Engine {
 	})
 	e.queues = runqueue.New(runqueue.Options{ActorType: e.queueType, Records: o.Records, Actors: o.Actors, Recovery: e.recovery, Limits: o.MaxRunning, Admit: e.admit})
 	o.Observer.WatchStalls(e.countStalled)
+	for _, b := range e.bottlenecks() {
+		o.Observer.WatchWaiting(b.label, b.AllWaiting)
+	}
 	return e
 }
 
@@ -247,9 +264,11 @@ func (e *Engine) Forget(ctx context.Context) {
 func (e *Engine) release(ctx context.Context, gone func(id string) bool, handOver bool) {
 	var leaving []*instance
 	var guards []*recovery.Guard
+	var permits []*budget.Permit
 	e.mu.Lock()
-	for id := range e.dormant {
+	for id, d := range e.dormant {
 		if gone(id) {
+			permits = append(permits, d.awaitedPermit)
 			delete(e.dormant, id)
 			e.troubles.record(id, publishWork, nil)
 		}
@@ -264,6 +283,9 @@ func (e *Engine) release(ctx context.Context, gone func(id string) bool, handOve
 	}
 	move := e.recovery.BeginMove(gone, guards, handOver)
 	e.mu.Unlock()
+	for _, p := range permits {
+		p.Release()
+	}
 	move.Finish(func() {
 		for _, in := range leaving {
 			select {
@@ -290,15 +312,25 @@ func (e *Engine) submit(ctx context.Context, id string, r *request) error {
 	r.result = make(chan error, 1)
 	r.abandoned = ctx.Done()
 	e.mu.Lock()
-	in := e.instances[id]
-	if in == nil {
-		// Ownership is checked under the lock. So either Release finds the new instance, or Owns is false already.
-		if e.ctx.Err() != nil || !e.owns(id) {
-			e.mu.Unlock()
-			return host.ErrMoved
+	var permit *budget.Permit
+	if e.mustLoad(id) {
+		e.mu.Unlock()
+		var err error
+		if permit, err = e.intake.enter(ctx, id, r); err != nil {
+			return cmp.Or(ctx.Err(), err)
 		}
-		in = newInstance(e, id)
-		e.instances[in.id] = in
+		e.mu.Lock()
+	}
+	in := e.instanceFor(id)
+	if in == nil {
+		e.mu.Unlock()
+		permit.Release()
+		return host.ErrMoved
+	}
+	if in.mailbox.hasGoroutine() {
+		permit.Release() // Another request has begun the load.
+	} else {
+		in.permits.intake = permit
 	}
 	in.mailbox.put(r)
 	e.mu.Unlock()
@@ -312,11 +344,29 @@ func (e *Engine) submit(ctx context.Context, id string, r *request) error {
 	}
 }
 
+// mustLoad reports whether a request would begin the load of an instance. The caller holds mu.
+func (e *Engine) mustLoad(id string) bool {
+	in := e.instances[id]
+	return in == nil || !in.mailbox.hasGoroutine() && !in.data.loaded()
+}
+
+// instanceFor returns the instance with an ID, which it adds if necessary, or nil if the sidecar does not own it. The
+// caller holds mu, so either Release finds the new instance, or Owns is false already.
+func (e *Engine) instanceFor(id string) *instance {
+	in := e.instances[id]
+	if in == nil && e.ctx.Err() == nil && e.owns(id) {
+		in = newInstance(e, id)
+		e.instances[in.id] = in
+	}
+	return in
+}
+
 func (e *Engine) owns(id string) bool { return recoveryTarget{e}.Owns(e.workflowType, id) }
 
 // remove forgets an instance. The caller holds mu.
 func (e *Engine) remove(in *instance) {
 	delete(e.instances, in.id)
+	e.cache.remove(in)
 	in.mailbox.setState(mailboxClosed)
 	in.guard.Close()
 	in.report(ownWork, nil)

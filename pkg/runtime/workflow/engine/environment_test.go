@@ -34,6 +34,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
@@ -114,7 +115,11 @@ type environment struct {
 	broker broker
 	log    lockedbuffer.Buffer
 
-	// policies apply to the sidecars that start later.
+	// slow is nil if the store responds at once.
+	slow atomic.Pointer[slowStore]
+
+	// load and policies apply to the sidecars that start later.
+	load     *admission.Load
 	policies *access.Policies
 
 	current  atomic.Pointer[sidecar]
@@ -202,7 +207,10 @@ func (env *environment) start() {
 	s := &sidecar{env: env}
 	s.matcher = matching.New(matching.Options{AppID: "shop", Stalls: env.stalls.Load, Workers: s, Placement: placement{s}})
 	s.runner = activity.New(activity.Options{
-		AppID: "shop", Workers: s, Placement: placement{s}, Reserve: env.reserve,
+		AppID: "shop", Workers: s, Placement: placement{s}, Reserve: env.reserve, Load: env.load,
+		Reread: func(ctx context.Context, instanceID, executionID string, taskID int32) (*protos.ActivityInvocation, error) {
+			return s.Reread(ctx, instanceID, executionID, taskID)
+		},
 		Limits: func(string) []slots.Limit { return nil }, Reports: env.slotReports,
 		Deliver: func(ctx context.Context, appID, id, execution string, result *protos.HistoryEvent) error {
 			return s.Deliver(ctx, appID, id, execution, result)
@@ -214,6 +222,7 @@ func (env *environment) start() {
 		Access: env.policies, Lifecycle: s.publisher(), AllSweep: func(context.Context) bool { return !env.oldReplica.Load() },
 		AwaitRedeliveries: env.awaitRedeliveries,
 		MaxRunning:        env.maxRunning,
+		Load:              env.load,
 		Retention: func(status protos.OrchestrationStatus) (time.Duration, bool) {
 			if env.retention == nil {
 				return 0, false
@@ -378,6 +387,7 @@ func (s *sidecar) GetActorKey(ctx context.Context, actorType, id, key string) (s
 }
 
 func (s *sidecar) GetActorKeys(_ context.Context, _, id string, keys []string) ([]state.Item, error) {
+	s.env.slow.Load().call()
 	s.env.mu.Lock()
 	defer s.env.mu.Unlock()
 	s.env.reads.Add(1)
@@ -401,6 +411,7 @@ func (s *sidecar) GetActorKeys(_ context.Context, _, id string, keys []string) (
 
 func (s *sidecar) TransactActorKeys(_ context.Context, _, id string, operations []state.Operation) error {
 	env := s.env
+	env.slow.Load().call()
 	return s.write(func() error {
 		if env.storeFull.Load() {
 			return errInjected

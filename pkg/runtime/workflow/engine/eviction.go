@@ -1,6 +1,10 @@
 package engine
 
-import "time"
+import (
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
+)
 
 const (
 	// An instance without work stays in memory for idleTimeout, unless maxIdle instances are idle already. So does one
@@ -26,17 +30,28 @@ func (in *instance) sleep() {
 	}
 	switch {
 	case hasDeadline || in.mustStayInMemory(state):
-	case (state == stateStalled || state == stateUnattended) && in.isProtected():
-		in.engine.remove(in)
+	case (state == stateStalled || state == stateUnattended || state == stateDeferred) && in.isProtected():
+		in.leave()
 	case state.needsTurn():
 		// It has events for a worker.
 	case in.mayStayIdle(now):
 		wakeTime = in.idleDeadline(now)
 		in.mailbox.setState(mailboxIdle)
 	default:
-		in.engine.remove(in)
+		in.leave()
 	}
 	in.mailbox.wakeAt(wakeTime)
+	if in.isCacheable() {
+		in.engine.cache.add(in)
+	}
+}
+
+// leave removes a sleeping instance. The caller holds Engine.mu.
+func (in *instance) leave() {
+	in.engine.remove(in)
+	in.mailbox.wakeAt(time.Time{})
+	// The Go runtime may keep a stopped timer, and thus the instance, until the timer would have fired.
+	in.data.unload()
 }
 
 // nextDeadline returns when the instance must act even if nothing arrives.
@@ -67,7 +82,7 @@ func (in *instance) mustStayInMemory(state instanceState) bool {
 // awaitsOnlyActivities reports whether the instance can leave the memory while its activities are queued. It stays
 // protected, and outbox.afterLoad finds the activities in the history. That cannot tell which ones an ended instance awaits.
 func (in *instance) awaitsOnlyActivities(state instanceState) bool {
-	waits := state == stateWaiting || state == stateSuspended || state == stateUnattended
+	waits := state == stateWaiting || state == stateSuspended || state == stateUnattended || state == stateDeferred
 	onlyActivities := len(in.outbox.activities) > 0 && len(in.outbox.messages)+len(in.backlog) == 0
 	return waits && onlyActivities && in.isProtected()
 }
@@ -89,10 +104,12 @@ func (in *instance) mayStayIdle(now time.Time) bool {
 }
 
 // dormant is what the engine knows of a protected instance from when its goroutine last ended. It outlasts eviction,
-// and is all that a stalled or unattended instance, or one with queued activities, costs. Engine.mu protects it.
+// and is all that a stalled, unattended or deferred instance, or one with queued activities, costs. Engine.mu protects it.
 type dormant struct {
 	// stall is nil unless the instance is stalled and not suspended.
 	stall *stallState
+	// awaitedPermit is nil unless its turn is deferred.
+	awaitedPermit *budget.Permit
 	// published is the ID of the last lifecycle event that has left. The record learns of that only with its next commit.
 	published string
 	revision  uint32
@@ -121,6 +138,7 @@ func (e *Engine) noteDormant(in *instance) {
 			unattended: in.state() == stateUnattended, workers: in.turns.last.workers,
 		}
 	}
+	next.awaitedPermit = in.turns.awaitedPermit()
 	e.dormant[in.id] = next
 }
 
@@ -137,7 +155,9 @@ func (t recoveryTarget) Resync() (ids []string) {
 	e.mu.Lock()
 	for id, d := range e.dormant {
 		switch {
-		case d.stall != nil && e.mayResolveStall(d.stall.last):
+		case d.awaitedPermit.Granted() && e.instances[id] == nil:
+			ids = append(ids, id)
+		case d.stall != nil && d.awaitedPermit == nil && e.mayResolveStall(d.stall.last):
 			ids = append(ids, id)
 		case d.unattended && d.workers != e.opts.Workers.Changes():
 			ids = append(ids, id)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"container/list"
 	"context"
 	"errors"
 	"slices"
@@ -52,11 +53,16 @@ type instance struct {
 	// backlog has the requests that have not run yet, or are parked.
 	backlog []*request
 	// mustReload is set from a failed write until the record is loaded again, because the write may have been executed.
+	// An eviction and the permit of a deferred turn set it too.
 	mustReload bool
 	// reloadAt is the end of the backoff after a failure of the store or the scheduler.
 	reloadAt time.Time
 	// idleUntil is when an instance without work leaves the memory, or zero.
 	idleUntil time.Time
+	permits   loadPermits
+	// cached is its entry in the cache, or nil. evictedAtRest says that it only waited when the cache took its record.
+	cached        *list.Element
+	evictedAtRest bool
 }
 
 // newInstance needs Engine.mu.
@@ -65,12 +71,20 @@ func newInstance(e *Engine, id string) *instance {
 	s.guard, s.ctx = e.recovery.Guard(s.id)
 	known, wasEvicted := e.dormant[id]
 	in := &instance{scope: s, data: &mutableState{revision: known.revision}}
-	in.mailbox = &mailbox{engine: e, counts: &e.mailboxes, run: in.run, drained: make(chan struct{})}
+	in.mailbox = &mailbox{engine: e, counts: &e.mailboxes, start: in.start, drained: make(chan struct{})}
 	in.outbox = newOutbox(s, in.data, in.mailbox, wasEvicted, known.published)
 	in.committer = &committer{scope: s, outbox: in.outbox, data: in.data, retryDelays: newBackoff()}
 	in.turns = &turnRunner{scope: s, committer: in.committer, data: in.data, mailbox: in.mailbox}
 	in.turns.resumeStall(known.stall)
+	in.turns.resumeDeferred(known.awaitedPermit)
 	return in
+}
+
+// start starts the instance's goroutine. The caller holds Engine.mu.
+func (in *instance) start() {
+	in.engine.cache.remove(in)
+	in.evictedAtRest = false
+	in.engine.goroutines.Go(in.run)
 }
 
 // run is the instance's goroutine. It works until the mailbox is empty.
@@ -93,6 +107,8 @@ func (in *instance) run() {
 		}
 		in.backlog = append(in.backlog, requests...)
 		if !open {
+			in.permits.release()
+			in.turns.releasePermit()
 			in.redirectAll()
 			in.report(ownWork, nil)
 			in.report(publishWork, nil)
@@ -103,6 +119,7 @@ func (in *instance) run() {
 			callback()
 		}
 		in.process()
+		in.permits.release()
 	}
 }
 
@@ -118,11 +135,16 @@ func (in *instance) process() {
 	if len(in.backlog) > 0 {
 		in.idleUntil = time.Time{}
 	}
+	granted := in.turns.notePermit()
 	if !in.data.loaded() {
+		in.mustReload = in.mustReload || granted
 		inBackoff := time.Now().Before(in.reloadAt)
 		if inBackoff || !in.needsLoad() {
 			return
 		}
+	} else if in.permits.intake == nil {
+		// A loaded instance does not wait, but new work waits for its commits.
+		in.permits.intake = in.engine.intake.permits.Take(fromBegunWork.class(), 1)
 	}
 	err := in.advance()
 	// The store may have refused a commit because of one unsaved event. See flushEach.
@@ -142,6 +164,9 @@ func (in *instance) process() {
 	}
 	if err != nil {
 		in.rollBack(err)
+	}
+	if in.turns.current == nil && in.state() != stateDeferred {
+		in.turns.releasePermit()
 	}
 }
 
@@ -231,7 +256,7 @@ func (in *instance) rollBack(err error) {
 		in.mustReload = false
 		return
 	}
-	if in.data.loaded() {
+	if in.data.loaded() || in.turns.deferred {
 		in.mustReload = true
 		in.data.unload()
 	}

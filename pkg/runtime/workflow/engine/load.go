@@ -27,17 +27,22 @@ func (e *Engine) Load(ctx context.Context, id string) (*record.Instance, error) 
 	return rec, err
 }
 
-// read is the only function that loads a record from the store. It returns what record.Store.Load returns, but first
+// read loads a record from the store. It returns what record.Store.Load returns, but first
 // waits up to maxReplicaLag for missing rows. A record that cannot be decrypted counts as a failure of the store, so all
 // work on it is retried until its key is back.
 func (e *Engine) read(ctx context.Context, id string) (*record.Instance, error) {
+	return e.readReserving(ctx, id, nil)
+}
+
+// readReserving is read with the reserve of record.Store.LoadReserving.
+func (e *Engine) readReserving(ctx context.Context, id string, reserve func(int64) error) (*record.Instance, error) {
 	if !e.canExist(id) {
 		return record.Blank(id), record.ErrNotFound
 	}
 	deadline := time.Now().Add(maxReplicaLag)
 	retryDelays := backoff.Doubling{First: minRetryDelay, Longest: time.Second}
 	for {
-		rec, err := e.opts.Records.Load(ctx, id)
+		rec, err := e.opts.Records.LoadReserving(ctx, id, reserve)
 		damage, damaged := errors.AsType[*record.DamagedError](err)
 		if damage.Undecryptable() {
 			return nil, fmt.Errorf("workflow instance %s cannot be read: %w", id, damage.Cause)
@@ -69,7 +74,10 @@ func historyLost(damage error) *protos.TaskFailureDetails {
 
 // load reads the record, and repairs it after a failed write, a change of its owner or a migration from Dapr.
 func (in *instance) load() error {
-	rec, damage := in.engine.read(in.ctx, in.id)
+	if err := in.awaitIntake(); err != nil {
+		return err
+	}
+	rec, damage := in.engine.readReserving(in.ctx, in.id, in.awaitMemory)
 	if rec == nil {
 		return damage
 	}

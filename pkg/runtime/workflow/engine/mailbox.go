@@ -18,6 +18,9 @@ type request struct {
 	// do runs on the instance's goroutine, with the record loaded. Its result is the response if it is nil or a refusal.
 	// After another error, it runs again.
 	do func(in *instance) error
+	// source and size, in bytes, decide how the request waits if its instance must be loaded.
+	source source
+	size   int
 	// event is set when do has queued it.
 	event *event
 	// saveBy is when the event goes to the inbox, unless a turn has committed it.
@@ -34,6 +37,8 @@ type request struct {
 	effect     Effect
 	// mayQueue says that the instance was about to wait in a queue when do last ran.
 	mayQueue bool
+	// deferred says that its event was stored for a turn that has no permit yet.
+	deferred bool
 	// execution is the one that a result belongs to, and status the instance's after the commit of the event.
 	execution string
 	status    protos.OrchestrationStatus
@@ -88,8 +93,8 @@ type mailboxCounts struct {
 type mailbox struct {
 	engine *Engine
 	counts *mailboxCounts
-	// run is the instance's goroutine.
-	run      func()
+	// start starts the instance's goroutine.
+	start    func()
 	state    mailboxState
 	requests []*request
 	// callbacks bring the results of background work to the goroutine.
@@ -117,7 +122,7 @@ func (m *mailbox) wake() {
 		return
 	}
 	if !m.hasGoroutine() {
-		m.engine.goroutines.Go(m.run)
+		m.start()
 	}
 	m.counts.wakeups++
 	m.setState(mailboxNotified)
@@ -152,7 +157,7 @@ func (m *mailbox) take() (requests []*request, callbacks []func(), open bool) {
 	return requests, callbacks, open
 }
 
-// wakeAt wakes the instance at a time, or never if that is zero. Only the goroutine calls it.
+// wakeAt wakes the instance at a time, or never if that is zero. Only the goroutine calls it, if there is one.
 func (m *mailbox) wakeAt(at time.Time) {
 	if at.IsZero() {
 		if m.wakeTimer != nil {

@@ -37,6 +37,8 @@ type mutableState struct {
 	start *event
 	// saveBy is the earliest request.saveBy of the unsaved events.
 	saveBy time.Time
+	// unsavedBytes is the size of the unsaved events.
+	unsavedBytes int
 	// raised measures the raised events that wait.
 	raised volume
 	// terminating says that an ExecutionTerminated waits.
@@ -91,6 +93,7 @@ func (d *mutableState) enqueue(r *request) {
 		d.saveBy = r.saveBy
 	}
 	d.unsaved = append(d.unsaved, r)
+	d.unsavedBytes += proto.Size(r.event)
 	d.noteWaiting(r.event)
 }
 
@@ -105,6 +108,7 @@ func (d *mutableState) setUnsaved(requests []*request) {
 		d.noteWaiting(e)
 	}
 	d.unsaved = nil
+	d.unsavedBytes = 0
 	for _, r := range requests {
 		d.enqueue(r)
 	}

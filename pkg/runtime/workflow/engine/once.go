@@ -16,6 +16,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 )
 
 // A broker or the scheduler may deliver something again at any time, and to any replica. So the event that a delivery
@@ -210,7 +211,7 @@ func (e *Engine) serveAddOnce(ctx context.Context, id string, added *event) (pro
 	if len(keys) != 1 {
 		return nil, refuse(codes.InvalidArgument, "%s needs a start or a raised event with one delivery key", methodAddOnce)
 	}
-	r := &request{caller: e.opts.AppID, isDelivery: true}
+	r := &request{caller: e.opts.AppID, isDelivery: true, source: fromDelivery, size: proto.Size(added)}
 	r.do = func(in *instance) error { return in.admitRaiseOnce(r, added, keys[0]) }
 	if added.GetExecutionStarted() != nil {
 		if err := e.authorize(r.caller, resource.WorkflowSchedule, nameOf(added)); err != nil {
@@ -229,7 +230,7 @@ func (e *Engine) serveAddOnce(ctx context.Context, id string, added *event) (pro
 // for a refusal of the instance.
 func (e *Engine) submitDelivery(ctx context.Context, id string, r *request) error {
 	_, err := e.submitStart(ctx, id, r)
-	if s, hasCode := status.FromError(err); err != nil && hasCode && !isRefusal(err) {
+	if s, hasCode := status.FromError(err); err != nil && hasCode && !isRefusal(err) && !admission.IsBusy(err) {
 		return errors.New(s.Message())
 	}
 	return err

@@ -80,7 +80,7 @@ func (e *Engine) serveRaiseOrStart(ctx context.Context, id, caller string, raise
 			return err
 		}
 	}
-	r := &request{caller: caller}
+	r := &request{caller: caller, source: fromDelivery, size: proto.Size(raised)}
 	r.do = func(in *instance) error {
 		switch d := in.data; {
 		case !d.exists():

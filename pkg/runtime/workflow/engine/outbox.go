@@ -69,6 +69,8 @@ type activityQueues interface {
 	SetSuspended(instanceID string, suspended bool)
 	// End drops the queued activities of executions that have ended.
 	End(instanceID string, e activity.Ending)
+	// KeepInputs gives waiting activities the inputs that they have left in the history, before that is deleted.
+	KeepInputs(instanceID string, read func(executionID string, taskID int32) (*protos.ActivityInvocation, error)) error
 }
 
 var _ activityQueues = (*activity.Runner)(nil)
@@ -207,9 +209,10 @@ func (o *outbox) forgetActivity(execution string, id int32) {
 // former owner have been sent, which afterLoad would then take for sent.
 func (o *outbox) onlyQueued() bool {
 	queues, ok := o.engine.opts.Activities.(activityQueues)
-	if !ok || !queues.OnlyQueued(o.id) {
-		return false
-	}
+	return ok && queues.OnlyQueued(o.id) && o.hasSentActivities()
+}
+
+func (o *outbox) hasSentActivities() bool {
 	return !slices.ContainsFunc(o.openActivities(), func(key workKey) bool { return !o.activities[key] })
 }
 
@@ -377,6 +380,9 @@ func (o *outbox) sendChild(step *event, history []*event) {
 	// The message's goroutine must not read o.data.
 	started := o.data.start
 	received := o.data.rec.Propagated
+	if !propagation.Wanted(step) {
+		history, received = nil, nil // The message would keep them in memory after an eviction.
+	}
 	key := o.keyOf(step, workCreateChild)
 	o.sendMessage(key, nil, func(ctx context.Context) error {
 		propagated, err := o.historyToPropagate(step, history, received)
@@ -395,7 +401,7 @@ func (o *outbox) sendEvent(step *event) {
 	raised := eventAt(step.GetTimestamp().AsTime().Add(time.Duration(step.GetEventId())))
 	raised.EventType = &protos.HistoryEvent_EventRaised{EventRaised: &protos.EventRaisedEvent{Name: sent.GetName(), Input: sent.GetInput()}}
 	o.sendMessage(o.keyOf(step, workRaiseEvent), nil, func(ctx context.Context) error {
-		to := address{appID: step.GetRouter().GetTargetAppID(), id: sent.GetInstanceId()}
+		to := address{appID: step.GetRouter().GetTargetAppID(), id: sent.GetInstanceId(), expectation: expectation{nested: true}}
 		return o.engine.call(ctx, to, methodAddEvent, raised, nil)
 	})
 }

@@ -23,7 +23,7 @@ func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status
 		if d.stall != nil {
 			s.Add(testhooks.Waiting, fmt.Sprintf("the workflow instance %s is stalled: the log of the sidecar says why", id))
 		}
-		if d.unattended {
+		if d.unattended || d.awaitedPermit != nil {
 			s.Add(testhooks.Workflow, fmt.Sprintf("the workflow instance %s waits for a worker", id))
 		}
 	}
@@ -37,7 +37,7 @@ func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status
 			}
 			s.Add(testhooks.Workflow, what)
 		}
-		if hasGoroutine || in.data.start == nil {
+		if hasGoroutine || in.data.start == nil && !in.evictedAtRest {
 			continue
 		}
 		for _, r := range in.backlog {
@@ -51,7 +51,7 @@ func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status
 // hasPendingWork reports whether the instance will make progress without a timer, an event or an activity's result.
 func (in *instance) hasPendingWork() bool {
 	if !in.data.loaded() {
-		return in.needsLoad()
+		return in.needsLoad() && !in.evictedAtRest
 	}
 	return in.state().runnable() || len(in.data.unsaved)+len(in.outbox.messages) > 0
 }

@@ -50,9 +50,10 @@ func (e *Engine) purge(ctx context.Context, to address, o PurgeOptions) (int, er
 // servePurge serves methodPurge. It returns how many instances it has deleted.
 func (e *Engine) servePurge(ctx context.Context, id string, expected expectation, o PurgeOptions) (int, error) {
 	children := 0
+	from := expected.source()
 	if o.Recursive {
 		var history []*event
-		check := &request{isPurge: true, do: func(in *instance) error {
+		check := &request{isPurge: true, source: from, do: func(in *instance) error {
 			history = in.data.rec.History
 			return in.checkPurge(expected, o.Force)
 		}}
@@ -60,12 +61,13 @@ func (e *Engine) servePurge(ctx context.Context, id string, expected expectation
 		if err != nil {
 			return 0, err
 		}
+		from = fromBegunWork
 		children, err = e.purgeChildren(ctx, id, history, o)
 		if err != nil {
 			return children, err
 		}
 	}
-	r := &request{isPurge: true}
+	r := &request{isPurge: true, source: from}
 	r.do = func(in *instance) error { return in.admitPurge(r, expected, o.Force) }
 	if err := e.submit(ctx, id, r); err != nil {
 		return children, err

@@ -54,7 +54,7 @@ func (t recoveryTarget) AllScan(ctx context.Context) bool {
 func (e *Engine) serveRecover(ctx context.Context, id string, onlyWork bool) error {
 	switch {
 	case !onlyWork:
-		return e.submit(ctx, id, &request{do: func(in *instance) error {
+		return e.submit(ctx, id, &request{source: fromUpkeep, do: func(in *instance) error {
 			if !in.data.exists() {
 				return errNotFound(in.id)
 			}
@@ -73,7 +73,7 @@ func (e *Engine) reconcileHere(ctx context.Context, id string) error {
 	if e.openTurns.Load() >= manyOpenTurns {
 		backoff.Sleep(ctx, reconcilePause)
 	}
-	return e.submit(ctx, id, &request{do: (*instance).reconcile})
+	return e.submit(ctx, id, &request{source: fromUpkeep, do: (*instance).reconcile})
 }
 
 // reconcile sends the work that nobody does: that of a former owner, the turn of a stalled instance, activities that

@@ -25,7 +25,7 @@ func (e *Engine) handleReminder(ctx context.Context, c *host.Call) error {
 		// No owner has died.
 		return nil
 	}
-	r := new(request)
+	r := &request{source: fromReminder}
 	r.do = func(in *instance) error { return in.admitReminder(r, name) }
 	return e.submit(ctx, c.ID, r)
 }

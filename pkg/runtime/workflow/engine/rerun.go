@@ -66,7 +66,7 @@ func (e *Engine) serveRerun(ctx context.Context, id, caller string, req *protos.
 		return refusal{status.Convert(err)}
 	}
 	inbox := missingStarter(source.History, history)
-	return e.submit(ctx, id, &request{do: func(in *instance) error {
+	return e.submit(ctx, id, &request{source: fromClient, size: int(source.Footprint()), do: func(in *instance) error {
 		switch {
 		case !in.data.exists():
 			return in.committer.commit(change{Change: record.Change{Reset: true, History: history, Inbox: inbox, Propagated: source.Propagated}})

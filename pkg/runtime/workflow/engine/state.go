@@ -24,8 +24,11 @@ const (
 	// stateQueued waits for its ordering key or for maxRunning, before or after stateScheduled. A slot leads to the next
 	// gate, or to stateReady.
 	stateQueued
-	// stateReady has events for a worker. It leads to stateInTurn, after a backoff if the last turn has failed.
+	// stateReady has events for a worker. It leads to stateInTurn, after a backoff if the last turn has failed, or to
+	// stateDeferred.
 	stateReady
+	// stateDeferred has events in its inbox, and waits for the permit of its turn, which leads to stateReady.
+	stateDeferred
 	// stateInTurn waits for a worker's response. That leads to stateWaiting, stateStalled or stateEnded, and to
 	// stateReady if the worker fails or more events have arrived.
 	stateInTurn
@@ -54,11 +57,15 @@ func (s instanceState) runnable() bool { return s == stateReady || s == stateInT
 
 // needsTurn reports whether events wait for a worker.
 func (s instanceState) needsTurn() bool {
-	return s.runnable() || s == stateStalled || s == stateUnattended
+	return s.runnable() || s == stateStalled || s == stateUnattended || s == stateDeferred
 }
 
 func (in *instance) state() instanceState {
 	d := in.data
+	ready := stateReady
+	if in.turns.deferred {
+		ready = stateDeferred
+	}
 	switch {
 	case !d.loaded():
 		return stateUnloaded
@@ -71,7 +78,7 @@ func (in *instance) state() instanceState {
 	case in.turns.current != nil:
 		return stateInTurn
 	case d.index.Stall != nil && in.turns.retryStalled:
-		return stateReady
+		return ready
 	case d.index.Stall != nil:
 		return stateStalled
 	case d.countWaiting() == 0:
@@ -83,7 +90,7 @@ func (in *instance) state() instanceState {
 	case in.turns.noWorker:
 		return stateUnattended
 	}
-	return stateReady
+	return ready
 }
 
 // transition moves the waiting events into the history, to a worker, or into the inbox. The transitions out of

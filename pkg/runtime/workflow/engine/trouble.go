@@ -139,6 +139,7 @@ func (e *Engine) Retrying(before time.Time) map[string]Trouble {
 // serveTroubles serves methodTroubles. It does not wait for the instance, which may be stuck.
 func (e *Engine) serveTroubles(id string) (proto.Message, error) {
 	all := e.troublesOf(func(other string) bool { return other == id }, []string{id})[id]
+	all = append(all, e.waitsOf(id)...)
 	if d, ok := e.opts.Workers.Delayed(id); ok {
 		all = append(all, Trouble{Error: d.Why, Since: d.Since, Remedy: d.Remedy})
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/propagation"
@@ -66,6 +67,9 @@ type turnRunner struct {
 	retryStalled bool
 	// noWorker says that the last turn has found no worker.
 	noWorker bool
+	// permit is that of the current turn, or nil. With deferred or permitUnused, it is that of the next turn.
+	permit                 *budget.Permit
+	deferred, permitUnused bool
 }
 
 // begin starts a turn with all waiting events. If these are all obsolete, it drops them instead.
@@ -81,10 +85,16 @@ func (r *turnRunner) begin(now time.Time) error {
 	if len(events) == 0 && d.index.Stall == nil {
 		return r.committer.commit(change{taken: len(waiting)})
 	}
+	r.notBefore = time.Time{}
+	if mayBegin := r.takePermit(); !mayBegin {
+		for _, unsaved := range d.unsaved {
+			unsaved.deferred = true
+		}
+		return r.leaveInInbox()
+	}
 	t := &turn{began: now, taken: len(waiting), past: d.index, started: d.start}
 	t.ctx, t.cancel = context.WithCancel(r.ctx)
 	r.current = t
-	r.notBefore = time.Time{}
 	r.last = turnAttempt{r.engine.opts.Workers.Changes(), now}
 	r.send(t, d.rec.History, events, d.rec.Propagated)
 	return nil
@@ -182,6 +192,11 @@ func (r *turnRunner) awaitWorker() error {
 	r.abort()
 	r.noWorker = true
 	r.retryStalled = false
+	return r.leaveInInbox()
+}
+
+// leaveInInbox stores and protects the waiting events, so that the instance can leave the memory.
+func (r *turnRunner) leaveInInbox() error {
 	if len(r.data.unsaved) == 0 && r.data.working() {
 		return r.protect()
 	}

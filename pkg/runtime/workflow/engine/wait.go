@@ -190,7 +190,8 @@ func (in *instance) satisfies(condition string) bool {
 	if condition != untilApplied {
 		return false
 	}
-	resuming := in.state().runnable() && slices.ContainsFunc(in.data.rec.Inbox, isSuspendOrResume)
+	turnWillCome := in.state().runnable() || in.state() == stateDeferred
+	resuming := turnWillCome && slices.ContainsFunc(in.data.rec.Inbox, isSuspendOrResume)
 	return !resuming
 }
 

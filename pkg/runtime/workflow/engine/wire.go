@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
@@ -56,7 +57,7 @@ const onlyWorkHeader = "Dapr-Workflow-Sweep"
 // unknown condition for untilEnded.
 const firstTurnHeader = "Dapr-Workflow-First-Turn"
 
-// nestedHeader marks the start of a child or a detached workflow, which waits in no queue.
+// nestedHeader marks the start of a child or a detached workflow, which waits in no queue, and an event from a workflow.
 const nestedHeader = "Dapr-Workflow-Nested"
 
 // maxNewID limits the id that a client, a job or a subscription chooses, in bytes. The ids of children are derived from
@@ -101,7 +102,7 @@ type expectation struct {
 	onlyWork bool
 	// firstTurn says that the caller waits only while a turn can come.
 	firstTurn bool
-	// nested says that another instance starts this one.
+	// nested says that another instance starts this one, or sends the event.
 	nested bool
 	// caller is the app that expects it. Only the owner sets it.
 	caller string
@@ -160,8 +161,11 @@ func (e *Engine) call(ctx context.Context, to address, method string, in, out pr
 	case err != nil:
 		return err
 	case resp.Status != 0 && !resp.IsHTTP():
-		return status.Error(codes.Code(resp.Status), resp.Message)
-	case out == nil:
+		return errOfResponse(resp)
+	}
+	// The request has had its effect, so the store's queue must not refuse a read that follows.
+	admission.Begin(ctx)
+	if out == nil {
 		return nil
 	}
 	return proto.Unmarshal(resp.Data, out)
@@ -204,6 +208,9 @@ func (e *Engine) Turn(ctx context.Context, c *host.Call) (*app.Response, error) 
 	out, err := e.serve(ctx, c)
 	if r, ok := errors.AsType[refusal](err); ok {
 		return &app.Response{Status: int(r.s.Code()), Message: r.s.Message()}, nil
+	}
+	if busy, ok := errors.AsType[*admission.BusyError](err); ok {
+		return &app.Response{Status: int(codes.ResourceExhausted), Message: busy.Error()}, nil
 	}
 	if err != nil {
 		return nil, err

@@ -199,6 +199,13 @@ func (p *Pool) HasDotNet() bool {
 	return slices.ContainsFunc(p.workers, func(w *worker) bool { return w.isDotNet })
 }
 
+// HasTurn reports whether a worker has a turn of an instance.
+func (p *Pool) HasTurn(instanceID string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.sent[address{instance: instanceID, turn: true}] != nil
+}
+
 // Changes returns a number that grows whenever a worker connects or disconnects.
 func (p *Pool) Changes() uint64 { return p.changes.Load() }
 
