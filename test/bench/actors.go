@@ -3,8 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -40,7 +40,7 @@ func actorApp(w http.ResponseWriter, r *http.Request) {
 		respond(w, `{"entities":["Order"]}`)
 		return
 	}
-	if actor, ok := strings.CutSuffix(r.URL.Path, "/method/save"); ok {
+	if actor, method, _ := strings.Cut(r.URL.Path, "/method/"); method == "save" || method == "remind/save" {
 		if err := saveActorState(r, actor); err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
@@ -52,14 +52,14 @@ func actorApp(w http.ResponseWriter, r *http.Request) {
 // toSidecar keeps a connection for each actor that saves its state.
 var toSidecar = &http.Transport{MaxIdleConnsPerHost: 1024}
 
-// saveActorState saves one key of the actor with this path. The body of the call is the address of the app's sidecar.
+// saveActorState saves one key of the actor with this path. The data of the call or reminder is the address of the app's sidecar.
 func saveActorState(call *http.Request, actor string) error {
-	sidecar, err := io.ReadAll(call.Body)
-	if err != nil {
+	var body struct{ Data string }
+	if err := json.NewDecoder(call.Body).Decode(&body); err != nil {
 		return err
 	}
 	const transaction = `[{"operation":"upsert","request":{"key":"order","value":` + value + `}}]`
-	req, err := http.NewRequestWithContext(call.Context(), http.MethodPost, "http://"+strings.Trim(string(sidecar), `"`)+"/v1.0"+actor+"/state", strings.NewReader(transaction))
+	req, err := http.NewRequestWithContext(call.Context(), http.MethodPost, "http://"+body.Data+"/v1.0"+actor+"/state", strings.NewReader(transaction))
 	if err != nil {
 		return err
 	}
@@ -207,7 +207,7 @@ func (b *bench) actorGroups(ctx context.Context, s services, others []group) ([]
 		return nil, err
 	}
 	callAndSave := func(ctx context.Context, id int) (func() error, error) {
-		return post(caller.addr, fmt.Sprintf("/v1.0/actors/Order/%d/method/save", id), `"`+host.addr+`"`, 200)(ctx, id)
+		return post(caller.addr, fmt.Sprintf("/v1.0/actors/Order/%d/method/save", id), `{"data":"`+host.addr+`"}`, 200)(ctx, id)
 	}
 	const reminder = `{"dueTime":"24h","data":` + order + `}`
 	var reminders atomic.Int64

@@ -26,8 +26,11 @@ func get(addr, path string) connector {
 }
 
 func post(addr, path, body string, status int) connector {
-	return connectHTTP(addr, status, fmt.Sprintf("POST %s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
-		path, addr, len(body), body))
+	return connectHTTP(addr, status, string(appendPost(nil, addr, path, body)))
+}
+
+func appendPost(buffer []byte, addr, path, body string) []byte {
+	return fmt.Appendf(buffer, "POST %s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", path, addr, len(body), body)
 }
 
 // connectHTTP returns a client that does as little as can be: it takes the processor

@@ -59,12 +59,17 @@ func (b *bench) measureQueued(ctx context.Context, r *report) error {
 
 // configuredHost returns a host on Redis whose Configuration has a section spec.workflow.
 func (b *bench) configuredHost(ctx context.Context, title, workflow string) (*workflowHost, error) {
-	config := filepath.Join(b.home, title+".yaml")
-	err := os.WriteFile(config, []byte("apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: bench}\nspec: {workflow: "+workflow+"}\n"), 0o600)
+	config, err := b.workflowConfig(title, workflow)
 	if err != nil {
 		return nil, err
 	}
 	return b.workflowHost(ctx, title, redisStore, "--config", config)
+}
+
+// workflowConfig writes a Configuration with a section spec.workflow.
+func (b *bench) workflowConfig(title, workflow string) (file string, err error) {
+	file = filepath.Join(b.home, title+".yaml")
+	return file, os.WriteFile(file, []byte("apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: bench}\nspec: {workflow: "+workflow+"}\n"), 0o600)
 }
 
 // startMany starts n instances, 32 at once.

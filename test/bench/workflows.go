@@ -141,9 +141,6 @@ func (b *bench) stepGroups(ctx context.Context, others []group) ([]group, error)
 func (b *bench) workflowHost(ctx context.Context, title, database string, flags ...string) (h *workflowHost, err error) {
 	appID := strings.ToLower("bench-" + strings.ReplaceAll(title, " ", "-") + "-" + database)
 	h = &workflowHost{appID: appID}
-	if h.services, err = b.startServices(ctx, appID); err != nil {
-		return nil, err
-	}
 	var metadata map[string]string
 	switch database {
 	case sqliteStore:
@@ -170,18 +167,26 @@ func (b *bench) workflowHost(ctx context.Context, title, database string, flags 
 	if err != nil {
 		return nil, err
 	}
+	return h, b.startHost(ctx, h, append(flags, "--resources-path", store)...)
+}
+
+// startHost starts the local service, the sidecar and the worker of h.appID, and runs one workflow.
+func (b *bench) startHost(ctx context.Context, h *workflowHost, flags ...string) (err error) {
+	if h.services, err = b.startServices(ctx, h.appID); err != nil {
+		return err
+	}
 	h.addSidecar = func() (*process, error) {
-		return b.sidecarWith(ctx, h.services, appID, append(flags, "--resources-path", store)...)
+		return b.sidecarWith(ctx, h.services, h.appID, flags...)
 	}
 	if h.sidecar, err = h.addSidecar(); err != nil {
-		return nil, err
+		return err
 	}
 	if h.worker, err = b.keep(startRole(ctx, "worker", "-target", h.sidecar.grpc)); err != nil {
-		return nil, err
+		return err
 	}
 	conn, err := flows.Dial(h.sidecar.grpc)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	context.AfterFunc(ctx, func() { conn.Close() })
 	h.hub = protos.NewTaskHubSidecarServiceClient(conn)
@@ -189,9 +194,9 @@ func (b *bench) workflowHost(ctx context.Context, title, database string, flags 
 		_, err := send(ctx, h.chain(1), 1, 0)
 		return err == nil
 	}); err != nil {
-		return nil, h.sidecar.failed("wait for the first workflow", err)
+		return h.sidecar.failed("wait for the first workflow", err)
 	}
-	return h, nil
+	return nil
 }
 
 // start returns after the first turn of a new instance.
@@ -207,9 +212,14 @@ func (h *workflowHost) start(ctx context.Context, plan flows.Plan) (id string, e
 
 // chain starts a workflow of activities in a row, and waits for its end.
 func (h *workflowHost) chain(steps int) connector {
+	return h.follow(flows.Plan{{Chain: steps}})
+}
+
+// follow starts a workflow with the plan, and waits for its end.
+func (h *workflowHost) follow(plan flows.Plan) connector {
 	return func(ctx context.Context, _ int) (func() error, error) {
 		return func() error {
-			id, err := h.start(ctx, flows.Plan{{Chain: steps}})
+			id, err := h.start(ctx, plan)
 			if err != nil {
 				return err
 			}
