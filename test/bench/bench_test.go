@@ -14,6 +14,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// TestMain lets the benchmarks start this executable as an app or a worker, with startRole.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == "-role" {
+		main()
+		return
+	}
+	m.Run()
+}
+
 func TestReadAnswer(t *testing.T) {
 	for name, tt := range map[string]struct{ response, err string }{
 		"length":       {"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nabc", ""},
