@@ -43,12 +43,12 @@ func (c *appCollectors) register(reg prometheus.Registerer) {
 	reg.MustRegister(c.completed, c.sent, c.received)
 }
 
-func (c *appCollectors) setBuckets(reg prometheus.Registerer, buckets []float64) {
+func (c *appCollectors) setBuckets(reg prometheus.Registerer, buckets []float64, warn func(metric, path string)) {
 	latency := telemetry.ReplaceHistogram(reg, c.latency, prometheus.HistogramOpts{
 		Name: appLatencyName, Help: "Milliseconds from a call to the app to its response.", Buckets: buckets,
 	}, labels...)
 	c.latency = latency
-	c.series.Store(&seriesCache[appSeries]{create: func(labels labeler) *appSeries {
+	c.series.Store(&seriesCache[appSeries]{warn: warn, create: func(labels labeler) *appSeries {
 		sent := labels(appSentName)
 		return &appSeries{
 			completed: c.completed.WithLabelValues(labels(appCompletedName)...),

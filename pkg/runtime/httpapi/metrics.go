@@ -82,6 +82,9 @@ type collectors struct {
 	series  atomic.Pointer[seriesCache[series]]
 
 	app appCollectors
+
+	onManyPaths func(advice string) // may be nil
+	warned      sync.Once
 }
 
 // series holds the metrics of one label set.
@@ -139,14 +142,29 @@ func (c *collectors) setBuckets(buckets []float64) {
 		Name: latencyName, Help: "HTTP API latency in milliseconds.", Buckets: buckets,
 	}, labels...)
 	c.latency = latency
-	c.series.Store(&seriesCache[series]{create: func(labels labeler) *series {
+	c.series.Store(&seriesCache[series]{warn: c.warnOfPaths, create: func(labels labeler) *series {
 		return &series{
 			requests:  c.requests.WithLabelValues(labels(requestsName)...),
 			responses: c.responses.WithLabelValues(labels(responsesName)...),
 			latency:   latency.WithLabelValues(labels(latencyName)...),
 		}
 	}})
-	c.app.setBuckets(c.reg, buckets)
+	c.app.setBuckets(c.reg, buckets, c.warnOfPaths)
+}
+
+// OnManyPaths sets a function that is called once, when the label "path" has so many values that scrapes become large.
+// The function must not block. Set it before the first request.
+func (m *Metrics) OnManyPaths(warn func(advice string)) { m.onManyPaths = warn }
+
+func (c *collectors) warnOfPaths(metric, path string) {
+	if c.onManyPaths == nil {
+		return
+	}
+	c.warned.Do(func() {
+		c.onManyPaths(fmt.Sprintf("%s has reached %d label sets, with paths such as %.100q, so scrapes grow to several MB: "+
+			"list templates such as /orders/{id} in spec.metrics.http.pathMatching, or set spec.metrics.http.increasedCardinality to false, "+
+			"and restart the sidecar to drop the existing series", metric, manySeries, path))
+	})
 }
 
 // measure is the step that records the metrics.

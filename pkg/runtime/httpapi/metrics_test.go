@@ -217,3 +217,26 @@ func TestAPathOfTheAppMayHaveAnyBytes(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
 }
+
+func TestManyPathsCauseOneWarning(t *testing.T) {
+	for name, tc := range map[string]struct {
+		options  httpapi.MetricsOptions
+		warnings int
+	}{
+		"by default":       {warnings: 1},
+		"with a template":  {options: httpapi.MetricsOptions{PathMatching: []string{"/orders/{id}"}}},
+		"without the path": {options: httpapi.MetricsOptions{LowCardinality: true}},
+	} {
+		metrics, err := httpapi.NewMetrics(prometheus.NewRegistry(), tc.options)
+		require.NoError(t, err)
+		var warnings []string
+		metrics.OnManyPaths(func(advice string) { warnings = append(warnings, advice) })
+		for i := range 1200 {
+			metrics.ObserveAppCall(httpapi.AppCall{Method: "GET", Path: fmt.Sprint("/orders/", i+1), Status: 200})
+		}
+		require.Len(t, warnings, tc.warnings, name)
+		for _, advice := range warnings {
+			require.Regexp(t, `dapr_http_client_.*"/orders/300".*spec.metrics.http.pathMatching`, advice)
+		}
+	}
+}

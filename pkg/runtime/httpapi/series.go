@@ -12,6 +12,9 @@ import (
 // Above it, requests are counted with an empty path label.
 const maxSeries = 1000
 
+// manySeries is the number of label sets at which the user is warned. Each adds up to 14 KB to a scrape.
+const manySeries = 300
+
 type seriesKey struct {
 	method, path string
 	status       int
@@ -23,6 +26,8 @@ type labeler func(metric string) []string
 // seriesCache holds the metrics of each label set, because looking them up is slow.
 type seriesCache[S any] struct {
 	create func(labeler) *S
+	// warn is called with the lock held, when a path has given a metric manySeries label sets.
+	warn func(metric, path string)
 
 	mu    sync.RWMutex
 	rules relabel.Rules
@@ -74,9 +79,13 @@ func (c *seriesCache[S]) labels(metric string, key seriesKey) []string {
 	switch used := c.used[metric]; {
 	case used == nil:
 		c.used[metric] = map[seriesKey]bool{key: true}
+	case used[key]:
 	case len(used) < maxSeries:
 		used[key] = true
-	case !used[key]:
+		if len(used) == manySeries {
+			c.warn(metric, key.path)
+		}
+	default:
 		key.path = ""
 	}
 	return []string{key.method, key.path, strconv.Itoa(key.status)}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
@@ -52,6 +53,7 @@ func (s *Sidecar) newServers() (*servers, error) {
 	if v.httpMetrics, err = httpapi.NewMetrics(s.metrics, httpapi.MetricsOptions{}); err != nil {
 		return nil, err
 	}
+	v.httpMetrics.OnManyPaths(s.warnOfManyPaths)
 	public := httpapi.Options{
 		Public: true, Routes: routes(s.blocks), MaxBody: max(o.MaxBodySize, 0), MaxHeader: int(o.ReadBufferSize), DisableH2C: o.DisableH2C,
 		Grace: o.GracefulShutdown, Log: telemetry.Scope(s.base, "dapr.runtime.http"),
@@ -215,6 +217,12 @@ func apiFilter(c *resource.Configuration) apifilter.Filter {
 		return out
 	}
 	return apifilter.Filter{Allowed: convert(c.Spec.API.Allowed), Denied: convert(c.Spec.API.Denied)}
+}
+
+// warnOfManyPaths never removes its symptom, because the series stay for as long as the sidecar runs.
+func (s *Sidecar) warnOfManyPaths(advice string) {
+	s.symptoms.Show(symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Cardinality}, Error: advice})
+	s.log.Warn(advice)
 }
 
 func httpMetrics(c *resource.Configuration) httpapi.MetricsOptions {

@@ -25,3 +25,14 @@ func TestRequestsForCertificatesAreCounted(t *testing.T) {
 		require.HTTPBodyContains(t, m.Handler().ServeHTTP, "GET", "/", nil, "dapr_runtime_mtls_"+series+"\n")
 	}
 }
+
+func TestManyPathsAreLoggedAndASymptom(t *testing.T) {
+	r := startSidecar(t, t.TempDir(), nil, "--app-id", "shop")
+	r.waitReady("/v1.0/healthz")
+	for i := range 300 {
+		r.call("GET", fmt.Sprint("/v1.0/invoke/shop/method/orders/", i), "")
+	}
+	r.waitLog("spec.metrics.http.pathMatching")
+	_, report := r.call("GET", "/v1.0-alpha1/symptoms", "")
+	require.Regexp(t, `"kind":"cardinality".*dapr_http_server_.*increasedCardinality`, report)
+}

@@ -80,6 +80,8 @@ const (
 	Discovery Kind = "discovery"
 	// Protocol stands for an app port that speaks another protocol than --app-protocol, whose value is its Name.
 	Protocol Kind = "protocol"
+	// Cardinality stands for HTTP metrics with so many paths that scrapes are large, and has no Name.
+	Cardinality Kind = "cardinality"
 	// Importing stands for an actor store with an unfinished import, and has no Name.
 	Importing Kind = "importing"
 	// StoreSwitched stands for timers and reminders that belong to another actor store, and has no Name.

@@ -127,6 +127,8 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 		item.Tone, item.Title, item.Text = "warn", app+" refuses its sidecar's request "+s.Name, lastError(s)
 	case symptom.Protocol:
 		item.Title, item.Text = "The port of "+app+" does not speak "+s.Name, s.Error
+	case symptom.Cardinality:
+		item.Tone, item.Title, item.Text = "warn", "The metrics of "+app+" have many different paths", s.Error
 	case symptom.Importing:
 		item.Title, item.Text = app+" waits for an unfinished import", s.Error
 	case symptom.StoreSwitched:
