@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -74,8 +73,6 @@ func (tr *traffic) rollBack(t *testing.T, c cluster) {
 	})(t, c)
 
 	status(t, previous)
-	// The procedure is over. Only for these checks, 9aea5319 must be told where the scheduler is.
-	previous.env = append(slices.Clone(c.env), "DAPR_SCHEDULER_NAMESPACE="+controlPlane)
 	clock = tr.reminders() // the pod is new
 	require.Greater(t, clock.clock(t, "get"), ticks)
 	clock.waitForReminders(t)

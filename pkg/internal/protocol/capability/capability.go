@@ -32,8 +32,7 @@ const (
 	release3 = "3742e113"
 	release4 = "de52dc09"
 	release6 = "9aea5319"
-	// unreleased is any commit after the last release.
-	unreleased = ""
+	release7 = "74165404"
 )
 
 // The peers.
@@ -70,13 +69,13 @@ var (
 	// Wakeup is schedulerext.WakeupService. The local service lacks it too.
 	Wakeup = Call{Origin{scheduler, release4}, unimplemented}
 	// Entries is schedulerext.EntriesService.
-	Entries = Call{Origin{scheduler, unreleased}, unimplemented}
+	Entries = Call{Origin{scheduler, release7}, unimplemented}
 	// DeliveryKeys starts a workflow, or raises an event at it, once for each delivery key.
 	DeliveryKeys = Call{Origin{sidecar, release4}, unimplemented}
 	// RaiseOrStart raises an event, and starts its workflow instance if needed.
 	RaiseOrStart = Call{Origin{sidecar, release6}, unimplemented}
 	// RunQueues keeps a workflow instance waiting until its queue admits it. A sidecar without it runs the instance.
-	RunQueues = Call{Origin{sidecar, unreleased}, unimplemented}
+	RunQueues = Call{Origin{sidecar, release7}, unimplemented}
 
 	// DirectCalls accepts the connections of package direct.
 	DirectCalls = Metadata{Origin{sidecar, release1}, DirectCallsKey}
@@ -92,7 +91,7 @@ var (
 	Reachability = Metadata{Origin{placement, release4}, reachabilityKey}
 	// PlannedShutdown ends its streams with this trailer when it is asked to stop, so that sidecars let their running
 	// turns finish. Without it, they take the shutdown for a failure.
-	PlannedShutdown = Metadata{Origin{placement, unreleased}, shutdownKey}
+	PlannedShutdown = Metadata{Origin{placement, release7}, shutdownKey}
 	// Failover tries other replicas when a stopping one refuses a service invocation. A caller without it would fail the
 	// call, so it is never refused. An HTTP request has the key as a header.
 	Failover = Metadata{Origin{sidecar, release6}, failoverKey}

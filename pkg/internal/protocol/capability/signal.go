@@ -10,7 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 )
 
-// Origin says which program has a capability, and since which released commit.
+// Origin says which program has a capability, and since which released commit. Since is "" until a release has it.
 type Origin struct{ Peer, Since string }
 
 // A Call is a capability whose gRPC calls an older peer refuses.
