@@ -10,6 +10,9 @@ const frameSize = 12 << 10
 // that up to three times, deep in its calls. That is a tenth of the CPU time of a workflow step: see test/bench/README.md.
 func GrowStack() { useFrame(0) }
 
+// GrowStackForRequest is GrowStack for a goroutine that only sends an HTTP request, which needs half of that stack.
+func GrowStackForRequest() { useHalfFrame(0) }
+
 // useFrame has a large frame, which the compiler must keep because it does not know i. With 0, no time is spent on
 // clearing it.
 //
@@ -21,4 +24,14 @@ func useFrame(i int) byte {
 	var frame [frameSize]byte
 	frame[i] = 1
 	return frame[frameSize-1]
+}
+
+//go:noinline
+func useHalfFrame(i int) byte {
+	if i == 0 {
+		return 0
+	}
+	var frame [frameSize / 2]byte
+	frame[i] = 1
+	return frame[len(frame)-1]
 }

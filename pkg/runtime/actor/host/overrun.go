@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 // Most SDKs do not stop a method when its request is cancelled, and do not name the turn when they save state. So a turn
@@ -58,6 +59,7 @@ func CancelOrOutlast[R any](ctx context.Context, h *Host, a Actor, cancellable b
 	var result R
 	var err error
 	go func() {
+		goroutine.GrowStackForRequest()
 		defer close(o.ended)
 		defer cancel()
 		result, err = request(life)

@@ -17,19 +17,23 @@ const (
 	maxTurnName = 32
 )
 
-// actorTag returns the part with which the names of an actor's turns begin.
-func actorTag(a Actor) string {
+// appendActorTag appends the part with which the names of an actor's turns begin.
+func appendActorTag(name []byte, a Actor) []byte {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(a.String())) // a hash never fails
-	return hex.EncodeToString(hash.Sum(nil))
+	return hex.AppendEncode(name, hash.Sum(make([]byte, 0, actorTagLength/2)))
 }
 
 func (h *Host) turnName(a Actor, number uint64) string {
-	return actorTag(a) + h.turnPrefix + strconv.FormatUint(number, 36)
+	name := appendActorTag(make([]byte, 0, maxTurnName), a)
+	name = append(name, h.turnPrefix...)
+	return string(strconv.AppendUint(name, number, 36))
 }
 
 // isTurnOf reports whether a name is that of a turn of the actor, on any sidecar.
-func isTurnOf(a Actor, name string) bool { return strings.HasPrefix(name, actorTag(a)) }
+func isTurnOf(a Actor, name string) bool {
+	return strings.HasPrefix(name, string(appendActorTag(nil, a)))
+}
 
 // turnNumber returns the number in the name of a turn. isOwn is false if this Host has not begun the turn.
 func (h *Host) turnNumber(name string) (number uint64, isOwn bool) {
