@@ -129,6 +129,8 @@ func (h httpCallbacks) turn(ctx context.Context, actor Ref, req *app.Request, ca
 		Verb: http.MethodPut, Path: "/actors/" + actor.Type + "/" + actor.ID + "/method/" + req.Path, Query: req.Query,
 		Header: req.Header, Data: req.Data, ContentLength: int64(len(req.Data)),
 	}
+	abandon := out.DetachData()
+	defer abandon()
 	return host.CancelOrOutlast(ctx, h.host, actor, cancellable, func(ctx context.Context) (*app.Response, error) {
 		resp, err := h.app.InvokeAnyway(ctx, out)
 		if err != nil {

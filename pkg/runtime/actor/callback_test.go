@@ -1,15 +1,21 @@
 package actor
 
 import (
+	"context"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"sync/atomic"
 	"testing"
+	"weak"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
 func TestADeactivationIsRepeatedOnceAfterABrokenConnection(t *testing.T) {
@@ -41,4 +47,37 @@ func TestADeactivationIsRepeatedOnceAfterABrokenConnection(t *testing.T) {
 			require.Equal(t, c.requests, requests.Load())
 		})
 	}
+}
+
+func TestAnAbortedTurnKeepsItsRequestOpenWithoutItsBody(t *testing.T) {
+	const size = 1 << 20
+	turn, abort := context.WithCancel(t.Context())
+	defer abort()
+	var received atomic.Int64
+	requests := make(chan *http.Request, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		abort()
+		n, _ := io.Copy(io.Discard, r.Body)
+		received.Store(n)
+		requests <- r
+		<-t.Context().Done()
+	}))
+	t.Cleanup(server.Close)
+	channel, err := app.New(app.Options{Port: server.Listener.Addr().(*net.TCPAddr).Port})
+	require.NoError(t, err)
+	defer channel.Close()
+	h := host.New(host.Options{})
+	defer h.Close(t.Context())
+
+	data := make([]byte, size)
+	body := weak.Make(&data[0])
+	_, err = httpCallbacks{app: channel, host: h}.turn(turn, Ref{Type: "Cart", ID: "ada"}, &app.Request{Path: "hang", Header: http.Header{}, Data: data}, false)
+	require.ErrorIs(t, err, context.Canceled)
+	request := <-requests
+	require.EqualValues(t, size, received.Load())
+	eventually.True(t, func() bool {
+		runtime.GC()
+		return body.Value() == nil
+	}, "the body is freed")
+	require.NoError(t, request.Context().Err())
 }

@@ -143,6 +143,9 @@ func RoundTrip(ctx context.Context, rt http.RoundTripper, to *url.URL, req *Requ
 	if req.Body != nil {
 		out.Body = io.NopCloser(req.Reader())
 		addTrailer(out, req.Trailer)
+		if detached, ok := req.Body.(*detachedBody); ok {
+			out.GetBody = detached.reopen
+		}
 	} else if len(req.Data) > 0 {
 		out.Body = io.NopCloser(bytes.NewReader(req.Data))
 		out.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(req.Data)), nil }
