@@ -11,6 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/encoding/actorexception"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -31,7 +32,7 @@ func (b *Block) InvokeForEvent(ctx context.Context, c eventtarget.Call) error {
 		return newAppError(http.StatusInternalServerError, false, c.Method, actorexception.Text(resp.Data))
 	case reachesNoActor(err):
 		return fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)
-	case isAny(err, host.ErrNotRun, host.ErrMoved, host.ErrFull, app.ErrBusy, resiliency.ErrRefused, placementclient.ErrMoving):
+	case isAny(err, host.ErrNotRun, host.ErrMoved, host.ErrFull, app.ErrBusy, admission.ErrBusy, resiliency.ErrRefused, placementclient.ErrMoving):
 		return fmt.Errorf("%w: %w", eventtarget.ErrBlocked, err)
 	}
 	return err

@@ -24,6 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -61,7 +62,7 @@ var (
 	// ErrUnhealthy is the error of calls while the app fails its health checks.
 	ErrUnhealthy error = &unhealthyError{status.Error(codes.Internal, "app is not in a healthy state")}
 	// ErrBusy is wrapped by the error of a call that was not made, because MaxConcurrency others
-	// were running until its context ended.
+	// were running until its context ended, or while too many requests were waiting.
 	ErrBusy = errors.New("the app is busy with other calls")
 )
 
@@ -309,6 +310,13 @@ func (c *Channel) admit(ctx context.Context) (release func(), err error) {
 	}
 	if c.slots == nil {
 		return func() {}, nil
+	}
+	if len(c.slots) == cap(c.slots) {
+		endWait, err := admission.Hold(ctx, "the app", "raise --app-max-concurrency, or run more instances of the app")
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrBusy, err)
+		}
+		defer endWait()
 	}
 	select {
 	case c.slots <- struct{}{}:

@@ -2,6 +2,7 @@ package invoke
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 )
 
 const codeDirectInvoke = "ERR_DIRECT_INVOKE"
@@ -23,11 +25,15 @@ func errNoTarget() *apierror.Error {
 
 // errInvoke is the error of a call that got no response from the target.
 func errInvoke(target string, err error) *apierror.Error {
+	const format = "failed to invoke, id: %s, err: %w"
+	if admission.IsBusy(err) {
+		return admission.Relay(fmt.Errorf(format, target, withoutCode{err}))
+	}
 	httpStatus := http.StatusInternalServerError
 	if status.Code(err) == codes.PermissionDenied {
 		httpStatus = http.StatusForbidden
 	}
-	return apierror.New(codeDirectInvoke, httpStatus, codes.Internal, "failed to invoke, id: %s, err: %w", target, withoutCode{err})
+	return apierror.New(codeDirectInvoke, httpStatus, codes.Internal, format, target, withoutCode{err})
 }
 
 // These reasons appear in the status of a call that a sidecar has refused. The app has not received the call, so the

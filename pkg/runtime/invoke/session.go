@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 )
 
 // deliver sends a call to its session of "dapr run --join", or else to the sidecar's own app.
@@ -35,7 +36,9 @@ func (b *Block) deliver(ctx context.Context, req *app.Request) (resp *app.Respon
 	if b.o.App == nil {
 		return nil, status.Error(codes.Internal, errNoApp.Error())
 	}
-	resp, err = b.o.App.Invoke(b.whileDraining(ctx), req)
+	request := b.o.Rules.Admission().NewRequest(b.whileDraining(ctx))
+	admission.AddBody(request, len(req.Data))
+	resp, err = b.o.App.Invoke(request, req)
 	if b.o.Sessions.IsHolder() {
 		err = unrepeatable(err)
 	}

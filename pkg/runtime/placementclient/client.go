@@ -22,6 +22,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/selfcheck"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 )
 
 var (
@@ -147,6 +148,11 @@ func (c *Client) Lookup(ctx context.Context, actorType, id string) (Host, error)
 		return host, err
 	}
 	c.Connect()
+	release, refusal := admission.Hold(ctx, "placement", "check the placement service")
+	if refusal != nil {
+		return Host{}, fmt.Errorf("%w: %w", err, refusal)
+	}
+	defer release()
 	ctx, cancel := context.WithTimeout(ctx, c.o.Timeout)
 	defer cancel()
 	if ended := c.wait(ctx, func(v *view) bool {

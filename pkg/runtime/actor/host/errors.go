@@ -9,6 +9,7 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/protoadapt"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
@@ -58,6 +59,8 @@ func (m marked) Unwrap() error { return m.error }
 
 func (m marked) Is(target error) bool { return target == m.mark }
 
+const reasonFull = "ACTOR_FULL"
+
 // kinds are the errors that keep their meaning between sidecars: the reason is in the details of the status.
 var kinds = []struct {
 	err    error
@@ -71,7 +74,7 @@ var kinds = []struct {
 	{ErrCycle, "ACTOR_CALL_CYCLE", codes.Internal, true},
 	{ErrDenied, "ACTOR_DENIED", codes.PermissionDenied, true},
 	{errPermanent, "ACTOR_PERMANENT", codes.Internal, true},
-	{ErrFull, "ACTOR_FULL", codes.ResourceExhausted, false},
+	{ErrFull, reasonFull, codes.ResourceExhausted, false},
 	{ErrCutOff, "ACTOR_CUT_OFF", codes.Internal, false},
 	{ErrNotRun, "ACTOR_NOT_RUN", codes.Unavailable, false},
 	{admission.ErrBusy, admission.Code, codes.ResourceExhausted, false},
@@ -108,7 +111,11 @@ func toPeer(c *Call, err error) error {
 		if !errors.Is(err, k.err) {
 			continue
 		}
-		if s, detailsErr := status.New(k.code, text).WithDetails(&errdetails.ErrorInfo{Reason: k.reason, Domain: "dapr.io"}); detailsErr == nil {
+		details := []protoadapt.MessageV1{&errdetails.ErrorInfo{Reason: k.reason, Domain: "dapr.io"}}
+		if k.reason == admission.Code { // an older sidecar knows only the second reason
+			details = append(details, &errdetails.ErrorInfo{Reason: reasonFull, Domain: "dapr.io"})
+		}
+		if s, detailsErr := status.New(k.code, text).WithDetails(details...); detailsErr == nil {
 			return s.Err()
 		}
 	}

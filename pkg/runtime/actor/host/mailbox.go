@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 )
 
 // ReentrancyHeader has the id that the reentrant calls of a turn share.
@@ -18,6 +19,8 @@ const ReentrancyHeader = "Dapr-Reentrancy-Id"
 // ActivationHeader has an id that changes whenever the actor is activated. An app that has kept an actor from another
 // activation must not use its cached state.
 const ActivationHeader = "Dapr-Actor-Activation-Id"
+
+const fullAdvice = "make its methods faster, or spread the work over more actors"
 
 // mailbox has the turns of one actor. It exists while the actor is active, has calls, or may be remembered by the
 // app. Calls that wait stay in it during a deactivation, and activate the actor again.
@@ -96,6 +99,11 @@ func (h *Host) enter(ctx context.Context, a Actor, t *turn) error {
 	if err != nil || t.admitted == nil {
 		return err
 	}
+	release, err := admission.Hold(ctx, "the actor "+a.String(), fullAdvice)
+	if err != nil {
+		return h.withdraw(t, err)
+	}
+	defer release()
 	var suspicion <-chan time.Time
 	if suspected {
 		timer := time.NewTimer(cycleGracePeriod)
@@ -137,7 +145,7 @@ func (h *Host) queue(a Actor, t *turn) (suspected bool, err error) {
 		m.of.idle.remove(m)
 		h.begin(t)
 	case len(m.waiting) >= h.o.MaxWaiting:
-		return false, fmt.Errorf("%w: %d calls wait for %s already: make its methods faster, or spread the work over more actors", ErrFull, h.o.MaxWaiting, a)
+		return false, fmt.Errorf("%w: %d calls wait for %s already: %s", ErrFull, h.o.MaxWaiting, a, fullAdvice)
 	default:
 		c := h.cycle(t)
 		if c != nil && c.certain {

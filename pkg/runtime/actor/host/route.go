@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/internal/placementext"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
@@ -112,10 +113,26 @@ func (r *route) deliver(ctx context.Context) (*app.Response, error) {
 			continue
 		}
 		delay, again := r.next(err)
-		if !again || !backoff.Sleep(ctx, delay) {
+		if !again {
+			return nil, err
+		}
+		if err := r.pause(ctx, delay, err); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// pause waits before a built-in retry. If the call cannot wait, the error wraps the failure of its last attempt.
+func (r *route) pause(ctx context.Context, delay time.Duration, failure error) error {
+	release, err := admission.Hold(ctx, "a host of the actor type "+r.call.Type, "check that its app runs")
+	if err != nil {
+		return fmt.Errorf("%w: %w", failure, err)
+	}
+	defer release()
+	if !backoff.Sleep(ctx, delay) {
+		return failure
+	}
+	return nil
 }
 
 // wake holds the call of a method that has found no host, if that wakes an app. A firing waits in the scheduler instead.

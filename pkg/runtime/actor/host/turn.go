@@ -9,6 +9,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -30,6 +31,10 @@ func (h *Host) run(ctx context.Context, c *Call) (*app.Response, error) {
 	}
 	if c.Reminder != nil && !reservedactor.Is(c.Type) {
 		return h.runFiring(ctx, c)
+	}
+	if c.Caller.Remote && c.Reminder == nil { // its body counts like that of a request to this sidecar's API
+		ctx = h.o.Rules.Admission().NewRequest(ctx)
+		admission.AddBody(ctx, len(c.Request.Data))
 	}
 	return h.runTurn(ctx, c)
 }
@@ -80,6 +85,9 @@ func (h *Host) runTurn(ctx context.Context, c *Call) (*app.Response, error) {
 	case errors.Is(err, ErrSkipped):
 		t.sent = false
 		return nil, nil
+	case app.NotSent(err) && errors.Is(err, admission.ErrBusy): // the built-in retries would keep its body in memory
+		t.sent = false
+		return nil, err
 	case app.NotSent(err), errors.Is(err, ErrNotRun):
 		t.sent = false
 		return nil, marked{err, ErrNotRun}

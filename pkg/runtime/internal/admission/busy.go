@@ -57,6 +57,9 @@ func forAPI(err error) *apierror.Error {
 	return e
 }
 
+// Relay returns the error for the client of a request that another sidecar has refused.
+func Relay(err error) *apierror.Error { return forAPI(err) }
+
 // IsBusy reports whether err wraps ErrBusy, or the gRPC status of another sidecar's BusyError.
 func IsBusy(err error) bool {
 	if err == nil || errors.Is(err, ErrBusy) {

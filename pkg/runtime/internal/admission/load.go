@@ -20,6 +20,8 @@ type Load struct {
 	// lastHarm is when overload has last refused a request, made one time out, or delayed one for long. It may be nil.
 	lastHarm atomic.Pointer[time.Time]
 
+	held held
+
 	mu     sync.RWMutex
 	queues map[string]*Queue // by the name of the component
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 )
 
 const (
@@ -34,15 +35,20 @@ const (
 )
 
 // AsleepError is the error of a call that was not sent, because its app has no replica. It has a gRPC status.
-type AsleepError struct{ s *status.Status }
+type AsleepError struct {
+	s     *status.Status
+	cause error // may be nil
+}
 
 func (e *AsleepError) Error() string { return e.s.Message() }
+
+func (e *AsleepError) Unwrap() error { return e.cause }
 
 // GRPCStatus returns a status after which no sidecar repeats a call by itself.
 func (e *AsleepError) GRPCStatus() *status.Status { return e.s }
 
 func asleep(code codes.Code, app schedulerext.App, format string, args ...any) error {
-	return &AsleepError{status.Newf(code, "the app %s in the namespace %s is asleep, and %s", app.AppID, app.Namespace, fmt.Sprintf(format, args...))}
+	return &AsleepError{s: status.Newf(code, "the app %s in the namespace %s is asleep, and %s", app.AppID, app.Namespace, fmt.Sprintf(format, args...))}
 }
 
 // Hold is the state of one call in Await. All attempts of the call share it, so that they share the time limit. Use the
@@ -76,6 +82,11 @@ func (t *Tracker) Await(ctx context.Context, h *Hold, target schedulerext.WakeTa
 		}
 		*h = Hold{app: schedulerext.App{Namespace: target.Namespace, AppID: appID}, until: time.Now().Add(t.o.WakeTimeout)}
 	}
+	release, err := admission.Hold(ctx, "the app "+h.app.AppID, "call again when it is awake")
+	if err != nil {
+		return false, &AsleepError{s: status.Convert(err), cause: err}
+	}
+	defer release()
 	if !t.enter(h.app) {
 		return false, asleep(codes.ResourceExhausted, h.app, "this sidecar holds as many calls as it can, %d for at most %d apps: call again later", maxHeld, maxApps)
 	}

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
@@ -266,5 +267,24 @@ func TestMissedStepsAreReportedWhileTheyAreRepeated(t *testing.T) {
 			require.Subset(t, []string{held}, f.after(10*time.Second))
 		}
 		require.Contains(t, f.after(time.Minute), idle)
+	})
+}
+
+func TestHeldCallsAreLimitedByBytes(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		load := admission.NewLoad(64<<20, nil)
+		results := make(chan error, 5)
+		for range cap(results) {
+			request := load.NewRequest(t.Context())
+			admission.AddBody(request, 1e6)
+			go func() {
+				_, err := f.Await(request, new(workload.Hold), bank, func(context.Context) bool { return true })
+				results <- err
+			}()
+		}
+		require.ErrorIs(t, <-results, admission.ErrBusy)
+		for range 4 {
+			require.NoError(t, <-results)
+		}
 	})
 }
