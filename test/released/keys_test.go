@@ -28,6 +28,10 @@ func (m *machine) runWithKeys(version, config string) (apps []*durableApp, stop 
 	return m.runEach(appsWithIndex, version, config, map[string]task.Workflow{"warranty": warranty})
 }
 
+func (m *machine) writeEncryptionKey() {
+	m.write("secrets.json", `{"key": "000102030405060708090a0b0c0d0e0f"}`)
+}
+
 // encrypt changes the resources that writeActorStore has written, so that the store encrypts actors and workflows.
 func (m *machine) encrypt(appID string) {
 	const settings = `{name: encryptActorState, value: "true"}, {name: primaryEncryptionKey, secretKeyRef: {name: key}}, `
@@ -41,7 +45,7 @@ func writeKeys(t *testing.T) {
 	t.Helper()
 	m := newMachine(t)
 	m.initialise()
-	m.write("secrets.json", `{"key": "000102030405060708090a0b0c0d0e0f"}`)
+	m.writeEncryptionKey()
 	m.write("keys.yaml", m.read(".dapr/config.yaml")+"  workflow: {keys: [{name: order, key: input}]}\n")
 	m.writeActorStore(onRedis, "state.redis", fmt.Sprintf(`{name: redisHost, value: "localhost:%s"}`, m.redisPort))
 	database := m.startPostgres()

@@ -7,7 +7,7 @@
 # It replaces testdata/COMMIT, and adds to the lists in testdata. For the newest release, it replaces the stub in goapi/testdata.
 # Run it for a new release or to record more, never to make a failing test pass.
 set -eu
-commit=${1:?name a released commit, such as 9aea5319}
+commit=${1:?name a released commit, such as 74165404}
 shift
 here=$(cd "$(dirname "$0")" && pwd)
 source=$(mktemp -d)

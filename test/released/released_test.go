@@ -48,6 +48,8 @@ const (
 	fourthRelease = "de52dc09"
 	// fifthRelease has no inverted index, lists or exports of stores, keys of instances, raise-or-start or encrypted actor state.
 	fifthRelease = "cf984108"
+	// sixthRelease has no exports or re-encryption of state, queues of instances, or failed runs.
+	sixthRelease = "9aea5319"
 )
 
 // afterSecondRelease reports whether the programs under test are newer than secondRelease.
@@ -61,6 +63,9 @@ func afterFourthRelease() bool { return afterThirdRelease() && *record != fourth
 
 // afterFifthRelease reports whether the programs under test are newer than fifthRelease.
 func afterFifthRelease() bool { return afterFourthRelease() && *record != fifthRelease }
+
+// afterSixthRelease reports whether the programs under test are newer than sixthRelease.
+func afterSixthRelease() bool { return afterFifthRelease() && *record != sixthRelease }
 
 var programDir = sync.OnceValues(func() (string, error) {
 	if *given != "" {
