@@ -94,6 +94,10 @@ type environment struct {
 	lagging atomic.Bool
 	// maxOperations is the store's limit for a transaction, or 0 for 100.
 	maxOperations atomic.Int64
+	// roundTrip is how long each call of the store takes, in nanoseconds.
+	roundTrip atomic.Int64
+	// reportsETags makes the store return the ETags of its writes.
+	reportsETags atomic.Bool
 	// storeFull makes the store refuse all writes.
 	storeFull atomic.Bool
 	// keepsJobs makes the scheduler refuse to delete a job.
@@ -388,6 +392,7 @@ func (s *sidecar) GetActorKey(ctx context.Context, actorType, id, key string) (s
 
 func (s *sidecar) GetActorKeys(_ context.Context, _, id string, keys []string) ([]state.Item, error) {
 	s.env.slow.Load().call()
+	time.Sleep(time.Duration(s.env.roundTrip.Load()))
 	s.env.mu.Lock()
 	defer s.env.mu.Unlock()
 	s.env.reads.Add(1)
@@ -412,6 +417,7 @@ func (s *sidecar) GetActorKeys(_ context.Context, _, id string, keys []string) (
 func (s *sidecar) TransactActorKeys(_ context.Context, _, id string, operations []state.Operation) error {
 	env := s.env
 	env.slow.Load().call()
+	time.Sleep(time.Duration(env.roundTrip.Load()))
 	return s.write(func() error {
 		if env.storeFull.Load() {
 			return errInjected
@@ -431,6 +437,9 @@ func (s *sidecar) TransactActorKeys(_ context.Context, _, id string, operations 
 				delete(env.rows, id+"||"+o.Key)
 			} else {
 				env.rows[id+"||"+o.Key] = state.Item{Data: o.Value, ETag: strconv.Itoa(env.transactions)}
+			}
+			if o.NewETag != nil && env.reportsETags.Load() {
+				*o.NewETag = env.rows[id+"||"+o.Key].ETag
 			}
 		}
 		return nil

@@ -28,6 +28,9 @@ import (
 
 var gated = map[string]task.Workflow{
 	"w": await, "other": await,
+	"step": func(c *task.WorkflowContext) (any, error) {
+		return sum(c.CallActivity("echo", task.WithActivityInput(1)))
+	},
 	"sleep": func(c *task.WorkflowContext) (any, error) { return sum(c.CreateTimer(5 * time.Minute)) },
 	// "nest" continues as new, and then awaits a child of the same workflow.
 	"nest": func(c *task.WorkflowContext) (any, error) {
@@ -139,6 +142,7 @@ func TestAQueueSurvivesAFaultAtEveryWrite(t *testing.T) {
 		for _, noIndex := range []bool{false, true} {
 			withLimits(t, 1, 0, func(t *testing.T, env *environment) {
 				env.noIndex.Store(noIndex)
+				env.reportsETags.Store(!noIndex)
 				arm(env)
 				// a3 waits for the ordering key of a1, and then for the slot of a2.
 				starts := []*protos.CreateInstanceRequest{keyedStart("sleep", "a1", "k"), keyedStart("sleep", "a2", ""), keyedStart("sleep", "a3", "k")}
@@ -202,6 +206,82 @@ func TestManyInstancesJoinAndStartInSmallTransactions(t *testing.T) {
 		assert.Empty(t, env.runningAfter(all...))
 		env.assertNoQueueRows()
 	})
+}
+
+// roundTrip is so long that the time of the worker hardly counts.
+const roundTrip = 200 * time.Millisecond
+
+// roundTripsOf runs work for each of many tenants at once, and returns how many round trips to the store that takes.
+func (env *environment) roundTripsOf(tenants int, work func(tenant string)) float64 {
+	env.reportsETags.Store(true)
+	env.roundTrip.Store(int64(roundTrip))
+	defer env.roundTrip.Store(0)
+	began := time.Now()
+	var working sync.WaitGroup
+	for n := range tenants {
+		working.Go(func() { work(fmt.Sprint("t", n)) })
+	}
+	working.Wait()
+	return float64(time.Since(began)) / float64(roundTrip)
+}
+
+func (env *environment) createFor(tenant, workflow, id string) {
+	start := &protos.CreateInstanceRequest{Name: workflow, InstanceId: id, Tags: map[string]string{workflowkey.Tag: tenant}}
+	assert.NoError(env.t, env.engine().Create(env.t.Context(), start))
+}
+
+// A limit adds the commit of the start, the wait for the queue's current transaction, and the next one.
+func TestALimitThatIsNotReachedAddsThreeRoundTrips(t *testing.T) {
+	for limit, most := range map[int]int{0: 3, 1000: 6} {
+		withLimits(t, limit, limit, func(t *testing.T, env *environment) {
+			env.roundTripsOf(32, func(tenant string) {
+				for n := range 3 {
+					id, began := fmt.Sprint(tenant, "-", n), time.Now()
+					env.createFor(tenant, "step", id)
+					_, err := env.engine().WaitEnded(t.Context(), id)
+					assert.NoError(t, err)
+					if n > 0 { // The first instances also create the queue.
+						assert.LessOrEqual(t, int(time.Since(began).Round(roundTrip)/roundTrip), most, id)
+					}
+				}
+			})
+			time.Sleep(time.Second)
+			env.assertNoQueueRows()
+		})
+	}
+}
+
+func TestTenantsShareTheReadsOfAQueueThatIsNotInMemory(t *testing.T) {
+	withLimits(t, 0, 1, func(t *testing.T, env *environment) {
+		const tenants = 100
+		for _, suffix := range []string{"-runs", "-waits"} {
+			env.createAll("w", "", "a"+suffix, "b"+suffix, "c"+suffix)
+			time.Sleep(time.Minute)
+			count := env.roundTripsOf(tenants, func(tenant string) { env.createFor(tenant, "w", tenant+suffix) })
+			assert.Less(t, count, tenants/4.0)
+		}
+		assert.Len(t, strings.Fields(env.runningAfter()), tenants+3)
+	})
+}
+
+func TestAQueueInMemoryFollowsARestore(t *testing.T) {
+	for _, reportsETags := range []bool{false, true} {
+		withLimits(t, 2, 0, func(t *testing.T, env *environment) {
+			env.reportsETags.Store(reportsETags)
+			env.createAll("w", "", "a1", "a2")
+			require.Equal(t, "a1 a2", env.runningAfter())
+			env.mu.Lock()
+			backup := maps.Clone(env.rows)
+			env.mu.Unlock()
+			require.Equal(t, "a1", env.runningAfter("a2"))
+			env.mu.Lock()
+			env.rows = backup
+			env.mu.Unlock()
+			env.createAll("w", "", "a3")
+			assert.Equal(t, "a1 a2", env.runningAfter())
+			assert.Equal(t, "a2 a3", env.runningAfter("a1"))
+		})
+	}
 }
 
 func TestAQueuedInstanceTakesRequests(t *testing.T) {

@@ -47,6 +47,9 @@ func (q *Queues) run(ctx context.Context, name Name) {
 		if err == nil {
 			requests = b.requests
 		}
+		if err == nil && b.isOwner {
+			q.cache.put(b.workingCopy)
+		}
 		// After an error, the callers retry their requests. But no caller would fill the free slots that an earlier batch
 		// had no room for, so a review must do that. The same applies if this sidecar does not own the queue.
 		interrupted := err != nil && unfinished
@@ -67,12 +70,11 @@ func (q *Queues) run(ctx context.Context, name Name) {
 
 // batch is one transaction of a queue.
 type batch struct {
+	workingCopy
 	limits Limits
 	// isOwner says that this sidecar owns the queue. Only the owner hands out free slots, because replicas can have
 	// different limits during a rollout.
 	isOwner bool
-	head    head
-	queue   *lanes.Queue
 	// requests has the requests that fitted into this transaction. The others wait for the next batch.
 	requests []*request
 	// admitted has the members that got a slot and must be told so. A member that joined in this batch is left out,
@@ -122,6 +124,7 @@ func (b *batch) fillSlots(room int) {
 func (q *Queues) process(ctx context.Context, name Name, b *batch, requests []*request) error {
 	ctx, cancel := context.WithTimeout(ctx, recovery.CommitTimeout)
 	defer cancel()
+	last := q.cache.take(name)
 	room, err := q.store.room()
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return err
@@ -130,8 +133,13 @@ func (q *Queues) process(ctx context.Context, name Name, b *batch, requests []*r
 	if hasJoin && !b.isOwner {
 		return errors.New("the queue has moved to another sidecar")
 	}
-	b.head, b.queue, err = q.store.open(ctx, name)
+	b.workingCopy, err = q.store.open(ctx, name, last)
 	if err != nil {
+		return err
+	}
+	// Most requests change two rows, a member and its lane, so the transaction has no room for more of them.
+	requests = requests[:min(len(requests), room/2)]
+	if err := q.store.prefetch(ctx, b.workingCopy, membersOf(requests)); err != nil {
 		return err
 	}
 	b.apply(requests, room)
@@ -157,11 +165,20 @@ func (q *Queues) process(ctx context.Context, name Name, b *batch, requests []*r
 		return q.store.confirm(ctx, &b.head)
 	}
 	b.head.Head = b.queue.Head
-	return q.commit(ctx, b.head, rows, b.admitted)
+	return q.commit(ctx, &b.head, rows, b.admitted)
+}
+
+func membersOf(requests []*request) (members []Member) {
+	for _, r := range requests {
+		if r.method != methodAdvance {
+			members = append(members, r.Member)
+		}
+	}
+	return members
 }
 
 // commit writes a queue, and tells the admitted instances in the background.
-func (q *Queues) commit(ctx context.Context, h head, rows map[string]*lanes.Row, admitted []Member) (err error) {
+func (q *Queues) commit(ctx context.Context, h *head, rows map[string]*lanes.Row, admitted []Member) (err error) {
 	release := func() {}
 	if len(admitted) > 0 {
 		release, err = q.o.Recovery.Cover(ctx)
@@ -179,7 +196,7 @@ func (q *Queues) commit(ctx context.Context, h head, rows map[string]*lanes.Row,
 		release()
 		return err
 	}
-	q.watchAfter(&h)
+	q.watchAfter(h)
 	if len(admitted) > 0 {
 		q.background(func(ctx context.Context) {
 			defer release()

@@ -33,14 +33,14 @@ func (q *Queues) Place(ctx context.Context, name Name, id string, ticket uint64)
 // Places is Place for many members, and reads each row at most once. The members' Key fields may be empty.
 func (q *Queues) Places(ctx context.Context, name Name, members []Member) ([]Place, error) {
 	places := make([]Place, len(members))
-	_, queue, err := q.store.open(ctx, name)
+	w, err := q.store.open(ctx, name, workingCopy{})
 	if err != nil {
 		return places, err
 	}
 	for i, m := range members {
-		places[i] = queue.Place(m)
+		places[i] = w.queue.Place(m)
 	}
-	return places, queue.Err
+	return places, w.queue.Err
 }
 
 // Contended returns the queues in which instances wait. It looks at no more than limit queues, the oldest first.

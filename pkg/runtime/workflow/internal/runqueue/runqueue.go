@@ -106,10 +106,11 @@ type Options struct {
 }
 
 // Queues serves the run queues that placement assigns to this sidecar, and is the client for all run queues of the app.
-// It caches no rows between requests, and is safe for concurrent use.
+// It is safe for concurrent use.
 type Queues struct {
 	o         Options
 	store     store
+	cache     cache
 	admitting chan struct{}
 
 	mu sync.Mutex
@@ -145,6 +146,7 @@ func (q *Queues) Close() {
 	for q.running > 0 {
 		q.idle.Wait()
 	}
+	q.cache.clear()
 	for name := range q.watches {
 		q.unwatch(name)
 	}

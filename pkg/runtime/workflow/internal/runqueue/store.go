@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 
 	contrib "github.com/dapr/components-contrib/state"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/runqueue/lanes"
@@ -92,16 +93,49 @@ func (s store) damaged(actorID string, cause error) error {
 		cause, store.Key(s.actorType, actorID, headKey))
 }
 
-// open reads the head of a queue. The queue reads its other rows when it needs them, until ctx ends.
-func (s store) open(ctx context.Context, name Name) (head, *lanes.Queue, error) {
+// open returns a working copy of a queue, which reads rows when it needs them, until ctx ends. last is the copy of the
+// previous transaction, or the zero value.
+func (s store) open(ctx context.Context, name Name, last workingCopy) (_ workingCopy, err error) {
 	actorID := name.actorID()
-	h, err := s.head(ctx, actorID)
-	if !h.exists() {
+	h := last.head
+	if h.etag == "" { // Not every driver tells the ETag of a write.
+		if h, err = s.head(ctx, actorID); err != nil {
+			return workingCopy{}, err
+		}
+	}
+	read := func(key string) (*lanes.Row, error) { return s.row(ctx, actorID, key) }
+	switch {
+	case !h.exists():
 		h.Name = name
 		h.Incarnation = rand.Uint64() | 1
-		return h, lanes.New(h.Head, func(string) (*lanes.Row, error) { return nil, nil }), err
+	case last.queue != nil && h.Write == last.head.Write:
+		last.queue.Continue(read)
+		return workingCopy{h, last.queue}, nil
 	}
-	return h, lanes.New(h.Head, func(key string) (*lanes.Row, error) { return s.row(ctx, actorID, key) }), err
+	return workingCopy{h, lanes.New(h.Head, read)}, nil
+}
+
+// prefetch concurrently reads the rows that requests for some members will need. It makes no bulk read, because some
+// drivers report the rest of an interrupted one as missing, and the queue would then overwrite those rows.
+func (s store) prefetch(ctx context.Context, w workingCopy, members []Member) error {
+	actorID := w.head.actorID()
+	for keys := w.queue.Unread(members); len(keys) > 0; keys = w.queue.Unread(members) {
+		rows := make([]*lanes.Row, len(keys))
+		var group errgroup.Group
+		for i, key := range keys {
+			group.Go(func() (err error) {
+				rows[i], err = s.row(ctx, actorID, key)
+				return err
+			})
+		}
+		if err := group.Wait(); err != nil {
+			return err
+		}
+		for i, key := range keys {
+			w.queue.Supply(key, rows[i])
+		}
+	}
+	return nil
 }
 
 // confirm returns nil if nobody has written a queue since its head was read, so that all reads since are consistent.
@@ -124,7 +158,8 @@ func (s store) room() (int, error) {
 }
 
 // commit writes a head with the changed rows, unless the stored head has changed. It deletes the head of an empty queue.
-func (s store) commit(ctx context.Context, h head, rows map[string]*lanes.Row) error {
+// After a success, h is the stored head.
+func (s store) commit(ctx context.Context, h *head, rows map[string]*lanes.Row) error {
 	store, err := s.backend.ActorStore()
 	if err != nil {
 		return err
@@ -134,6 +169,7 @@ func (s store) commit(ctx context.Context, h head, rows map[string]*lanes.Row) e
 	h.Write = rand.Uint64() | 1
 	fence := operation(store, headKey, h, h.IsEmpty())
 	fence.ETag = h.etag
+	fence.NewETag = new(string)
 	if creates {
 		fence.Concurrency = contrib.FirstWrite
 	}
@@ -147,7 +183,11 @@ func (s store) commit(ctx context.Context, h head, rows map[string]*lanes.Row) e
 	for key, row := range rows {
 		operations = append(operations, operation(store, key, row, row == nil))
 	}
-	return s.backend.TransactActorKeys(ctx, s.actorType, h.actorID(), operations)
+	if err := s.backend.TransactActorKeys(ctx, s.actorType, h.actorID(), operations); err != nil {
+		return err
+	}
+	h.etag = cmp.Or(*fence.NewETag, store.NextETag(fence.ETag, fence.Metadata))
+	return nil
 }
 
 func operation(store state.ActorStore, key string, value any, deletes bool) state.Operation {

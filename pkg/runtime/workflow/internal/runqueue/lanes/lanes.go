@@ -50,11 +50,13 @@ type Queue struct {
 	read Reader
 	// stored has the rows as they were read, and changed has their new values. Nil is a missing row.
 	stored, changed map[string]*Row
+	// hasAllRows says that a row which stored lacks does not exist, so that nothing needs a read.
+	hasAllRows bool
 }
 
 // New returns a working copy of the queue with the head h, which loads its other rows through read.
 func New(h Head, read Reader) *Queue {
-	return &Queue{Head: h, read: read, stored: make(map[string]*Row), changed: make(map[string]*Row)}
+	return &Queue{Head: h, read: read, stored: make(map[string]*Row), changed: make(map[string]*Row), hasAllRows: h.IsEmpty()}
 }
 
 // IsEmpty reports whether the queue has no members, and therefore no rows.

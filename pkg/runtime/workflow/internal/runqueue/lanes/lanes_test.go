@@ -19,6 +19,9 @@ type store struct {
 	head  lanes.Head
 	rows  map[string]*lanes.Row
 	reads int
+	// If keepsCopy is set, each transaction continues with last, the working copy of the one before it.
+	keepsCopy bool
+	last      *lanes.Queue
 }
 
 func newStore(t *testing.T) *store {
@@ -26,15 +29,20 @@ func newStore(t *testing.T) *store {
 	return &store{t: t, rows: make(map[string]*lanes.Row)}
 }
 
-func (s *store) open() *lanes.Queue {
-	return lanes.New(s.head, func(name string) (*lanes.Row, error) {
-		s.reads++
-		return s.rows[name], nil
-	})
+func (s *store) open() *lanes.Queue { return lanes.New(s.head, s.read) }
+
+func (s *store) read(name string) (*lanes.Row, error) {
+	s.reads++
+	return s.rows[name], nil
 }
 
 func (s *store) do(operation func(*lanes.Queue, lanes.Member), m lanes.Member) {
 	q := s.open()
+	if s.keepsCopy && s.last != nil {
+		q = s.last
+		q.Continue(s.read)
+	}
+	s.last = q
 	operation(q, m)
 	changes := q.Changes()
 	if q.Err != nil || len(changes) > lanes.MaxChanges {
@@ -128,6 +136,7 @@ func TestRandomOperationsMatchAModel(t *testing.T) {
 			s := newStore(t)
 			o := &model{limits: lanes.Limits{Total: 2}, overtaken: make(map[string][]string)}
 			for range 300 {
+				s.keepsCopy = random.IntN(seed+1) > 0
 				n := random.IntN(30)
 				m := lanes.Member{ID: strconv.Itoa(n / 2), Ticket: uint64(n % 2), Key: keys[n%len(keys)]}
 				switch choice := random.IntN(20); {

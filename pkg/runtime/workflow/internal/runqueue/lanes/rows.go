@@ -13,6 +13,11 @@ import (
 // changed the queue between two reads, or the queue is damaged.
 var ErrBrokenLink = errors.New("a row is missing or misplaced")
 
+const (
+	memberPrefix = "member-"
+	lanePrefix   = "lane-"
+)
+
 // Reader returns the stored row with a name, or nil if there is none. The Queue does not change the row.
 type Reader func(name string) (*Row, error)
 
@@ -57,9 +62,9 @@ func (q *Queue) name(kind string, ticket uint64, text string) string {
 	return kind + hex.EncodeToString(sum[:12])
 }
 
-func (q *Queue) memberName(m Member) string { return q.name("member-", m.Ticket, m.ID) }
+func (q *Queue) memberName(m Member) string { return q.name(memberPrefix, m.Ticket, m.ID) }
 
-func (q *Queue) laneName(key string) string { return q.name("lane-", 0, key) }
+func (q *Queue) laneName(key string) string { return q.name(lanePrefix, 0, key) }
 
 // find returns the current value of a row, or nil if there is no such row. The caller must not modify the row.
 func (q *Queue) find(name string) *Row {
@@ -67,7 +72,7 @@ func (q *Queue) find(name string) *Row {
 		return row
 	}
 	row, ok := q.stored[name]
-	if !ok && q.Err == nil {
+	if !ok && !q.hasAllRows && q.Err == nil {
 		row, q.Err = q.read(name)
 		q.stored[name] = row
 	}
