@@ -63,6 +63,12 @@ func TestOverloadDoesNotLowerThroughput(t *testing.T) {
 					})
 					assert.GreaterOrEqual(t, successes(results), 40*40*9/10, "90 % of the capacity")
 					assert.Less(t, time.Since(start), 45*time.Second, "no backlog is left")
+					for _, r := range results {
+						// A declared timeout includes the wait, and the first requests arrive before a call's duration is known.
+						if c.policy == 0 || r.sent > time.Second {
+							require.NotErrorIs(t, r.err, outbound.ErrTimeout, "an admitted request succeeds: %+v", r)
+						}
+					}
 					for _, r := range results[len(results)/2:] {
 						if r.err != nil {
 							require.Equal(t, http.StatusTooManyRequests, apierror.From(r.err).HTTP, "%+v", r)

@@ -98,7 +98,7 @@ func TestHandlersBesideAnOverloadOfTheAPI(t *testing.T) {
 			time.Sleep(time.Second)
 			return nil
 		})
-		assert.Less(t, time.Since(start), 15*time.Second, "handlers that need no store are not slowed down to its pace")
+		assert.Less(t, time.Since(start), 25*time.Second, "at the pace of the store, these handlers would take 50 s")
 	})
 }
 

@@ -16,6 +16,9 @@ type Limited interface {
 const (
 	// A call is slow if it uses more than slowShare of its timeout.
 	slowShare = 0.2
+	// A congestion can begin when calls use congestedShare of their timeout. That is early, because under ten times its
+	// capacity a server has got 2 s of work by the time that a call takes 200 ms.
+	congestedShare = 0.04
 	// fewCalls are so few calls in flight that they hardly wait for each other. Slow calls never cause a lower limit.
 	fewCalls = 4
 	// smoothing is the weight of the latest call in an average.
@@ -57,8 +60,8 @@ func (l *latency) observe(s Slot, took time.Duration, responded, isFull bool) {
 
 	// Only a late response begins a congestion. Timeouts alone may come from one topic or row that hangs, whose calls
 	// would then fill the limit.
-	isEvidence := l.target > 0 || responded && share > slowShare
-	isCongested := isEvidence && l.share > slowShare && l.usual > 2*l.unloaded && s.inFlight > fewCalls
+	isEvidence := l.target > 0 || responded && share > congestedShare
+	isCongested := isEvidence && l.share > congestedShare && l.usual > 2*l.unloaded && s.inFlight > fewCalls
 	// Calls may be quick only because of the limit, so it stays for as long as it holds calls back.
 	isLimiting := l.target > 0 && isFull
 	switch {

@@ -138,6 +138,7 @@ func (q *Queue) Acquire(ctx context.Context, call Call) (Slot, error) {
 		defer q.mu.Unlock()
 		if wasIdle := q.inFlight == 0 && q.bytes == size; wasIdle {
 			q.lastProgress = now
+			q.latency.target = 0
 		}
 		err := q.start(&slot, request, now)
 		return slot, err
@@ -336,7 +337,7 @@ func (q *Queue) expectedWait(now time.Time) time.Duration {
 
 // delay returns how long requests are currently held up, in this queue or in one of the driver or the server.
 func (q *Queue) delay(now time.Time) (delay time.Duration) {
-	if q.inFlight > fewCalls && q.latency.share > slowShare/5 {
+	if q.inFlight > fewCalls && q.latency.share > congestedShare {
 		delay = max(0, q.latency.usual-2*q.latency.unloaded)
 	}
 	if first := q.waiting[fresh].Front(); first != nil {

@@ -74,8 +74,14 @@ func (w *Window) Enter(ctx context.Context) (*Pass, error) {
 	}
 	p := &Pass{window: w, granted: make(chan struct{})}
 	w.mu.Lock()
+	now := time.Now()
+	if w.running == 0 {
+		if delay, _ := w.load.pressure(now); delay > targetDelay { // other work already uses a component fully
+			w.limit = min(w.limit, initialWindow/4)
+		}
+	}
 	p.place = w.waiting.PushBack(p)
-	w.admit(time.Now())
+	w.admit(now)
 	isAdmitted := !p.start.IsZero()
 	w.mu.Unlock()
 	if isAdmitted {
