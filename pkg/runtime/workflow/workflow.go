@@ -215,7 +215,7 @@ func New(o Options) *Block {
 	o.Symptoms.AddSource(b.unattendedInstances)
 	b.queueView = queueview.View{AppID: o.AppID, Queues: b.engine.Queues(), Get: b.records.Get}
 	o.Symptoms.AddSource(b.heldUpQueues)
-	observer.WatchWaiting("payload", b.activities.WaitingTransfers)
+	observer.WatchWaiting("payload", b.activities.WaitingForMemory)
 	o.Work.AddSource(func() (queued, running int) { return b.engine.DeferredTurns(), 0 })
 	o.Work.AddSource(b.activities.Load)
 	o.Work.AddBacklog(b.activities.Backlog)

@@ -170,15 +170,15 @@ type Runner struct {
 	stop    context.CancelFunc
 	working sync.WaitGroup
 
-	transfers     *budget.Budget
-	maxInputBytes int64
+	transfers, runBytes *budget.Budget
+	maxInputBytes       int64
 
 	mu        sync.Mutex // also protects all groups, starts, queues and feeders
 	instances map[string]*group
 	queues    map[queueKey]*queue
 	runs      map[key]*run
 	reserved  map[ticket]*reservation
-	windows   *lru.Cache // of *admission.Window, by the name of the activity
+	paces     *lru.Cache // of *pace, by the name of the activity
 	// inputBytes is the size of the inputs that waiting tasks keep.
 	inputBytes int64
 	// ended has the starts of ended executions that may be waiting. It is nil unless a goroutine reviews them.
@@ -230,9 +230,11 @@ func New(o Options) *Runner {
 		o: o, instances: make(map[string]*group), queues: make(map[queueKey]*queue), runs: make(map[key]*run),
 		reserved: make(map[ticket]*reservation), waiting: make(map[queueKey]int), sent: make(map[route]int),
 	}
-	r.windows = lru.New(maxWindows)
+	r.paces = lru.New(maxPaces)
+	runBytes := o.Load.Budget(runsDivisor, defaultRuns)
+	r.runBytes = budget.New(runBytes, runBytes/nameShares)
 	r.maxInputBytes = o.Load.Budget(payloadsDivisor, defaultPayloads)
-	r.transfers = budget.New(r.maxInputBytes, r.maxInputBytes/transferShares)
+	r.transfers = budget.New(r.maxInputBytes, r.maxInputBytes/nameShares)
 	r.life, r.stop = context.WithCancel(context.Background())
 	return r
 }

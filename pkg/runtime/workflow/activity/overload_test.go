@@ -130,6 +130,32 @@ func TestActivitiesWaitWhileTheirResultsDo(t *testing.T) {
 	})
 }
 
+func TestRunsReserveMemoryForLargeResults(t *testing.T) {
+	for size, atOnce := range map[int]int{10_000: 300, 200_000: 10} {
+		withCluster(t, func(t *testing.T, c *cluster) {
+			const earlier = 40
+			var runs atomic.Int64
+			result := wrapperspb.String(strings.Repeat("x", size))
+			r := activity.New(c.alone(func(*protos.ActivityRequest) *protos.ActivityResponse {
+				runs.Add(1)
+				time.Sleep(10 * time.Second)
+				return &protos.ActivityResponse{Result: result}
+			}))
+			defer r.Close()
+			for i := range int32(earlier + 300) {
+				r.Start(task("e", i, false))
+				if i < earlier {
+					<-c.results
+				}
+			}
+			time.Sleep(5 * time.Second)
+			assert.EqualValues(t, earlier+atOnce, runs.Load())
+			time.Sleep(10 * time.Second)
+			assert.EqualValues(t, earlier+min(2*atOnce, 300), runs.Load())
+		})
+	}
+}
+
 func TestAnInputMayTakeLongerToReadThanAReservationLasts(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *cluster) {
 		const count, size, lost = 20, 400_000, 7

@@ -1,27 +1,88 @@
 package activity
 
 import (
+	"context"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
 )
 
-// maxWindows limits the activities whose windows are remembered, because other apps can send any name.
-const maxWindows = 1000
+const (
+	// maxPaces limits the activities whose paces are remembered, because other apps can send any name.
+	maxPaces = 1000
+	// The sidecar cannot make a worker hold back a result. So a run reserves the usual size of its input and result before
+	// it begins, if that exceeds largePayloads bytes. The budget is the sidecar's memory limit divided by runsDivisor, or
+	// defaultRuns without a limit.
+	largePayloads = 16 << 10
+	runsDivisor   = 16
+	defaultRuns   = 32 << 20
+	// An average follows about the last averagedRuns runs.
+	averagedRuns = 8
+)
 
-// windowOf returns the window that slows the activities with a name down to what the sidecar's components carry.
-func (r *Runner) windowOf(name string) *admission.Window {
+// pace slows the activities with one name down to what the components and the memory of this sidecar carry.
+type pace struct {
+	window        *admission.Window
+	input, result averageSize
+}
+
+// averageSize is a moving average of bytes. It is safe for concurrent use.
+type averageSize struct{ atomic.Int64 }
+
+func (a *averageSize) observe(size int) {
+	old := a.Load()
+	a.Store(old + (int64(size)-old)/averagedRuns) // A concurrent sample may be lost.
+}
+
+func (r *Runner) paceOf(name string) *pace {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if known, ok := r.windows.Get(name); ok {
-		return known.(*admission.Window)
+	if known, ok := r.paces.Get(name); ok {
+		return known.(*pace)
 	}
-	w := r.o.Load.NewWindow()
-	r.windows.Add(name, w)
-	return w
+	p := &pace{window: r.o.Load.NewWindow()}
+	r.paces.Add(name, p)
+	return p
+}
+
+// awaitPace waits until another activity with a name may begin. The only error is that of ctx. Otherwise the caller calls
+// leave once, with false unless the activity has run and succeeded.
+func (r *Runner) awaitPace(ctx context.Context, name string) (leave func(succeeded bool), err error) {
+	p := r.paceOf(name)
+	var memory *budget.Permit
+	if expected := p.input.Load() + p.result.Load(); expected > largePayloads {
+		if memory, err = r.runBytes.Acquire(ctx, classOf(name), "", expected); err != nil {
+			return nil, ctx.Err()
+		}
+	}
+	pass, err := p.window.Enter(ctx)
+	if err != nil {
+		memory.Release()
+		return nil, err
+	}
+	return func(succeeded bool) {
+		pass.Leave(!succeeded)
+		memory.Release()
+	}, nil
+}
+
+// runObserved is runFor, but tells the activity's pace its sizes, and applies checkRefused.
+func (r *Runner) runObserved(ctx context.Context, appID string, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
+	p := r.paceOf(req.GetName())
+	p.input.observe(len(req.GetInput().GetValue()) + proto.Size(req.GetPropagatedHistory()))
+	run := r.o.Load.Watch()
+	res, err := r.runFor(ctx, appID, req)
+	if err != nil {
+		return nil, err
+	}
+	p.result.observe(len(res.GetResult().GetValue()))
+	return res, checkRefused(run, res.GetFailureDetails())
 }
 
 // checkRefused returns a temporary error in place of a failure, which may be nil, that this sidecar has caused by

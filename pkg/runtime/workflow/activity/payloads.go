@@ -20,8 +20,8 @@ const (
 	// Each budget is the sidecar's memory limit divided by payloadsDivisor, or defaultPayloads without a limit.
 	payloadsDivisor = 32
 	defaultPayloads = 16 << 20
-	// transferShares gives each activity 1/32 of the budget of transfers, even if other activities fill it.
-	transferShares = 32
+	// nameShares gives each activity 1/32 of the budgets of transfers and runs, even if other activities fill them.
+	nameShares = 32
 	// transferOverhead is added to the size of a transfer, in bytes.
 	transferOverhead = 8 << 10
 	// A task keeps an input of up to smallInput bytes in any case, because the task itself is about as large.
@@ -70,7 +70,7 @@ func (r *Runner) restoreInput(ctx context.Context, s *start, inSlot bool) error 
 	if !s.lacksInput {
 		return nil
 	}
-	permit, err := r.transfers.Acquire(ctx, transfersOf(s.task.name()), s.group.id, transferOverhead+int64(s.inputBytes))
+	permit, err := r.transfers.Acquire(ctx, classOf(s.task.name()), s.group.id, transferOverhead+int64(s.inputBytes))
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (r *Runner) KeepInputs(instanceID string, read func(executionID string, tas
 
 // deliverOnce makes one attempt to deliver a result of the activity with a name. A delivery makes several copies of it.
 func (r *Runner) deliverOnce(ctx context.Context, k key, name string, result *protos.HistoryEvent) error {
-	permit, err := r.transfers.Acquire(ctx, transfersOf(name), k.instanceID, transferOverhead+int64(proto.Size(result)))
+	permit, err := r.transfers.Acquire(ctx, classOf(name), k.instanceID, transferOverhead+int64(proto.Size(result)))
 	if err != nil {
 		return err
 	}
@@ -128,14 +128,14 @@ func (r *Runner) deliverOnce(ctx context.Context, k key, name string, result *pr
 	return r.o.Deliver(ctx, k.appID, k.instanceID, k.executionID, proto.CloneOf(result))
 }
 
-func transfersOf(activity string) budget.Class { return budget.Class{Name: activity} }
+func classOf(activity string) budget.Class { return budget.Class{Name: activity} }
 
 // awaitTransfers waits until the waiting transfers of an activity have begun. It returns false once ctx has ended.
 func (r *Runner) awaitTransfers(ctx context.Context, activity string) bool {
-	permit, err := r.transfers.Acquire(ctx, transfersOf(activity), "", 1)
+	permit, err := r.transfers.Acquire(ctx, classOf(activity), "", 1)
 	permit.Release()
 	return err == nil
 }
 
-// WaitingTransfers counts the results that wait for their delivery, and the inputs that wait to be read again.
-func (r *Runner) WaitingTransfers() int { return r.transfers.AllWaiting() }
+// WaitingForMemory counts the transfers and the requests for slots that wait for their budgets.
+func (r *Runner) WaitingForMemory() int { return r.transfers.AllWaiting() + r.runBytes.AllWaiting() }

@@ -9,7 +9,6 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
@@ -37,8 +36,8 @@ type share struct {
 	// permits are those of the slot, and with keyAdmitted also those of the key.
 	permits     *slots.Share
 	keyAdmitted bool
-	// pass is its place in the window of its activity, and succeeded what that window learns when the share is freed.
-	pass      *admission.Pass
+	// leavePace is from awaitPace, and gets succeeded when the share is freed.
+	leavePace func(bool)
 	succeeded bool
 }
 
@@ -47,7 +46,7 @@ func (s share) waive() {
 	if s.release != nil {
 		s.permits.Release()
 		s.release()
-		s.pass.Leave(!s.succeeded)
+		s.leavePace(s.succeeded)
 	}
 }
 
@@ -73,9 +72,9 @@ func (a entrance) withKey(key string) entrance {
 
 func (r *Runner) hashed(name string) bool { return r.o.Hashed != nil && r.o.Hashed(name) }
 
-// takeSlot waits for the window of an activity, and then for Options.Reserve, whose slots other activities may need.
+// takeSlot waits for the pace of an activity, and then for Options.Reserve, whose slots other activities may need.
 func (r *Runner) takeSlot(ctx context.Context, name string) (taken share, err error) {
-	if taken.pass, err = r.windowOf(name).Enter(ctx); err != nil {
+	if taken.leavePace, err = r.awaitPace(ctx, name); err != nil {
 		return share{}, err
 	}
 	claim := slots.ClaimOf(ctx)
@@ -83,7 +82,7 @@ func (r *Runner) takeSlot(ctx context.Context, name string) (taken share, err er
 	claim.Share = taken.permits
 	release, err := r.o.Reserve(slots.WithClaim(ctx, &claim), name)
 	if err != nil {
-		taken.pass.Leave(true)
+		taken.leavePace(false)
 		return share{}, err
 	}
 	taken.release = release
@@ -150,14 +149,9 @@ func (r *Runner) runInSlot(ctx context.Context, appID string, entry entrance, re
 	}
 	r.executing.Add(1)
 	defer r.executing.Add(-1)
-	// The pass of the slot is older than the run by the wait for the limits.
-	run := r.o.Load.Watch()
-	res, err := r.runFor(ctx, appID, req)
-	if err != nil {
-		return nil, err
-	}
-	entry.succeeded = res.GetFailureDetails() == nil
-	return res, checkRefused(run, res.GetFailureDetails())
+	res, err := r.runObserved(ctx, appID, req)
+	entry.succeeded = err == nil && res.GetFailureDetails() == nil
+	return res, err
 }
 
 // enterSlot waits for a slot, unless the task has reserved one, and then admits its key.

@@ -177,7 +177,7 @@ func (r *Runner) activateHeld(g *group) {
 
 // activate tries a task at once, unless older ones wait for a slot or for the store. The caller holds mu.
 func (r *Runner) activate(s *start) {
-	othersWait := r.queues[r.queueKeyOf(s.task)] != nil || r.transfers.Waiting(transfersOf(s.task.name())) > 0
+	othersWait := r.queues[r.queueKeyOf(s.task)] != nil || r.transfers.Waiting(classOf(s.task.name())) > 0
 	if !s.recovered && (othersWait || s.lacksInput) {
 		if _, err := r.actorOf(s.task); err == nil {
 			r.enqueue(s)
