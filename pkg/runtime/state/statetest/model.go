@@ -47,7 +47,7 @@ type row struct {
 type Link func(ctx context.Context, writes bool, operation func() error) error
 
 // NewDriver returns a driver for a Model, with or without the index of workflow instances. Its Init calls connect with
-// the settings of the component.
+// the settings of the component. The setting maxInFlight declares how many calls the Link can carry at once.
 func NewDriver(indexed bool, connect func(settings map[string]string) (*Model, Link)) contrib.Store {
 	d := &modelDriver{connect: connect}
 	d.BulkStore = contrib.NewDefaultBulkStore(d)
@@ -139,9 +139,10 @@ func encode(value any) ([]byte, error) {
 
 type modelDriver struct {
 	contrib.BulkStore
-	connect func(settings map[string]string) (*Model, Link)
-	model   *Model
-	link    Link
+	connect     func(settings map[string]string) (*Model, Link)
+	model       *Model
+	link        Link
+	maxInFlight int
 }
 
 // do runs an operation with the model's lock.
@@ -155,8 +156,12 @@ func (d *modelDriver) do(ctx context.Context, writes bool, operation func(m *Mod
 
 func (d *modelDriver) Init(_ context.Context, m contrib.Metadata) error {
 	d.model, d.link = d.connect(m.Properties)
+	d.maxInFlight, _ = strconv.Atoi(m.Properties["maxInFlight"]) // Without the setting, the number is unknown.
 	return nil
 }
+
+// MaxInFlight tells the component's queue how many calls the Link can carry at once.
+func (d *modelDriver) MaxInFlight() int { return d.maxInFlight }
 
 func (*modelDriver) Close() error { return nil }
 
@@ -198,6 +203,20 @@ func (d *modelDriver) Delete(ctx context.Context, r *contrib.DeleteRequest) erro
 
 func (d *modelDriver) Multi(ctx context.Context, r *contrib.TransactionalStateRequest) error {
 	return d.do(ctx, true, func(m *Model) error { return m.commit(r.Operations) })
+}
+
+// MultiFenced implements state.FencedWriter, because the real drivers with an index know the ETags of their writes too.
+func (d indexedDriver) MultiFenced(ctx context.Context, operations []contrib.TransactionalStateOperation) (string, error) {
+	var etag string
+	err := d.do(ctx, true, func(m *Model) error {
+		err := m.commit(operations)
+		etag = m.rows[operations[0].GetKey()].etag
+		return err
+	})
+	if err != nil {
+		return "", err
+	}
+	return etag, nil
 }
 
 // KeysLike implements contrib.KeysLiker. The token is the last key of the previous page.
