@@ -30,6 +30,8 @@ type task struct {
 	Verdict string `json:"verdict,omitempty"`
 	// Appends makes an actor append the ID to its state.
 	Appends bool `json:"appends,omitempty"`
+	// Saves makes the handler save the ID as a key, and fail if that fails.
+	Saves bool `json:"saves,omitempty"`
 	// Next is a call that the handler makes and awaits.
 	Next    *call  `json:"next,omitempty"`
 	Padding string `json:"padding,omitempty"`
@@ -215,6 +217,10 @@ func (p *process) run(r *http.Request, t task) (result string, succeeded bool) {
 		succeeded = p.appendToState(r, t) && succeeded
 	} else {
 		time.Sleep(t.Takes)
+	}
+	if t.Saves {
+		status, _ := p.send(r, http.MethodPost, statePath, saveOf(t.ID))
+		succeeded = succeeded && status == http.StatusNoContent
 	}
 	if t.Next != nil {
 		status, response := p.send(r, http.MethodPost, t.Next.Path, toJSON(t.Next.Task))

@@ -3,6 +3,7 @@ package simulation
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
@@ -180,6 +181,11 @@ func (k worker) work(ctx sdk.ActivityContext) (any, error) {
 		k.crash(in.Instance)
 	}
 	sleep(ctx.Context(), takes)
+	if s.Saves {
+		if status, body := k.send(http.MethodPost, statePath, saveOf(id)); status != http.StatusNoContent {
+			return nil, fmt.Errorf("the save has got %d: %s", status, body)
+		}
+	}
 	if fails {
 		return nil, errors.New(fmt.Sprint(plannedFailure, s.Number))
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
-// The rules of the five invariants of docs/contributing/simulation.md. The stories check those that concern their own requests.
+// The rules of the invariants of docs/contributing/simulation.md. The stories check those that concern their own requests.
 var (
 	// 1. What was acknowledged was handled, or is a dead letter. What was refused has had no effect.
 	notHandled          = rule{1, "an acknowledged job, reminder or event was not handled"}

@@ -121,11 +121,12 @@ func (s *story) jobWithoutRetries(t task, delay time.Duration) {
 }
 
 func (s *story) reminder() {
-	s.several(func(s *story) {
-		id := pick(s.dice, s.id, "shared")
-		actor := s.app.actorPath(id)
-		entry{story: s, path: "/v1.0" + actor + "/reminders/" + s.id, route: actor + "/method/remind/" + s.id, isReminder: true, isShared: id != s.id}.use()
-	})
+	s.several(func(s *story) { s.reminderEntry(pick(s.dice, s.id, "shared")).use() })
+}
+
+func (s *story) reminderEntry(actorID string) entry {
+	actor := s.app.actorPath(actorID)
+	return entry{story: s, path: "/v1.0" + actor + "/reminders/" + s.id, route: actor + "/method/remind/" + s.id, isReminder: true, isShared: actorID != s.id}
 }
 
 // distantJob stores a job that is never due, and reads it.

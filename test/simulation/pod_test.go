@@ -80,9 +80,9 @@ func (p *pod) runSidecar(ctx context.Context) error {
 	key := fmt.Sprintf("%p", p)
 	allBackends.Store(key, backends{
 		store: &w.store, broker: w.broker, world: w,
-		storeLink: func(ctx context.Context, writes bool, operation func() error) error {
+		storeLink: w.capacity.pool(w.settings.connections, func(ctx context.Context, writes bool, operation func() error) error {
 			return w.storeServer.call(ctx, p.host, writes, func() error { return w.ledger.keys.runFor(p, operation) })
-		},
+		}),
 		brokerLink: func(ctx context.Context, writes bool, operation func() error) error {
 			return w.brokerServer.call(ctx, p.host, writes, operation)
 		},

@@ -50,6 +50,7 @@ type step struct {
 	Retried  bool   `json:"retried,omitempty"`
 	Metered  bool   `json:"metered,omitempty"`
 	Paced    bool   `json:"paced,omitempty"`
+	Saves    bool   `json:"saves,omitempty"`
 	Steps    []step `json:"steps,omitempty"`
 }
 

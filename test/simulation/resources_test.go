@@ -71,9 +71,13 @@ func (a *app) writeResources() error {
 	if s.indexed {
 		storeType = "state.indexed-model"
 	}
-	const component = `{type: %s, version: v1, metadata: [{name: backends, value: "{podName}"}, {name: %s, value: %q}]}`
-	resources := a.world.withEncryption(document("v1alpha1", "Component", "store", component, storeType, "actorStateStore", "true")) +
-		document("v1alpha1", "Component", "broker", component, "pubsub.model", "consumerID", a.name())
+	const component = `{type: %s, version: v1, metadata: [{name: backends, value: "{podName}"}, %s]}`
+	storeSettings := `{name: actorStateStore, value: "true"}`
+	if s.declaresPool {
+		storeSettings += fmt.Sprintf(`, {name: maxInFlight, value: "%d"}`, s.connections)
+	}
+	resources := a.world.withEncryption(document("v1alpha1", "Component", "store", component, storeType, storeSettings)) +
+		document("v1alpha1", "Component", "broker", component, "pubsub.model", "{name: consumerID, value: "+a.name()+"}")
 	for kind, route := range s.routes() {
 		route = strings.ReplaceAll(route, "APP", a.id)
 		deadLetters := ""

@@ -69,6 +69,10 @@ type settings struct {
 	indexed  bool
 	// latency is the longest time that a request to the store or the broker travels without a fault.
 	latency time.Duration
+	// connections is the size of each sidecar's pool for the store in a history with a burst, and otherwise 0.
+	connections int
+	// declaresPool says that the driver tells the sidecar that size.
+	declaresPool bool
 	// lostAcks is the percentage of events that the broker delivers again although they were acknowledged.
 	lostAcks int
 	// streams is the number of each sidecar's streams from the scheduler.

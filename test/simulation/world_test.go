@@ -34,6 +34,7 @@ type world struct {
 
 	net                       *network
 	store                     statetest.Model
+	capacity                  *capacity
 	ledger                    *ledger
 	broker                    *broker
 	storeServer, brokerServer *server
@@ -68,7 +69,10 @@ type world struct {
 // simulate runs the history of a seed. It must be called in a bubble of package synctest.
 func simulate(h *history, seed uint64, directory string) error {
 	d := newDice(seed)
-	w, err := newWorld(h, d, directory)
+	if hasBurst(seed) {
+		return simulateBurst(h, d, directory)
+	}
+	w, err := newWorld(h, d, directory, drawSettings(d))
 	if err != nil {
 		return err
 	}
@@ -102,12 +106,12 @@ func simulate(h *history, seed uint64, directory string) error {
 	return nil
 }
 
-func newWorld(h *history, d *dice, directory string) (*world, error) {
+func newWorld(h *history, d *dice, directory string, s settings) (*world, error) {
 	w := &world{
-		history: h, settings: drawSettings(d), directory: directory, noise: d.split(), net: newNetwork(), broker: newBroker(),
+		history: h, settings: s, directory: directory, noise: d.split(), net: newNetwork(), broker: newBroker(),
 		ledger: &ledger{history: h, instances: map[string]*instance{}, lost: map[string]bool{}}, healed: make(chan struct{}),
 		trees: map[string]tree{}, attempts: map[string]int{}, usage: map[string]*usage{}, delays: map[string]delay{},
-		handlerLog: newHandlerLog(),
+		handlerLog: newHandlerLog(), capacity: &capacity{workers: make(chan struct{}, storeWorkers)},
 	}
 	w.note("settings", "%s", w.settings)
 	w.store.Watcher, w.ledger.beganWork = w.ledger, w.checkProtection
