@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -166,7 +167,16 @@ func (c *cluster) serveApp(h *host) string {
 		}
 		c.deliveries.arrive(event.Data)
 	})
-	mux.HandleFunc("POST /job/{name}", func(_ http.ResponseWriter, r *http.Request) { c.deliveries.arrive(r.PathValue("name")) })
+	mux.HandleFunc("POST /job/{name}", func(w http.ResponseWriter, r *http.Request) {
+		name := r.PathValue("name")
+		if strings.HasPrefix(name, burstPrefix) {
+			if saved := c.save(h, name); saved.Status != http.StatusNoContent {
+				http.Error(w, "the save has failed", http.StatusInternalServerError)
+				return
+			}
+		}
+		c.deliveries.arrive(name)
+	})
 	mux.HandleFunc("POST /echo", func(w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) })
 
 	listener, err := net.Listen("tcp", router+":0")

@@ -102,6 +102,10 @@ var faults = []fault{
 		c.cut(c.database.primary, c.replicas...)
 		return c.database.primary
 	}},
+	{
+		name: "store-burst", dropsNothing: true,
+		strike: (*cluster).overloadStore, repair: func(c *cluster, _ *host) { c.database.sql("drop function slow cascade") },
+	},
 	{name: "store-failover", strike: func(c *cluster, _ *host) *host {
 		c.database.failOver()
 		return c.database.standby
