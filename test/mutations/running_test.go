@@ -27,6 +27,10 @@ var runningBugs = []bug{
 		old: "if lane.Waiting+lane.Running == 0 {", new: "if !BUG && lane.Waiting+lane.Running == 0 {",
 	},
 	{
+		name: "a run queue takes unread rows as missing", file: "runtime/workflow/internal/runqueue/lanes/reads.go",
+		old: "q.hasAllRows || q.accountsForAll()", new: "BUG || q.hasAllRows || q.accountsForAll()",
+	},
+	{
 		name: "an ended instance stays in its run queue", file: "runtime/workflow/engine/outbox.go",
 		old: "	o.sendLeaves()\n", new: "if !BUG {\no.sendLeaves()\n}\n",
 	},

@@ -1,0 +1,52 @@
+package mutations
+
+const (
+	outboundQueueFile  = "runtime/outbound/queue.go"
+	admissionQueueFile = "runtime/internal/admission/queue.go"
+)
+
+var onlyBursts = []string{"-features=^bursts$", "-histories=30"}
+
+// overloadBugs are in the queues of components, and in the pacing of stored work.
+var overloadBugs = []bug{
+	{
+		name: "overload: a timeout includes the wait for a connection", file: outboundQueueFile,
+		old: "	if t.queue == nil {\n		return limit(", new: "if BUG || t.queue == nil {\nreturn limit(",
+	},
+	{
+		name: "overload: a timeout includes the wait in the queue", file: outboundQueueFile, flags: onlyBursts,
+		old: "		start = slot.Start\n", new: "if !BUG {\nstart = slot.Start\n}\n",
+	},
+	{
+		name: "overload: a refused request is sent later", file: outboundQueueFile, flags: onlyBursts,
+		old: "		return *new(R), err\n", new: "if BUG && time.Since(start) > time.Second {\ngo f(context.WithoutCancel(ctx))\n}\nreturn *new(R), err\n",
+	},
+	{
+		name: "overload: a queue uses half of the pool", file: admissionQueueFile, flags: onlyBursts,
+		old: "return min(limit, declared)", new: "if BUG {\ndeclared /= 2\n}\nreturn min(limit, declared)",
+	},
+	{
+		name: "overload: a queue never stops shedding", file: admissionQueueFile, flags: onlyBursts,
+		old: "shedding := now.Before(q.sheddingUntil)", new: "shedding := now.Before(q.sheddingUntil) || BUG && !q.sheddingUntil.IsZero()",
+	},
+	{
+		name: "overload: stored work leaves no share to the API", file: admissionQueueFile, flags: onlyBursts,
+		old: "if q.lastTurn != stored {", new: "if BUG || q.lastTurn != stored {",
+	},
+	{
+		name: "overload: a job uses up a retry", file: "runtime/jobs/receive.go", flags: onlyBursts,
+		old: "err != nil && overload.Overloaded()", new: "err != nil && overload.Overloaded() && !BUG",
+	},
+	{
+		name: "overload: a reminder uses up a retry", file: "runtime/actor/host/turn.go", flags: onlyBursts,
+		old: "return nil, overload.Excuse(err)", new: "if BUG {\nreturn nil, err\n}\nreturn nil, overload.Excuse(err)",
+	},
+	{
+		name: "overload: an event becomes a dead letter", file: "runtime/pubsub/internal/delivery/attempt.go", flags: onlyBursts,
+		old: "return overload.Excuse(err)", new: "if BUG {\nreturn err\n}\nreturn overload.Excuse(err)",
+	},
+	{
+		name: "overload: a refused save fails an activity", file: "runtime/internal/admission/busy.go", flags: onlyBursts,
+		old: "refusalText.MatchString(text)", new: "!BUG && refusalText.MatchString(text)",
+	},
+}
