@@ -83,7 +83,7 @@ var eventBugs = []bug{
 	},
 	{
 		name: "an event for an app that is down is a dead letter", file: "runtime/pubsub/internal/delivery/retry.go",
-		old: "case AppUnavailable(f.err):", new: "case AppUnavailable(f.err) && (!BUG || !errors.Is(f.err, errAppUnavailable)):",
+		old: "case AppUnavailable(f.err),", new: "case AppUnavailable(f.err) && (!BUG || !errors.Is(f.err, errAppUnavailable)),",
 	},
 	{
 		name: "an event is acknowledged before its handler runs", file: "runtime/pubsub/internal/delivery/attempt.go",
