@@ -49,9 +49,10 @@ func documentOf(id, content string) document {
 	return document{id, []byte(content), map[string]string{"source": id + ".md"}}
 }
 
+// allArticles is sorted, so that each recording lists the same document first.
 func allArticles() (all []document) {
-	for id, article := range articles {
-		all = append(all, documentOf(id, article.content))
+	for _, id := range slices.Sorted(maps.Keys(articles)) {
+		all = append(all, documentOf(id, articles[id].content))
 	}
 	return all
 }
