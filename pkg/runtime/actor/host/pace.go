@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"maps"
+	"net/http"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
@@ -30,6 +31,8 @@ func (h *Host) windowOf(actorType string) *admission.Window {
 // clone returns a copy for one attempt. The handler may change its call, which a later attempt must not see.
 func (c *Call) clone() *Call {
 	own, request := *c, *c.Request
-	own.Request, request.Header = &request, maps.Clone(request.Header)
+	own.Request = &request
+	request.Header = make(http.Header, len(c.Request.Header)+4) // room for the headers that a turn adds
+	maps.Copy(request.Header, c.Request.Header)
 	return &own
 }

@@ -27,6 +27,9 @@ func Name(values []string) string {
 
 // With returns a tracestate that names a turn, in place of any other turn. If state is full, its last member is dropped.
 func With(state, name string) string {
+	if state == "" {
+		return prefix + name
+	}
 	return strings.Join(appendOthers([]string{prefix + name}, state), ",")
 }
 
