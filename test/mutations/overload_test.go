@@ -34,6 +34,10 @@ var overloadBugs = []bug{
 		old: "if q.lastTurn != stored {", new: "if BUG || q.lastTurn != stored {",
 	},
 	{
+		name: "overload: handlers are not paced", file: "runtime/internal/admission/window.go", flags: onlyBursts,
+		old: "w.counted.Len() < int(w.limit)", new: "(BUG || w.counted.Len() < int(w.limit))",
+	},
+	{
 		name: "overload: a job uses up a retry", file: "runtime/jobs/receive.go", flags: onlyBursts,
 		old: "err != nil && overload.Overloaded()", new: "err != nil && overload.Overloaded() && !BUG",
 	},
