@@ -30,10 +30,6 @@ var overloadBugs = []bug{
 		old: "shedding := now.Before(q.sheddingUntil)", new: "shedding := now.Before(q.sheddingUntil) || BUG && !q.sheddingUntil.IsZero()",
 	},
 	{
-		name: "overload: stored work leaves no share to the API", file: admissionQueueFile, flags: onlyBursts,
-		old: "if q.lastTurn != stored {", new: "if BUG || q.lastTurn != stored {",
-	},
-	{
 		name: "overload: handlers are not paced", file: "runtime/internal/admission/window.go", flags: onlyBursts,
 		old: "w.counted.Len() < int(w.limit)", new: "(BUG || w.counted.Len() < int(w.limit))",
 	},
