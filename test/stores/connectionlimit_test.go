@@ -14,9 +14,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/binding"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
+	"github.com/hyperdapr/dapr/pkg/runtime/lock"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
@@ -51,7 +56,7 @@ func largePool(typ, url string) component.Spec {
 
 func testPGConnectionLimit(t *testing.T, server string) {
 	t.Helper()
-	for kind, tables := range map[string]string{"state": "", "search": "", "configuration": settingsTable, "bindings": "CREATE TABLE state ()"} {
+	for kind, tables := range map[string]string{"state": "", "configuration": settingsTable, "bindings": "CREATE TABLE state ()"} {
 		t.Run(kind, func(t *testing.T) {
 			db := newPGSchema(t, server)
 			db.exec(tables)
@@ -66,6 +71,25 @@ func testPGConnectionLimit(t *testing.T, server string) {
 				wantBurst(t, cable, request)
 				return db.value(fmt.Sprintf("SELECT count(*) > %d FROM pg_stat_activity WHERE usename = '%s'", fewConnections, db.name)) == "true"
 			}, "the pool grows again")
+		})
+	}
+}
+
+func TestConnectionLimitOfSearchAndVectors(t *testing.T) {
+	t.Parallel()
+	server := servers.PGVector(t)
+	for _, tt := range []struct{ kind, path, settings, query string }{
+		{"search", "/indexes/cars", "", `{"text": "red"}`},
+		{"vector", "/collections/cars", `{"dimensions": 1}`, `{"vector": {"values": [1]}}`},
+	} {
+		t.Run(tt.kind, func(t *testing.T) {
+			db := newPGSchema(t, server)
+			if tt.kind == "vector" {
+				db.exec("CREATE EXTENSION vector")
+			}
+			cable, url := throughCable(t, db.limitedRole())
+			post := throughSidecar(t, largePool(tt.kind+".postgresql", url), tt.path, tt.settings)
+			wantBurst(t, cable, func(context.Context) error { return errorOf(post("/query", `{"query": `+tt.query+`}`)) })
 		})
 	}
 }
@@ -132,4 +156,26 @@ func TestConnectionLimitOfRedis(t *testing.T) {
 			require.Equal(t, fmt.Sprint(increments), c.Get(t.Context(), "n").Val())
 		})
 	}
+}
+
+// The sidecar finds the method by a type assertion, so a wrapper that hides it would go unnoticed.
+func TestDriversWithPoolsLimitTheirCalls(t *testing.T) {
+	t.Parallel()
+	limited := func(driver any, err error) {
+		t.Helper()
+		require.NoError(t, err)
+		assert.Implements(t, (*interface{ MaxInFlight() int })(nil), driver)
+	}
+	log := telemetry.Discard()
+	for _, name := range []string{"postgresql", "cockroachdb", "mysql", "sqlserver", "mongodb", "redis", "sqlite"} {
+		limited(state.Drivers.New(spec("state."+name, "v1", nil), log))
+	}
+	limited(state.Drivers.New(spec("state.postgresql", "v2", nil), log))
+	for _, name := range []string{"postgresql", "mysql", "redis"} {
+		limited(binding.Drivers.New(spec("bindings."+name, "v1", nil), log))
+	}
+	limited(configuration.Drivers.New(spec("configuration.postgresql", "v1", nil), log))
+	limited(configuration.Drivers.New(spec("configuration.redis", "v1", nil), log))
+	limited(lock.Drivers.New(spec("lock.redis", "v1", nil), log))
+	limited(pubsub.Drivers.New(spec("pubsub.redis", "v1", nil), log))
 }

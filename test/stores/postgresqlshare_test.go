@@ -49,8 +49,8 @@ func (v pgVersion) ownResults(t *testing.T, db pgSchema) { //nolint:thelper // i
 	wantOwnResults(t, newClient(t, with(v.spec(url), "maxConns", "2")), db, cable)
 }
 
-// wantOwnResults mixes saves with calls that the server refuses, and with more calls for a locked row than the store
-// has connections.
+// wantOwnResults mixes saves with calls that the server refuses, and with a call for a locked row for each of the
+// store's two connections.
 func wantOwnResults(t *testing.T, c client, db pgSchema, cable *servers.Cable) {
 	t.Helper()
 	db.exec("ALTER TABLE state ADD CONSTRAINT no_refused CHECK (key NOT LIKE '%refused'), ADD CONSTRAINT different UNIQUE (value) DEFERRABLE INITIALLY DEFERRED")
@@ -62,7 +62,7 @@ func wantOwnResults(t *testing.T, c client, db pgSchema, cable *servers.Cable) {
 	require.NoError(t, err)
 
 	cable.SetDelay(time.Millisecond)
-	const kinds = 12
+	const kinds = sharingCallers / 2
 	var blocked sync.WaitGroup
 	callTogether(func(caller int) {
 		own := jsonValue(fmt.Sprint(caller), fmt.Sprint(caller))

@@ -70,7 +70,7 @@ func TestCallsWaitUntilTheServerHasRoom(t *testing.T) {
 		p, began := newPool(3), time.Now()
 		p.burst(t, 300)
 		require.Equal(t, 10*time.Second, time.Since(began), "all three connections stay busy")
-		require.LessOrEqual(t, p.refusals, 11, "one in each second")
+		require.InDelta(t, 10, p.refusals, 1, "the pool tries to grow once a second")
 		require.Equal(t, 1, p.warnings)
 		require.LessOrEqual(t, p.Limit(16), 4)
 
