@@ -168,6 +168,15 @@ func TestStoredWorkWaitsAndLeavesAShare(t *testing.T) {
 	})
 }
 
+func TestSheddingEndsOnAVerySlowServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(1)
+		d.duration.Store(int64(500 * time.Millisecond))
+		require.Less(t, successes(offer(t.Context(), 50, 0, d.save)), 50)
+		assert.Equal(t, 4, successes(offer(t.Context(), 4, 0, d.save)))
+	})
+}
+
 func TestFrozenServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDatabase(4)

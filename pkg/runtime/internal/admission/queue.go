@@ -278,7 +278,8 @@ func (q *Queue) check(ctx context.Context, request *Request, size int64, call Ca
 	// Throughput shows the capacity only if the component has been fully used in the measured periods.
 	measured := now.Sub(q.fullSince) >= 2*period && q.throughput.steady()
 	tooLate := measured && wait > q.patience(ctx, call, now)
-	isExcess := shedding && wait >= q.sheddingWait
+	// A few requests may always wait, or even the smallest windows would keep a very slow component shedding.
+	isExcess := shedding && wait >= q.sheddingWait && q.waiting[fresh].Len() >= fewCalls
 	if !tooLate && !isExcess {
 		return nil
 	}
