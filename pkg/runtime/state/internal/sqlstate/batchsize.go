@@ -64,5 +64,19 @@ func (s *Sharer) updateMeanSize() {
 func (s *Sharer) MaxInFlight() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return (s.Server.Connections() + 1) * max(1, int(math.Round(s.meanSize)))
+	return (s.Server.Connections()+1)*max(1, int(math.Round(s.meanSize))) + s.lockedOut()
+}
+
+// lockedOut counts the calls that wait for a locked row without a connection. They must not take the places of other
+// calls, or one popular row would stop the whole store. The caller holds s.mu.
+func (s *Sharer) lockedOut() (calls int) {
+	if len(s.locked) == 0 {
+		return 0
+	}
+	for _, c := range s.lanes[writing].waiting {
+		if s.needsLockedKey(c) {
+			calls++
+		}
+	}
+	return calls
 }

@@ -224,6 +224,7 @@ func TestOneCallFailsNoOther(t *testing.T) {
 		require.False(t, other.patient, "the last connection waits for no lock")
 		other.result <- nil
 		require.NoError(t, <-b)
+		require.Equal(t, 3*maxBatchCalls+2, h.MaxInFlight(), "the two saves of the locked row take no place of other calls")
 		release()
 		locked := h.next("a")
 		require.True(t, locked.patient)
