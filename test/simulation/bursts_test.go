@@ -57,8 +57,6 @@ type burst struct {
 	due, learned time.Time
 	// stored has a function for each piece of stored work, which reports whether it is done.
 	stored map[string]func() bool
-	// isMixed says that the stored work is of several kinds.
-	isMixed bool
 	// needed counts the calls of the store that the stored work and the acknowledged requests need.
 	needed atomic.Int64
 }
@@ -118,7 +116,6 @@ func (b *burst) storeWork() {
 	}
 	certain := pick(b.dice, kinds...).name
 	kinds = slices.DeleteFunc(kinds, func(k kind) bool { return k.name != certain && b.chance(65) })
-	b.isMixed = len(kinds) > 1
 	for _, k := range kinds {
 		count := b.number(k.count, 2*k.count) / len(kinds)
 		b.world.note(b.id, "has %d of the kind %s", count, k.name)
@@ -262,8 +259,7 @@ func (b *burst) deadline() time.Time {
 	return b.learned.Add(time.Duration(b.needed.Load())*timePerCall*100/leastShare + promptBound)
 }
 
-// probe reads a key that has nothing to do with the burst. Each kind of work keeps at least one handler, so several
-// kinds can exceed a replica's share of this store for as long as they last.
+// probe reads a key that has nothing to do with the burst.
 func (b *burst) probe() {
 	p := b.app.readyPod(b.dice)
 	o := b.sendTo(p, http.MethodGet, statePath+"/unrelated", "")
@@ -271,7 +267,7 @@ func (b *burst) probe() {
 	if runs := b.world.findRuns(func(r *workerRun) bool { return r.kind == activityRun && r.pod == p }); len(runs) > 0 {
 		lastSourceBegan = runs[0].from
 	}
-	if o.refused() && !b.isMixed && o.sent.Sub(lastSourceBegan) > pacingTime {
+	if o.refused() && o.sent.Sub(lastSourceBegan) > pacingTime {
 		b.world.violate(requestStarved, "a read was refused at %s: %s", b.world.clock(o.responded), o.body)
 	}
 	time.Sleep(probeEvery)

@@ -85,7 +85,7 @@ func queued[R any](ctx context.Context, start time.Time, t *Target, f func(conte
 	result, err := limit(ctx, start, t, f)
 	responded := err == nil || ctx.Err() == nil && !errors.Is(err, ErrTimeout)
 	if crowdedOut := slot.Release(responded); crowdedOut {
-		err = admission.Excused(err)
+		err = fmt.Errorf("%w, while %w", err, admission.ErrOverloaded)
 	}
 	return result, err
 }

@@ -73,7 +73,7 @@ func IsBusy(err error) bool {
 	return false
 }
 
-var refusalText = regexp.MustCompile(`(?i)` + Code + `|` + ErrBusy.Error() + `|resource_?exhausted|too ?many ?requests|\b429\b`)
+var refusalText = regexp.MustCompile(`(?i)` + Code + `|` + ErrBusy.Error() + `|` + ErrOverloaded.Error() + `|resource_?exhausted|too ?many ?requests|\b429\b`)
 
 // QuotesRefusal reports whether the text of an app's failure mentions a refusal, in the way in which SDKs and HTTP
 // clients word one. Another server may have refused the app too, so the result counts only together with Pass.Overloaded.

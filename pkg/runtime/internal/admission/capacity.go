@@ -21,6 +21,9 @@ const (
 	congestedShare = 0.04
 	// fewCalls are so few calls in flight that they hardly wait for each other. Slow calls never cause a lower limit.
 	fewCalls = 4
+	// keepUnloaded is how long a quick call shows how fast the server can be. Even a lone call is slow while other replicas
+	// congest the server.
+	keepUnloaded = time.Minute
 	// smoothing is the weight of the latest call in an average.
 	smoothing = 1.0 / 8
 )
@@ -31,8 +34,9 @@ type latency struct {
 	// usual is the average duration of recent calls, and share the average share of their timeouts that they have used.
 	usual time.Duration
 	share float64
-	// unloaded is the duration of the latest call that began among few others, and got a response.
-	unloaded time.Duration
+	// unloaded is the shortest recent duration of a call that began among few others, and unloadedAt is when that call began.
+	unloaded   time.Duration
+	unloadedAt time.Time
 	// lastQuick is when the latest call began that was not slow.
 	lastQuick time.Time
 	// target is how long calls should take while the server is congested, and otherwise 0.
@@ -52,8 +56,10 @@ func (l *latency) observe(s Slot, took time.Duration, responded, isFull bool) {
 	case share <= slowShare && responded && s.Start.After(l.lastQuick):
 		l.lastQuick = s.Start
 	}
-	if responded && s.inFlight <= fewCalls {
+	isOutdated := s.Start.Sub(l.unloadedAt) > keepUnloaded
+	if responded && s.inFlight <= fewCalls && (took <= l.unloaded || isOutdated) {
 		l.unloaded = took
+		l.unloadedAt = s.Start
 	}
 	l.usual += time.Duration(smoothing * float64(took-l.usual))
 	l.share += smoothing * (share - l.share)
@@ -61,14 +67,15 @@ func (l *latency) observe(s Slot, took time.Duration, responded, isFull bool) {
 	// Only a late response begins a congestion. Timeouts alone may come from one topic or row that hangs, whose calls
 	// would then fill the limit.
 	isEvidence := l.target > 0 || responded && share > congestedShare
-	isCongested := isEvidence && l.share > congestedShare && l.usual > 2*l.unloaded && s.inFlight > fewCalls
+	harmless := l.unloaded + min(l.unloaded, max(0, s.timeout-l.unloaded)/4)
+	isCongested := isEvidence && l.share > congestedShare && l.usual > harmless && s.inFlight > fewCalls
 	// Calls may be quick only because of the limit, so it stays for as long as it holds calls back.
 	isLimiting := l.target > 0 && isFull
 	switch {
 	case !isCongested && !isLimiting:
 		l.target = 0
 	case s.timeout > 0:
-		l.target = max(s.timeout/2, 2*l.unloaded)
+		l.target = max(s.timeout/2, harmless)
 	}
 }
 
