@@ -24,6 +24,8 @@ const (
 	// keepUnloaded is how long a quick call shows how fast the server can be. Even a lone call is slow while other replicas
 	// congest the server.
 	keepUnloaded = time.Minute
+	// keepLimit is how long the limit outlasts the last late response, because calls may be quick only thanks to it.
+	keepLimit = 30 * time.Second
 	// smoothing is the weight of the latest call in an average.
 	smoothing = 1.0 / 8
 )
@@ -39,12 +41,13 @@ type latency struct {
 	unloadedAt time.Time
 	// lastQuick is when the latest call began that was not slow.
 	lastQuick time.Time
-	// target is how long calls should take while the server is congested, and otherwise 0.
-	target time.Duration
+	// target is how long calls should take until congestedUntil.
+	target         time.Duration
+	congestedUntil time.Time
 }
 
-// observe notes the end of a call. isFull says that calls wait in the component's queue.
-func (l *latency) observe(s Slot, took time.Duration, responded, isFull bool) {
+// observe notes the end of a call.
+func (l *latency) observe(s Slot, took time.Duration, responded bool) {
 	share := 0.0
 	if s.timeout > 0 {
 		share = float64(took) / float64(s.timeout)
@@ -52,7 +55,9 @@ func (l *latency) observe(s Slot, took time.Duration, responded, isFull bool) {
 	overtaken := l.lastQuick.Sub(s.Start) > period
 	switch {
 	case share > slowShare && overtaken:
-		return // the server was quick for a later call, so this one had a cause of its own, such as a locked row
+		// The server was quick for a later call, so this one had a cause of its own, such as a locked row.
+		l.congestedUntil = time.Time{}
+		return
 	case share <= slowShare && responded && s.Start.After(l.lastQuick):
 		l.lastQuick = s.Start
 	}
@@ -64,25 +69,20 @@ func (l *latency) observe(s Slot, took time.Duration, responded, isFull bool) {
 	l.usual += time.Duration(smoothing * float64(took-l.usual))
 	l.share += smoothing * (share - l.share)
 
-	// Only a late response begins a congestion. Timeouts alone may come from one topic or row that hangs, whose calls
-	// would then fill the limit.
-	isEvidence := l.target > 0 || responded && share > congestedShare
+	// Only a late response shows a congestion. Timeouts alone may come from one topic or row that hangs, whose calls would
+	// then fill the limit.
+	isLate := responded && min(share, l.share) > congestedShare
 	harmless := l.unloaded + min(l.unloaded, max(0, s.timeout-l.unloaded)/4)
-	isCongested := isEvidence && l.share > congestedShare && l.usual > harmless && s.inFlight > fewCalls
-	// Calls may be quick only because of the limit, so it stays for as long as it holds calls back.
-	isLimiting := l.target > 0 && isFull
-	switch {
-	case !isCongested && !isLimiting:
-		l.target = 0
-	case s.timeout > 0:
+	if isLate && l.usual > harmless && s.inFlight > fewCalls {
 		l.target = max(s.timeout/2, harmless)
+		l.congestedUntil = s.Start.Add(took + keepLimit)
 	}
 }
 
 // limit returns how many calls may be in flight, by Little's law. For example, a congested server that responds to 40
 // calls a second gets 100 at a time, so that each takes 2.5 s of its 5 s.
-func (l *latency) limit(t *throughput) int {
-	if l.target == 0 {
+func (l *latency) limit(t *throughput, now time.Time) int {
+	if now.After(l.congestedUntil) {
 		return math.MaxInt
 	}
 	return max(fewCalls, int(t.perSecond()*l.target.Seconds()))

@@ -134,11 +134,10 @@ func (q *Queue) Acquire(ctx context.Context, call Call) (Slot, error) {
 	}
 	q.bytes += size
 	q.admit(now) // the driver's limit may have grown
-	if q.length() == 0 && q.inFlight < q.limit() {
+	if q.length() == 0 && q.inFlight < q.limit(now) {
 		defer q.mu.Unlock()
 		if wasIdle := q.inFlight == 0 && q.bytes == size; wasIdle {
 			q.lastProgress = now
-			q.latency.target = 0
 		}
 		err := q.start(&slot, request, now)
 		return slot, err
@@ -184,7 +183,7 @@ func (s Slot) Release(responded bool) (crowdedOut bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	took := now.Sub(s.Start)
-	q.latency.observe(s, took, responded, q.isFull(now))
+	q.latency.observe(s, took, responded)
 	q.throughput.advance(now)
 	beganTooLate := s.waited > took && took < s.timeout
 	switch {
@@ -201,7 +200,7 @@ func (s Slot) Release(responded bool) (crowdedOut bool) {
 		}
 	}
 	othersGotResponses := q.lastProgress.After(s.Start.Add(-s.waited))
-	crowdedOut = !responded && othersGotResponses && (beganTooLate || s.inFlight > q.latency.limit(&q.throughput))
+	crowdedOut = !responded && othersGotResponses && (beganTooLate || s.inFlight > q.latency.limit(&q.throughput, now))
 	if crowdedOut {
 		q.load.noteHarm()
 	}
@@ -353,8 +352,8 @@ func (q *Queue) length() int {
 
 func (q *Queue) isFull(now time.Time) bool { return q.length() > 0 || now.Sub(q.lastFull) < period }
 
-func (q *Queue) limit() int {
-	limit := q.latency.limit(&q.throughput)
+func (q *Queue) limit(now time.Time) int {
+	limit := q.latency.limit(&q.throughput, now)
 	if q.driver == nil {
 		return limit
 	}
@@ -366,7 +365,7 @@ func (q *Queue) limit() int {
 
 // admit starts waiting calls while the component has room.
 func (q *Queue) admit(now time.Time) {
-	for q.length() > 0 && q.inFlight < q.limit() {
+	for q.length() > 0 && q.inFlight < q.limit(now) {
 		w := q.next()
 		q.remove(w, now)
 		w.result <- q.start(&w.slot, w.request, now)
