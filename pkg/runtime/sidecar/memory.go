@@ -1,6 +1,7 @@
 package sidecar
 
 import (
+	"log/slog"
 	"math"
 	"runtime/debug"
 
@@ -14,11 +15,13 @@ const (
 	// largestOwnContainer is the largest limit that a self-hosted sidecar takes as its own. It probably shares a larger
 	// container with the app.
 	largestOwnContainer = 1 << 30
+	// leastMemory is about what an idle sidecar needs, so a lower limit is a mistake.
+	leastMemory = 32 << 20
 )
 
 // limitMemory makes the garbage collector follow the container's memory limit, unless the user has set GOMEMLIMIT. It
 // returns the limit from which the sidecar derives its budgets, or 0.
-func limitMemory(inCluster, hasGoLimit bool) int64 {
+func limitMemory(inCluster, hasGoLimit bool, log *slog.Logger) int64 {
 	container, _ := memlimit.FromCgroup() // a system without cgroups has no limit
 	if !hasGoLimit && container > 0 {
 		debug.SetMemoryLimit(int64(container / 100 * goMemoryPercent))
@@ -27,7 +30,12 @@ func limitMemory(inCluster, hasGoLimit bool) int64 {
 	if hasGoLimit {
 		chosen = debug.SetMemoryLimit(-1)
 	}
-	return ownMemory(int64(container), chosen, inCluster)
+	own := ownMemory(int64(container), chosen, inCluster)
+	if own > 0 && own < leastMemory {
+		log.Warn("the memory limit is too low for a sidecar: raise the container's limit, or GOMEMLIMIT with a unit as in 256MiB", "bytes", own)
+		return leastMemory
+	}
+	return own
 }
 
 // ownMemory returns how many bytes belong to the sidecar alone, or 0 if that is unknown. container is the cgroup's limit,
