@@ -168,6 +168,21 @@ func TestStoredWorkWaitsAndLeavesAShare(t *testing.T) {
 	})
 }
 
+func TestSuddenSlowdownOpensNoBreaker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(100)
+		d.declare(t, func(r *resource.Resiliency) {
+			r.Spec.Policies.CircuitBreakers = map[string]resource.CircuitBreaker{"DefaultCircuitBreakerPolicy": {}}
+		})
+		// The driver has sent all calls in batches that are too large for the server, and lowers its limit afterwards.
+		d.duration.Store(int64(6 * time.Second))
+		time.AfterFunc(time.Second, func() { d.target.WithDriver(&database{declared: 4}) })
+		require.Zero(t, successes(offer(t.Context(), 100, 0, d.save)))
+		d.duration.Store(int64(100 * time.Millisecond))
+		assert.NoError(t, d.save(t.Context()))
+	})
+}
+
 func TestSheddingEndsOnAVerySlowServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDatabase(1)

@@ -33,7 +33,7 @@ const (
 // latency notices that calls wait for each other in the driver or the server. That happens if a server is slower than
 // its driver assumes, or if the driver declares no limit.
 type latency struct {
-	// usual is the average duration of recent calls, and share the average share of their timeouts that they have used.
+	// usual is the average time until a recent response, and share is the average share of the timeout that this has used.
 	usual time.Duration
 	share float64
 	// unloaded is the shortest recent duration of a call that began among few others, and unloadedAt is when that call began.
@@ -58,20 +58,22 @@ func (l *latency) observe(s Slot, took time.Duration, responded bool) {
 		// The server was quick for a later call, so this one had a cause of its own, such as a locked row.
 		l.congestedUntil = time.Time{}
 		return
-	case share <= slowShare && responded && s.Start.After(l.lastQuick):
+	case !responded:
+		// Only late responses show a congestion. Timeouts may come from one topic or row that hangs, whose calls would then
+		// fill the limit.
+		return
+	case share <= slowShare && s.Start.After(l.lastQuick):
 		l.lastQuick = s.Start
 	}
 	isOutdated := s.Start.Sub(l.unloadedAt) > keepUnloaded
-	if responded && s.inFlight <= fewCalls && (took <= l.unloaded || isOutdated) {
+	if s.inFlight <= fewCalls && (took <= l.unloaded || isOutdated) {
 		l.unloaded = took
 		l.unloadedAt = s.Start
 	}
 	l.usual += time.Duration(smoothing * float64(took-l.usual))
 	l.share += smoothing * (share - l.share)
 
-	// Only a late response shows a congestion. Timeouts alone may come from one topic or row that hangs, whose calls would
-	// then fill the limit.
-	isLate := responded && min(share, l.share) > congestedShare
+	isLate := min(share, l.share) > congestedShare
 	harmless := l.unloaded + min(l.unloaded, max(0, s.timeout-l.unloaded)/4)
 	if isLate && l.usual > harmless && s.inFlight > fewCalls {
 		l.target = max(s.timeout/2, harmless)

@@ -199,8 +199,8 @@ func (s Slot) Release(responded bool) (crowdedOut bool) {
 			q.shed(now, s.waited/2)
 		}
 	}
-	othersGotResponses := q.lastProgress.After(s.Start.Add(-s.waited))
-	crowdedOut = !responded && othersGotResponses && (beganTooLate || s.inFlight > q.latency.limit(&q.throughput, now))
+	workedLately := q.lastProgress.After(s.Start.Add(-s.waited - s.timeout))
+	crowdedOut = !responded && workedLately && (beganTooLate || s.inFlight > q.limit(now))
 	if crowdedOut {
 		q.load.noteHarm()
 	}
@@ -268,7 +268,7 @@ func (q *Queue) check(ctx context.Context, request *Request, size int64, call Ca
 		maxBytes = min(maxBytes, maxStalledBodies)
 	}
 	if q.inFlight > 0 && q.bytes > 0 && q.bytes+size > maxBytes {
-		return q.refuse(request, fmt.Sprintf("has requests of %s waiting for its server, which is the limit", quantity.Exact(maxBytes)), now)
+		return q.refuse(request, fmt.Sprintf("has requests of %s waiting for its server, which is its share of the sidecar's memory limit", quantity.Exact(maxBytes)), now)
 	}
 	if q.waiting[fresh].Len() == 0 {
 		return nil
