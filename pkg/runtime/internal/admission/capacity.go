@@ -13,6 +13,14 @@ type Limited interface {
 	MaxInFlight() int
 }
 
+// Adaptive is a Limited driver whose limit follows the speed of its server. The queue adds no limit of its own, because
+// only the driver can tell a slow server from calls that wait for a lock.
+type Adaptive interface {
+	Limited
+	// AdaptsToServer is a marker, which nobody calls.
+	AdaptsToServer()
+}
+
 const (
 	// A call is slow if it uses more than slowShare of its timeout.
 	slowShare = 0.2

@@ -353,6 +353,9 @@ func (q *Queue) length() int {
 func (q *Queue) isFull(now time.Time) bool { return q.length() > 0 || now.Sub(q.lastFull) < period }
 
 func (q *Queue) limit(now time.Time) int {
+	if driver, ok := q.driver.(Adaptive); ok {
+		return driver.MaxInFlight()
+	}
 	limit := q.latency.limit(&q.throughput, now)
 	if q.driver == nil {
 		return limit

@@ -67,6 +67,9 @@ func (s *Sharer) MaxInFlight() int {
 	return (s.Server.Connections()+1)*max(1, int(math.Round(s.meanSize))) + s.lockedOut()
 }
 
+// AdaptsToServer tells the sidecar that MaxInFlight follows the server's speed.
+func (*Sharer) AdaptsToServer() {}
+
 // lockedOut counts the calls that wait for a locked row without a connection. They must not take the places of other
 // calls, or one popular row would stop the whole store. The caller holds s.mu.
 func (s *Sharer) lockedOut() (calls int) {

@@ -157,3 +157,17 @@ func (s *Sharer) noteLocked(c *call, key string) {
 	c.lockedKey = key
 	c.maxBatch = 1
 }
+
+// passOnLock keeps a key marked as locked after the call that waited for it has given up. The calls behind that one are
+// about to give up too, so they would end before they find the lock themselves. The newest takes the mark.
+func (s *Sharer) passOnLock(ended *call) {
+	if ended.ctx.Err() == nil {
+		return
+	}
+	for _, c := range slices.Backward(s.lanes[writing].waiting) {
+		if c.lockedKey == "" && slices.ContainsFunc(c.writes, func(w Write) bool { return w.Key == ended.lockedKey }) {
+			s.noteLocked(c, ended.lockedKey)
+			return
+		}
+	}
+}

@@ -212,6 +212,7 @@ func (s *Sharer) finish(c *call, r result) {
 		s.locked[c.lockedKey]--
 		if s.locked[c.lockedKey] == 0 {
 			delete(s.locked, c.lockedKey)
+			s.passOnLock(c)
 		}
 	}
 	c.result = r
