@@ -73,7 +73,7 @@ func (scan lazyRow) Scan(columns ...any) error { return scan(columns) }
 func (p *Pool) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error) {
 	rows := heldRows{release: sync.OnceFunc(p.gate.Release)}
 	err := p.gate.Hold(ctx, func() (err error) {
-		rows.Rows, err = p.pool.Query(ctx, sql, args...) //nolint:sqlclosecheck // the caller closes them
+		rows.Rows, err = p.pool.Query(ctx, sql, args...)
 		return err
 	})
 	if err != nil {
