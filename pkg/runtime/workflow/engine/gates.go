@@ -140,7 +140,7 @@ func (e *Engine) submitStart(ctx context.Context, id string, r *request) (queued
 	limited, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	var ticket record.Ticket
-	err := e.submit(limited, id, &request{do: func(in *instance) error {
+	err := e.submit(limited, id, &request{isConfirmed: true, do: func(in *instance) error {
 		if in.data.isJoining() || in.data.needsSuccessor() {
 			return errParked
 		}

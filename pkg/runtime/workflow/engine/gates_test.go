@@ -29,6 +29,9 @@ import (
 var gated = map[string]task.Workflow{
 	"w": await, "other": await,
 	"step": func(c *task.WorkflowContext) (any, error) {
+		if c.ID == "resident" {
+			return sum(c.WaitForSingleEvent("go", -1))
+		}
 		return sum(c.CallActivity("echo", task.WithActivityInput(1)))
 	},
 	"sleep": func(c *task.WorkflowContext) (any, error) { return sum(c.CreateTimer(5 * time.Minute)) },
@@ -234,17 +237,21 @@ func (env *environment) createFor(tenant, workflow, id string) {
 func TestALimitThatIsNotReachedAddsThreeRoundTrips(t *testing.T) {
 	for limit, most := range map[int]int{0: 3, 1000: 6} {
 		withLimits(t, limit, limit, func(t *testing.T, env *environment) {
-			env.roundTripsOf(32, func(tenant string) {
+			// One instance keeps running, because an empty queue is deleted, and creating it takes one more round trip. A join
+			// and a leave of each tenant fit into one transaction.
+			env.createAll("step", "", "resident")
+			env.roundTripsOf(16, func(tenant string) {
 				for n := range 3 {
 					id, began := fmt.Sprint(tenant, "-", n), time.Now()
 					env.createFor(tenant, "step", id)
 					_, err := env.engine().WaitEnded(t.Context(), id)
 					assert.NoError(t, err)
-					if n > 0 { // The first instances also create the queue.
+					if n > 0 { // The first instances also read the head of the queue.
 						assert.LessOrEqual(t, int(time.Since(began).Round(roundTrip)/roundTrip), most, id)
 					}
 				}
 			})
+			assert.Empty(t, env.runningAfter("resident"))
 			time.Sleep(time.Second)
 			env.assertNoQueueRows()
 		})

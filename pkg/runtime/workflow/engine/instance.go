@@ -236,7 +236,7 @@ func (in *instance) runRequest(r *request) error {
 	}
 	err := r.do(in)
 	r.mayQueue = in.data.mayQueue()
-	if err == nil && !r.isWaiter && r.version == in.data.version {
+	if err == nil && !r.isWaiter && !r.isConfirmed && r.version == in.data.version {
 		return in.engine.opts.Records.CheckCurrent(in.ctx, in.data.rec)
 	}
 	return err

@@ -37,6 +37,8 @@ type request struct {
 	effect     Effect
 	// mayQueue says that the instance was about to wait in a queue when do last ran.
 	mayQueue bool
+	// isConfirmed says that it continues a request for which the store has just written or confirmed the record.
+	isConfirmed bool
 	// deferred says that its event was stored for a turn that has no permit yet.
 	deferred bool
 	// execution is the one that a result belongs to, and status the instance's after the commit of the event.
