@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
@@ -75,7 +76,12 @@ func TestArgumentsOfTargets(t *testing.T) {
 	} {
 		s, err := startingWith(tt.id, tt.input)
 		require.NoError(t, err)
-		id, input, err := delivered(t, "t", "", tt.event, false).arguments(t.Context(), &s.RouteTable[0])
+		var id string
+		var input []byte
+		// In real time, a busy machine would reach the evaluation's timeout before its cost limit.
+		synctest.Test(t, func(t *testing.T) {
+			id, input, err = delivered(t, "t", "", tt.event, false).arguments(t.Context(), &s.RouteTable[0])
+		})
 		if tt.err != "" {
 			require.ErrorIs(t, err, errExpression, tt)
 			require.ErrorContains(t, err, tt.err)
