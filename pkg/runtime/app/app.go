@@ -83,6 +83,9 @@ type Options struct {
 	// Dial, if set, connects to an app on another machine, for which Host and Port are only a name. Its error wraps
 	// ErrNotListening if the app is disconnected. The channel sends no request twice to such an app.
 	Dial func(context.Context) (net.Conn, error)
+	// PortIsTaken, if set, is called before each connection to a local app. While it reports that another program has
+	// the app's port, the port counts as closed.
+	PortIsTaken func() bool
 	// MaxConcurrency is the number of calls that may run at the same time. 0 or less
 	// means no limit.
 	MaxConcurrency int

@@ -93,7 +93,7 @@ func harmless(req *http.Request) bool {
 // try sends the request over an idle connection, or over a new one if conn is nil.
 func (c *client) try(conn *clientConn, req *http.Request) (*clientConn, *http.Response, error) {
 	if conn == nil {
-		opened, err := dial(req.Context(), "tcp", req.URL.Host)
+		opened, err := c.other.DialContext(req.Context(), "tcp", req.URL.Host)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -52,11 +52,16 @@ const (
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
 func (o *Options) dialer() dialer {
-	remote := o.Dial
-	if remote == nil {
-		return dial
+	if remote := o.Dial; remote != nil {
+		return func(ctx context.Context, _, _ string) (net.Conn, error) { return remote(ctx) }
 	}
-	return func(ctx context.Context, _, _ string) (net.Conn, error) { return remote(ctx) }
+	isTaken := o.PortIsTaken
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		if isTaken != nil && isTaken() {
+			return nil, &net.OpError{Op: "dial", Net: network, Err: connectionRefused}
+		}
+		return dial(ctx, network, address)
+	}
 }
 
 // isRefused reports whether the error means that nothing listens on the app's port.

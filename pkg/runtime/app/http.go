@@ -37,9 +37,10 @@ type idleCloser interface {
 
 func newHTTPApp(o Options, address string) *httpApp {
 	t := newTransport(o.Protocol)
+	t.DialContext = o.dialer()
 	a := &httpApp{scheme: "http", address: address, transport: t, observe: o.Observe}
 	if o.Dial != nil {
-		t.DialContext, t.IdleConnTimeout = o.dialer(), remoteIdle
+		t.IdleConnTimeout = remoteIdle
 		a.transport = joinapi.SendOnce(t)
 	} else if o.Protocol == HTTP {
 		a.transport = newClient(t)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -32,6 +33,12 @@ func (s *Sidecar) newApp() (*app.Channel, error) {
 	options := s.appOptions()
 	options.Work = s.work
 	options.Dial = o.appDialer()
+	if o.takenPortFile != "" {
+		options.PortIsTaken = func() bool {
+			_, err := os.Stat(o.takenPortFile)
+			return err == nil
+		}
+	}
 	if o.AppHealthCheck {
 		options.Health = &app.HealthOptions{
 			Path: o.AppHealthPath, Interval: o.AppHealthInterval, Timeout: o.AppHealthTimeout, Threshold: o.AppHealthThreshold,

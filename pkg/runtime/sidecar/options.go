@@ -159,6 +159,8 @@ type Options struct {
 	memoryLimit int64
 	// workerPings is the interval of pings to workflow workers, or 0 for the default.
 	workerPings time.Duration
+	// takenPortFile, if not empty, is a file that exists while another program has the app's port.
+	takenPortFile string
 	// restartCheck says how restarts of the app are noticed.
 	restartCheck     app.RestartCheck
 	metricsPortGiven bool
@@ -380,6 +382,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	if o.LogLevel, err = telemetry.ParseLevel(logLevel); err != nil {
 		return nil, &UsageError{"--log-level: " + err.Error()}
 	}
+	o.takenPortFile = env.get("DAPR_APP_PORT_TAKEN_FILE")
 	o.PreStopSocket = env.get(prestop.Variable)
 	if o.Version || o.BuildInfo || o.Wait || o.PreStop {
 		return o, nil
