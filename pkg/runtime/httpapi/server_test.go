@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,6 +27,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/helpers/pipes"
 )
 
 // start runs a server until the test ends. It returns its address, and a
@@ -343,29 +343,6 @@ func TestWebsitesAreRefused(t *testing.T) {
 	}
 }
 
-// pipe is a listener for one connection in memory.
-type pipe struct {
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
-}
-
-func (p *pipe) Accept() (net.Conn, error) {
-	select {
-	case c := <-p.conns:
-		return c, nil
-	case <-p.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (p *pipe) Close() error {
-	p.once.Do(func() { close(p.closed) })
-	return nil
-}
-
-func (p *pipe) Addr() net.Addr { return &net.TCPAddr{} }
-
 func TestConnectionsOfSilentClientsAreClosed(t *testing.T) {
 	for name, sent := range map[string]string{
 		"no next request": "GET /x HTTP/1.1\r\nHost: a\r\n\r\n",
@@ -374,7 +351,7 @@ func TestConnectionsOfSilentClientsAreClosed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := &pipe{conns: make(chan net.Conn, 1), closed: make(chan struct{})}
+				l := pipes.Listen()
 				ctx, cancel := context.WithCancel(t.Context())
 				served := make(chan error, 1)
 				go func() {
@@ -385,12 +362,12 @@ func TestConnectionsOfSilentClientsAreClosed(t *testing.T) {
 						return httpapi.Empty(w)
 					})}).Serve(ctx, l)
 				}()
-				client, server := net.Pipe()
-				l.conns <- server
+				client, err := l.Dial(ctx)
+				require.NoError(t, err)
 				go func() { _, _ = client.Write([]byte(sent)) }()
 				start := time.Now()
 				require.NoError(t, client.SetReadDeadline(start.Add(time.Hour)))
-				_, err := io.Copy(io.Discard, client)
+				_, err = io.Copy(io.Discard, client)
 				require.NoError(t, err, "the connection is still open after an hour")
 				require.InDelta(t, 5*time.Minute, time.Since(start), float64(time.Second))
 				cancel()
@@ -403,7 +380,7 @@ func TestConnectionsOfSilentClientsAreClosed(t *testing.T) {
 // A client that needs long for a request or waits long for its response is not cut off.
 func TestSlowRequestsAreServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &pipe{conns: make(chan net.Conn, 1), closed: make(chan struct{})}
+		l := pipes.Listen()
 		ctx, cancel := context.WithCancel(t.Context())
 		served := make(chan error, 1)
 		go func() {
@@ -421,8 +398,8 @@ func TestSlowRequestsAreServed(t *testing.T) {
 				return err
 			})}).Serve(ctx, l)
 		}()
-		client, server := net.Pipe()
-		l.conns <- server
+		client, err := l.Dial(ctx)
+		require.NoError(t, err)
 		go func() {
 			_, _ = client.Write([]byte("POST /x HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: 5\r\n\r\n"))
 			for range 5 {

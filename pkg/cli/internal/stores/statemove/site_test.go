@@ -13,11 +13,11 @@ import (
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"github.com/stretchr/testify/assert"
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/test/helpers/pipes"
 )
 
 func sampleRows() []statetransfer.Row {
@@ -95,10 +95,10 @@ func (s *fakeSite) Writers(context.Context, []string) ([]Writer, error) {
 }
 
 func (s *fakeSite) Start(context.Context) (sidecarapi.Client, error) {
-	listener := bufconn.Listen(64 << 10)
+	listener := pipes.Listen()
 	s.server.Handler = s
 	go s.server.Serve(listener)
-	return sidecarapi.Through(listener.DialContext), nil
+	return sidecarapi.Through(listener.Dial), nil
 }
 
 func (s *fakeSite) Close(context.Context) error { return s.server.Close() }
