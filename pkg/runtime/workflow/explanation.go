@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -28,7 +29,7 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 	var summary record.Summary
 	var undecryptable bool
 	facts := explain.Facts{AppID: b.o.AppID, ID: id, Now: b.o.Clock.Now(), OnlyAwaited: r.URL.Query().Get("awaited") == "true"}
-	facts.OmitsWaits = b.pool.HasDotNet()
+	facts.OmitsWaits = b.pool.HasSDK(func(sdk workersdk.SDK) bool { return sdk.OmitsWaits })
 	facts.TimeLimit = func(activity string) time.Duration { return b.timeLimit(activity).Duration }
 	err := b.on(ctx, id, "", storeOnly, func(ctx context.Context) (err error) {
 		if summary, err = b.records.Get(ctx, id); errors.Is(err, record.ErrNotFound) {

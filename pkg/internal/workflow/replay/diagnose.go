@@ -10,39 +10,13 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
 // maxDetail is the length, in characters, at which Mismatch.Detail is truncated. The text can be an app's error message
 // of any length.
 const maxDetail = 300
-
-// The protocol has no error code for code that does not match its history, so a mismatch is recognized by the SDKs'
-// error messages.
-var (
-	// changedStep matches the SDKs' errors for a step that differs from the history. The capture group id is the step's
-	// number, detached is the ID of a detached workflow, name is the step's recorded name, and other is its new name.
-	changedStep = []*regexp.Regexp{
-		// This matches the Go SDK's error for a step that differs from the history.
-		regexp.MustCompile(`a previous execution called \w+ (?:for '.*' and|with) sequence number (?P<id>\d+)`),
-		// These match the Python and JavaScript SDKs' errors for a step that differs from the history. Before 3.19, the
-		// JavaScript SDK swaps the recorded and the new name of a child workflow in its error.
-		regexp.MustCompile(`A previous execution called \w* with name='(?P<name>.*)' and sequence number (?P<id>\d+), but the current execution is instead trying to call (?P<other>.*?)(?: as part of|\.$)`),
-		regexp.MustCompile(`A previous execution called \w* with ID=(?P<id>\d+)`),
-		// These match the errors of the JavaScript SDK, from 3.19, for a sent event or a detached workflow that differs
-		// from the history.
-		regexp.MustCompile(`A previous execution sent event '.*' with ID=(?P<id>\d+)`),
-		regexp.MustCompile(`A previous execution scheduled a detached workflow with instanceId='(?P<detached>.*)', but`),
-		// This matches the Java SDK's error for a step that differs from the history.
-		regexp.MustCompile(`Non-deterministic orchestrator detected: .*? ID (?P<id>\d+)`),
-	}
-	// missingWorkflow has the errors for an unregistered workflow in Go, Python, JavaScript up to 3.18, later JavaScript,
-	// Java and .NET. %s is the workflow's name.
-	missingWorkflow = []string{
-		"workflow named '%s' is not registered", "A '%s' orchestrator was not registered.", "Orchestrator '%s' does not exist.",
-		"Orchestrator '%s' is not registered.", "No factory found for orchestrator: %s", "Workflow '%s' is not registered in this app.",
-	}
-)
 
 // Diagnose returns the mismatch that a worker's response to an ordinary turn reveals, or nil. past and events are the
 // past and the new events of the request. The cost grows with the length of the history.
@@ -176,12 +150,10 @@ func (h history) reported(n int, begun map[int32]int, end *protos.CompleteWorkfl
 	if message == "" {
 		return nil
 	}
-	for _, format := range missingWorkflow {
-		if message == fmt.Sprintf(format, h.workflow()) && !h[:n].hasFailure(message) {
-			return h.mismatch(WorkflowMissing, "")
-		}
+	if workersdk.IsMissingWorkflow(message, h.workflow()) && !h[:n].hasFailure(message) {
+		return h.mismatch(WorkflowMissing, "")
 	}
-	for _, pattern := range changedStep {
+	for _, pattern := range workersdk.ChangedStepErrors() {
 		groups := pattern.FindStringSubmatch(message)
 		if groups == nil || h[:n].hasFailure(groups[0]) {
 			continue

@@ -55,7 +55,7 @@ func (it *item) began() time.Time {
 func (w *worker) noteSent(it *item) {
 	w.activities++
 	it.position = w.activities
-	if len(w.items) <= w.runsAtOnce {
+	if w.sdk.RunsAtOnce == 0 || len(w.items) <= w.sdk.RunsAtOnce {
 		return
 	}
 	for len(w.mayWait) > 0 && w.mayWait[0].finished() {

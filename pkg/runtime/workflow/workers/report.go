@@ -66,10 +66,9 @@ func (p *Pool) eachItem(visit func(it *item, waitsFor slots.Limit)) {
 		visit(it, p.waitsFor(it))
 	}
 	for _, w := range p.workers {
-		// Only the pool of the JavaScript SDK has a known size. It takes its items in order.
 		for i, it := range slices.SortedFunc(maps.Keys(w.items), func(a, b *item) int { return cmp.Compare(a.order, b.order) }) {
-			if w.runsAtOnce == nodeRuns && i >= nodeRuns {
-				visit(it, slots.Limit{Size: nodeRuns, InWorker: true})
+			if w.sdk.FixedPool && i >= w.sdk.RunsAtOnce {
+				visit(it, slots.Limit{Size: w.sdk.RunsAtOnce, InWorker: true})
 			} else {
 				visit(it, slots.Limit{})
 			}

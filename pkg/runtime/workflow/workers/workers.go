@@ -14,7 +14,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,7 +21,6 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"k8s.io/utils/clock"
@@ -30,6 +28,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
@@ -39,9 +38,6 @@ import (
 
 const (
 	maxWorkers = 1000
-	// nodeItems limits the unanswered items of a worker of the JavaScript SDK up to 3.18, which runs 10, queues 100, and
-	// drops the others without a word. Later ones have the user agent connect-es, and run each item as it arrives.
-	nodeItems, nodeRuns = 100, 10
 	// closedPause slows a worker that connects again and again while the sidecar ends.
 	closedPause = 100 * time.Millisecond
 	// A worker that has a turn and has responded to nothing for stuckAfter gets work only if all others are like it.
@@ -142,6 +138,7 @@ type worker struct {
 	takesPings    bool
 	returnsTokens bool
 	receivesMore  bool // it has responded to an item over usualReceiveLimit
+	sdk           workersdk.SDK
 	maxItems      int
 	items         map[*item]struct{}
 	turns         int       // of the items
@@ -149,9 +146,7 @@ type worker struct {
 	unsent        [][]byte
 	hasUnsent     chan struct{}
 
-	runsAtOnce int // it may queue the items beyond these
-	isDotNet   bool
-	mayWait    []*item // the activities that may be in that queue, the oldest first
+	mayWait    []*item // the activities that may be in the SDK's queue, the oldest first
 	assigned   uint64  // how many items it has got
 	activities uint64  // how many of those were activities
 	lastResult time.Time
@@ -192,11 +187,16 @@ func (p *Pool) Count() int {
 	return len(p.workers)
 }
 
-// HasDotNet reports whether a worker of the .NET SDK is connected.
-func (p *Pool) HasDotNet() bool {
+// HasSDK reports whether the SDK of a connected worker meets a condition. The condition must not call the Pool.
+func (p *Pool) HasSDK(condition func(workersdk.SDK) bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.ContainsFunc(p.workers, func(w *worker) bool { return w.isDotNet })
+	return slices.ContainsFunc(p.workers, func(w *worker) bool { return condition(w.sdk) })
+}
+
+// HasDotNet reports whether a worker of the .NET SDK is connected.
+func (p *Pool) HasDotNet() bool {
+	return p.HasSDK(func(sdk workersdk.SDK) bool { return sdk.Language == "dotnet" })
 }
 
 // HasTurn reports whether a worker has a turn of an instance.
@@ -244,19 +244,12 @@ func (p *Pool) Serve(req *protos.GetWorkItemsRequest, stream Stream) error {
 	}
 	var announced proto119.GetWorkItemsRequest
 	_ = proto119.Read(req, &announced) // a worker can do without capabilities
+	agent := workersdk.UserAgent(stream.Context())
+	sdk := workersdk.Of(agent)
 	w := &worker{
 		keepsHistory: slices.Contains(announced.GetCapabilities(), proto119.WorkerCapability_WORKER_CAPABILITY_STATEFUL_HISTORY),
 		takesPings:   slices.Contains(announced.GetCapabilities(), proto119.WorkerCapability_WORKER_CAPABILITY_HEALTH_PING),
-		maxItems:     math.MaxInt, runsAtOnce: math.MaxInt, items: make(map[*item]struct{}), hasUnsent: make(chan struct{}, 1),
-	}
-	agent := strings.Join(metadata.ValueFromIncomingContext(stream.Context(), "user-agent"), " ")
-	switch {
-	case strings.Contains(agent, "grpc-node"):
-		w.maxItems, w.runsAtOnce = nodeItems, nodeRuns
-	case strings.Contains(agent, "grpc-python"):
-		w.runsAtOnce = 1 // it does not announce the size of its thread pool
-	case strings.Contains(agent, "grpc-dotnet"):
-		w.isDotNet = true
+		sdk:          sdk, maxItems: cmp.Or(sdk.MaxItems, math.MaxInt), items: make(map[*item]struct{}), hasUnsent: make(chan struct{}, 1),
 	}
 	if err := p.add(w); err != nil {
 		return err

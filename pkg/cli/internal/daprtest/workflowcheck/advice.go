@@ -1,14 +1,16 @@
 package workflowcheck
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 )
 
 // explain returns the message and the fix of a finding. versioned says that all its instances have begun with a named
 // version. test/sdks follows each fix with a real SDK: add a case there for a new one.
-func explain(m replay.Mismatch, sdk string, versioned bool) (message, fix string) {
+func explain(m replay.Mismatch, sdk workersdk.SDK, versioned bool) (message, fix string) {
 	message = m.String()
 	switch m.Cause {
 	case hang:
@@ -54,34 +56,28 @@ func explain(m replay.Mismatch, sdk string, versioned bool) (message, fix string
 }
 
 // keepOldCode says how running instances can stay on their code.
-func keepOldCode(sdk string, versioned bool) string {
-	patch, with := "a patch", ""
-	switch sdk {
-	case "javascript":
-		return "The JavaScript SDK has no patches before 3.19: keep the old workflow, and register the new code under another name."
-	case javaScript319: // it has no versions
-		return `Put the change behind if (ctx.isPatched("NAME")), with the old code in the else branch.`
-	case "go":
-		patch, with = `if ctx.IsPatched("NAME")`, " with AddVersionedWorkflow"
-	case "python":
-		patch, with = `if ctx.is_patched("NAME")`, " with @runtime.versioned_workflow"
-	case "java":
-		patch = `if (ctx.isPatched("NAME"))`
-	case "dotnet":
-		return `Put the change behind if (context.IsPatched("NAME")), with the old code in the else branch.` + newClass(sdk)
+func keepOldCode(sdk workersdk.SDK, versioned bool) string {
+	if sdk.PatchesSince != "" {
+		return fmt.Sprintf("The %s SDK has no patches before %s: keep the old workflow, and register the new code under another name.", sdk.Title, sdk.PatchesSince)
 	}
-	fix := fmt.Sprintf("Put the change behind %s, with the old code in the else branch.", patch)
-	if versioned {
-		return fix + fmt.Sprintf(" Or leave their version as it was, and add a new one%s.", with)
+	fix := fmt.Sprintf("Put the change behind %s, with the old code in the else branch.", cmp.Or(sdk.Patch, "a patch"))
+	if sdk.Versions != workersdk.RecordedVersion {
+		return fix + newClass(sdk)
 	}
-	return fix + " A new version does not help: an instance that began without one would run the latest."
+	if !versioned {
+		return fix + " A new version does not help: an instance that began without one would run the latest."
+	}
+	fix += " Or leave their version as it was, and add a new one"
+	if sdk.AddVersion != "" {
+		fix += " with " + sdk.AddVersion
+	}
+	return fix + "."
 }
 
-// newClass returns the advice for a cause that only .NET has, or "". That SDK records a version together with patches, but
-// selects the class by the instance's workflow name alone.
-func newClass(sdk string) string {
-	if sdk != "dotnet" {
+// newClass returns the advice for an SDK that selects a workflow's class by its name alone, and "" for the others.
+func newClass(sdk workersdk.SDK) string {
+	if sdk.Versions != workersdk.VersionInName {
 		return ""
 	}
-	return " In .NET, an instance that was started under a name without a version runs the latest class, so deploy no new version while such instances run."
+	return " In " + sdk.Title + ", an instance that was started under a name without a version runs the latest class, so deploy no new version while such instances run."
 }

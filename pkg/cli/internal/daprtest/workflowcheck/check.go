@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testworld"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 )
 
 // progressEvery is the time between two reports of progress.
@@ -102,7 +103,7 @@ type checker struct {
 	start func(address string) (*worker, error)
 	// worker is the last start of the command, or nil.
 	worker *worker
-	sdk    string
+	sdk    workersdk.SDK
 }
 
 // prepare selects the instances of a round, and reports whether there are any.
@@ -110,7 +111,7 @@ func (c *checker) prepare() bool {
 	c.due, c.samples = nil, make(map[replay.Path]int)
 	c.next.Store(0)
 	c.done.Store(0)
-	further := c.sdk == "python" && c.round < pythonProcesses
+	further := c.sdk.SetOrderPerProcess && c.round < pythonProcesses
 	for n, o := range c.outcomes {
 		if !o.settled() && (c.round < processes || further && o.mayLoopOverSet) {
 			c.due = append(c.due, n)
@@ -179,7 +180,7 @@ func (c *checker) restart(ctx context.Context) (err error) {
 		}
 	}
 	if c.worker, err = c.start(address); err == nil {
-		c.sdk = sdkOf(c.worker.userAgent)
+		c.sdk = workersdk.Of(c.worker.userAgent)
 	}
 	return err
 }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"math"
 	"path"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,6 +16,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 )
 
 // The reasons for which a worker is lost.
@@ -128,7 +129,7 @@ func unary[T any](stream grpc.ServerStream, handle func(*T) proto.Message) error
 func (h *hub) sendItems(stream grpc.ServerStream) error {
 	var items chan *protos.WorkflowRequest
 	h.first.Do(func() {
-		items, h.userAgent = h.items, strings.Join(metadata.ValueFromIncomingContext(stream.Context(), "user-agent"), " ")
+		items, h.userAgent = h.items, workersdk.UserAgent(stream.Context())
 		close(h.connected)
 	})
 	if items != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
@@ -61,7 +62,7 @@ func (o *outcome) blamesCode() bool { return o.mismatch.Cause != "" && !isUnchec
 // excusedBy returns the outcome of a failed replay that has lacked the app's data. The failure stays visible, because
 // it may have another cause.
 func (o *outcome) excusedBy(m *miss, workflow string) outcome {
-	failure, _ := explain(o.mismatch, "", false)
+	failure, _ := explain(o.mismatch, workersdk.SDK{}, false)
 	if m.example != "" {
 		failure = m.example + "; then " + failure
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 )
 
 // checkRerun strictly checks a rerun from the second step, with a worker that gives each step an input.
@@ -41,7 +43,7 @@ func checkRerun(t *testing.T, input func() string) Report {
 		require.NoError(t, lost)
 		require.NoError(t, err)
 	}
-	return newReport(Source{Instances: c.instances}, c.outcomes, "dotnet", true)
+	return newReport(Source{Instances: c.instances}, c.outcomes, workersdk.Of("grpc-dotnet"), true)
 }
 
 func TestOnlyARandomUUIDFailsARerun(t *testing.T) {

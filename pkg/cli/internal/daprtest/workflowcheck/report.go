@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
@@ -87,7 +88,7 @@ func (g *groups) add(id string, one Finding) {
 }
 
 // explained returns the findings, the largest group first.
-func (g *groups) explained(sdk string) []Finding {
+func (g *groups) explained(sdk workersdk.SDK) []Finding {
 	for n := range g.all {
 		f := &g.all[n]
 		f.Message, f.Fix = explain(f.Mismatch, sdk, !f.unversioned)
@@ -96,9 +97,8 @@ func (g *groups) explained(sdk string) []Finding {
 	return g.all
 }
 
-func newReport(s Source, outcomes []outcome, sdk string, strict bool) Report {
-	language, _, _ := strings.Cut(sdk, " ")
-	r := Report{AppID: s.AppID, SDK: language}
+func newReport(s Source, outcomes []outcome, sdk workersdk.SDK, strict bool) Report {
+	r := Report{AppID: s.AppID, SDK: sdk.Language}
 	findings, warnings := groups{[]Finding{}, make(map[replay.Mismatch]int)}, groups{nil, make(map[replay.Mismatch]int)}
 	for n, o := range outcomes {
 		if o.purged {
@@ -133,22 +133,6 @@ func newReport(s Source, outcomes []outcome, sdk string, strict bool) Report {
 	}
 	r.Findings, r.Warnings = findings.explained(sdk), warnings.explained(sdk)
 	return r
-}
-
-// javaScript319 is the SDK for JavaScript from 3.19 on, which has patches. A report names it without the version.
-const javaScript319 = "javascript 3.19"
-
-// sdkOf tells the SDK from the gRPC library in a user agent.
-func sdkOf(userAgent string) string {
-	for library, sdk := range map[string]string{
-		"grpc-go": "go", "grpc-node": "javascript", "grpc-python": "python", "grpc-java": "java", "grpc-dotnet": "dotnet",
-		"connect-es": javaScript319,
-	} {
-		if strings.Contains(userAgent, library) {
-			return sdk
-		}
-	}
-	return ""
 }
 
 // Write prints the findings for people.

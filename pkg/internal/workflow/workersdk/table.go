@@ -1,0 +1,84 @@
+package workersdk
+
+import "regexp"
+
+// nodeItems is the length of the queue of the JavaScript SDK up to 3.18.
+const nodeItems = 100
+
+// The SDKs for Python and JavaScript have these errors in common.
+var (
+	changedName = regexp.MustCompile(`A previous execution called \w* with name='(?P<name>.*)' and sequence number (?P<id>\d+), but the current execution is instead trying to call (?P<other>.*?)(?: as part of|\.$)`)
+	changedKind = regexp.MustCompile(`A previous execution called \w* with ID=(?P<id>\d+)`)
+)
+
+// table is searched in order. Go is last, because a proxy that is written in Go appends its own library to a user agent.
+var table = []SDK{
+	{
+		Language: "python", Title: "Python", library: "grpc-python",
+
+		RunsAtOnce:         1, // A worker does not announce the size of its thread pool.
+		SetOrderPerProcess: true,
+		Patch:              `if ctx.is_patched("NAME")`,
+		AddVersion:         "@runtime.versioned_workflow",
+
+		missingWorkflow: "A '%s' orchestrator was not registered.",
+		missingActivity: "Activity function named '%s' was not registered!",
+		changedStep:     []*regexp.Regexp{changedName, changedKind},
+	},
+	{
+		Language: "javascript", Title: "JavaScript", library: "grpc-node", // up to 3.18
+
+		MaxItems:     nodeItems,
+		RunsAtOnce:   10,
+		FixedPool:    true,
+		PatchesSince: "3.19",
+		Versions:     NoVersions,
+
+		missingWorkflow: "Orchestrator '%s' does not exist.",
+		missingActivity: "Activity function '%s' is not registered.",
+		changedStep:     []*regexp.Regexp{changedName, changedKind},
+	},
+	{
+		Language: "javascript", Title: "JavaScript", library: "connect-es", // from 3.19
+
+		Patch:    `if (ctx.isPatched("NAME"))`,
+		Versions: NoVersions,
+
+		missingWorkflow: "Orchestrator '%s' is not registered.",
+		missingActivity: "Activity '%s' is not registered.",
+		changedStep: []*regexp.Regexp{
+			changedName, changedKind,
+			regexp.MustCompile(`A previous execution sent event '.*' with ID=(?P<id>\d+)`),
+			regexp.MustCompile(`A previous execution scheduled a detached workflow with instanceId='(?P<detached>.*)', but`),
+		},
+	},
+	{
+		Language: "java", Title: "Java", library: "grpc-java",
+
+		Patch: `if (ctx.isPatched("NAME"))`,
+
+		missingWorkflow: "No factory found for orchestrator: %s",
+		missingActivity: "No activity task named '%s' is registered.",
+		changedStep:     []*regexp.Regexp{regexp.MustCompile(`Non-deterministic orchestrator detected: .*? ID (?P<id>\d+)`)},
+	},
+	{
+		Language: "dotnet", Title: ".NET", library: "grpc-dotnet",
+
+		OmitsWaits: true,
+		Patch:      `if (context.IsPatched("NAME"))`,
+		Versions:   VersionInName,
+
+		missingWorkflow: "Workflow '%s' is not registered in this app.",
+		missingActivity: "Activity '%s' not found",
+	},
+	{
+		Language: "go", Title: "Go", library: "grpc-go",
+
+		Patch:      `if ctx.IsPatched("NAME")`,
+		AddVersion: "AddVersionedWorkflow",
+
+		missingWorkflow: "workflow named '%s' is not registered",
+		missingActivity: "no task activity named '%s' was registered",
+		changedStep:     []*regexp.Regexp{regexp.MustCompile(`a previous execution called \w+ (?:for '.*' and|with) sequence number (?P<id>\d+)`)},
+	},
+}
