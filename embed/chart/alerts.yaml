@@ -160,6 +160,13 @@ groups:
         annotations:
           summary: Sidecars of {{ $labels.namespace }}/{{ $labels.app_id }} cannot renew their certificates, and their calls fail when these expire.
           description: Run "dapr doctor -k", and read the sidecar's log.
+      - alert: DaprSidecarWithoutPlacement
+        expr: max by (namespace, app_id) (dapr_runtime_actor_placement_outage_seconds) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A sidecar of {{ $labels.namespace }}/{{ $labels.app_id }} gets no tables from placement, so its actor and workflow calls fail.
+          description: Run "dapr doctor -k". If placement is healthy, check the pod's network.
       - alert: DaprWorkflowsStalled
         expr: sum by (namespace, app_id, workflow_name, reason) (dapr_runtime_workflow_stalled_instances) > 0
         for: 15m

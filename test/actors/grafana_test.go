@@ -46,6 +46,7 @@ func TestTheSeriesOfDaprsActorDashboards(t *testing.T) {
 		`dapr_runtime_actor_deactivated_total{actor_type="Cart",app_id="shop"}`,
 		`dapr_runtime_actor_deactivated_failed_total{actor_type="Cart",app_id="shop"}`,
 		`dapr_runtime_actor_status_report_total{app_id="shop",operation="send"}`,
+		`dapr_runtime_actor_placement_outage_seconds{app_id="shop"} 0`,
 		`dapr_runtime_actor_table_operation_recv_total{app_id="shop",operation="update"}`,
 		`dapr_runtime_actor_table_operation_recv_total{app_id="shop",operation="unlock"}`,
 	} {

@@ -209,21 +209,27 @@ func TestAnUnhealthyAppHandsItsActorsOver(t *testing.T) {
 	})
 }
 
-func TestAHostWithoutPlacementSaysSoInItsHealth(t *testing.T) {
+func TestAHostWithoutPlacementStaysReadyAndReportsIt(t *testing.T) {
 	t.Parallel()
 	m, app := rig.NewMachine(t), &cartApp{config: cartTypes}
 	s, caller := hostCarts(m, app, rig.Given{Args: []string{"--actors-disseminate-timeout", "3s"}}), m.Start("web", rig.Given{})
 	caller.Call("POST", carts+"a/method/add", "").Is(t, 200, "")
 	m.Service.Kill()
 	app.await(t, 1, "DELETE /actors/Cart/a")
-	s.Await("the sidecar is not ready", func() bool { return s.Call("GET", "/v1.0/healthz", "").Status != http.StatusNoContent })
-	s.Call("GET", "/v1.0/healthz", "").IsError(t, 500, "ERR_HEALTH_NOT_READY", "actors: this sidecar has no actor tables from placement")
+	const reason = "this sidecar has no actor tables from placement"
+	awaitSymptom := func(present bool) {
+		s.Await("the symptom follows the outage", func() bool {
+			s.Call("GET", "/v1.0/healthz", "").Is(t, 204, "")
+			return strings.Contains(s.Call("GET", "/v1.0-alpha1/symptoms", "").Body, `"kind":"no-placement","error":"`+reason) == present
+		})
+	}
 	s.Call("POST", carts+"a/method/add", "").IsError(t, 400, "ERR_ACTOR_NO_PLACEMENT", "placement")
 	s.Call("GET", "/v1.0/healthz/outbound", "").Is(t, 204, "")
 	caller.Call("GET", "/v1.0/healthz", "").Is(t, 204, "")
+	awaitSymptom(true)
 
 	m.StartService()
-	s.WaitFor("/v1.0/healthz")
+	awaitSymptom(false)
 	s.Call("POST", carts+"a/reminders/r", "{}").Is(t, 204, "")
 	app.await(t, 1, "PUT /actors/Cart/a/method/remind/r")
 }

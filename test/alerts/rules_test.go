@@ -61,6 +61,7 @@ const (
 	expiry       = "dapr_sentry_chain_expiry_timestamp" + system
 	renewals     = `dapr_runtime_mtls_workload_cert_rotated_fail_total{namespace="shop",app_id="orders",reason="sign"}`
 	stalled      = `dapr_runtime_workflow_stalled_instances{namespace="shop",app_id="orders",workflow_name="ship",reason="code_mismatch"}`
+	outage       = `dapr_runtime_actor_placement_outage_seconds{namespace="shop",app_id="orders"}`
 	refusedCalls = `dapr_component_calls_refused_total{namespace="shop",app_id="orders",component="store"}`
 	waitedTime   = `dapr_component_calls_waited_seconds_total{namespace="shop",app_id="orders",component="store"}`
 	deadLetters  = `dapr_component_pubsub_dead_letter_count{namespace="shop",app_id="orders",component="events",topic="paid"}`
@@ -141,6 +142,9 @@ var topics = [][]scenario{{
 }, {
 	{"a renewal is repeated", series{renewals: "_x48 1 7 7x10"}, nil},
 	{"renewals fail", series{renewals: "_x30 1+6x30"}, map[string]string{"DaprCertificateRenewalFailing": "Sidecars of shop/orders"}},
+}, {
+	{"placement restarts", series{outage: "0x57 10+60x2"}, nil},
+	{"a sidecar stays without placement", series{outage: "0x49 10+60x10"}, map[string]string{"DaprSidecarWithoutPlacement": "shop/orders"}},
 }, {
 	{"workflows stall during a rollout", series{stalled: "_x55 2x5"}, nil},
 	{"workflows stay stalled", series{stalled: "_x30 2x30"}, map[string]string{"DaprWorkflowsStalled": "ship of shop/orders has 2 stalled instances (code_mismatch)"}},

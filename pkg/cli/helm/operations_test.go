@@ -239,7 +239,7 @@ func TestThePrometheusRuleHasTheRulesOfTheFile(t *testing.T) {
 		}
 		return names
 	}
-	require.Equal(t, []any{"DaprOperatorDown", "DaprOperatorHasNoLeader", "DaprSentryDown", "DaprCertificateExpiresThisWeek", "DaprCertificateRenewalFailing", "DaprWorkflowsStalled", "DaprComponentSaturated"},
+	require.Equal(t, []any{"DaprOperatorDown", "DaprOperatorHasNoLeader", "DaprSentryDown", "DaprCertificateExpiresThisWeek", "DaprCertificateRenewalFailing", "DaprSidecarWithoutPlacement", "DaprWorkflowsStalled", "DaprComponentSaturated"},
 		left("global.scheduler.awaitsStorage=true", "dapr_placement.scaleZero=true", "dapr_sidecar_injector.enabled=false",
 			"alerts.disabled={DaprDeadLetters,DaprCertificateExpiresSoon}"))
 	for chart, alert := range map[string]string{

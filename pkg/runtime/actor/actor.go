@@ -53,7 +53,7 @@ type Options struct {
 	// WaitApp returns when the app has begun to listen and is healthy, or, if alive is false, when it is not.
 	// It fails when the context ends.
 	WaitApp func(ctx context.Context, alive bool) error
-	// SetReady receives the reason why the app's actors cannot be called, or "". It must not block.
+	// SetReady receives the reason why the sidecar is not ready as a host of actors, or "". It must not block.
 	SetReady func(reason string)
 	// CheckAccess returns an error if the app's access rules deny a request of another app.
 	CheckAccess func(ctx context.Context, req *app.Request) error
@@ -170,6 +170,7 @@ func New(o Options) *Block {
 	})
 	o.Work.AddSource(b.load)
 	o.Symptoms.AddSource(b.host.Symptoms)
+	o.Symptoms.AddSource(b.placementOutage)
 	b.timers = newTimers(o.Clock, b.fireTimer)
 	b.metrics = newMetrics(o.Metrics, b.host, b.timers)
 	if b.starting = b.queriesApp(); !b.starting {

@@ -45,6 +45,8 @@ type hosting struct {
 	// reason and watched are the readiness reason and the reminder types that announce has reported last.
 	reason  string
 	watched []string
+	// wasReady is set once reason has been empty.
+	wasReady bool
 }
 
 func (h *hosting) up() bool { return h.alive && !h.suspended && !h.leaving }
@@ -283,24 +285,14 @@ func (b *Block) unregister(ctx context.Context, names []string, planned bool) {
 func (b *Block) announce() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	reason, watched := "", append(slices.Sorted(maps.Keys(b.hosted)), b.internal...)
-	err := b.placement.Serving()
-	if err != nil {
+	watched := append(slices.Sorted(maps.Keys(b.hosted)), b.internal...)
+	if b.placement.Serving() != nil {
 		watched = nil // so the scheduler gives their reminders to other sidecars
 	}
 	leftOut := b.placement.LeftOut()
 	watched = slices.DeleteFunc(watched, func(name string) bool { return slices.Contains(leftOut, name) })
-	switch {
-	case len(leftOut) > 0:
-		reason = "other replicas have this sidecar's actors and workflows, because it is cut off from " + b.checker.Aside().String()
-	case b.starting:
-		reason = "the app has not named its actor types yet"
-	case len(b.hosted) == 0:
-	case err != nil:
-		reason = err.Error()
-	case !b.placement.Ready():
-		reason = "placement has not confirmed the app's actor types yet"
-	}
+	reason := b.whyUnready()
+	b.wasReady = b.wasReady || reason == ""
 	if reason != b.reason {
 		b.reason = reason
 		b.o.SetReady(reason)

@@ -13,17 +13,25 @@ import (
 
 // LeftOut returns the types of SetTypes that placement has given to other replicas, because this sidecar is cut off.
 // Options.Changed is called when they change.
-func (c *Client) LeftOut() []string {
-	v := c.view.Load()
+func (c *Client) LeftOut() []string { return c.leftOut(c.view.Load()) }
+
+func (c *Client) leftOut(v *view) []string {
 	if c.o.Checker == nil || c.o.Checker.Aside() == 0 || !v.unlocked {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(v.types), func(t string) bool { return v.tables[0][t].has(c.self()) })
 }
 
+// aside returns the parts for which the tables of a view leave this sidecar out.
+func (c *Client) aside(v *view) reachability.Parts {
+	if len(c.leftOut(v)) == 0 {
+		return 0
+	}
+	return c.o.Checker.Aside()
+}
+
 // replicated reports whether an app has several hosts of one type.
-func (c *Client) replicated(appID string) bool {
-	v := c.view.Load()
+func (v *view) replicated(appID string) bool {
 	if !v.unlocked {
 		return false
 	}
@@ -59,7 +67,8 @@ func (s *stream) agreeOnChecks(header metadata.MD) {
 // serveChecks returns when ctx ends, or at once if the stream has no checks.
 func (s *stream) serveChecks(ctx context.Context) {
 	if s.checks != nil {
-		s.o.Checker.Serve(ctx, selfcheck.Link{AppID: s.o.AppID, Address: s.o.Address, Replicated: s.replicated, Checks: s.checks, Findings: s.findings})
+		replicated := func(appID string) bool { return s.view.Load().replicated(appID) }
+		s.o.Checker.Serve(ctx, selfcheck.Link{AppID: s.o.AppID, Address: s.o.Address, Replicated: replicated, Checks: s.checks, Findings: s.findings})
 	}
 }
 

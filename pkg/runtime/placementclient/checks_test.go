@@ -29,6 +29,34 @@ type fixedPlacement struct {
 	header   metadata.MD
 	hosts    []string
 	findings chan reachability.Finding
+
+	listener *bufconn.Listener
+	server   *grpc.Server
+}
+
+func (p *fixedPlacement) start(t *testing.T) *fixedPlacement {
+	t.Helper()
+	p.listener, p.server = bufconn.Listen(16<<10), grpc.NewServer()
+	placementv1.RegisterPlacementServer(p.server, p)
+	go p.server.Serve(p.listener)
+	t.Cleanup(p.server.Stop)
+	return p
+}
+
+func (p *fixedPlacement) dial(context.Context) (*grpc.ClientConn, error) {
+	return grpc.NewClient("passthrough:///placement", grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return p.listener.DialContext(ctx) }))
+}
+
+// runHost runs the client of the host a:1 until the test ends.
+func runHost(t *testing.T, checker *selfcheck.Checker, dial func(context.Context) (*grpc.ClientConn, error)) *Client {
+	t.Helper()
+	client := New(Options{Namespace: "shop", AppID: "carts", Address: "a:1", Checker: checker, Dial: dial})
+	client.SetTypes([]string{"Cart"})
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { client.Run(t.Context()) })
+	return client
 }
 
 func (p *fixedPlacement) ReportDaprStatus(stream placementv1.Placement_ReportDaprStatusServer) error {
@@ -69,10 +97,7 @@ func TestProbesOnlyWhenAHandOverIsPossible(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				placement := &fixedPlacement{header: c.header, hosts: c.hosts, findings: make(chan reachability.Finding, 100)}
-				listener, server := bufconn.Listen(16<<10), grpc.NewServer()
-				placementv1.RegisterPlacementServer(server, placement)
-				go server.Serve(listener)
-				defer server.Stop()
+				placement.start(t)
 
 				var probes atomic.Int64
 				checker := selfcheck.New(selfcheck.Options{Log: slog.New(slog.DiscardHandler), Store: func(ctx context.Context) error {
@@ -80,17 +105,7 @@ func TestProbesOnlyWhenAHandOverIsPossible(t *testing.T) {
 					<-ctx.Done()
 					return ctx.Err()
 				}})
-				client := New(Options{Namespace: "shop", AppID: "carts", Address: "a:1", Checker: checker, Dial: func(context.Context) (*grpc.ClientConn, error) {
-					return grpc.NewClient("passthrough:///placement", grpc.WithTransportCredentials(insecure.NewCredentials()),
-						grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }))
-				}})
-				client.SetTypes([]string{"Cart"})
-				ctx, stop := context.WithCancel(t.Context())
-				var running sync.WaitGroup
-				defer running.Wait()
-				defer stop()
-				running.Go(func() { client.Run(ctx) })
-				require.NoError(t, client.WaitReady(ctx))
+				require.NoError(t, runHost(t, checker, placement.dial).WaitReady(t.Context()))
 				time.Sleep(time.Minute)
 				require.Zero(t, probes.Load())
 

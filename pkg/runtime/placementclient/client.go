@@ -77,7 +77,7 @@ type Options struct {
 	// The client reconnects when Lost has returned.
 	Lost func(reason error)
 	// Changed is called when the result of Serving, Ready or Connected may have changed, except
-	// by a call of SetTypes. It must not block.
+	// by a call of SetTypes. It must not block. With a Checker, it can run beside any callback.
 	Changed func()
 
 	// Checker tells placement what this sidecar cannot reach. If it is nil, the sidecar keeps
@@ -114,8 +114,9 @@ type Client struct {
 func New(o Options) *Client {
 	o.Timeout = cmp.Or(o.Timeout, defaultTimeout)
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	c := &Client{o: o, metrics: newMetrics(o.Metrics), start: time.Now(), wanted: make(chan struct{}), newTypes: make(chan struct{}, 1)}
+	c := &Client{o: o, start: time.Now(), wanted: make(chan struct{}), newTypes: make(chan struct{}, 1)}
 	c.view.Store(&view{reason: errors.New("it has not connected yet"), replaced: make(chan struct{})})
+	c.metrics = newMetrics(o.Metrics, c.outageSeconds)
 	return c
 }
 

@@ -11,7 +11,12 @@ type metrics struct {
 }
 
 // newMetrics registers the metrics, unless reg is nil.
-func newMetrics(reg prometheus.Registerer) metrics {
+func newMetrics(reg prometheus.Registerer, outageSeconds func() float64) metrics {
+	if reg != nil {
+		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "dapr_runtime_actor_placement_outage_seconds", Help: "How long the sidecar has been without the actor tables that it needs, or 0.",
+		}, outageSeconds))
+	}
 	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
 		v := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dapr_runtime_actor_" + name, Help: help}, labels)
 		if reg != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
@@ -27,6 +28,11 @@ func (c *Client) Run(ctx context.Context) {
 	case <-c.wanted:
 	case <-ctx.Done():
 		return
+	}
+	var probing sync.WaitGroup
+	defer probing.Wait()
+	if c.o.Checker != nil {
+		probing.Go(func() { c.probeStoreInOutages(ctx) })
 	}
 	delays := &backoff.Doubling{First: firstRetryDelay, Longest: maxRetryDelay, Jitter: true}
 	c.searchingSince = time.Now()
@@ -90,7 +96,10 @@ func (l *lease) extend(v *view, until time.Time) {
 // drop discards the tables, so that the sidecar stops serving. Any goroutine may call it.
 func (c *Client) drop(reason error) {
 	c.change(func(v *view) {
-		*v = view{types: v.types, leaving: v.leaving, losing: v.losing || v.unlocked, former: v.former, reason: reason, replaced: v.replaced}
+		*v = view{
+			types: v.types, leaving: v.leaving, losing: v.losing || v.unlocked, former: v.former, replaced: v.replaced,
+			reason: reason, outage: c.outageAfter(v),
+		}
 	})
 }
 

@@ -364,6 +364,7 @@ func (s *stream) unlock(ctx context.Context, version uint64) {
 		if done = ctx.Err() == nil && s.announced != nil && *s.announced == version; done {
 			v.tables, v.unlocked = []tables{v.tables[len(v.tables)-1]}, true
 			v.former = nil
+			v.outage = outage{}
 		}
 	})
 	if !done {

@@ -21,6 +21,7 @@ type view struct {
 	unlocked bool
 	// reason says why unlocked is not set.
 	reason error
+	outage outage
 	// losing is set from the loss of the tables until Lost has returned.
 	losing bool
 	// former has the tables from before a planned shutdown of placement. It is nil again when another

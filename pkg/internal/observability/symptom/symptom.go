@@ -73,6 +73,8 @@ const (
 	Saturated Kind = "saturated"
 	// Mailbox stands for the calls of the actor type with the Name that wait for a turn which does not end.
 	Mailbox Kind = "mailbox"
+	// NoPlacement stands for the actors and workflows of a sidecar that gets no tables from placement, and has no Name.
+	NoPlacement Kind = "no-placement"
 	// Unconsumed is an event of workflows that no step has taken.
 	Unconsumed Kind = "unconsumed"
 	// Discovery is a request for the app's subscriptions, input bindings or actor types that the app redirects or does not

@@ -112,6 +112,8 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 	case symptom.Mailbox:
 		item.Tone, item.Icon, item.Text = "warn", "actors", lastError(s)
 		item.Title = "The actor type " + s.Name + " of " + app + " keeps " + quantity.Count(s.Count, "call") + " waiting for a turn"
+	case symptom.NoPlacement:
+		item.Icon, item.Title, item.Text = "actors", "Actors and workflows of "+app+" wait for placement", lastError(s)
 	case symptom.Logged:
 		item.Icon, item.Title = "logs", "The sidecar of "+app+" keeps logging an error"
 		item.Text = quantity.Count(s.Count, "time") + ": " + s.Name + after(", topic ", s.Topic) + ". " + lastError(s)

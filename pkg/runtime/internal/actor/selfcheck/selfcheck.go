@@ -101,6 +101,13 @@ func (c *Checker) SetAside(p reachability.Parts) {
 	}
 }
 
+// LacksStore probes the store for up to reachability.ProbeLimit, and reports whether that has failed. It needs no
+// call of Serve.
+func (c *Checker) LacksStore(ctx context.Context) bool {
+	finding, _ := c.probe(ctx, reachability.Check{Parts: reachability.Store}, reachability.ProbeLimit)
+	return finding.Failed()
+}
+
 // Link is what Serve needs of a stream to placement.
 type Link struct {
 	// AppID and Address are those of this sidecar.
