@@ -7,29 +7,31 @@ import (
 	"context"
 	"runtime"
 	"runtime/metrics"
-	"sync"
 	"sync/atomic"
 )
 
 const (
 	// DefaultPercent is high because the heap of a sidecar is so small that Go would collect it after every 3 MB.
 	DefaultPercent = 200
+	// A larger heap, such as that of 100,000 active actors, grows by usualBytes or largePercent, whichever is more.
+	usualBytes   = 48 << 20
+	largePercent = 50
 	// A heap may always grow by leastPercent or leastBytes, whichever is more.
 	leastPercent = 20
 	leastBytes   = 8 << 20
 )
 
-// percent returns GOGC for a heap with so many live bytes, of which some are records. It falls from DefaultPercent to
-// its lowest value as the records' share rises to a half.
+// percent returns GOGC for a heap with so many live bytes, of which some are records. It falls to its lowest
+// value as the records' share rises to a half.
 func percent(live, records int64) int {
 	live = max(live, 1)
-	return int(min(DefaultPercent, max(DefaultPercent*(live-2*records)/live, leastPercent, 100*leastBytes/live)))
+	highest := min(DefaultPercent, max(100*usualBytes/live, largePercent))
+	return int(min(highest, max(DefaultPercent*(live-2*records)/live, leastPercent, 100*leastBytes/live)))
 }
 
-// Pacer adjusts the percentage after each collection, once a store has records. A nil Pacer does nothing.
+// Pacer adjusts the percentage after each collection. A nil Pacer does nothing.
 type Pacer struct {
 	records atomic.Int64
-	start   func()
 	set     func(percent int) int
 }
 
@@ -39,7 +41,7 @@ type pacerKey struct{}
 func Pace(ctx context.Context, set func(percent int) int) context.Context {
 	set(DefaultPercent)
 	p := &Pacer{set: set}
-	p.start = sync.OnceFunc(func() { p.afterCollection(DefaultPercent, 0) })
+	p.afterCollection(DefaultPercent, 0)
 	return context.WithValue(ctx, pacerKey{}, p)
 }
 
@@ -51,9 +53,8 @@ func PacerOf(ctx context.Context) *Pacer {
 
 // Add records that a store holds that many more bytes, or fewer if they are negative. It is safe for concurrent use.
 func (p *Pacer) Add(bytes int64) {
-	if p != nil && bytes != 0 {
+	if p != nil {
 		p.records.Add(bytes)
-		p.start()
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
-func TestOnlyRecordsLowerThePercentage(t *testing.T) {
+func TestALargeHeapAndRecordsLowerThePercentage(t *testing.T) {
 	var percent atomic.Int64
 	pacer := garbage.PacerOf(garbage.Pace(t.Context(), func(p int) int { return int(percent.Swap(int64(p))) }))
 	require.EqualValues(t, 200, percent.Load())
@@ -22,10 +22,12 @@ func TestOnlyRecordsLowerThePercentage(t *testing.T) {
 			return percent.Load() == want
 		}, "the percentage is %d", want)
 	}
-	heap := make([]byte, 64<<20)
+	heap := make([]byte, 100<<20)
+	becomes(50)
 	pacer.Add(60 << 20)
 	becomes(20)
 	pacer.Add(-60 << 20)
-	becomes(200)
+	becomes(50)
 	runtime.KeepAlive(heap)
+	becomes(200)
 }
