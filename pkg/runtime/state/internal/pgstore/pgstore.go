@@ -21,6 +21,7 @@ import (
 	kit "github.com/dapr/kit/metadata"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/pgpool"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlstate"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
@@ -41,6 +42,8 @@ type store struct {
 	collector commonsql.GarbageCollector
 	instances instances
 }
+
+var _ admission.Adaptive = (*store)(nil)
 
 // neverRepeating is embedded by the stores whose etag is the ID of a transaction, or random.
 type neverRepeating struct{}
