@@ -106,3 +106,22 @@ func TestAnInstanceDoesNotBelongToTheTurnThatStartsIt(t *testing.T) {
 		assert.NotContains(t, inHeader.GetParentTraceContext().GetTraceState().GetValue(), "dapr-turn")
 	}
 }
+
+func TestWaitingWorkHasAGaugeForEachResource(t *testing.T) {
+	registry := prometheus.NewRegistry()
+	o := observe.New(observe.Options{Metrics: registry})
+	o.WatchWaiting("store", func() int { return 7 })
+	o.WatchWaiting("memory", func() int { return 0 })
+	families, err := registry.Gather()
+	require.NoError(t, err)
+	require.Empty(t, families, "metrics are off")
+
+	o.SetMetrics(true, nil)
+	families, err = registry.Gather()
+	require.NoError(t, err)
+	require.Len(t, families, 1)
+	series := families[0].GetMetric()
+	require.Len(t, series, 1)
+	assert.Equal(t, "store", series[0].GetLabel()[1].GetValue())
+	assert.InDelta(t, 7, series[0].GetGauge().GetValue(), 0)
+}
