@@ -8,21 +8,20 @@
 // name. The queue reserves a slot on every replica, and sends an activity to the first that has one. The keys of the
 // instances take turns in that, and each sends its oldest activity.
 //
+// A Runner has both ends of this protocol, each with its own lock: the dispatcher has the owner's tasks and queues, and
+// the executor has the replica's runs and slots. The interface replica connects them, within a sidecar or between two.
+//
 // Nothing here is stored. After a crash, the engine starts again what the history shows as unfinished.
 package activity
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"strconv"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"k8s.io/utils/clock"
-	"k8s.io/utils/lru"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
@@ -32,7 +31,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 	"github.com/hyperdapr/dapr/pkg/testapi"
@@ -161,39 +159,6 @@ type Options struct {
 	Log  *slog.Logger
 }
 
-// Runner starts the activities of the instances that this sidecar owns, and runs those that it is given. It is
-// safe for concurrent use.
-type Runner struct {
-	o Options
-
-	life    context.Context //nolint:containedctx // of all goroutines; ends with Close
-	stop    context.CancelFunc
-	working sync.WaitGroup
-
-	transfers, runBytes *budget.Budget
-	maxInputBytes       int64
-
-	mu        sync.Mutex // also protects all groups, starts, queues and feeders
-	instances map[string]*group
-	queues    map[queueKey]*queue
-	runs      map[key]*run
-	reserved  map[ticket]*reservation
-	paces     *lru.Cache // of *pace, by the name of the activity
-	// inputBytes is the size of the inputs that waiting tasks keep.
-	inputBytes int64
-	// ended has the starts of ended executions that may be waiting. It is nil unless a goroutine reviews them.
-	ended map[*start]struct{}
-	// waiting counts the starts without a goroutine, by the app that is to run them and their name.
-	waiting map[queueKey]int
-	// running counts the starts with a goroutine.
-	running int
-	// sent counts the tasks from queues that replicas have.
-	sent map[route]int
-	// admitting counts the runs that wait for a slot, and executing those that have one. Runs that wait under a limit for
-	// all replicas count as throttled instead.
-	admitting, throttled, executing atomic.Int64
-}
-
 // Status describes an unfinished activity of an instance that this sidecar owns.
 type Status struct {
 	TaskID int32
@@ -213,36 +178,4 @@ type Status struct {
 	// placementclient.ErrNoHost while the app has no worker.
 	Failures int
 	Err      error
-}
-
-// New returns a Runner. End it with Close.
-func New(o Options) *Runner {
-	o.Namespace, o.Log = cmp.Or(o.Namespace, "default"), cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	if o.Clock == nil {
-		o.Clock = clock.RealClock{}
-	}
-	if o.Limits == nil {
-		o.Limits = func(string) []slots.Limit { return nil }
-		o.Reports = func(context.Context, string) []slots.Report { return nil }
-	}
-	o.Hooks = testhooks.Or(o.Hooks, o.Test)
-	r := &Runner{
-		o: o, instances: make(map[string]*group), queues: make(map[queueKey]*queue), runs: make(map[key]*run),
-		reserved: make(map[ticket]*reservation), waiting: make(map[queueKey]int), sent: make(map[route]int),
-	}
-	r.paces = lru.New(maxPaces)
-	runBytes := o.Load.Budget(runsDivisor, defaultRuns)
-	r.runBytes = budget.New(runBytes, runBytes/nameShares)
-	r.maxInputBytes = o.Load.Budget(payloadsDivisor, defaultPayloads)
-	r.transfers = budget.New(r.maxInputBytes, r.maxInputBytes/nameShares)
-	r.life, r.stop = context.WithCancel(context.Background())
-	return r
-}
-
-// Close gives up all tasks and results. It waits for the activities that workers have, so end their streams first.
-func (r *Runner) Close() {
-	r.mu.Lock()
-	r.stop()
-	r.mu.Unlock()
-	r.working.Wait()
 }

@@ -32,28 +32,28 @@ type Ending struct {
 	Dropped func(taskIDs []int32)
 }
 
-// ending is what the tasks of an Ending share. Runner.mu protects it.
+// ending is what the tasks of an Ending share. dispatcher.mu protects it.
 type ending struct {
 	Ending
 	logged bool
 }
 
-// End drops the activities of ended executions that a limit holds back, now or later. The others run. It does not wait.
-func (r *Runner) End(instanceID string, e Ending) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	g := r.instances[instanceID]
-	if g == nil || r.life.Err() != nil {
+// end implements Runner.End.
+func (d *dispatcher) end(instanceID string, e Ending) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	g := d.instances[instanceID]
+	if g == nil || d.life.Err() != nil {
 		return
 	}
 	end := &ending{Ending: e}
 	for _, s := range g.starts {
 		if s.end == nil && e.Includes(s.executionID) {
 			s.end = end
-			r.watchEnded(s)
+			d.watchEnded(s)
 		}
 	}
-	r.dropWaiting(g, func(s *start) bool { return s.end.Failed })
+	d.dropWaiting(g, func(s *start) bool { return s.end.Failed })
 }
 
 // isDroppedAfter reports whether an attempt with an error, which may be nil, was the last one for an ended execution.
@@ -65,72 +65,72 @@ func (s *start) isDroppedAfter(err error) bool {
 }
 
 // watchEnded makes reviewEnded look at a task, if its execution has ended. The caller holds mu.
-func (r *Runner) watchEnded(s *start) {
-	if s.end == nil || s.forgotten || r.life.Err() != nil {
+func (d *dispatcher) watchEnded(s *start) {
+	if s.end == nil || s.forgotten || d.life.Err() != nil {
 		return
 	}
-	if r.ended == nil {
-		r.ended = make(map[*start]struct{})
-		r.working.Go(func() {
-			for r.reviewEnded(r.life) && backoff.Sleep(r.life, replicaPoll) {
+	if d.ended == nil {
+		d.ended = make(map[*start]struct{})
+		d.working.Go(func() {
+			for d.reviewEnded(d.life) && backoff.Sleep(d.life, replicaPoll) {
 				continue
 			}
 		})
 	}
-	r.ended[s] = struct{}{}
+	d.ended[s] = struct{}{}
 }
 
 // reviewEnded drops the watched tasks that a limit holds back, and reports whether others remain.
-func (r *Runner) reviewEnded(ctx context.Context) bool {
-	before := r.o.Clock.Now().Add(-heldBackAfter)
-	atLimit := r.endedAtLimit(ctx, before)
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (d *dispatcher) reviewEnded(ctx context.Context) bool {
+	before := d.o.Clock.Now().Add(-heldBackAfter)
+	atLimit := d.endedAtLimit(ctx, before)
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	isHeldBack := func(s *start) bool {
-		l := r.laneOf(s)
+		l := d.laneOf(s)
 		keyAtLimit := l != nil && l.rests()
-		return s.mayWaitSince(before) && (keyAtLimit || atLimit[r.targetOf(s)])
+		return s.mayWaitSince(before) && (keyAtLimit || atLimit[d.targetOf(s)])
 	}
 	groups := make(map[*group]struct{})
-	for s := range r.ended {
-		_, wasAsked := atLimit[r.targetOf(s)]
+	for s := range d.ended {
+		_, wasAsked := atLimit[d.targetOf(s)]
 		switch {
 		case !s.hasGoroutine():
 			groups[s.group] = struct{}{}
 		case isHeldBack(s):
 			s.tries.atLimit = true
-			r.withdraw(s)
-			delete(r.ended, s)
+			d.withdraw(s)
+			delete(d.ended, s)
 		case wasAsked && s.mayWaitSince(before):
 			s.tries.reviews++
 			if s.tries.reviews >= maxReviews {
-				delete(r.ended, s)
+				delete(d.ended, s)
 			}
 		}
 	}
 	for g := range groups {
-		r.dropWaiting(g, isHeldBack)
+		d.dropWaiting(g, isHeldBack)
 	}
-	if len(r.ended) == 0 {
-		r.ended = nil
+	if len(d.ended) == 0 {
+		d.ended = nil
 	}
-	return r.ended != nil
+	return d.ended != nil
 }
 
 // endedAtLimit asks the replicas which activities are at a limit, of those that a watched task may be waiting for.
-func (r *Runner) endedAtLimit(ctx context.Context, before time.Time) map[queueKey]bool {
+func (d *dispatcher) endedAtLimit(ctx context.Context, before time.Time) map[queueKey]bool {
 	atLimit := make(map[queueKey]bool)
-	r.mu.Lock()
-	for s := range r.ended {
+	d.mu.Lock()
+	for s := range d.ended {
 		if s.mayWaitSince(before) {
-			atLimit[r.targetOf(s)] = false
+			atLimit[d.targetOf(s)] = false
 		}
 	}
-	r.mu.Unlock()
+	d.mu.Unlock()
 	reports := make(map[string][]slots.Report)
 	for target := range atLimit {
 		if _, ok := reports[target.appID]; !ok {
-			reports[target.appID] = r.o.Reports(ctx, target.appID)
+			reports[target.appID] = d.o.Reports(ctx, target.appID)
 		}
 		atLimit[target] = slots.AtLimit(target.name, reports[target.appID])
 	}
@@ -146,7 +146,7 @@ func (s *start) mayWaitSince(t time.Time) bool {
 }
 
 // dropWaiting drops the matching tasks of ended executions that have no goroutine. The caller holds mu.
-func (r *Runner) dropWaiting(g *group, matches func(*start) bool) {
+func (d *dispatcher) dropWaiting(g *group, matches func(*start) bool) {
 	// All are chosen first, because the end of a lane changes what matches.
 	chosen := make(map[*ending][]*start)
 	for _, s := range g.starts {
@@ -155,22 +155,22 @@ func (r *Runner) dropWaiting(g *group, matches func(*start) bool) {
 		}
 	}
 	for _, starts := range chosen {
-		r.reportDropped(starts...)
+		d.reportDropped(starts...)
 		for _, s := range starts {
-			r.giveUp(s)
+			d.giveUp(s)
 		}
 	}
 	isForgotten := func(s *start) bool { return s.forgotten }
 	g.starts = slices.DeleteFunc(g.starts, isForgotten)
 	g.held = slices.DeleteFunc(g.held, isForgotten)
-	r.activateHeld(g)
+	d.activateHeld(g)
 	if len(g.starts) == 0 {
-		delete(r.instances, g.id)
+		delete(d.instances, g.id)
 	}
 }
 
 // reportDropped tells the log and the instance of tasks with the same ending. The caller holds mu.
-func (r *Runner) reportDropped(starts ...*start) {
+func (d *dispatcher) reportDropped(starts ...*start) {
 	first := starts[0]
 	end := first.end
 	if !end.logged {
@@ -179,15 +179,15 @@ func (r *Runner) reportDropped(starts ...*start) {
 		if end.Failed {
 			level = slog.LevelInfo
 		}
-		r.o.Log.Log(r.life, level, "queued activities are dropped, because their workflow has ended; await an activity that must run",
-			"instance", first.group.id, "activity", r.targetOf(first).name)
+		d.o.Log.Log(d.life, level, "queued activities are dropped, because their workflow has ended; await an activity that must run",
+			"instance", first.group.id, "activity", d.targetOf(first).name)
 	}
-	if end.Dropped == nil || r.life.Err() != nil {
+	if end.Dropped == nil || d.life.Err() != nil {
 		return
 	}
 	taskIDs := make([]int32, len(starts))
 	for i, s := range starts {
 		taskIDs[i] = s.taskID
 	}
-	r.working.Go(func() { end.Dropped(taskIDs) })
+	d.working.Go(func() { end.Dropped(taskIDs) })
 }

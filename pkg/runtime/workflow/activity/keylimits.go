@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
-	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 )
@@ -28,27 +26,17 @@ var errExpired = errors.New("the reservation of a slot has expired")
 // boundedKey cuts a key that a caller has not checked. Those of the engine are within the limit.
 func boundedKey(key string) string { return key[:min(len(key), workflowkey.MaxBytes)] }
 
-func setKey(call host.Call, key string) {
-	call.Request.Header.Set(keyHeader, strconv.QuoteToASCII(key))
-}
-
-// keyIn returns the key of a call. It reports false for the call of an older sidecar, which knows no keys.
-func keyIn(c *host.Call) (key string, ok bool) {
-	key, err := strconv.Unquote(c.Request.Header.Get(keyHeader))
-	return boundedKey(key), err == nil
-}
-
-func (r *Runner) hasKeyLimits(name string) bool {
-	return slices.ContainsFunc(r.o.Limits(name), func(l slots.Limit) bool { return l.PerKey })
+func (e *executor) hasKeyLimits(name string) bool {
+	return slices.ContainsFunc(e.o.Limits(name), func(l slots.Limit) bool { return l.PerKey })
 }
 
 // tryKey takes all permits of a key for an activity, or none.
-func (r *Runner) tryKey(ctx context.Context, name, key string) (permits limiter.Permits, _ *refusal, _ error) {
-	for _, limit := range r.o.Limits(name) {
+func (e *executor) tryKey(ctx context.Context, name, key string) (permits limiter.Permits, _ *refusal, _ error) {
+	for _, limit := range e.o.Limits(name) {
 		if !limit.PerKey {
 			continue
 		}
-		permit, until, err := r.o.Limiter.Try(ctx, limit.Semaphore(key))
+		permit, until, err := e.o.Limiter.Try(ctx, limit.Semaphore(key))
 		if permit != nil {
 			permits = append(permits, permit)
 			continue
@@ -57,20 +45,20 @@ func (r *Runner) tryKey(ctx context.Context, name, key string) (permits limiter.
 		if err != nil {
 			return nil, nil, err
 		}
-		return nil, &refusal{limit, max(until.Sub(r.o.Clock.Now()), 0)}, nil
+		return nil, &refusal{limit, max(until.Sub(e.o.Clock.Now()), 0)}, nil
 	}
 	return permits, nil, nil
 }
 
 // reserveKey adds the permits of a key to a reservation, unless it returns a refusal.
-func (r *Runner) reserveKey(ctx context.Context, t ticket, key string) (*refusal, error) {
-	permits, refused, err := r.tryKey(ctx, t.name, key)
+func (e *executor) reserveKey(ctx context.Context, t ticket, key string) (*refusal, error) {
+	permits, refused, err := e.tryKey(ctx, t.name, key)
 	if refused != nil || err != nil {
 		return refused, err
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	kept := r.reserved[t]
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	kept := e.reserved[t]
 	if kept == nil || kept.keyAdmitted {
 		permits.Release()
 		return nil, errExpired

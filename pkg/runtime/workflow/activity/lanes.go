@@ -14,7 +14,7 @@ import (
 const restJitter = 5 * time.Millisecond
 
 // lane has the tasks of one key in a queue. It exists only while it has some, and has no goroutine. The instances
-// without a key share one lane. Runner.mu protects all lanes.
+// without a key share one lane. dispatcher.mu protects all lanes.
 type lane struct {
 	queue  *queue
 	key    string
@@ -68,17 +68,17 @@ func (q *queue) anyLane() (l *lane) {
 }
 
 // laneFor returns the lane in which a task would wait, or nil.
-func (r *Runner) laneFor(t *Task) *lane {
-	if q := r.queues[r.queueKeyOf(t)]; q != nil {
+func (d *dispatcher) laneFor(t *Task) *lane {
+	if q := d.queues[d.queueKeyOf(t)]; q != nil {
 		return q.lanes[t.Key]
 	}
 	return nil
 }
 
 // laneOf returns the lane in which a task waits, or behind which it is held, or nil.
-func (r *Runner) laneOf(s *start) *lane {
+func (d *dispatcher) laneOf(s *start) *lane {
 	if s.held {
-		return r.laneFor(s.task)
+		return d.laneFor(s.task)
 	}
 	return s.lane
 }
@@ -121,16 +121,16 @@ func (l *lane) wake() {
 }
 
 // rest takes a lane out of the ring until its key may have room again.
-func (r *Runner) rest(l *lane, why refusal) {
+func (d *dispatcher) rest(l *lane, why refusal) {
 	if l.rests() {
 		return
 	}
 	l.leaveRing()
-	now := r.o.Clock.Now()
+	now := d.o.Clock.Now()
 	if l.refusal == nil {
 		l.refusal = &lastRefusal{moved: now, pauses: newPauses(), timer: time.AfterFunc(longestPause, func() {
-			r.mu.Lock()
-			defer r.mu.Unlock()
+			d.mu.Lock()
+			defer d.mu.Unlock()
 			l.wake()
 		})}
 		l.queue.refused++
@@ -142,12 +142,12 @@ func (r *Runner) rest(l *lane, why refusal) {
 		return
 	}
 	l.refusal.until = now.Add(why.Wait)
-	r.awaitRate(l)
+	d.awaitRate(l)
 }
 
 // awaitRate sets the timer of a lane that rests until its rate has room.
-func (r *Runner) awaitRate(l *lane) {
-	wait := l.refusal.until.Sub(r.o.Clock.Now()) + rand.N(restJitter)
+func (d *dispatcher) awaitRate(l *lane) {
+	wait := l.refusal.until.Sub(d.o.Clock.Now()) + rand.N(restJitter)
 	l.refusal.timer.Reset(wait)
 }
 
@@ -162,11 +162,11 @@ func (q *queue) wakeOutdated(reports []slots.Report) {
 	}
 }
 
-// LimitsChanged lets all keys that are at a limit try again.
-func (r *Runner) LimitsChanged() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, q := range r.queues {
+// limitsChanged implements Runner.LimitsChanged.
+func (d *dispatcher) limitsChanged() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, q := range d.queues {
 		for _, l := range q.lanes {
 			l.wake()
 		}

@@ -40,24 +40,24 @@ func (a *averageSize) observe(size int) {
 	a.Store(old + (int64(size)-old)/averagedRuns) // A concurrent sample may be lost.
 }
 
-func (r *Runner) paceOf(name string) *pace {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if known, ok := r.paces.Get(name); ok {
+func (e *executor) paceOf(name string) *pace {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if known, ok := e.paces.Get(name); ok {
 		return known.(*pace)
 	}
-	p := &pace{window: r.o.Load.NewWindow()}
-	r.paces.Add(name, p)
+	p := &pace{window: e.o.Load.NewWindow()}
+	e.paces.Add(name, p)
 	return p
 }
 
 // awaitPace waits until another activity with a name may begin. The only error is that of ctx. Otherwise the caller calls
 // leave once, with false unless the activity has run and succeeded.
-func (r *Runner) awaitPace(ctx context.Context, name string) (leave func(succeeded bool), err error) {
-	p := r.paceOf(name)
+func (e *executor) awaitPace(ctx context.Context, name string) (leave func(succeeded bool), err error) {
+	p := e.paceOf(name)
 	var memory *budget.Permit
 	if expected := p.input.Load() + p.result.Load(); expected > largePayloads {
-		if memory, err = r.runBytes.Acquire(ctx, classOf(name), "", expected); err != nil {
+		if memory, err = e.runBytes.Acquire(ctx, classOf(name), "", expected); err != nil {
 			return nil, ctx.Err()
 		}
 	}
@@ -73,11 +73,11 @@ func (r *Runner) awaitPace(ctx context.Context, name string) (leave func(succeed
 }
 
 // runObserved is runFor, but tells the activity's pace its sizes, and applies checkRefused.
-func (r *Runner) runObserved(ctx context.Context, appID string, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
-	p := r.paceOf(req.GetName())
+func (e *executor) runObserved(ctx context.Context, appID string, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
+	p := e.paceOf(req.GetName())
 	p.input.observe(len(req.GetInput().GetValue()) + proto.Size(req.GetPropagatedHistory()))
-	run := r.o.Load.Watch()
-	res, err := r.runFor(ctx, appID, req)
+	run := e.o.Load.Watch()
+	res, err := e.runFor(ctx, appID, req)
 	if err != nil {
 		return nil, err
 	}

@@ -32,8 +32,8 @@ const (
 var errNoInput = errors.New("the history no longer has the activity")
 
 // stowInput counts the input of a task that begins to wait, or drops it if the budget is full. The caller holds mu.
-func (r *Runner) stowInput(s *start) {
-	if s.inputBytes > 0 || r.o.Reread == nil {
+func (d *dispatcher) stowInput(s *start) {
+	if s.inputBytes > 0 || d.o.Reread == nil {
 		return
 	}
 	size := len(s.task.Event.GetTaskScheduled().GetInput().GetValue()) + proto.Size(s.task.PropagatedHistory)
@@ -41,8 +41,8 @@ func (r *Runner) stowInput(s *start) {
 		return
 	}
 	s.inputBytes = int32(size)
-	if r.inputBytes+int64(size) <= r.maxInputBytes || s.missedSlot() {
-		r.inputBytes += int64(size)
+	if d.inputBytes+int64(size) <= d.maxInputBytes || s.missedSlot() {
+		d.inputBytes += int64(size)
 		return
 	}
 	bare := *s.task
@@ -58,29 +58,29 @@ func (r *Runner) stowInput(s *start) {
 func (s *start) missedSlot() bool { return s.tries != nil && s.tries.rereadInSlot }
 
 // uncountInput reverses stowInput for a task that has kept its input. The caller holds mu.
-func (r *Runner) uncountInput(s *start) {
+func (d *dispatcher) uncountInput(s *start) {
 	if !s.lacksInput {
-		r.inputBytes -= int64(s.inputBytes)
+		d.inputBytes -= int64(s.inputBytes)
 		s.inputBytes = 0
 	}
 }
 
 // restoreInput gives a task the input that stowInput has dropped. It runs on the task's goroutine.
-func (r *Runner) restoreInput(ctx context.Context, s *start, inSlot bool) error {
+func (d *dispatcher) restoreInput(ctx context.Context, s *start, inSlot bool) error {
 	if !s.lacksInput {
 		return nil
 	}
-	permit, err := r.transfers.Acquire(ctx, classOf(s.task.name()), s.group.id, transferOverhead+int64(s.inputBytes))
+	permit, err := d.transfers.Acquire(ctx, classOf(s.task.name()), s.group.id, transferOverhead+int64(s.inputBytes))
 	if err != nil {
 		return err
 	}
 	defer permit.Release()
-	read, err := r.o.Reread(ctx, s.group.id, s.executionID, s.taskID)
+	read, err := d.o.Reread(ctx, s.group.id, s.executionID, s.taskID)
 	if err != nil {
 		return fmt.Errorf("read the input of the activity: %w", err)
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	read = cmp.Or(s.kept, read)
 	if read == nil {
 		return errNoInput
@@ -95,12 +95,11 @@ func (r *Runner) restoreInput(ctx context.Context, s *start, inSlot bool) error 
 	return nil
 }
 
-// KeepInputs must be called before the history of an instance is deleted, because its unawaited tasks may still run. They
-// keep their inputs in memory from then on. read is like Options.Reread, but must not block. Its error is returned.
-func (r *Runner) KeepInputs(instanceID string, read func(executionID string, taskID int32) (*protos.ActivityInvocation, error)) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	g := r.instances[instanceID]
+// keepInputs implements Runner.KeepInputs.
+func (d *dispatcher) keepInputs(instanceID string, read func(executionID string, taskID int32) (*protos.ActivityInvocation, error)) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	g := d.instances[instanceID]
 	if g == nil {
 		return nil
 	}
@@ -118,24 +117,11 @@ func (r *Runner) KeepInputs(instanceID string, read func(executionID string, tas
 	return nil
 }
 
-// deliverOnce makes one attempt to deliver a result of the activity with a name. A delivery makes several copies of it.
-func (r *Runner) deliverOnce(ctx context.Context, k key, name string, result *protos.HistoryEvent) error {
-	permit, err := r.transfers.Acquire(ctx, classOf(name), k.instanceID, transferOverhead+int64(proto.Size(result)))
-	if err != nil {
-		return err
-	}
-	defer permit.Release()
-	return r.o.Deliver(ctx, k.appID, k.instanceID, k.executionID, proto.CloneOf(result))
-}
-
 func classOf(activity string) budget.Class { return budget.Class{Name: activity} }
 
 // awaitTransfers waits until the waiting transfers of an activity have begun. It returns false once ctx has ended.
-func (r *Runner) awaitTransfers(ctx context.Context, activity string) bool {
-	permit, err := r.transfers.Acquire(ctx, classOf(activity), "", 1)
+func (d *dispatcher) awaitTransfers(ctx context.Context, activity string) bool {
+	permit, err := d.transfers.Acquire(ctx, classOf(activity), "", 1)
 	permit.Release()
 	return err == nil
 }
-
-// WaitingForMemory counts the transfers and the requests for slots that wait for their budgets.
-func (r *Runner) WaitingForMemory() int { return r.transfers.AllWaiting() + r.runBytes.AllWaiting() }

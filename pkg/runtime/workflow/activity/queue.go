@@ -42,8 +42,8 @@ type queue struct {
 	refused, headroom int
 }
 
-func (r *Runner) queueKeyOf(t *Task) queueKey {
-	return queueKey{cmp.Or(t.Event.GetRouter().GetTargetAppID(), r.o.AppID), t.name()}
+func (d *dispatcher) queueKeyOf(t *Task) queueKey {
+	return queueKey{cmp.Or(t.Event.GetRouter().GetTargetAppID(), d.o.AppID), t.name()}
 }
 
 func (t *Task) name() string { return t.Event.GetTaskScheduled().GetName() }
@@ -53,34 +53,34 @@ func (t *Task) encode() ([]byte, error) {
 }
 
 // enqueue makes a task wait for a slot, or for the end of a suspension. The caller holds mu, and the Runner is open.
-func (r *Runner) enqueue(s *start) {
-	r.watchEnded(s)
+func (d *dispatcher) enqueue(s *start) {
+	d.watchEnded(s)
 	if s.group.suspended {
-		r.hold(s)
+		d.hold(s)
 		return
 	}
-	target := r.queueKeyOf(s.task)
-	q := r.queues[target]
+	target := d.queueKeyOf(s.task)
+	q := d.queues[target]
 	if q == nil {
-		ctx, cancel := context.WithCancel(r.life)
+		ctx, cancel := context.WithCancel(d.life)
 		q = &queue{
-			queueKey: target, lanes: make(map[string]*lane), feeders: make(map[placementclient.Host]*feeder), cancel: cancel, moved: r.o.Clock.Now(),
+			queueKey: target, lanes: make(map[string]*lane), feeders: make(map[placementclient.Host]*feeder), cancel: cancel, moved: d.o.Clock.Now(),
 			headroom: math.MaxInt,
 		}
-		if r.isShared(target) {
+		if d.isShared(target) {
 			q.headroom = 0
 		}
-		r.queues[target] = q
-		r.working.Go(func() { r.followReplicas(ctx, q) })
-		r.working.Go(func() { r.followHeadroom(ctx, q) })
+		d.queues[target] = q
+		d.working.Go(func() { d.followReplicas(ctx, q) })
+		d.working.Go(func() { d.followHeadroom(ctx, q) })
 	}
 	s.lane = q.lane(s.task.Key)
-	r.stowInput(s)
+	d.stowInput(s)
 	// The bytes need a quarter of the memory of the messages. A task that cannot be encoded stays as it is.
 	if encoded, err := s.task.encode(); err == nil {
 		s.encoded, s.task = encoded, nil
 	}
-	r.countWaiting(s, 1)
+	d.countWaiting(s, 1)
 	if t := s.tries; t != nil && (t.failures > 0 || s.missedSlot()) {
 		t.sent = time.Time{}
 		s.place = s.lane.starts.PushFront(s) // it has had its turn before
@@ -93,21 +93,21 @@ func (r *Runner) enqueue(s *start) {
 }
 
 // dequeue takes a task out of its queue, and ends the queue after the last one. The caller holds mu.
-func (r *Runner) dequeue(s *start) {
+func (d *dispatcher) dequeue(s *start) {
 	q := s.lane.queue
-	r.countWaiting(s, -1)
+	d.countWaiting(s, -1)
 	s.lane.remove(s.place)
 	s.lane, s.place = nil, nil
 	if len(q.lanes) == 0 {
 		q.cancel()
-		delete(r.queues, q.queueKey)
+		delete(d.queues, q.queueKey)
 	}
 }
 
 // takeOut is dequeue for a task that is still wanted. The caller holds mu.
-func (r *Runner) takeOut(s *start) {
+func (d *dispatcher) takeOut(s *start) {
 	key := s.lane.key
-	r.dequeue(s)
+	d.dequeue(s)
 	if s.task == nil {
 		var decoded protos.ActivityInvocation
 		_ = proto.Unmarshal(s.encoded, &decoded) // enqueue has encoded it
@@ -120,36 +120,36 @@ func (r *Runner) takeOut(s *start) {
 }
 
 // sendOldest starts the oldest task of a lane in a slot, and reports whether there was one. The caller holds mu.
-func (r *Runner) sendOldest(l *lane, to *slot) bool {
+func (d *dispatcher) sendOldest(l *lane, to *slot) bool {
 	q, oldest := l.queue, l.starts.Front()
-	if oldest == nil || r.life.Err() != nil {
+	if oldest == nil || d.life.Err() != nil {
 		return false
 	}
 	s := oldest.Value.(*start)
-	if !r.o.Placement.Owns(reservedactor.Type(r.o.Namespace, r.o.AppID, reservedactor.Workflow), s.group.id) {
+	if !d.o.Placement.Owns(reservedactor.Type(d.o.Namespace, d.o.AppID, reservedactor.Workflow), s.group.id) {
 		// After a pause of this sidecar, the next owner may have run the task already. Moved will follow.
 		l.starts.MoveToBack(oldest)
 		return false
 	}
-	r.takeOut(s)
-	q.moved = r.o.Clock.Now()
+	d.takeOut(s)
+	q.moved = d.o.Clock.Now()
 	if l.refusal != nil {
 		l.refusal.moved = q.moved
 		l.refusal.pauses.Reset()
 	}
 	if to.feeder != nil {
-		r.sent[to.feeder.route]++
+		d.sent[to.feeder.route]++
 		q.signal()
 	}
-	r.spawn(s, to)
+	d.spawn(s, to)
 	return true
 }
 
 // vacate notes the end of an attempt in a slot, which may be nil. hasRun says that it has freed a slot of its key.
-func (r *Runner) vacate(t *Task, used *slot, hasRun bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if l := r.laneFor(t); hasRun && l != nil && l.rests() && l.refusal.Limit.Period == 0 {
+func (d *dispatcher) vacate(t *Task, used *slot, hasRun bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if l := d.laneFor(t); hasRun && l != nil && l.rests() && l.refusal.Limit.Period == 0 {
 		l.refusal.pauses.Reset() // the next try may reach the scheduler before the release
 		l.wake()
 	}
@@ -157,11 +157,11 @@ func (r *Runner) vacate(t *Task, used *slot, hasRun bool) {
 		return
 	}
 	way := used.feeder.route
-	r.sent[way]--
-	if r.sent[way] == 0 {
-		delete(r.sent, way)
+	d.sent[way]--
+	if d.sent[way] == 0 {
+		delete(d.sent, way)
 	}
-	if q := r.queues[way.queueKey]; q != nil {
+	if q := d.queues[way.queueKey]; q != nil {
 		q.signal()
 	}
 }
@@ -174,19 +174,19 @@ func (q *queue) signal() {
 }
 
 // followReplicas keeps a feeder for each replica of a queue's app, until the queue ends.
-func (r *Runner) followReplicas(ctx context.Context, q *queue) {
-	actorType := Type(r.o.Namespace, q.appID)
+func (d *dispatcher) followReplicas(ctx context.Context, q *queue) {
+	actorType := Type(d.o.Namespace, q.appID)
 	pauses := backoff.Doubling{First: firstPause, Longest: replicaPoll}
 	for ctx.Err() == nil {
 		// Lookup also wakes an app that has no replica.
-		placed, err := r.o.Placement.Lookup(ctx, actorType, slotActor)
+		placed, err := d.o.Placement.Lookup(ctx, actorType, slotActor)
 		var replicas []placementclient.Host
 		if err == nil {
-			replicas, err = r.o.Placement.Hosts(ctx, actorType)
+			replicas, err = d.o.Placement.Hosts(ctx, actorType)
 			replicas = append(replicas, placed)
 		}
-		if instanceID, err := r.setReplicas(ctx, q, replicas, err); err != nil {
-			r.warn(instanceID, q.queueKey, err)
+		if instanceID, err := d.setReplicas(ctx, q, replicas, err); err != nil {
+			d.warn(instanceID, q.queueKey, err)
 		}
 		_ = pauses.Wait(ctx) // the loop checks ctx
 	}
@@ -194,26 +194,29 @@ func (r *Runner) followReplicas(ctx context.Context, q *queue) {
 
 // setReplicas starts and ends feeders, unless the lookup has failed. If the log is to say why the queue cannot move, it
 // returns that error and the instance of a task.
-func (r *Runner) setReplicas(ctx context.Context, q *queue, replicas []placementclient.Host, lookupErr error) (instanceID string, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (d *dispatcher) setReplicas(ctx context.Context, q *queue, replicas []placementclient.Host, lookupErr error) (instanceID string, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	if ctx.Err() != nil {
 		return "", nil // the queue has ended
 	}
-	for _, replica := range replicas {
-		if q.feeders[replica] == nil {
+	for _, at := range replicas {
+		if q.feeders[at] == nil {
 			ctx, cancel := context.WithCancel(ctx)
-			f := &feeder{route: route{q.queueKey, replica}, queue: q, cancel: cancel, changed: make(chan struct{}, 1)}
-			q.feeders[replica] = f
-			r.working.Go(func() { r.feed(ctx, f) })
+			f := &feeder{
+				route: route{q.queueKey, at}, replica: d.replicaAt(at, Type(d.o.Namespace, q.appID)),
+				queue: q, cancel: cancel, changed: make(chan struct{}, 1),
+			}
+			q.feeders[at] = f
+			d.working.Go(func() { d.feed(ctx, f) })
 		}
 	}
 	var feederErr error
 	reachable := false
-	for replica, f := range q.feeders {
-		if lookupErr == nil && !slices.Contains(replicas, replica) {
+	for at, f := range q.feeders {
+		if lookupErr == nil && !slices.Contains(replicas, at) {
 			f.cancel()
-			delete(q.feeders, replica)
+			delete(q.feeders, at)
 			q.signal()
 			continue
 		}

@@ -63,24 +63,21 @@ type entrance struct {
 	// mayDecline says that the task's owner can queue it, and hasKey that it knows keys.
 	mayDecline, hasKey bool
 	key                string
+	// onlyJoins says that the task is withdrawn: the call may wait for an existing run, but must not begin one.
+	onlyJoins bool
 }
 
-func (a entrance) withKey(key string) entrance {
-	a.key, a.hasKey = key, true
-	return a
-}
-
-func (r *Runner) hashed(name string) bool { return r.o.Hashed != nil && r.o.Hashed(name) }
+func (e *executor) hashed(name string) bool { return e.o.Hashed != nil && e.o.Hashed(name) }
 
 // takeSlot waits for the pace of an activity, and then for Options.Reserve, whose slots other activities may need.
-func (r *Runner) takeSlot(ctx context.Context, name string) (taken share, err error) {
-	if taken.leavePace, err = r.awaitPace(ctx, name); err != nil {
+func (e *executor) takeSlot(ctx context.Context, name string) (taken share, err error) {
+	if taken.leavePace, err = e.awaitPace(ctx, name); err != nil {
 		return share{}, err
 	}
 	claim := slots.ClaimOf(ctx)
 	taken.permits = new(slots.Share)
 	claim.Share = taken.permits
-	release, err := r.o.Reserve(slots.WithClaim(ctx, &claim), name)
+	release, err := e.o.Reserve(slots.WithClaim(ctx, &claim), name)
 	if err != nil {
 		taken.leavePace(false)
 		return share{}, err
@@ -92,42 +89,42 @@ func (r *Runner) takeSlot(ctx context.Context, name string) (taken share, err er
 // reserve waits for a free slot, and keeps it for keepReserved. It responds with yes, with yesForKey if the owner knows
 // keys and must call reserveKey next, and with "" if the owner is to send its task without a reservation: that task is
 // hashed, or will be denied.
-func (r *Runner) reserve(ctx context.Context, t ticket, knowsKeys bool) (response string, _ error) {
+func (e *executor) reserve(ctx context.Context, t ticket, knowsKeys bool) (response string, _ error) {
 	if len(t.id) > maxSlotID {
 		return "", fmt.Errorf("%w: the header %s has more than %d bytes", host.ErrInvalid, slotHeader, maxSlotID)
 	}
-	if r.o.Reserve == nil || r.hashed(t.name) || !r.o.Access.NamesActivity(t.appID, t.name) {
+	if e.o.Reserve == nil || e.hashed(t.name) || !e.o.Access.NamesActivity(t.appID, t.name) {
 		return "", nil
 	}
-	taken, err := r.takeSlot(ctx, t.name)
+	taken, err := e.takeSlot(ctx, t.name)
 	if err != nil {
 		return "", err
 	}
 	response = yes
-	if knowsKeys && r.hasKeyLimits(t.name) {
+	if knowsKeys && e.hasKeyLimits(t.name) {
 		response = yesForKey
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	switch {
 	case ctx.Err() != nil: // the owner has given up
 		taken.waive()
 		return "", ctx.Err()
-	case r.reserved[t] != nil: // it has repeated the call
+	case e.reserved[t] != nil: // it has repeated the call
 		taken.waive()
 	default:
-		r.reserved[t] = &reservation{taken, time.AfterFunc(keepReserved, func() { r.claim(t).waive() })}
+		e.reserved[t] = &reservation{taken, time.AfterFunc(keepReserved, func() { e.claim(t).waive() })}
 	}
 	return response, nil
 }
 
 // claim takes the reservation of a ticket, if there is one. The caller must pass the result to execute, or waive it.
-func (r *Runner) claim(t ticket) entrance {
+func (e *executor) claim(t ticket) entrance {
 	entry := entrance{mayDecline: t.id != ""}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if kept := r.reserved[t]; kept != nil {
-		delete(r.reserved, t)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if kept := e.reserved[t]; kept != nil {
+		delete(e.reserved, t)
 		kept.expiry.Stop()
 		entry.share = kept.share
 	}
@@ -136,10 +133,10 @@ func (r *Runner) claim(t ticket) entrance {
 
 // runInSlot gives a worker an activity once that has a slot. The error is errNoSlot if none has become free in time, or
 // if its key is at a limit.
-func (r *Runner) runInSlot(ctx context.Context, appID string, entry entrance, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
-	if r.o.Reserve != nil {
+func (e *executor) runInSlot(ctx context.Context, appID string, entry entrance, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
+	if e.o.Reserve != nil {
 		claim := slots.ClaimOf(ctx)
-		err := r.enterSlot(claim.Wait, req.GetName(), &entry)
+		err := e.enterSlot(claim.Wait, req.GetName(), &entry)
 		defer func() { entry.waive() }()
 		if err != nil {
 			return nil, err
@@ -147,21 +144,21 @@ func (r *Runner) runInSlot(ctx context.Context, appID string, entry entrance, re
 		claim.Share = entry.permits
 		ctx = workers.Admitted(slots.WithClaim(ctx, &claim))
 	}
-	r.executing.Add(1)
-	defer r.executing.Add(-1)
-	res, err := r.runObserved(ctx, appID, req)
+	e.executing.Add(1)
+	defer e.executing.Add(-1)
+	res, err := e.runObserved(ctx, appID, req)
 	entry.succeeded = err == nil && res.GetFailureDetails() == nil
 	return res, err
 }
 
 // enterSlot waits for a slot, unless the task has reserved one, and then admits its key.
-func (r *Runner) enterSlot(ctx context.Context, name string, entry *entrance) (err error) {
+func (e *executor) enterSlot(ctx context.Context, name string, entry *entrance) (err error) {
 	if entry.release == nil {
-		if entry.share, err = r.awaitSlot(ctx, name, entry.mayDecline); err != nil {
+		if entry.share, err = e.awaitSlot(ctx, name, entry.mayDecline); err != nil {
 			return err
 		}
 	}
-	err = r.admitKey(ctx, name, entry)
+	err = e.admitKey(ctx, name, entry)
 	withdrawn := errors.Is(context.Cause(ctx), errNoSlot)
 	if err != nil && withdrawn {
 		return errNoSlot
@@ -170,9 +167,9 @@ func (r *Runner) enterSlot(ctx context.Context, name string, entry *entrance) (e
 }
 
 // admitKey takes the permits of a task's key, unless its reservation has them.
-func (r *Runner) admitKey(ctx context.Context, name string, entry *entrance) error {
+func (e *executor) admitKey(ctx context.Context, name string, entry *entrance) error {
 	if entry.hasKey && !entry.keyAdmitted {
-		ofKey, refused, err := r.tryKey(ctx, name, entry.key)
+		ofKey, refused, err := e.tryKey(ctx, name, entry.key)
 		if err != nil {
 			return err
 		}
@@ -184,19 +181,19 @@ func (r *Runner) admitKey(ctx context.Context, name string, entry *entrance) err
 	return nil
 }
 
-func (r *Runner) awaitSlot(ctx context.Context, name string, mayDecline bool) (share, error) {
-	if mayDecline && !r.hashed(name) {
+func (e *executor) awaitSlot(ctx context.Context, name string, mayDecline bool) (share, error) {
+	if mayDecline && !e.hashed(name) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, patience, errNoSlot)
 		defer cancel()
 	}
-	waiting := &r.admitting
-	if r.isShared(queueKey{r.o.AppID, name}) {
-		waiting = &r.throttled
+	waiting := &e.admitting
+	if e.isShared(queueKey{e.o.AppID, name}) {
+		waiting = &e.throttled
 	}
 	waiting.Add(1)
 	defer waiting.Add(-1)
-	taken, err := r.takeSlot(ctx, name)
+	taken, err := e.takeSlot(ctx, name)
 	// A replica that is being stopped has no worker, but stays in the tables until its running activities have ended.
 	declines := errors.Is(context.Cause(ctx), errNoSlot) || mayDecline && errors.Is(err, workers.ErrNoWorker)
 	if err != nil && declines {

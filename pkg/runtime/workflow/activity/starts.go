@@ -43,7 +43,7 @@ type start struct {
 	released, forgotten bool
 	// held says that it is in group.held.
 	held bool
-	// inputBytes is the size of the input that counts for Runner.inputBytes, or that it lacks. See stowInput.
+	// inputBytes is the size of the input that counts for dispatcher.inputBytes, or that it lacks. See stowInput.
 	inputBytes int32
 	lacksInput bool
 	// kept is nil while the history has its input. See KeepInputs.
@@ -97,8 +97,8 @@ func (s *start) compare(k key) int {
 func (s *start) hasGoroutine() bool { return s.tries != nil && s.tries.cancel != nil }
 
 // startOf returns the start of a task of this app, or nil. The caller holds mu.
-func (r *Runner) startOf(k key) *start {
-	if g := r.instances[k.instanceID]; g != nil {
+func (d *dispatcher) startOf(k key) *start {
+	if g := d.instances[k.instanceID]; g != nil {
 		if i, found := slices.BinarySearchFunc(g.starts, k, (*start).compare); found {
 			return g.starts[i]
 		}
@@ -107,102 +107,101 @@ func (r *Runner) startOf(k key) *start {
 }
 
 // targetOf returns the app and the name of a start. The caller holds mu.
-func (r *Runner) targetOf(s *start) queueKey {
+func (d *dispatcher) targetOf(s *start) queueKey {
 	if s.lane != nil {
 		return s.lane.queue.queueKey
 	}
-	return r.queueKeyOf(s.task)
+	return d.queueKeyOf(s.task)
 }
 
-// Start makes an activity run until there is a result for Options.Deliver, unless it runs already. It does not wait.
-// An activity that can never run, because it is denied or too large, gets a TaskFailed.
-func (r *Runner) Start(t Task) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.life.Err() != nil {
+// add implements Runner.Start.
+func (d *dispatcher) add(t Task) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.life.Err() != nil {
 		return
 	}
-	g := r.instances[t.InstanceID]
+	g := d.instances[t.InstanceID]
 	if g == nil {
 		g = &group{id: t.InstanceID}
-		r.instances[g.id] = g
+		d.instances[g.id] = g
 	}
-	r.setSuspended(g, t.Suspended)
-	k := t.key(r.o.AppID)
+	d.suspendGroup(g, t.Suspended)
+	k := t.key(d.o.AppID)
 	i, found := slices.BinarySearchFunc(g.starts, k, (*start).compare)
 	if found {
 		g.starts[i].released = false
 		g.starts[i].end = nil // A restore of the store can undo an end.
-		delete(r.ended, g.starts[i])
+		delete(d.ended, g.starts[i])
 		return
 	}
 	t.Key = boundedKey(t.Key)
 	s := &start{
-		group: g, executionID: k.executionID, generation: k.generation, taskID: k.taskID, recovered: t.Recovered, since: r.o.Clock.Now(), task: &t,
+		group: g, executionID: k.executionID, generation: k.generation, taskID: k.taskID, recovered: t.Recovered, since: d.o.Clock.Now(), task: &t,
 	}
 	g.starts = slices.Insert(g.starts, i, s)
 	// A recovered task may be running, so it is looked for even during a suspension.
 	heldBack := g.suspended && !s.recovered
 	if heldBack || len(g.starts)-len(g.held) > maxActive {
-		r.hold(s)
+		d.hold(s)
 		return
 	}
-	r.activate(s)
+	d.activate(s)
 }
 
 // hold makes a task wait in its group. It has no goroutine, and is in no queue. The caller holds mu.
-func (r *Runner) hold(s *start) {
+func (d *dispatcher) hold(s *start) {
 	if s.tries != nil {
 		s.recovered = s.tries.mayRun
 		s.tries = nil
 	}
-	r.stowInput(s)
+	d.stowInput(s)
 	s.held = true
-	s.since = r.o.Clock.Now()
+	s.since = d.o.Clock.Now()
 	s.group.held = append(s.group.held, s)
-	r.countWaiting(s, 1)
+	d.countWaiting(s, 1)
 }
 
 // activateHeld activates as many held tasks as a group may have. The caller holds mu.
-func (r *Runner) activateHeld(g *group) {
+func (d *dispatcher) activateHeld(g *group) {
 	for !g.suspended && len(g.held) > 0 && len(g.starts)-len(g.held) < maxActive {
 		next := g.held[0]
 		g.held[0] = nil
 		g.held = g.held[1:]
-		r.countWaiting(next, -1)
+		d.countWaiting(next, -1)
 		next.held = false
-		r.activate(next)
+		d.activate(next)
 	}
 }
 
 // activate tries a task at once, unless older ones wait for a slot or for the store. The caller holds mu.
-func (r *Runner) activate(s *start) {
-	othersWait := r.queues[r.queueKeyOf(s.task)] != nil || r.transfers.Waiting(classOf(s.task.name())) > 0
+func (d *dispatcher) activate(s *start) {
+	othersWait := d.queues[d.queueKeyOf(s.task)] != nil || d.transfers.Waiting(classOf(s.task.name())) > 0
 	if !s.recovered && (othersWait || s.lacksInput) {
-		if _, err := r.actorOf(s.task); err == nil {
-			r.enqueue(s)
+		if _, err := d.actorOf(s.task); err == nil {
+			d.enqueue(s)
 			return
 		}
 	}
-	r.spawn(s, nil)
+	d.spawn(s, nil)
 }
 
 // spawn gives a task its goroutine. offered may be nil. The caller holds mu.
-func (r *Runner) spawn(s *start, offered *slot) {
-	if r.life.Err() != nil {
+func (d *dispatcher) spawn(s *start, offered *slot) {
+	if d.life.Err() != nil {
 		return
 	}
-	r.uncountInput(s)
+	d.uncountInput(s)
 	if s.tries == nil {
 		s.tries = &tries{pauses: newPauses(), mayRun: s.recovered}
 	}
-	ctx, cancel := context.WithCancel(r.life)
+	ctx, cancel := context.WithCancel(d.life)
 	s.tries.cancel = cancel
 	s.group.running++
-	r.running++
-	r.working.Go(func() {
+	d.running++
+	d.working.Go(func() {
 		goroutine.GrowStack()
-		r.runUntilDelivered(ctx, s, offered)
+		d.runUntilDelivered(ctx, s, offered)
 	})
 }
 
@@ -212,45 +211,45 @@ func newPauses() backoff.Doubling {
 
 // countWaiting notes that a start begins or ends to wait without a goroutine. One that waits for the end of a
 // suspension does not count. The caller holds mu.
-func (r *Runner) countWaiting(s *start, change int) {
+func (d *dispatcher) countWaiting(s *start, change int) {
 	if s.held && s.group.suspended {
 		return
 	}
-	target := r.targetOf(s)
-	r.waiting[target] += change
-	if r.waiting[target] == 0 {
-		delete(r.waiting, target)
+	target := d.targetOf(s)
+	d.waiting[target] += change
+	if d.waiting[target] == 0 {
+		delete(d.waiting, target)
 	}
 }
 
 // forget removes a start, and activates a held one in its place. The caller holds mu.
-func (r *Runner) forget(s *start) {
+func (d *dispatcher) forget(s *start) {
 	if s.forgotten {
 		return
 	}
 	g := s.group
-	r.giveUp(s)
-	i, _ := slices.BinarySearchFunc(g.starts, s.key(r.o.AppID), (*start).compare)
+	d.giveUp(s)
+	i, _ := slices.BinarySearchFunc(g.starts, s.key(d.o.AppID), (*start).compare)
 	g.starts = slices.Delete(g.starts, i, i+1)
 	if s.held {
 		g.held = slices.DeleteFunc(g.held, func(other *start) bool { return other == s })
 	}
-	r.activateHeld(g)
+	d.activateHeld(g)
 	if len(g.starts) == 0 {
-		delete(r.instances, g.id)
+		delete(d.instances, g.id)
 	}
 }
 
 // giveUp takes a start out of its queue, or ends its goroutine. The caller holds mu, and removes it from its group.
-func (r *Runner) giveUp(s *start) {
+func (d *dispatcher) giveUp(s *start) {
 	s.forgotten = true
-	r.uncountInput(s)
-	delete(r.ended, s)
+	d.uncountInput(s)
+	delete(d.ended, s)
 	if s.held {
-		r.countWaiting(s, -1)
+		d.countWaiting(s, -1)
 	}
 	if s.lane != nil {
-		r.dequeue(s)
+		d.dequeue(s)
 	}
 	if s.hasGoroutine() {
 		s.tries.cancel()
@@ -258,94 +257,92 @@ func (r *Runner) giveUp(s *start) {
 }
 
 // prune gives up the tasks of a group, or only those without a goroutine. The caller holds mu.
-func (r *Runner) prune(g *group, all bool) {
+func (d *dispatcher) prune(g *group, all bool) {
 	g.held = nil
 	g.starts = slices.DeleteFunc(g.starts, func(s *start) bool {
 		if all || !s.hasGoroutine() {
-			r.giveUp(s)
+			d.giveUp(s)
 		}
 		return s.forgotten
 	})
 	if len(g.starts) == 0 {
-		delete(r.instances, g.id)
+		delete(d.instances, g.id)
 	}
 }
 
-// Moved says that this sidecar no longer owns some instances. Their activities are not started or repeated from here,
-// until Start names them again. Those that run go on, and their results are delivered. gone must not block.
-func (r *Runner) Moved(gone func(instanceID string) bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for id, g := range r.instances {
+// moved implements Runner.Moved.
+func (d *dispatcher) moved(gone func(instanceID string) bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for id, g := range d.instances {
 		if !gone(id) {
 			continue
 		}
-		r.prune(g, false)
+		d.prune(g, false)
 		for _, s := range g.starts {
 			wasWithdrawn := s.mustNotStart()
 			s.released = true
 			// The next owner could not cancel a task that waits at a replica for this sidecar's call.
 			if !wasWithdrawn && !s.tries.sent.IsZero() {
-				r.withdraw(s)
+				d.withdraw(s)
 			}
 		}
 	}
 }
 
-// Cancel gives up the activities of an instance that was terminated or purged. Those that no worker has yet do not run.
-func (r *Runner) Cancel(instanceID string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if g := r.instances[instanceID]; g != nil {
-		r.prune(g, true)
+// cancel implements Runner.Cancel.
+func (d *dispatcher) cancel(instanceID string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if g := d.instances[instanceID]; g != nil {
+		d.prune(g, true)
 	}
 }
 
-// CancelAll is Cancel for all instances.
-func (r *Runner) CancelAll() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, g := range r.instances {
-		r.prune(g, true)
+// cancelAll implements Runner.CancelAll.
+func (d *dispatcher) cancelAll() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, g := range d.instances {
+		d.prune(g, true)
 	}
 }
 
-// Settled says that an instance has the result of a task. If the task is queued or held, the result is that of a run
-// which a former owner has started, and the task does not run again.
-func (r *Runner) Settled(instanceID, executionID string, generation uint64, taskID int32) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if s := r.startOf(key{r.o.AppID, instanceID, executionID, generation, taskID}); s != nil && !s.hasGoroutine() {
-		r.forget(s)
+// settled implements Runner.Settled.
+func (d *dispatcher) settled(instanceID, executionID string, generation uint64, taskID int32) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if s := d.startOf(key{d.o.AppID, instanceID, executionID, generation, taskID}); s != nil && !s.hasGoroutine() {
+		d.forget(s)
 	}
 }
 
-// OnlyQueued reports whether an instance has unfinished activities, and all of them are Status.Queued.
-func (r *Runner) OnlyQueued(instanceID string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	g := r.instances[instanceID]
+// onlyQueued implements Runner.OnlyQueued.
+func (d *dispatcher) onlyQueued(instanceID string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	g := d.instances[instanceID]
 	return g != nil && g.running == 0
 }
 
-// Unfinished describes the started activities of an instance, in the order of their numbers.
-func (r *Runner) Unfinished(instanceID string) []Status {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	g := r.instances[instanceID]
+// unfinished implements Runner.Unfinished.
+func (d *dispatcher) unfinished(instanceID string) []Status {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	g := d.instances[instanceID]
 	if g == nil {
 		return nil
 	}
 	all := make([]Status, len(g.starts))
 	for i, s := range g.starts {
-		all[i] = r.statusOf(s)
+		all[i] = d.statusOf(s)
 	}
 	return all
 }
 
 // statusOf describes a start. The caller holds mu.
-func (r *Runner) statusOf(s *start) Status {
-	status := Status{TaskID: s.taskID, AppID: r.targetOf(s).appID, Queued: !s.hasGoroutine(), Since: s.since}
+func (d *dispatcher) statusOf(s *start) Status {
+	status := Status{TaskID: s.taskID, AppID: d.targetOf(s).appID, Queued: !s.hasGoroutine(), Since: s.since}
 	if t := s.tries; t != nil {
 		status.Failures, status.Err = t.failures, t.err
 		if !t.sent.IsZero() {
@@ -356,7 +353,7 @@ func (r *Runner) statusOf(s *start) Status {
 		status.Failures += s.lane.queue.failures
 		status.Err = s.lane.queue.err
 	}
-	if l := r.laneOf(s); l != nil && l.rests() {
+	if l := d.laneOf(s); l != nil && l.rests() {
 		status.KeyLimit = l.refusal.Limit
 	}
 	return status

@@ -1,50 +1,40 @@
 package activity
 
-import (
-	"context"
-	"fmt"
-	"slices"
+import "slices"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
-)
-
-// errWithdrawn ends the wait of a task at a replica. It wraps ErrNoWorker, because that wait was no attempt.
-var errWithdrawn = fmt.Errorf("%w: %w", errNoSlot, workers.ErrNoWorker)
-
-// SetSuspended holds back the activities of an instance that no worker has, or releases them. Those that run go on, but
-// are not repeated during the suspension. It does not wait, and does nothing for an instance without activities.
-func (r *Runner) SetSuspended(instanceID string, suspended bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if g := r.instances[instanceID]; g != nil && r.life.Err() == nil {
-		r.setSuspended(g, suspended)
+// setSuspended implements Runner.SetSuspended.
+func (d *dispatcher) setSuspended(instanceID string, suspended bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if g := d.instances[instanceID]; g != nil && d.life.Err() == nil {
+		d.suspendGroup(g, suspended)
 	}
 }
 
-// setSuspended is SetSuspended for a caller that holds mu.
-func (r *Runner) setSuspended(g *group, suspended bool) {
+// suspendGroup begins or ends the suspension of an instance. The caller holds mu.
+func (d *dispatcher) suspendGroup(g *group, suspended bool) {
 	if g.suspended == suspended {
 		return
 	}
 	for _, s := range g.held {
-		r.countWaiting(s, -1)
+		d.countWaiting(s, -1)
 	}
 	g.suspended = suspended
 	for _, s := range g.held {
-		r.countWaiting(s, 1)
-		s.since = r.o.Clock.Now()
+		d.countWaiting(s, 1)
+		s.since = d.o.Clock.Now()
 	}
 	if !suspended {
-		slices.SortFunc(g.held, func(a, b *start) int { return a.compare(b.key(r.o.AppID)) })
-		r.activateHeld(g)
+		slices.SortFunc(g.held, func(a, b *start) int { return a.compare(b.key(d.o.AppID)) })
+		d.activateHeld(g)
 		return
 	}
 	for _, s := range g.starts {
 		if s.lane != nil {
-			r.takeOut(s)
-			r.hold(s)
+			d.takeOut(s)
+			d.hold(s)
 		} else if s.hasGoroutine() && !s.tries.sent.IsZero() {
-			r.withdraw(s)
+			d.withdraw(s)
 		}
 	}
 }
@@ -57,58 +47,28 @@ func (s *start) mustNotStart() bool {
 
 // withdraw makes the current attempt at a task end with errNoSlot, unless a worker has the task. It does not cancel the
 // attempt's call, which could lose a result that is on its way. The caller holds mu.
-func (r *Runner) withdraw(s *start) {
-	if r.life.Err() != nil {
+func (d *dispatcher) withdraw(s *start) {
+	if d.life.Err() != nil {
 		return
 	}
-	k, t := s.key(r.o.AppID), s.tries
-	to, sent := t.replica, t.sent
-	actor, _ := r.actorOf(s.task) // the attempt has checked it
+	k, t := s.key(d.o.AppID), s.tries
+	sent := t.sent
+	actor, _ := d.actorOf(s.task) // the attempt has checked the actor
+	to := d.replicaAt(t.replica, actor.Type)
 	// The request can overtake the task, so it is repeated until the replica knows the task.
 	done := func() bool {
-		r.mu.Lock()
+		d.mu.Lock()
 		obsolete := t.cancel == nil || !s.mustNotStart() || !t.sent.Equal(sent)
-		r.mu.Unlock()
-		if obsolete {
-			return true
-		}
-		if to.Local {
-			return r.stopWaiting(k)
-		}
-		ctx, cancel := context.WithTimeout(r.life, askTimeout)
-		defer cancel()
-		call := callOf(actor, k, findMethod, nil)
-		call.Request.Header.Set(withdrawHeader, yes)
-		response, err := r.o.Peers.CallAt(ctx, to, call)
-		return err == nil && string(response.Data) == yes
+		d.mu.Unlock()
+		return obsolete || to.withdraw(d.life, k)
 	}
-	r.working.Go(func() {
+	d.working.Go(func() {
 		pauses := newPauses()
-		for tries := 1; !done() && pauses.Wait(r.life) == nil; tries++ {
+		for tries := 1; !done() && pauses.Wait(d.life) == nil; tries++ {
 			if tries == warnAfter {
-				r.o.Log.Warn("an activity may start although its instance is suspended, has ended or has moved, because the replica that it was sent to does not confirm its withdrawal",
+				d.o.Log.Warn("an activity may start although its instance is suspended, has ended or has moved, because the replica that it was sent to does not confirm its withdrawal",
 					"app", k.appID, "instance", k.instanceID, "task", k.taskID)
 			}
 		}
 	})
-}
-
-// awaitKnown waits for the run of a task, but never begins one. The error is errNoSlot if there is none.
-func (r *Runner) awaitKnown(ctx context.Context, k key) (*run, error) {
-	known := r.join(k)
-	if known == nil {
-		return nil, errNoSlot
-	}
-	return r.await(ctx, k, known)
-}
-
-// stopWaiting ends a run unless a worker has it, and reports whether this sidecar knows the task.
-func (r *Runner) stopWaiting(k key) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	known := r.runs[k]
-	if known != nil && known.stopWaiting != nil {
-		known.stopWaiting(errWithdrawn)
-	}
-	return known != nil
 }

@@ -11,13 +11,13 @@ import (
 )
 
 // runFor gives a worker the activity of an app's workflow. Under "dapr test", it records the call of another app.
-func (r *Runner) runFor(ctx context.Context, appID string, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
-	hooks := r.o.Hooks
-	if hooks == nil || appID == r.o.AppID {
-		return r.o.Workers.RunActivity(ctx, req)
+func (e *executor) runFor(ctx context.Context, appID string, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
+	hooks := e.o.Hooks
+	if hooks == nil || appID == e.o.AppID {
+		return e.o.Workers.RunActivity(ctx, req)
 	}
 	call := testhooks.Call{Time: hooks.Now(), From: appID, Workflow: req.GetWorkflowInstance().GetInstanceId(), Method: req.GetName()}
-	res, err := r.o.Workers.RunActivity(ctx, req)
+	res, err := e.o.Workers.RunActivity(ctx, req)
 	switch failure := res.GetFailureDetails(); {
 	case errors.Is(err, workers.ErrNoWorker): // that was no attempt
 		return res, err

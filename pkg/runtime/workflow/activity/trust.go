@@ -13,9 +13,9 @@ import (
 
 // admit returns an error if this sidecar must not run the activity of another one. The code
 // PermissionDenied says that it never will.
-func (r *Runner) admit(caller string, call *protos.ActivityInvocation) error {
-	history, err := r.o.Signer.Evidence(call.GetPropagatedHistory())
-	if err := r.o.Access.ActivityAfter(caller, call.GetHistoryEvent().GetTaskScheduled().GetName(), history); err != nil {
+func (e *executor) admit(caller string, call *protos.ActivityInvocation) error {
+	history, err := e.o.Signer.Evidence(call.GetPropagatedHistory())
+	if err := e.o.Access.ActivityAfter(caller, call.GetHistoryEvent().GetTaskScheduled().GetName(), history); err != nil {
 		return err
 	}
 	if errors.Is(err, signing.ErrTampered) {
@@ -26,18 +26,18 @@ func (r *Runner) admit(caller string, call *protos.ActivityInvocation) error {
 
 // attested returns resultOf with this sidecar's attestation. While the sidecar has no valid certificate
 // it waits, so that the activity need not run again. It fails only after Close.
-func (r *Runner) attested(t *Task, res *protos.ActivityResponse, reason error) (*protos.HistoryEvent, error) {
-	result, scheduled := r.resultOf(t, res, reason), t.Event.GetTaskScheduled()
+func (e *executor) attested(t *Task, res *protos.ActivityResponse, reason error) (*protos.HistoryEvent, error) {
+	result, scheduled := e.resultOf(t, res, reason), t.Event.GetTaskScheduled()
 	pauses := backoff.Doubling{First: firstPause, Longest: longestPause}
 	for first := true; ; first = false {
-		err := r.o.Signer.AttestActivity(t.InstanceID, scheduled.GetName(), scheduled.GetInput(), result)
+		err := e.o.Signer.AttestActivity(t.InstanceID, scheduled.GetName(), scheduled.GetInput(), result)
 		if err == nil {
 			return result, nil
 		}
 		if first {
-			r.o.Log.Warn("the result of an activity waits for a certificate", "instance", t.InstanceID, "activity", scheduled.GetName(), "error", err)
+			e.o.Log.Warn("the result of an activity waits for a certificate", "instance", t.InstanceID, "activity", scheduled.GetName(), "error", err)
 		}
-		if err := pauses.Wait(r.life); err != nil {
+		if err := pauses.Wait(e.life); err != nil {
 			return nil, err
 		}
 	}

@@ -1,0 +1,61 @@
+package activity
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"k8s.io/utils/lru"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
+)
+
+// executor runs activities on the workers of this sidecar, for the dispatcher of any sidecar. It also keeps each result
+// until the instance has it. It never calls a dispatcher.
+type executor struct {
+	*environment
+	// runBytes limits the expected inputs and results of running activities. See awaitPace.
+	runBytes *budget.Budget
+	// admitting counts the runs that wait for a slot, and executing those that have one. Runs that wait under a limit for
+	// all replicas count as throttled instead.
+	admitting, throttled, executing atomic.Int64
+
+	mu       sync.Mutex // also protects all runs and reservations
+	runs     map[key]*run
+	reserved map[ticket]*reservation
+	paces    *lru.Cache // of *pace, by the name of the activity
+}
+
+func newExecutor(env *environment) *executor {
+	runBytes := env.o.Load.Budget(runsDivisor, defaultRuns)
+	return &executor{
+		environment: env, runBytes: budget.New(runBytes, runBytes/nameShares),
+		runs: make(map[key]*run), reserved: make(map[ticket]*reservation), paces: lru.New(maxPaces),
+	}
+}
+
+// knows reports whether a task runs here, waits here for a slot, or has its result here.
+func (e *executor) knows(k key) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.runs[k] != nil
+}
+
+// eachUnfinished calls visit with the task and the activity name of each run without a result. It holds mu meanwhile.
+func (e *executor) eachUnfinished(visit func(k key, name string)) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for k, known := range e.runs {
+		select {
+		case <-known.done:
+		default:
+			visit(k, known.name)
+		}
+	}
+}
+
+// busy implements Runner.Busy.
+func (e *executor) busy() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return len(e.runs) > 0
+}

@@ -1,0 +1,94 @@
+package activity
+
+import (
+	"context"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
+)
+
+const (
+	// keepResult is how long a result is offered to an instance that does not take it.
+	keepResult = time.Hour
+	// linger is how long a result stays after another sidecar has taken it. That one may have read the history before,
+	// and be about to ask for the task.
+	linger = 10 * time.Second
+)
+
+// keep returns a finished run with a result from elsewhere, which the caller must leave.
+func (e *executor) keep(k key, result *protos.HistoryEvent) *run {
+	kept := &run{users: 1, done: make(chan struct{}), result: result}
+	close(kept.done)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.runs[k] == nil {
+		e.runs[k] = kept
+	}
+	return kept
+}
+
+// resultOf returns the event for a worker's response, or for the reason why there can be none.
+func (e *executor) resultOf(t *Task, res *protos.ActivityResponse, reason error) *protos.HistoryEvent {
+	id, execution, failure := t.Event.GetEventId(), t.Event.GetTaskScheduled().GetTaskExecutionId(), res.GetFailureDetails()
+	if reason != nil {
+		failure = &protos.TaskFailureDetails{ErrorType: "ActivityRefused", ErrorMessage: status.Convert(reason).Message(), IsNonRetriable: true}
+	}
+	event := &protos.HistoryEvent{EventId: -1, Timestamp: timestamppb.New(e.o.Clock.Now()), Router: t.Event.GetRouter()}
+	if failure != nil {
+		event.EventType = &protos.HistoryEvent_TaskFailed{TaskFailed: &protos.TaskFailedEvent{TaskScheduledId: id, TaskExecutionId: execution, FailureDetails: failure}}
+	} else {
+		event.EventType = &protos.HistoryEvent_TaskCompleted{TaskCompleted: &protos.TaskCompletedEvent{TaskScheduledId: id, TaskExecutionId: execution, Result: res.GetResult()}}
+	}
+	return event
+}
+
+// deliver passes the result of a run to its instance, and leaves the run. Until then, a new owner finds it here.
+func (e *executor) deliver(ctx context.Context, k key, name string, finished *run) {
+	pauses := newPauses()
+	began, failures := time.Now(), 0
+	for ctx.Err() == nil {
+		err := e.deliverOnce(ctx, k, name, finished.result)
+		if err == nil {
+			break
+		}
+		if permanent.FromInstance(err) || time.Since(began) > keepResult {
+			e.o.Log.Warn("the result of an activity is dropped, because its workflow does not take it; the activity runs again if the workflow still needs it",
+				"app", k.appID, "instance", k.instanceID, "task", k.taskID, "error", err)
+			break
+		}
+		if failures++; failures == warnAfter {
+			e.o.Log.Info("the result of an activity waits for its workflow", "app", k.appID, "instance", k.instanceID, "task", k.taskID, "error", err)
+		}
+		_ = pauses.Wait(ctx) // the loop checks ctx
+	}
+	if ctx.Err() != nil || failures == 0 && e.o.Placement.Owns(reservedactor.Type(e.o.Namespace, k.appID, reservedactor.Workflow), k.instanceID) {
+		e.leave(k, finished)
+		return
+	}
+	time.AfterFunc(linger, func() { e.leave(k, finished) })
+}
+
+// deliverOnce makes one attempt to deliver a result of the activity with a name. A delivery makes several copies of it.
+func (e *executor) deliverOnce(ctx context.Context, k key, name string, result *protos.HistoryEvent) error {
+	permit, err := e.transfers.Acquire(ctx, classOf(name), k.instanceID, transferOverhead+int64(proto.Size(result)))
+	if err != nil {
+		return err
+	}
+	defer permit.Release()
+	return e.o.Deliver(ctx, k.appID, k.instanceID, k.executionID, proto.CloneOf(result))
+}
+
+// deliverInBackground delivers the result of a run whose caller has gone, as when the instance's owner has died.
+func (e *executor) deliverInBackground(k key, name string, finished *run) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.life.Err() == nil {
+		e.working.Go(func() { e.deliver(e.life, k, name, finished) })
+	}
+}

@@ -1,0 +1,160 @@
+package activity
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"k8s.io/utils/clock"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
+)
+
+// Runner starts the activities of the instances that this sidecar owns, and runs the activities that any sidecar sends
+// to this one. It is safe for concurrent use.
+type Runner struct {
+	*environment
+	dispatcher *dispatcher
+	executor   *executor
+	stop       context.CancelFunc
+}
+
+var (
+	_ host.Handler  = (*Runner)(nil)
+	_ host.Resident = (*Runner)(nil)
+)
+
+// environment is what the dispatcher and the executor share. It needs no lock.
+type environment struct {
+	o Options
+
+	life context.Context //nolint:containedctx // of all goroutines; ends with Close
+	// working has the goroutines that Close waits for. To add one, hold the lock of the dispatcher or the executor, and
+	// check life first.
+	working sync.WaitGroup
+	// transfers limits the bytes of the inputs that the dispatcher rereads, and of the results that the executor delivers.
+	transfers *budget.Budget
+}
+
+// New returns a Runner. End it with Close.
+func New(o Options) *Runner {
+	o.Namespace, o.Log = cmp.Or(o.Namespace, "default"), cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	if o.Clock == nil {
+		o.Clock = clock.RealClock{}
+	}
+	if o.Limits == nil {
+		o.Limits = func(string) []slots.Limit { return nil }
+		o.Reports = func(context.Context, string) []slots.Report { return nil }
+	}
+	o.Hooks = testhooks.Or(o.Hooks, o.Test)
+	payloadBytes := o.Load.Budget(payloadsDivisor, defaultPayloads)
+	life, stop := context.WithCancel(context.Background())
+	env := &environment{o: o, life: life, transfers: budget.New(payloadBytes, payloadBytes/nameShares)}
+	local := newExecutor(env)
+	return &Runner{environment: env, dispatcher: newDispatcher(env, local, payloadBytes), executor: local, stop: stop}
+}
+
+// Close gives up all tasks and results. It waits for the activities that workers have, so end their streams first.
+func (r *Runner) Close() {
+	// With both locks held, neither part is between its check of life and the start of a goroutine.
+	r.dispatcher.mu.Lock()
+	r.executor.mu.Lock()
+	r.stop()
+	r.executor.mu.Unlock()
+	r.dispatcher.mu.Unlock()
+	r.working.Wait()
+}
+
+// Start makes an activity run until there is a result for Options.Deliver, unless it runs already. It does not wait.
+// An activity that can never run, because it is denied or too large, gets a TaskFailed.
+func (r *Runner) Start(t Task) { r.dispatcher.add(t) }
+
+// Settled says that an instance has the result of a task. If the task is queued or held, the result is that of a run
+// which a former owner has started, and the task does not run again.
+func (r *Runner) Settled(instanceID, executionID string, generation uint64, taskID int32) {
+	r.dispatcher.settled(instanceID, executionID, generation, taskID)
+}
+
+// SetSuspended holds back the activities of an instance that no worker has, or releases them. Those that run go on, but
+// are not repeated during the suspension. It does not wait, and does nothing for an instance without activities.
+func (r *Runner) SetSuspended(instanceID string, suspended bool) {
+	r.dispatcher.setSuspended(instanceID, suspended)
+}
+
+// End drops the activities of ended executions that a limit holds back, now or later. The others run. It does not wait.
+func (r *Runner) End(instanceID string, e Ending) { r.dispatcher.end(instanceID, e) }
+
+// Moved says that this sidecar no longer owns some instances. Their activities are not started or repeated from here,
+// until Start names them again. Those that run go on, and their results are delivered. gone must not block.
+func (r *Runner) Moved(gone func(instanceID string) bool) { r.dispatcher.moved(gone) }
+
+// Cancel gives up the activities of an instance that was terminated or purged. Those that no worker has yet do not run.
+func (r *Runner) Cancel(instanceID string) { r.dispatcher.cancel(instanceID) }
+
+// CancelAll is Cancel for all instances.
+func (r *Runner) CancelAll() { r.dispatcher.cancelAll() }
+
+// KeepInputs must be called before the history of an instance is deleted, because its unawaited tasks may still run. They
+// keep their inputs in memory from then on. read is like Options.Reread, but must not block. Its error is returned.
+func (r *Runner) KeepInputs(instanceID string, read func(executionID string, taskID int32) (*protos.ActivityInvocation, error)) error {
+	return r.dispatcher.keepInputs(instanceID, read)
+}
+
+// LimitsChanged lets all keys that are at a limit try again.
+func (r *Runner) LimitsChanged() { r.dispatcher.limitsChanged() }
+
+// OnlyQueued reports whether an instance has unfinished activities, and all of them are Status.Queued.
+func (r *Runner) OnlyQueued(instanceID string) bool { return r.dispatcher.onlyQueued(instanceID) }
+
+// Unfinished describes the started activities of an instance, in the order of their numbers.
+func (r *Runner) Unfinished(instanceID string) []Status { return r.dispatcher.unfinished(instanceID) }
+
+// Queues describes the queues of this sidecar. The tasks that wait for a slot of their key are a queue of their own, for
+// which the key that has waited longest stands.
+func (r *Runner) Queues() (all []slots.Queue) { return r.dispatcher.describeQueues() }
+
+// Load counts the activities of this app that wait at this sidecar, and those that its workers have. If there are none,
+// all that its instances await counts as one that runs. Activities do not count if a suspension holds them back, or a
+// limit for all replicas. Load does not block, and its cost grows only with the number of names.
+func (r *Runner) Load() (queued, running int) { return r.dispatcher.load() }
+
+// Backlog counts the activities of other apps that wait at this sidecar, by app. Those that a limit for all replicas
+// holds back count as one, which keeps their app awake.
+func (r *Runner) Backlog() map[string]int { return r.dispatcher.backlog() }
+
+// Probe implements testhooks.Prober.
+func (r *Runner) Probe(ctx context.Context, _ testhooks.Probe, s *testhooks.Status) {
+	r.dispatcher.probe(ctx, s)
+}
+
+// Busy reports whether this sidecar runs an activity, or has a result that its instance may not have yet.
+func (r *Runner) Busy() bool { return r.executor.busy() }
+
+// Turn implements host.Handler for the calls of other sidecars.
+func (r *Runner) Turn(ctx context.Context, c *host.Call) (*app.Response, error) {
+	return r.executor.serve(ctx, c)
+}
+
+// Deactivate implements host.Handler.
+func (*Runner) Deactivate(context.Context, host.Actor, host.Reason) error { return nil }
+
+// Release implements host.Resident. A run stays where it has begun.
+func (*Runner) Release(context.Context, string, func(string) bool) {}
+
+// Count implements host.Resident. It counts the runs without a result.
+func (r *Runner) Count(string) int {
+	n := 0
+	r.executor.eachUnfinished(func(key, string) { n++ })
+	return n
+}
+
+// WaitingForMemory counts the transfers and the requests for slots that wait for their budgets.
+func (r *Runner) WaitingForMemory() int {
+	return r.transfers.AllWaiting() + r.executor.runBytes.AllWaiting()
+}
