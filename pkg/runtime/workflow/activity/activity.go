@@ -41,7 +41,7 @@ func Type(namespace, appID string) string {
 	return reservedactor.Type(namespace, appID, reservedactor.Activity)
 }
 
-// Settings are those with which a Runner must be registered as the handler of Type.
+// Settings returns the settings with which a Runner must be registered as the handler of Type.
 func Settings() host.Settings { return host.Settings{Concurrent: true, Unplaced: true} }
 
 // Task is an activity that an instance has scheduled. Nobody may change its messages.
@@ -59,13 +59,13 @@ type Task struct {
 	Recovered bool
 	// Suspended says that the instance is suspended. See Runner.SetSuspended.
 	Suspended bool
-	// Key is that of the instance, or "".
+	// Key is the instance's key for fair turns and per-key limits, such as a tenant's name, or "".
 	Key string
 }
 
 // key identifies a task among those of all apps.
 type key struct {
-	appID, instanceID, executionID string // appID is that of the workflow
+	appID, instanceID, executionID string // appID is the workflow's app
 	generation                     uint64
 	taskID                         int32
 }
@@ -78,7 +78,8 @@ func (k key) actorID() string {
 	return k.instanceID + "::" + strconv.Itoa(int(k.taskID)) + "::" + strconv.FormatUint(k.generation, 10)
 }
 
-// Workers are those of this sidecar. *workers.Pool implements it. The Runner calls it from many goroutines.
+// Workers are the workflow workers that are connected to this sidecar. *workers.Pool implements it. The Runner calls it
+// from many goroutines.
 type Workers interface {
 	// RunActivity gives an activity to a worker, and blocks until that responds or disconnects. ctx ends only the wait
 	// before a worker has the activity. RunActivity must not change the request, and the result belongs to the caller.
@@ -142,8 +143,8 @@ type Options struct {
 	Limits  func(name string) []slots.Limit
 	Limiter *limiter.Limiter
 	Reports func(ctx context.Context, appID string) []slots.Report
-	// Balanced reports whether workers reach the replicas through a load balancer. Only then is a response without a
-	// token offered to other replicas: it might as well be a late one, which would pass for that of a later turn.
+	// Balanced reports whether workers reach the replicas through a load balancer. Only then is a response without a token
+	// offered to other replicas, because a replica could mistake a late response for the response to a later turn.
 	Balanced func() bool
 	// Access decides which other apps may call activities, and Signer attests the results. Both may be nil.
 	Access *access.Policies
@@ -162,17 +163,17 @@ type Options struct {
 // Status describes an unfinished activity of an instance that this sidecar owns.
 type Status struct {
 	TaskID int32
-	// AppID is the app that runs it.
+	// AppID is the app that runs the activity.
 	AppID string
-	// Queued says that it waits, because no replica has a free slot, or because the instance is suspended or runs as many
-	// activities as it may.
+	// Queued says that the activity waits, because no replica has a free slot, or because the instance is suspended or already
+	// has 1,000 active activities.
 	Queued bool
-	// KeyLimit is the limit for each key that holds it back, or zero.
+	// KeyLimit is the per-key limit that holds the activity back, or zero.
 	KeyLimit slots.Limit
-	// Replica is the address of the sidecar that has it, or empty. Local says that this is the one.
+	// Replica is the address of the sidecar that has the activity, or empty. Local says that the replica is this sidecar.
 	Replica string
 	Local   bool
-	// Since is when a replica got it. Without a Replica, it is when it began to wait or to fail.
+	// Since is when the activity was sent to the replica. Without a Replica, it is when the activity began to wait or to fail.
 	Since time.Time
 	// Failures counts the attempts without a result, and Err is the error of the last one. It wraps
 	// placementclient.ErrNoHost while the app has no worker.

@@ -93,8 +93,8 @@ func (d *dispatcher) actorOf(t *Task) (host.Actor, error) {
 	return actor, host.CheckActor(actor)
 }
 
-// attempt runs a task, or joins its run. It returns the result as a run that the caller must leave, or nil if the
-// result takes another way.
+// attempt runs a task, or joins its run. It returns the result as a run that the caller must leave, or nil if the replica
+// sends the result to the instance itself.
 func (d *dispatcher) attempt(ctx context.Context, s *start, k key, offered *slot) (*run, error) {
 	actor, err := d.actorOf(s.task)
 	if err != nil {
@@ -125,8 +125,8 @@ func (d *dispatcher) attempt(ctx context.Context, s *start, k key, offered *slot
 	return d.replicaAt(to, actor.Type).execute(ctx, k, s.task, slotID, onlyJoins)
 }
 
-// locate returns the replica for a task, and whether that has it already. The error is errNoSlot if older tasks wait
-// for a slot.
+// locate returns the replica for a task, and whether that replica already has the task. The error is errNoSlot if older
+// tasks wait for a slot, or if the instance is suspended.
 func (d *dispatcher) locate(ctx context.Context, s *start, actor host.Actor, offered *slot) (placed placementclient.Host, begun bool, err error) {
 	d.mu.Lock()
 	suspended := s.group.suspended
@@ -170,7 +170,8 @@ func (d *dispatcher) noteSent(s *start, to placementclient.Host, begun bool) (on
 	return onlyJoins
 }
 
-// find looks for a task that may have been started before. Any replica may have had a slot for it, so all must say no.
+// find looks for a task that may have been started before. Any replica may have had a slot for the task, so all replicas
+// must deny having it. For up to maxDoubt, a replica that does not respond causes errDoubt.
 func (d *dispatcher) find(ctx context.Context, s *start, actor host.Actor) (at placementclient.Host, found bool, err error) {
 	at, found, silent := d.ask(ctx, actor.Type, func() host.Call { return callOf(actor, s.key(d.o.AppID), findMethod, nil) })
 	if err := ctx.Err(); err != nil {

@@ -40,7 +40,8 @@ func (d *dispatcher) backlog() map[string]int {
 	return backlog
 }
 
-// demand counts the waiting tasks that more replicas could start, by app. The caller holds mu.
+// demand counts the waiting tasks that more replicas could start, by app. For example, if 500 tasks wait under a limit of
+// 10 for all replicas, and 7 slots are in use, the demand is 3. The caller holds mu.
 func (d *dispatcher) demand() map[string]int {
 	byApp := make(map[string]int)
 	for target, n := range d.waiting {
@@ -52,7 +53,7 @@ func (d *dispatcher) demand() map[string]int {
 	return byApp
 }
 
-// isShared reports whether some activities are those of this app, and have a limit for all replicas.
+// isShared reports whether an activity belongs to this app, and has a limit for all replicas.
 func (env *environment) isShared(target queueKey) bool {
 	return target.appID == env.o.AppID && slices.ContainsFunc(env.o.Limits(target.name), func(l slots.Limit) bool { return l.Shared })
 }
@@ -65,7 +66,8 @@ func (d *dispatcher) sharedReports(ctx context.Context, target queueKey) []slots
 	return d.o.Reports(ctx, target.appID)
 }
 
-// followHeadroom keeps the headroom of a queue up to date, until the queue ends. A brief queue asks nobody.
+// followHeadroom keeps the headroom of a queue up to date, until the queue ends. A queue that ends within replicaPoll
+// causes no call.
 func (d *dispatcher) followHeadroom(ctx context.Context, q *queue) {
 	var atRate time.Time
 	for pause := replicaPoll; backoff.Sleep(ctx, pause); pause = headroomPoll {

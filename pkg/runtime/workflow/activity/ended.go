@@ -117,7 +117,8 @@ func (d *dispatcher) reviewEnded(ctx context.Context) bool {
 	return d.ended != nil
 }
 
-// endedAtLimit asks the replicas which activities are at a limit, of those that a watched task may be waiting for.
+// endedAtLimit asks the replicas whether the activities of the watched tasks are at a limit. It skips the tasks that began
+// to wait after the time before.
 func (d *dispatcher) endedAtLimit(ctx context.Context, before time.Time) map[queueKey]bool {
 	atLimit := make(map[queueKey]bool)
 	d.mu.Lock()

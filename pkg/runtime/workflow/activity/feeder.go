@@ -7,7 +7,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
-// route is the way from the queues with a key to one replica. Unlike a feeder, it outlasts a queue.
+// route identifies an app, an activity name and one replica. Unlike a feeder, a route outlasts its queue, so a new queue
+// still counts the tasks that the previous queue has sent.
 type route struct {
 	queueKey
 	host placementclient.Host
@@ -23,7 +24,7 @@ type feeder struct {
 	slotless bool
 	// changed is signalled when a lane has joined an empty ring, or a slotless feeder may be able to send more.
 	changed chan struct{}
-	// err is that of the last reservation, or nil.
+	// err is the error of the last reservation, or nil.
 	err error
 }
 
@@ -31,7 +32,7 @@ type feeder struct {
 type slot struct {
 	// feeder is nil for the replica that placement gives the task.
 	feeder *feeder
-	// id is that of the reservation, or anySlot.
+	// id is the ID of the reservation, or anySlot.
 	id string
 }
 
@@ -120,8 +121,9 @@ func (d *dispatcher) admitLane(ctx context.Context, f *feeder, t ticket) (*lane,
 	return nil, nil
 }
 
-// slotFor returns where the next task goes after a replica's response, or nil if it has enough. The limit of a slotless
-// replica is unknown, so it gets as many tasks at once as the busiest of the others. The caller holds mu.
+// slotFor returns where the next task goes after a replica's response, or nil if the replica has enough tasks. The limit
+// of a slotless replica is unknown, so it gets as many tasks at once as the busiest replica that grants slots. For
+// example, beside replicas with 3 and 5 tasks, it gets up to 5. The caller holds mu.
 func (d *dispatcher) slotFor(f *feeder, t ticket, granted bool) *slot {
 	if f.slotless == granted {
 		f.slotless = !granted

@@ -23,7 +23,8 @@ type refusal struct {
 
 var errExpired = errors.New("the reservation of a slot has expired")
 
-// boundedKey cuts a key that a caller has not checked. Those of the engine are within the limit.
+// boundedKey truncates a key to workflowkey.MaxBytes. The engine's keys are within that limit, but another caller's may
+// not be.
 func boundedKey(key string) string { return key[:min(len(key), workflowkey.MaxBytes)] }
 
 func (e *executor) hasKeyLimits(name string) bool {

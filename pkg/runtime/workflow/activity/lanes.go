@@ -13,13 +13,14 @@ import (
 // restJitter spreads the owners that wait for the same rate of a key, so that none is always the first.
 const restJitter = 5 * time.Millisecond
 
-// lane has the tasks of one key in a queue. It exists only while it has some, and has no goroutine. The instances
-// without a key share one lane. dispatcher.mu protects all lanes.
+// lane has the tasks of one key in a queue. Lanes take turns: if the key "a" has three tasks and "b" has one, the order is
+// a, b, a, a. The instances without a key share one lane. A lane has no goroutine, and an empty lane is deleted.
+// dispatcher.mu protects all lanes.
 type lane struct {
 	queue  *queue
 	key    string
 	starts list.List // of *start, the oldest first
-	// turn is its element of the ring. It is nil while the lane rests, because its key is at a limit.
+	// turn is the lane's element of queue.ring. It is nil while the lane rests, which means that its key is at a limit.
 	turn *list.Element
 	// refusal is nil until the key has met a limit.
 	refusal *lastRefusal
@@ -28,9 +29,10 @@ type lane struct {
 // lastRefusal is what a lane remembers of the last time that its key was at a limit.
 type lastRefusal struct {
 	refusal
-	// until is when its rate has room again, or zero. moved is when the lane last sent a task, or was first refused.
+	// until is when the key's rate has room again, or zero. moved is when the lane last sent a task, or was first refused.
 	until, moved time.Time
-	// pauses are for a limit whose slots other owners hold, because only the end of an own task wakes the lane.
+	// pauses is the backoff for polling a concurrency limit. The end of a task of this sidecar wakes the lane, but the tasks
+	// of other owners free their slots without notice.
 	pauses backoff.Doubling
 	timer  *time.Timer
 }
@@ -46,7 +48,8 @@ func (q *queue) lane(key string) *lane {
 	return l
 }
 
-// nextLane gives a lane its turn. It returns nil if all rest.
+// nextLane returns the lane whose turn it is, and moves that lane to the end of the ring. It returns nil if all lanes
+// rest.
 func (q *queue) nextLane() *lane {
 	first := q.ring.Front()
 	if first == nil {

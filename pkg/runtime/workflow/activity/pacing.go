@@ -51,8 +51,9 @@ func (e *executor) paceOf(name string) *pace {
 	return p
 }
 
-// awaitPace waits until another activity with a name may begin. The only error is that of ctx. Otherwise the caller calls
-// leave once, with false unless the activity has run and succeeded.
+// awaitPace waits until another activity with a name may begin. For example, if input and result average 1 MiB together, a
+// budget of 32 MiB admits 32 runs at once. awaitPace fails only when ctx ends. Otherwise the caller calls leave once, with
+// false unless the activity has run and succeeded.
 func (e *executor) awaitPace(ctx context.Context, name string) (leave func(succeeded bool), err error) {
 	p := e.paceOf(name)
 	var memory *budget.Permit
@@ -72,7 +73,8 @@ func (e *executor) awaitPace(ctx context.Context, name string) (leave func(succe
 	}, nil
 }
 
-// runObserved is runFor, but tells the activity's pace its sizes, and applies checkRefused.
+// runObserved runs an activity on a worker, and records the sizes of its input and result in its pace. A failure that this
+// sidecar's overload has caused becomes a temporary error.
 func (e *executor) runObserved(ctx context.Context, appID string, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
 	p := e.paceOf(req.GetName())
 	p.input.observe(len(req.GetInput().GetValue()) + proto.Size(req.GetPropagatedHistory()))

@@ -53,8 +53,9 @@ func (d *dispatcher) stowInput(s *start) {
 	s.lacksInput = true
 }
 
-// missedSlot reports whether a task's reservation may have expired while it read its input. It then keeps that input and
-// its place in the queue, or it would never run while the store is slow.
+// missedSlot reports whether a task's reservation may have expired while its input was reread, as when the read takes 3 s
+// and keepReserved is 2 s. The task then keeps its input and its place in the queue, or it would never run while the store
+// is slow.
 func (s *start) missedSlot() bool { return s.tries != nil && s.tries.rereadInSlot }
 
 // uncountInput reverses stowInput for a task that has kept its input. The caller holds mu.

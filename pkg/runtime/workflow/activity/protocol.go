@@ -56,11 +56,12 @@ func callOf(actor host.Actor, k key, method string, body []byte) host.Call {
 	return host.Call{Actor: actor, Request: &app.Request{Verb: http.MethodPost, Path: method, Header: header, Data: body}}
 }
 
-// keyOf returns the task that a call names. It belongs to the caller's app.
+// keyOf returns the task that a call names. For example, the actor "order-1::7::2" is task 7 in generation 2 of the
+// instance "order-1", in the caller's app.
 func keyOf(c *host.Call) (key, error) {
 	execution, err := strconv.Unquote(c.Request.Header.Get(executionHeader))
 	if err != nil {
-		// It would not send the activity again after a failure, and nothing here is stored.
+		// Such a caller would not send the activity again after a failure, and nothing here is stored.
 		return key{}, host.Permanent(errors.New("a workflow on a sidecar of Dapr cannot call the activities of this sidecar: move the calling app to this runtime too"))
 	}
 	rest, generationText := cutLast(c.ID)
@@ -104,8 +105,8 @@ func yesOrNo(found bool) *app.Response {
 	return &app.Response{Status: http.StatusOK}
 }
 
-// ask makes a call of all other replicas, and returns the first that says yes. One that fails says no. silent is the
-// error of one that has not responded at all, or nil.
+// ask calls all other replicas concurrently, and returns the first replica that responds with yes. An error counts as no.
+// silent is the error of a replica that has not responded at all, or nil.
 func (env *environment) ask(ctx context.Context, actorType string, call func() host.Call) (at placementclient.Host, found bool, silent error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

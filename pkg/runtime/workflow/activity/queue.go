@@ -20,11 +20,11 @@ import (
 // replicaPoll is how often a queue looks for new replicas in the sidecar's copy of the placement tables.
 const replicaPoll = 250 * time.Millisecond
 
-// queueKey names the tasks that wait for the same slots. Each name has its own queue, so that one at its limit holds up
-// no others.
+// queueKey names the tasks that wait for the same slots. Each activity name has its own queue, so that "charge" at its
+// limit does not hold up "ship".
 type queueKey struct{ appID, name string }
 
-// queue has the tasks that wait for a slot on any replica. It exists only while it has some.
+// queue has the tasks that wait for a slot on any replica. An empty queue is deleted.
 type queue struct {
 	queueKey
 	lanes map[string]*lane
@@ -32,7 +32,7 @@ type queue struct {
 	ring    list.List
 	feeders map[placementclient.Host]*feeder
 	cancel  context.CancelFunc
-	// moved is when it was created, or last sent a task.
+	// moved is when the queue was created, or last sent a task.
 	moved time.Time
 	// err is why no replica can be asked, or nil. failures counts such errors in a row.
 	err      error
@@ -83,7 +83,7 @@ func (d *dispatcher) enqueue(s *start) {
 	d.countWaiting(s, 1)
 	if t := s.tries; t != nil && (t.failures > 0 || s.missedSlot()) {
 		t.sent = time.Time{}
-		s.place = s.lane.starts.PushFront(s) // it has had its turn before
+		s.place = s.lane.starts.PushFront(s) // the task has had its turn before
 		return
 	}
 	if s.tries != nil {
@@ -104,7 +104,7 @@ func (d *dispatcher) dequeue(s *start) {
 	}
 }
 
-// takeOut is dequeue for a task that is still wanted. The caller holds mu.
+// takeOut removes a task that is still wanted from its queue, and decodes the task. The caller holds mu.
 func (d *dispatcher) takeOut(s *start) {
 	key := s.lane.key
 	d.dequeue(s)
@@ -145,7 +145,8 @@ func (d *dispatcher) sendOldest(l *lane, to *slot) bool {
 	return true
 }
 
-// vacate notes the end of an attempt in a slot, which may be nil. hasRun says that it has freed a slot of its key.
+// vacate records the end of an attempt, and wakes the feeders that wait for it. used is nil unless a queue has sent the
+// task. hasRun says that the task has run, and so has freed a slot of its key.
 func (d *dispatcher) vacate(t *Task, used *slot, hasRun bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -26,7 +26,8 @@ func (r *Runner) CompleteWorkflow(ctx context.Context, res *protos.WorkflowRespo
 	return r.forward(ctx, r.o.Workers.CompleteWorkflow(res), completeWorkflowMethod, res.GetCompletionToken(), res)
 }
 
-// forward offers a response to the other replicas, if this one has said that it does not know it.
+// forward offers a worker's response to the other replicas, if nothing on this sidecar waits for it. own is the error from
+// this sidecar's Workers.
 func (r *Runner) forward(ctx context.Context, own error, method, token string, res proto.Message) error {
 	if !errors.Is(own, workers.ErrUnknown) {
 		return own

@@ -16,12 +16,13 @@ import (
 const (
 	// keepResult is how long a result is offered to an instance that does not take it.
 	keepResult = time.Hour
-	// linger is how long a result stays after another sidecar has taken it. That one may have read the history before,
-	// and be about to ask for the task.
+	// linger is how long a result stays here after another sidecar has committed it. That sidecar may have read the history
+	// before the commit, and be about to ask for the task. If no replica knew the task, it would run again.
 	linger = 10 * time.Second
 )
 
-// keep returns a finished run with a result from elsewhere, which the caller must leave.
+// keep records a result that no worker of this sidecar has produced, such as another replica's. It returns a finished run,
+// which the caller must leave.
 func (e *executor) keep(k key, result *protos.HistoryEvent) *run {
 	kept := &run{users: 1, done: make(chan struct{}), result: result}
 	close(kept.done)
@@ -48,7 +49,8 @@ func (e *executor) resultOf(t *Task, res *protos.ActivityResponse, reason error)
 	return event
 }
 
-// deliver passes the result of a run to its instance, and leaves the run. Until then, a new owner finds it here.
+// deliver passes the result of a run to its instance, and leaves the run. Until then, a new owner of the instance finds
+// the result here, and does not repeat the task.
 func (e *executor) deliver(ctx context.Context, k key, name string, finished *run) {
 	pauses := newPauses()
 	began, failures := time.Now(), 0
@@ -74,7 +76,8 @@ func (e *executor) deliver(ctx context.Context, k key, name string, finished *ru
 	time.AfterFunc(linger, func() { e.leave(k, finished) })
 }
 
-// deliverOnce makes one attempt to deliver a result of the activity with a name. A delivery makes several copies of it.
+// deliverOnce makes one attempt to deliver an activity's result. It waits for the budget of transfers first, because a
+// delivery makes several copies of the result.
 func (e *executor) deliverOnce(ctx context.Context, k key, name string, result *protos.HistoryEvent) error {
 	permit, err := e.transfers.Acquire(ctx, classOf(name), k.instanceID, transferOverhead+int64(proto.Size(result)))
 	if err != nil {

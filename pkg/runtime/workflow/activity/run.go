@@ -16,9 +16,9 @@ var errWithdrawn = fmt.Errorf("%w: %w", errNoSlot, workers.ErrNoWorker)
 
 // run is a task that a worker of this sidecar runs, or whose result this sidecar has.
 type run struct {
-	users int // executor.mu protects it
+	users int // the callers that have joined and not left; executor.mu protects it
 	name  string
-	// stopWaiting ends the waits before a worker has the task. It is nil for a result from elsewhere.
+	// stopWaiting cancels the task's waits for a slot and a worker. It is nil for a result that keep has added.
 	stopWaiting context.CancelCauseFunc
 	// done is closed when result or err is set.
 	done   chan struct{}
@@ -37,7 +37,7 @@ func (e *executor) join(k key) *run {
 	return known
 }
 
-// enter is join, but adds a run if there is none. The caller must then finish it.
+// enter joins the run of a task, or adds a run if there is none. The caller must finish a run that it has added.
 func (e *executor) enter(k key, name string, stopWaiting context.CancelCauseFunc) (_ *run, added bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -50,6 +50,8 @@ func (e *executor) enter(k key, name string, stopWaiting context.CancelCauseFunc
 	return known, added
 }
 
+// leave ends one use of a run. The last user removes the run. A run with an error is removed at once, so that the next
+// attempt begins a new run.
 func (e *executor) leave(k key, left *run) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -73,8 +75,8 @@ func (e *executor) await(ctx context.Context, k key, joined *run) (*run, error) 
 	return nil, err
 }
 
-// execute gives a task to a worker of this sidecar, unless one has it. The caller must leave the returned run. The error
-// is errNoSlot if the task has to wait at its owner.
+// execute gives a task to a worker of this sidecar, or joins the task's existing run, and waits for the result. The caller
+// must leave the returned run. The error is errNoSlot if the task has to wait at its owner.
 func (e *executor) execute(ctx context.Context, k key, t *Task, entry entrance) (*run, error) {
 	if entry.onlyJoins {
 		entry.waive()

@@ -87,7 +87,8 @@ func (r *Runner) SetSuspended(instanceID string, suspended bool) {
 	r.dispatcher.setSuspended(instanceID, suspended)
 }
 
-// End drops the activities of ended executions that a limit holds back, now or later. The others run. It does not wait.
+// End drops the activities of ended executions that a limit holds back, now or later. Their other activities still run.
+// End does not wait.
 func (r *Runner) End(instanceID string, e Ending) { r.dispatcher.end(instanceID, e) }
 
 // Moved says that this sidecar no longer owns some instances. Their activities are not started or repeated from here,
@@ -115,17 +116,18 @@ func (r *Runner) OnlyQueued(instanceID string) bool { return r.dispatcher.onlyQu
 // Unfinished describes the started activities of an instance, in the order of their numbers.
 func (r *Runner) Unfinished(instanceID string) []Status { return r.dispatcher.unfinished(instanceID) }
 
-// Queues describes the queues of this sidecar. The tasks that wait for a slot of their key are a queue of their own, for
-// which the key that has waited longest stands.
+// Queues describes the queues of this sidecar. If keys are at their concurrency limit, a queue has a separate entry for
+// the key that has waited longest.
 func (r *Runner) Queues() (all []slots.Queue) { return r.dispatcher.describeQueues() }
 
-// Load counts the activities of this app that wait at this sidecar, and those that its workers have. If there are none,
-// all that its instances await counts as one that runs. Activities do not count if a suspension holds them back, or a
-// limit for all replicas. Load does not block, and its cost grows only with the number of names.
+// Load counts the activities of this app that wait at this sidecar, and the activities that its workers run. Activities do
+// not count while a suspension or a limit for all replicas holds them back. If both counts are 0, but activities run
+// elsewhere or wait for such a limit, running is 1, which keeps the app awake. Load does not block, and its cost grows
+// only with the number of activity names.
 func (r *Runner) Load() (queued, running int) { return r.dispatcher.load() }
 
-// Backlog counts the activities of other apps that wait at this sidecar, by app. Those that a limit for all replicas
-// holds back count as one, which keeps their app awake.
+// Backlog counts the activities of other apps that wait at this sidecar, by app. If a limit for all replicas holds back
+// all activities of an app, the count is 1, which keeps that app awake.
 func (r *Runner) Backlog() map[string]int { return r.dispatcher.backlog() }
 
 // Probe implements testhooks.Prober.

@@ -18,7 +18,7 @@ import (
 
 // serve implements Runner.Turn.
 func (e *executor) serve(ctx context.Context, c *host.Call) (*app.Response, error) {
-	if c.Reminder != nil { // one that was migrated from Dapr: the instance starts its activities again
+	if c.Reminder != nil { // a reminder that was migrated from Dapr: the instance starts its activities again
 		return nil, nil
 	}
 	switch c.Request.Path {

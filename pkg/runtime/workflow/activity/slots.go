@@ -29,11 +29,11 @@ var errNoSlot = errors.New("the replica has no free slot for the activity")
 // ticket names a reservation. Only the app that has made it can use it, and only for an activity with that name.
 type ticket struct{ appID, name, id string }
 
-// share is what a task has of the limits. The zero value is nothing.
+// share has the slot, the permits and the pace that one task holds. The zero value holds nothing.
 type share struct {
 	// release frees the slot.
 	release func()
-	// permits are those of the slot, and with keyAdmitted also those of the key.
+	// permits has the slot's permits. If keyAdmitted is set, it also has the permits of the per-key limits.
 	permits     *slots.Share
 	keyAdmitted bool
 	// leavePace is from awaitPace, and gets succeeded when the share is freed.
@@ -58,9 +58,10 @@ type reservation struct {
 
 // entrance says how a task gets its slot.
 type entrance struct {
-	// share is that of its reservation.
+	// share comes from the task's reservation. Without a reservation, it is zero until enterSlot fills it.
 	share
-	// mayDecline says that the task's owner can queue it, and hasKey that it knows keys.
+	// mayDecline says that the task's owner can queue the task, and hasKey that the owner has sent the instance's key. Older
+	// sidecars do neither.
 	mayDecline, hasKey bool
 	key                string
 	// onlyJoins says that the task is withdrawn: the call may wait for an existing run, but must not begin one.
@@ -110,7 +111,7 @@ func (e *executor) reserve(ctx context.Context, t ticket, knowsKeys bool) (respo
 	case ctx.Err() != nil: // the owner has given up
 		taken.waive()
 		return "", ctx.Err()
-	case e.reserved[t] != nil: // it has repeated the call
+	case e.reserved[t] != nil: // the owner has repeated the call
 		taken.waive()
 	default:
 		e.reserved[t] = &reservation{taken, time.AfterFunc(keepReserved, func() { e.claim(t).waive() })}
@@ -131,8 +132,8 @@ func (e *executor) claim(t ticket) entrance {
 	return entry
 }
 
-// runInSlot gives a worker an activity once that has a slot. The error is errNoSlot if none has become free in time, or
-// if its key is at a limit.
+// runInSlot waits for a slot, and runs an activity in it. The error is errNoSlot if no slot has become free in time, or if
+// the instance's key is at a limit.
 func (e *executor) runInSlot(ctx context.Context, appID string, entry entrance, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
 	if e.o.Reserve != nil {
 		claim := slots.ClaimOf(ctx)

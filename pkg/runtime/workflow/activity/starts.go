@@ -14,15 +14,15 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
-// maxActive limits the activities of one instance that run or wait in a queue. The others wait for these, so that a
-// large fan-out does not hold up other instances.
+// maxActive limits the activities of one instance that run or wait in a queue, so that a large fan-out does not hold up
+// other instances. Of a fan-out of 5,000, for example, 4,000 begin in group.held.
 const maxActive = 1000
 
 // group has the unfinished tasks of one instance.
 type group struct {
 	id     string
 	starts []*start // in the order of start.compare
-	// held are those beyond maxActive, and those that wait for the end of a suspension.
+	// held has the tasks beyond maxActive, and the tasks that wait for the end of a suspension.
 	held      []*start
 	suspended bool
 	// running counts the starts with a goroutine.
@@ -30,35 +30,37 @@ type group struct {
 	warned  int64 // in Unix seconds
 }
 
-// start is a task on the side of its instance. It has a goroutine, or is in a queue, or is in group.held. A sidecar
-// may have very many in queues, so the fields that these need are few.
+// start is the dispatcher's record of a task. A start is in one of three states: it has a goroutine, is in a queue, or is
+// in group.held. A sidecar may have very many queued starts, so the fields that only attempts need are in tries.
 type start struct {
 	group       *group
 	executionID string
 	generation  uint64
 	taskID      int32
-	// recovered is Task.Recovered, until tries.mayRun replaces it.
+	// recovered says that an earlier owner or attempt may have started the task. While tries is set, tries.mayRun says so
+	// instead.
 	recovered bool
 	// released is set while the sidecar does not own the instance, and forgotten once the start has left its group.
 	released, forgotten bool
-	// held says that it is in group.held.
+	// held says that the start is in group.held.
 	held bool
-	// inputBytes is the size of the input that counts for dispatcher.inputBytes, or that it lacks. See stowInput.
+	// inputBytes is the size of a waiting task's input. It counts for dispatcher.inputBytes, unless lacksInput says that
+	// stowInput has dropped the input.
 	inputBytes int32
 	lacksInput bool
-	// kept is nil while the history has its input. See KeepInputs.
+	// kept has the task's input once the history is about to be deleted, and is nil before. See Runner.KeepInputs.
 	kept *protos.ActivityInvocation
-	// end is nil until its execution has ended.
+	// end is nil until the task's execution has ended.
 	end *ending
-	// since is when it began to wait or to fail.
+	// since is when the task began to wait or to fail.
 	since time.Time
 
-	// task is nil in a queue. There, encoded has it, and place is its element.
+	// task is nil while the start is queued. Then encoded has the serialized task, and place is its element of lane.starts.
 	task    *Task
 	encoded []byte
 	lane    *lane
 	place   *list.Element
-	// tries is nil before the first attempt, and in a queue unless it has something to remember.
+	// tries is nil before the first attempt. A queued start keeps its tries only after a failed attempt or a missed slot.
 	tries *tries
 }
 
@@ -81,7 +83,7 @@ type tries struct {
 	// The remaining fields belong to the goroutine.
 
 	pauses backoff.Doubling
-	// mayRun says that some replica may have the task, and doubtSince since when one of them has not responded that.
+	// mayRun says that some replica may have the task. doubtSince is when a replica first failed to respond to find, or zero.
 	mayRun     bool
 	doubtSince time.Time
 }
@@ -174,7 +176,7 @@ func (d *dispatcher) activateHeld(g *group) {
 	}
 }
 
-// activate tries a task at once, unless older ones wait for a slot or for the store. The caller holds mu.
+// activate attempts a task at once, or queues it if older tasks wait for a slot or for the store. The caller holds mu.
 func (d *dispatcher) activate(s *start) {
 	othersWait := d.queues[d.queueKeyOf(s.task)] != nil || d.transfers.Waiting(classOf(s.task.name())) > 0
 	if !s.recovered && (othersWait || s.lacksInput) {
@@ -209,8 +211,8 @@ func newPauses() backoff.Doubling {
 	return backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true}
 }
 
-// countWaiting notes that a start begins or ends to wait without a goroutine. One that waits for the end of a
-// suspension does not count. The caller holds mu.
+// countWaiting adds change, which is 1 or -1, to the count of starts without a goroutine. A start that waits for the end
+// of a suspension does not count. The caller holds mu.
 func (d *dispatcher) countWaiting(s *start, change int) {
 	if s.held && s.group.suspended {
 		return

@@ -11,8 +11,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
-// admit returns an error if this sidecar must not run the activity of another one. The code
-// PermissionDenied says that it never will.
+// admit returns an error if this sidecar must not run an activity that another sidecar has sent. The code PermissionDenied
+// marks a permanent refusal.
 func (e *executor) admit(caller string, call *protos.ActivityInvocation) error {
 	history, err := e.o.Signer.Evidence(call.GetPropagatedHistory())
 	if err := e.o.Access.ActivityAfter(caller, call.GetHistoryEvent().GetTaskScheduled().GetName(), history); err != nil {
@@ -24,8 +24,8 @@ func (e *executor) admit(caller string, call *protos.ActivityInvocation) error {
 	return err
 }
 
-// attested returns resultOf with this sidecar's attestation. While the sidecar has no valid certificate
-// it waits, so that the activity need not run again. It fails only after Close.
+// attested returns the event of a task's result, with this sidecar's attestation. While the sidecar has no valid
+// certificate, attested waits, so that the activity need not run again. It fails only after Close.
 func (e *executor) attested(t *Task, res *protos.ActivityResponse, reason error) (*protos.HistoryEvent, error) {
 	result, scheduled := e.resultOf(t, res, reason), t.Event.GetTaskScheduled()
 	pauses := backoff.Doubling{First: firstPause, Longest: longestPause}
