@@ -28,3 +28,24 @@ func TestASPNETCoreGetsOnlyAPortThatWeChoose(t *testing.T) {
 		assert.Equal(t, c.want, process.Lookup(env, "ASPNETCORE_URLS"), name)
 	}
 }
+
+func TestSpringBootGetsOnlyAPortThatWeChoose(t *testing.T) {
+	inTest := Isolation{AssignedPort: true, FormerPort: 8080}
+	outer := (&RunOptions{AppPort: 8}).PortEnv()
+	for name, c := range map[string]struct {
+		o    RunOptions
+		want string
+	}{
+		"a free port":               {RunOptions{FreeAppPort: true}, "7"},
+		"a test's port":             {RunOptions{Isolation: inTest}, "7"},
+		"the replaced port":         {RunOptions{Isolation: inTest, Env: []string{"SERVER_PORT=8080"}}, "7"},
+		"another server's port":     {RunOptions{Isolation: inTest, Env: []string{"SERVER_PORT=5432"}}, "5432"},
+		"gRPC":                      {RunOptions{Isolation: inTest, AppProtocol: "grpc"}, ""},
+		"the user's port":           {RunOptions{}, ""},
+		"a nested run":              {RunOptions{Env: outer}, ""},
+		"a nested run, a free port": {RunOptions{FreeAppPort: true, Env: outer}, "7"},
+	} {
+		c.o.AppPort = 7
+		assert.Equal(t, c.want, process.Lookup(c.o.appEnv(ports{}), "SERVER_PORT"), name)
+	}
+}

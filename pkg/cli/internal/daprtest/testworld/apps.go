@@ -42,11 +42,12 @@ spec:
     configuration: {folder: %q, multicast: false}
 `
 
-// ASPNETAdvice says why an ASP.NET Core app may not listen on the port that it gets.
-const ASPNETAdvice = "ASP.NET Core gets the port in DOTNET_URLS: remove any address from --urls, appsettings.json and the code, " +
+// FrameworkAdvice says why a Spring Boot or ASP.NET Core app may not listen on the port that it gets.
+const FrameworkAdvice = "Spring Boot gets the port in SERVER_PORT: remove server.port from the command line, and any other value of that variable. " +
+	"ASP.NET Core gets the port in DOTNET_URLS: remove any address from --urls, appsettings.json and the code, " +
 	"and use --no-launch-profile for an app with a Startup class"
 
-const portAdvice = "If the app does not read its port from APP_PORT, use --fixed-app-ports, with its port as appPort. " + ASPNETAdvice
+const portAdvice = "If the app does not read its port from APP_PORT, use --fixed-app-ports, with its port as appPort. " + FrameworkAdvice
 
 // startApps starts the test API and the apps, and waits until they are ready.
 func (e *environment) startApps(ctx context.Context, clock *testclock.Clock) error {

@@ -78,7 +78,7 @@ func startWorker(ctx context.Context, sidecar grpc.ClientConnInterface, r *reads
 	stopErr := w.stop()
 	lines := w.output.lines()
 	if strings.Contains(strings.Join(lines, "\n"), "already in use") {
-		err = fmt.Errorf("%w. To run beside the app, it must listen on the port in APP_PORT. %s", err, testworld.ASPNETAdvice)
+		err = fmt.Errorf("%w. To run beside the app, it must listen on the port in APP_PORT. %s", err, testworld.FrameworkAdvice)
 	}
 	if len(lines) > 0 {
 		err = printable.KeepLines(fmt.Errorf("%w. Its last output:\n  %s", err, strings.Join(lines, "\n  ")))
