@@ -62,6 +62,7 @@ func (e *environment) startAPI(clock *testclock.Clock, res *resources) (*apiServ
 		s.deleteRequested.Store(e.owner != nil)
 		return e.serveDelete(in)
 	})
+	handle(mux, "GET /report", e.serveReport)
 	addOperationRoutes(mux, testops.New(e.testMode, clock), res, e.beginTest)
 	addMockRoutes(mux, e.testMode, res.mocks)
 	s.server = &http.Server{Handler: s.guard(mux), ReadHeaderTimeout: time.Minute, ConnContext: withClient}
@@ -97,7 +98,7 @@ func (s *apiServer) guard(mux *http.ServeMux) http.Handler {
 			writeError(w, http.StatusUnauthorized, `the token is missing or wrong: send the header "Authorization: Bearer $`+TokenEnv+`"`)
 		case route == "":
 			writeError(w, http.StatusNotFound, fmt.Sprintf(
-				"there is no route %s %s: use GET /clock, /events, /calls or /received, POST /advance, /quiet, /reset, /mocks, /trigger, /configure, /faults or /environments, or DELETE /faults, /mocks or /environment", r.Method, r.URL.Path))
+				"there is no route %s %s: use GET /clock, /events, /calls, /received or /report, POST /advance, /quiet, /reset, /mocks, /trigger, /configure, /faults or /environments, or DELETE /faults, /mocks or /environment", r.Method, r.URL.Path))
 		default:
 			s.overlap.serve(w, r, mux)
 		}

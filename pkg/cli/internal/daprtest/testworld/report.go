@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -58,6 +59,22 @@ func (e *environment) beginTest() {
 	}
 }
 
+// serveReport serves GET /report, for tests that cannot end their environment after a failure. Like DELETE /environment,
+// it fails if a program has crashed. The report lacks the spans that the sidecars have not sent yet.
+func (e *environment) serveReport(r *http.Request, _ struct{}) (any, error) {
+	select {
+	case <-e.launched:
+	default:
+		return nil, fmt.Errorf("%w: the apps have not started yet", errConflict)
+	}
+	crashLines, err := crashes(e.apps)
+	report := reportText(slices.Concat(logLines(e.apps.Members()), crashLines, e.failedTraces(r.Context()), e.deadLetters(r.Context())))
+	if err != nil {
+		return nil, fmt.Errorf("%w%s", err, report)
+	}
+	return map[string]string{"report": strings.TrimSpace(report)}, nil
+}
+
 // logLines returns the last lines of each app, and the first warnings of its sidecar.
 func logLines(apps []runner.Member) (all []Section) {
 	for _, m := range apps {
@@ -71,7 +88,7 @@ func logLines(apps []runner.Member) (all []Section) {
 	return all
 }
 
-// crashes returns an error that names the programs of a stopped group that have crashed. The report has those of their
+// crashes returns an error that names the programs of a group that have crashed. The report has those of their
 // last lines that logLines lacks: the lines of a sidecar, and those of an app that has started again.
 func crashes(g *runner.Group) (report []Section, err error) {
 	for _, c := range g.Crashes() {
