@@ -10,6 +10,7 @@ import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -18,22 +19,32 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Queue;
+import java.util.Set;
 import java.util.regex.MatchResult;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.extension.AfterAllCallback;
 import org.junit.jupiter.api.extension.AfterEachCallback;
+import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.BeforeEachCallback;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.extension.ExtensionContext;
+import org.junit.jupiter.api.extension.TestInstanceFactoryContext;
+import org.junit.jupiter.api.extension.TestInstancePreConstructCallback;
+import org.junit.platform.commons.support.AnnotationSupport;
 
 /**
  * Gives a test class its own environment, and resets it before each test. Fields are those of the test API.
  * A failed test ends the environment to show its report, so the next gets a new one.
  *
+ * <p>Spring's test classes share one environment instead, which lasts as long as the JVM, because their beans and the
+ * SDK's workflow and actor runtimes keep their first connection.
+ *
  * <pre>{@code @RegisterExtension static final DaprEnvironment dapr = new DaprEnvironment();}</pre>
  */
-public final class DaprEnvironment implements BeforeEachCallback, AfterEachCallback, AfterAllCallback {
+public final class DaprEnvironment
+    implements BeforeAllCallback, TestInstancePreConstructCallback, BeforeEachCallback, AfterEachCallback, AfterAllCallback {
   /** More flags for "dapr test up", which starts the environment unless "dapr test" runs the tests. */
   private static final List<String> UP_FLAGS = List.of();
   /** The jobs that the reset before a test keeps. */
@@ -41,9 +52,16 @@ public final class DaprEnvironment implements BeforeEachCallback, AfterEachCallb
   /** How long a helper waits for the apps. */
   private static final String TIMEOUT = System.getenv().getOrDefault("DAPR_TEST_TIMEOUT", "30s");
   private static final HttpClient CLIENT = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
+  private static final String SPRING_EXTENSION = "org.springframework.test.context.junit.jupiter.SpringExtension";
+
+  /** The owner of the environment of Spring's test classes, or null before the first of them. */
+  private static DaprEnvironment shared;
 
   private final List<String> mocks;
+  private final long createdAt = System.currentTimeMillis();
   private Map<?, ?> env;
+  private boolean usesSpring;
+  private volatile boolean hasFailed;
 
   /** Takes the names to mock. */
   public DaprEnvironment(String... mocks) {
@@ -115,24 +133,109 @@ public final class DaprEnvironment implements BeforeEachCallback, AfterEachCallb
   }
 
   @Override
-  public void beforeEach(ExtensionContext test) throws IOException, InterruptedException {
-    if (env == null) env = (Map<?, ?>) start(test.getRequiredTestClass().getName());
-    for (var protocol : List.of("http", "grpc")) { // for Dapr's SDK, which prefers properties to variables
-      var port = env("DAPR_" + protocol.toUpperCase(Locale.ROOT) + "_PORT");
-      System.setProperty("dapr." + protocol + ".port", port);
-      System.setProperty("dapr." + protocol + ".endpoint", "http://127.0.0.1:" + port);
+  public void beforeAll(ExtensionContext tests) throws IOException, InterruptedException {
+    connect(tests);
+  }
+
+  @Override
+  public void preConstructTestInstance(TestInstanceFactoryContext factory, ExtensionContext tests) throws IOException, InterruptedException {
+    connect(tests); // With Lifecycle.PER_CLASS, Spring creates its beans ahead of beforeAll.
+  }
+
+  @Override
+  public void beforeEach(ExtensionContext test) throws IOException, InterruptedException, ReflectiveOperationException {
+    connect(test);
+    if (usesSpring) {
+      checkBeans(test);
+      awaitSidecar();
     }
     reset(KEEP_JOBS);
   }
 
   @Override
   public void afterEach(ExtensionContext test) {
-    if (test.getExecutionException().isPresent()) stop(false);
+    if (test.getExecutionException().isEmpty() || env == null) return;
+    if (usesSpring) {
+      shared.hasFailed = true;
+      System.err.println(api("GET", "/report", null).get("report"));
+    } else {
+      stop(false);
+    }
   }
 
   @Override
   public void afterAll(ExtensionContext tests) {
-    stop(true);
+    if (usesSpring && env != null) {
+      api("GET", "/report", null); // It fails if an app has crashed.
+      env = null; // A base class may pass this object on to a class without Spring.
+    } else {
+      stop(true);
+    }
+  }
+
+  /** Starts the environment unless it runs, and directs all clients that are created from now on to it. */
+  private void connect(ExtensionContext tests) throws IOException, InterruptedException {
+    if (env == null) {
+      usesSpring = usesSpring(tests);
+      env = usesSpring ? share(mocks) : (Map<?, ?>) start(tests.getRequiredTestClass().getName());
+    }
+    // System properties override both the variables and Spring's application.properties.
+    for (var protocol : List.of("http", "grpc")) {
+      var port = env("DAPR_" + protocol.toUpperCase(Locale.ROOT) + "_PORT");
+      for (var prefix : List.of("dapr." + protocol + ".", "dapr.client." + protocol + "-")) {
+        System.setProperty(prefix + "port", port);
+        System.setProperty(prefix + "endpoint", "http://127.0.0.1:" + port);
+      }
+    }
+    if (env.get("SERVER_PORT") instanceof String port && !port.isEmpty()) System.setProperty("server.port", port);
+  }
+
+  private static boolean usesSpring(ExtensionContext tests) {
+    var isAnnotated = AnnotationSupport.findRepeatableAnnotations(tests.getTestClass(), ExtendWith.class).stream()
+        .flatMap(annotation -> List.of(annotation.value()).stream())
+        .anyMatch(extension -> extension.getName().equals(SPRING_EXTENSION));
+    return isAnnotated || tests.getParent().filter(DaprEnvironment::usesSpring).isPresent(); // for a @Nested class
+  }
+
+  private static synchronized Map<?, ?> share(List<String> mocks) throws IOException, InterruptedException {
+    if (shared == null) {
+      var owner = new DaprEnvironment(mocks.toArray(String[]::new));
+      owner.env = (Map<?, ?>) owner.start("Spring");
+      Runtime.getRuntime().addShutdownHook(new Thread(() -> owner.stop(!owner.hasFailed)));
+      shared = owner;
+    }
+    if (!Set.copyOf(mocks).equals(Set.copyOf(shared.mocks))) {
+      throw new IllegalStateException("Spring's test classes share one environment, which mocks " + shared.mocks + " and not " + mocks
+          + ": name the same mocks in all of them, for example in a base class");
+    }
+    return shared.env;
+  }
+
+  /** Refuses beans that are older than the environment. It uses reflection, so that this file compiles without Spring. */
+  private static void checkBeans(ExtensionContext test) throws ReflectiveOperationException {
+    var getContext = Class.forName(SPRING_EXTENSION).getMethod("getApplicationContext", ExtensionContext.class);
+    var startedAt = (long) getContext.getReturnType().getMethod("getStartupDate").invoke(getContext.invoke(null, test));
+    if (startedAt < shared.createdAt) {
+      throw new IllegalStateException("Spring has created its beans before the environment, so they use a sidecar outside it: "
+          + "give every Spring test class a static DaprEnvironment, for example in a base class");
+    }
+  }
+
+  /** With --app-port, the sidecar reads the subscriptions and the actor types only after Spring has opened that port. */
+  private void awaitSidecar() throws InterruptedException {
+    if (!(env.get("APP_PORT") instanceof String port) || port.isEmpty()) return;
+    var deadline = Instant.now().plusSeconds(60);
+    while (true) {
+      try {
+        request("", "/v1.0/healthz", null);
+        return;
+      } catch (IllegalStateException notReady) {
+        if (Instant.now().isAfter(deadline)) {
+          throw new IllegalStateException("the sidecar is not ready after 60s: with --app-port, use webEnvironment = DEFINED_PORT", notReady);
+        }
+        Thread.sleep(20);
+      }
+    }
   }
 
   private Object start(String name) throws IOException, InterruptedException {
