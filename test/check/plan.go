@@ -18,9 +18,10 @@ const (
 var moreReads = map[string][]string{
 	"docs/gen":        {"docs/reference"},
 	"test/dotnet":     {"test/dotnet/shop"},
+	"test/java":       {"test/java/shop", "test/java/tests", "test/helpers/javaapp/pom.xml"},
 	"test/dashboard":  {"samples/checkout", "test/dashboard/stories"},
 	"test/production": {"samples"},
-	"test/docs":       {"*.md", "docs/*.md", "docs/*/*.md", "docs/*.svg", "docs/*.png", "docs/session.txt", "samples", "test/*/README.md"},
+	"test/docs":       {"*.md", "docs/*.md", "docs/*/*.md", "docs/*.svg", "docs/*.png", "docs/session.txt", "samples", "test/*/README.md", "test/java/shop", "test/java/tests"},
 }
 
 // targetInputs lists, for the targets of make in suites, the files and directories that concern them besides their own package.

@@ -110,7 +110,7 @@ func TestAllBlocksAreRunOrHaveReason(t *testing.T) {
 func TestTextMarksCSharpAndJavaAsNotRun(t *testing.T) {
 	for _, blocks := range pagesWithBlocks(t) {
 		for _, b := range blocks {
-			if slices.Contains([]string{"csharp", "java"}, b.language) && !b.isRun() {
+			if slices.Contains([]string{"csharp", "java"}, b.language) && !b.isRun() && b.attributes["from"] == "" {
 				assert.Regexp(t, "not run|outside CI", b.before, "%s: the text before the block does not say so", b.place)
 			}
 		}

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// jars returns the directory with the jars that .ci/deps installs for test/helpers/servers/NAME/pom.xml.
-func jars(tb testing.TB, name string) string {
+// Jars returns the directory with the jars that .ci/deps installs under a name.
+func Jars(tb testing.TB, name string) string {
 	tb.Helper()
 	path := inProject(tb, ".cache/java/"+name)
 	if _, err := os.Stat(path); err != nil {
@@ -18,11 +18,11 @@ func jars(tb testing.TB, name string) string {
 	return path
 }
 
-// javaOptions returns the options for a JVM that starts quickly, stays small, and writes only into dir.
-func javaOptions(libraries, dir string) []string {
+// JavaOptions returns the options for a JVM that starts quickly, stays small, and writes only into dir.
+func JavaOptions(classPath, dir string) []string {
 	return []string{
 		"-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData",
-		"-Djava.net.preferIPv4Stack=true", "-Djava.io.tmpdir=" + dir, "-cp", filepath.Join(libraries, "*"),
+		"-Djava.net.preferIPv4Stack=true", "-Djava.io.tmpdir=" + dir, "-cp", classPath,
 	}
 }
 
@@ -63,9 +63,9 @@ const cassandraLog = `<configuration>
 // Cassandra starts an Apache Cassandra server and returns its address, host:port. Without a port for JMX, it opens none.
 func Cassandra(tb testing.TB) string {
 	tb.Helper()
-	java, libraries := find(tb, "java"), jars(tb, "cassandra")
+	java, libraries := find(tb, "java"), Jars(tb, "cassandra")
 	return start(tb, "", func(dir, port string) *exec.Cmd {
-		args := append(javaOptions(libraries, dir), "-javaagent:"+filepath.Join(libraries, "jamm.jar"),
+		args := append(JavaOptions(filepath.Join(libraries, "*"), dir), "-javaagent:"+filepath.Join(libraries, "jamm.jar"),
 			"-Dcassandra.config=file://"+writeFile(tb, dir, "cassandra.yaml", fmt.Sprintf(cassandraSettings, port, FreePort(tb))),
 			"-Dlogback.configurationFile="+writeFile(tb, dir, "logback.xml", cassandraLog),
 			"-Dcassandra-foreground=yes", "-Dcassandra.storagedir="+dir, "-Dcassandra.logdir="+dir, "-Dcassandra.triggers_dir="+dir,

@@ -56,7 +56,7 @@ func formatKafka(tb testing.TB, dir, controllerPort, own string) func() *exec.Cm
 	tb.Helper()
 	java := find(tb, "java")
 	settings := writeFile(tb, dir, "server.properties", fmt.Sprintf(kafkaCommon, controllerPort, filepath.Join(dir, "data"))+own)
-	options := append(javaOptions(jars(tb, "kafka"), dir), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn")
+	options := append(JavaOptions(Jars(tb, "kafka")+"/*", dir), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn")
 	run(tb, "", dir, java, slices.Concat(options, []string{"kafka.tools.StorageTool", "format", "--config", settings, "--cluster-id", "tests"})...)
 	return func() *exec.Cmd {
 		return exec.Command(java, slices.Concat(options, []string{"kafka.Kafka", settings})...)

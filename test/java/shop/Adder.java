@@ -1,0 +1,5 @@
+package shop;
+
+public interface Adder {
+  int add(int n);
+}
