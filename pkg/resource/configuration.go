@@ -339,6 +339,13 @@ type Workflow struct {
 	LifecycleEvents  LifecycleEvents   `json:"lifecycleEvents,omitzero"`
 	// Keys gives the instances of individual workflows a key, such as their tenant.
 	Keys []WorkflowKey `json:"keys,omitempty"`
+	// ActivityRetries repeats the failed activities that this app's workflows call.
+	ActivityRetries []ActivityRetry `json:"activityRetries,omitempty"`
+	// OnFailure says whether an uncaught error fails an instance or stalls it. Default: it fails.
+	OnFailure []FailureRule `json:"onFailure,omitempty"`
+	// ReadsAllEvents names the workflows that read every event that they are given. Raise-or-start never passes such an
+	// event on to the next run.
+	ReadsAllEvents []string `json:"readsAllEvents,omitempty"`
 }
 
 // WorkflowKey derives the key of a workflow's instances.

@@ -77,6 +77,8 @@ func (c *Configuration) validateWorkflow(d *decoder) {
 	w.ActivityConcurrencyLimits = effective("activityConcurrencyLimits", w.ActivityConcurrencyLimits)
 	w.validateTimeouts(ignore)
 	w.validateKeys(ignore)
+	w.validateFailures(d)
+	requireEach(d, "spec.workflow.readsAllEvents", w.ReadsAllEvents)
 	w.LifecycleEvents.validate(d)
 	p := &w.StateRetentionPolicy
 	for i, keep := range []**Duration{&p.AnyTerminal, &p.Completed, &p.Failed, &p.Terminated} {
@@ -127,9 +129,7 @@ func (e *LifecycleEvents) validate(d *decoder) {
 		d.require(item, name != "")
 		d.oneOf(item, name, lifecycletype.All()...)
 	}
-	for i, name := range e.Workflows {
-		d.require(fmt.Sprintf("%s.workflows[%d]", section, i), name != "")
-	}
+	requireEach(d, section+".workflows", e.Workflows)
 }
 
 // unit is not positive if the unit has a mistake.

@@ -132,3 +132,26 @@ func TestRatesAndLimitsForEachKey(t *testing.T) {
 	_, err = LoadConfiguration(configFile(t, "  workflow: {activityConcurrencyLimits: [{name: a, perKey: {rate: 600}}]}\n"))
 	require.ErrorContains(t, err, `activityConcurrencyLimits[0].perKey.rate: "600" is not a rate: write a number and a period`)
 }
+
+func TestMistakesInRetriesAndFailureRulesAreRefused(t *testing.T) {
+	_, err := LoadConfiguration(configFile(t, `  workflow:
+    activityRetries:
+    - {maxAttempts: -1, maxInterval: 100ms}
+    - {maxAttempts: 0, interval: -1s}
+    - {name: charge, interval: 1m, maxInterval: 1s, except: ['']}
+    onFailure:
+    - {name: order, action: Stall}
+    - {name: order}
+    - {action: wait, except: ['']}
+    readsAllEvents: [auction, '']
+`))
+	for _, want := range []string{
+		"activityRetries[1].name: an earlier entry", "activityRetries[1].maxAttempts: 0 allows no attempt", "activityRetries[1].interval: -1s is negative",
+		"activityRetries[2].maxInterval: 1s is shorter", "activityRetries[2].except[0]: missing",
+		"onFailure[1].name: an earlier entry", "onFailure[1].action: missing", `onFailure[2].action: "wait" is not one of fail, stall`,
+		"onFailure[2].except[0]: missing", "readsAllEvents[1]: missing",
+	} {
+		require.ErrorContains(t, err, want)
+	}
+	assert.NotRegexp(t, `(activityRetries|onFailure|readsAllEvents)\[0]`, err.Error())
+}

@@ -12,4 +12,7 @@ type Settings struct {
 	// LifecyclePubSub and LifecycleTopic get the lifecycle events. They are empty if there are none.
 	LifecyclePubSub string `json:"lifecyclePubsub,omitempty"`
 	LifecycleTopic  string `json:"lifecycleTopic,omitempty"`
+	// ActivityRetries and OnFailure say that the settings with these names have entries.
+	ActivityRetries bool `json:"activityRetries,omitempty"`
+	OnFailure       bool `json:"onFailure,omitempty"`
 }

@@ -6,7 +6,7 @@
 //	GET  Path/ID                               -> Instance, with input and output
 //	GET  Path/ID/history?from=N                -> History
 //	GET  Path/ID/explain                       -> Explanation
-//	POST Path/ID/ACTION         ActionRequest  -> 204, or Started for Rerun
+//	POST Path/ID/ACTION         ActionRequest  -> 204, Started for Rerun, or Retried for Retry
 //	GET  SettingsPath                          -> Settings
 //
 // The GET routes need only the state store. The others also need placement and the scheduler. An error has the
@@ -48,7 +48,13 @@ const (
 	// Recover sends again what the history shows as unfinished: timers, activities and children. It moves on an
 	// instance that Dapr has left, and does no harm to others.
 	Recover = "recover"
+	// Retry continues an instance whose StallReason is StallFailure: it sends the failed activities again, or else runs the
+	// workflow's code again. It also ends the pauses between the attempts of activities. Other instances get CodeConflict.
+	Retry = "retry"
 )
+
+// StallFailure is the Instance.StallReason of an instance that the setting onFailure has stalled.
+const StallFailure = "failure"
 
 // The error codes on which clients branch.
 const (
@@ -58,6 +64,9 @@ const (
 	CodeNoWorker = "ERR_WORKFLOW_NO_WORKER"
 	// CodeConflict has the status 409: the id is in use, or the instance's status does not allow the action.
 	CodeConflict = "ERR_WORKFLOW_CONFLICT"
+	// CodeStillFails has the status 409: Retry has found no activity to send again, and the code still fails. The message
+	// says whether a step's failure is already in the history, and which rerun would help.
+	CodeStillFails = "ERR_WORKFLOW_STILL_FAILS"
 )
 
 // Instance is the summary of one run of a workflow.
@@ -75,6 +84,11 @@ type Instance struct {
 	Failure string `json:"failureMessage,omitempty"`
 	// Stall says why a stalled instance cannot go on.
 	Stall string `json:"stallMessage,omitempty"`
+	// StallReason is a word such as StallFailure or "code_mismatch". With StallFailure, StallErrorType and StallError are the
+	// type and the message of the uncaught error. Only a Page and an Explanation have these three.
+	StallReason    string `json:"stallReason,omitempty"`
+	StallErrorType string `json:"stallErrorType,omitempty"`
+	StallError     string `json:"stallError,omitempty"`
 	// Parent is the id of the instance that has started this one.
 	Parent string `json:"parentInstanceID,omitempty"`
 	// Key is that of the instance, such as its tenant, or "".
@@ -191,6 +205,21 @@ type Wait struct {
 	// AppID names the other app of an activity or a child, and InstanceID the child.
 	AppID      string `json:"appID,omitempty"`
 	InstanceID string `json:"instanceID,omitempty"`
+	// Attempt is zero unless the sidecar repeats the activity.
+	Attempt Attempt `json:"attempt,omitzero"`
+}
+
+// Attempt is the current or the next attempt of an activity that has failed before. The history has no event for it.
+type Attempt struct {
+	// Number is 2 after the first failure. Max is the number of the last attempt, or 0 without a limit.
+	Number int `json:"number"`
+	Max    int `json:"max,omitempty"`
+	// LastErrorType and LastError are those of the attempt before, which has failed at LastFailed.
+	LastErrorType string    `json:"lastErrorType,omitempty"`
+	LastError     string    `json:"lastError,omitempty"`
+	LastFailed    time.Time `json:"lastFailed,omitzero"`
+	// Next is when the attempt is due. It is zero once the attempt has been sent.
+	Next time.Time `json:"next,omitzero"`
 }
 
 // StartRequest starts a workflow. The response comes after its first turn, unless StartTime is set or the app has no worker.
@@ -205,6 +234,14 @@ type StartRequest struct {
 // Started names a new instance.
 type Started struct {
 	ID string `json:"instanceID"`
+}
+
+// Retried says what Retry has done.
+type Retried struct {
+	// Status is the instance's status afterwards.
+	Status string `json:"runtimeStatus"`
+	// Activities are the names of the activities that were sent again, each name once.
+	Activities []string `json:"activities,omitempty"`
 }
 
 // ActionRequest has the arguments of all actions. An action ignores those of the others.
@@ -222,4 +259,6 @@ type ActionRequest struct {
 	// EventID is the event from which Rerun goes on, and NewID the id of the new instance, or empty.
 	EventID uint32 `json:"eventId,omitempty"`
 	NewID   string `json:"newInstanceID,omitempty"`
+	// GiveUp makes Retry let a stalled instance fail with its error. It needs a worker.
+	GiveUp bool `json:"giveUp,omitempty"`
 }

@@ -334,6 +334,35 @@ spec:
                         properties:
                           name: {type: string, minLength: 1}
                           timeout: *duration
+                    activityRetries:
+                      description: Repeats failed activities; an entry without a name applies to all others.
+                      type: array
+                      items:
+                        type: object
+                        properties:
+                          name: {type: string}
+                          maxAttempts: {type: integer, minimum: -1, not: {enum: [0]}}
+                          interval: *duration
+                          maxInterval: *duration
+                          except:
+                            type: array
+                            items: {type: string, minLength: 1}
+                    onFailure:
+                      description: Whether an uncaught error fails or stalls an instance; an entry without a name applies to all other workflows.
+                      type: array
+                      items:
+                        type: object
+                        required: [action]
+                        properties:
+                          name: {type: string}
+                          action: {type: string, pattern: '^(?i:fail|stall)$'}
+                          except:
+                            type: array
+                            items: {type: string, minLength: 1}
+                    readsAllEvents:
+                      description: The workflows that read every event that they are given.
+                      type: array
+                      items: {type: string, minLength: 1}
                     lifecycleEvents:
                       description: Publishes an event when an instance starts, ends or stalls.
                       type: object

@@ -75,4 +75,7 @@ spec:
     onCodeMismatch: stall
     activityTimeout: 5m
     activityTimeouts: [{name: a, timeout: 30s}]
+    activityRetries: [{name: a, maxAttempts: 3, interval: 2s, maxInterval: 1m, except: [Declined]}]
+    onFailure: [{name: w, action: stall, except: [Rejected]}]
+    readsAllEvents: [w]
     lifecycleEvents: {pubsubname: pubsub, topic: workflows, types: [completed, failed], workflows: [w], includePayloads: true}

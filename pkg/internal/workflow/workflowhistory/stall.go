@@ -34,3 +34,40 @@ func NewerSDKStall(unknown string) *protos.ExecutionStalledEvent {
 func IsNewerSDK(stall *protos.ExecutionStalledEvent) bool {
 	return strings.HasPrefix(stall.GetDescription(), mismatchPrefix+newerSDKPrefix)
 }
+
+// The description of a FailureStall is failurePrefix, the error's type, failureInfix and its message. It is stored.
+const (
+	failurePrefix = "Uncaught error ("
+	failureInfix  = "): "
+)
+
+// FailureStall returns the stall that takes the place of an instance's failure. Its reason is the one that SDKs know for
+// code that is not deployed yet.
+func FailureStall(failure *protos.TaskFailureDetails) *protos.ExecutionStalledEvent {
+	description := fmt.Sprintf("%s%.200s%s%.1000s", failurePrefix, failure.GetErrorType(), failureInfix, failure.GetErrorMessage())
+	return &protos.ExecutionStalledEvent{Reason: protos.StalledReason_VERSION_NOT_AVAILABLE, Description: &description}
+}
+
+// FailureOf returns the type and the message of a FailureStall's error. It returns nil for any other stall, and for nil.
+func FailureOf(stall *protos.ExecutionStalledEvent) *protos.TaskFailureDetails {
+	text, ok := strings.CutPrefix(stall.GetDescription(), failurePrefix)
+	if !ok {
+		return nil
+	}
+	errorType, message, _ := strings.Cut(text, failureInfix)
+	return &protos.TaskFailureDetails{ErrorType: errorType, ErrorMessage: message}
+}
+
+// StallReason returns the word for a stall in lists, metrics and lifecycle events, or "" for nil.
+func StallReason(stall *protos.ExecutionStalledEvent) string {
+	_, isMismatch := MismatchOf(stall)
+	switch {
+	case stall == nil:
+		return ""
+	case FailureOf(stall) != nil:
+		return "failure"
+	case isMismatch && stall.GetReason() == protos.StalledReason_PATCH_MISMATCH:
+		return "code_mismatch"
+	}
+	return strings.ToLower(stall.GetReason().String())
+}
