@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,6 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
+	"github.com/hyperdapr/dapr/pkg/internal/system/lookpath"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/system/pathflag"
 )
@@ -165,13 +165,14 @@ type throughPipe struct{ io.Writer }
 
 func (opts *options) run(ctx context.Context) error {
 	o := &opts.world
-	if _, err := exec.LookPath(o.Command[0]); err != nil {
-		return fmt.Errorf("the command %q cannot be run: %w", o.Command[0], errors.Unwrap(err))
-	}
 	o.Info, o.Warn = opts.line(cmdutil.Info), opts.line(cmdutil.Warning)
 	var err error
 	if o.Apps, err = opts.apps(ctx); err != nil {
 		return err
+	}
+	own := slices.IndexFunc(o.Apps, func(app runner.RunOptions) bool { return app.AppID == opts.own.AppID })
+	if _, _, err := lookpath.Find("", o.Apps[own].Env, o.Command[0]); err != nil {
+		return fmt.Errorf("the command %q cannot be run: %w", o.Command[0], errors.Unwrap(err))
 	}
 	o.AppID, o.Env, o.Signals = opts.own.AppID, opts.Env, opts.TakeSignals()
 	o.In, _ = opts.IOStreams.In.(*os.File)

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/internal/system/lookpath"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -271,11 +272,7 @@ func (o *RunOptions) checkCommand() error {
 	if len(o.Command) == 0 {
 		return nil
 	}
-	path := o.Command[0]
-	if filepath.Base(path) != path && !filepath.IsAbs(path) && o.Dir != "" {
-		path = filepath.Join(o.Dir, path)
-	}
-	if _, err := exec.LookPath(path); err != nil {
+	if _, _, err := lookpath.Find(o.Dir, o.Env, o.Command[0]); err != nil {
 		return notFound(o.Command[0], err)
 	}
 	return nil

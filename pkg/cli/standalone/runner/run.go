@@ -25,6 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/internal/system/lookpath"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
@@ -339,9 +340,10 @@ func (r *run) noteLine(last *[]string, line string) {
 }
 
 func (r *run) startApp() error {
-	cmd := exec.Command(r.Command[0], r.Command[1:]...)
-	cmd.Env = r.appEnv(r.ports)
-	cmd.Dir = r.Dir
+	if path, fallback, _ := lookpath.Find(r.Dir, r.Env, r.Command[0]); fallback {
+		r.warn(fmt.Sprintf("the command %q is not in the app's PATH, so %s runs: add the right directory to that PATH", r.Command[0], path))
+	}
+	cmd := lookpath.Command(r.Dir, r.appEnv(r.ports), r.Command[0], r.Command[1:]...)
 	app, err := r.launchOnTerminal(cmd)
 	if errors.Is(err, errors.ErrUnsupported) {
 		if err := r.connectInput(cmd); err != nil {

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os/exec"
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/internal/system/lookpath"
 )
 
 // runCommand runs the command until it ends or ctx does.
@@ -19,8 +19,7 @@ func (e *environment) runCommand(ctx, forced context.Context) (code int, err err
 	if err != nil {
 		return 0, err
 	}
-	cmd := exec.Command(e.opts.Command[0], e.opts.Command[1:]...)
-	cmd.Env = e.commandEnv()
+	cmd := lookpath.Command("", e.commandEnv(), e.opts.Command[0], e.opts.Command[1:]...)
 	cmd.Stdout = e.opts.Out
 	cmd.Stderr = e.opts.Err
 	if e.opts.In != nil {
@@ -67,8 +66,7 @@ func (e *environment) driveCommand(ctx context.Context) error {
 		if err != nil {
 			return nil, nil, err
 		}
-		cmd := exec.Command(e.opts.Command[0], e.opts.Command[1:]...)
-		cmd.Env = slices.Concat(app.Env, portEnv, env)
+		cmd := lookpath.Command("", slices.Concat(app.Env, portEnv, env), e.opts.Command[0], e.opts.Command[1:]...)
 		p, err := process.Launch(supervisor, process.AppPart, cmd, output, nil)
 		if err != nil {
 			closeErr := supervisor.Close()

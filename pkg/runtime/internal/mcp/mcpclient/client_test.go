@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -374,6 +375,12 @@ func TestProgram(t *testing.T) {
 	require.ErrorContains(t, err, `"no-such-program": executable file not found`)
 	_, err = try(t, `stdio: {command: %q, args: [-test.list=Timeout]}`, os.Args[0])
 	require.ErrorContains(t, err, "the program has ended, or does not speak MCP")
+}
+
+func TestAProgramIsFoundInItsOwnPath(t *testing.T) {
+	dir, name := filepath.Split(os.Args[0])
+	c := connect(t, `stdio: {command: `+name+`, env: [{name: BE_A_SERVER, value: "1"}, {name: PATH, value: %q}]}`, dir)
+	assert.Contains(t, c.call("echo"), echoed)
 }
 
 func TestCallWaitsForARestartingServer(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
-	"os/exec"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/credential"
+	"github.com/hyperdapr/dapr/pkg/internal/system/lookpath"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -30,14 +31,14 @@ func (s *session) useProgram(ctx context.Context, p *resource.MCPStdio, o Option
 		return err
 	}
 	s.secrets, s.maxMessage = credential.NewHider(values, secret), min(s.maxMessage, mcp.DefaultMaxLineLength)
-	cmd := exec.Command(p.Command, p.Args...)
-	cmd.Env = slices.DeleteFunc(cmd.Environ(), func(variable string) bool { // those that an envRef may not name
+	env := slices.DeleteFunc(os.Environ(), func(variable string) bool { // those that an envRef may not name
 		variable = strings.ToUpper(variable)
 		return strings.HasPrefix(variable, "DAPR_") || strings.HasPrefix(variable, "APP_API_TOKEN=")
 	})
 	for name, value := range values {
-		cmd.Env = append(cmd.Env, name+"="+value)
+		env = append(env, name+"="+value)
 	}
+	cmd := lookpath.Command("", env, p.Command, p.Args...)
 	cmd.Stderr = &programLog{log: o.Log, secrets: s.secrets, limit: rate.NewLimiter(linesPerSecond, burstOfLines)}
 	cmd.WaitDelay = programGrace // its children may keep the pipe open
 	s.transport = &mcp.CommandTransport{Command: cmd, TerminateDuration: programGrace}
