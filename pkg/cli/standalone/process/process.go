@@ -51,9 +51,9 @@ func Launch(g *Supervisor, of Part, cmd *exec.Cmd, stdout, stderr io.Writer) (*P
 		_, _ = outR.Close(), errR.Close()
 		return nil, err
 	}
-	p.copy(stdout, outR)
+	p.copy(g.session, stdout, outR)
 	if stderr != nil {
-		p.copy(stderr, errR)
+		p.copy(g.session, stderr, errR)
 	}
 	p.follow(cmd)
 	return p, nil
@@ -81,8 +81,10 @@ func (p *Process) follow(cmd *exec.Cmd) {
 	}()
 }
 
-func (p *Process) copy(to io.Writer, from *os.File) {
+func (p *Process) copy(s *Session, to io.Writer, from *os.File) {
+	release := s.keepOpen(from)
 	p.output.Go(func() {
+		defer release()
 		// If the writer fails, read the rest anyway: a full pipe would block the program.
 		if _, err := io.Copy(to, from); err != nil {
 			_, _ = io.Copy(io.Discard, from)

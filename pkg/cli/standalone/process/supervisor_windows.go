@@ -46,6 +46,9 @@ func OwnSession() *syscall.SysProcAttr {
 // Close closes the job object, which ends the processes that are left in it.
 func (s *Session) Close() error { return windows.CloseHandle(s.job) }
 
+// keepOpen does nothing, because no program outlives this process.
+func (*Session) keepOpen(*os.File) (release func()) { return func() {} }
+
 // Supervisor starts and ends the processes of one run.
 type Supervisor struct {
 	footprint Footprint

@@ -43,7 +43,9 @@ func (t Terminal) Launch(g *Supervisor, cmd *exec.Cmd, out io.Writer) (*Process,
 		return nil, errors.Join(err, master.Close())
 	}
 	p := &Process{Done: make(chan struct{}), copied: make(chan struct{})}
+	release := g.session.keepOpen(master)
 	p.output.Go(func() {
+		defer release()
 		var copying sync.WaitGroup
 		keys := make(chan []byte, maxTypedAhead)
 		copying.Go(func() { _, _ = io.Copy(out, master) }) // on Linux, the end is an error

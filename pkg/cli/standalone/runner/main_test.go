@@ -159,6 +159,17 @@ func playApp(args []string) {
 			os.Exit(code)
 		case "deaf":
 			signal.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
+		case "farewell": // after SIGTERM, it prints more than a pipe holds, and then creates a file
+			asked := make(chan os.Signal, 1)
+			signal.Notify(asked, syscall.SIGTERM)
+			fmt.Println("working")
+			<-asked
+			for _, output := range []*os.File{os.Stdout, os.Stderr} {
+				if _, err := output.Write(make([]byte, 1<<20)); err != nil {
+					exitOn(err)
+				}
+			}
+			exitOn(os.WriteFile(args[0], nil, 0o600))
 		case "crash":
 			p, _ := os.FindProcess(os.Getpid())
 			_ = p.Kill()

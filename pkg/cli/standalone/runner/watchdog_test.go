@@ -5,6 +5,7 @@ package runner
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"testing"
@@ -72,6 +73,26 @@ func TestTheWatchdogEndsTheRunOfAKilledCLI(t *testing.T) {
 		left, err := os.ReadDir(o.Layout.Instances())
 		return err == nil && len(left) == 0
 	}, patience, 10*time.Millisecond)
+}
+
+func TestTheAppOfAKilledCLICanStillPrint(t *testing.T) {
+	root := t.TempDir()
+	finished := filepath.Join(t.TempDir(), "finished")
+	o := testOptions(root, "app")
+	screen := &iostreams.Buffer{}
+	cli := exec.Command(o.Daprd, roleCLI, root, "app", "farewell", finished)
+	cli.Stdout, cli.Stderr = screen, screen
+	require.NoError(t, cli.Start())
+	waitShown(t, screen, running)
+	waitShown(t, screen, "== APP == working")
+
+	require.NoError(t, cli.Process.Kill())
+	require.Error(t, cli.Wait())
+	require.Eventually(t, func() bool {
+		left, err := os.ReadDir(o.Layout.Instances())
+		return err == nil && len(left) == 0
+	}, patience, 10*time.Millisecond)
+	require.FileExists(t, finished)
 }
 
 func TestStopWaitsUntilAllIsGone(t *testing.T) {
