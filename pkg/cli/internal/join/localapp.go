@@ -37,6 +37,9 @@ const (
 
 // dialApp connects to the local app.
 func (s *Session) dialApp(ctx context.Context) (conn net.Conn, err error) {
+	if s.o.PortIsTaken != nil && s.o.PortIsTaken() {
+		return nil, errors.New("another program has the app's port")
+	}
 	err = errors.New("the app has no port")
 	for _, address := range s.o.AppAddresses {
 		if conn, err = new(net.Dialer).DialContext(ctx, "tcp", address); err == nil {

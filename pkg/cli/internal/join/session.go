@@ -40,6 +40,8 @@ type Options struct {
 	Hello joinapi.Hello
 	// AppAddresses are the host:port pairs at which the local app may listen, in the order in which they are tried.
 	AppAddresses []string
+	// PortIsTaken, if set, reports whether another program listens there. The app then counts as not listening.
+	PortIsTaken func() bool
 	// HTTP and GRPC are the local ports of the Dapr API, at least one each. The session closes them, also if Open fails.
 	HTTP, GRPC []net.Listener
 	// Info and Warn print one line each. They are required, and are called from several goroutines.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -179,10 +180,16 @@ func (s *Supervisor) killAll() error {
 	return err
 }
 
-// sweep removes the stop file, the restart file, and the sockets and the registry entry of a sidecar that was killed.
+// TakenPortFile returns the path of the file whose existence tells the run's sidecar that another program has the app's
+// port. End removes it.
+func (s *Supervisor) TakenPortFile() string { return s.footprint.takenPortFile() }
+
+func (f Footprint) takenPortFile() string { return filepath.Join(f.Registry, f.Run+".taken") }
+
+// sweep removes the run's files from the registry, and the sockets and the registry entry of a sidecar that was killed.
 func (f Footprint) sweep() error {
 	_, err := instances.List(f.Registry) // removes the entries of sidecars that have ended
-	errs := []error{err}
+	errs := []error{err, os.RemoveAll(f.takenPortFile())}
 	for _, path := range f.Sockets {
 		if stale, err := unixsocket.Stale(path); err == nil && stale { // else it belongs to another run
 			errs = append(errs, os.Remove(path))

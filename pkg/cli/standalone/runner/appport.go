@@ -29,10 +29,6 @@ type appPort struct {
 	option    func(flag string) string // names options in warnings
 	isolation Isolation
 	started   time.Time
-	// taken reports whether another process has listened on the port since before the app started. holder
-	// is its process ID, or 0 if the operating system does not report it.
-	taken  bool
-	holder int
 	// open is the result of the last check.
 	open   bool
 	warned bool
@@ -52,20 +48,8 @@ func appAddresses(o *RunOptions) []string {
 
 func (p *appPort) accepts() bool { return slices.ContainsFunc(p.addresses, freeport.Answers) }
 
-// newAppPort checks the port before the app starts. The warning is not "" if another process
-// listens on it.
-func newAppPort(o *RunOptions) (p *appPort, warning string) {
-	p = &appPort{addresses: appAddresses(o), port: o.AppPort, option: o.option, isolation: o.Isolation, started: time.Now()}
-	if p.taken = p.accepts(); !p.taken {
-		return p, ""
-	}
-	name, pid, known := freeport.Owner(p.port)
-	p.holder = pid
-	by := "another program"
-	if known {
-		by = fmt.Sprintf("%s (pid %d)", name, pid)
-	}
-	return p, fmt.Sprintf("%s already listens on port %d, the port of the app: stop it, or choose another port with %s", by, p.port, o.option("app-port"))
+func newAppPort(o *RunOptions) *appPort {
+	return &appPort{addresses: appAddresses(o), port: o.AppPort, option: o.option, isolation: o.Isolation, started: time.Now()}
 }
 
 // listens reports whether the app has listened for two checks in a row. The first check may
@@ -73,13 +57,6 @@ func newAppPort(o *RunOptions) (p *appPort, warning string) {
 func (p *appPort) listens() bool {
 	before := p.open
 	p.open = p.accepts()
-	if !p.open {
-		p.taken = false
-	}
-	if p.taken {
-		_, pid, _ := freeport.Owner(p.port)
-		p.open = pid != p.holder
-	}
 	return before && p.open
 }
 
@@ -109,7 +86,7 @@ func (r *run) healthy(ctx context.Context) bool {
 // warning explains once, after some seconds, why the app cannot be called. members returns the
 // processes of the app.
 func (p *appPort) warning(members func() []int) string {
-	if p.warned || p.taken || p.open || time.Since(p.started) < portWarning {
+	if p.warned || p.open || time.Since(p.started) < portWarning {
 		return ""
 	}
 	ports := freeport.PortsOf(members())

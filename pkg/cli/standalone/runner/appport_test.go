@@ -17,7 +17,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
@@ -81,24 +80,4 @@ func TestASlowAppOfAGroupCausesNoWarning(t *testing.T) {
 	if runtime.GOOS == "linux" { // elsewhere the ports of a process are not known
 		require.Contains(t, warning(l.Addr().(*net.TCPAddr).Port), ". Read APP_PORT")
 	}
-}
-
-func TestThePortOfAnotherProgram(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer l.Close()
-	port := l.Addr().(*net.TCPAddr).Port
-	o := testOptions(t.TempDir(), "app", "say", "up", "wait")
-	o.AppPort = port
-	screen, signals, done := begin(o)
-	waitShown(t, screen, " already listens on port "+strconv.Itoa(port)+", the port of the app: stop it, or choose another port with --app-port")
-	waitShown(t, screen, "== APP == up")
-	p := appPort{addresses: []string{l.Addr().String()}, port: port, taken: true}
-	_, p.holder, _ = freeport.Owner(port)
-	for range 3 {
-		require.False(t, p.listens(), "the port of another program is not the app's")
-	}
-	require.NotContains(t, screen.String(), running)
-	signals <- syscall.SIGINT
-	<-done
 }

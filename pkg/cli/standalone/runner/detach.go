@@ -153,6 +153,8 @@ func (b *Background) afterTimeout(f func()) (cancel func()) {
 func (r *run) giveUpUnlessUp() {
 	switch {
 	case r.wasUp.Load():
+	case r.portIsTaken():
+		r.giveUp(fmt.Sprintf("another program has its port %d", r.AppPort))
 	case r.AppPort > 0:
 		r.giveUp(fmt.Sprintf("it does not listen on port %d", r.AppPort))
 	default:

@@ -34,6 +34,7 @@ func (r *run) openSession(ctx context.Context) (ready bool, err error) {
 	o.HTTP, o.GRPC = r.alsoIPv6(r.ports.listeners["http"]), r.alsoIPv6(r.ports.listeners["grpc"])
 	if r.AppPort > 0 {
 		o.Hello.Protocol, o.Hello.Port, o.AppAddresses = r.AppProtocol, r.AppPort, appAddresses(&r.RunOptions)
+		o.PortIsTaken = r.portIsTaken
 	}
 	if r.joined, err = join.Open(ctx, o); err != nil {
 		return false, err

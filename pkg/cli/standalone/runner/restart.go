@@ -116,6 +116,9 @@ func (r *run) restartApp(stopCtx context.Context) error {
 	r.app.Drain()
 	logs.CloseOutputs(r.outputs[1:]) // all but that of the sidecar
 	r.outputs = r.outputs[:1:1]
+	if err := r.guardPort(stopCtx); err != nil {
+		return err
+	}
 	if err := sidecarapi.Resume(stopCtx, r.Layout.Instances(), r.sidecar.PID); err != nil && stopCtx.Err() == nil && !r.sidecar.Ended() {
 		return fmt.Errorf("tell the sidecar that the app starts again: %w", err)
 	}

@@ -122,6 +122,8 @@ type run struct {
 	stopping <-chan struct{}
 	// appPort is nil if the app has no port, or already listens on it.
 	appPort *appPort
+	// holder is nil unless another program has the app's port.
+	holder atomic.Pointer[portHolder]
 	// survived fires when an app without a port has run long enough in the background to count as started.
 	survived <-chan time.Time
 	// onUp is called when the app can be called.
@@ -188,6 +190,9 @@ func (r *run) warn(text string) { r.say(r.Report.Warning, "%s", r.label+text) }
 // openSidecar starts the sidecar and waits until it is ready. If ready is false, it has printed
 // the reason.
 func (r *run) openSidecar(ctx context.Context) (ready bool, err error) {
+	if err := r.guardPort(ctx); err != nil {
+		return false, err
+	}
 	if r.join != nil {
 		return r.openSession(ctx)
 	}
@@ -236,10 +241,7 @@ func (r *run) openApp(ctx context.Context) error {
 		})
 	}
 	if r.AppPort > 0 {
-		var warning string
-		if r.appPort, warning = newAppPort(&r.RunOptions); warning != "" {
-			r.warn(warning)
-		}
+		r.appPort = newAppPort(&r.RunOptions)
 	}
 	if err := r.startApp(); err != nil {
 		return err
@@ -268,18 +270,25 @@ func (r *run) markUp() {
 }
 
 // checkPort marks the app as up once it listens on its port, or warns once why it cannot be called.
-func (r *run) checkPort() {
+func (r *run) checkPort(ctx context.Context) {
+	if r.portIsTaken() {
+		r.checkHolder(ctx)
+		return
+	}
 	if r.appPort.listens() {
 		r.appPort = nil
 		r.markUp()
 		return
 	}
-	if warning := r.appPort.warning(func() []int {
-		pids, _ := r.supervisor.Members(process.AppPart) // without them, the warning has no other ports
-		return pids
-	}); warning != "" {
+	if warning := r.appPort.warning(r.appProcesses); warning != "" {
 		r.warn(warning)
 	}
+}
+
+// appProcesses returns the IDs of the app's processes, or none if the system does not list them.
+func (r *run) appProcesses() []int {
+	pids, _ := r.supervisor.Members(process.AppPart)
+	return pids
 }
 
 func (r *run) startSidecar() error {
@@ -308,6 +317,7 @@ func (r *run) startSidecar() error {
 func (r *run) launchSidecar(out *logs.Output) error {
 	cmd := exec.Command(r.Daprd, slices.Concat(r.sidecarArgs(r.ports), r.services.SidecarArgs, r.Isolation.Args)...)
 	cmd.Env = slices.Concat(r.sidecarEnv(), r.hostingEnv, r.Isolation.Env, r.services.SidecarEnv)
+	cmd.Env = append(cmd.Env, "DAPR_APP_PORT_TAKEN_FILE="+r.supervisor.TakenPortFile())
 	cmd.Dir = r.Dir
 	release, err := r.ports.give(cmd)
 	if err != nil {
@@ -493,7 +503,7 @@ func (r *run) waitOnce(stopCtx context.Context, changes <-chan string) (cause st
 				r.markUp()
 			}
 		case <-tick:
-			r.checkPort()
+			r.checkPort(stopCtx)
 		}
 	}
 }

@@ -267,6 +267,11 @@ func (t *together) start(ctx context.Context, r *run, index int) error {
 	if r.Terminal && r.In != nil && r.InTerminal && runtime.GOOS != "windows" {
 		r.say(r.Report.Info, "%s has the terminal, and gets Ctrl-C. Press that twice to stop", r.AppID)
 	}
+	if !r.portIsTaken() { // a program may have taken it while the sidecar was starting
+		if err := r.guardPort(ctx); err != nil {
+			return err
+		}
+	}
 	return r.openApp(ctx)
 }
 
