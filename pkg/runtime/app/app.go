@@ -1,5 +1,4 @@
-// Package app calls the app of this sidecar over HTTP or gRPC and checks its
-// health.
+// Package app calls the app of this sidecar over HTTP or gRPC, and knows whether it is there: see [State].
 package app
 
 import (
@@ -21,7 +20,6 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
@@ -154,7 +152,10 @@ type Channel struct {
 	slots    chan struct{} // one value for each running call; nil without a limit
 	health   *Health       // nil without health checks
 	endWork  func()        // Options.Work.End, which would be allocated for each call
-	restart  restartSignal
+	gate     *Gate         // nil unless a Gate guards the channel
+	restart  signal
+	changed  signal // fires when State may have changed, except through gate
+	port     portState
 	protocol protocolState
 	// awayBehindProxy is set while the port closes each connection at once.
 	awayBehindProxy atomic.Bool
@@ -172,6 +173,8 @@ func New(o Options) (*Channel, error) {
 	c := &Channel{options: o, address: net.JoinHostPort(o.Host, strconv.Itoa(o.Port)), endWork: o.Work.End}
 	c.unreachableLog.Interval = time.Minute
 	c.protocol.probing = make(chan struct{}, 1)
+	c.port.suspect = make(chan struct{}, 1)
+	c.port.polling = make(chan struct{}, 1)
 	if o.Protocol.IsHTTP() {
 		c.app = newHTTPApp(o, c.address)
 	} else {
@@ -186,6 +189,7 @@ func New(o Options) (*Channel, error) {
 	}
 	if o.Health != nil {
 		c.health = newHealth(*o.Health, c.probeHealth, o.Logger)
+		c.health.notify = c.changed.fire
 	}
 	return c, nil
 }
@@ -331,36 +335,4 @@ func (c *Channel) admit(ctx context.Context) (release func(), err error) {
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: %w", ErrBusy, status.FromContextError(ctx.Err()).Err())
 	}
-}
-
-// WaitListening waits until the app accepts connections on its port. After its first return, it also waits for the end
-// of a ProtocolMismatch. The error is that of ctx.
-func (c *Channel) WaitListening(ctx context.Context) error {
-	for c.discovered.Load() && c.ProtocolMismatch(ctx) != nil {
-		if !backoff.Sleep(ctx, mismatchPoll) {
-			return ctx.Err()
-		}
-	}
-	poll := 20 * time.Millisecond
-	if c.options.Dial != nil {
-		poll = remotePoll
-	}
-	l := c.options.Logger
-	waits := c.probe(ctx, nil) != nil
-	if waits {
-		l.Info(fmt.Sprintf("application protocol: %s. waiting on port %d.  This will block until the app is listening on that port.", c.options.Protocol, c.options.Port))
-		tick := time.NewTicker(poll)
-		defer tick.Stop()
-		for c.probe(ctx, nil) != nil {
-			select {
-			case <-ctx.Done():
-				return ctx.Err()
-			case <-tick.C:
-			}
-		}
-	}
-	if wasDiscovered := c.discovered.Swap(true); waits || !wasDiscovered {
-		l.Info(fmt.Sprintf("application discovered on port %d", c.options.Port))
-	}
-	return nil
 }

@@ -32,11 +32,8 @@ func (c *Channel) newAttempt() attempt {
 // send is invoke of the transport, with an explained error. After a call has found the app away behind a proxy, the
 // further ones are not sent until it is back.
 func (c *Channel) send(ctx context.Context, req *Request) (*Response, error) {
-	if c.awayBehindProxy.Load() {
-		if errors.Is(c.probe(ctx, staysOpen), errHangsUp) {
-			return nil, c.notSent(errHangsUp)
-		}
-		c.awayBehindProxy.Store(false)
+	if c.awayBehindProxy.Load() && errors.Is(c.probePort(ctx), errHangsUp) {
+		return nil, c.notSent(errHangsUp)
 	}
 	a := c.newAttempt()
 	resp, err := c.app.invoke(ctx, req)
@@ -73,9 +70,8 @@ func (a attempt) explain(ctx context.Context, err error) error {
 	rejected := a.mayBeRejection(err)
 
 	cause := a.diagnose(ctx, err, unsent)
-	away := isRefused(cause) || errors.Is(cause, errHangsUp)
 	switch {
-	case away && (unsent || unread), isMismatch(cause) && (unsent || rejected):
+	case isAway(cause) && (unsent || unread), isMismatch(cause) && (unsent || rejected):
 		return a.notSent(cause)
 	case unsent:
 		return a.notSent(err)

@@ -39,14 +39,9 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return nil, err
 }
 
-// An app behind Options.Dial is on another machine.
-const (
-	// remoteIdle is how long an idle connection to it is kept. Servers close theirs after as little as 2 seconds, and a
-	// request that races with the close is lost.
-	remoteIdle = 1500 * time.Millisecond
-	// remotePoll is how often its port is polled.
-	remotePoll = 100 * time.Millisecond
-)
+// remoteIdle is how long an idle connection to an app behind Options.Dial is kept, which is on another machine. Servers
+// close theirs after as little as 2 seconds, and a request that races with the close is lost.
+const remoteIdle = 1500 * time.Millisecond
 
 // dialer opens a connection to the app.
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)

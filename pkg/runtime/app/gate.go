@@ -19,6 +19,7 @@ type Gate struct {
 	mu       sync.Mutex
 	closed   atomic.Bool // changed only with mu
 	draining atomic.Bool // changed only with mu
+	changed  signal
 	// running has a channel for each call, which is closed at the call's end.
 	running map[chan struct{}]struct{}
 }
@@ -32,6 +33,7 @@ func (g *Gate) SetClosed(closed bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.closed.Store(closed)
+	g.changed.fire()
 }
 
 // SetDraining sets whether the app is finishing its running work. That closes the gate for Closed and Enter, but not
@@ -40,6 +42,15 @@ func (g *Gate) SetDraining(draining bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.draining.Store(draining)
+	g.changed.fire()
+}
+
+// nextChange returns a channel that is closed when Closed may have changed. A nil gate never changes.
+func (g *Gate) nextChange() <-chan struct{} {
+	if g == nil {
+		return nil
+	}
+	return g.changed.wait()
 }
 
 // Draining returns the value of SetDraining. A nil gate does not drain.
@@ -119,6 +130,7 @@ func (g *Gate) Wait(ctx context.Context) (late int) {
 // Guard makes all calls of a new channel pass the gate, except health checks. Call it before the
 // channel is used.
 func (g *Gate) Guard(c *Channel) error {
+	c.gate = g
 	if c.grpc == nil {
 		c.app = gatedHTTP{c.app, g}
 		return nil

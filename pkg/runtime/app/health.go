@@ -70,10 +70,11 @@ type Health struct {
 	log     *slog.Logger
 	healthy atomic.Bool
 	checked chan struct{} // closed after the first check
+	notify  func()        // called when healthy or checked has changed
 }
 
 func newHealth(o HealthOptions, probe func(context.Context) (string, error), l *slog.Logger) *Health {
-	return &Health{options: o, probe: probe, log: l, checked: make(chan struct{})}
+	return &Health{options: o, probe: probe, log: l, checked: make(chan struct{}), notify: func() {}}
 }
 
 // Options returns the options with their defaults.
@@ -81,6 +82,16 @@ func (h *Health) Options() HealthOptions { return h.options }
 
 // Healthy reports whether the app is healthy.
 func (h *Health) Healthy() bool { return h.healthy.Load() }
+
+// hasResult reports whether the first check has ended.
+func (h *Health) hasResult() bool {
+	select {
+	case <-h.checked:
+		return true
+	default:
+		return false
+	}
+}
 
 // waitChecked waits for the first check, but no longer than one check may take. Otherwise
 // calls would fail that arrive right after the start of the sidecar.
@@ -119,6 +130,7 @@ func (h *Health) Run(ctx context.Context) error {
 		}
 		if first {
 			close(h.checked)
+			h.notify()
 		}
 		select {
 		case <-tick.C:
@@ -140,6 +152,7 @@ func (h *Health) check(ctx context.Context) error {
 }
 
 func (h *Health) changed(ctx context.Context, healthy bool) {
+	h.notify()
 	if h.options.OnChange != nil {
 		h.options.OnChange(ctx, healthy)
 	}

@@ -20,12 +20,3 @@ func afterWait(ctx context.Context) error {
 	}
 	return nil
 }
-
-// Refuses reports whether nothing listens on the app's port. An app that is only slow to accept does not count.
-func (c *Channel) Refuses(ctx context.Context) bool {
-	refused := isRefused(c.probe(ctx, nil))
-	if refused {
-		c.NoteRestart()
-	}
-	return refused
-}

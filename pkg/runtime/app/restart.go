@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 // RestartCheck says how a channel looks for restarts of an HTTP app that gets no calls. A gRPC app needs no check,
@@ -45,41 +46,19 @@ func ParseRestartCheck(name string) (RestartCheck, error) {
 	return "", fmt.Errorf("%q is not one of %s, %s and %s", name, CheckCalls, CheckPort, CheckPeriodically)
 }
 
-// restartSignal wakes those who wait for a restart of the app.
-type restartSignal struct {
-	mu sync.Mutex
-	// next is nil until somebody asks for it.
-	next chan struct{}
-}
-
 // Restarted returns a channel that is closed at the next sign that the app has restarted. The sign may be a false alarm,
 // and the new process may not listen yet.
-func (c *Channel) Restarted() <-chan struct{} {
-	s := &c.restart
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.next == nil {
-		s.next = make(chan struct{})
-	}
-	return s.next
-}
+func (c *Channel) Restarted() <-chan struct{} { return c.restart.wait() }
 
-// NoteRestart closes the channel of Restarted, for a caller that has seen a sign of a restart.
+// NoteRestart closes the channel of Restarted and makes Watch probe the port, for a caller that has seen a sign of a restart.
 func (c *Channel) NoteRestart() {
-	c.protocol.confirmed.Store(false)
-	s := &c.restart
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.next != nil {
-		close(s.next)
-		s.next = nil
-	}
+	c.signalRestart()
+	goroutine.Wake(c.port.suspect)
 }
 
-func (s *restartSignal) awaited() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.next != nil
+func (c *Channel) signalRestart() {
+	c.protocol.confirmed.Store(false)
+	c.restart.fire()
 }
 
 // WatchRestarts looks for the restarts that no call notices. It returns when ctx has ended, or at once if the check leaves
@@ -94,7 +73,7 @@ func (c *Channel) WatchRestarts(ctx context.Context, check RestartCheck) {
 	if check == CheckPeriodically {
 		group.Go(func() {
 			for backoff.Sleep(ctx, recheckInterval) {
-				c.NoteRestart()
+				c.signalRestart()
 			}
 		})
 	}
