@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 )
 
@@ -43,16 +44,24 @@ const (
 	notListening = "APP_NOT_LISTENING"
 	// stopping says that the app is being stopped. Only a call with failoverHeader gets it.
 	stopping = "APP_STOPPING"
+	// unhealthy says that the app fails its health checks. It comes with notListening, which older callers know.
+	unhealthy = "APP_UNHEALTHY"
 )
 
-var errStopping = refusal(stopping, errors.New("the app is being stopped"))
+var (
+	errStopping  = refusal(errors.New("the app is being stopped"), stopping)
+	errUnhealthy = refusal(app.ErrUnhealthy, notListening, unhealthy)
+)
 
-func errNotListening(err error) error { return refusal(notListening, err) }
+func errNotListening(err error) error { return refusal(err, notListening) }
 
-func refusal(reason string, err error) error {
-	s, detailsErr := status.New(codes.Unavailable, withoutCode{err}.Error()).WithDetails(&errdetails.ErrorInfo{Reason: reason, Domain: "dapr.io"})
-	if detailsErr != nil {
-		return err
+func refusal(err error, reasons ...string) error {
+	s := status.New(codes.Unavailable, withoutCode{err}.Error())
+	for _, reason := range reasons {
+		var detailsErr error
+		if s, detailsErr = s.WithDetails(&errdetails.ErrorInfo{Reason: reason, Domain: "dapr.io"}); detailsErr != nil {
+			return err
+		}
 	}
 	return s.Err()
 }

@@ -2,6 +2,7 @@ package invoke
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -161,6 +162,8 @@ func (b *Block) callApp(ctx context.Context, p *proxied) (*proxyResponse, error)
 		switch {
 		case session.Gone(err):
 			continue
+		case errors.Is(err, app.ErrUnhealthy):
+			return nil, errUnhealthy
 		case status.Code(err) == codes.Unavailable:
 			return nil, errNotListening(err)
 		case err == nil && (session != nil || b.o.Sessions.IsHolder()) && resp.failure != nil && len(resp.out.Trailer()) == 0:

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 )
@@ -116,13 +117,19 @@ func (b *Block) whileDraining(ctx context.Context) context.Context {
 	return ctx
 }
 
-// servesItself reports whether a call goes straight to this sidecar's app. An app that is being stopped may still
-// call its own app ID after it has closed its port.
+// servesItself reports whether a call goes straight to this sidecar's app. A call of the own app ID goes to other replicas
+// while the app is unhealthy, or has closed its port.
 func (b *Block) servesItself(ctx context.Context, c callee) bool {
 	if c != b.self() {
 		return false
 	}
-	return !b.o.Gate.Closed() || b.o.App == nil || !b.o.App.Refuses(ctx)
+	switch rule := b.o.App.State().Rules().Invocations; {
+	case rule == app.Refuse:
+		return false
+	case rule == app.Take && !b.o.Gate.Closed(), b.o.App == nil:
+		return true
+	}
+	return !b.o.App.Refuses(ctx)
 }
 
 // absenceExplainer is a resolver that returns an address also for an app without sidecars. ExplainAbsence may query a

@@ -73,6 +73,8 @@ func forCaller(req *app.Request, err error) error {
 	switch {
 	case errors.Is(err, app.ErrUnreachable):
 		return errNotListening(err)
+	case errors.Is(err, app.ErrUnhealthy):
+		return errUnhealthy
 	case status.Code(err) == codes.Unavailable && !app.Idempotent(req.Verb):
 		return status.Error(codes.Internal, withoutCode{err}.Error())
 	}

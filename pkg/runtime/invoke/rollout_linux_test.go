@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	contrib "github.com/dapr/components-contrib/nameresolution"
 	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
@@ -88,7 +89,7 @@ func newDeployment(t *testing.T, protocol app.Protocol, direct bool) *deployment
 	return d
 }
 
-func (d *deployment) add() *pod {
+func (d *deployment) add(change ...func(*app.Options)) *pod {
 	d.t.Helper()
 	d.pods++
 	p := &pod{ip: "127.0.1." + strconv.Itoa(d.pods)}
@@ -107,7 +108,7 @@ func (d *deployment) add() *pod {
 	d.t.Cleanup(p.closePort)
 	internal, err := net.Listen("tcp", net.JoinHostPort(p.ip, d.port))
 	require.NoError(d.t, err)
-	startOn(d.t, internal, true, d.t.TempDir(), "shop", withApp(d.t, d.protocol, l.Addr().String()), func(o *Options) { o.Gate = &p.gate })
+	startOn(d.t, internal, true, d.t.TempDir(), "shop", withApp(d.t, d.protocol, l.Addr().String(), change...), func(o *Options) { o.Gate = &p.gate })
 	return p
 }
 
@@ -181,6 +182,22 @@ func TestRollingUpdate(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestAnUnhealthyReplicaGetsNoCalls(t *testing.T) {
+	for _, protocol := range []app.Protocol{app.HTTP, app.GRPC} {
+		t.Run(string(protocol), func(t *testing.T) {
+			t.Parallel()
+			d := newDeployment(t, protocol, true)
+			// Nothing runs its health checks, so it never passes one.
+			sick := d.add(func(o *app.Options) { o.Health = &app.HealthOptions{Timeout: time.Millisecond} })
+			d.publish(sick, d.add())
+			for range 20 {
+				d.call(10)
+			}
+			require.Zero(t, sick.calls.Load())
+		})
 	}
 }
 

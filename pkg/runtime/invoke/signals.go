@@ -56,5 +56,5 @@ func withoutRefusal(err error) error {
 
 func isRefusalDetail(detail *anypb.Any) bool {
 	var info errdetails.ErrorInfo
-	return detail.UnmarshalTo(&info) == nil && (info.GetReason() == notListening || info.GetReason() == stopping)
+	return detail.UnmarshalTo(&info) == nil && slices.Contains([]string{notListening, stopping, unhealthy}, info.GetReason())
 }

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 )
@@ -16,11 +17,16 @@ import (
 func (b *Block) reachOrWake(ctx context.Context, c callee, hold *workload.Hold, again func(error) bool, send sender) error {
 	for {
 		arrived := false
+		allUnhealthy := true
 		err := b.reach(ctx, c, again, func(to peer.Target, lastResort bool) error {
 			err := send(to, lastResort)
 			arrived = arrived || mayHaveArrived(err)
+			allUnhealthy = allUnhealthy && hasReason(err, unhealthy)
 			return err
 		})
+		if allUnhealthy && hasReason(err, unhealthy) { // As in Dapr, the status is Internal, which gets no built-in retries.
+			return app.ErrUnhealthy
+		}
 		if err == nil || arrived || !again(err) {
 			return err
 		}
