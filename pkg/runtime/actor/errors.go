@@ -94,7 +94,7 @@ func (b *Block) withAdvice(actor Ref, err error) error {
 	case !errors.Is(err, placementclient.ErrNoHost):
 		return err
 	case b.declares(actor.Type):
-		return fmt.Errorf("%w: this sidecar's app has the type, but is unhealthy or being stopped", err)
+		return fmt.Errorf("%w: this sidecar's app has the type, but is down, unhealthy or being stopped", err)
 	}
 	return fmt.Errorf("%w%s", err, b.advice(actor.Type))
 }

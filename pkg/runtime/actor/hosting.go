@@ -28,6 +28,8 @@ type declaration struct {
 type hosting struct {
 	// The app is up if it is alive, and neither of the others is set.
 	alive, suspended, leaving bool
+	// yielded has the types that are left to other replicas while the app's port is closed.
+	yielded []string
 	// declarations are those of the open streams, the oldest first, or of the last response of an HTTP app.
 	declarations []*declaration
 	// stopDiscovery is set while an HTTP app is up. Until the app has responded, its last declaration is outdated.
@@ -61,12 +63,15 @@ func (b *Block) Run(ctx context.Context) {
 	var group sync.WaitGroup
 	following, stop := context.WithCancel(context.WithoutCancel(ctx))
 	group.Go(func() { b.placement.Run(following) })
+	var yielding sync.WaitGroup
+	yielding.Go(func() { b.yieldWhileDown(ctx) })
 	for alive := true; ctx.Err() == nil && b.o.WaitApp(ctx, alive) == nil; alive = !alive {
 		b.change(ctx, func() { b.alive = alive })
 		if b.o.ConnectAtOnce && !b.queriesApp() {
 			b.placement.Connect()
 		}
 	}
+	yielding.Wait()
 	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), b.o.Grace)
 	defer cancel()
 	b.change(closing, func() { b.leaving = true })
@@ -199,7 +204,10 @@ func (b *Block) settle(ctx context.Context) {
 
 // wanted returns the types to host. The caller holds mu.
 func (b *Block) wanted() map[string]*declaration {
-	declared := *b.declared.Load()
+	declared := maps.Clone(*b.declared.Load())
+	for _, name := range b.yielded {
+		delete(declared, name)
+	}
 	if !b.up() || b.outdated || len(declared) == 0 {
 		return nil
 	}
