@@ -33,6 +33,14 @@ func (b *Block) workerType() string {
 	return reservedactor.Type(b.o.Namespace, b.o.AppID, reservedactor.Worker)
 }
 
+// typeWithWorker returns the actor type whose hosts are the replicas with a worker of the app.
+func (b *Block) typeWithWorker() string {
+	if b.o.MCP != nil && len(b.o.MCP.Names()) > 0 { // Such a sidecar hosts activities even without a worker.
+		return b.workerType()
+	}
+	return b.activityType()
+}
+
 // followRole keeps the builtinRole up to date.
 func (b *Block) followRole(ctx context.Context) {
 	if b.o.MCP == nil {

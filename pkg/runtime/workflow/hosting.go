@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/standby"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
@@ -58,34 +59,41 @@ func (b *Block) followSigner(ctx context.Context) {
 	}
 }
 
-// host makes the sidecar own instances and run activities while it has a worker or is the worker of the built-in
-// workflows, and only own instances while it is a temporary host. The caller holds b.hosting.
+// host makes the sidecar host the types of hostedTypes. The caller holds b.hosting.
 func (b *Block) host(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
+	defer cancel()
+	b.o.Actors.HostInternal(ctx, b.hostedTypes()...)
+}
+
+// hostedTypes makes the sidecar own instances and run activities while it has a worker or is the worker of the built-in
+// workflows. A temporary host only owns instances. A replica with held workers keeps their running activities, which
+// would otherwise be repeated elsewhere.
+func (b *Block) hostedTypes() (types []actor.InternalType) {
+	if b.cannotSign || b.leaving.Load() || b.o.Scheduler == nil {
+		return nil
+	}
+	add := func(names ...string) {
+		for _, name := range names {
+			types = append(types, actor.InternalType{Name: name, Settings: host.Settings{Concurrent: true}, Handler: b.engine})
+		}
+	}
+	ns, appID := b.o.Namespace, b.o.AppID
+	role := b.standby.status.Load().Role
 	works := b.hasWorker || b.builtin.standsIn
-	owns := works || b.temporaryHost.active.Load()
-	if !owns || b.cannotSign || b.leaving.Load() {
-		ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
-		defer cancel()
-		b.o.Actors.HostInternal(ctx)
-		return
+	if works || b.temporaryHost.active.Load() {
+		add(engine.WorkflowType(ns, appID), engine.RetentionType(ns, appID), engine.QueueType(ns, appID), b.sweeperType())
 	}
-	if b.o.Scheduler == nil { // a store may appear with a reload, but this never does
-		return
-	}
-	ns, appID, instances := b.o.Namespace, b.o.AppID, host.Settings{Concurrent: true}
-	types := []actor.InternalType{
-		{Name: engine.WorkflowType(ns, appID), Settings: instances, Handler: b.engine},
-		{Name: engine.RetentionType(ns, appID), Settings: instances, Handler: b.engine},
-		{Name: engine.QueueType(ns, appID), Settings: instances, Handler: b.engine},
-		{Name: b.sweeperType(), Settings: instances, Handler: b.engine},
-	}
-	if works {
-		types = append(types, actor.InternalType{Name: activity.Type(ns, appID), Settings: activity.Settings(), Handler: replicaCalls{b.activities, b}})
+	if works || role == standby.Finishing {
+		types = append(types, actor.InternalType{Name: b.activityType(), Settings: activity.Settings(), Handler: replicaCalls{b.activities, b}})
+		if role != standby.Regular {
+			add(b.unreadyType())
+		}
 	}
 	if b.hasWorker && b.builtin.present {
-		types = append(types, actor.InternalType{Name: b.workerType(), Settings: instances, Handler: b.engine})
+		add(b.workerType())
 	}
-	b.o.Actors.HostInternal(ctx, types...)
+	return types
 }
 
 func (b *Block) sweeperType() string {

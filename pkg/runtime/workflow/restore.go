@@ -15,13 +15,16 @@ import (
 
 var _ block.Worker = (*Block)(nil)
 
-// Work implements block.Worker. It follows the MCP servers and the workers, keeps the index, and connects two sources to the recovery
+// Work implements block.Worker. It follows the MCP servers, the app and the workers, keeps the index, and connects two sources to the recovery
 // controller: changes of placement, and a scheduler that has lost its data.
 func (b *Block) Work(ctx context.Context) {
 	var following sync.WaitGroup
 	defer following.Wait()
 	following.Go(func() { b.followRole(ctx) })
 	following.Go(func() { b.records.KeepIndex(ctx, b.log) })
+	if b.o.Actors.Placement() != nil {
+		following.Go(func() { b.followApp(ctx) })
+	}
 	if b.o.Scheduler != nil && b.o.Actors.Placement() != nil {
 		following.Go(func() { b.hostWithoutWorker(ctx) })
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/standby"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
@@ -45,8 +46,11 @@ func (b *Block) activityLimits(name string) []slots.Limit {
 	return slots.Limits(&b.config.Load().Spec.Workflow, slots.Work{Name: name})
 }
 
-// stopping reports whether the app or the sidecar is being stopped.
-func (b *Block) stopping() bool { return b.leaving.Load() || b.o.Gate.Closed() }
+// stopping reports whether the workers only finish their activities, because the app or the sidecar is being stopped, or
+// because the app has turned unready.
+func (b *Block) stopping() bool {
+	return b.leaving.Load() || b.o.Gate.Closed() || b.standby.status.Load().Role == standby.Finishing
+}
 
 // hashed implements activity.Options.Hashed.
 func (b *Block) hashed(name string) bool {

@@ -41,6 +41,7 @@ func (taskHub) Hello(context.Context, *emptypb.Empty) (*emptypb.Empty, error) {
 
 // GetWorkItems implements protos.TaskHubSidecarServiceServer.
 func (h taskHub) GetWorkItems(req *protos.GetWorkItemsRequest, stream protos.TaskHubSidecarService_GetWorkItemsServer) error {
+	h.block.expectWorker(stream.Context())
 	return h.block.pool.Serve(req, stream)
 }
 
@@ -99,6 +100,8 @@ func (h taskHub) WaitForInstanceCompletion(ctx context.Context, req *protos.GetI
 }
 
 func (h taskHub) wait(ctx context.Context, req *protos.GetInstanceRequest, when engine.When) (*protos.GetInstanceResponse, error) {
+	h.block.standby.waiters.Add(1)
+	defer h.block.standby.waiters.Add(-1)
 	var s *protos.WorkflowState
 	err := h.block.about(ctx, req, "", ownerOptional, func(ctx context.Context) (err error) {
 		s, err = h.block.engine.Describe(ctx, req, when)

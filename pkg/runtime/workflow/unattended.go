@@ -28,13 +28,10 @@ const (
 // unattendedInstances returns a symptom for each workflow whose instances have work while the app has no worker.
 func (b *Block) unattendedInstances(ctx context.Context) []symptom.Symptom {
 	before := b.o.Clock.Now().Add(-symptom.Patience)
-	if b.pool.Count() > 0 || b.workerLeft.Load().After(before) || b.usable(services) != nil {
+	if b.pool.Connections() > 0 || b.workerLeft.Load().After(before) || b.usable(services) != nil {
 		return nil
 	}
-	workerType := b.activityType()
-	if b.o.MCP != nil && len(b.o.MCP.Names()) > 0 { // Such a sidecar hosts activities even without a worker.
-		workerType = b.workerType()
-	}
+	workerType := b.typeWithWorker()
 	// Unlike hasNoHost, HostedTypes does not connect the sidecar of an app without workflows to placement.
 	if hosted, _ := b.o.Actors.Placement().HostedTypes(); slices.Contains(hosted, workerType) {
 		return nil

@@ -43,6 +43,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/queueview"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/standby"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/timeouts"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/unmatched"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
@@ -69,6 +70,8 @@ type Options struct {
 	WhyNoPlacement, WhyNoScheduler string
 	// Work counts the turns and the activities, wakes other apps, and knows whether the namespace is full. It may be nil.
 	Work *workload.Tracker
+	// App says whether the app is ready for its workers to get work. It is nil for an app without a port, which always is.
+	App *app.Channel
 	// Gate is passed by each activity, so that whoever stops the app can wait for it.
 	Gate *app.Gate
 	// Load has the memory limit of the sidecar, and paces the activities. It may be nil.
@@ -124,6 +127,7 @@ type Block struct {
 	queueView  queueview.View
 	unmatched  *unmatched.Watcher
 	outages    outages
+	standby    standbyState
 
 	// serving ends in Leave, and with it the calls that may wait for a worker.
 	serving context.Context //nolint:containedctx // of no single call
@@ -166,6 +170,7 @@ func New(o Options) *Block {
 	b.ignored = jsonbody.NewWarner(log)
 	b.serving, b.stop = context.WithCancel(context.Background())
 	b.temporaryHost.wanted = make(chan struct{}, 1)
+	b.standby.status.Store(new(standby.Status))
 	b.workerLeft.Store(new(o.Clock.Now()))
 	b.recallNames = rate.NewLimiter(rate.Every(recallNamesEvery), 1)
 	b.config.Store(resource.NewConfiguration())
@@ -213,6 +218,7 @@ func New(o Options) *Block {
 	o.Symptoms.AddSource(b.stuckQueues)
 	o.Symptoms.AddSource(b.unmatched.Events)
 	o.Symptoms.AddSource(b.unattendedInstances)
+	o.Symptoms.AddSource(b.unreadyWorkers)
 	b.queueView = queueview.View{AppID: o.AppID, Queues: b.engine.Queues(), Get: b.records.Get}
 	o.Symptoms.AddSource(b.heldUpQueues)
 	observer.WatchWaiting("payload", b.activities.WaitingForMemory)
@@ -247,5 +253,5 @@ func (b *Block) retention(status protos.OrchestrationStatus) (time.Duration, boo
 
 // Describe implements block.Describer.
 func (b *Block) Describe(res *runtimev1.GetMetadataResponse) {
-	res.Workflows = &runtimev1.MetadataWorkflows{ConnectedWorkers: int32(b.pool.Count())}
+	res.Workflows = &runtimev1.MetadataWorkflows{ConnectedWorkers: int32(b.pool.Connections())}
 }

@@ -58,6 +58,8 @@ const (
 	Stuck Kind = "stuck"
 	// NoWorker stands for the instances of the workflow with the Name that have work while the app has no worker.
 	NoWorker Kind = "no-worker"
+	// UnreadyWorker stands for a workflow worker whose app is not ready, and has no Name.
+	UnreadyWorker Kind = "unready-worker"
 	// Crash is an activity or a workflow whose code probably crashes the app's workers. Its Reason is "activity" or "workflow".
 	Crash Kind = "crash"
 	// Hang is an activity that has been running for much longer than its recent predecessors.
@@ -80,6 +82,8 @@ const (
 	// Discovery is a request for the app's subscriptions, input bindings or actor types that the app redirects or does not
 	// authorize. Its Name is the request, such as "GET /dapr/subscribe".
 	Discovery Kind = "discovery"
+	// AppDown stands for an app that has closed its port or fails its health checks. Its Reason is "down" or "unhealthy".
+	AppDown Kind = "app-down"
 	// Protocol stands for an app port that speaks another protocol than --app-protocol, whose value is its Name.
 	Protocol Kind = "protocol"
 	// Cardinality stands for HTTP metrics with so many paths that scrapes are large, and has no Name.

@@ -14,6 +14,7 @@ const (
 	Retentioner = "retentioner" // the reminders that purge ended instances
 	Sweeper     = "sweeper"     // the reminders that recover or expire many instances at once
 	Worker      = "worker"      // hosted by the replicas with a worker, in an app with built-in workflows
+	Unready     = "unready"     // hosted by the replicas that run activities although their app is not ready
 	Queue       = "queue"       // the queues of maxRunning and of ordering keys
 	Series      = "series"      // only state: the latest instance of a job whose instances must not overlap
 	Delayed     = "delayed"     // only reminders: delayed events

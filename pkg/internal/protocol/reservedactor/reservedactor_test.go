@@ -14,6 +14,7 @@ func TestNamesNeverChange(t *testing.T) {
 		reservedactor.Activity:    "dapr.internal.prod.shop.activity",
 		reservedactor.Retentioner: "dapr.internal.prod.shop.retentioner",
 		reservedactor.Sweeper:     "dapr.internal.prod.shop.sweeper",
+		reservedactor.Unready:     "dapr.internal.prod.shop.unready",
 		reservedactor.Worker:      "dapr.internal.prod.shop.worker",
 		reservedactor.Series:      "dapr.internal.prod.shop.series",
 		reservedactor.Delayed:     "dapr.internal.prod.shop.delayed",

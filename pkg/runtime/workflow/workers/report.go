@@ -65,7 +65,7 @@ func (p *Pool) eachItem(visit func(it *item, waitsFor slots.Limit)) {
 	for it := range p.listed {
 		visit(it, p.waitsFor(it))
 	}
-	for _, w := range p.workers {
+	for _, w := range p.all() {
 		for i, it := range slices.SortedFunc(maps.Keys(w.items), func(a, b *item) int { return cmp.Compare(a.order, b.order) }) {
 			if w.sdk.FixedPool && i >= w.sdk.RunsAtOnce {
 				visit(it, slots.Limit{Size: w.sdk.RunsAtOnce, InWorker: true})

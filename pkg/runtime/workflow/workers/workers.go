@@ -94,7 +94,9 @@ type Pool struct {
 
 	// mu also protects all workers and items.
 	mu        sync.Mutex
-	workers   []*worker
+	workers   []*worker // empty while holding is set
+	held      []*worker // empty unless holding is set
+	holding   bool
 	next      int // where the search for a worker begins
 	lastToken uint64
 	sent      map[address]*item
@@ -180,7 +182,7 @@ func New(o Options) *Pool {
 // Close ends all streams, and refuses new ones. It does not wait.
 func (p *Pool) Close() { p.close() }
 
-// Count returns the number of connected workers.
+// Count returns the number of connected workers that are not held.
 func (p *Pool) Count() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -191,7 +193,7 @@ func (p *Pool) Count() int {
 func (p *Pool) HasSDK(condition func(workersdk.SDK) bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.ContainsFunc(p.workers, func(w *worker) bool { return condition(w.sdk) })
+	return slices.ContainsFunc(p.all(), func(w *worker) bool { return condition(w.sdk) })
 }
 
 // HasDotNet reports whether a worker of the .NET SDK is connected.
@@ -278,15 +280,20 @@ func (p *Pool) Serve(req *protos.GetWorkItemsRequest, stream Stream) error {
 func (p *Pool) add(w *worker) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.workers) >= maxWorkers {
+	connections := len(p.workers) + len(p.held)
+	if connections >= maxWorkers {
 		return status.Errorf(codes.ResourceExhausted, "the sidecar has %d workflow workers, which is its limit: start one worker for all workflows of a process", maxWorkers)
 	}
-	if len(p.workers) == 0 {
+	if connections == 0 {
 		p.connected = p.o.Clock.Now()
 		p.graceUntil = p.connected.Add(lateResponses)
 	}
 	before := p.capacity()
-	p.workers = append(p.workers, w)
+	if p.holding {
+		p.held = append(p.held, w)
+	} else {
+		p.workers = append(p.workers, w)
+	}
 	w.id = p.noteChange(before)
 	p.wakeAll()
 	return nil
@@ -298,6 +305,7 @@ func (p *Pool) remove(w *worker) (unanswered, suspected []task) {
 	defer p.mu.Unlock()
 	before := p.capacity()
 	p.workers = slices.DeleteFunc(p.workers, func(other *worker) bool { return other == w })
+	p.held = slices.DeleteFunc(p.held, func(other *worker) bool { return other == w })
 	p.noteChange(before)
 	p.noteBreak(w)
 	var lost []*item

@@ -127,6 +127,8 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 		item.Tone, item.Title, item.Text, item.NoSuchApp = "warn", "A resource is scoped to "+s.Name+", which does not run", s.Error, true
 	case symptom.Discovery:
 		item.Tone, item.Title, item.Text = "warn", app+" refuses its sidecar's request "+s.Name, lastError(s)
+	case symptom.AppDown:
+		item.Title, item.Text = "A replica of "+app+" is "+s.Reason, s.Error
 	case symptom.Protocol:
 		item.Title, item.Text = "The port of "+app+" does not speak "+s.Name, s.Error
 	case symptom.Cardinality:
@@ -172,6 +174,9 @@ func describeWorkflowSymptom(item *Item, app string, s symptom.Symptom) {
 	case symptom.NoWorker:
 		item.Icon, item.Text = "workflows", lastError(s)
 		item.Title = "No worker of " + app + " takes " + quantity.Count(s.Count, "instance") + " of the workflow " + s.Name
+	case symptom.UnreadyWorker:
+		item.Tone, item.Icon, item.Text = "warn", "workflows", s.Error
+		item.Title = "A replica of " + app + " has a workflow worker, but is not ready"
 	case symptom.Crash:
 		item.Icon, item.Title, item.Text = "workflows", "The "+s.Reason+" "+s.Name+" keeps crashing the workers of "+app, lastError(s)
 	case symptom.Hang:
