@@ -1,9 +1,7 @@
 package actors
 
 import (
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -42,23 +40,15 @@ func TestAnUnknownTypeMakesTheSidecarAskAgain(t *testing.T) {
 func TestTheSidecarNoticesThatItsAppHasRestarted(t *testing.T) {
 	t.Parallel()
 	port := servers.FreePortNumber(t)
-	serve := func(app *cartApp) *httptest.Server {
-		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
-		require.NoError(t, err)
-		server := &httptest.Server{Listener: l, Config: &http.Server{Handler: app}}
-		server.Start()
-		t.Cleanup(server.Close)
-		return server
-	}
-	first := serve(&cartApp{config: cartTypes})
+	crash := rig.ServeAppOn(t, port, &cartApp{config: cartTypes})
 	s := rig.NewMachine(t).Start("shop", rig.Given{Resources: memoryForActors, AppPort: port})
 	s.WaitLog("hosting the actor types Cart")
 	s.Call("POST", carts+"old/method/add", "").Is(t, 200, "")
 
-	first.Close()
+	crash()
 	s.WaitMetric(`dapr_runtime_actor_active_actors{actor_type="Cart",app_id="shop"} 0`)
 	second := &cartApp{config: `{"entities":["Cart","Order"]}`}
-	serve(second)
+	rig.ServeAppOn(t, port, second)
 	s.WaitLog("hosting the actor types Cart, Order")
 	s.Call("POST", carts+"new/method/add", "").Is(t, 200, "")
 	s.Stop()

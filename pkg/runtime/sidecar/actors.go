@@ -21,7 +21,7 @@ func (s *Sidecar) newActors(states *state.Block, rules *resiliency.Rules) *actor
 	o := actor.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, Gate: &s.drain.gate, SkipConfig: slices.Contains(s.o.DisableInitEndpoints, "config"),
 		AskOnlyWithStore: len(s.o.PlacementAddresses) == 0, // the user has not asked for the local placement
-		WaitApp:          s.ready.WaitAppAlive, SetReady: func(reason string) { s.ready.Set(health.TargetActors, reason) }, CheckAccess: s.invoke.CheckAccess,
+		WaitApp:          s.waitAppForActors, SetReady: func(reason string) { s.ready.Set(health.TargetActors, reason) }, CheckAccess: s.invoke.CheckAccess,
 		DialPlacement: s.placementDialer(), WhyNoPlacement: s.o.whyNoPlacement(), Round: s.o.DisseminateTimeout,
 		Peers:     peer.ClientOptions{Credentials: s.identity.peers(), MaxBodySize: s.o.messageLimit(), DisableDirect: s.o.DisableDirect, Dial: s.o.dialer()},
 		Scheduler: s.scheduler, Work: s.work, WhyNoScheduler: s.o.whyNoScheduler(), Store: states, Clock: s.test.Clock(), Hooks: testhooks.Of(s.test), Kept: s.kept,

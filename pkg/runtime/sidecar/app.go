@@ -3,7 +3,6 @@ package sidecar
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -42,8 +41,7 @@ func (s *Sidecar) newApp() (*app.Channel, error) {
 	if o.AppHealthCheck {
 		options.Health = &app.HealthOptions{
 			Path: o.AppHealthPath, Interval: o.AppHealthInterval, Timeout: o.AppHealthTimeout, Threshold: o.AppHealthThreshold,
-			OnChange: func(_ context.Context, healthy bool) { s.appHealthy(healthy) },
-			Observe:  countProbes(s.metrics, options.Protocol),
+			Observe: countProbes(s.metrics, options.Protocol),
 		}
 	}
 	channel, err := app.New(options)
@@ -51,6 +49,7 @@ func (s *Sidecar) newApp() (*app.Channel, error) {
 		return nil, err
 	}
 	s.symptoms.AddSource(s.wrongAppProtocol)
+	s.symptoms.AddSource(s.lastingAppOutage)
 	return channel, s.drain.gate.Guard(channel)
 }
 
@@ -96,14 +95,6 @@ func (s *Sidecar) observeAppRPC(method string, request, response any, err error,
 	}
 }
 
-func (s *Sidecar) appHealthy(healthy bool) {
-	reason := ""
-	if !healthy {
-		reason = "unhealthy: its health checks fail"
-	}
-	s.ready.Set(health.TargetAppHealth, reason)
-}
-
 // receive lets the blocks receive events whenever the app can take them, until ctx ends.
 // After the end of ending, the app has the grace period to respond to the running ones.
 func (s *Sidecar) receive(ctx, ending context.Context) error {
@@ -141,29 +132,4 @@ func afterEnd(ctx context.Context, wait time.Duration) <-chan struct{} {
 	c := make(chan struct{})
 	context.AfterFunc(ctx, func() { time.AfterFunc(wait, func() { close(c) }) })
 	return c
-}
-
-// watchApp waits until the app listens, then follows its restarts and its health.
-func (s *Sidecar) watchApp(ctx context.Context) error {
-	if s.app == nil || s.sessions.IsHolder() { // a holder follows its session
-		return nil
-	}
-	if err := s.app.WaitListening(ctx); err != nil {
-		return nil // the sidecar ends
-	}
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	watching.Go(func() { s.app.WatchRestarts(ctx, s.o.restartCheck) })
-	probe := s.app.Health()
-	if probe != nil {
-		s.ready.Set(health.TargetAppHealth, "not probed yet")
-	}
-	s.ready.Set(health.TargetApp, "")
-	if probe == nil {
-		return nil
-	}
-	if err := probe.Run(ctx); !errors.Is(err, context.Canceled) {
-		return err
-	}
-	return nil
 }

@@ -8,11 +8,15 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/notreceiving"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 )
 
 // notReceiving lists the subscriptions and input bindings that cannot receive events.
 func (s *Sidecar) notReceiving() (all []string) {
+	if s.watchedApp().State() == app.Down {
+		all = append(all, s.app.Describe(app.Down))
+	}
 	for _, e := range notreceiving.Read(s.describe().GetExtendedMetadata()) {
 		all = append(all, e.String())
 	}

@@ -112,7 +112,10 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 	startOpening(func() error {
 		return s.opener.Run(openCtx, s.declaredIn(set), updates, func() { close(tried) })
 	})
-	startOpening(func() error { return s.watchApp(openCtx) })
+	startOpening(func() error {
+		s.watchApp(openCtx)
+		return nil
+	})
 	s.startScheduler(openCtx, startOpening)
 
 	actorsCtx, startActors, stopActors := phase()

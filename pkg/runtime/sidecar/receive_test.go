@@ -38,15 +38,15 @@ func TestBlocksReceiveEventsWhileTheAppIsReady(t *testing.T) {
 		go func() { ended <- s.receive(ctx, ctx) }()
 		synctest.Wait()
 		require.Zero(t, c.active.Load())
-		for range 2 {
-			s.appHealthy(true)
+		for _, state := range []app.State{app.Unhealthy, app.Down} {
+			s.noteAppState(ctx, app.Up)
 			synctest.Wait()
 			require.EqualValues(t, 1, c.active.Load())
-			s.appHealthy(false)
+			s.noteAppState(ctx, state)
 			time.Sleep(2 * time.Second)
 			require.Zero(t, c.active.Load())
 		}
-		s.appHealthy(true)
+		s.noteAppState(ctx, app.Up)
 		synctest.Wait()
 		stop()
 		require.NoError(t, <-ended)

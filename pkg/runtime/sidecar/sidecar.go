@@ -17,6 +17,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/internal/daprtest/keptapp"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -81,7 +82,8 @@ type Sidecar struct {
 
 	ready      *health.Readiness
 	drain      *drain
-	pauseKey   string // see pauseRoutes
+	appOutage  atomic.Pointer[symptom.Symptom] // nil unless the app is down or unhealthy
+	pauseKey   string                          // see pauseRoutes
 	metrics    *telemetry.Metrics
 	tracer     *tracing.Tracer
 	symptoms   *diagnostics.Recorder

@@ -28,7 +28,7 @@ func (s *Sidecar) newWorkflows(states *state.Block, events *pubsub.Block, files 
 		AppID: s.o.AppID, Namespace: s.o.Namespace, Store: states, Actors: s.actors, Scheduler: s.scheduler, Work: s.work, Gate: &s.drain.gate,
 		WhyNoPlacement: s.o.whyNoPlacement(), WhyNoScheduler: s.o.whyNoScheduler(), MaxBodySize: s.o.messageLimit(), Broker: lifecycleBroker{events},
 		Access: policies, Signer: signer, MCP: s.mcp, Clock: s.test.Clock(), Hooks: testhooks.Of(s.test), Tracer: s.tracer, Log: s.base, Metrics: s.metrics,
-		Symptoms: s.symptoms, PingInterval: s.o.workerPings, Files: payloadFiles{files}, Load: s.admission,
+		Symptoms: s.symptoms, PingInterval: s.o.workerPings, Files: payloadFiles{files}, Load: s.admission, App: s.watchedApp(),
 	})
 }
 

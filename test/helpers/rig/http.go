@@ -26,6 +26,21 @@ func ServeApp(t *testing.T, h http.Handler) int {
 	return server.Listener.Addr().(*net.TCPAddr).Port
 }
 
+// ServeAppOn is ServeApp for an app that opens a given port late, or again. crash closes the port and its connections.
+func ServeAppOn(t *testing.T, port int, h http.Handler) (crash func()) {
+	t.Helper()
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
+	require.NoError(t, err)
+	server := &httptest.Server{Listener: l, Config: &http.Server{Handler: h}}
+	server.Start()
+	crash = func() {
+		server.CloseClientConnections()
+		server.Close()
+	}
+	t.Cleanup(crash)
+	return crash
+}
+
 // Answer is a complete HTTP response.
 type Answer struct {
 	Status int

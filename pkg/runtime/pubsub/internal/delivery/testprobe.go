@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 )
@@ -157,8 +158,11 @@ func (m *Manager) Probe(ctx context.Context, p testhooks.Probe, s *testhooks.Sta
 	if p.OnlyWaiters {
 		return
 	}
-	if app := m.o.App; app != nil && app.Health() != nil && !app.Health().Healthy() {
+	switch m.o.App.State() {
+	case app.Unhealthy:
 		s.Add(testhooks.Waiting, "the app gets no events, because its health checks fail")
+	case app.Down: // A test must wait for an app that restarts slowly.
+		s.Add(testhooks.Running, "the subscriptions are not ready, because "+m.o.App.Describe(app.Down))
 	}
 	ts := &m.trackers
 	ts.mu.Lock()
