@@ -45,6 +45,9 @@ const (
 	Purge     = "purge"
 	Raise     = "raise-event"
 	Rerun     = "rerun"
+	// RerunFromFailure is Rerun from the steps that have made the instance fail, and takes only NewID and Force. It is an
+	// action of its own, because an older sidecar would ignore a field and repeat all steps.
+	RerunFromFailure = "rerun-from-failure"
 	// Recover sends again what the history shows as unfinished: timers, activities and children. It moves on an
 	// instance that Dapr has left, and does no harm to others.
 	Recover = "recover"
@@ -234,6 +237,8 @@ type StartRequest struct {
 // Started names a new instance.
 type Started struct {
 	ID string `json:"instanceID"`
+	// Existed says that RerunFromFailure has started nothing, because an earlier request has created this instance.
+	Existed bool `json:"existed,omitempty"`
 }
 
 // Retried says what Retry has done.
@@ -254,7 +259,8 @@ type ActionRequest struct {
 	Data *string `json:"data,omitempty"`
 	// KeepChildren keeps Terminate and Purge from acting on the instance's children too.
 	KeepChildren bool `json:"keepChildren,omitempty"`
-	// Force makes Purge delete an instance that has not ended. It needs no worker.
+	// Force makes Purge delete an instance that has not ended. It needs no worker. It also makes RerunFromFailure accept
+	// an instance that has completed further steps after the failure, such as a compensation.
 	Force bool `json:"force,omitempty"`
 	// EventID is the event from which Rerun goes on, and NewID the id of the new instance, or empty.
 	EventID uint32 `json:"eventId,omitempty"`

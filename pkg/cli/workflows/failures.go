@@ -3,10 +3,9 @@ package workflows
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
@@ -81,24 +80,14 @@ func (c Course) failedSteps() (failed []workflowapi.FailedStep) {
 	return failed
 }
 
-// fatal returns the index of the step that has made the instance fail, or -1. No SDK records that, but they put the
-// step's message into the error that they raise in the workflow. Some add the step's number, which tells apart the
-// tasks of a fan-out. Otherwise the longest message wins, since it may contain a shorter one. For a child, the
-// .NET SDK gives only the name.
+// fatal returns the index of the step that has made the instance fail, or -1.
 func (c Course) fatal(failed []workflowapi.FailedStep) int {
-	best, message := -1, c.failure.GetErrorMessage()
+	steps := make([]workflowhistory.FailedStep, len(failed))
 	for i, s := range failed {
-		if strings.Contains(message, fmt.Sprintf("#%d failed: %s", s.EventID, s.ErrorMessage)) {
-			return i
-		}
-		if s.ErrorMessage != "" && strings.Contains(message, s.ErrorMessage) && (best < 0 || len(s.ErrorMessage) > len(failed[best].ErrorMessage)) {
-			best = i
+		steps[i] = workflowhistory.FailedStep{ID: s.EventID, Message: s.ErrorMessage}
+		if s.Kind == ChildStep {
+			steps[i].Child = s.Name
 		}
 	}
-	if best >= 0 {
-		return best
-	}
-	return slices.IndexFunc(failed, func(s workflowapi.FailedStep) bool {
-		return s.Kind == ChildStep && strings.Contains(message, "Child workflow '"+s.Name+"' failed")
-	})
+	return workflowhistory.FatalStep(c.failure, steps)
 }

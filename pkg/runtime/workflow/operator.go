@@ -207,6 +207,8 @@ func (b *Block) serveAction(w http.ResponseWriter, r *http.Request) (err error) 
 		})
 	case workflowapi.Recover:
 		err = b.on(ctx, id, "", services, func(ctx context.Context) error { return b.engine.Recover(ctx, id) })
+	case workflowapi.RerunFromFailure:
+		return b.serveRerunFromFailure(ctx, w, id, in)
 	case workflowapi.Rerun:
 		req := &protos.RerunWorkflowFromEventRequest{SourceInstanceID: id, EventID: in.EventID, Input: wrap(in.Data), OverwriteInput: in.Data != nil}
 		if in.NewID != "" {
@@ -227,6 +229,27 @@ func (b *Block) serveAction(w http.ResponseWriter, r *http.Request) (err error) 
 		return err
 	}
 	return httpapi.Empty(w)
+}
+
+func (b *Block) serveRerunFromFailure(ctx context.Context, w http.ResponseWriter, id string, in workflowapi.ActionRequest) error {
+	if in.Data != nil || in.EventID != 0 {
+		return errInvalid(codeBadRequest, "%s takes neither data nor eventId, because it may repeat several steps: use %s", workflowapi.RerunFromFailure, workflowapi.Rerun)
+	}
+	if err := b.checkQuota(ctx); err != nil {
+		return err
+	}
+	var started workflowapi.Started
+	err := b.do(ctx, "", services, func(ctx context.Context) (err error) {
+		started.ID, started.Existed, err = b.engine.RerunFromFailure(ctx, id, in.NewID, in.Force)
+		return err
+	})
+	switch {
+	case err != nil:
+		return err
+	case started.Existed:
+		return httpapi.WriteJSON(w, http.StatusOK, started)
+	}
+	return httpapi.WriteJSON(w, http.StatusCreated, started)
 }
 
 func wrap(text *string) *wrapperspb.StringValue {

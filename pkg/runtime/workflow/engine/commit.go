@@ -164,9 +164,10 @@ func (c *committer) dispatch(from int) {
 	history := d.rec.History
 	observer := c.engine.opts.Observer
 	c.outbox.followSuspension()
+	copied := d.copiedResults(from)
 	for i := from; i < len(history); i++ {
 		e := history[i]
-		if kind, ok := workflowhistory.KindOf(e); ok && d.index.steps.Awaits(kind, e.GetEventId()) {
+		if kind, ok := workflowhistory.KindOf(e); ok && d.index.steps.Awaits(kind, e.GetEventId()) && !copied[e.GetEventId()] {
 			c.outbox.send(i, false)
 		} else if kind, id, ok := dedup.Of(e); ok && kind == dedup.KindChild {
 			// A child that has a result must not be created again.

@@ -42,9 +42,21 @@ func (e *Engine) Rerun(ctx context.Context, req *protos.RerunWorkflowFromEventRe
 	return id, err
 }
 
-// serveRerun serves methodRerun. The owner of the new instance reads the source itself, because the source's history
+// rerunCopier returns the history and the inbox with which the rerun with an ID begins. Either has the start event.
+type rerunCopier func(source *record.Instance, req *protos.RerunWorkflowFromEventRequest, id string) (history, inbox []*event, err error)
+
+// copyToEvent is the rerunCopier of methodRerun.
+func (e *Engine) copyToEvent(source *record.Instance, req *protos.RerunWorkflowFromEventRequest, id string) (history, inbox []*event, err error) {
+	history, err = rerun.History(forRerun(source.History), req, id, e.opts.Clock.Now())
+	if err != nil {
+		return nil, nil, refusal{status.Convert(err)}
+	}
+	return history, missingStarter(source.History, history), nil
+}
+
+// serveRerun creates a rerun. The owner of the new instance reads the source itself, because the source's history
 // may be too large for a call.
-func (e *Engine) serveRerun(ctx context.Context, id, caller string, req *protos.RerunWorkflowFromEventRequest) error {
+func (e *Engine) serveRerun(ctx context.Context, id, caller string, req *protos.RerunWorkflowFromEventRequest, copier rerunCopier) error {
 	source, err := e.readVerified(ctx, req.GetSourceInstanceID())
 	if errors.Is(err, record.ErrNotFound) {
 		return refusal{status.Convert(rerun.NoSource(req.GetSourceInstanceID()))}
@@ -61,16 +73,15 @@ func (e *Engine) serveRerun(ctx context.Context, id, caller string, req *protos.
 	if signing.Condemned(source.History) {
 		return errUnverified(source.ID, signing.ErrTampered)
 	}
-	history, err := rerun.History(forRerun(source.History), req, id, e.opts.Clock.Now())
+	history, inbox, err := copier(source, req, id)
 	if err != nil {
-		return refusal{status.Convert(err)}
+		return err
 	}
-	inbox := missingStarter(source.History, history)
 	return e.submit(ctx, id, &request{source: fromClient, size: int(source.Footprint()), do: func(in *instance) error {
 		switch {
 		case !in.data.exists():
 			return in.committer.commit(change{Change: record.Change{Reset: true, History: history, Inbox: inbox, Propagated: source.Propagated}})
-		case executionOf(in.data.start) == executionOf(firstStart(history, nil)):
+		case executionOf(in.data.start) == executionOf(firstStart(history, inbox)):
 			// An earlier try has created the instance, although the store has reported an error.
 			return nil
 		}

@@ -30,6 +30,8 @@ const (
 	methodCreateUnique = "CreateUniqueInstance" // as methodCreate
 	methodDescribe     = "DescribeInstance"     // StringValue with a When -> WorkflowState
 	methodRerun        = "RerunFromSource"      // RerunWorkflowFromEventRequest, to the new instance
+	methodRerunFailed  = "RerunFromFailure"     // as methodRerun, with only the two IDs
+	methodRerunForced  = "ForceFromFailure"     // as methodRerunFailed
 	methodRaiseOrStart = "RaiseOrStart"         // HistoryEvent that is a starting event, with a delivery key
 	methodWait         = "WaitForStatus"        // StringValue with a condition -> WorkflowState
 	methodRecover      = "Recover"
@@ -254,7 +256,7 @@ func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error)
 		})
 	case methodRerun:
 		return decodeAndServe(c, func(req *protos.RerunWorkflowFromEventRequest) (proto.Message, error) {
-			return nil, e.serveRerun(ctx, c.ID, c.Caller.AppID, req)
+			return nil, e.serveRerun(ctx, c.ID, c.Caller.AppID, req, e.copyToEvent)
 		})
 	case methodRaiseOrStart:
 		return decodeAndServe(c, func(sent *event) (proto.Message, error) {
@@ -267,6 +269,10 @@ func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error)
 		return nil, refuse(codes.PermissionDenied, "only the app %s itself may call the method %.100q of its workflows", e.opts.AppID, method)
 	}
 	switch method {
+	case methodRerunFailed, methodRerunForced:
+		return decodeAndServe(c, func(req *protos.RerunWorkflowFromEventRequest) (proto.Message, error) {
+			return nil, e.serveRerun(ctx, c.ID, c.Caller.AppID, req, e.copyToFailure(method == methodRerunForced))
+		})
 	case methodAddOnce:
 		return decodeAndServe(c, func(sent *event) (proto.Message, error) { return e.serveAddOnce(ctx, c.ID, sent) })
 	case methodWait:
