@@ -21,7 +21,7 @@ import (
 // writes the request and reads the response. http.Transport hands both to other goroutines,
 // which takes more CPU time. BenchmarkLibraries in test/bench compares the two.
 type client struct {
-	other *http.Transport // for requests that are not simple
+	other *renewedTransport // for requests that are not simple
 	idle  idleconn.Pool[*clientConn]
 }
 
@@ -35,7 +35,7 @@ const unreadWithin = time.Second
 var errLargeHeader = errors.New("the header of the app's response is too large")
 
 // newClient returns other itself if the system cannot check idle connections.
-func newClient(other *http.Transport) idleCloser {
+func newClient(other *renewedTransport) idleCloser {
 	if !idleconn.Supported {
 		return other
 	}
@@ -59,7 +59,7 @@ func simple(req *http.Request) bool {
 // RoundTrip implements http.RoundTripper.
 func (c *client) RoundTrip(req *http.Request) (*http.Response, error) {
 	if !simple(req) {
-		return transportRoundTrip(c.other, req)
+		return c.other.RoundTrip(req)
 	}
 	idle, usedBefore := c.idle.Get()
 	conn, resp, err := c.try(idle, req)
@@ -76,7 +76,7 @@ func (c *client) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	reusable := !resp.Close && resp.StatusCode != http.StatusSwitchingProtocols
+	reusable := !resp.Close && resp.StatusCode != http.StatusSwitchingProtocols && !mayCloseSilently(resp)
 	if resp.Body == http.NoBody {
 		conn.release(reusable)
 	} else {
@@ -93,7 +93,7 @@ func harmless(req *http.Request) bool {
 // try sends the request over an idle connection, or over a new one if conn is nil.
 func (c *client) try(conn *clientConn, req *http.Request) (*clientConn, *http.Response, error) {
 	if conn == nil {
-		opened, err := c.other.DialContext(req.Context(), "tcp", req.URL.Host)
+		opened, err := c.other.dial(req.Context(), "tcp", req.URL.Host)
 		if err != nil {
 			return nil, nil, err
 		}

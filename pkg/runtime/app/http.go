@@ -36,12 +36,12 @@ type idleCloser interface {
 }
 
 func newHTTPApp(o Options, address string) *httpApp {
-	t := newTransport(o.Protocol)
-	t.DialContext = o.dialer()
+	t := newRenewedTransport(o)
 	a := &httpApp{scheme: "http", address: address, transport: t, observe: o.Observe}
 	if o.Dial != nil {
-		t.IdleConnTimeout = remoteIdle
-		a.transport = joinapi.SendOnce(t)
+		remote := t.create()
+		remote.IdleConnTimeout = remoteIdle
+		a.transport = joinapi.SendOnce(remote)
 	} else if o.Protocol == HTTP {
 		a.transport = newClient(t)
 	}

@@ -69,7 +69,9 @@ func upgrade(rt http.RoundTripper, out *http.Request, req *Request) (*Response, 
 func onlyHTTP1(rt http.RoundTripper) http.RoundTripper {
 	switch wrapper := rt.(type) {
 	case *client:
-		rt = wrapper.other
+		rt = wrapper.other.current.Load()
+	case *renewedTransport:
+		rt = wrapper.current.Load()
 	case joinapi.OnceTransport: // only requests on reused connections are retried
 		rt = wrapper.Transport
 	}
