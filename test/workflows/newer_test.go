@@ -107,7 +107,7 @@ func TestANewerClientIsNotMisread(t *testing.T) {
 			route + "deploy/start?dapr.workflow.priority=1":          "is unknown",
 			route + "deploy/start?" + key + "=a&" + key + "=b":       "appears twice",
 			route + "bad/raiseEvent/go/orStart/deploy?" + key + "=k": "takes no ordering key",
-			route + "deploy/start?" + key + "=x;y":                   "percent-encode",
+			route + "deploy/start?" + key + "=50%":                   "percent-encode",
 			workflowapi.Path:                                         "orderingKey",
 		} {
 			response := a.Call(http.MethodPost, path, `{"name":"deploy","orderingKey":"k"}`)
@@ -115,7 +115,7 @@ func TestANewerClientIsNotMisread(t *testing.T) {
 			require.Contains(t, response.Body, text)
 		}
 		require.Contains(t, a.Call(http.MethodPost, workflowapi.Path+"?"+key+"=a.b", `{"name":"deploy"}`).Body, "the ordering key")
-		require.Contains(t, a.Call(http.MethodGet, workflowapi.Path+"?key=a;b", "").Body, "percent-encode", "a list must not drop its filter")
+		require.Contains(t, a.Call(http.MethodGet, workflowapi.Path+"?key=50%", "").Body, "percent-encode", "a list must not drop its filter")
 		require.Equal(t, http.StatusNotFound, a.Call(http.MethodGet, route+"bad", "").Status)
 	})
 }

@@ -34,8 +34,10 @@ func (b *Block) Routes() []httpapi.Route {
 		}
 	}
 	const get, post, put, del = http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete
+	invoke := route("InvokeActor", "method/{method}", b.invoke, get, post, put, del)
+	invoke.ForwardsQuery = true
 	return append(b.inspectRoutes(),
-		route("InvokeActor", "method/{method}", b.invoke, get, post, put, del),
+		invoke,
 		route("ExecuteActorStateTransaction", "state", b.saveState, post, put),
 		route("GetActorState", "state/{key}", b.getState, get),
 		route("GetActorState", "state/{key...}", b.getState, get),

@@ -58,7 +58,7 @@ func TestHTTP(t *testing.T) {
 		{"GET", "files?prefx=other", "", 400, `\"prefx\" is unknown`},
 		{"GET", "files?prefix=&prefix=other", "", 400, "repeated"},
 		{"GET", "files?prefix=100%", "", 400, "percent-encoded"},
-		{"GET", "files?prefix=a;b", "", 400, "percent-encoded"},
+		{"GET", "files?prefix=a;b", "", 200, `{"files":[]}`},
 		{"GET", "files?pageSize=-1", "", 400, "pageSize"},
 		{"GET", "files?continuationToken=x", "", 400, "continuation token"},
 		{"GET", "files/", "", 400, "it is empty"},

@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/urlquery"
 )
 
 // discardTime is how long the rest of a refused upload is read.
@@ -129,10 +129,7 @@ func (b *Block) list(w http.ResponseWriter, r *http.Request) error {
 
 // parseListing ignores no parameter, because a listing that has lost its prefix would have all files.
 func parseListing(rawQuery string) (Listing, error) {
-	query, err := url.ParseQuery(rawQuery)
-	if err != nil {
-		return Listing{}, fmt.Errorf("the query is not percent-encoded: %w", err)
-	}
+	query := urlquery.Values(rawQuery)
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		if !slices.Contains([]string{"prefix", "pageSize", "continuationToken"}, name) {
 			return Listing{}, fmt.Errorf("the parameter %q is unknown: use prefix, pageSize and continuationToken", name)

@@ -170,13 +170,13 @@ func (r *Readiness) Routes() []httpapi.Route {
 
 func (r *Readiness) getHealthz(w http.ResponseWriter, req *http.Request) error {
 	missing := r.Missing()
-	if r.notReceiving != nil && req.URL.Query().Get("events") == "true" {
+	if r.notReceiving != nil && httpapi.Query(req, "events") == "true" {
 		missing = append(missing, r.notReceiving()...)
 	}
 	if len(missing) > 0 {
 		return apierror.New("ERR_HEALTH_NOT_READY", http.StatusInternalServerError, codes.Internal, "dapr is not ready: [%s]", strings.Join(missing, "; "))
 	}
-	if id := req.URL.Query().Get("appid"); id != "" && id != r.appID {
+	if id := httpapi.Query(req, "appid"); id != "" && id != r.appID {
 		return apierror.New("ERR_HEALTH_APPID_NOT_MATCH", http.StatusInternalServerError, codes.Internal, "dapr app-id does not match: this is the sidecar of %q, not of %q", r.appID, id)
 	}
 	return httpapi.Empty(w)

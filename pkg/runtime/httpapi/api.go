@@ -4,8 +4,12 @@ import (
 	"net/http"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
+	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/urlquery"
 )
 
 // api holds the routes and the middleware for one version of the settings. It
@@ -118,8 +122,13 @@ func (a *api) dispatch(rec *recorder, r *http.Request) {
 
 // handle calls the handler of a route, with a context by which the components' queues can refuse the request.
 func (a *api) handle(route *Route, rec *recorder, r *http.Request) error {
-	if route.Group == invokeGroup { // it calls no component
+	if route.Group == invokeGroup { // it calls no component, and its query belongs to the called app
 		return route.Handler(rec, r)
+	}
+	if !route.ForwardsQuery && route != &a.fallback {
+		if err := urlquery.Check(r.URL.RawQuery); err != nil {
+			return apierror.New("ERR_MALFORMED_REQUEST", http.StatusBadRequest, codes.InvalidArgument, "%w", err)
+		}
 	}
 	request := a.o.Load.NewRequest(r.Context())
 	return request.End(route.Handler(rec, r.WithContext(request)))

@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"path"
 	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/urlquery"
 )
 
 // Param returns a path parameter, unescaped ("+" stays a plus). It
@@ -50,7 +52,7 @@ func RawParam(r *http.Request, name string) string {
 // Query returns the first value of a query parameter, unescaped, or "". Without
 // a query it allocates nothing, unlike r.URL.Query().
 func Query(r *http.Request, name string) string {
-	for key, value := range queryPairs(r.URL.RawQuery) {
+	for key, value := range urlquery.All(r.URL.RawQuery) {
 		if key == name {
 			return value
 		}
@@ -61,7 +63,7 @@ func Query(r *http.Request, name string) string {
 // QueryAll returns all values of a query parameter, unescaped, or nil.
 func QueryAll(r *http.Request, name string) []string {
 	var all []string
-	for key, value := range queryPairs(r.URL.RawQuery) {
+	for key, value := range urlquery.All(r.URL.RawQuery) {
 		if key == name {
 			all = append(all, value)
 		}
@@ -73,7 +75,7 @@ func QueryAll(r *http.Request, name string) []string {
 // key is repeated, its first value counts.
 func Metadata(r *http.Request) map[string]string {
 	var m map[string]string
-	for key, value := range queryPairs(r.URL.RawQuery) {
+	for key, value := range urlquery.All(r.URL.RawQuery) {
 		key, ok := strings.CutPrefix(key, "metadata.")
 		if !ok {
 			continue
@@ -86,28 +88,6 @@ func Metadata(r *http.Request) map[string]string {
 		}
 	}
 	return m
-}
-
-// queryPairs yields the unescaped pairs of a query in order. Like net/url, it
-// skips invalid pairs.
-func queryPairs(query string) func(yield func(key, value string) bool) {
-	return func(yield func(key, value string) bool) {
-		for query != "" {
-			var pair string
-			pair, query, _ = strings.Cut(query, "&")
-			key, value, _ := strings.Cut(pair, "=")
-			key, err := url.QueryUnescape(key)
-			if err != nil || key == "" {
-				continue
-			}
-			if value, err = url.QueryUnescape(value); err != nil {
-				continue
-			}
-			if !yield(key, value) {
-				return
-			}
-		}
-	}
 }
 
 // nextSegment splits "/a/b" into "a" and "/b".

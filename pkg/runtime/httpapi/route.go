@@ -53,6 +53,9 @@ type Route struct {
 	// UnlimitedBody exempts the request body from the server's limit, also for middleware. The handler has a limit of
 	// its own.
 	UnlimitedBody bool
+	// ForwardsQuery says that the handler passes the query on to an app unchanged, as service invocation always does.
+	// For other routes, the server refuses a query that it cannot decode.
+	ForwardsQuery bool
 	// Untraced disables spans for the route. It is for routes that tools poll.
 	Untraced bool
 	// Extends names another version of the group whose data this route can also access. A rule that denies that

@@ -116,10 +116,10 @@ func (b *Block) deleteOne(w http.ResponseWriter, r *http.Request) error {
 
 func (b *Block) deleteByPrefix(w http.ResponseWriter, r *http.Request) error {
 	// Otherwise a client that deletes a job with an empty name would delete all.
-	if !r.URL.Query().Has("prefix") {
+	if httpapi.QueryAll(r, "prefix") == nil {
 		return errMalformed("the path has no name of a job: add one, or add ?prefix=TEXT to delete the jobs whose names begin with it")
 	}
-	if err := b.DeleteByPrefix(r.Context(), r.URL.Query().Get("prefix")); err != nil {
+	if err := b.DeleteByPrefix(r.Context(), httpapi.Query(r, "prefix")); err != nil {
 		return err
 	}
 	return httpapi.Empty(w)

@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/urlquery"
 )
 
 const (
@@ -55,7 +56,7 @@ func (s *Sidecar) servePause(w http.ResponseWriter, r *http.Request) error {
 		s.drain.resume(r.Context())
 		return httpapi.Empty(w)
 	}
-	query := r.URL.Query()
+	query := urlquery.Values(r.URL.RawQuery)
 	wait, err := time.ParseDuration(query.Get("wait"))
 	if err != nil || wait < 0 || wait > longestPauseWait {
 		return apierror.New("ERR_MALFORMED_REQUEST", http.StatusBadRequest, codes.InvalidArgument, "wait is %q: use a duration from 0s to %s", query.Get("wait"), longestPauseWait)

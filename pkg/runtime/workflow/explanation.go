@@ -28,7 +28,7 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 	ctx, id := r.Context(), idOf(r)
 	var summary record.Summary
 	var undecryptable bool
-	facts := explain.Facts{AppID: b.o.AppID, ID: id, Now: b.o.Clock.Now(), OnlyAwaited: r.URL.Query().Get("awaited") == "true"}
+	facts := explain.Facts{AppID: b.o.AppID, ID: id, Now: b.o.Clock.Now(), OnlyAwaited: httpapi.Query(r, "awaited") == "true"}
 	facts.OmitsWaits = b.pool.HasSDK(func(sdk workersdk.SDK) bool { return sdk.OmitsWaits })
 	facts.TimeLimit = func(activity string) time.Duration { return b.timeLimit(activity).Duration }
 	err := b.on(ctx, id, "", storeOnly, func(ctx context.Context) (err error) {

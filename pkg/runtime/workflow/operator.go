@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/urlquery"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
@@ -56,12 +56,7 @@ func (b *Block) serveList(w http.ResponseWriter, r *http.Request) error {
 	if err := listParams.CheckParams(r); err != nil {
 		return err
 	}
-	// URL.Query would skip a malformed filter, such as the key "50%", and so list the instances of all keys.
-	params, err := url.ParseQuery(r.URL.RawQuery)
-	if err != nil {
-		return errInvalid(codeBadRequest, "the filters in the URL cannot be read: %v; percent-encode their values", err)
-	}
-	asked, err := workflowapi.ParseQuery(params)
+	asked, err := workflowapi.ParseQuery(urlquery.Values(r.URL.RawQuery))
 	if err := cmp.Or(err, workflowkey.Check(asked.Key)); err != nil {
 		return errInvalid(codeBadRequest, "%w", err)
 	}

@@ -3,7 +3,6 @@ package workflow
 import (
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/urlquery"
 )
 
 const (
@@ -41,13 +41,8 @@ var (
 
 // optionsInURL returns the options for the sidecar among the parameters of a start, which may be written as metadata.
 func optionsInURL(r *http.Request, params *jsonbody.Form) (map[string]string, error) {
-	// ParseQuery skips a malformed parameter, such as an ordering key "50%".
-	query, err := url.ParseQuery(r.URL.RawQuery)
-	if err != nil && strings.Contains(r.URL.RawQuery, optionPrefix) {
-		return nil, errInvalid(starting.code, "the options in the URL cannot be read: %v; percent-encode their values", err)
-	}
 	options := make(map[string]string)
-	for param, values := range query {
+	for param, values := range urlquery.Values(r.URL.RawQuery) {
 		name := strings.TrimPrefix(param, "metadata.")
 		if !strings.HasPrefix(name, optionPrefix) {
 			continue

@@ -19,6 +19,8 @@ import (
 	contrib "github.com/dapr/components-contrib/middleware"
 	kitstrings "github.com/dapr/kit/strings"
 	"golang.org/x/oauth2"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/urlquery"
 )
 
 // NewLogin returns the middleware that sends users to the page of an authorization server, and adds
@@ -111,7 +113,7 @@ func (l *login) serve(w http.ResponseWriter, r *http.Request, next http.Handler)
 		return
 	}
 	// Pages may have a parameter "state" of their own.
-	if query := r.URL.Query(); query.Get("state") != "" && (query.Has("code") || query.Has("error")) {
+	if query := urlquery.Values(r.URL.RawQuery); query.Get("state") != "" && (query.Has("code") || query.Has("error")) {
 		l.finish(w, r, query.Get("state"), query.Get("code"))
 		return
 	}

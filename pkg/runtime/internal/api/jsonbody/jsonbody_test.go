@@ -120,8 +120,7 @@ func TestParams(t *testing.T) {
 	require.NoError(t, check("key=a&limit=1&metadata.keys=b&other=c&keys="))
 	require.ErrorContains(t, check("keys=a"), `the parameter "keys" of the URL is unknown: did you mean key?`)
 	require.ErrorContains(t, check("Key=a"), `did you mean key?`)
-	require.ErrorContains(t, check("limit=1&key=50%"), `the parameter "key" of the URL cannot be decoded`)
-	require.NoError(t, check("key=50%25&other=50%"))
+	require.ErrorContains(t, check("keys=a;b"), `did you mean key?`)
 	require.ErrorContains(t, check("key[]=a"), `did you mean key?`)
 }
 

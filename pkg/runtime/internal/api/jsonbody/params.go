@@ -3,7 +3,6 @@ package jsonbody
 import (
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -11,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/urlquery"
 )
 
 // Params returns the form of a request that has its fields in the URL's query. The conditions restrict the operation.
@@ -37,14 +37,7 @@ func (f *Form) CheckParams(r *http.Request) error {
 	if r.URL.RawQuery == "" {
 		return nil
 	}
-	l, params := f.layout(), r.URL.Query()
-	// The readers of a query skip a value such as "50%", which would drop a condition.
-	for pair := range strings.SplitSeq(r.URL.RawQuery, "&") {
-		name, value, _ := strings.Cut(pair, "=")
-		if _, err := url.QueryUnescape(value); err != nil && l.hasParam(name) {
-			return errParam(name, "cannot be decoded: write a percent sign as %25")
-		}
-	}
+	l, params := f.layout(), urlquery.Values(r.URL.RawQuery)
 	var ignored []Ignored
 	for _, key := range slices.Sorted(maps.Keys(params)) {
 		if l.hasParam(key) || strings.HasPrefix(key, "metadata.") {
