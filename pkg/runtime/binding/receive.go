@@ -21,6 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/approute"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventmetadata"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
@@ -250,9 +251,7 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 			b.log.Warn(eventmetadata.Omitted, "route", route, "names", fmt.Sprintf("%.200s", strings.Join(omitted, ", ")))
 		})
 	}
-	resp, err := sessiondelivery.App(ctx, b.o.App).Invoke(ctx, &app.Request{
-		Verb: http.MethodPost, Path: route, Header: header, Data: event.Data, ContentLength: int64(len(event.Data)),
-	})
+	resp, err := sessiondelivery.App(ctx, b.o.App).Invoke(ctx, approute.Request(http.MethodPost, route, header, event.Data))
 	if err != nil {
 		return nil, sessiondelivery.Explain(ctx, err)
 	}

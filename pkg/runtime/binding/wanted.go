@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/approute"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/discovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
@@ -100,7 +101,7 @@ func (r *switchedReader) markIfIdle() {
 // askHTTP returns why the app does not handle the events, or "" if it does.
 func (b *Block) askHTTP(ctx context.Context, header http.Header, _, route string) (whyNot string, err error) {
 	header.Set("Content-Type", "application/json")
-	resp, err := b.o.App.Invoke(ctx, &app.Request{Verb: http.MethodOptions, Path: route, Header: header})
+	resp, err := b.o.App.Invoke(ctx, approute.Request(http.MethodOptions, route, header, nil))
 	if err != nil {
 		return "", err
 	}

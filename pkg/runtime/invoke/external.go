@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/urlquery"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testmock"
 )
 
@@ -154,7 +155,7 @@ func join(base *url.URL, req *app.Request) (*url.URL, error) {
 		return nil, fmt.Errorf(`method %q has ".." beside a backslash or a semicolon, with which some servers leave the base path: remove it`, method)
 	}
 	return &url.URL{
-		Scheme: base.Scheme, Host: base.Host, RawQuery: req.Query,
+		Scheme: base.Scheme, Host: base.Host, RawQuery: urlquery.Join(httpapi.EscapeIllegal(base.RawQuery), req.Query),
 		Path: strings.TrimSuffix(base.Path, "/") + "/" + method, RawPath: strings.TrimSuffix(base.EscapedPath(), "/") + "/" + escaped,
 	}, nil
 }

@@ -17,6 +17,9 @@ import (
 	contrib "github.com/dapr/components-contrib/middleware"
 	"github.com/dapr/kit/logger"
 	"sigs.k8s.io/yaml"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/urlquery"
 )
 
 const setting = "routes"
@@ -65,7 +68,7 @@ func (middleware) GetHandler(_ context.Context, m contrib.Metadata) (func(http.H
 			} else {
 				for _, a := range patterns {
 					if values := a.pattern.FindStringSubmatch(r.URL.Path); values != nil {
-						change(r, a.to, a.query(r.URL.Query(), values[1:]))
+						change(r, a.to, urlquery.Join(r.URL.RawQuery, a.query(values[1:])))
 						break
 					}
 				}
@@ -88,13 +91,16 @@ func parse(m contrib.Metadata) (map[string]string, error) {
 	return routes, nil
 }
 
-func change(r *http.Request, path, query string) {
-	r.URL.Path, r.URL.RawPath, r.URL.RawQuery = path, "", query
+// change sends a request to a route, whose own query comes before the given one.
+func change(r *http.Request, route, query string) {
+	path, own, _ := strings.Cut(route, "?")
+	r.URL.Path, r.URL.RawPath, r.URL.RawQuery = path, "", urlquery.Join(httpapi.EscapeIllegal(own), query)
 	r.RequestURI = r.URL.RequestURI()
 }
 
-// query adds the parameters to a query.
-func (a *alias) query(q url.Values, values []string) string {
+// query returns the parameters of the path as a query.
+func (a *alias) query(values []string) string {
+	q := make(url.Values)
 	for i, name := range a.names {
 		q.Add(name, values[i])
 	}

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/approute"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventmetadata"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
@@ -65,7 +66,7 @@ func (a *appCaller) sendHTTP(ctx context.Context, s *subscription.Subscription, 
 // maxResponse bytes.
 func (a *appCaller) post(ctx context.Context, path string, header http.Header, contentType string, data []byte) ([]byte, error) {
 	header["Content-Type"] = []string{contentType}
-	resp, err := sessiondelivery.App(ctx, a.app).Invoke(ctx, &app.Request{Verb: http.MethodPost, Path: path, Header: header, Data: data, ContentLength: int64(len(data))})
+	resp, err := sessiondelivery.App(ctx, a.app).Invoke(ctx, approute.Request(http.MethodPost, path, header, data))
 	if err != nil {
 		return nil, classifyCallError(ctx, err)
 	}
