@@ -160,3 +160,15 @@ func TestNoQueryCostsNothing(t *testing.T) {
 		httpapi.Query(r, "consistency")
 	}))
 }
+
+func TestMalformedQueryIsRefusedUnlessForwarded(t *testing.T) {
+	all := routes("GET /state", "GET /actor")
+	all[1].ForwardsQuery = true
+	h := httpapi.New(httpapi.Options{Fallback: fallback, Routes: all})
+	refusal := call(h, "GET", "/state?a=1&metadata.partitionKey=50%")
+	require.Equal(t, http.StatusBadRequest, refusal.Code)
+	require.Contains(t, refusal.Body.String(), "metadata.partitionKey")
+	for _, target := range []string{"/state?a=50%25;b", "/actor?a=50%", "/other?a=50%"} {
+		require.Equal(t, http.StatusOK, call(h, "GET", target).Code, target)
+	}
+}

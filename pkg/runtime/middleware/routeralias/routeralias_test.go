@@ -78,3 +78,11 @@ func TestMistakes(t *testing.T) {
 		require.ErrorContains(t, err, want, routes)
 	}
 }
+
+func TestTargetKeepsItsQuery(t *testing.T) {
+	wrap, err := open(t, map[string]string{"/order": "/v1.0/publish/bus/orders?metadata.rawPayload=true"})
+	require.NoError(t, err)
+	var got string
+	wrap(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = r.RequestURI })).ServeHTTP(nil, httptest.NewRequest(http.MethodPost, "/order?a=b", nil))
+	require.Equal(t, "/v1.0/publish/bus/orders?metadata.rawPayload=true&a=b", got)
+}
