@@ -88,7 +88,7 @@ type PolicyNames struct {
 // AppTarget holds the policies for calls to an app.
 type AppTarget struct {
 	PolicyNames
-	// CircuitBreakerCacheSize has no effect: each app has one circuit breaker.
+	// CircuitBreakerCacheSize is how many methods have their own circuit breaker. Default: 100.
 	CircuitBreakerCacheSize int `json:"circuitBreakerCacheSize,omitempty"`
 }
 

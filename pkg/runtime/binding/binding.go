@@ -28,6 +28,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -312,7 +313,11 @@ func (b *Block) Invoke(ctx context.Context, name string, req contrib.InvokeReque
 		if attempt.Metadata = maps.Clone(req.Metadata); attempt.Metadata == nil {
 			attempt.Metadata = make(map[string]string)
 		}
-		return c.output.Invoke(ctx, &attempt)
+		resp, err := c.output.Invoke(ctx, &attempt)
+		if errclass.SaysMissing(err) || isMissingFile(err) {
+			err = errclass.Rejected.Mark(err)
+		}
+		return resp, err
 	})
 	if err != nil {
 		return resp, errInvoke(name, err)

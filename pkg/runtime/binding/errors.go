@@ -3,6 +3,7 @@ package binding
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"strings"
 
@@ -30,4 +31,9 @@ func errNotFound(name string) error { return fmt.Errorf("couldn't find output bi
 
 func errUnknownOperation(name, operation string, supported []string) error {
 	return fmt.Errorf("binding %s does not support operation %s. supported operations:%s", name, operation, strings.Join(supported, " "))
+}
+
+// isMissingFile tells a missing file from the missing socket of a server that is down.
+func isMissingFile(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) && errors.As(err, new(*fs.PathError))
 }

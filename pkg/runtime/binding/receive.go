@@ -25,6 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventmetadata"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -260,7 +261,7 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 		return nil, fmt.Errorf("%w: it responds to POST %s with %d", sessiondelivery.ErrNoRoute, route, resp.Status)
 	}
 	if !succeeded(resp) {
-		err := fmt.Errorf("the app responds to POST %s with %d", route, resp.Status)
+		err := errclass.OfStatus(resp.Status).Mark(fmt.Errorf("the app responds to POST %s with %d", route, resp.Status))
 		if responded {
 			return nil, withReason(err, resp)
 		}

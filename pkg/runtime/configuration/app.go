@@ -12,6 +12,7 @@ import (
 	contrib "github.com/dapr/components-contrib/configuration"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
@@ -115,7 +116,7 @@ func (b *Block) call(ctx context.Context, path string, body []byte) error {
 	}
 	defer resp.Close()
 	if resp.Failure() != 0 {
-		return refusal{path, resp.Failure()}
+		return errclass.OfStatus(resp.Status).Mark(refusal{path, resp.Failure()})
 	}
 	return resp.Discard()
 }

@@ -90,7 +90,7 @@ func (b *Block) newFileKey(ctx context.Context, o EncryptOptions) (*scheme.Manif
 	fileKey := make([]byte, fileKeySize)
 	_, _ = rand.Read(fileKey) // never fails: see crypto/rand
 	_, _ = rand.Read(m.NoncePrefix)
-	wrapped, err := outbound.Call(ctx, open.Component.target, opWrapKey, func(ctx context.Context) (sealed, error) {
+	wrapped, err := callProvider(ctx, open.Component, opWrapKey, func(ctx context.Context) (sealed, error) {
 		return open.Component.wrap(ctx, fileKey, string(m.KeyWrappingAlgorithm), o.KeyName, nil, nil)
 	})
 	if err != nil {
@@ -141,7 +141,7 @@ func (b *Block) fileKey(ctx context.Context, component, keyName string, m *schem
 		return nil, err
 	}
 	defer open.Release()
-	fileKey, err := outbound.Call(ctx, open.Component.target, opUnwrapKey, func(ctx context.Context) ([]byte, error) {
+	fileKey, err := callProvider(ctx, open.Component, opUnwrapKey, func(ctx context.Context) ([]byte, error) {
 		return open.Component.unwrap(ctx, m.WFK, string(m.KeyWrappingAlgorithm), keyName, nil, nil, nil)
 	})
 	switch {

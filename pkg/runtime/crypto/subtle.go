@@ -12,7 +12,7 @@ import (
 	"github.com/lestrrat-go/jwx/v2/jwk"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
-	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
 // Subtle is the part of the API that uses the keys of providers directly, for small messages.
@@ -46,7 +46,7 @@ func (s Subtle) SubtleGetKeyAlpha1(ctx context.Context, in *runtimev1.SubtleGetK
 	if encode == nil {
 		return nil, errBadRequest("invalid key format %d: use PEM or JSON", in.GetFormat())
 	}
-	key, err := outbound.Call(ctx, open.Component.target, opGetKey, func(ctx context.Context) (jwk.Key, error) {
+	key, err := callProvider(ctx, open.Component, opGetKey, func(ctx context.Context) (jwk.Key, error) {
 		return open.Component.GetKey(ctx, in.GetName())
 	})
 	if err != nil {
@@ -95,10 +95,10 @@ func call[R any](ctx context.Context, s Subtle, in request, operation int, name 
 	if in.GetKeyName() == "" {
 		return result, errBadRequest("missing property 'keyName'")
 	}
-	result, err = outbound.Call(ctx, open.Component.target, operation, func(ctx context.Context) (R, error) { return f(ctx, open.Component) })
+	result, err = callProvider(ctx, open.Component, operation, func(ctx context.Context) (R, error) { return f(ctx, open.Component) })
 	if err != nil {
 		s.block.log.Warn("failed to "+name, "component", in.GetComponentName(), "key", in.GetKeyName(), "error", err)
-		return result, errOperation(errors.New("failed to " + name))
+		return result, errOperation(errclass.Of(err).Mark(errors.New("failed to " + name)))
 	}
 	return result, nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
 )
 
@@ -170,6 +171,11 @@ func (s *Server) status(ctx context.Context, set *current, method string, err er
 			return status.FromContextError(err).Err()
 		}
 		e = apierror.From(err)
+	}
+	if e.GRPC == codes.Internal && errors.Is(err, errclass.Timeout) {
+		timedOut := e.GRPCStatus().Proto()
+		timedOut.Code = int32(codes.DeadlineExceeded)
+		e = e.WithStatus(status.FromProto(timedOut))
 	}
 	set.Errors.Count(cmp.Or(s.methods[method].errorCategory, "common"), e.Code)
 

@@ -99,13 +99,13 @@ type attempts struct {
 	body      *replay // of a streamed request that may be repeated, or nil
 	hold      workload.Hold
 	count     int
-	reached   bool // an attempt may have reached the app
+	arrivals  int  // how many requests may have reached the app
 	consumed  bool // an attempt has read from a body that can be read only once
 	exhausted bool // a downstream sidecar has retried the call, or a nested one
 }
 
 // repeated reports whether the app may get the call again, or the call is nested in a retried one.
-func (a *attempts) repeated() bool { return a.reached || a.single }
+func (a *attempts) repeated() bool { return a.arrivals > 0 || a.single }
 
 // failed notes that the last attempt has failed.
 func (a *attempts) failed() {

@@ -25,6 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
@@ -216,12 +217,15 @@ func (b *Block) call(ctx context.Context, base *outbound.Target, name string, re
 		a.body = newReplay(req, b.replayLimit(name, a))
 		defer a.body.finish()
 	}
-	resp, err := outbound.Call(ctx, b.target(base, name, a, func() bool { return !a.consumed }), 0, func(ctx context.Context) (*app.Response, error) {
+	resp, err := outbound.Call(ctx, b.target(base, name, req.Path, a, func() bool { return !a.consumed }), 0, func(ctx context.Context) (*app.Response, error) {
 		a.count++
+		before := a.arrivals
 		resp, err := f(ctx, a)
 		if err == nil {
 			_, a.exhausted = resp.Header[exhaustedHeader]
 			removeSignals(resp)
+		} else if a.arrivals == before {
+			err = errclass.NotSent.Mark(err)
 		}
 		return resp, err
 	})
@@ -252,11 +256,11 @@ func (b *Block) replayLimit(name string, a *attempts) int {
 
 // target returns how to call an app or endpoint: with the policies that the user has declared for
 // it, or else like base. Only replayable requests are sent again.
-func (b *Block) target(base *outbound.Target, name string, a *attempts, replayable func() bool) *outbound.Target {
+func (b *Block) target(base *outbound.Target, name, method string, a *attempts, replayable func() bool) *outbound.Target {
 	if a.single {
 		base = &b.once
 	}
-	declared := b.o.Rules.For(resiliency.ToApp(name))
+	declared := b.o.Rules.ForMethod(name, method)
 	if declared == nil {
 		return base
 	}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 )
@@ -69,9 +70,12 @@ func (p *proxied) forward(t *outbound.Target, call func(context.Context, *proxie
 			p.metadata.Set(repeatedHeader, "true")
 		}
 		resp, err := call(ctx, p)
-		p.reached = p.reached || err == nil
-		return resp, err
+		if err == nil {
+			p.arrivals++
+		}
+		return resp, errclass.NotSent.Mark(err)
 	})
+	err = errclass.Unmark(err)
 	p.request.finish()
 	if err != nil || resp.Failure() != 0 {
 		p.failed()

@@ -25,7 +25,9 @@ func (a *attempts) send(req *app.Request, f func(*app.Request) (*app.Response, e
 		req = &own
 	}
 	resp, err := f(req)
-	a.reached = a.reached || mayHaveArrived(err)
+	if mayHaveArrived(err) {
+		a.arrivals++
+	}
 	a.consumed = !req.Replayable() && !peer.NotConnected(err) && (a.body == nil || !a.body.whole())
 	return resp, err
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	block "github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
@@ -89,7 +90,14 @@ func (d *pubSub) Features() []pubsub.Feature { return []pubsub.Feature{pubsub.Fe
 
 // Publish implements pubsub.PubSub.
 func (d *pubSub) Publish(ctx context.Context, req *pubsub.PublishRequest) error {
-	return pubsub.NewRetriableError(d.publish(ctx, req.Topic, req.Data, req.Metadata))
+	return pubsub.NewRetriableError(markRefused(d.publish(ctx, req.Topic, req.Data, req.Metadata)))
+}
+
+func markRefused(err error) error {
+	if refusesRecord(err) {
+		return errclass.Rejected.Mark(err)
+	}
+	return err
 }
 
 // BulkPublish implements pubsub.BulkPublisher. An invalid entry fails alone.
@@ -112,7 +120,7 @@ func (d *pubSub) BulkPublish(ctx context.Context, req *pubsub.BulkPublishRequest
 	}
 	for i, err := range d.producer.send(ctx, records) {
 		if err != nil {
-			fail(ids[i], err)
+			fail(ids[i], markRefused(err))
 		}
 	}
 	if len(res.FailedEntries) > 0 {

@@ -2,6 +2,7 @@ package outbound
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -36,10 +37,10 @@ func callDeclared[R any](ctx context.Context, t *Target, p *resiliency.Policies,
 			if refusal != nil {
 				return refusal
 			}
-			defer func() { done(p.ForBreaker(err)) }()
+			defer func() { done(p.ForBreaker(orCanceled(ctx, err))) }()
 		}
 		result, err = attempt(ctx, &target, operation, f)
-		if err != nil && t.Final != nil && t.Final(err) {
+		if t.isMistake(err) {
 			final = err
 			return nil
 		}
@@ -72,6 +73,14 @@ func callDeclared[R any](ctx context.Context, t *Target, p *resiliency.Policies,
 		p.Recovery.Succeeded()
 	}
 	return result, err
+}
+
+// orCanceled replaces the error of a call whose caller has left. gRPC and many drivers report that in their own words.
+func orCanceled(ctx context.Context, err error) error {
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
+		return ctx.Err()
+	}
+	return err
 }
 
 // untilResponse limits the time until f returns. The body of the response may take longer, so

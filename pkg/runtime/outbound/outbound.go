@@ -18,13 +18,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/svid"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
 // ErrTimeout is wrapped by the error of an attempt that timed out.
-var ErrTimeout = errors.New("no response")
+var ErrTimeout = errclass.Timeout.Mark(errors.New("no response"))
 
 // Target is what the sidecar calls: a component, the app or other sidecars. The zero value is called once, without a
 // timeout. It is safe for concurrent use.
@@ -139,12 +140,20 @@ func attempt[R any](ctx context.Context, t *Target, operation int, f func(contex
 	if t.hasRefused(err) { // the component has not failed, and its queue reports the refusal
 		return result, err
 	}
+	if t.driver && errors.Is(err, context.DeadlineExceeded) { // the driver may have a timeout of its own
+		err = errclass.Timeout.Mark(err)
+	}
 	if t.Metrics != nil && !introspection.Marked(ctx) {
 		t.Metrics.Record(operation, start, err)
 	}
 	err = t.Secrets.Err(err)
 	t.record(ctx, operation, err)
 	return result, err
+}
+
+// isMistake reports whether an error is due to the request, and no retry can change it.
+func (t *Target) isMistake(err error) bool {
+	return err != nil && (t.Final != nil && t.Final(err) || errclass.Of(err) == errclass.Mistake)
 }
 
 func limit[R any](ctx context.Context, start time.Time, t *Target, f func(context.Context) (R, error)) (R, error) {

@@ -33,7 +33,7 @@ func (t *Target) record(ctx context.Context, operation int, err error) {
 		return
 	}
 	item := strconv.Itoa(operation)
-	if err != nil && t.Final != nil && t.Final(err) {
+	if t.isMistake(err) {
 		item = "" // a conflict of ETags is normal while anything else works
 	}
 	r.in.Record(r.as, item, err)

@@ -1,11 +1,5 @@
 package resiliency
 
-import (
-	"sync"
-
-	"k8s.io/utils/lru"
-)
-
 const (
 	actorKind = "Actor"
 	// actorRetries is the name of the built-in policy for actors. A declared policy with this name replaces it.
@@ -29,16 +23,8 @@ func (r *Rules) ForActor(actorType, id string) *Policies {
 // ToActor is the target for calls of the actors of a type.
 func ToActor(actorType string) Target { return Target{kind: actorKind, name: actorType} }
 
-// breakersByActor are the circuit breakers of the actors of one type that were called last.
-type breakersByActor struct {
-	create func(id string) *Breaker
-
-	mu       sync.Mutex
-	breakers *lru.Cache
-}
-
 // perActor returns nil if the actors of the type share one circuit breaker.
-func (r *Rules) perActor(d *declared, key breakerKey) *breakersByActor {
+func (r *Rules) perActor(d *declared, key breakerKey) *breakerCache {
 	target := d.actors[key.target.name]
 	if key.target.kind != actorKind || target.CircuitBreakerScope != "id" && target.CircuitBreakerScope != "both" {
 		return nil
@@ -48,18 +34,6 @@ func (r *Rules) perActor(d *declared, key breakerKey) *breakersByActor {
 		size = actorBreakers
 	}
 	trip, _ := newTrip(key.settings.trip) // CheckResource reports the error
-	return &breakersByActor{breakers: lru.New(size), create: func(id string) *Breaker {
-		return r.newBreaker(key, key.target.name+"-"+id, trip)
-	}}
-}
-
-func (b *breakersByActor) of(id string) *Breaker {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if found, ok := b.breakers.Get(id); ok {
-		return found.(*Breaker)
-	}
-	created := b.create(id)
-	b.breakers.Add(id, created)
-	return created
+	shared := newBreakerMetrics(r.metrics, key)
+	return newBreakerCache(size, func(id string) *Breaker { return r.newBreaker(shared, key.target.name+"-"+id, trip) })
 }

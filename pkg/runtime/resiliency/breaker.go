@@ -14,18 +14,22 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/settings/celexpr"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
 // Breaker stops the calls of a target that keeps failing. After a pause it lets some calls
 // through, to find out whether the target works again.
 type Breaker struct {
 	*gobreaker.TwoStepCircuitBreaker[struct{}]
-	metrics breakerMetrics
-	// closed is set after the breaker has closed, until the next call.
-	closed atomic.Bool
+	metrics *breakerMetrics
 	// open is nil outside "dapr test".
 	open *openTime
+
+	// methods is set in the breaker of an app, and app in the breakers of its methods.
+	methods *breakerCache
+	app     *Breaker
+	// last is the result of the last counted call of the app or the method.
+	last atomic.Int32
 }
 
 // breakerSettings are a declared circuit breaker.
@@ -40,6 +44,7 @@ type breakerSettings struct {
 type breakerKey struct {
 	target   Target
 	settings breakerSettings
+	methods  int // how many methods have their own breaker; 0 unless the target is an app
 }
 
 func newBreakerSettings(res, name string, declared resource.CircuitBreaker) breakerSettings {
@@ -61,31 +66,28 @@ func (r *Rules) breaker(key breakerKey) *Breaker {
 		return b
 	}
 	trip, _ := newTrip(key.settings.trip) // CheckResource reports the error
-	b := r.newBreaker(key, key.target.name, trip)
-	b.metrics.show(gobreaker.StateClosed)
+	b := r.newBreaker(newBreakerMetrics(r.metrics, key), key.target.name, trip)
+	if key.methods > 0 {
+		b.methods = r.perMethod(b, trip)
+	}
 	r.breakers[key] = b
 	return b
 }
 
 // newBreaker returns a closed circuit breaker. The log calls its target by the name.
-func (r *Rules) newBreaker(key breakerKey, name string, trip func(gobreaker.Counts) bool) *Breaker {
-	b := &Breaker{metrics: breakerMetrics{r.metrics, key}}
+func (r *Rules) newBreaker(m *breakerMetrics, name string, trip func(gobreaker.Counts) bool) *Breaker {
+	key := m.key
+	b := &Breaker{metrics: m}
+	m.add(b)
 	b.TwoStepCircuitBreaker = gobreaker.NewTwoStepCircuitBreaker[struct{}](gobreaker.Settings{
 		Name: key.settings.name + "-" + name, MaxRequests: key.settings.maxRequests,
 		Interval: key.settings.interval, Timeout: b.followTestClock(r.hooks(), key.settings.timeout), ReadyToTrip: trip,
-		IsExcluded: func(err error) bool { return errors.Is(err, context.Canceled) || errors.Is(err, errNotCounted) }, // Canceled: the caller has left
+		IsExcluded: isExcluded,
 		OnStateChange: func(name string, from, to gobreaker.State) {
 			r.log.Info(fmt.Sprintf("Circuit breaker %q changed state from %s to %s", name, from, to))
-			b.metrics.changes.WithLabelValues(b.metrics.labels(to)...).Inc()
+			m.changed(b, to)
 			if to == gobreaker.StateOpen {
 				b.open.begin()
-			}
-			if to == gobreaker.StateClosed {
-				// Half-open lasts as long as one call. The metric shows it until the next one, so that
-				// somebody can see it.
-				b.closed.Store(true)
-			} else {
-				b.metrics.show(to)
 			}
 		},
 	})
@@ -98,31 +100,45 @@ var ErrRefused = errors.New("the call was not made, because others have failed b
 // Allow returns an error if the breaker is open. Otherwise the caller makes the call, and then
 // calls done with its error.
 func (b *Breaker) Allow() (done func(error), err error) {
-	state, err := gobreaker.StateOpen, gobreaker.ErrOpenState
+	admit := b.admit
+	if b.app != nil {
+		admit = b.admitMethod
+	}
+	done, state, err := admit()
+	b.metrics.called(state)
+	return done, err
+}
+
+// admit is Allow for this breaker alone, and also returns its state.
+func (b *Breaker) admit() (done func(error), state gobreaker.State, err error) {
+	state, err = gobreaker.StateOpen, gobreaker.ErrOpenState
 	if !b.open.lasts() {
 		done, err = b.TwoStepCircuitBreaker.Allow()
 		state = b.State()
 	}
-	b.metrics.calls.WithLabelValues(b.metrics.labels(state)...).Inc()
-	if b.closed.Swap(false) {
-		b.metrics.show(state)
-	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w (%s)", ErrRefused, err, b.Name())
+		return nil, state, fmt.Errorf("%w: %w (%s)", ErrRefused, err, b.Name())
 	}
-	return done, nil
+	return done, state, nil
 }
 
 // errNotCounted is the result of a call that is neither a failure nor a success for a breaker.
 var errNotCounted = errors.New("not counted")
 
-// ForBreaker returns the result of a call as the circuit breaker counts it. Only what the declared retry
-// policy matches is a failure. Any other response is a success, and any other error is not counted.
+func isExcluded(err error) bool {
+	return errors.Is(err, errNotCounted) || errors.Is(err, context.Canceled)
+}
+
+// ForBreaker returns the result of a call as the circuit breaker counts it. Only a failure of the target that the declared
+// retry policy matches is a failure. A caller's mistake and any other response are successes, and any other error is not
+// counted.
 func (p *Policies) ForBreaker(err error) error {
-	switch {
-	case errors.Is(err, admission.ErrBusy), errors.Is(err, admission.ErrOverloaded): // the target is not at fault
+	switch class := errclass.Of(err); {
+	case class == errclass.None, class.BlamesCaller():
+		return nil
+	case class == errclass.Overload, class == errclass.Canceled:
 		return errNotCounted
-	case err == nil || p.matching == nil || p.matching.Retryable == nil || p.matching.Retryable(err):
+	case p.matching == nil || p.matching.Retryable == nil || p.matching.Retryable(err):
 		return err
 	case errors.As(err, new(StatusError)):
 		return nil

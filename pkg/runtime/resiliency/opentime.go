@@ -36,14 +36,16 @@ func (o *openTime) begin() {
 
 func (o *openTime) lasts() bool { return o != nil && o.clock.Now().UnixNano() < o.end.Load() }
 
-// quick shortens the pauses of retries under "dapr test". What it leaves out counts for the open time of the breaker,
+// quick shortens the pauses of retries under "dapr test". What it leaves out counts for the open time of the breakers,
 // which may be nil, so that a retry is refused only if it would be outside a test.
-func quick(usual Wait, b *Breaker) Wait {
+func quick(usual Wait, breakers ...*Breaker) Wait {
 	return func(retry int) time.Duration {
 		long := usual(retry)
 		short := testhooks.Shorten(retry, long)
-		if b != nil && b.open.lasts() {
-			b.open.end.Add(int64(short - long))
+		for _, b := range breakers {
+			if b != nil && b.open.lasts() {
+				b.open.end.Add(int64(short - long))
+			}
 		}
 		return short
 	}

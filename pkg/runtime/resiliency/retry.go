@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
 // The pauses of a retry policy that does not say others.
@@ -85,6 +86,9 @@ type StatusError int
 
 // Error implements error.
 func (s StatusError) Error() string { return fmt.Sprintf("the response has the status %d", int(s)) }
+
+// Is reports whether target is the class of failures to which the status belongs.
+func (s StatusError) Is(target error) bool { return target == errclass.OfStatus(int(s)) }
 
 // matching says which failures are repeated. An empty list allows all.
 type matching struct{ http, grpc ranges }

@@ -101,7 +101,7 @@ type Policies struct {
 	// matching is the declared Retry. It stays when a caller narrows Retry for one call.
 	matching *Policy
 	// byActor is set in place of Breaker if each actor has its own.
-	byActor *breakersByActor
+	byActor *breakerCache
 }
 
 // declared are the merged resources. They never change.
@@ -242,7 +242,10 @@ func (r *Rules) Apply(_ context.Context, set *resource.Settings) error {
 func (r *Rules) choose(d *declared, t Target, names resource.PolicyNames) *Policies {
 	p := &Policies{Timeout: find(d.timeouts, names.Timeout, t, "TimeoutPolicy"), Retry: find(d.retries, names.Retry, t, "RetryPolicy")}
 	if settings := find(d.breakers, names.CircuitBreaker, t, "CircuitBreakerPolicy"); settings != (breakerSettings{}) {
-		key := breakerKey{t, settings}
+		key := breakerKey{target: t, settings: settings}
+		if t.kind == "App" {
+			key.methods = cmp.Or(max(d.apps[t.name].CircuitBreakerCacheSize, 0), methodBreakers)
+		}
 		if p.byActor = r.perActor(d, key); p.byActor == nil {
 			p.Breaker = r.breaker(key)
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -122,7 +123,11 @@ func (s *store) capabilities() []string {
 
 func (s *store) get(ctx context.Context, name string, metadata map[string]string) (map[string]string, error) {
 	res, err := outbound.Call(ctx, s.target, opGet, func(ctx context.Context) (secretstores.GetSecretResponse, error) {
-		return s.GetSecret(ctx, secretstores.GetSecretRequest{Name: name, Metadata: metadata})
+		res, err := s.GetSecret(ctx, secretstores.GetSecretRequest{Name: name, Metadata: metadata})
+		if errclass.SaysMissing(err) {
+			err = errclass.Mistake.Mark(err)
+		}
+		return res, err
 	})
 	return res.Data, err
 }

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
 // Account says where a pod finds the API server and its service account.
@@ -80,7 +81,7 @@ var names = regexp.MustCompile(`^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$`)
 // the path of a request. kind is what has the name.
 func CheckName(kind, name string) error {
 	if !names.MatchString(name) || strings.Contains(name, "..") {
-		return fmt.Errorf("%s name %q is not valid in Kubernetes: use lowercase letters, digits, dashes and dots", kind, name)
+		return errclass.Mistake.Mark(fmt.Errorf("%s name %q is not valid in Kubernetes: use lowercase letters, digits, dashes and dots", kind, name))
 	}
 	return nil
 }
@@ -135,6 +136,17 @@ type Refusal struct {
 }
 
 func (r *Refusal) Error() string { return "the API server refused: " + r.Message }
+
+// Is reports whether target is the class of failures to which the refusal belongs.
+func (r *Refusal) Is(target error) bool {
+	switch r.Status {
+	case http.StatusNotFound:
+		return target == errclass.Mistake
+	case http.StatusForbidden: // a Role can allow some names only
+		return target == errclass.Rejected
+	}
+	return false
+}
 
 // Close closes the unused connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }

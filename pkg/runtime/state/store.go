@@ -64,9 +64,7 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (s *store, e
 	_, s.expires = spec.Property("ttlInSeconds")
 	s.kind = spec.Type
 	s.volatile = strings.EqualFold(spec.Type, "state.in-memory")
-	s.target.Final = func(err error) bool {
-		return errors.As(err, new(*contrib.ETagError)) || errors.As(err, new(*keyrule.Error))
-	}
+	s.target.Final = isMistake
 	if s.prefix, err = b.keyPrefix(spec); err != nil {
 		return nil, fmt.Errorf("state store %s: %w", spec.Name, err)
 	}
@@ -210,4 +208,10 @@ func (s *store) checkKey(stored string) error {
 		return errKeyRule(s.name, fmt.Sprintf("the key %.100q", stored), &keyrule.Error{Rule: err.Error()})
 	}
 	return nil
+}
+
+// isMistake reports whether a driver's error is due to the request.
+func isMistake(err error) bool {
+	invalidTTL := strings.Contains(err.Error(), "incorrect value for metadata 'ttlInSeconds'") // the library's error has no type
+	return invalidTTL || errors.As(err, new(*contrib.ETagError)) || errors.As(err, new(*keyrule.Error))
 }

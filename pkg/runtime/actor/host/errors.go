@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
 // Call wraps these errors, also if they come from another sidecar of this project.
@@ -79,6 +80,8 @@ var kinds = []struct {
 	{ErrNotRun, "ACTOR_NOT_RUN", codes.Unavailable, false},
 	{admission.ErrBusy, admission.Code, codes.ResourceExhausted, false},
 	{admission.ErrOverloaded, "ACTOR_OVERLOADED", codes.Internal, false},
+	{errclass.Timeout, "ACTOR_TIMEOUT", codes.Internal, false},
+	{errclass.Rejected, "ACTOR_REJECTED", codes.Internal, false},
 }
 
 func isFinal(err error) bool {

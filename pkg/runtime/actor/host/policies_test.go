@@ -14,6 +14,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 // TestTableOfPolicies tests the rows about actors of the table in docs/guide/resiliency.md.
@@ -52,5 +55,18 @@ func TestTableOfPolicies(t *testing.T) {
 				require.Equal(t, row[2+i] == "yes", time.Since(began) != 2*time.Minute, "%s: %s", row[1], policy)
 			})
 		}
+	}
+}
+
+func TestFailureKeepsItsClassBetweenSidecars(t *testing.T) {
+	near, far := pair(t, host.Settings{}, host.Options{})
+	failures := map[errclass.Class]error{
+		errclass.Timeout: outbound.ErrTimeout, errclass.Rejected: resiliency.StatusError(400), errclass.Fault: resiliency.StatusError(500),
+	}
+	far.turn = func(_ context.Context, c *host.Call) (*app.Response, error) {
+		return nil, failures[errclass.Class(c.Request.Path)]
+	}
+	for class := range failures {
+		require.Equal(t, class, errclass.Of(near.call(t.Context(), "far", string(class))))
 	}
 }

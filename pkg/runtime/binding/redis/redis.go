@@ -21,6 +21,7 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 )
@@ -65,7 +66,7 @@ func (*driver) Operations() []bindings.OperationKind {
 func (d *driver) Invoke(ctx context.Context, r *bindings.InvokeRequest) (*bindings.InvokeResponse, error) {
 	key := r.Metadata["key"]
 	if key == "" {
-		return nil, errors.New("the request has no key: add the metadata key")
+		return nil, errclass.Mistake.Mark(errors.New("the request has no key: add the metadata key"))
 	}
 	switch r.Operation {
 	case bindings.GetOperation:
@@ -80,7 +81,7 @@ func (d *driver) Invoke(ctx context.Context, r *bindings.InvokeRequest) (*bindin
 	case r.Operation == bindings.CreateOperation:
 		return nil, d.client.Set(ctx, key, r.Data, ttl).Err()
 	case r.Operation != increment:
-		return nil, fmt.Errorf("the operation %q is not one of %s", r.Operation, d.Operations())
+		return nil, errclass.Mistake.Mark(fmt.Errorf("the operation %q is not one of %s", r.Operation, d.Operations()))
 	case ttl == 0:
 		return nil, d.client.Once(ctx, "incr", key).Err()
 	}
@@ -116,7 +117,7 @@ func timeToLive(request map[string]string) (time.Duration, error) {
 	ttl, err := schedule.ParseDuration(text)
 	switch {
 	case err != nil || ttl < 0:
-		return 0, fmt.Errorf("the time to live is %.40q: write a number of seconds, a duration such as 90m, or 0 for none", text)
+		return 0, errclass.Mistake.Mark(fmt.Errorf("the time to live is %.40q: write a number of seconds, a duration such as 90m, or 0 for none", text))
 	case ttl == 0:
 		return 0, nil
 	}

@@ -16,6 +16,7 @@ import (
 	"net/mail"
 	"net/netip"
 	"net/smtp"
+	"net/textproto"
 	"os"
 	"reflect"
 	"strconv"
@@ -28,6 +29,7 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
 // settings are the component's metadata. The metadata of a call can replace those of the
@@ -83,7 +85,7 @@ func (b *Binding) Invoke(ctx context.Context, req *bindings.InvokeRequest) (*bin
 	}
 	from, recipients, message, err := s.compose(req.Data)
 	if err != nil {
-		return nil, err
+		return nil, errclass.Mistake.Mark(err)
 	}
 	return nil, s.send(ctx, from, recipients, message)
 }
@@ -178,6 +180,9 @@ func (s *settings) send(ctx context.Context, from string, recipients []string, m
 	}
 	for _, r := range recipients {
 		if err := client.Rcpt(r); err != nil {
+			if reply, ok := errors.AsType[*textproto.Error](err); ok && reply.Code >= 550 { // such as an unknown mailbox
+				err = errclass.Rejected.Mark(err)
+			}
 			return fmt.Errorf("recipient %s: %w", r, err)
 		}
 	}

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/dapr/components-contrib/bindings"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
 const (
@@ -57,11 +59,11 @@ func (o *operations) Invoke(ctx context.Context, req *bindings.InvokeRequest) (*
 	}
 	sql := req.Metadata["sql"]
 	if sql == "" {
-		return nil, errors.New("required metadata not set: sql")
+		return nil, errclass.Mistake.Mark(errors.New("required metadata not set: sql"))
 	}
 	params, err := decodeParams(req.Metadata["params"])
 	if err != nil {
-		return nil, fmt.Errorf(`the metadata params must be a JSON array, such as [1, "tea"]: %w`, err)
+		return nil, errclass.Mistake.Mark(fmt.Errorf(`the metadata params must be a JSON array, such as [1, "tea"]: %w`, err))
 	}
 
 	start := time.Now().UTC()
@@ -74,7 +76,7 @@ func (o *operations) Invoke(ctx context.Context, req *bindings.InvokeRequest) (*
 		resp.Metadata["rows-affected"] = strconv.FormatInt(affected, 10)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("error executing query: %w", err)
+		return nil, fmt.Errorf("error executing query: %w", markRejected(err))
 	}
 	end := time.Now().UTC()
 	resp.Metadata["start-time"] = start.Format(time.RFC3339Nano)
@@ -136,7 +138,7 @@ func appendRow(array []byte, row any) ([]byte, error) {
 		return nil, err
 	}
 	if len(array)+len(text) > maxResultSize {
-		return nil, fmt.Errorf("the rows have more than %d MiB as JSON: select fewer at a time", maxResultSize>>20)
+		return nil, errclass.Mistake.Mark(fmt.Errorf("the rows have more than %d MiB as JSON: select fewer at a time", maxResultSize>>20))
 	}
 	separator := byte(',')
 	if array == nil {

@@ -13,6 +13,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"github.com/dapr/components-contrib/bindings"
@@ -23,6 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
 // defaultMaxResponse is the size limit of a response, in bytes.
@@ -91,6 +93,10 @@ func (d *driver) Invoke(ctx context.Context, req *bindings.InvokeRequest) (*bind
 	if failed, ok := errors.AsType[*url.Error](err); ok && d.changedURL {
 		// The sidecar hides a URL from a secret only where an error quotes all of it.
 		return nil, fmt.Errorf("%s: %w", failed.Op, failed.Err)
+	}
+	if err != nil && resp != nil {
+		status, _ := strconv.Atoi(resp.Metadata["statusCode"])
+		err = errclass.OfStatus(status).Mark(err)
 	}
 	return resp, err
 }

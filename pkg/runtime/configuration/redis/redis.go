@@ -26,6 +26,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
 
@@ -93,7 +94,7 @@ func (d *driver) Get(ctx context.Context, req *contrib.GetRequest) (*contrib.Get
 				return fmt.Errorf("read %s: %w", key, err)
 			}
 			if size += len(value); size > maxSize {
-				return fmt.Errorf("the values have more than %d MiB together: read fewer keys at a time", maxSize>>20)
+				return errclass.Mistake.Mark(fmt.Errorf("the values have more than %d MiB together: read fewer keys at a time", maxSize>>20))
 			}
 			if item := parse(value); item.Value != "" {
 				items[key] = item

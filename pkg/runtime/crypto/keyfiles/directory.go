@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,6 +20,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/lestrrat-go/jwx/v2/jwk"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
@@ -66,6 +68,9 @@ func (f *dir) Init(ctx context.Context, m contrib.Metadata) error {
 	return f.library.Init(ctx, m) // checks the directory
 }
 
+// ComputesLocally tells the block that only the errors that the driver marks as its own are not the caller's.
+func (*dir) ComputesLocally() {}
+
 func (f *dir) key(_ context.Context, name string) (jwk.Key, error) {
 	if strings.Contains(name, "..") {
 		return nil, errors.New("invalid key path: cannot contain '..'")
@@ -76,12 +81,15 @@ func (f *dir) key(_ context.Context, name string) (jwk.Key, error) {
 		read = readTextOrBinary
 	}
 	data, err := read(filepath.Join(f.path, name))
+	if !errors.Is(err, fs.ErrNotExist) {
+		err = errclass.Fault.Mark(err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("failed to load key '%s': %w", name, err)
 	}
 	key, err := kitcrypto.ParseKey(data, contentType)
 	if err != nil {
-		return nil, fmt.Errorf("failed to parse key '%s': %w", name, err)
+		return nil, errclass.Fault.Mark(fmt.Errorf("failed to parse key '%s': %w", name, err))
 	}
 	return key, nil
 }

@@ -42,6 +42,9 @@ func (s *set) GetComponentMetadata() metadata.MetadataMap {
 	return s.SubtleCrypto.(describer).GetComponentMetadata()
 }
 
+// ComputesLocally tells the block that only the errors that the driver marks as its own are not the caller's.
+func (*set) ComputesLocally() {}
+
 // setFile reads its file for each key, so that a change applies at once.
 type setFile struct {
 	local

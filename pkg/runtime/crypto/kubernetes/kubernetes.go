@@ -15,6 +15,7 @@ import (
 	kitcrypto "github.com/dapr/kit/crypto"
 	"github.com/lestrrat-go/jwx/v2/jwk"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/secret/kubernetes"
 )
 
@@ -40,6 +41,9 @@ func (p *Provider) Init(ctx context.Context, m crypto.Metadata) error {
 	return p.secrets.Init(ctx, secretstores.Metadata{Base: m.Base})
 }
 
+// ComputesLocally tells the block that only the errors that the driver marks as its own are not the caller's.
+func (*Provider) ComputesLocally() {}
+
 func (p *Provider) key(ctx context.Context, name string) (jwk.Key, error) {
 	parts := strings.Split(name, "/")
 	req := secretstores.GetSecretRequest{}
@@ -53,6 +57,9 @@ func (p *Provider) key(ctx context.Context, name string) (jwk.Key, error) {
 	}
 	secret, err := p.secrets.GetSecret(ctx, req)
 	if err != nil {
+		if !errclass.Of(err).BlamesCaller() {
+			err = errclass.Fault.Mark(err)
+		}
 		return nil, err
 	}
 	text := secret.Data[parts[len(parts)-1]]

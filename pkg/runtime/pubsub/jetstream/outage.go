@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
 const (
@@ -46,6 +47,9 @@ func (d *driver) sendError(ctx context.Context) error {
 
 // unconfirmed explains the error of an event that the client has taken, if no response has arrived for it.
 func unconfirmed(err error) error {
+	if isTooLarge(err) {
+		return errclass.Rejected.Mark(err)
+	}
 	if errors.Is(err, errDisconnected) || errors.Is(err, nats.ErrDisconnected) || errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("%w; the server may have stored the event", err)
 	}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receivelog"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
@@ -139,7 +140,11 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 		})
 		req = &without
 	}
-	return d.PubSub.Publish(ctx, req)
+	err := d.PubSub.Publish(ctx, req)
+	if err != nil && saysTooLarge(err) {
+		return errclass.Rejected.Mark(err)
+	}
+	return err
 }
 
 // Receive implements pubsub.Receiver.

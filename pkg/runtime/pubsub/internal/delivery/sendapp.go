@@ -20,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/approute"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventmetadata"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
@@ -79,7 +80,7 @@ func (a *appCaller) post(ctx context.Context, path string, header http.Header, c
 		return nil, withResponse(fmt.Errorf("%w: POST %s responded with 404", errRouteNotFound, path), body)
 	case resp.Status < 200 || resp.Status > 299:
 		body := readErrorBody(resp)
-		return nil, withResponse(fmt.Errorf("POST %s responded with %d", path, resp.Status), body)
+		return nil, withResponse(errclass.OfStatus(resp.Status).Mark(fmt.Errorf("POST %s responded with %d", path, resp.Status)), body)
 	}
 	if resp.Body == nil {
 		return resp.Data, nil
