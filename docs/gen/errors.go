@@ -28,6 +28,7 @@ code is the reason of the status's ` + "`ErrorInfo`" + `, unless the error has o
 statuses: messages are for people, and can change.
 
 Each status is a pair of the HTTP status and the gRPC code. A state store can choose other statuses for its own errors.
+After a timeout, gRPC clients get DeadlineExceeded in place of Internal.
 A wrong API token gets 401 or ` + "`Unauthenticated`" + `, without a code. [Troubleshooting](../guide/troubleshooting.md) explains common messages.
 `
 
