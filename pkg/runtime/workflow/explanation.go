@@ -14,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/explain"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/unmatched"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
@@ -45,6 +46,7 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 		facts.History, facts.Inbox, facts.FromDapr = instance.History, instance.Inbox, summary.FromDapr
+		facts.Attempts = b.attemptsOf(instance)
 		if err := b.engine.Verify(instance, nil); err != nil {
 			facts.Troubles = append(facts.Troubles, explain.Trouble{Error: err.Error()})
 		}
@@ -66,6 +68,7 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 		facts.SpellingHint = b.spellingHint(ctx, summary.Name)
 	}
 	e := workflowapi.Explanation{Instance: listed(summary)}
+	e.StackTrace = failures.StackTraceOf(summary.Stall.GetExecutionStalled())
 	e.LastFailedRun = workflowhistory.LastFailedRun(summary.Start)
 	e.RunOf = workflowhistory.OriginOf(id, summary.Start, workflowhistory.FailedRun)
 	e.EventsOf = workflowhistory.OriginOf(id, summary.Start, workflowhistory.KeptEvents)

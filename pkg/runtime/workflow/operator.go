@@ -92,10 +92,12 @@ func listed(s record.Summary) workflowapi.Instance {
 	if s.Damage != nil {
 		failure = s.Damage.Error()
 	}
+	uncaught := workflowhistory.FailureOf(s.Stall.GetExecutionStalled())
 	return workflowapi.Instance{
 		ID: s.ID, Name: s.Name, Key: s.Key, Status: statusName(s.Status), Created: s.Created, FirstCreated: s.FirstCreated, Updated: s.Updated,
 		CustomStatus: shorten(s.CustomStatus.GetValue()), Failure: shorten(failure), Stall: shorten(s.Stall.GetExecutionStalled().GetDescription()),
 		Parent: s.Start.GetExecutionStarted().GetParentInstance().GetWorkflowInstance().GetInstanceId(), OrderingKey: workflowkey.OrderingOf(s.Start),
+		StallReason: workflowhistory.StallReason(s.Stall.GetExecutionStalled()), StallErrorType: uncaught.GetErrorType(), StallError: shorten(uncaught.GetErrorMessage()),
 	}
 }
 
@@ -109,7 +111,7 @@ func shorten(text string) string {
 var (
 	listParams = jsonbody.Params([]string{"status", "name", "key", "idPrefix", "createdAfter", "createdBefore"}, "limit", "token", "reindex")
 	startForm  = jsonbody.New(jsonbody.Rules{Content: []string{"input"}, Foreign: []string{"orderingKey", orderingKeyOption}}, workflowapi.StartRequest{})
-	actionForm = jsonbody.New(jsonbody.Rules{Conditions: []string{"keepChildren"}, Content: []string{"data"}}, workflowapi.ActionRequest{})
+	actionForm = jsonbody.New(jsonbody.Rules{Conditions: []string{"keepChildren", "giveUp"}, Content: []string{"data"}}, workflowapi.ActionRequest{})
 )
 
 func (b *Block) serveStart(w http.ResponseWriter, r *http.Request) error {
@@ -200,6 +202,8 @@ func (b *Block) serveAction(w http.ResponseWriter, r *http.Request) (err error) 
 		_, err = b.purge(ctx, &protos.PurgeInstancesRequest{
 			Request: &protos.PurgeInstancesRequest_InstanceId{InstanceId: id}, Recursive: !in.KeepChildren, Force: &in.Force,
 		})
+	case workflowapi.Retry:
+		return b.serveRetry(ctx, w, id, in.GiveUp)
 	case workflowapi.Recover:
 		err = b.on(ctx, id, "", services, func(ctx context.Context) error { return b.engine.Recover(ctx, id) })
 	case workflowapi.RerunFromFailure:
@@ -218,7 +222,7 @@ func (b *Block) serveAction(w http.ResponseWriter, r *http.Request) (err error) 
 			}
 		}
 	default:
-		err = errInvalid(codeBadRequest, "there is no action %.100q: use suspend, resume, terminate, raise-event, purge, recover or rerun", action)
+		err = errInvalid(codeBadRequest, "there is no action %.100q: use suspend, resume, terminate, raise-event, purge, retry, recover or rerun", action)
 	}
 	if err != nil {
 		return err

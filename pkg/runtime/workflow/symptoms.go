@@ -45,7 +45,7 @@ func misspelled(names *unmatched.Names, kind, name string) string {
 // and the keys that do not compile.
 func (b *Block) misspelledSettings(context.Context) (found []symptom.Symptom) {
 	check := func(field string, names *unmatched.Names, kind, name string) {
-		if why := misspelled(names, kind, name); why != "" {
+		if why := misspelled(names, kind, name); why != "" && name != "" {
 			found = append(found, diagnostics.Setting("the entry "+name+" of spec.workflow."+field, "%s", why))
 		}
 	}
@@ -58,6 +58,12 @@ func (b *Block) misspelledSettings(context.Context) (found []symptom.Symptom) {
 	}
 	for _, l := range w.WorkflowConcurrencyLimits {
 		check("workflowConcurrencyLimits", &b.unmatched.Workflows, "workflow", l.Name)
+	}
+	for _, r := range w.ActivityRetries {
+		check("activityRetries", &b.unmatched.Activities, "activity", r.Name)
+	}
+	for _, r := range w.OnFailure {
+		check("onFailure", &b.unmatched.Workflows, "workflow", r.Name)
 	}
 	for _, k := range w.Keys {
 		check("keys", &b.unmatched.Workflows, "workflow", k.Name)

@@ -209,6 +209,7 @@ func New(o Options) *Block {
 		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: countedWorkers{turnWorkers{b.pool, b.matcher, o.MCP, b}, o.Work}, Activities: b.activities, Scheduler: o.Scheduler,
 		Actors: wakingActors{o.Actors.Host(), b}, Placement: o.Actors.Placement(), Lifecycle: b.publisher, AwaitRedeliveries: b.awaitRedeliveries, AssignKey: b.assignKey, Replay: b.replay,
 		Load:       o.Load,
+		Failures:   b.failurePolicy,
 		MaxRunning: b.maxRunning, Retention: b.retention, AllSweep: b.allHostSweeper, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
 	})
 	o.Symptoms.AddSettings(b.misspelledSettings)

@@ -61,17 +61,19 @@ type Task struct {
 	Suspended bool
 	// Key is the instance's key for fair turns and per-key limits, such as a tenant's name, or "".
 	Key string
+	// Attempt is how often the activity has failed before. Each attempt is a task of its own, and its failure carries the number.
+	Attempt int32
 }
 
 // key identifies a task among those of all apps.
 type key struct {
 	appID, instanceID, executionID string // appID is the workflow's app
 	generation                     uint64
-	taskID                         int32
+	taskID, attempt                int32
 }
 
 func (t *Task) key(appID string) key {
-	return key{appID, t.InstanceID, t.ExecutionID, t.Generation, t.Event.GetEventId()}
+	return key{appID, t.InstanceID, t.ExecutionID, t.Generation, t.Event.GetEventId(), t.Attempt}
 }
 
 func (k key) actorID() string {

@@ -1,6 +1,7 @@
 package activity
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,6 +37,8 @@ const (
 	keyHeader = "Dapr-Workflow-Key"
 	// executionHeader has the quoted execution ID of a task.
 	executionHeader = "Dapr-Workflow-Execution"
+	// attemptHeader has Task.Attempt, unless that is 0. Older sidecars ignore it, whereas they parse the actor's ID.
+	attemptHeader = "Dapr-Workflow-Attempt"
 	// slotHeader has the ID that the caller gives a reservation, or anySlot. With it, executeMethod may decline the task
 	// with the status ResourceExhausted. Older sidecars neither send nor read it.
 	slotHeader, anySlot = "Dapr-Workflow-Slot", "any"
@@ -53,6 +56,9 @@ const askTimeout = 10 * time.Second
 func callOf(actor host.Actor, k key, method string, body []byte) host.Call {
 	// Quoting keeps an empty or unusual ID apart from a missing header.
 	header := http.Header{executionHeader: {strconv.QuoteToASCII(k.executionID)}}
+	if k.attempt > 0 {
+		header.Set(attemptHeader, strconv.Itoa(int(k.attempt)))
+	}
 	return host.Call{Actor: actor, Request: &app.Request{Verb: http.MethodPost, Path: method, Header: header, Data: body}}
 }
 
@@ -68,8 +74,9 @@ func keyOf(c *host.Call) (key, error) {
 	instanceID, taskText := cutLast(rest)
 	task, taskErr := strconv.ParseInt(taskText, 10, 32)
 	generation, generationErr := strconv.ParseUint(generationText, 10, 64)
-	if taskErr == nil && generationErr == nil && c.Caller.AppID != "" {
-		return key{c.Caller.AppID, instanceID, execution, generation, int32(task)}, nil
+	attempt, attemptErr := strconv.ParseInt(cmp.Or(c.Request.Header.Get(attemptHeader), "0"), 10, 32)
+	if cmp.Or(taskErr, generationErr, attemptErr) == nil && c.Caller.AppID != "" {
+		return key{c.Caller.AppID, instanceID, execution, generation, int32(task), int32(attempt)}, nil
 	}
 	return key{}, fmt.Errorf("%w: an activity needs the caller's app ID, and an ID of the form INSTANCE::TASK::GENERATION", host.ErrInvalid)
 }

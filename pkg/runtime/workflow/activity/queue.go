@@ -113,7 +113,7 @@ func (d *dispatcher) takeOut(s *start) {
 		_ = proto.Unmarshal(s.encoded, &decoded) // enqueue has encoded it
 		s.encoded = nil
 		s.task = &Task{
-			InstanceID: s.group.id, ExecutionID: s.executionID, Generation: s.generation, Key: key,
+			InstanceID: s.group.id, ExecutionID: s.executionID, Generation: s.generation, Key: key, Attempt: s.attempt,
 			Event: decoded.GetHistoryEvent(), PropagatedHistory: decoded.GetPropagatedHistory(),
 		}
 	}

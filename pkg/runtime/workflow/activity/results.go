@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 )
 
@@ -53,7 +54,7 @@ func (e *executor) resultOf(t *Task, res *protos.ActivityResponse, reason error)
 // the result here, and does not repeat the task.
 func (e *executor) deliver(ctx context.Context, k key, name string, finished *run) {
 	pauses := newPauses()
-	began, failures := time.Now(), 0
+	began, failed := time.Now(), 0
 	for ctx.Err() == nil {
 		err := e.deliverOnce(ctx, k, name, finished.result)
 		if err == nil {
@@ -64,12 +65,12 @@ func (e *executor) deliver(ctx context.Context, k key, name string, finished *ru
 				"app", k.appID, "instance", k.instanceID, "task", k.taskID, "error", err)
 			break
 		}
-		if failures++; failures == warnAfter {
+		if failed++; failed == warnAfter {
 			e.o.Log.Info("the result of an activity waits for its workflow", "app", k.appID, "instance", k.instanceID, "task", k.taskID, "error", err)
 		}
 		_ = pauses.Wait(ctx) // the loop checks ctx
 	}
-	if ctx.Err() != nil || failures == 0 && e.o.Placement.Owns(reservedactor.Type(e.o.Namespace, k.appID, reservedactor.Workflow), k.instanceID) {
+	if ctx.Err() != nil || failed == 0 && e.o.Placement.Owns(reservedactor.Type(e.o.Namespace, k.appID, reservedactor.Workflow), k.instanceID) {
 		e.leave(k, finished)
 		return
 	}
@@ -84,7 +85,9 @@ func (e *executor) deliverOnce(ctx context.Context, k key, name string, result *
 		return err
 	}
 	defer permit.Release()
-	return e.o.Deliver(ctx, k.appID, k.instanceID, k.executionID, proto.CloneOf(result))
+	result = proto.CloneOf(result)
+	failures.SetAttempt(result, int(k.attempt))
+	return e.o.Deliver(ctx, k.appID, k.instanceID, k.executionID, result)
 }
 
 // deliverInBackground delivers the result of a run whose caller has gone, as when the instance's owner has died.

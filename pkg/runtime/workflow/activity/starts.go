@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/list"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -37,6 +38,7 @@ type start struct {
 	executionID string
 	generation  uint64
 	taskID      int32
+	attempt     int32
 	// recovered says that an earlier owner or attempt may have started the task. While tries is set, tries.mayRun says so
 	// instead.
 	recovered bool
@@ -89,11 +91,11 @@ type tries struct {
 }
 
 func (s *start) key(appID string) key {
-	return key{appID, s.group.id, s.executionID, s.generation, s.taskID}
+	return key{appID, s.group.id, s.executionID, s.generation, s.taskID, s.attempt}
 }
 
 func (s *start) compare(k key) int {
-	return cmp.Or(cmp.Compare(s.taskID, k.taskID), cmp.Compare(s.generation, k.generation), cmp.Compare(s.executionID, k.executionID))
+	return cmp.Or(cmp.Compare(s.taskID, k.taskID), cmp.Compare(s.generation, k.generation), cmp.Compare(s.executionID, k.executionID), cmp.Compare(s.attempt, k.attempt))
 }
 
 func (s *start) hasGoroutine() bool { return s.tries != nil && s.tries.cancel != nil }
@@ -139,7 +141,8 @@ func (d *dispatcher) add(t Task) {
 	}
 	t.Key = boundedKey(t.Key)
 	s := &start{
-		group: g, executionID: k.executionID, generation: k.generation, taskID: k.taskID, recovered: t.Recovered, since: d.o.Clock.Now(), task: &t,
+		group: g, executionID: k.executionID, generation: k.generation, taskID: k.taskID, attempt: k.attempt,
+		recovered: t.Recovered, since: d.o.Clock.Now(), task: &t,
 	}
 	g.starts = slices.Insert(g.starts, i, s)
 	// A recovered task may be running, so it is looked for even during a suspension.
@@ -314,8 +317,17 @@ func (d *dispatcher) cancelAll() {
 func (d *dispatcher) settled(instanceID, executionID string, generation uint64, taskID int32) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if s := d.startOf(key{d.o.AppID, instanceID, executionID, generation, taskID}); s != nil && !s.hasGoroutine() {
-		d.forget(s)
+	g := d.instances[instanceID]
+	if g == nil {
+		return
+	}
+	// The result may be that of any attempt.
+	from, _ := slices.BinarySearchFunc(g.starts, key{d.o.AppID, instanceID, executionID, generation, taskID, 0}, (*start).compare)
+	to, _ := slices.BinarySearchFunc(g.starts, key{d.o.AppID, instanceID, executionID, generation, taskID, math.MaxInt32}, (*start).compare)
+	for i := to - 1; i >= from; i-- {
+		if s := g.starts[i]; !s.hasGoroutine() {
+			d.forget(s)
+		}
 	}
 }
 

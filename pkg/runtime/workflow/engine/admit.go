@@ -81,6 +81,13 @@ func (in *instance) admitResult(r *request, execution string, result *event) err
 		in.outbox.forgetActivity(execution, id)
 		return nil
 	}
+	absorbed := result.GetTaskFailed() != nil && in.absorbFailure(r, result)
+	if _, unsaved := d.unsavedAttempts[id]; absorbed && unsaved {
+		return errParked
+	}
+	if absorbed {
+		return nil
+	}
 	if d.unsavedBytes+r.size > maxUnsavedBytes {
 		return in.queue(r, result, callerSaveDelay)
 	}
@@ -151,8 +158,8 @@ func (in *instance) stallBlocks(r *request, expected expectation, e *event) bool
 		return false
 	}
 	stall := d.index.Stall.GetExecutionStalled()
-	if _, isMismatch := workflowhistory.MismatchOf(stall); isMismatch {
-		// The sender cannot know of a bad deployment, and might not send the event again.
+	if _, isMismatch := workflowhistory.MismatchOf(stall); isMismatch || d.uncaughtError() != nil {
+		// The sender cannot know of an outage or a bad deployment, and might not send the event again.
 		return false
 	}
 	if e.GetExecutionTerminated() != nil {

@@ -109,6 +109,7 @@ func (c *committer) afterCommit(tx *transaction) {
 	for _, l := range tx.late {
 		c.dropAfterEnd(tx.started, l.request, l.event)
 	}
+	c.outbox.followAttempts(tx)
 	c.dispatch(len(d.rec.History) - len(tx.History))
 	for _, r := range tx.acknowledged {
 		r.result <- nil
@@ -145,6 +146,11 @@ func (c *committer) planExpiry(tx *transaction) (err error) {
 // outboxOutlasts reports whether something that has been sent still has no response after a transaction.
 func (c *committer) outboxOutlasts(tx *transaction) bool {
 	settled := make(map[workKey]bool)
+	for id := range tx.paused {
+		if key := (workKey{executionOf(tx.started), id, workRunActivity}); c.outbox.activities[key] {
+			settled[key] = true
+		}
+	}
 	for _, r := range tx.acknowledged {
 		if kind, id, _ := dedup.Of(r.event); kind == dedup.KindTask && c.outbox.activities[workKey{r.execution, id, workRunActivity}] {
 			settled[workKey{r.execution, id, workRunActivity}] = true

@@ -28,6 +28,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/lifecycle"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reminders"
@@ -128,6 +129,8 @@ type Options struct {
 	MaxRunning func(workflow string) runqueue.Limits
 	// Replay is Workers.RunWorkflow for past events that differ from the committed history. Nil means Workers.RunWorkflow.
 	Replay func(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error)
+	// Failures returns the current settings for failures, and must not block. Nil means that there are none.
+	Failures func() failures.Policy
 	// Lifecycle publishes the lifecycle events, or is nil.
 	Lifecycle *lifecycle.Publisher
 	// Load has the memory limit of the sidecar. It may be nil.
@@ -177,6 +180,7 @@ type Engine struct {
 	mu        sync.Mutex // also protects the mailbox of each instance
 	instances map[string]*instance
 	dormant   map[string]dormant
+	stalled   stalledSet
 	mailboxes mailboxCounts
 	cache     cache
 }
@@ -195,6 +199,9 @@ func New(o Options) *Engine {
 	}
 	if o.Replay == nil {
 		o.Replay = o.Workers.RunWorkflow
+	}
+	if o.Failures == nil {
+		o.Failures = func() failures.Policy { return failures.Policy{} }
 	}
 	if o.MaxRunning == nil {
 		o.MaxRunning = func(string) runqueue.Limits { return runqueue.Limits{} }
@@ -266,6 +273,11 @@ func (e *Engine) release(ctx context.Context, gone func(id string) bool, handOve
 	var guards []*recovery.Guard
 	var permits []*budget.Permit
 	e.mu.Lock()
+	for id := range e.stalled.members {
+		if gone(id) {
+			e.stalled.remove(id)
+		}
+	}
 	for id, d := range e.dormant {
 		if gone(id) {
 			permits = append(permits, d.awaitedPermit)

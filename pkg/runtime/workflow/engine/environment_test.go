@@ -116,6 +116,9 @@ type environment struct {
 	// limits has the runqueue.Limits of all workflows.
 	limits atomic.Value
 
+	// outage has the settings for failures, and makes the activity "charge" fail.
+	outage outage
+
 	broker broker
 	log    lockedbuffer.Buffer
 
@@ -226,6 +229,7 @@ func (env *environment) start() {
 		Access: env.policies, Lifecycle: s.publisher(), AllSweep: func(context.Context) bool { return !env.oldReplica.Load() },
 		AwaitRedeliveries: env.awaitRedeliveries,
 		MaxRunning:        env.maxRunning,
+		Failures:          env.outage.policy,
 		Load:              env.load,
 		Retention: func(status protos.OrchestrationStatus) (time.Duration, bool) {
 			if env.retention == nil {
@@ -498,6 +502,9 @@ func (s *sidecar) RunActivity(ctx context.Context, req *protos.ActivityRequest) 
 	s.env.ran[req.GetInput().GetValue()]++
 	s.env.mu.Unlock()
 	time.Sleep(10 * time.Millisecond)
+	if failure := s.env.outage.failure.Load(); failure != nil && req.GetName() == "charge" {
+		return &protos.ActivityResponse{FailureDetails: failure}, nil
+	}
 	if req.GetName() == "linger" {
 		<-ctx.Done()
 		return nil, ctx.Err()

@@ -48,6 +48,7 @@ func (in *instance) sleep() {
 
 // leave removes a sleeping instance. The caller holds Engine.mu.
 func (in *instance) leave() {
+	in.engine.compactStalled(in)
 	in.engine.remove(in)
 	in.mailbox.wakeAt(time.Time{})
 	// The Go runtime may keep a stopped timer, and thus the instance, until the timer would have fired.
@@ -153,6 +154,7 @@ func (t recoveryTarget) Resync() (ids []string) {
 	}
 	var awaiting []string
 	e.mu.Lock()
+	ids = e.stalled.outdated(e.opts.Workers.Changes())
 	for id, d := range e.dormant {
 		switch {
 		case d.awaitedPermit.Granted() && e.instances[id] == nil:

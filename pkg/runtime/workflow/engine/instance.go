@@ -69,6 +69,7 @@ type instance struct {
 func newInstance(e *Engine, id string) *instance {
 	s := &scope{engine: e, id: strings.Clone(id)}
 	s.guard, s.ctx = e.recovery.Guard(s.id)
+	e.expandStalled(s.id)
 	known, wasEvicted := e.dormant[id]
 	in := &instance{scope: s, data: &mutableState{revision: known.revision}}
 	in.mailbox = &mailbox{engine: e, counts: &e.mailboxes, start: in.start, drained: make(chan struct{})}

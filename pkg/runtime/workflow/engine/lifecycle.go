@@ -125,7 +125,7 @@ func (e *Engine) lifecycleEvent(rec *record.Instance, eventType string, start, c
 		Data: lifecycle.Data{
 			AppID: e.opts.AppID, InstanceID: rec.ID, WorkflowName: started.GetName(), ExecutionID: executionOf(start), Key: workflowkey.Of(start),
 			ParentAppID: parentOf(start).GetAppID(), ParentInstanceID: parentOf(start).GetWorkflowInstance().GetInstanceId(),
-			ErrorType: end.GetFailureDetails().GetErrorType(), Reason: stallReason(stall),
+			ErrorType: cmp.Or(end.GetFailureDetails(), workflowhistory.FailureOf(stall)).GetErrorType(), Reason: workflowhistory.StallReason(stall),
 		},
 	}
 	if signing.Condemned(rec.History) {

@@ -118,7 +118,7 @@ func (in *instance) repair(damage error, changed bool) error {
 			return in.reconcileFully()
 		}
 	}
-	if in.isOrphan() {
+	if in.isOrphan() || d.hasLostPauses() {
 		return in.takeOver()
 	}
 	if changed && d.working() {

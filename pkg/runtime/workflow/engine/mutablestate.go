@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"k8s.io/utils/clock"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
@@ -22,6 +23,8 @@ type mutableState struct {
 	verifyErr error
 	// unsaved are the requests whose events are not in the store. Their callers have no response yet.
 	unsaved []*request
+	// attempts are those of the record. The next commit adds unsavedAttempts, whose failures are not acknowledged yet.
+	attempts, unsavedAttempts failures.Attempts
 	// gate belongs to the ticket gateOf.
 	gate   gateState
 	gateOf record.Ticket
@@ -58,6 +61,7 @@ func (d *mutableState) load(rec *record.Instance, verifyErr error) {
 	d.revision = rec.Revision()
 	d.index = newHistoryIndex(rec.History)
 	d.verifyErr = verifyErr
+	d.attempts, d.unsavedAttempts = failures.Decode(rec.Attempts), nil
 	d.gate, d.gateOf = gateState{}, rec.Ticket()
 	d.setUnsaved(nil)
 }
@@ -78,6 +82,7 @@ func (d *mutableState) applyCommit(tx *transaction) {
 		d.gate, d.gateOf = gateState{}, tx.Ticket
 	}
 	d.index.extend(tx.History)
+	d.attempts, d.unsavedAttempts = tx.attempts, nil
 	for _, r := range tx.acknowledged {
 		if s, ok := signalOf(r.event); ok {
 			// The history lacks the signal if its turn has continued as new, but the caller may still repeat it.

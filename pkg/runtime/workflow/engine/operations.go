@@ -59,7 +59,7 @@ func (e *Engine) Create(ctx context.Context, req *protos.CreateInstanceRequest) 
 // Raise returns once an event is stored. An instance with a backlog refuses it with the code ResourceExhausted.
 // An instance that has ended ignores it, and a stalled one refuses it. That also holds for Suspend, Resume and
 // Terminate, but Terminate ends an instance that is stalled by the size of a payload.
-// One that the setting onCodeMismatch has stalled takes them all.
+// One that the setting onCodeMismatch or onFailure has stalled takes them all.
 func (e *Engine) Raise(ctx context.Context, req *protos.RaiseEventRequest) error {
 	to, err := e.addressOf(req, req.GetInstanceId())
 	if err != nil {

@@ -265,6 +265,7 @@ func (o *outbox) endEarlierActivities() {
 func (o *outbox) afterLoad(changed bool) {
 	sent := o.wasEvicted && !changed && o.data.index.Ended == nil
 	o.wasEvicted = false
+	o.forgetPaused()
 	if !sent {
 		return
 	}
@@ -282,7 +283,7 @@ func (o *outbox) openActivities() (keys []workKey) {
 	return keys
 }
 
-// pendingSteps returns the indexes in the history of the open steps whose results do not wait for a turn.
+// pendingSteps returns the indexes in the history of the open steps that are not paused, and whose results do not wait for a turn.
 func (o *outbox) pendingSteps() (steps []int) {
 	d := o.data
 	arrived := make(map[int32]bool)
@@ -292,7 +293,7 @@ func (o *outbox) pendingSteps() (steps []int) {
 		}
 	}
 	for _, i := range d.index.steps.Open() {
-		if !arrived[d.rec.History[i].GetEventId()] {
+		if id := d.rec.History[i].GetEventId(); !arrived[id] && !d.attempts[id].Paused() {
 			steps = append(steps, i)
 		}
 	}
@@ -372,7 +373,7 @@ func (o *outbox) sendActivity(step *event, history []*event, recovered bool) {
 	}
 	o.engine.opts.Activities.Start(activity.Task{
 		InstanceID: o.id, ExecutionID: key.execution, Generation: o.data.rec.Generation, Event: step, PropagatedHistory: propagated, Recovered: recovered,
-		Suspended: o.data.suspendedInHistory(), Key: workflowkey.Of(o.data.start),
+		Suspended: o.data.suspendedInHistory(), Key: workflowkey.Of(o.data.start), Attempt: int32(o.data.attempts[key.id].Failed),
 	})
 }
 

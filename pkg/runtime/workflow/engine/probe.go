@@ -19,9 +19,13 @@ func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s.Count += e.mailboxes.wakeups
+	const isStalled = "the workflow instance %s is stalled: the log of the sidecar says why"
+	for id := range e.stalled.members {
+		s.Add(testhooks.Waiting, fmt.Sprintf(isStalled, id))
+	}
 	for id, d := range e.dormant {
 		if d.stall != nil {
-			s.Add(testhooks.Waiting, fmt.Sprintf("the workflow instance %s is stalled: the log of the sidecar says why", id))
+			s.Add(testhooks.Waiting, fmt.Sprintf(isStalled, id))
 		}
 		if d.unattended || d.awaitedPermit != nil {
 			s.Add(testhooks.Workflow, fmt.Sprintf("the workflow instance %s waits for a worker", id))

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"strings"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -11,18 +10,21 @@ import (
 )
 
 // A stalled instance tries a turn when the workers have changed, and otherwise once in retryStalledEvery, because a
-// worker can register code while it is connected.
+// worker can register code while it is connected. After an uncaught error, it waits for other workers or for a retry.
 const retryStalledEvery = 10 * time.Minute
 
 // turnAttempt describes the last turn of an instance.
 type turnAttempt struct {
-	workers uint64 // Workers.Changes
-	at      time.Time
+	workers uint64    // Workers.Changes
+	at      time.Time // zero if no turn is due after retryStalledEvery
 }
 
 // stall records why the waiting events cannot be handled. They stay in the inbox.
 func (r *turnRunner) stall(why *protos.ExecutionStalledEvent) error {
 	r.retryStalled = false
+	if workflowhistory.FailureOf(why) != nil {
+		r.last.at = time.Time{}
+	}
 	if sameStall(r.data.index.Stall.GetExecutionStalled(), why) {
 		if len(r.data.unsaved) == 0 {
 			return r.protect()
@@ -65,7 +67,8 @@ func (r *turnRunner) updateStallRetry() {
 
 // mayResolveStall reports whether a new turn might succeed where an earlier one has stalled.
 func (e *Engine) mayResolveStall(a turnAttempt) bool {
-	return a.workers != e.opts.Workers.Changes() || time.Since(a.at) >= retryStalledEvery
+	isDue := !a.at.IsZero() && time.Since(a.at) >= retryStalledEvery
+	return isDue || a.workers != e.opts.Workers.Changes()
 }
 
 // stallLabels say which code a stalled instance waits for.
@@ -83,25 +86,17 @@ func (in *instance) stallState() *stallState {
 	if d.index.Stall == nil || !in.state().needsTurn() {
 		return nil
 	}
-	labels := stallLabels{nameOf(d.start), d.index.version, stallReason(d.index.Stall.GetExecutionStalled())}
+	labels := stallLabels{nameOf(d.start), d.index.version, workflowhistory.StallReason(d.index.Stall.GetExecutionStalled())}
 	return &stallState{labels, in.turns.last}
-}
-
-// stallReason returns the word for a stall in metrics and lifecycle events, or "" for nil.
-func stallReason(why *protos.ExecutionStalledEvent) string {
-	if why == nil {
-		return ""
-	}
-	if _, ok := workflowhistory.MismatchOf(why); ok && why.GetReason() == protos.StalledReason_PATCH_MISMATCH {
-		return "code_mismatch"
-	}
-	return strings.ToLower(why.GetReason().String())
 }
 
 // countStalled reports how many instances of this sidecar are stalled, for each set of labels.
 func (e *Engine) countStalled(report func(workflow, version, reason string, instances int)) {
 	counts := make(map[stallLabels]int)
 	e.mu.Lock()
+	for group, n := range e.stalled.counts {
+		counts[group.Value().labels] += n
+	}
 	for _, d := range e.dormant {
 		if d.stall != nil {
 			counts[d.stall.labels]++

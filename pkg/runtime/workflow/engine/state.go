@@ -120,10 +120,13 @@ func (in *instance) transition() error {
 	// A running turn will commit the unsaved events, which saves a write if it ends in time.
 	saveBy, mustSave := d.saveDeadline()
 	turnMayCommit := in.turns.current != nil && now.Before(saveBy)
-	if !mustSave || turnMayCommit {
-		return nil
+	switch {
+	case mustSave && !turnMayCommit:
+		return in.committer.flush()
+	case len(d.unsavedAttempts) > 0:
+		return in.committer.commit(change{})
 	}
-	return in.committer.flush()
+	return nil
 }
 
 // needsLoad reports whether the instance is in stateUnloaded, and has a reason to leave it.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -18,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
-// An instance has one reminder for all its timers and for its start time: its alarm. The record names it, and the commit
+// An instance has one reminder for all its timers, paused activities and start time: its alarm. The record names it, and the commit
 // that changes the earliest due time replaces it. A firing does not say which timer is meant. It makes the instance
 // fire all that are due.
 
@@ -26,7 +25,7 @@ import (
 const startPrefix = "start-"
 
 func isTimerReminder(name string) bool {
-	return strings.HasPrefix(name, reservedactor.TimerPrefix) || strings.HasPrefix(name, startPrefix)
+	return strings.HasPrefix(name, reservedactor.TimerPrefix) || strings.HasPrefix(name, startPrefix) || strings.HasPrefix(name, reminders.AttemptPrefix)
 }
 
 func fireAt(timer *event) time.Time { return timer.GetTimerCreated().GetFireAt().AsTime() }
@@ -63,21 +62,24 @@ func (c *committer) alarmAfter(tx *transaction) record.Alarm {
 	if tx.Reset {
 		open = nil
 	}
-	var due time.Time
+	due := tx.attempts.FirstDue()
+	endsPause := !due.IsZero()
 	switch timers := timersAfter(open, slices.Concat(tx.History, tx.keptInbox, tx.Inbox)); {
 	case tx.ended:
 		return record.Alarm{}
 	case tx.needsTurn && d.startsLater(tx.started, c.engine.opts.Clock):
 		due = tx.started.GetExecutionStarted().GetScheduledStartTimestamp().AsTime()
-	case len(timers) > 0:
+	case len(timers) > 0 && (!endsPause || fireAt(timers[0]).Before(due)):
 		due = fireAt(timers[0])
-	default:
+	case !endsPause:
 		return record.Alarm{}
 	}
-	if current := d.alarm(); !current.IsZero() && current.Due.Equal(due) && !slices.ContainsFunc(tx.acknowledged, firesTimer) {
+	current := d.alarm()
+	mayHaveFired := len(tx.sent) > 0 || slices.ContainsFunc(tx.acknowledged, firesTimer)
+	if !current.IsZero() && current.Due.Equal(due) && reminders.EndsPause(current) == endsPause && !mayHaveFired {
 		return current
 	}
-	return record.Alarm{ID: rand.Uint64() | 1, Due: due}
+	return reminders.NewAlarm(due, endsPause)
 }
 
 // createAlarm gives a transaction its alarm, and creates the reminder if that is a new one.
@@ -120,6 +122,13 @@ func (in *instance) admitTimerReminder(r *request, name string) error {
 	}
 	if name == reminders.AlarmName(d.alarm()) {
 		d.noteAlarmFired()
+	} else if strings.HasPrefix(name, reminders.AttemptPrefix) {
+		// An older sidecar may have replaced the alarm, and has then dropped the pauses.
+		return in.takeOver()
+	}
+	if due := d.attempts.EndPauses(func(t time.Time) bool { return d.hasCome(t, in.engine.opts.Clock) }); len(due) > 0 {
+		// If timers are due too, the alarm of this commit fires at once.
+		return in.committer.commit(change{sent: due})
 	}
 	if d.index.Started == nil && !d.startsLater(d.start, in.engine.opts.Clock) {
 		return in.redispatch()

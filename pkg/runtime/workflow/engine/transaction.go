@@ -7,6 +7,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
@@ -19,6 +20,8 @@ type change struct {
 	taken int
 	// saveRest writes those others to the inbox.
 	saveRest bool
+	// sent has the attempts of activities that begin with the change.
+	sent failures.Attempts
 }
 
 // transaction is a change with all that follows from it for the waiting events.
@@ -40,6 +43,8 @@ type transaction struct {
 	ended bool
 	// expiryReminder is the time of the app's reminder that sees to its expiry, or zero.
 	expiryReminder time.Time
+	// attempts are those of the new record. The transaction begins the pauses of paused, and sends sent.
+	attempts, paused, sent failures.Attempts
 }
 
 // plan returns the transaction for a change.
@@ -84,6 +89,7 @@ func plan(d *mutableState, c change) transaction {
 		tx.started = firstStart(tx.History, tx.Inbox)
 	}
 	tx.ended = ends || before.Ended != nil
+	tx.planAttempts(d, c.sent)
 	tx.Ticket = ticketAfter(d, &tx)
 	hasInbox := len(tx.keptInbox)+len(tx.Inbox) > 0
 	tx.needsTurn = hasInbox && !tx.Ticket.Queued() && before.After(tx.History, tx.keptInbox, tx.Inbox).Suspension == nil
@@ -118,7 +124,7 @@ func (tx *transaction) end() *event { return workflowhistory.ProgressOf(tx.Histo
 
 // addsWork reports whether the transaction asks for something that would be lost with the sidecar.
 func (tx *transaction) addsWork() bool {
-	return tx.Unpublished != record.Unpublished{} || slices.ContainsFunc(tx.History, func(e *event) bool {
+	return len(tx.sent) > 0 || tx.Unpublished != record.Unpublished{} || slices.ContainsFunc(tx.History, func(e *event) bool {
 		switch t := e.GetEventType().(type) {
 		case *protos.HistoryEvent_TaskScheduled, *protos.HistoryEvent_ChildWorkflowInstanceCreated, *protos.HistoryEvent_EventSent:
 			return true

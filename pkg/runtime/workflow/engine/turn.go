@@ -65,6 +65,8 @@ type turnRunner struct {
 	// last describes the last turn, and retryStalled lets a stalled instance try another one.
 	last         turnAttempt
 	retryStalled bool
+	// givingUp is the request for which a turn may fail the instance despite onFailure, or nil.
+	givingUp *request
 	// noWorker says that the last turn has found no worker.
 	noWorker bool
 	// permit is that of the current turn, or nil. With deferred or permitUnused, it is that of the next turn.
@@ -165,6 +167,9 @@ func (r *turnRunner) handleResponse() error {
 
 	// A turn with detached workflows gets here twice: before they are started, and afterwards.
 	firstPass := !t.detachedStarted
+	if d.stall == nil {
+		d.stall = r.stallForFailure(t, d.events)
+	}
 	if firstPass && d.stall == nil {
 		d.stall = r.checkActivities(t, d.events)
 	}

@@ -35,6 +35,7 @@ const (
 	methodRaiseOrStart = "RaiseOrStart"         // HistoryEvent that is a starting event, with a delivery key
 	methodWait         = "WaitForStatus"        // StringValue with a condition -> WorkflowState
 	methodRecover      = "Recover"
+	methodRetry        = "Retry"    // BoolValue that says whether to give up -> BytesValue with a workflowapi.Retried as JSON
 	methodTroubles     = "Troubles" // -> BytesValue with JSON
 	// An older sidecar refuses this method too. It would ignore the delivery key.
 	methodAddOnce = "AddEventOnce" // HistoryEvent with a delivery key, which starts the instance or is raised at it -> StringValue with an Effect
@@ -288,6 +289,10 @@ func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error)
 		})
 	case methodRecover:
 		return nil, e.serveRecover(ctx, c.ID, expected.onlyWork)
+	case methodRetry:
+		return decodeAndServe(c, func(giveUp *wrapperspb.BoolValue) (proto.Message, error) {
+			return e.serveRetry(ctx, c.ID, giveUp.GetValue())
+		})
 	case methodTroubles:
 		return e.serveTroubles(c.ID)
 	}

@@ -64,6 +64,8 @@ type Facts struct {
 	OnlyAwaited bool
 	// TimeLimit returns the time limit of an activity of the instance's app, or 0. Nil means that this is not known.
 	TimeLimit func(activity string) time.Duration
+	// Attempts has the activities that have failed before, by the IDs of their events.
+	Attempts map[int32]workflowapi.Attempt
 }
 
 // Trouble is something that fails and is tried again, or is held back.
@@ -98,6 +100,9 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 		return waits, 0
 	}
 	waits = append(waits, f.ofInstance(progress)...)
+	if workflowhistory.FailureOf(progress.Stall.GetExecutionStalled()) != nil {
+		waits = append(waits, f.ofHeldFailures()...)
+	}
 
 	var others []wait
 	races := f.races()
@@ -110,6 +115,9 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 	})
 	for _, e := range open {
 		w := f.ofStep(e, retries.Of(e.GetEventId()))
+		if attempt, ok := f.Attempts[e.GetEventId()]; ok {
+			w = f.ofAttempt(w, attempt)
+		}
 		t, troubled := troubles[e.GetEventId()]
 		// An activity is also queued while its app has no replica, which is no matter of slots.
 		if q, ok := f.queued(false, e.GetEventId()); ok && (!troubled || q.Cause.Limit.Size > 0) {
@@ -244,6 +252,9 @@ func (f *Facts) ofInstance(progress workflowhistory.Progress) (waits []wait) {
 }
 
 func (f *Facts) ofStall(stalled *protos.ExecutionStalledEvent, since time.Time) wait {
+	if failure := workflowhistory.FailureOf(stalled); failure != nil {
+		return f.ofUncaughtError(failure, since)
+	}
 	w := wait{Kind: "stalled", Since: since}
 	description, mismatch := workflowhistory.MismatchOf(stalled)
 	switch stalled.GetReason() {

@@ -32,6 +32,7 @@ type metrics struct {
 
 	operations, executions, activityOperations, activities timed
 	scheduling, payload, activityPayload                   *prometheus.HistogramVec
+	retries                                                *prometheus.CounterVec
 	timeouts, droppedEvents                                *prometheus.CounterVec
 
 	names sync.Map // has the names that are labels
@@ -96,13 +97,16 @@ func newMetrics(namespace string, buckets []float64) *metrics {
 	m.executions = both("execution", "Workflows that have ended", workflow)
 	m.activityOperations = both("activity_operation", "Attempts to get the result of an activity from a worker", activity)
 	m.activities = both("activity_execution", "Runs of activities", activity)
+	m.retries = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: prefix + "activity_retry_count", Help: "Attempts of activities that the sidecar has sent after a failure.", ConstLabels: constant,
+	}, []string{activity})
 	m.timeouts = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: prefix + "activity_timeout_count", Help: "Runs of activities that have reached their timeout.", ConstLabels: constant,
 	}, []string{activity})
 	m.droppedEvents = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: prefix + "events_dropped_total", Help: "Raised events that were accepted, but have found their instance ended.", ConstLabels: constant,
 	}, []string{workflow, "reason"})
-	m.collectors = append(m.collectors, m.timeouts, m.droppedEvents)
+	m.collectors = append(m.collectors, m.retries, m.timeouts, m.droppedEvents)
 	m.scheduling = histogram("scheduling_latency", "Time until the first turn of a workflow, in milliseconds.", buckets, workflow)
 	m.payload = histogram("payload_size_ratio", "Size of a turn's history, as a share of the limit.", ratios, workflow)
 	m.activityPayload = histogram("activity_payload_size_ratio", "Size of an activity's input, as a share of the limit.", ratios, workflow, activity)

@@ -192,6 +192,13 @@ func (o *Observer) Activity(ctx context.Context, req *protos.ActivityRequest) (w
 	}
 }
 
+// ActivityRetried counts an attempt of an activity that follows a failure.
+func (o *Observer) ActivityRetried(name string) {
+	if m := o.current(); m != nil {
+		m.retries.WithLabelValues(m.label(name)).Inc()
+	}
+}
+
 // ActivityTimedOut counts a run of an activity that has reached its time limit.
 func (o *Observer) ActivityTimedOut(name string) {
 	if m := o.current(); m != nil {

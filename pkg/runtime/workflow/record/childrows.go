@@ -18,10 +18,14 @@ const parentNotifyKey, creationInputKey = "parent-notify", "creation-input"
 
 // singleKeys returns the keys of the rows in no table that the instance can have, but for the metadata.
 func (m *metadata) singleKeys() []string {
+	keys := []string{customStatusKey, propagatedKey}
 	if m.begunByDapr {
-		return []string{customStatusKey, propagatedKey, parentNotifyKey, creationInputKey}
+		keys = append(keys, parentNotifyKey, creationInputKey)
 	}
-	return []string{customStatusKey, propagatedKey}
+	if m.hasAttempts {
+		keys = append(keys, attemptsKey)
+	}
+	return keys
 }
 
 // childRows is what the store has of these rows. A Dapr version that does not know them leaves them behind at a purge,

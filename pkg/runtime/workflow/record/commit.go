@@ -54,6 +54,8 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 	}
 	deletes, child := w.dropChildRows(c.Reset)
 	singles = append(singles, deletes...)
+	ofAttempts, attempts := w.writeAttempts(c)
+	singles = append(singles, ofAttempts...)
 	if err := w.addTags(ctx); err != nil {
 		return err
 	}
@@ -61,6 +63,7 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 		return err
 	}
 	next, progress := in.next(c, waiting)
+	next.hasAttempts = len(attempts) > 0
 	sizes := in.tableBytes.after(&edits)
 	next.bytes = sizes.total(after.customStatus, after.propagated)
 	rows := w.place(&next, &edits, false)
@@ -83,6 +86,7 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 
 	in.Generation, in.Inbox, in.progress = next.generation, waiting, progress
 	in.child = child
+	in.Attempts, in.hasAttempts = attempts, next.hasAttempts
 	in.tableBytes = sizes
 	in.CustomStatus, in.Propagated, in.hasCustomStatus, in.hasPropagated = after.customStatus, after.propagated, after.hasCustomStatus, after.hasPropagated
 	if c.Reset {
@@ -311,6 +315,9 @@ func (w *writer) purge(ctx context.Context) error {
 	}
 	if in.hasPropagated {
 		deletes = append(deletes, w.drop(propagatedKey))
+	}
+	if in.hasAttempts {
+		deletes = append(deletes, w.drop(attemptsKey))
 	}
 	// With its expiry, retention finds the rest.
 	rest := metadata{tagged: in.meta.tagged, expires: in.meta.expires}

@@ -148,6 +148,10 @@ func (s *Store) readInstance(ctx context.Context, l *loader, meta state.Item) er
 	}
 	singles := items[len(keys):]
 	l.hasCustomStatus, l.hasPropagated = found(singles[0]), found(singles[1])
+	if l.meta.hasAttempts {
+		row := singles[len(singles)-1]
+		l.Attempts, l.hasAttempts = row.Data, found(row)
+	}
 	if i := slices.IndexFunc(items, func(item state.Item) bool { return item.Err != "" }); i >= 0 {
 		l.reportUndecryptable(items[i], singles)
 		return nil

@@ -78,6 +78,8 @@ type metadata struct {
 	ticket      Ticket
 	// bytes is the size of the other rows, or 0 if their writer has not recorded it.
 	bytes int64
+	// hasAttempts says that the row of attempts is current. The write of an older sidecar clears it, and leaves the row.
+	hasAttempts bool
 }
 
 // format is the version of our field.
@@ -121,8 +123,9 @@ const (
 	orderedField = awaitsField + 1
 	limitedField = orderedField + 1
 
-	bytesField = limitedField + 1
-	ownFields  = bytesField + 1
+	bytesField    = limitedField + 1
+	attemptsField = bytesField + 1
+	ownFields     = attemptsField + 1
 )
 
 var errNewer = errors.New("a newer sidecar has written it: upgrade this one")
@@ -176,6 +179,7 @@ func (m *metadata) encode(write uint64) []byte {
 	}
 	own[firstCreatedField] = uint64(m.firstCreated)
 	own[bytesField] = uint64(m.bytes)
+	own[attemptsField] = protowire.EncodeBool(m.hasAttempts)
 	dapr[generationField] = m.generation
 	for t, s := range m.spans {
 		dapr[lengthField[t]], own[startField+t] = uint64(s.length), uint64(s.start)
@@ -277,6 +281,7 @@ func decodeMetadata(row []byte) (m metadata, err error) {
 	}
 	m.firstCreated = int64(own[firstCreatedField])
 	m.bytes = int64(min(own[bytesField], math.MaxUint32))
+	m.hasAttempts = own[attemptsField] != 0
 	m.key, m.knowsKey = string(texts[keyField]), texts[keyField] != nil
 	for t := range tables {
 		length, start, extent := dapr[lengthField[t]], own[startField+t], own[extentField+t]

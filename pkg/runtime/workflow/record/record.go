@@ -1,7 +1,7 @@
 // Package record keeps workflow instances in the state store of actors, with Dapr's keys and values.
 //
 // An instance has the row "metadata", five numbered tables (history, inbox, signature, sigcert, ext-sigcert), and the
-// rows "customStatus" and "propagated-history". The metadata says how long the tables are. Every transaction
+// rows "customStatus", "propagated-history" and "attempts". The metadata says how long the tables are. Every transaction
 // rewrites it on the condition of its ETag, so whoever has missed a write cannot write at all.
 package record
 
@@ -121,6 +121,8 @@ type Instance struct {
 	Signatures, Certificates, ExternalCertificates [][]byte
 	// Propagated is the history that the instance got from its caller, or nil.
 	Propagated *protos.PropagatedHistory
+	// Attempts is what the engine has stored about the activities that it repeats, or empty.
+	Attempts []byte
 
 	stored
 }
@@ -134,6 +136,7 @@ type stored struct {
 	etag string
 
 	hasCustomStatus, hasPropagated bool // the row exists
+	hasAttempts                    bool
 	child                          childRows
 	damaged                        bool
 	progress                       progress
@@ -232,6 +235,8 @@ type Change struct {
 	Signatures, Certificates, ExternalCertificates [][]byte
 	// Propagated replaces the propagated history, if it is not nil.
 	Propagated *protos.PropagatedHistory
+	// Attempts replaces Instance.Attempts, if it is not nil. Reset first empties that.
+	Attempts []byte
 	// Working says that the instance has work that a dead owner would leave undone. Each commit says it anew.
 	Working bool
 	// Unpublished, Alarm and Ticket are also said anew by each commit. An instance with a time of expiry has no alarm.

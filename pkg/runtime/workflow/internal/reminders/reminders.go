@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strconv"
 	"strings"
 	"time"
@@ -135,5 +136,23 @@ func (c Client) describe(operation, actorID string, err error) error {
 // AlarmName returns the name of the reminder for an alarm. A sidecar from before alarms does not know such a name, and
 // so creates a reminder for each open timer when the alarm fires.
 func AlarmName(a record.Alarm) string {
+	if EndsPause(a) {
+		return AttemptPrefix + "next-" + strconv.FormatUint(a.ID, 36)
+	}
 	return reservedactor.TimerPrefix + "next-" + strconv.FormatUint(a.ID, 36)
 }
+
+// AttemptPrefix begins the name of the alarm of an instance with paused activities.
+const AttemptPrefix = "attempt-"
+
+// NewAlarm returns an alarm with a random ID, which is even if the instance has paused activities. Such an alarm has a name that
+// older sidecars neither know nor delete. Its firing makes them send all open activities, of whose pauses they know nothing.
+func NewAlarm(due time.Time, endsPause bool) record.Alarm {
+	if endsPause {
+		return record.Alarm{ID: rand.Uint64()&^1 | 2, Due: due}
+	}
+	return record.Alarm{ID: rand.Uint64() | 1, Due: due}
+}
+
+// EndsPause reports whether an alarm is that of an instance with paused activities.
+func EndsPause(a record.Alarm) bool { return !a.IsZero() && a.ID%2 == 0 }

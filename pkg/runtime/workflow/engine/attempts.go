@@ -1,0 +1,131 @@
+package engine
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reminders"
+)
+
+// With activityRetries, a failure becomes no event. One commit records the next attempt and its due time, and leaves the
+// instance with only its alarm. At that time, another commit marks the attempt as sent, and the outbox sends it.
+
+// absorbFailure reports whether the TaskFailed of an open activity is kept from the workflow, because a later attempt
+// takes its place. The caller must not acknowledge it while that attempt is unsaved.
+func (in *instance) absorbFailure(r *request, failed *event) bool {
+	d, opts := in.data, &in.engine.opts
+	id := failed.GetTaskFailed().GetTaskScheduledId()
+	if _, unsaved := d.unsavedAttempts[id]; unsaved {
+		return true
+	}
+	current, known := d.attempts[id]
+	if isOutdated(failed, current, r.caller != opts.AppID) {
+		return true
+	}
+	name := d.activityName(id)
+	next := current.Next(failed)
+	pause, ok := opts.Failures().Pause(name, next.Failed-next.Exempt, failed.GetTaskFailed().GetFailureDetails())
+	if !ok || d.hasWaitingResult(id) {
+		return false
+	}
+	if !known && len(d.attempts)+len(d.unsavedAttempts) >= failures.MaxActivities {
+		opts.Log.Warn("an activity is not retried, because too many of its instance are: spread the fan-out over child workflows",
+			"instance", in.id, "activity", name, "limit", failures.MaxActivities)
+		return false
+	}
+	if !opts.ClockJumps { // A test must know how far to advance the clock.
+		pause = backoff.Jitter(pause)
+	}
+	next.Due = opts.Clock.Now().Add(pause).Truncate(time.Millisecond)
+	d.planAttempt(id, next)
+	return true
+}
+
+// isOutdated reports whether a TaskFailed is that of an attempt before the current one. Another app may have a sidecar of
+// Dapr, whose results never name their attempt, so only their time tells.
+func isOutdated(failed *event, current failures.Attempt, fromOtherApp bool) bool {
+	attempt := failures.AttemptOf(failed)
+	if fromOtherApp && attempt == 0 && current.Failed > 0 {
+		return current.Paused() || failed.GetTimestamp().AsTime().UnixMilli() == current.FailedAt.UnixMilli()
+	}
+	return attempt < current.Failed
+}
+
+// planAttempt leaves an attempt for the next commit, so that the failures of a fan-out share a write.
+func (d *mutableState) planAttempt(id int32, a failures.Attempt) {
+	if d.unsavedAttempts == nil {
+		d.unsavedAttempts = make(failures.Attempts)
+	}
+	d.unsavedAttempts[id] = a
+}
+
+func (d *mutableState) activityName(id int32) string {
+	return d.index.stepEvent(d.rec.History, id).GetTaskScheduled().GetName()
+}
+
+func (d *mutableState) hasWaitingResult(step int32) bool {
+	return slices.ContainsFunc(d.waiting(), func(e *event) bool {
+		_, id, ok := dedup.Of(e)
+		return ok && id == step
+	})
+}
+
+// hasLostPauses reports whether the record has lost its paused attempts, as by the write of an older sidecar.
+func (d *mutableState) hasLostPauses() bool {
+	return reminders.EndsPause(d.alarm()) && d.attempts.FirstDue().IsZero()
+}
+
+// planAttempts gives a transaction the unsaved attempts and those that it sends. An activity loses its entry when its result
+// enters the history.
+func (tx *transaction) planAttempts(d *mutableState, sent failures.Attempts) {
+	if len(d.attempts)+len(d.unsavedAttempts)+len(sent) == 0 {
+		return
+	}
+	if !tx.Reset && !tx.ended {
+		tx.attempts = make(failures.Attempts)
+		maps.Copy(tx.attempts, d.attempts)
+		maps.Copy(tx.attempts, sent)
+		maps.Copy(tx.attempts, d.unsavedAttempts)
+		tx.paused, tx.sent = d.unsavedAttempts, sent
+	}
+	for _, e := range tx.History {
+		if kind, id, _ := dedup.Of(e); kind == dedup.KindTask {
+			delete(tx.attempts, id)
+		}
+	}
+	if !maps.Equal(tx.attempts, d.attempts) {
+		tx.Attempts = tx.attempts.Encode()
+	}
+}
+
+// followAttempts stops waiting for the activities that a committed transaction has paused, and sends its attempts.
+func (o *outbox) followAttempts(tx *transaction) {
+	for id := range tx.paused {
+		o.forgetActivity(executionOf(o.data.start), id)
+	}
+	if len(tx.sent) == 0 || o.ctx.Err() != nil {
+		return
+	}
+	for _, i := range o.pendingSteps() {
+		step := o.data.rec.History[i]
+		if _, ok := tx.sent[step.GetEventId()]; ok {
+			delete(o.activities, o.keyOf(step, workRunActivity))
+			o.engine.opts.Observer.ActivityRetried(step.GetTaskScheduled().GetName())
+			o.send(i, false)
+		}
+	}
+}
+
+// forgetPaused stops waiting for the paused activities of a loaded record, whose commit may have seemed to fail.
+func (o *outbox) forgetPaused() {
+	for id, a := range o.data.attempts {
+		if a.Paused() {
+			o.forgetActivity(executionOf(o.data.start), id)
+		}
+	}
+}

@@ -1,0 +1,147 @@
+package failures
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+const (
+	// MaxActivities limits the activities of one instance that activityRetries repeats at the same time, because their
+	// Attempts are one row. With maxTexts, that row stays below 300 KB.
+	MaxActivities = 10_000
+	// maxMessage limits the type and the message of an attempt's error, and maxTexts the different ones of an instance, in bytes.
+	maxMessage = 500
+	maxTexts   = 16 << 10
+
+	// version is the first byte of all that this package encodes.
+	version = 1
+)
+
+// Attempt is the current or the next attempt of an activity that has failed before.
+type Attempt struct {
+	// Failed counts the earlier attempts, and so identifies this one. Exempt of them came before the last manual retry, and
+	// do not count for maxAttempts.
+	Failed, Exempt int
+	// Due is the end of the pause, in whole milliseconds. It is zero once the attempt is sent.
+	Due time.Time
+	// FailedAt, ErrorType and Error describe the last failure.
+	FailedAt         time.Time
+	ErrorType, Error string
+}
+
+// Paused reports whether the attempt waits for its time.
+func (a Attempt) Paused() bool { return !a.Due.IsZero() }
+
+// Next returns the attempt that follows a TaskFailed, without a pause.
+func (a Attempt) Next(failed *protos.HistoryEvent) Attempt {
+	details := detailsOf(failed)
+	return Attempt{
+		Failed: max(a.Failed, AttemptOf(failed)) + 1, Exempt: a.Exempt, FailedAt: failed.GetTimestamp().AsTime(),
+		ErrorType: shorten(details.GetErrorType(), maxMessage), Error: shorten(details.GetErrorMessage(), maxMessage),
+	}
+}
+
+// Attempts has the attempts of an instance, by the IDs of their TaskScheduled events. A first attempt has no entry.
+type Attempts map[int32]Attempt
+
+// FirstDue returns when the first pause ends, or zero if there is none.
+func (all Attempts) FirstDue() (first time.Time) {
+	for _, a := range all {
+		if a.Paused() && (first.IsZero() || a.Due.Before(first)) {
+			first = a.Due
+		}
+	}
+	return first
+}
+
+// EndPauses returns the paused attempts whose time hasCome accepts, without their pauses.
+func (all Attempts) EndPauses(hasCome func(time.Time) bool) Attempts {
+	ended := make(Attempts)
+	for id, a := range all {
+		if a.Paused() && hasCome(a.Due) {
+			a.Due = time.Time{}
+			ended[id] = a
+		}
+	}
+	return ended
+}
+
+// Encode returns the row for the attempts, which is empty, but not nil, if there are none. It stores each text once,
+// because the activities of a fan-out usually fail alike.
+func (all Attempts) Encode() []byte {
+	if len(all) == 0 {
+		return []byte{}
+	}
+	var texts, entries []byte
+	numbers := map[string]int64{"": 0}
+	numberOf := func(text string) int64 {
+		if _, known := numbers[text]; !known && len(texts)+len(text) <= maxTexts {
+			numbers[text] = int64(len(numbers))
+			texts = protowire.AppendString(texts, text)
+		}
+		return numbers[text]
+	}
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		a := all[id]
+		for _, n := range (entry{int64(id), int64(a.Failed), int64(a.Exempt), toMillis(a.Due), toMillis(a.FailedAt), numberOf(a.ErrorType), numberOf(a.Error)}) {
+			entries = protowire.AppendVarint(entries, uint64(n))
+		}
+	}
+	return append(protowire.AppendBytes([]byte{version}, texts), entries...)
+}
+
+// entry has the varints of one attempt in a row.
+type entry [7]int64
+
+// Decode reverses Encode. It returns nil for a row that is damaged or has another version. The activities then begin
+// again with their first attempts, so no work is lost.
+func Decode(row []byte) Attempts {
+	if len(row) == 0 || row[0] != version {
+		return nil
+	}
+	encoded, n := protowire.ConsumeBytes(row[1:])
+	if n < 0 {
+		return nil
+	}
+	row = row[1+n:]
+	texts := make(map[int64]string)
+	for number := int64(1); len(encoded) > 0; number++ {
+		texts[number], n = protowire.ConsumeString(encoded)
+		if n < 0 {
+			return nil
+		}
+		encoded = encoded[n:]
+	}
+	all := make(Attempts)
+	for len(row) > 0 {
+		var e entry
+		for i := range e {
+			value, n := protowire.ConsumeVarint(row)
+			if n < 0 {
+				return nil
+			}
+			e[i] = int64(value)
+			row = row[n:]
+		}
+		all[int32(e[0])] = Attempt{Failed: int(e[1]), Exempt: int(e[2]), Due: fromMillis(e[3]), FailedAt: fromMillis(e[4]), ErrorType: texts[e[5]], Error: texts[e[6]]}
+	}
+	return all
+}
+
+func toMillis(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixMilli()
+}
+
+func fromMillis(n int64) time.Time {
+	if n == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(n).UTC()
+}

@@ -1,0 +1,70 @@
+package failures_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/stretchr/testify/assert"
+
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+)
+
+type failure = protos.TaskFailureDetails
+
+func TestPause(t *testing.T) {
+	p := failures.Policy{Retries: []resource.ActivityRetry{
+		{Name: "once", MaxAttempts: new(1)}, {Except: []string{"Declined", "no funds"}}, {Name: "always", MaxAttempts: new(-1)},
+	}}
+	for i, c := range []struct {
+		activity string
+		failed   int
+		failure  *failure
+		want     time.Duration
+	}{
+		{"a", 1, nil, time.Second},
+		{"a", 9, nil, 256 * time.Second},
+		{"a", 10, nil, 0},
+		{"once", 1, nil, 0},
+		{"always", 1000, &failure{ErrorType: "Declined"}, 5 * time.Minute},
+		{"dapr.internal.mcp.call", 1, nil, 0},
+		{"a", 1, &failure{IsNonRetriable: true}, 0},
+		{"a", 1, &failure{ErrorType: "shop.Bank$Declined"}, 0},
+		{"a", 1, &failure{InnerFailure: &failure{ErrorMessage: "402: no funds."}}, 0},
+		{"a", 1, &failure{ErrorType: "NotDeclined", ErrorMessage: "Declined2"}, time.Second},
+	} {
+		pause, ok := p.Pause(c.activity, c.failed, c.failure)
+		assert.Equal(t, c.want, pause, i)
+		assert.Equal(t, c.want > 0, ok, i)
+	}
+}
+
+func TestAnExceptionAppliesOnlyToTheStepWhoseErrorIsPassedOn(t *testing.T) {
+	p := failures.Policy{OnFailure: []resource.FailureRule{{Action: "Stall", Except: []string{"Declined"}}, {Name: "plain", Action: "fail"}}}
+	assert.False(t, p.Stalls("plain", nil))
+	for _, message := range []string{"", "no funds"} {
+		events := []*protos.HistoryEvent{{EventType: &protos.HistoryEvent_TaskFailed{
+			TaskFailed: &protos.TaskFailedEvent{FailureDetails: &failure{ErrorType: "Declined", ErrorMessage: message}},
+		}}}
+		assert.False(t, p.Stalls("w", &failure{ErrorMessage: "Activity task #1 failed: " + message}, events))
+		assert.True(t, p.Stalls("w", &failure{ErrorMessage: "division by zero"}, events))
+	}
+}
+
+func TestTheRowOfAttempts(t *testing.T) {
+	const row = "\x01\x07\x01E\x04down\x03\x02\x01\x09\x05\x01\x02"
+	stored := failures.Attempts{3: {Failed: 2, Exempt: 1, Due: time.UnixMilli(9).UTC(), FailedAt: time.UnixMilli(5).UTC(), ErrorType: "E", Error: "down"}}
+	assert.Equal(t, row, string(stored.Encode()))
+	assert.Equal(t, stored, failures.Decode([]byte(row)))
+	for n := range len(row) {
+		assert.Empty(t, failures.Decode([]byte(row[:n])))
+	}
+
+	for id := range int32(failures.MaxActivities) {
+		stored[id] = failures.Attempt{Failed: 1000, Due: time.Now(), FailedAt: time.Now(), Error: fmt.Sprintf("%500d", id)}
+	}
+	assert.Less(t, len(stored.Encode()), 300_000)
+	assert.Len(t, failures.Decode(stored.Encode()), failures.MaxActivities)
+}

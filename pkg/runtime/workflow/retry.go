@@ -1,0 +1,53 @@
+package workflow
+
+import (
+	"context"
+	"net/http"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+func (b *Block) failurePolicy() failures.Policy {
+	w := &b.config.Load().Spec.Workflow
+	return failures.Policy{Retries: w.ActivityRetries, OnFailure: w.OnFailure}
+}
+
+func (b *Block) serveRetry(ctx context.Context, w http.ResponseWriter, id string, giveUp bool) error {
+	var done workflowapi.Retried
+	err := b.on(ctx, id, "", services, func(ctx context.Context) (err error) {
+		done, err = b.engine.Retry(ctx, id, giveUp)
+		return err
+	})
+	if status.Code(err) == codes.Aborted {
+		return apierror.New(workflowapi.CodeStillFails, http.StatusConflict, codes.Aborted, "%s", status.Convert(err).Message())
+	}
+	if err != nil {
+		return err
+	}
+	return httpapi.WriteJSON(w, http.StatusOK, done)
+}
+
+// attemptsOf describes the attempts of an instance's activities that have failed before, by the IDs of their events.
+func (b *Block) attemptsOf(instance *record.Instance) map[int32]workflowapi.Attempt {
+	stored := failures.Decode(instance.Attempts)
+	all := make(map[int32]workflowapi.Attempt, len(stored))
+	for _, e := range instance.History {
+		a, ok := stored[e.GetEventId()]
+		if !ok || e.GetTaskScheduled() == nil {
+			continue
+		}
+		shown := workflowapi.Attempt{Number: a.Failed + 1, LastErrorType: a.ErrorType, LastError: a.Error, LastFailed: a.FailedAt, Next: a.Due}
+		if limit := b.failurePolicy().MaxAttempts(e.GetTaskScheduled().GetName()); limit > 0 {
+			shown.Max = max(a.Exempt+limit, shown.Number)
+		}
+		all[e.GetEventId()] = shown
+	}
+	return all
+}
