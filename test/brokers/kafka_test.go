@@ -42,6 +42,7 @@ func TestKafka(t *testing.T) {
 	require.NoError(t, binding.Init(t.Context(), bindings.Metadata{Base: kafkaSettings(silent.Address, own)}))
 	t.Cleanup(func() { require.NoError(t, binding.Close()) })
 	b.Silent = &pubsubtest.SilentRoute{Settings: route, Forget: silent.Forget, Binding: binding}
+	b.Durable = true
 	pubsubtest.Run(t, b)
 }
 

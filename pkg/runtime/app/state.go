@@ -40,7 +40,8 @@ type Rules struct {
 	Invocations Rule
 	// Actors includes their timers and reminders.
 	Actors Rule
-	// Events are those of subscriptions and input bindings, and the firings of jobs.
+	// Events are those of subscriptions and input bindings, and the firings of jobs. As a last resort, a replica stays
+	// subscribed to the brokers that could lose events without a consumer.
 	Events Rule
 	// Workflows are turns and activities. A worker needs no port, so no state refuses them.
 	Workflows Rule
@@ -50,7 +51,7 @@ type Rules struct {
 var rules = map[State]Rules{
 	Starting:  {Invocations: Take, Actors: Refuse, Events: Refuse, Workflows: LastResort},
 	Up:        {Invocations: Take, Actors: Take, Events: Take, Workflows: Take},
-	Down:      {Invocations: LastResort, Actors: LastResort, Events: Refuse, Workflows: LastResort},
+	Down:      {Invocations: LastResort, Actors: LastResort, Events: LastResort, Workflows: LastResort},
 	Unhealthy: {Invocations: Refuse, Actors: Refuse, Events: Refuse, Workflows: LastResort},
 	Draining:  {Invocations: HandOver, Actors: HandOver, Events: HandOver, Workflows: HandOver},
 }

@@ -55,6 +55,10 @@ type Undecided interface {
 // of other drivers return no response.
 type Answered interface{ UsesAnswers() }
 
+// Durable is an input binding whose system keeps all events while nobody reads. A sidecar whose app is down stops reading
+// it, which leaves the events to other replicas. The events of other bindings wait in the sidecar.
+type Durable interface{ KeepsUnreadEvents() }
+
 // Checker is an output binding whose system has rules for names. Invoke is not called for a call that breaks one.
 type Checker interface {
 	// CheckCall returns an error that states the rule, if the metadata of a call breaks it. It does not block.

@@ -1,12 +1,14 @@
 package binding
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/bindings"
@@ -60,15 +62,30 @@ func (b *Block) receive(ctx context.Context, name string, in *binding) {
 	}
 }
 
+var errAppDown = errors.New("the app is away, so its events wait at the broker")
+
+func isLastResort(s app.State) bool { return s.Rules().Events == app.LastResort }
+
 // keepReading reads the events of a binding until the context ends, and starts again if the driver asks for that.
 func (b *Block) keepReading(ctx context.Context, name string, in *binding) {
 	state, remove := b.statuses.Add(name, "", in.spec.Hider())
 	defer remove()
 	for ctx.Err() == nil {
 		reading, end := state.Begin(ctx)
+		var watching sync.WaitGroup
+		if _, durable := in.input.(Durable); durable {
+			watching.Go(func() { end(cmp.Or(b.o.App.Await(reading, isLastResort), errAppDown)) })
+		}
 		b.read(reading, name, in, state)
 		end(nil)
-		if ctx.Err() == nil { // the driver has asked for a restart
+		watching.Wait()
+		switch {
+		case ctx.Err() != nil:
+		case errors.Is(context.Cause(reading), errAppDown):
+			state.Set(errAppDown)
+			b.log.Warn(errAppDown.Error(), "component", name)
+			_ = b.o.App.WaitListening(ctx) // the wait fails only if ctx ends
+		default: // the driver has asked for a restart
 			state.Set(context.Cause(reading))
 			b.log.Error("cannot receive events; trying again", "component", name, "error", in.spec.HideSecrets(context.Cause(reading)))
 			backoff.Sleep(ctx, backoff.Jitter(time.Second))

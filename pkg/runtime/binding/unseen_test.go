@@ -1,6 +1,7 @@
 package binding_test
 
 import (
+	"context"
 	"crypto/rand"
 	"log/slog"
 	"net"
@@ -8,6 +9,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	contrib "github.com/dapr/components-contrib/bindings"
@@ -48,4 +50,49 @@ func TestAnEventDoesNotFailWhileTheAppIsAway(t *testing.T) {
 	server.Start()
 	defer server.Close()
 	require.NoError(t, <-result)
+}
+
+// countedQueue counts its readers.
+type countedQueue struct {
+	queue
+	readers atomic.Int32
+}
+
+func (q *countedQueue) Read(ctx context.Context, _ contrib.Handler) error {
+	q.readers.Add(1)
+	context.AfterFunc(ctx, func() { q.readers.Add(-1) })
+	return nil
+}
+
+type durableQueue struct{ countedQueue }
+
+func (*durableQueue) KeepsUnreadEvents() {}
+
+func TestOnlyADurableBindingIsNotReadWhileTheAppIsDown(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	var away atomic.Bool
+	channel, err := app.New(app.Options{Port: server.Listener.Addr().(*net.TCPAddr).Port, PortIsTaken: away.Load})
+	require.NoError(t, err)
+	require.NoError(t, channel.WaitListening(t.Context()))
+	b := binding.New(binding.Options{App: channel, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
+	durable, volatile := new(durableQueue), new(countedQueue)
+	for name, q := range map[string]binding.Driver{"durable": durable, "volatile": volatile} {
+		typ := "bindings." + rand.Text()
+		binding.Drivers.Register(typ, func(*slog.Logger) binding.Driver { return q })
+		require.NoError(t, b.Components().Open(t.Context(), component.Spec{Name: name, Type: typ, Version: "v1", Metadata: map[string]string{"direction": "input"}}))
+	}
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { b.Receive(t.Context()) })
+	bothAreRead := func() bool { return durable.readers.Load() == 1 && volatile.readers.Load() == 1 }
+	eventually.True(t, bothAreRead, "both are read")
+
+	away.Store(true)
+	channel.NoteProcess(t.Context())
+	eventually.True(t, func() bool { return durable.readers.Load() == 0 }, "the durable one is left to other replicas")
+	require.EqualValues(t, 1, volatile.readers.Load())
+
+	away.Store(false)
+	eventually.True(t, bothAreRead, "both are read again")
 }

@@ -37,7 +37,7 @@ var _ block.HTTP = (*Readiness)(nil)
 const (
 	TargetServers = "api servers"
 	TargetApp     = "app"
-	// TargetAppHealth is ready while an app that has listened is neither down nor unhealthy. The health of
+	// TargetAppHealth is ready while the health checks of the app succeed. The health of
 	// the sidecar does not depend on it.
 	TargetAppHealth = "app health"
 	// TargetSubscriptions is ready when the app receives events.

@@ -52,14 +52,14 @@ const checkTimeout = 2 * time.Second
 // Receive implements block.Receiver. A firing that cannot reach the app goes back to the scheduler without using up
 // its retries, and the sidecar takes no more until the app listens again.
 //
-// While the app is down or unhealthy, Receive returns without waiting for running jobs, and its next call waits for them.
+// While the app is unhealthy, Receive returns without waiting for running jobs, and its next call waits for them.
 // A job has no timeout, and would keep all blocks from receiving after the app has recovered.
 func (b *Block) Receive(ctx context.Context) {
 	if b.o.Scheduler == nil {
 		return
 	}
 	defer func() {
-		if state := b.o.App.State(); state != app.Down && state != app.Unhealthy {
+		if b.o.App.State() != app.Unhealthy {
 			b.receiving.Wait()
 		}
 	}()

@@ -12,6 +12,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"golang.org/x/time/rate"
 
+	bindingblock "github.com/hyperdapr/dapr/pkg/runtime/binding"
 	block "github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
@@ -21,6 +22,8 @@ type binding struct {
 	topics       []string
 	blocked      rate.Sometimes
 }
+
+var _ bindingblock.Durable = (*binding)(nil)
 
 // NewBinding returns the driver of bindings.kafka.
 func NewBinding(l logger.Logger) bindings.InputOutputBinding {
@@ -56,6 +59,9 @@ func (d *binding) Invoke(ctx context.Context, req *bindings.InvokeRequest) (*bin
 func (*binding) ContentTypeOf(req *bindings.InvokeRequest) string {
 	return block.Setting(req.Metadata, "content-type")
 }
+
+// KeepsUnreadEvents implements the block's Durable. Other replicas get a partition only if this one leaves the group.
+func (*binding) KeepsUnreadEvents() {}
 
 // Read implements bindings.InputBinding. It returns before the consumer group has a new member.
 func (d *binding) Read(ctx context.Context, handler bindings.Handler) error {

@@ -167,7 +167,8 @@ func (d *pubSub) BulkSubscribe(ctx context.Context, req pubsub.SubscribeRequest,
 // Behaviour implements the block's Declarer.
 func (d *pubSub) Behaviour() block.Behaviour {
 	return block.Behaviour{
-		KeepsOrder: true, CheckTopic: checkTopic, Window: 1, MaxSize: func() int { return d.settings.MaxMessageBytes }, MessageID: messageID,
+		Durable: true, KeepsOrder: true, CheckTopic: checkTopic, Window: 1,
+		MaxSize: func() int { return d.settings.MaxMessageBytes }, MessageID: messageID,
 		WindowReason: "an event fails or is slow, and Kafka has one position for each partition, so the later events of its partition wait; a deadLetterTopic avoids this",
 	}
 }

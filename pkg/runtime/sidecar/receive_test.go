@@ -38,14 +38,19 @@ func TestBlocksReceiveEventsWhileTheAppIsReady(t *testing.T) {
 		go func() { ended <- s.receive(ctx, ctx) }()
 		synctest.Wait()
 		require.Zero(t, c.active.Load())
-		for _, state := range []app.State{app.Unhealthy, app.Down} {
-			s.noteAppState(ctx, app.Up)
-			synctest.Wait()
-			require.EqualValues(t, 1, c.active.Load())
-			s.noteAppState(ctx, state)
-			time.Sleep(2 * time.Second)
-			require.Zero(t, c.active.Load())
-		}
+		s.noteAppState(ctx, app.Up)
+		synctest.Wait()
+		require.EqualValues(t, 1, c.active.Load())
+
+		s.noteAppState(ctx, app.Down)
+		require.Empty(t, s.lastingAppOutage(ctx))
+		time.Sleep(time.Minute)
+		require.EqualValues(t, 1, c.active.Load(), "some brokers lose events without a consumer")
+		require.Len(t, s.lastingAppOutage(ctx), 1)
+
+		s.noteAppState(ctx, app.Unhealthy)
+		time.Sleep(2 * time.Second)
+		require.Zero(t, c.active.Load())
 		s.noteAppState(ctx, app.Up)
 		synctest.Wait()
 		stop()

@@ -49,8 +49,8 @@ func (ownApp) prepareCall(ctx context.Context, target *outbound.Target) (context
 	return ctx, target
 }
 
-// longOutage is how long the app's port may be closed before the sidecar unsubscribes from a durable broker, and so
-// leaves the events to other replicas.
+// longOutage is how long connections to an app that is not down may fail, as without a free file descriptor, before the
+// sidecar unsubscribes from a durable broker, and so leaves the events to other replicas.
 const longOutage = 5 * time.Second
 
 // appOutage is a series of attempts that have not reached the app.
@@ -59,7 +59,7 @@ type appOutage struct {
 	since    time.Time
 }
 
-// waitInOutage backs off. When the app's port has been closed for longOutage, the consumer unsubscribes from a durable
+// waitInOutage backs off. When the app is down, or unreachable for longOutage, the consumer unsubscribes from a durable
 // broker, so that other instances of the app get the events.
 func (ownApp) waitInOutage(ctx context.Context, e *event, err error) {
 	e.outage.attempts++
@@ -70,7 +70,8 @@ func (ownApp) waitInOutage(ctx context.Context, e *event, err error) {
 	// accepts a connection. With an open port and a failing handshake, the consumer would unsubscribe and subscribe in
 	// an endless loop, and the broker would count each round as a delivery.
 	portIsAway := errors.Is(err, app.ErrNotListening) || app.DialFailed(err)
-	if e.consumer.broker.Durable && portIsAway && time.Since(e.outage.since) >= longOutage {
+	lasts := e.consumer.manager.o.App.State().Rules().Events == app.LastResort || time.Since(e.outage.since) >= longOutage
+	if e.consumer.broker.Durable && portIsAway && lasts {
 		e.unsubscribe(errAppUnavailable)
 	}
 	backoff.Sleep(ctx, resiliency.Persistent.Wait(e.outage.attempts))

@@ -158,11 +158,8 @@ func (m *Manager) Probe(ctx context.Context, p testhooks.Probe, s *testhooks.Sta
 	if p.OnlyWaiters {
 		return
 	}
-	switch m.o.App.State() {
-	case app.Unhealthy:
+	if m.o.App.State() == app.Unhealthy {
 		s.Add(testhooks.Waiting, "the app gets no events, because its health checks fail")
-	case app.Down: // A test must wait for an app that restarts slowly.
-		s.Add(testhooks.Running, "the subscriptions are not ready, because "+m.o.App.Describe(app.Down))
 	}
 	ts := &m.trackers
 	ts.mu.Lock()
