@@ -44,7 +44,10 @@ type edit struct {
 
 func (w *writer) commit(ctx context.Context, c *Change) error {
 	in := w.in
-	edits, waiting, err := in.edits(c)
+	if in.partial {
+		return ErrConflict
+	}
+	waiting, err := in.inboxAfter(c)
 	if err != nil {
 		return err
 	}
@@ -56,15 +59,28 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 	singles = append(singles, deletes...)
 	ofAttempts, attempts := w.writeAttempts(c)
 	singles = append(singles, ofAttempts...)
+	backlog := w.editBacklog(c, waiting, singles)
+	w.keepsBacklog = backlog != nil
+	edits, err := w.edits(c, waiting)
+	if err != nil {
+		return err
+	}
 	if err := w.addTags(ctx); err != nil {
 		return err
 	}
 	if err := w.compact(ctx); err != nil { // after a writer that was interrupted
 		return err
 	}
+	sizes := in.tableBytes.after(&edits)
+	if backlog != nil {
+		if err := w.moveUp(ctx, backlog.from); err != nil {
+			return err
+		}
+		singles = append(singles, backlog.operations...)
+		sizes[inbox] += backlog.addedBytes
+	}
 	next, progress := in.next(c, waiting)
 	next.hasAttempts = len(attempts) > 0
-	sizes := in.tableBytes.after(&edits)
 	next.bytes = sizes.total(after.customStatus, after.propagated)
 	rows := w.place(&next, &edits, false)
 	all := append(rows, singles...)
@@ -79,6 +95,9 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 		}
 	} else if !in.damaged {
 		all = w.withDeletes(&next, all)
+	}
+	if backlog != nil {
+		next.spans[inbox] = backlog.spanAfter(in.meta.spans[inbox])
 	}
 	if err := w.transact(ctx, &next, all); err != nil {
 		return err
@@ -103,42 +122,51 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 	return nil
 }
 
-// edits returns the change of each table, and the new inbox.
-func (in *Instance) edits(c *Change) (edits [tables]edit, waiting []*protos.HistoryEvent, err error) {
+func (in *Instance) inboxAfter(c *Change) ([]*protos.HistoryEvent, error) {
 	if c.DropInbox < 0 || c.DropInbox > len(in.Inbox) {
-		return edits, nil, fmt.Errorf("%w: %d events cannot be removed from an inbox of %d", ErrInvalid, c.DropInbox, len(in.Inbox))
+		return nil, fmt.Errorf("%w: %d events cannot be removed from an inbox of %d", ErrInvalid, c.DropInbox, len(in.Inbox))
 	}
+	if c.DropInbox == 0 {
+		return append(in.Inbox, c.Inbox...), nil
+	}
+	return slices.Concat(in.Inbox[c.DropInbox:], c.Inbox), nil
+}
+
+// edits returns the change of each table, except for a backlog. waiting is the new inbox.
+func (w *writer) edits(c *Change, waiting []*protos.HistoryEvent) (edits [tables]edit, err error) {
+	in := w.in
 	if c.RawHistory != nil && len(c.RawHistory) != len(c.History) {
-		return edits, nil, fmt.Errorf("%w: there are bytes for %d of %d events", ErrInvalid, len(c.RawHistory), len(c.History))
+		return edits, fmt.Errorf("%w: there are bytes for %d of %d events", ErrInvalid, len(c.RawHistory), len(c.History))
 	}
 	edits = [tables]edit{
-		history: {c.RawHistory, c.Reset}, inbox: {nil, c.DropInbox > 0 || in.damaged},
+		history:    {c.RawHistory, c.Reset},
 		signatures: {c.Signatures, c.Reset}, certificates: {c.Certificates, c.Reset}, externalCertificates: {c.ExternalCertificates, c.Reset},
 	}
 	if c.RawHistory == nil {
 		if edits[history].rows, err = marshal(c.History); err != nil {
-			return edits, nil, err
+			return edits, err
 		}
 	}
 	written := c.Inbox
-	if edits[inbox].replace {
-		waiting = slices.Concat(in.Inbox[c.DropInbox:], c.Inbox)
+	switch {
+	case w.keepsBacklog:
+		written = nil
+	case c.DropInbox > 0 || in.damaged:
+		edits[inbox].replace = true
 		written = waiting
-	} else {
-		waiting = append(in.Inbox, c.Inbox...)
 	}
 	if edits[inbox].rows, err = marshal(written); err != nil {
-		return edits, nil, err
+		return edits, err
 	}
 	for t, e := range edits {
 		if len(e.rows) > MaxRows || !e.replace && in.meta.spans[t].length+len(e.rows) > MaxRows {
-			return edits, nil, fmt.Errorf("%w: there would be more than %d rows %s*: use continue-as-new", ErrInvalid, MaxRows, tablePrefix[t])
+			return edits, fmt.Errorf("%w: there would be more than %d rows %s*: use continue-as-new", ErrInvalid, MaxRows, tablePrefix[t])
 		}
 		if slices.ContainsFunc(e.rows, func(row []byte) bool { return len(row) == 0 }) {
-			return edits, nil, fmt.Errorf("%w: a row %s* is empty", ErrInvalid, tablePrefix[t])
+			return edits, fmt.Errorf("%w: a row %s* is empty", ErrInvalid, tablePrefix[t])
 		}
 	}
-	return edits, waiting, nil
+	return edits, nil
 }
 
 func marshal(events []*protos.HistoryEvent) (rows [][]byte, err error) {
@@ -267,17 +295,22 @@ func (w *writer) place(next *metadata, edits *[tables]edit, aside bool) []state.
 }
 
 // withDeletes adds the deletes of the rows beyond the ends of next's tables, if they fit into the transaction. All
-// these rows must exist.
+// these rows must exist. It passes over a backlog.
 func (w *writer) withDeletes(next *metadata, operations []state.Operation) []state.Operation {
 	count := len(operations)
 	for _, at := range next.spans {
-		count += at.extent - at.length
+		if at.start == 0 {
+			count += at.extent - at.length
+		}
 	}
 	if count > w.room {
 		return operations
 	}
 	for t := range next.spans {
 		at := &next.spans[t]
+		if at.start > 0 {
+			continue
+		}
 		for n := at.length; n < at.extent; n++ {
 			operations = append(operations, w.drop(rowKey(t, n)))
 		}

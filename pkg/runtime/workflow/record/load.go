@@ -21,10 +21,13 @@ const (
 	readBatch = 500
 	// loadAttempts is how often Load begins again because of a write.
 	loadAttempts = 20
+	// A backlog can change faster than it can be read. After fullAttempts, Load reads only its first partialRows.
+	fullAttempts, partialRows = 2, 16
 )
 
 // Load reads an instance as it was after one commit. Anybody may call it, also while the owner writes: then
-// the custom status and the propagated history may be those of a later commit.
+// the custom status and the propagated history may be those of a later commit, and a backlog may lack its end. Such an
+// instance cannot be committed.
 //
 // Two errors come with an Instance that can be committed and purged. With ErrNotFound it is empty. With a
 // *DamagedError it has the rows that could be read; it stays damaged until a commit with Reset, unless the damage
@@ -55,11 +58,11 @@ func (s *Store) load(ctx context.Context, id string, reserve func(int64) error) 
 			return nil, err
 		}
 	}
-	for range loadAttempts {
+	for attempt := range loadAttempts {
 		if !found(before) {
 			return Blank(id), ErrNotFound
 		}
-		l := loader{Instance: Blank(id)}
+		l := loader{Instance: Blank(id), mayCutBacklog: attempt >= fullAttempts}
 		if err := s.readInstance(ctx, &l, before); err != nil {
 			return nil, err
 		}
@@ -106,7 +109,8 @@ func (m *metadata) unchangedIn(row []byte) bool {
 // loader fills an Instance from rows.
 type loader struct {
 	*Instance
-	damage *DamagedError // the first
+	damage        *DamagedError // the first
+	mayCutBacklog bool
 }
 
 func (l *loader) report(key string, cause error) {
@@ -138,8 +142,13 @@ func (s *Store) readInstance(ctx context.Context, l *loader, meta state.Item) er
 			return err
 		}
 	}
+	spans := l.meta.spans
+	if at := &spans[inbox]; l.mayCutBacklog && at.start > 0 && at.length > partialRows {
+		at.length = partialRows
+		l.partial = true
+	}
 	var keys []string
-	for t, at := range l.meta.spans {
+	for t, at := range spans {
 		keys = appendKeys(keys, t, at.start, at.start+at.length)
 	}
 	items, err := s.readRows(ctx, l.ID, l.meta.tagged, keys, l.meta.singleKeys()...)
@@ -156,7 +165,7 @@ func (s *Store) readInstance(ctx context.Context, l *loader, meta state.Item) er
 		l.reportUndecryptable(items[i], singles)
 		return nil
 	}
-	for t, at := range l.meta.spans {
+	for t, at := range spans {
 		for i, item := range items[:at.length] {
 			l.addRow(t, i, keys[i], item.Data, s.keepRaw)
 		}

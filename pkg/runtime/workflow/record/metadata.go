@@ -35,7 +35,7 @@ func rowKey(table, n int) string {
 
 // span says where the rows of a table are.
 type span struct {
-	// start is the number of the first row. It is 0 except during a commit of several transactions.
+	// start is the number of the first row. It is 0 except during a commit of several transactions, and for a backlog.
 	start, length int
 	// extent is a number that all rows in the store are below, also those that are not part of the table.
 	extent int

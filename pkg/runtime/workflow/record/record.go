@@ -134,6 +134,8 @@ type stored struct {
 	row []byte
 	// etag is that of row. It is empty if it has yet to be read.
 	etag string
+	// partial says that Load has left out the end of the inbox.
+	partial bool
 
 	hasCustomStatus, hasPropagated bool // the row exists
 	hasAttempts                    bool
@@ -229,6 +231,9 @@ type Change struct {
 	DropInbox int
 	// Inbox is appended.
 	Inbox []*protos.HistoryEvent
+	// Backlog says that most of the inbox will outlast many commits. Events that stay there, or that DropInbox removes and
+	// Inbox adds again, are then rarely rewritten. Dapr may be unable to read the instance until a commit without Backlog.
+	Backlog bool
 	// CustomStatus replaces the custom status, if it is not nil.
 	CustomStatus *wrapperspb.StringValue
 	// Signatures, Certificates and ExternalCertificates are appended.

@@ -39,6 +39,8 @@ type driver struct {
 	largest int // transaction, in bytes
 	// cut makes a bulk read give only its first row.
 	cut bool
+	// beforeBulkGet may be nil.
+	beforeBulkGet func(keys int)
 }
 
 type cost struct{ reads, transactions, operations int }
@@ -51,6 +53,9 @@ func (d *driver) Get(ctx context.Context, r *contrib.GetRequest) (*contrib.GetRe
 }
 
 func (d *driver) BulkGet(ctx context.Context, r []contrib.GetRequest, o contrib.BulkGetOpts) ([]contrib.BulkGetResponse, error) {
+	if d.beforeBulkGet != nil {
+		d.beforeBulkGet(len(r))
+	}
 	if d.reads += len(r); d.cut {
 		r = r[:1]
 	}

@@ -48,6 +48,8 @@ type writer struct {
 	room int
 	// forever is the metadata of a write that the store's time to live must not apply to.
 	forever map[string]string
+	// keepsBacklog says that compact leaves the inbox where it is.
+	keepsBacklog bool
 }
 
 // writer returns the writer for an instance. The error wraps ErrInvalid if the store can never hold that instance.
@@ -319,6 +321,9 @@ func (w *writer) stage(ctx context.Context, during metadata, rows, last []state.
 // compact moves each table to the start of its keys, where Dapr expects it, and deletes the rows that are in no table.
 func (w *writer) compact(ctx context.Context) error {
 	for t := range tables {
+		if t == inbox && w.keepsBacklog {
+			continue
+		}
 		if err := w.moveDown(ctx, t); err != nil {
 			return err
 		}
