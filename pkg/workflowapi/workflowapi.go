@@ -190,7 +190,7 @@ type FailedStep struct {
 
 // Wait is one thing that an instance waits for.
 type Wait struct {
-	// Kind is a word such as "timer", "event", "activity", "child", "worker", "queue", "suspended", "stalled" or "error".
+	// Kind is a word such as "timer", "event", "activity", "child", "worker", "queue", "backlog", "suspended", "stalled" or "error".
 	Kind string `json:"kind"`
 	// Name is that of the event, the activity or the child's workflow.
 	Name string `json:"name,omitempty"`

@@ -117,7 +117,8 @@ func (a *App) send(ctx context.Context, c Change, id string) Result {
 	return Result{ID: id, NewID: started.ID, Err: err}
 }
 
-// firstTask returns the lowest id of an activity, timer or child. Without one it returns 0, which the sidecar refuses.
+// firstTask returns the lowest id of an activity, timer or child. Without one it returns 0, which the sidecar accepts
+// only for a failed run of raise-or-start.
 func (a *App) firstTask(ctx context.Context, id string) (uint32, error) {
 	var ids []uint32
 	_, err := a.eachEvent(ctx, id, func(e *protos.HistoryEvent) {

@@ -156,6 +156,8 @@ func schedulerReason(w workflowapi.Wait) string {
 		return "loses a timer"
 	case "timer", "start":
 		return "loses a timer"
+	case "backlog":
+		return "loses its backlog of events"
 	case "queue":
 		return "never leaves its queue"
 	case "activity":

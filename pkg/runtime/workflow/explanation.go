@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/explain"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/unmatched"
@@ -47,6 +48,7 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 		}
 		facts.History, facts.Inbox, facts.FromDapr = instance.History, instance.Inbox, summary.FromDapr
 		facts.Attempts = b.attemptsOf(instance)
+		facts.HeldBack = engine.HeldBack(facts.History, facts.Inbox)
 		if err := b.engine.Verify(instance, nil); err != nil {
 			facts.Troubles = append(facts.Troubles, explain.Trouble{Error: err.Error()})
 		}

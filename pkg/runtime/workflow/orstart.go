@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
@@ -115,4 +117,19 @@ func (b *Block) replay(ctx context.Context, req *protos.WorkflowRequest) (*proto
 		}
 	}
 	return b.pool.Replay(ctx, req)
+}
+
+// recordsWaits repeats its last result while no worker is connected, because a worker may leave right after its response.
+func (b *Block) recordsWaits() bool {
+	switch {
+	case b.pool.HasSDK(func(sdk workersdk.SDK) bool { return !sdk.RecordsWaits }):
+		b.recordedWaits.Store(false)
+	case b.pool.HasSDK(func(sdk workersdk.SDK) bool { return sdk.RecordsWaits }):
+		b.recordedWaits.Store(true)
+	}
+	return b.recordedWaits.Load()
+}
+
+func (b *Block) readsAllEvents(workflow string) bool {
+	return slices.Contains(b.config.Load().Spec.Workflow.ReadsAllEvents, workflow)
 }

@@ -65,6 +65,9 @@ func (b *Block) misspelledSettings(context.Context) (found []symptom.Symptom) {
 	for _, r := range w.OnFailure {
 		check("onFailure", &b.unmatched.Workflows, "workflow", r.Name)
 	}
+	for _, name := range w.ReadsAllEvents {
+		check("readsAllEvents", &b.unmatched.Workflows, "workflow", name)
+	}
 	for _, k := range w.Keys {
 		check("keys", &b.unmatched.Workflows, "workflow", k.Name)
 	}

@@ -128,6 +128,8 @@ type Block struct {
 	unmatched  *unmatched.Watcher
 	outages    outages
 	standby    standbyState
+	// recordedWaits is the last result of recordsWaits.
+	recordedWaits atomic.Bool
 
 	// serving ends in Leave, and with it the calls that may wait for a worker.
 	serving context.Context //nolint:containedctx // of no single call
@@ -208,6 +210,7 @@ func New(o Options) *Block {
 	b.engine = engine.New(engine.Options{
 		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: countedWorkers{turnWorkers{b.pool, b.matcher, o.MCP, b}, o.Work}, Activities: b.activities, Scheduler: o.Scheduler,
 		Actors: wakingActors{o.Actors.Host(), b}, Placement: o.Actors.Placement(), Lifecycle: b.publisher, AwaitRedeliveries: b.awaitRedeliveries, AssignKey: b.assignKey, Replay: b.replay,
+		RecordsWaits: b.recordsWaits, ReadsAllEvents: b.readsAllEvents,
 		Load:       o.Load,
 		Failures:   b.failurePolicy,
 		MaxRunning: b.maxRunning, Retention: b.retention, AllSweep: b.allHostSweeper, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,

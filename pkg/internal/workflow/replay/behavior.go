@@ -15,25 +15,40 @@ type behavior struct {
 	// steps lists the sequence number, kind and name of each action in the worker's response. values lists the actions'
 	// payloads and the custom status. The two are kept apart because payloads can differ by chance, as timestamps do.
 	steps, values string
+	// waits has a waitMark for each wait for an event that the response begins.
+	waits string
 	// fails says that the workflow failed or stalled, for example because the worker lacks the workflow's version.
 	fails bool
 }
 
 func behaviorOf(response *protos.WorkflowResponse) (b behavior) {
-	var steps, values strings.Builder
+	var steps, values, waits strings.Builder
 	for _, a := range sorted(response) {
 		end := a.GetCompleteWorkflow()
 		fmt.Fprintln(&steps, a.GetId(), stepOfAction(a), end.GetWorkflowStatus(), end.GetFailureDetails().GetErrorType())
 		fmt.Fprintln(&values, callOfAction(a, ""), a.GetSendEvent().GetData().GetValue(), a.GetCreateDetachedWorkflow().GetInput().GetValue(),
 			a.GetCreateChildWorkflow().GetInstanceId(), a.GetCreateTimer().GetFireAt().GetSeconds(),
 			end.GetResult().GetValue(), end.GetFailureDetails().GetErrorMessage())
+		if timer := a.GetCreateTimer(); beginsWait(timer) {
+			waits.WriteString(waitMark(timer.GetExternalEvent().GetName()))
+		}
 		lacksVersion := a.GetWorkflowVersionNotAvailable() != nil || end.GetWorkflowStatus() == protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED
 		b.fails = b.fails || lacksVersion || end.GetWorkflowStatus() == protos.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED
 	}
 	b.steps = steps.String()
+	b.waits = waits.String()
 	b.values = values.String() + response.GetCustomStatus().GetValue()
 	return b
 }
+
+// beginsWait reports whether a timer, which may be nil, records a new wait. The Java SDK continues a long timeout with
+// timers of other names, even if the wait is over.
+func beginsWait(timer *protos.CreateTimerAction) bool {
+	wait := timer.GetExternalEvent()
+	return wait != nil && (timer.GetName() == "" || timer.GetName() == wait.GetName())
+}
+
+func waitMark(event string) string { return "\x00" + strings.ToUpper(event) + "\x01" }
 
 // stamps matches text that probably comes from a clock: a time such as 12:30:05 with an optional date, or 10 or more
 // digits.

@@ -3,6 +3,7 @@ package replay
 import (
 	"slices"
 	"sort"
+	"strings"
 
 	"github.com/dapr/durabletask-go/api/protos"
 
@@ -14,6 +15,10 @@ import (
 //
 // Only events that no earlier turn consumed are left out, so the replay still matches the history. A workflow consumes
 // the events of one name in order, so it is enough to leave out the last ones of each name.
+//
+// Two facts need no replay. An event that is the only input of a turn with a new step is consumed. And an SDK that records
+// only the waits that block has emptied its buffer for a name when it records a wait for that name. No replay would show
+// this if the workflow has ignored those events.
 
 const (
 	// maxProbes limits the extra replays per turn that test whether the workflow has consumed an external event, by
@@ -34,8 +39,8 @@ type Run func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, er
 
 // Consumed finds out which raised events a turn has consumed, by replaying the turn without them. Each queue lists the
 // candidate events of one name, as ascending indexes into the request's past events followed by its new events. Errors
-// come only from run.
-func Consumed(req *protos.WorkflowRequest, response *protos.WorkflowResponse, queues [][]int, run Run) ([]workflowhistory.Receipt, error) {
+// come only from run. recordsWaits says that the worker records a wait only if it finds no buffered event.
+func Consumed(req *protos.WorkflowRequest, response *protos.WorkflowResponse, queues [][]int, recordsWaits bool, run Run) ([]workflowhistory.Receipt, error) {
 	x := experiment{run: run}
 	x.events, x.begin = Again(req, response)
 	first := len(req.GetPastEvents())
@@ -45,9 +50,22 @@ func Consumed(req *protos.WorkflowRequest, response *protos.WorkflowResponse, qu
 		return nil, x.err
 	}
 	x.originals = map[int]behavior{len(x.events): actual}
+	allNew := !actual.fails && beginsOnlyNewSteps(req, response)
+	hasOneCause := allNew && len(req.GetNewEvents()) == 2 && slices.ContainsFunc(response.GetActions(), isStep)
 	cuts := x.cuts(first + 1)
 	var receipts []workflowhistory.Receipt
 	for _, queue := range queues {
+		proven := 0
+		switch {
+		case hasOneCause && queue[len(queue)-1] > first:
+			proven = len(queue)
+		case allNew && recordsWaits:
+			proven = x.countBeforeWait(first, cuts, queue)
+		}
+		if proven > 0 {
+			receipts = append(receipts, workflowhistory.Receipt{At: queue[proven-1], Fate: workflowhistory.Consumed})
+			queue = queue[proven:]
+		}
 		for _, end := range cuts {
 			arrived := queue[:sort.SearchInts(queue, end)]
 			if len(arrived) == 0 {
@@ -65,6 +83,45 @@ func Consumed(req *protos.WorkflowRequest, response *protos.WorkflowResponse, qu
 		}
 	}
 	return receipts, x.err
+}
+
+func isStep(a *protos.WorkflowAction) bool { return a.GetCompleteWorkflow() == nil }
+
+// beginsOnlyNewSteps reports whether a response neither repeats nor replaces a step of the history.
+func beginsOnlyNewSteps(req *protos.WorkflowRequest, response *protos.WorkflowResponse) bool {
+	for _, e := range slices.Backward(req.GetPastEvents()) {
+		if _, begins := workflowhistory.KindOf(e); begins {
+			return !slices.ContainsFunc(response.GetActions(), func(a *protos.WorkflowAction) bool { return isStep(a) && a.GetId() <= e.GetEventId() })
+		}
+	}
+	return true
+}
+
+// countBeforeWait returns how many events of a queue had arrived when the turn began its last wait for their name, at
+// least. first is the index at which the turn begins.
+func (x *experiment) countBeforeWait(first int, cuts, queue []int) int {
+	mark := waitMark(x.events[queue[0]].GetEventRaised().GetName())
+	waits := strings.Count(x.original(len(x.events)).waits, mark)
+	if waits == 0 {
+		return 0
+	}
+	for _, end := range slices.Backward(cuts) {
+		if end <= queue[0] {
+			break
+		}
+		if earlier := x.original(end); !earlier.fails && strings.Count(earlier.waits, mark) < waits {
+			return sort.SearchInts(queue, end)
+		}
+	}
+	return sort.SearchInts(queue, first)
+}
+
+// original returns what the workflow does on the events up to the index end.
+func (x *experiment) original(end int) behavior {
+	if _, known := x.originals[end]; !known {
+		x.originals[end] = x.replay(end, nil)
+	}
+	return x.originals[end]
 }
 
 // experiment finds out which external events a workflow has consumed, by replaying one turn repeatedly with some events
@@ -120,11 +177,7 @@ func (x *experiment) needs(end int, absent []int) bool {
 		x.doubt = workflowhistory.Unexamined
 		return false
 	}
-	original, known := x.originals[end]
-	if !known {
-		original = x.replay(end, nil)
-		x.originals[end] = original
-	}
+	original := x.original(end)
 	changed := x.replay(end, absent)
 	if changed.fails && x.hasOtherCode() {
 		x.doubt = workflowhistory.Unexamined

@@ -25,7 +25,7 @@ func fateOfScan(t *testing.T, run replay.Run) []workflowhistory.Receipt {
 		events = append(events, &protos.HistoryEvent{EventType: &protos.HistoryEvent_EventRaised{EventRaised: &protos.EventRaisedEvent{Name: name}}})
 	}
 	response, _ := showLastName(events, nil)
-	receipts, err := replay.Consumed(&protos.WorkflowRequest{NewEvents: events}, response, [][]int{{1}}, run)
+	receipts, err := replay.Consumed(&protos.WorkflowRequest{NewEvents: events}, response, [][]int{{1}}, false, run)
 	require.NoError(t, err)
 	return receipts
 }

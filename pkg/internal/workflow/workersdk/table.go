@@ -16,6 +16,7 @@ var table = []SDK{
 	{
 		Language: "python", Title: "Python", library: "grpc-python",
 
+		RecordsWaits:       true,
 		RunsAtOnce:         1, // A worker does not announce the size of its thread pool.
 		SetOrderPerProcess: true,
 		Patch:              `if ctx.is_patched("NAME")`,
@@ -55,7 +56,8 @@ var table = []SDK{
 	{
 		Language: "java", Title: "Java", library: "grpc-java",
 
-		Patch: `if (ctx.isPatched("NAME"))`,
+		RecordsWaits: true,
+		Patch:        `if (ctx.isPatched("NAME"))`,
 
 		missingWorkflow: "No factory found for orchestrator: %s",
 		missingActivity: "No activity task named '%s' is registered.",
@@ -74,8 +76,9 @@ var table = []SDK{
 	{
 		Language: "go", Title: "Go", library: "grpc-go",
 
-		Patch:      `if ctx.IsPatched("NAME")`,
-		AddVersion: "AddVersionedWorkflow",
+		RecordsWaits: true,
+		Patch:        `if ctx.IsPatched("NAME")`,
+		AddVersion:   "AddVersionedWorkflow",
 
 		missingWorkflow: "workflow named '%s' is not registered",
 		missingActivity: "no task activity named '%s' was registered",

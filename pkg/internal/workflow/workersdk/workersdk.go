@@ -26,6 +26,8 @@ type SDK struct {
 	RunsAtOnce int
 	FixedPool  bool
 
+	// RecordsWaits says that the SDK records waits for events, and only those that find no event in its buffer.
+	RecordsWaits bool
 	// OmitsWaits says that the SDK records no wait without a timeout, although it gives its timers an origin.
 	OmitsWaits bool
 	// SetOrderPerProcess says that a set has the same order throughout a process, and another in the next process.

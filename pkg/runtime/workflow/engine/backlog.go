@@ -32,10 +32,12 @@ const (
 // volume measures raised events. The zero value is that of none.
 type volume struct{ events, bytes int }
 
-func (v *volume) add(e *event, size int) {
-	if e.GetEventRaised() != nil {
+// add estimates the size, because each commit measures the whole inbox, and proto.Size would take most of its time.
+func (v *volume) add(e *event) {
+	const envelope = 40 // the ID, the timestamp, and the tags and lengths of fields
+	if raised := e.GetEventRaised(); raised != nil {
 		v.events++
-		v.bytes += size
+		v.bytes += envelope + len(raised.GetName()) + len(raised.GetInput().GetValue()) + len(e.ProtoReflect().GetUnknown())
 	}
 }
 
@@ -128,7 +130,9 @@ func (in *instance) checkBacklog(e *event) error {
 		return nil
 	}
 	// The turn of the events that wait may show that the backlog is smaller.
-	if d.raised.events == 0 && d.admitsBeyondHalf(e, needed, capacity, in.engine.opts.Clock.Now()) {
+	// A backlog that is held back gets no turn, so it must not keep out the event that the workflow waits for.
+	isSettled := d.raised.events == 0 || d.holdsBack() && demandOf(d.index, d.rec.History).needs(e)
+	if isSettled && d.admitsBeyondHalf(e, needed, capacity, in.engine.opts.Clock.Now()) {
 		return nil
 	}
 	return refuse(codes.ResourceExhausted, "the workflow instance %s is busy, and has %d bytes of events that it has not reacted to: try again later, or find out why it is slow, suspended or stalled",

@@ -110,6 +110,7 @@ func (c *committer) afterCommit(tx *transaction) {
 		c.dropAfterEnd(tx.started, l.request, l.event)
 	}
 	c.outbox.followAttempts(tx)
+	c.reportPassed(tx)
 	c.dispatch(len(d.rec.History) - len(tx.History))
 	for _, r := range tx.acknowledged {
 		r.result <- nil

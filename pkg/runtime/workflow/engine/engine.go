@@ -131,6 +131,10 @@ type Options struct {
 	Replay func(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error)
 	// Failures returns the current settings for failures, and must not block. Nil means that there are none.
 	Failures func() failures.Policy
+	// RecordsWaits reports whether the SDKs of all workers record a wait for an event only if it blocks. ReadsAllEvents
+	// reports whether a workflow consumes each starting event that it gets. They must not block. Nil means false.
+	RecordsWaits   func() bool
+	ReadsAllEvents func(workflow string) bool
 	// Lifecycle publishes the lifecycle events, or is nil.
 	Lifecycle *lifecycle.Publisher
 	// Load has the memory limit of the sidecar. It may be nil.

@@ -94,6 +94,10 @@ type environment struct {
 	lagging atomic.Bool
 	// maxOperations is the store's limit for a transaction, or 0 for 100.
 	maxOperations atomic.Int64
+	// operations counts those of all transactions.
+	operations atomic.Int64
+	// recordsWaits and readsAllEvents are the results of the engine's options.
+	recordsWaits, readsAllEvents atomic.Bool
 	// roundTrip is how long each call of the store takes, in nanoseconds.
 	roundTrip atomic.Int64
 	// reportsETags makes the store return the ETags of its writes.
@@ -227,6 +231,8 @@ func (env *environment) start() {
 		AppID: "shop", Records: record.New(s, workflowType, record.Options{}), Workers: s, Activities: s.runner, Actors: s, Placement: placement{s}, Scheduler: scheduler{s},
 		Log:    slog.New(slog.NewTextHandler(&env.log, nil)),
 		Access: env.policies, Lifecycle: s.publisher(), AllSweep: func(context.Context) bool { return !env.oldReplica.Load() },
+		RecordsWaits:      env.recordsWaits.Load,
+		ReadsAllEvents:    func(string) bool { return env.readsAllEvents.Load() },
 		AwaitRedeliveries: env.awaitRedeliveries,
 		MaxRunning:        env.maxRunning,
 		Failures:          env.outage.policy,
@@ -435,6 +441,7 @@ func (s *sidecar) TransactActorKeys(_ context.Context, _, id string, operations 
 			}
 		}
 		env.transactions++
+		env.operations.Add(int64(len(operations)))
 		env.updateIndex(id, operations[0])
 		for _, o := range operations {
 			if o.Type == "delete" {

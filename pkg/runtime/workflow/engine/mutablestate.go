@@ -44,6 +44,8 @@ type mutableState struct {
 	unsavedBytes int
 	// raised measures the raised events that wait.
 	raised volume
+	// heldBack caches the result of holdsBack, or is nil.
+	heldBack *bool
 	// terminating says that an ExecutionTerminated waits.
 	terminating bool
 	// hasSuspendOrResume says that a suspension or a resumption waits.
@@ -120,7 +122,8 @@ func (d *mutableState) setUnsaved(requests []*request) {
 }
 
 func (d *mutableState) noteWaiting(e *event) {
-	d.raised.add(e, proto.Size(e))
+	d.heldBack = nil
+	d.raised.add(e)
 	if d.start == nil && e.GetExecutionStarted() != nil {
 		d.start = e
 	}
@@ -142,6 +145,17 @@ func (d *mutableState) saveDeadline() (at time.Time, ok bool) {
 }
 
 func (d *mutableState) countWaiting() int { return len(d.rec.Inbox) + len(d.unsaved) }
+
+// holdsBack reports whether all waiting events are a backlog for which the workflow is not ready.
+func (d *mutableState) holdsBack() bool {
+	if d.raised.events <= maxAtOnce || d.raised.events < d.countWaiting() {
+		return false
+	}
+	if d.heldBack == nil {
+		d.heldBack = new(offerOf(d.index, d.rec.History, d.waiting()).inOrder == 0)
+	}
+	return *d.heldBack
+}
 
 // waiting returns the events that no committed turn has taken, in the order of their arrival.
 func (d *mutableState) waiting() []*event {

@@ -62,7 +62,9 @@ func deliveryKeysOf(e *event) (keys []deliveryKey) {
 	if e.GetEventRaised() == nil && e.GetExecutionStarted() == nil {
 		return nil
 	}
-	for value := addedField(e, deliveryKeysField, deliveryKeysVersion); len(value) >= deliveryKeySize; value = value[deliveryKeySize:] {
+	value := addedField(e, deliveryKeysField, deliveryKeysVersion)
+	keys = slices.Grow(keys, len(value)/deliveryKeySize)
+	for ; len(value) >= deliveryKeySize; value = value[deliveryKeySize:] {
 		keys = append(keys, deliveryKey(value))
 	}
 	return keys
@@ -91,7 +93,7 @@ type deliveries struct {
 func (d *deliveries) add(keys []deliveryKey) {
 	for _, key := range keys {
 		if d.known == nil {
-			d.known = make(map[deliveryKey]bool)
+			d.known = make(map[deliveryKey]bool, len(keys))
 		}
 		if !d.known[key] {
 			d.known[key] = true
@@ -104,10 +106,9 @@ func (d *deliveries) recent() []deliveryKey { return d.ordered[max(len(d.ordered
 
 // carry gives the start of the next execution the most recent keys of the history, and of the events that follow that.
 func (d *deliveries) carry(start *event, following []*event) {
-	var all deliveries
-	all.add(d.recent())
+	all := deliveries{ordered: slices.Clip(d.recent())}
 	for _, e := range following {
-		all.add(deliveryKeysOf(e))
+		all.add(slices.DeleteFunc(deliveryKeysOf(e), func(key deliveryKey) bool { return d.known[key] }))
 	}
 	addDeliveryKeys(start, all.recent()...)
 }

@@ -36,6 +36,9 @@ func isStarting(e *event) bool { return startBytes(e) != nil }
 // mayStart reports whether an event is a starting event that has not started an instance yet.
 func mayStart(e *event) bool { return len(startBytes(e)) > 0 }
 
+// isStarter reports whether an event is a starting event that has started its instance, or has come with a rerun.
+func isStarter(e *event) bool { return isStarting(e) && !mayStart(e) }
+
 // startOf returns the request of an event that may start an instance. It has no name if the event has no valid one.
 func startOf(e *event) *protos.CreateInstanceRequest { return decodeStart(startBytes(e)) }
 
@@ -119,12 +122,17 @@ func (in *instance) startWith(events []*event) error {
 	in.data.index.deliveries.carry(start, nil)
 	workflowhistory.SetLastFailedRun(start, failedRun)
 
-	first := ordinary(events[0])
-	addField(first, startField, []byte{startVersion})
-	inbox := slices.Concat([]*event{start, first}, events[1:])
+	inbox := slices.Concat([]*event{start, asStarter(events[0])}, events[1:])
 	err = in.committer.commit(change{Change: record.Change{Reset: true, Inbox: inbox, Ticket: in.newTicket(start)}, taken: in.data.countWaiting()})
 	endSpan(err)
 	return err
+}
+
+// asStarter returns a copy of a starting event that cannot start another instance.
+func asStarter(e *event) *event {
+	starter := ordinary(e)
+	addField(starter, startField, []byte{startVersion})
+	return starter
 }
 
 // ordinary returns a copy of a starting event that lacks the mark.

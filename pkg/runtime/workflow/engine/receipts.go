@@ -12,13 +12,19 @@ import (
 )
 
 // A starting event is an event of raise-or-start. If its instance ends without consuming it, the event goes to a new
-// instance. SDKs do not report which events they consume, so each turn finds that out by replays, and stores the result
+// instance. SDKs do not report which events they consume, so each turn finds that out, and stores the result
 // as receipts. Replays at the end of the instance would be unreliable, because other code may be deployed by then.
 
-// findReceipts finds out which starting events a completed turn has consumed, by replaying the turn without them.
+// findReceipts finds out which starting events a completed turn has consumed, if necessary by replaying the turn without them.
 // Workflow code that relies on an omitted event may throw in such a replay, which does not fail the instance. Any
-// goroutine may call findReceipts.
-func (e *Engine) findReceipts(ctx context.Context, req *protos.WorkflowRequest, response *protos.WorkflowResponse) ([]workflowhistory.Receipt, error) {
+// goroutine may call findReceipts. customStatus is the one before the turn.
+func (e *Engine) findReceipts(ctx context.Context, workflow, customStatus string, req *protos.WorkflowRequest, response *protos.WorkflowResponse) (
+	receipts []workflowhistory.Receipt, _ error,
+) {
+	readsAll := e.opts.ReadsAllEvents != nil && e.opts.ReadsAllEvents(workflow)
+	if !readsAll && hasNoEffect(req.GetNewEvents()[1:], customStatus, response) {
+		return nil, nil
+	}
 	events := slices.Concat(req.GetPastEvents(), req.GetNewEvents())
 	queues := workflowhistory.BufferOf(events, isStarting).Queues()
 	for _, a := range response.GetActions() {
@@ -28,11 +34,30 @@ func (e *Engine) findReceipts(ctx context.Context, req *protos.WorkflowRequest, 
 	if len(queues) == 0 {
 		return nil, nil
 	}
-	return replay.Consumed(req, response, queues, func(past, events []*event) (*protos.WorkflowResponse, error) {
+	if readsAll {
+		for _, queue := range queues {
+			receipts = append(receipts, workflowhistory.Receipt{At: queue[len(queue)-1], Fate: workflowhistory.Consumed})
+		}
+		return receipts, nil
+	}
+	return replay.Consumed(req, response, queues, e.recordsWaits(), func(past, events []*event) (*protos.WorkflowResponse, error) {
 		return e.opts.Replay(ctx, &protos.WorkflowRequest{
 			InstanceId: req.GetInstanceId(), ExecutionId: req.GetExecutionId(), PropagatedHistory: req.GetPropagatedHistory(), PastEvents: past, NewEvents: events,
 		})
 	})
+}
+
+func (e *Engine) recordsWaits() bool { return e.opts.RecordsWaits != nil && e.opts.RecordsWaits() }
+
+// reportPassed logs and counts the events that a successor gets although the workflow may have read and ignored them.
+func (s *scope) reportPassed(tx *transaction) {
+	if tx.passed == 0 || s.engine.recordsWaits() {
+		return
+	}
+	opts := &s.engine.opts
+	opts.Log.Info("events that had no effect go to the next instance: if the workflow has read them, add it to spec.workflow.readsAllEvents",
+		"instance", s.id, "workflow", nameOf(tx.started), "events", tx.passed)
+	opts.Observer.EventsPassed(nameOf(tx.started), tx.passed)
 }
 
 // hasNoEffect reports whether a turn has brought only raised events, and has changed nothing, so that it needs no replay.
@@ -86,6 +111,9 @@ func leftoversOf(history []*event) (l leftovers) {
 	case progress.Ended.GetExecutionCompleted().GetFailureDetails().GetErrorType() == FailureHistoryLost:
 		// The lost rows may have had receipts.
 		return leftovers{kept: append(undecided, unconsumed...)}
+	case progress.Status(nil) == failed:
+		// A failed run keeps all other events for its rerun.
+		return leftovers{passed: slices.DeleteFunc(unconsumed, isStarter)}
 	}
 	l.kept = undecided
 	for _, e := range unconsumed {
@@ -100,28 +128,39 @@ func leftoversOf(history []*event) (l leftovers) {
 
 // forRerun returns an ended history without the events that a successor has got. The other starting events become
 // ordinary ones, because the indexes in the receipts do not hold for a rerun.
-func forRerun(history []*event) (source []*event) {
-	passed := leftoversOf(history).passed
-	for _, e := range history {
-		switch {
-		case len(passed) > 0 && e == passed[0]:
-			passed = passed[1:]
-		case isStarting(e):
-			source = append(source, ordinary(e))
-		default:
-			source = append(source, e)
+func forRerun(history []*event) []*event {
+	source := withoutPassed(history)
+	for i, e := range source {
+		if isStarting(e) {
+			source[i] = ordinary(e)
 		}
 	}
 	return source
 }
 
-// missingStarter returns the event that has started the source of a rerun, unless the rerun has copied it. That event
-// is a part of the start, and nobody sends it again.
-func missingStarter(source, copied []*event) []*event {
-	isRaised := func(e *event) bool { return e.GetEventRaised() != nil }
-	first := slices.IndexFunc(source, isRaised)
-	if first < 0 || !isStarting(source[first]) || mayStart(source[first]) || slices.ContainsFunc(copied, isRaised) {
-		return nil
+func withoutPassed(history []*event) (rest []*event) {
+	passed := leftoversOf(history).passed
+	for _, e := range history {
+		if len(passed) > 0 && e == passed[0] {
+			passed = passed[1:]
+		} else {
+			rest = append(rest, e)
+		}
 	}
-	return []*event{ordinary(source[first])}
+	return rest
+}
+
+// missingEvents returns the starting events that a rerun needs beside those that it has copied, because nobody sends them
+// again: all that a failed source has kept, and the one that has started any other source. They start no successor.
+func missingEvents(source, copied []*event) (missing []*event) {
+	isOther := func(e *event) bool { return e.GetEventRaised() == nil }
+	own := slices.DeleteFunc(withoutPassed(source), isOther)
+	known := len(slices.DeleteFunc(slices.Clone(copied), isOther))
+	hasFailed := workflowhistory.ProgressOf(source).Status(nil) == failed
+	for _, e := range own[known:] {
+		if isStarter(e) || hasFailed && isStarting(e) {
+			missing = append(missing, asStarter(e))
+		}
+	}
+	return missing
 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/grpc/codes"
@@ -13,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/rerun"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps"
 )
 
 // Rerun creates an instance that goes on from an event of one that has ended, and returns its id. If the source
@@ -47,11 +49,24 @@ type rerunCopier func(source *record.Instance, req *protos.RerunWorkflowFromEven
 
 // copyToEvent is the rerunCopier of methodRerun.
 func (e *Engine) copyToEvent(source *record.Instance, req *protos.RerunWorkflowFromEventRequest, id string) (history, inbox []*event, err error) {
-	history, err = rerun.History(forRerun(source.History), req, id, e.opts.Clock.Now())
+	events, now := forRerun(source.History), e.opts.Clock.Now()
+	asksForStart := req.GetEventID() == 0 && !req.GetOverwriteInput()
+	if asksForStart && hasOnlyEvents(source.History) {
+		history, inbox, err = rerun.FromFailure(events, source.ID, id, false, now)
+		inbox = slices.DeleteFunc(inbox, func(e *event) bool { return e.GetEventRaised() != nil })
+	} else {
+		history, err = rerun.History(events, req, id, now)
+	}
 	if err != nil {
 		return nil, nil, refusal{status.Convert(err)}
 	}
-	return history, missingStarter(source.History, history), nil
+	return history, append(inbox, missingEvents(source.History, history)...), nil
+}
+
+// hasOnlyEvents reports whether a history has failed with starting events, but without a step from which to rerun it.
+func hasOnlyEvents(history []*event) bool {
+	hasFailed := workflowhistory.ProgressOf(history).Status(nil) == failed
+	return hasFailed && slices.ContainsFunc(history, isStarting) && !slices.ContainsFunc(history, steps.Begins)
 }
 
 // serveRerun creates a rerun. The owner of the new instance reads the source itself, because the source's history

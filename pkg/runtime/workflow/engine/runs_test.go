@@ -114,3 +114,31 @@ func TestAFailedRunSurvivesAnEventAndRerunsWithItsFirstOne(t *testing.T) {
 		assert.Equal(t, map[string]int{"1": 2, "2": 1}, env.runsByInput())
 	})
 }
+
+func (env *environment) rerunFromStart(source string) string {
+	id, err := env.engine().Rerun(env.t.Context(), &protos.RerunWorkflowFromEventRequest{SourceInstanceID: source})
+	require.NoError(env.t, err)
+	time.Sleep(time.Hour)
+	return id
+}
+
+func TestARunThatFailsInItsFirstTurnKeepsItsEvent(t *testing.T) {
+	withSDKs(t, bufferingSDKs, map[string]task.Workflow{"other": one}, func(t *testing.T, env *environment) {
+		env.sendAll("w", 0, 1, 2, 3)
+		tooEarly := env.rerunFromStart("a")
+		env.deploy(map[string]task.Workflow{"w": one})
+		for _, run := range append(env.copies("failed"), tooEarly) {
+			env.rerunFromStart(run)
+		}
+		assert.Equal(t, eachOnce(3), env.runsByInput())
+		assert.NotContains(t, env.log.String(), "event dropped")
+	})
+}
+
+func TestARerunGetsTheEventsThatFollowItsStep(t *testing.T) {
+	withSDKs(t, bufferingSDKs, starting, func(t *testing.T, env *environment) {
+		env.sendAll("fail", time.Second, 1, 2, 3)
+		env.rerunFromStart("a")
+		assert.Equal(t, map[string]int{"[1,2,3]": 2}, env.runsByInput())
+	})
+}

@@ -35,7 +35,8 @@ const (
 	// stateUnattended has events in its inbox, and the sidecar has no worker. Any request leads to stateReady, and
 	// recovery sends one when a worker connects.
 	stateUnattended
-	// stateWaiting has handled all events. A result, a timer or a raised event leads to stateReady.
+	// stateWaiting has handled all events, except for a backlog that is held back. A result, a timer or a raised event
+	// leads to stateReady.
 	stateWaiting
 	// stateStalled has events that the workers cannot handle. It leads to stateReady when another try may help.
 	stateStalled
@@ -81,7 +82,7 @@ func (in *instance) state() instanceState {
 		return ready
 	case d.index.Stall != nil:
 		return stateStalled
-	case d.countWaiting() == 0:
+	case d.countWaiting() == 0 || d.holdsBack():
 		return stateWaiting
 	case d.ticket().Queued():
 		return stateQueued

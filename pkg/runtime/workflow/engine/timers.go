@@ -42,6 +42,9 @@ func timersAfter(open map[int32]*event, more []*event) []*event {
 	}
 	byID := func(a, b *event) int { return cmp.Compare(a.GetEventId(), b.GetEventId()) }
 	events := append(slices.SortedFunc(maps.Values(open), byID), more...)
+	if !slices.ContainsFunc(events, func(e *event) bool { return isTimerCreated(e) && !workflowhistory.Endless(e) }) {
+		return nil
+	}
 	var steps workflowhistory.Steps
 	for _, e := range events {
 		steps.Add(e)

@@ -18,11 +18,16 @@ type change struct {
 	record.Change
 	// taken is how many of the waiting events the change has used. The others go on waiting.
 	taken int
+	// skips, unless it is nil, says which of those go on waiting nevertheless. They are written to the inbox.
+	skips func(i int) bool
 	// saveRest writes those others to the inbox.
 	saveRest bool
 	// sent has the attempts of activities that begin with the change.
 	sent failures.Attempts
 }
+
+// uses reports whether the change has used the waiting event with an index.
+func (c *change) uses(i int) bool { return i < c.taken && (c.skips == nil || !c.skips(i)) }
 
 // transaction is a change with all that follows from it for the waiting events.
 type transaction struct {
@@ -33,6 +38,8 @@ type transaction struct {
 	unsaved []*request
 	// late are the events that it drops by ending the instance.
 	late []lateEvent
+	// passed counts the events that a worker has seen, and that go to a successor.
+	passed int
 	// started is the ExecutionStarted of the new record.
 	started *event
 	// needsTurn says that it leaves events in the inbox of an instance that is neither suspended nor queued.
@@ -54,9 +61,14 @@ func plan(d *mutableState, c change) transaction {
 	tx := transaction{Change: c.Change, acknowledged: d.unsaved[:fromUnsaved], unsaved: d.unsaved[fromUnsaved:], started: d.start}
 	tx.DropInbox = fromInbox
 	tx.keptInbox = d.rec.Inbox[fromInbox:]
+	if c.skips != nil {
+		tx.keptInbox = append(skippedEvents(d, c), tx.keptInbox...)
+	}
 
 	ends := tx.end() != nil
 	if ends {
+		tx.keepStarter()
+		c.History = tx.History
 		tx.addLeftovers(d)
 		for _, l := range lateEvents(d, c) {
 			if mayStart(l.event) {
@@ -67,10 +79,10 @@ func plan(d *mutableState, c change) transaction {
 		}
 	}
 	executionOver := c.Reset || ends
-	if executionOver {
+	if executionOver || c.skips != nil {
 		// The inbox is written anew, without the events that only the old execution could use.
 		tx.DropInbox = len(d.rec.Inbox)
-		tx.Inbox = append(tx.Inbox, slices.DeleteFunc(slices.Clone(tx.keptInbox), func(e *event) bool { return !survives(e, ends) })...)
+		tx.Inbox = append(tx.Inbox, slices.DeleteFunc(slices.Clone(tx.keptInbox), func(e *event) bool { return executionOver && !survives(e, ends) })...)
 		tx.keptInbox = nil
 	}
 	if c.saveRest || executionOver {
@@ -91,9 +103,31 @@ func plan(d *mutableState, c change) transaction {
 	tx.ended = ends || before.Ended != nil
 	tx.planAttempts(d, c.sent)
 	tx.Ticket = ticketAfter(d, &tx)
-	hasInbox := len(tx.keptInbox)+len(tx.Inbox) > 0
+	tx.Backlog = isBacklog(tx.keptInbox, tx.Inbox)
+	staysHeldBack := len(c.History)+len(c.Inbox) == 0 && d.holdsBack()
+	hasInbox := len(tx.keptInbox)+len(tx.Inbox) > 0 && !staysHeldBack
 	tx.needsTurn = hasInbox && !tx.Ticket.Queued() && before.After(tx.History, tx.keptInbox, tx.Inbox).Suspension == nil
 	return tx
+}
+
+func skippedEvents(d *mutableState, c change) []*event {
+	skipped := make([]*event, 0, d.countWaiting())
+	for i, e := range d.waiting()[:c.taken] {
+		if c.skips(i) {
+			skipped = append(skipped, e)
+		}
+	}
+	return skipped
+}
+
+// keepStarter records the event that has started an instance which fails before it gets that event, so that a rerun finds it.
+func (tx *transaction) keepStarter() {
+	end := tx.end()
+	if end.GetExecutionCompleted().GetWorkflowStatus() != failed {
+		return
+	}
+	starters := slices.DeleteFunc(slices.Clone(tx.keptInbox), func(e *event) bool { return !isStarter(e) })
+	tx.History = slices.Insert(slices.Clip(tx.History), slices.Index(tx.History, end), starters...)
 }
 
 // addLeftovers takes care of the starting events of the history that the instance ends without.
@@ -110,6 +144,7 @@ func (tx *transaction) addLeftovers(d *mutableState) {
 		tx.Inbox = append(tx.Inbox, asKept(e))
 	}
 	tx.Inbox = append(tx.Inbox, left.passed...)
+	tx.passed = len(left.passed)
 	for _, e := range left.dropped {
 		tx.late = append(tx.late, lateEvent{event: e})
 	}
@@ -150,7 +185,7 @@ func lateEvents(d *mutableState, c change) (late []lateEvent) {
 		recorded[e] = true
 	}
 	for i, e := range d.waiting() {
-		inEarlierExecution := c.Reset && i < c.taken
+		inEarlierExecution := c.Reset && c.uses(i)
 		if recorded[e] || inEarlierExecution {
 			continue
 		}

@@ -29,8 +29,8 @@ type turn struct {
 	ctx    context.Context //nolint:containedctx // of the call of the worker
 	cancel context.CancelFunc
 	began  time.Time
-	// taken is how many of the waiting events it has.
-	taken   int
+	// offer says which of the waiting events it has.
+	offer   offer
 	request *protos.WorkflowRequest
 	// past is the index of the request's past events, and started is its ExecutionStarted.
 	past    *historyIndex
@@ -74,7 +74,7 @@ type turnRunner struct {
 	deferred, permitUnused bool
 }
 
-// begin starts a turn with all waiting events. If these are all obsolete, it drops them instead.
+// begin starts a turn with the waiting events that offerOf selects. If these are all obsolete, it drops them instead.
 func (r *turnRunner) begin(now time.Time) error {
 	d := r.data
 	waiting := d.waiting()
@@ -83,9 +83,10 @@ func (r *turnRunner) begin(now time.Time) error {
 		// Go SDK cancels a later wait when that fires.
 		waiting = waiting[:1]
 	}
-	events := d.index.newEvents(waiting)
+	o := offerOf(d.index, d.rec.History, waiting)
+	events := d.index.newEvents(o.events())
 	if len(events) == 0 && d.index.Stall == nil {
-		return r.committer.commit(change{taken: len(waiting)})
+		return r.committer.commit(o.take())
 	}
 	r.notBefore = time.Time{}
 	if mayBegin := r.takePermit(); !mayBegin {
@@ -94,7 +95,7 @@ func (r *turnRunner) begin(now time.Time) error {
 		}
 		return r.leaveInInbox()
 	}
-	t := &turn{began: now, taken: len(waiting), past: d.index, started: d.start}
+	t := &turn{began: now, offer: o, past: d.index, started: d.start}
 	t.ctx, t.cancel = context.WithCancel(r.ctx)
 	r.current = t
 	r.last = turnAttempt{r.engine.opts.Workers.Changes(), now}
@@ -115,14 +116,15 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 	}
 	t.hasStarting = t.past.hasStarting || slices.ContainsFunc(events, isStarting)
 	customStatus := r.data.rec.CustomStatus.GetValue()
+	workflow := nameOf(t.started)
 	r.engine.openTurns.Add(1)
 	r.engine.goroutines.Go(func() {
 		goroutine.GrowStack()
 		response, err := r.engine.opts.Workers.RunWorkflow(t.ctx, t.request)
 		r.engine.openTurns.Add(-1)
 		var receipts []workflowhistory.Receipt
-		if err == nil && t.hasStarting && !hasNoEffect(events, customStatus, response) {
-			receipts, err = r.engine.findReceipts(t.ctx, t.request, response)
+		if err == nil && t.hasStarting {
+			receipts, err = r.engine.findReceipts(t.ctx, workflow, customStatus, t.request, response)
 		}
 		r.mailbox.post(func() {
 			t.ready = true
@@ -161,6 +163,10 @@ func (r *turnRunner) handleResponse() error {
 		r.notBefore = r.committer.nextRetry()
 		r.report(ownWork, t.err)
 		return nil //nolint:nilerr // the turn is tried again
+	case t.ranDry():
+		t.offer = t.offer.widened()
+		r.send(t, t.request.GetPastEvents(), t.past.newEvents(t.offer.events()), t.request.GetPropagatedHistory())
+		return nil
 	default:
 		d = decide(r.inputOf(t), t.response)
 	}
@@ -221,7 +227,7 @@ func (r *turnRunner) inputOf(t *turn) turnInput {
 }
 
 // restart handles continue-as-new. It sends the next generation to a worker within the same turn, so that of several
-// quick generations only the last is written.
+// quick generations only the last is written. A backlog that the workflow carries over returns to the inbox instead.
 func (r *turnRunner) restart(t *turn, events []*event) error {
 	received, err := r.carryPropagated(t.request)
 	if err != nil {
@@ -241,7 +247,7 @@ func (r *turnRunner) restart(t *turn, events []*event) error {
 	t.continued = append(t.continued, t.started)
 	t.started = start
 	t.past = newHistoryIndex(nil)
-	if len(t.continued) < maxRestarts {
+	if len(t.continued) < maxRestarts && !isBacklog(events) {
 		r.send(t, nil, events, received)
 		return nil
 	}
@@ -270,7 +276,9 @@ func (r *turnRunner) commit(t *turn, c record.Change, received *protos.Propagate
 		c.Generation = max(r.data.rec.Generation, 1) + 1
 		c.Propagated = received
 	}
-	err := r.committer.commit(change{Change: c, taken: t.taken})
+	next := t.offer.take()
+	next.Change = c
+	err := r.committer.commit(next)
 	if permanent.FromStore(err) && len(r.data.unsaved) == 0 {
 		// All events from outside are stored already, so the worker's response is what the store refuses.
 		if errors.Is(err, record.ErrInvalid) {

@@ -40,6 +40,8 @@ type Facts struct {
 	AppID, ID      string
 	History, Inbox []*protos.HistoryEvent
 	Now            time.Time
+	// HeldBack says that the inbox is a backlog of raise-or-start, which needs no turn yet.
+	HeldBack bool
 	// FromDapr says that Dapr has made the last write.
 	FromDapr bool
 	// Damage says why the record could not be read whole, or is nil.
@@ -302,6 +304,12 @@ func (f *Facts) lastTurn() string {
 
 func (f *Facts) ofInbox() wait {
 	first := f.Inbox[0]
+	if f.HeldBack {
+		return wait{
+			Kind: "backlog", What: fmt.Sprintf("its workflow to take a backlog of at least %d events", len(f.Inbox)), Since: timeOf(first),
+			Remedy: "they follow when it has consumed the earlier ones, or go to the next instance",
+		}
+	}
 	w := wait{Kind: "worker", Since: timeOf(first), Remedy: "a worker's response; check that the workflow's code does not block"}
 	switch {
 	case first.GetExecutionStarted() != nil:

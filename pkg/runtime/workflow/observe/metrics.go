@@ -33,7 +33,7 @@ type metrics struct {
 	operations, executions, activityOperations, activities timed
 	scheduling, payload, activityPayload                   *prometheus.HistogramVec
 	retries                                                *prometheus.CounterVec
-	timeouts, droppedEvents                                *prometheus.CounterVec
+	timeouts, droppedEvents, passedEvents                  *prometheus.CounterVec
 
 	names sync.Map // has the names that are labels
 	known atomic.Int32
@@ -106,7 +106,10 @@ func newMetrics(namespace string, buckets []float64) *metrics {
 	m.droppedEvents = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: prefix + "events_dropped_total", Help: "Raised events that were accepted, but have found their instance ended.", ConstLabels: constant,
 	}, []string{workflow, "reason"})
-	m.collectors = append(m.collectors, m.retries, m.timeouts, m.droppedEvents)
+	m.passedEvents = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: prefix + "events_passed_total", Help: "Events of raise-or-start that a workflow may have read, and that went to its next instance.", ConstLabels: constant,
+	}, []string{workflow})
+	m.collectors = append(m.collectors, m.retries, m.timeouts, m.droppedEvents, m.passedEvents)
 	m.scheduling = histogram("scheduling_latency", "Time until the first turn of a workflow, in milliseconds.", buckets, workflow)
 	m.payload = histogram("payload_size_ratio", "Size of a turn's history, as a share of the limit.", ratios, workflow)
 	m.activityPayload = histogram("activity_payload_size_ratio", "Size of an activity's input, as a share of the limit.", ratios, workflow, activity)

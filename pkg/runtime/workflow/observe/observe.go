@@ -121,6 +121,13 @@ func (o *Observer) Began(started *protos.HistoryEvent, now time.Time) {
 	}
 }
 
+// EventsPassed counts events that a workflow may have read, and that go to its next instance.
+func (o *Observer) EventsPassed(workflow string, count int) {
+	if m := o.current(); m != nil {
+		m.passedEvents.WithLabelValues(m.label(workflow)).Add(float64(count))
+	}
+}
+
 // EventDropped records a raised event that no turn gets, because the execution has ended.
 func (o *Observer) EventDropped(started *protos.HistoryEvent, name string) {
 	const reason = string(eventdrop.WorkflowEnded)

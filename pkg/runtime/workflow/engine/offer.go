@@ -1,0 +1,178 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+)
+
+// If each execution got all starting events that wait, and left all but one to the next, a backlog would cost its square.
+// So a backlog stays in the inbox, and the worker gets its events as the workflow consumes them. Raised events never
+// overtake each other. Results overtake those that the workflow cannot be waiting for. This file does no I/O.
+
+const (
+	// maxAtOnce is the number of waiting starting events that are not yet a backlog, so that one turn gets them all.
+	maxAtOnce = 10
+	// lookahead is how many unconsumed events of a name the worker gets from a backlog. A poll leaves no trace in the
+	// history, and finds only those. With two, a turn that takes one event differs from a turn that takes all.
+	lookahead = 2
+)
+
+// isBacklog reports whether some lists have more than maxAtOnce starting events together.
+func isBacklog(lists ...[]*event) bool {
+	count := 0
+	for _, events := range lists {
+		for i := 0; i < len(events) && count <= maxAtOnce; i++ {
+			if isStarting(events[i]) {
+				count++
+			}
+		}
+	}
+	return count > maxAtOnce
+}
+
+// offer selects the waiting events that a turn gets.
+type offer struct {
+	waiting []*event
+	// The turn gets waiting[:inOrder], and the start, suspensions and resumptions behind them. With overtakes, it also
+	// gets the results behind them.
+	inOrder   int
+	overtakes bool
+}
+
+func offerOf(x *historyIndex, history, waiting []*event) offer {
+	o := offer{waiting: waiting, inOrder: len(waiting)}
+	if !isBacklog(waiting) {
+		return o
+	}
+	oldest := slices.IndexFunc(waiting, isStarting)
+	if x.Started == nil {
+		o.inOrder = oldest
+		return o
+	}
+	d := demandOf(x, history)
+	switch needed := d.firstNeeded(waiting[oldest:]); {
+	case needed < 0:
+		o.inOrder = oldest
+		o.overtakes = true
+	case d.mayWaitUnseen:
+		o.inOrder = oldest + d.given + 1
+	default:
+		// The batches double while the workflow consumes them, so a loop over 1,000 events takes ten turns.
+		o.inOrder = oldest + max(needed, d.consumed) + 1
+	}
+	o.inOrder = min(o.inOrder, len(waiting))
+	return o
+}
+
+// skips reports whether the waiting event with an index stays in the inbox.
+func (o offer) skips(i int) bool {
+	e := o.waiting[i]
+	return i >= o.inOrder && (e.GetEventRaised() != nil || isResult(e) && !o.overtakes)
+}
+
+// events returns what the turn gets.
+func (o offer) events() []*event {
+	events := slices.Clip(o.waiting[:o.inOrder])
+	for i := o.inOrder; i < len(o.waiting); i++ {
+		if !o.skips(i) {
+			events = append(events, o.waiting[i])
+		}
+	}
+	return events
+}
+
+// take returns a change that uses the events of the offer.
+func (o offer) take() change {
+	c := change{taken: len(o.waiting)}
+	for c.taken > o.inOrder && o.skips(c.taken-1) {
+		c.taken--
+	}
+	if c.taken > o.inOrder {
+		c.skips = o.skips
+	}
+	return c
+}
+
+// widened returns an offer with at least twice as many events of the backlog.
+func (o offer) widened() offer {
+	o.inOrder = min(2*o.inOrder+lookahead, len(o.waiting))
+	return o
+}
+
+// ranDry reports whether a result has overtaken events of the backlog, and the workflow has then taken all buffered
+// events of their name. A poll would have gone on to them, so the turn must be repeated with more.
+func (t *turn) ranDry() bool {
+	if !t.offer.overtakes || len(t.continued) > 0 {
+		return false
+	}
+	events := slices.Concat(t.request.GetPastEvents(), t.request.GetNewEvents())
+	return slices.ContainsFunc(t.receipts, func(r workflowhistory.Receipt) bool {
+		return !hasNameOf(events[r.At+1:], events[r.At]) && hasNameOf(t.offer.waiting[t.offer.inOrder:], events[r.At])
+	})
+}
+
+// demand says which events of a backlog may move a workflow on.
+type demand struct {
+	steps *workflowhistory.Steps
+	// buffered counts the events in the history that have had no effect, by their names in upper case.
+	buffered map[string]int
+	// given counts the starting events in the history, and consumed those of them that are not buffered.
+	given, consumed int
+	recordsWaits    bool
+	// mayWaitUnseen says that the workflow may have read and ignored its buffered events, and may wait for more. In
+	// JavaScript, such a loop with a deadline looks like a sleep. Only an activity is worth waiting for, because it ends soon.
+	mayWaitUnseen bool
+}
+
+func demandOf(x *historyIndex, history []*event) demand {
+	found := demand{steps: &x.steps, buffered: make(map[string]int), recordsWaits: slices.ContainsFunc(history, workflowhistory.Endless)}
+	for _, e := range history {
+		if isStarting(e) {
+			found.given++
+		}
+	}
+	found.consumed = found.given
+	for _, queue := range workflowhistory.BufferOf(history, isStarting).Queues() {
+		found.buffered[backlogName(history[queue[0]])] = len(queue)
+		found.consumed -= len(queue)
+	}
+	runsActivity := slices.ContainsFunc(x.steps.Open(), func(at int) bool { return history[at].GetTaskScheduled() != nil })
+	found.mayWaitUnseen = !found.recordsWaits && !runsActivity
+	return found
+}
+
+// needs reports whether the worker must get an event, and so all raised events before it.
+func (d demand) needs(e *event) bool {
+	if e.GetEventRaised() == nil {
+		kind, _, isResult := dedup.Of(e)
+		mayBeDeadline := isResult && kind != dedup.KindTask
+		return mayBeDeadline && !d.recordsWaits
+	}
+	_, awaited := d.steps.TimeoutOf(e, nil)
+	return awaited || d.mayWaitUnseen || d.buffered[backlogName(e)] < lookahead
+}
+
+// firstNeeded returns the index of the first event that the worker must get, or -1.
+func (d demand) firstNeeded(events []*event) int {
+	for i, e := range events {
+		if e.GetEventRaised() != nil && !isStarting(e) {
+			// An ordinary event cannot wait for a successor.
+			return i
+		}
+		name := e.GetEventRaised().GetName()
+		repeatsName := i > 0 && name != "" && name == events[i-1].GetEventRaised().GetName()
+		if !repeatsName && d.needs(e) {
+			return i
+		}
+	}
+	return -1
+}
+
+// HeldBack reports whether an inbox is a backlog of raise-or-start whose workflow is not ready for any of its events.
+func HeldBack(history, inbox []*protos.HistoryEvent) bool {
+	return isBacklog(inbox) && len(offerOf(newHistoryIndex(history), history, inbox).events()) == 0
+}
