@@ -1,5 +1,7 @@
 package mutations
 
+var withEntities = []string{"-features=^events that start their instance$"}
+
 // deliveryBugs are in the events that start their instance, and in the limits of subscriptions.
 var deliveryBugs = []bug{
 	{
@@ -17,6 +19,14 @@ var deliveryBugs = []bug{
 	{
 		name: "an event that only changes an input counts as unconsumed", file: "internal/workflow/replay/unconsumed.go",
 		old: "if changed == original {", new: "if changed == original || BUG && changed.steps == original.steps {",
+	},
+	{
+		name: "an event that a workflow has ignored is passed on", file: "internal/workflow/replay/unconsumed.go", flags: withEntities,
+		old: "case allNew && recordsWaits:", new: "case allNew && recordsWaits && !BUG:",
+	},
+	{
+		name: "a result discards the backlog that it overtakes", file: "runtime/workflow/engine/offer.go", flags: withEntities,
+		old: "if c.taken > o.inOrder {", new: "if c.taken > o.inOrder && !BUG {",
 	},
 	{
 		name: "a successor forgets the delivery keys", file: "runtime/workflow/engine/orstart.go",

@@ -30,6 +30,8 @@ const (
 	entitySuffix = "-entity"
 	// collectTime is how long an entity collects events, and how long its activity takes.
 	collectTime = time.Second
+	// entityBacklog is a number of concurrent events of which the sidecar holds some back.
+	entityBacklog = 30
 )
 
 func isEntity(id string) bool { return strings.HasSuffix(id, entitySuffix) }
@@ -63,8 +65,9 @@ func (w *world) checkReplay(turn *protos.WorkflowResponse) {
 }
 
 // collect passes its first event, and those that follow it closely, to an activity. Only the input of that shows which
-// events it has consumed. Those that arrive during the activity enter the history too, but belong to the next instance.
-func (k worker) collect(ctx *sdk.WorkflowContext) error {
+// events it has consumed. Those that arrive during the activity enter the history too, but belong to the next instance,
+// unless it ignores them. Then only its next wait shows that it has read them.
+func (k worker) collect(ctx *sdk.WorkflowContext, ignores bool) error {
 	var event string
 	if err := ctx.WaitForSingleEvent(signal, -1).Await(&event); err != nil {
 		return err // The Go SDK reports a mismatch with the history here.
@@ -76,7 +79,29 @@ func (k worker) collect(ctx *sdk.WorkflowContext) error {
 	}
 	input := activityInput{Instance: strings.Join(batch, " "), Step: step{Op: opActivity, Time: collectTime}}
 	_ = ctx.CallActivity("work", sdk.WithActivityInput(input)).Await(nil)
+	if ignores {
+		for ctx.WaitForSingleEvent(signal, 0).Await(nil) == nil {
+			continue
+		}
+		ctx.WaitForSingleEvent(signal, -1)
+	}
 	return nil
+}
+
+// ignoredSince returns the events that an entity has read and ignored in a commit.
+func (in *instance) ignoredSince(before *instance) (ignored []string) {
+	var p program
+	_ = json.Unmarshal([]byte(in.start.GetInput().GetValue()), &p)
+	endsActivity := func(e *protos.HistoryEvent) bool { return e.GetTaskCompleted() != nil || e.GetTaskFailed() != nil }
+	if !p.Ignores || !slices.ContainsFunc(in.addedTo(before), endsActivity) {
+		return nil
+	}
+	for _, e := range in.history[:slices.IndexFunc(in.history, endsActivity)] {
+		if raised := e.GetEventRaised(); raised != nil {
+			ignored = append(ignored, strings.Trim(raised.GetInput().GetValue(), `"`))
+		}
+	}
+	return ignored[len(consumedIn(in.history)):]
 }
 
 // consumedIn returns the events that an entity has passed to its activity in some events of its history.
@@ -96,14 +121,21 @@ func (s *story) entity() {
 		s.world.awaitFault()
 	}
 	p := s.adopt(program{Fails: s.chance(40)})
+	p.Ignores = !p.Fails && s.chance(50) && !s.world.settings.has(unrecordedWaits) && !s.world.settings.has(dotnetWorker)
 	s.changeTree(func(t *tree) { t.delivered = true })
 	var clients sync.WaitGroup
 	defer clients.Wait()
-	for n := range s.repetitions(5) {
+	backlog := 0
+	if !s.inBurst && s.chance(20) {
+		backlog = entityBacklog
+	}
+	for n := range backlog + s.repetitions(5) {
 		other := *s
 		other.dice = s.split()
 		clients.Go(func() { other.sendToEntity(fmt.Sprint("e", n), p) })
-		time.Sleep(s.between(0, 2*collectTime+4*s.world.settings.turnTime))
+		if n >= backlog {
+			time.Sleep(s.between(0, 2*collectTime+4*s.world.settings.turnTime))
+		}
 	}
 }
 

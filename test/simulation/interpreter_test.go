@@ -30,7 +30,7 @@ func (k worker) interpret(ctx *sdk.WorkflowContext) (any, error) {
 	}
 	ctx.SetCustomStatus("begun")
 	if isEntity(string(ctx.ID)) {
-		if err := k.collect(ctx); err != nil {
+		if err := k.collect(ctx, p.Ignores); err != nil {
 			return nil, err
 		}
 	}

@@ -243,7 +243,7 @@ func (l *ledger) apply(c commit) (in *instance, before instance, summary string)
 	in.countTurn(&before, c.at)
 	in.followIncarnation(&before, c.at)
 	if isEntity(in.id) {
-		in.consumed = slices.Concat(in.consumed, consumedIn(in.addedTo(&before)))
+		in.consumed = slices.Concat(in.consumed, consumedIn(in.addedTo(&before)), in.ignoredSince(&before))
 	}
 	if !in.exists() {
 		return in, before, "deleted"

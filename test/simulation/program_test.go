@@ -16,6 +16,8 @@ type program struct {
 	Results []string `json:"results,omitempty"`
 	// Fails makes the workflow fail at its end, with its output in the message.
 	Fails bool `json:"fails,omitempty"`
+	// Ignores makes an entity read and ignore the events that arrive during its activity.
+	Ignores bool `json:"ignores,omitempty"`
 }
 
 type operation string
