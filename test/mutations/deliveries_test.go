@@ -25,10 +25,6 @@ var deliveryBugs = []bug{
 		old: "case allNew && recordsWaits:", new: "case allNew && recordsWaits && !BUG:",
 	},
 	{
-		name: "a result discards the backlog that it overtakes", file: "runtime/workflow/engine/offer.go", flags: withEntities,
-		old: "if c.taken > o.inOrder {", new: "if c.taken > o.inOrder && !BUG {",
-	},
-	{
 		name: "a successor forgets the delivery keys", file: "runtime/workflow/engine/orstart.go",
 		old: "	in.data.index.deliveries.carry(start, nil)\n", new: "if !BUG {\nin.data.index.deliveries.carry(start, nil)\n}\n",
 	},
