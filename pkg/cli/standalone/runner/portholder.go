@@ -28,6 +28,8 @@ const (
 	// holderInterval is the pause between two requests to a portHolder, and holderTimeout limits each.
 	holderInterval = 500 * time.Millisecond
 	holderTimeout  = 2 * time.Second
+	// firstHolderTimeout limits the request before the app starts. A development server may compile a page for it.
+	firstHolderTimeout = 20 * time.Second
 )
 
 // portHolder is another program that listened on the app's port before the app started. An unrelated server would
@@ -67,7 +69,7 @@ func (r *run) guardPort(ctx context.Context) error {
 	}
 	r.warn(fmt.Sprintf("%s already listens on port %d, the port of the app: stop it, or choose another port with %s. "+
 		"It gets no calls, events or jobs unless the app responds through it. %s=false turns this check off", by, r.AppPort, r.option("app-port"), portCheckVariable))
-	r.holder.Store(&portHolder{withoutApp: r.askPort(ctx)})
+	r.holder.Store(&portHolder{withoutApp: r.askPort(ctx, firstHolderTimeout)})
 	return nil
 }
 
@@ -83,7 +85,7 @@ func (r *run) checkHolder(ctx context.Context) {
 	if time.Since(holder.lastAsked) < holderInterval {
 		return
 	}
-	response := r.askPort(ctx)
+	response := r.askPort(ctx, holderTimeout)
 	holder.lastAsked = time.Now()
 	differs := response != portResponse{} && response != holder.withoutApp
 	if differs || r.appOwnsPort() {
@@ -119,8 +121,8 @@ func (o *RunOptions) listeningAddress() string {
 
 // askPort asks the server on the app's port for its subscriptions, which has no effect. It sends no app token, because
 // the server may not be the app.
-func (o *RunOptions) askPort(ctx context.Context) portResponse {
-	ctx, cancel := context.WithTimeout(ctx, holderTimeout)
+func (o *RunOptions) askPort(ctx context.Context, timeout time.Duration) portResponse {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	address := o.listeningAddress()
 	if address == "" {
@@ -132,7 +134,7 @@ func (o *RunOptions) askPort(ctx context.Context) portResponse {
 	}
 	transport := &http.Transport{
 		TLSClientConfig:     &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // the sidecar does not verify its app either
-		TLSHandshakeTimeout: holderTimeout,
+		TLSHandshakeTimeout: timeout,
 		DisableKeepAlives:   true,
 		Protocols:           new(http.Protocols),
 	}

@@ -33,7 +33,10 @@ func TestThePortOfAnotherProgram(t *testing.T) {
 	t.Parallel()
 	var requests atomic.Int32
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if requests.Add(1) == 2 { // an outage does not make it the app
+		switch requests.Add(1) { // neither a slow start nor an outage makes it the app
+		case 1:
+			time.Sleep(holderTimeout + holderInterval)
+		case 2:
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	}))
@@ -150,7 +153,7 @@ func TestThePortIsAskedInTheAppsProtocol(t *testing.T) {
 			}
 			o := RunOptions{AppProtocol: protocol, AppPort: freeport.Port(server.Listener)}
 			require.Eventually(t, func() bool {
-				response := o.askPort(t.Context())
+				response := o.askPort(t.Context(), patience)
 				return response.status == wantStatus && response.grpcStatus == wantGRPC
 			}, patience, 5*time.Millisecond)
 		})
