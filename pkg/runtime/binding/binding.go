@@ -318,7 +318,7 @@ func (b *Block) Invoke(ctx context.Context, name string, req contrib.InvokeReque
 			attempt.Metadata = make(map[string]string)
 		}
 		resp, err := c.output.Invoke(ctx, &attempt)
-		if errclass.SaysMissing(err) || isMissingFile(err) {
+		if errclass.SaysMissing(err) || isWrongFileName(err) {
 			err = errclass.Rejected.Mark(err)
 		}
 		return resp, err

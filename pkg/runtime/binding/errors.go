@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strings"
+	"syscall"
 
 	"google.golang.org/grpc/codes"
 
@@ -33,7 +35,10 @@ func errUnknownOperation(name, operation string, supported []string) error {
 	return fmt.Errorf("binding %s does not support operation %s. supported operations:%s", name, operation, strings.Join(supported, " "))
 }
 
-// isMissingFile tells a missing file from the missing socket of a server that is down.
-func isMissingFile(err error) bool {
-	return errors.Is(err, fs.ErrNotExist) && errors.As(err, new(*fs.PathError))
+// isWrongFileName reports whether a file is missing, or cannot have its name. The missing socket of a server that is down
+// does not count.
+func isWrongFileName(err error) bool {
+	causes := []error{fs.ErrNotExist, syscall.EISDIR, syscall.ENOTDIR, syscall.ENAMETOOLONG, syscall.EINVAL}
+	failed, ok := errors.AsType[*fs.PathError](err)
+	return ok && slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(failed, cause) })
 }

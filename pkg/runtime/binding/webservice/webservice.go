@@ -20,6 +20,7 @@ import (
 	library "github.com/dapr/components-contrib/bindings/http"
 	"github.com/dapr/kit/logger"
 	kitmetadata "github.com/dapr/kit/metadata"
+	"golang.org/x/net/http/httpguts"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -90,7 +91,11 @@ func (d *driver) Invoke(ctx context.Context, req *bindings.InvokeRequest) (*bind
 	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return nil, fmt.Errorf("the response has more than %d bytes: raise maxResponseBodySize", large.Limit)
 	}
-	if failed, ok := errors.AsType[*url.Error](err); ok && d.changedURL {
+	failed, ofURL := errors.AsType[*url.Error](err)
+	if ofURL && failed.Op == "parse" { // the component's URL is valid, so the call's path is not
+		failed.Err = errclass.Mistake.Mark(failed.Err)
+	}
+	if ofURL && d.changedURL {
 		// The sidecar hides a URL from a secret only where an error quotes all of it.
 		return nil, fmt.Errorf("%s: %w", failed.Op, failed.Err)
 	}
@@ -131,8 +136,20 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 	}
 	resp, err := t.next.RoundTrip(req)
+	if err != nil && !isValid(req.Header) {
+		return nil, errclass.Mistake.Mark(err)
+	}
 	if err == nil && t.maxResponse > 0 {
 		resp.Body = http.MaxBytesReader(nil, resp.Body, t.maxResponse)
 	}
 	return resp, err
+}
+
+func isValid(header http.Header) bool {
+	for name, values := range header {
+		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(strings.Join(values, "")) {
+			return false
+		}
+	}
+	return true
 }
