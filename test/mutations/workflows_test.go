@@ -144,8 +144,8 @@ var workflowBugs = []bug{
 	},
 	{
 		name: "a recovered child does not report", file: "runtime/workflow/engine/outbox.go",
-		old: "	if d.index.Ended != nil {\n		o.sendEnd()",
-		new: "	if !BUG && d.index.Ended != nil {\n		o.sendEnd()",
+		old: "	if d.index.Ended != nil {\n		o.sendEnd(true)",
+		new: "	if !BUG && d.index.Ended != nil {\n		o.sendEnd(true)",
 	},
 	{
 		name: "a failed message is dropped", file: "runtime/workflow/engine/outbox.go",
@@ -165,6 +165,11 @@ var workflowBugs = []bug{
 	{
 		name: "a continue-as-new forgets the children of earlier executions", file: "runtime/workflow/engine/descendants.go",
 		old: "children = append(children, earlierChildren(id, t.started)...)", new: "if !BUG {\nchildren = append(children, earlierChildren(id, t.started)...)\n}",
+	},
+	{
+		name: "a termination carries no unconfirmed start", file: "runtime/workflow/engine/unconfirmedstarts.go",
+		old: "	if start == nil {", new: "	if BUG || start == nil {",
+		flags: []string{"-features=^termination$", "-faults=^$", "-histories=30"},
 	},
 	{
 		name: "a termination does not recurse", file: "runtime/workflow/engine/outbox.go",

@@ -189,7 +189,7 @@ func (s *story) terminate() {
 		}
 		all := s.instances()
 		missed := slices.DeleteFunc(slices.Clone(all), func(in *instance) bool {
-			if isBelowPurged(in, all) || w.mayRestartAfter(in, root.ended) || w.wasOvertaken(in) {
+			if w.isBelowPurged(in, all, root.ended) || w.mayRestartAfter(in, root.ended) {
 				return true
 			}
 			if in.end == nil {
@@ -220,24 +220,25 @@ func (s *story) terminateAfterContinue() {
 	s.terminate()
 }
 
+// terminateWhileStarting terminates an instance while the starts of its children are on their way.
+func (s *story) terminateWhileStarting() {
+	if s.chance(60) {
+		s.world.awaitFault()
+	}
+	all := step{Op: opAll}
+	for n := range 4 {
+		outlast := step{Op: opSleep, Time: 2 * terminationTime}
+		all.Steps = append(all.Steps, step{Op: opChild, Number: n + 1, App: pick(s.dice, s.app.neighbours()...).id, Steps: []step{outlast}})
+	}
+	if !s.launchAt(s.adopt(program{Steps: []step{all}}), time.Time{}).refused() {
+		s.terminate()
+	}
+}
+
 // mayRestartAfter reports whether a start that a fault has held explains why an instance has started after some time.
 // A termination cannot reach an instance that starts later.
 func (w *world) mayRestartAfter(in *instance, t time.Time) bool {
 	return in.started.After(t) && w.mayRestartLate(in)
-}
-
-// wasOvertaken reports whether a fault may have held the start of an instance, or of an ancestor, from before the
-// termination of its parent until the end of that fault.
-func (w *world) wasOvertaken(in *instance) bool {
-	for parent := w.ledger.get(in.parent()); parent != nil; in, parent = parent, w.ledger.get(parent.parent()) {
-		heldThroughout := func(o outage) bool {
-			return o.holdsMessages && o.began.Before(parent.ended) && o.ended.After(parent.ended) && !in.started.Before(o.ended)
-		}
-		if parent.status() == "TERMINATED" && in.status() != "TERMINATED" && w.anyOutage(heldThroughout) {
-			return true
-		}
-	}
-	return false
 }
 
 func (w *world) appsOf(instances []*instance) (apps []*app) {
@@ -249,12 +250,31 @@ func (w *world) appsOf(instances []*instance) (apps []*app) {
 	return apps
 }
 
-// isBelowPurged reports whether an instance has a purged ancestor that had ended by itself. A termination
-// follows the histories, so it does not pass through that.
-func isBelowPurged(in *instance, all []*instance) bool {
+// isBelowPurged reports whether an ancestor of an instance has ended by itself, and was purged before a termination
+// from some time had to reach it. A termination follows the histories, so it does not pass through that ancestor.
+func (w *world) isBelowPurged(in *instance, all []*instance, terminated time.Time) bool {
 	return slices.ContainsFunc(all, func(other *instance) bool {
-		return strings.HasPrefix(in.id, other.id+"_") && !other.deleted.IsZero() && other.status() != "TERMINATED"
+		mayHaveEndedByItself := other.status() != "TERMINATED" || w.timesRecordedAgain(other) > 0
+		if !strings.HasPrefix(in.id, other.id+"_") || len(other.purges) == 0 || !mayHaveEndedByItself {
+			return false
+		}
+		obstacles := slices.Concat(w.faultSpans(), w.crowdedSpans(w.app(other.app).namespace))
+		return span{terminated, other.purges[0]}.longestOutside(obstacles) < terminationTime
 	})
+}
+
+// timesRecordedAgain counts how often a purged child has returned as terminated, without a turn. A fault causes that if
+// it makes the parent repeat a termination with an unconfirmed start.
+func (w *world) timesRecordedAgain(in *instance) (times int) {
+	if in.id == in.root() || !w.treeOf(in.id).terminated {
+		return 0
+	}
+	for _, c := range in.incarnations[1:] {
+		if c.ran.IsZero() && !w.isFaultless(c.created) {
+			times++
+		}
+	}
+	return min(times, len(in.purges))
 }
 
 // purge is refused unless the instance has ended.

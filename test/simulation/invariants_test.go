@@ -186,9 +186,10 @@ func (w *world) outstanding(withHours bool) (all []violation) {
 }
 
 // missingChild returns the ID of a child that an instance has called for and that has not started, or "". No result
-// shows that if the instance does not await it.
+// shows that if the instance does not await it. A terminated instance leaves a record of each child too, or a late start
+// would run it. A restore can lose that record.
 func (w *world) missingChild(in *instance) string {
-	if w.treeOf(in.id).terminated {
+	if w.treeOf(in.id).terminated && w.ledger.hasLostCommits(in.id) {
 		return ""
 	}
 	for _, e := range in.history {
@@ -210,8 +211,9 @@ func (w *world) checkResults() {
 			w.anyOutage(func(o outage) bool { return o.repeats && o.backup.Before(root.deleted) })
 		// A commit that a restore has lost may still start its child, or terminate one.
 		lostCommitsAct := w.restoredLive.Load() && w.ledger.hasLostCommits(in.id)
-		mayRepeat := isEntity(in.id) || isReused(in.id) || redelivered || w.mayRestartLate(in) || lostCommitsAct && in.id != in.root() && in.starts == 2
-		if in.starts > 1 && !mayRepeat {
+		starts := in.starts - w.timesRecordedAgain(in)
+		mayRepeat := isEntity(in.id) || isReused(in.id) || redelivered || w.mayRestartLate(in) || lostCommitsAct && in.id != in.root() && starts == 2
+		if starts > 1 && !mayRepeat {
 			w.violate(startedTwice, "%s", in)
 		}
 		if in.end == nil || t.terminated && in.status() == "TERMINATED" {

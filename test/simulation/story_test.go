@@ -55,6 +55,9 @@ func (w *world) drawWorkload(d *dice) {
 	if has(raisedEvents) {
 		begin((*story).earlyEvent, main, d.between(0, busyTime/2), false)
 	}
+	if has(termination) {
+		begin((*story).terminateWhileStarting, main, d.between(0, busyTime/2), false)
+	}
 	if has(limitedTopics) {
 		begin((*story).flood, main, d.between(0, busyTime/2), false)
 	}

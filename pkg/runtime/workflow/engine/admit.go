@@ -49,7 +49,7 @@ func (e *Engine) serveAddEvent(ctx context.Context, id string, expected expectat
 		r.source = fromBegunWork
 		r.do = func(in *instance) error { return in.admitResult(r, expected.execution, added) }
 	case added.GetExecutionTerminated() != nil:
-		r.do = terminationOf(r, expected, added)
+		r.do = terminationOf(r, expected, e.takeStart(ctx, id, expected, added), added)
 	case isSignal && !isStarting(added):
 		r.do = func(in *instance) error { return in.admitSignal(r, expected, added) }
 	default:
@@ -176,24 +176,10 @@ func (in *instance) errStalled() error {
 // serveCreate serves methodCreate and methodCreateUnique. It returns the status of the instance once that is
 // committed. With unique, it refuses to replace an instance that has ended.
 func (e *Engine) serveCreate(ctx context.Context, id string, expected expectation, req *protos.CreateWorkflowInstanceRequest, unique bool) (proto.Message, error) {
-	if err := e.authorizeStart(expected.caller, req); err != nil {
+	if err := e.prepareStart(ctx, id, expected.caller, req); err != nil {
 		return nil, err
 	}
 	start := req.GetStartEvent()
-	started := start.GetExecutionStarted()
-	if started.GetName() == "" {
-		return nil, refuse(codes.InvalidArgument, "the workflow instance %s has no workflow's name", id)
-	}
-	if at := started.GetScheduledStartTimestamp(); at != nil && at.CheckValid() != nil {
-		return nil, refuse(codes.InvalidArgument, "the start time of the workflow instance %s is not between the years 1 and 9999", id)
-	}
-	if start.GetTimestamp() == nil {
-		start.Timestamp = timestamppb.New(e.opts.Clock.Now())
-	}
-	if started.GetWorkflowInstance().GetInstanceId() != id || executionOf(start) == "" {
-		started.WorkflowInstance = newExecution(id)
-	}
-	e.assignKey(ctx, start)
 	r := &request{caller: expected.caller, source: expected.source(), size: proto.Size(req)}
 	// An older sidecar does not mark the start of a child.
 	nested := expected.nested || parentOf(start) != nil
@@ -207,6 +193,29 @@ func (e *Engine) serveCreate(ctx context.Context, id string, expected expectatio
 		r.status = protos.OrchestrationStatus_ORCHESTRATION_STATUS_SUSPENDED
 	}
 	return &protos.WorkflowState{WorkflowStatus: r.status}, nil
+}
+
+// prepareStart checks the request of a start, and completes its event.
+func (e *Engine) prepareStart(ctx context.Context, id, caller string, req *protos.CreateWorkflowInstanceRequest) error {
+	if err := e.authorizeStart(caller, req); err != nil {
+		return err
+	}
+	start := req.GetStartEvent()
+	started := start.GetExecutionStarted()
+	if started.GetName() == "" {
+		return refuse(codes.InvalidArgument, "the workflow instance %s has no workflow's name", id)
+	}
+	if at := started.GetScheduledStartTimestamp(); at != nil && at.CheckValid() != nil {
+		return refuse(codes.InvalidArgument, "the start time of the workflow instance %s is not between the years 1 and 9999", id)
+	}
+	if start.GetTimestamp() == nil {
+		start.Timestamp = timestamppb.New(e.opts.Clock.Now())
+	}
+	if started.GetWorkflowInstance().GetInstanceId() != id || executionOf(start) == "" {
+		started.WorkflowInstance = newExecution(id)
+	}
+	e.assignKey(ctx, start)
+	return nil
 }
 
 func (e *Engine) assignKey(ctx context.Context, start *event) {

@@ -11,12 +11,44 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/propagation"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
-// startChild creates the child of an event. If that is refused, the parent gets a failure as its result.
-func (e *Engine) startChild(ctx context.Context, id string, parent, step *event, propagated *protos.PropagatedHistory) error {
+// childStart returns the request that creates a child. Any goroutine may call it.
+type childStart func() (*protos.CreateWorkflowInstanceRequest, error)
+
+// startOfChild returns the start of the child of a step, with which history ends.
+func (o *outbox) startOfChild(step *event, history []*event) childStart {
+	// The message's goroutine must not read o.data.
+	parent := o.data.start
+	received := o.data.rec.Propagated
+	if !propagation.Wanted(step) {
+		history, received = nil, nil // The message would keep them in memory after an eviction.
+	}
+	return func() (*protos.CreateWorkflowInstanceRequest, error) {
+		propagated, err := o.historyToPropagate(step, history, received)
+		if err != nil {
+			return nil, err
+		}
+		return &protos.CreateWorkflowInstanceRequest{StartEvent: o.engine.childStartEvent(o.id, parent, step), PropagatedHistory: propagated}, nil
+	}
+}
+
+// startingChildren returns the messages that may still create a child.
+func (o *outbox) startingChildren() map[address]*message {
+	starting := make(map[address]*message)
+	for _, m := range o.messages {
+		if m.start != nil {
+			starting[m.child] = m
+		}
+	}
+	return starting
+}
+
+// childStartEvent returns the start event for the child of a step. id and parent are the id and the start event of its parent.
+func (e *Engine) childStartEvent(id string, parent, step *event) *event {
 	child := step.GetChildWorkflowInstanceCreated()
 	router := step.GetRouter()
 	// The start has the time of the step, because sameCreation compares it.
@@ -30,7 +62,17 @@ func (e *Engine) startChild(ctx context.Context, id string, parent, step *event,
 	})
 	start.Router = router
 	workflowkey.Set(start, workflowkey.Of(parent))
-	err := e.startAt(ctx, child.GetInstanceId(), &protos.CreateWorkflowInstanceRequest{StartEvent: start, PropagatedHistory: propagated})
+	return start
+}
+
+// startChild creates the child of a step. If that is refused, the parent gets a failure as its result.
+func (e *Engine) startChild(ctx context.Context, id string, parent, step *event, start childStart) error {
+	req, err := start()
+	if err != nil {
+		return err
+	}
+	child := step.GetChildWorkflowInstanceCreated()
+	err = e.startAt(ctx, child.GetInstanceId(), req)
 	if !permanent.FromInstance(err) {
 		return err
 	}
@@ -47,11 +89,19 @@ func (e *Engine) startChild(ctx context.Context, id string, parent, step *event,
 
 // startAt creates an instance in the app that the router of its start event names.
 func (e *Engine) startAt(ctx context.Context, id string, req *protos.CreateWorkflowInstanceRequest) error {
-	router := req.GetStartEvent().GetRouter()
-	if namespace := router.GetTargetAppNamespace(); namespace != "" && namespace != e.opts.Namespace {
+	start := req.GetStartEvent()
+	if err := e.checkNamespace(start); err != nil {
+		return err
+	}
+	return e.call(ctx, address{appID: start.GetRouter().GetTargetAppID(), id: id, expectation: expectation{nested: true}}, methodCreate, req, nil)
+}
+
+// checkNamespace refuses a start event whose router names another namespace.
+func (e *Engine) checkNamespace(start *event) error {
+	if namespace := start.GetRouter().GetTargetAppNamespace(); namespace != "" && namespace != e.opts.Namespace {
 		return refuse(codes.PermissionDenied, "the child is in the namespace %q, and workflows can call only their own, %q", namespace, e.opts.Namespace)
 	}
-	return e.call(ctx, address{appID: router.GetTargetAppID(), id: id, expectation: expectation{nested: true}}, methodCreate, req, nil)
+	return nil
 }
 
 // childOf returns the address of the child that an event has created. The address names the parent, so that a call

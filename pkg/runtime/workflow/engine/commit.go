@@ -186,7 +186,7 @@ func (c *committer) dispatch(from int) {
 		}
 		if end := e.GetExecutionCompleted(); end != nil {
 			observer.Ended(d.start, end.GetWorkflowStatus(), end.GetFailureDetails(), e.GetTimestamp().AsTime())
-			c.outbox.sendEnd()
+			c.outbox.sendEnd(false)
 		}
 	}
 	c.outbox.sendLifecycle()

@@ -95,15 +95,15 @@ func childrenOf(id string, d *mutableState) []address {
 	return append(children, earlierChildren(id, d.start)...)
 }
 
-// terminateChildren sends a termination to each child.
-func (o *outbox) terminateChildren(termination *protos.ExecutionTerminatedEvent) {
-	creations := make(map[address]*message)
-	for key, m := range o.messages {
-		if key.kind == workCreateChild {
-			creations[m.child] = m
-		}
-	}
+// terminateChildren sends a termination to each child, with the unconfirmed start that the child has in starts, if any.
+func (o *outbox) terminateChildren(termination *protos.ExecutionTerminatedEvent, starts map[address]childStart) {
+	creations := o.startingChildren()
 	for _, child := range childrenOf(o.id, o.data) {
+		key := workKey{execution: child.appID + " " + child.id, kind: workTerminateChild}
+		if o.messages[key] != nil {
+			continue
+		}
+		start := starts[child]
 		stop := eventAt(o.engine.uniqueTimestamp())
 		stop.Router = &protos.TaskRouter{SourceAppID: o.engine.opts.AppID}
 		if child.appID != "" {
@@ -111,18 +111,25 @@ func (o *outbox) terminateChildren(termination *protos.ExecutionTerminatedEvent)
 		}
 		stop.EventType = &protos.HistoryEvent_ExecutionTerminated{ExecutionTerminated: termination}
 		// The termination waits for a creation that is under way, which could otherwise arrive after it.
-		o.sendMessage(workKey{execution: child.appID + " " + child.id, kind: workTerminateChild}, creations[child], func(ctx context.Context) error {
-			err := o.engine.call(ctx, child, methodAddEvent, stop, nil)
+		o.sendMessage(key, creations[child], func(ctx context.Context) error {
+			sent, err := withStart(stop, start)
+			if err == nil {
+				err = o.engine.call(ctx, child, methodAddEvent, sent, nil)
+			}
 			if err == nil || status.Code(err) == codes.NotFound {
 				return nil
 			}
 			return fmt.Errorf("terminate the child workflow %s: %w", child.id, err)
 		})
+		if start != nil {
+			o.messages[key].child = child
+			o.messages[key].start = start
+		}
 	}
 }
 
-// terminationOf returns the function of a request that terminates an instance.
-func terminationOf(r *request, expected expectation, stop *event) func(*instance) error {
+// terminationOf returns the function of a request that terminates an instance. start is its unconfirmed start, or nil.
+func terminationOf(r *request, expected expectation, start, stop *event) func(*instance) error {
 	termination := stop.GetExecutionTerminated()
 	forwarded := false
 	return func(in *instance) error {
@@ -134,15 +141,21 @@ func terminationOf(r *request, expected expectation, stop *event) func(*instance
 			// The termination that waits may spare the children.
 			return errParked
 		}
+		if start != nil && in.awaitsStart(start) {
+			return in.startTerminated(r, start, stop)
+		}
 		if err := in.admitSignal(r, expected, stop); err != nil {
 			return err
 		}
-		sendsByItself := d.index.Terminated.GetRecurse()
-		if !termination.GetRecurse() || d.index.Ended == nil || sendsByItself || d.failedAsTampered() {
+		if !termination.GetRecurse() || d.index.Ended == nil || d.failedAsTampered() {
+			return nil
+		}
+		in.outbox.terminateChildren(termination, nil)
+		if d.index.Terminated.GetRecurse() && d.working() {
+			// The stored termination is still being sent, and the next owner would send it again.
 			return nil
 		}
 		forwarded = true
-		in.outbox.terminateChildren(termination)
 		return in.outbox.awaitTerminations()
 	}
 }

@@ -86,6 +86,8 @@ type environment struct {
 	redeliveries atomic.Int64
 	// beforeCall runs before each call of an instance.
 	beforeCall func(host.Call)
+	// intercept may replace each call of an instance. deliver passes it to the current sidecar.
+	intercept func(ctx context.Context, c host.Call, deliver func(context.Context) (*app.Response, error)) (*app.Response, error)
 	// respond may change the response of the worker, or delay it.
 	respond func(context.Context, *protos.WorkflowResponse) error
 
@@ -543,6 +545,9 @@ func (s *sidecar) Call(ctx context.Context, c host.Call) (*app.Response, error) 
 	c.Caller.AppID = "shop"
 	if s.env.beforeCall != nil {
 		s.env.beforeCall(c)
+	}
+	if s.env.intercept != nil && c.Request != nil {
+		return s.env.intercept(ctx, c, func(ctx context.Context) (*app.Response, error) { return s.env.engine().Turn(ctx, &c) })
 	}
 	if s.env.losesNextResponse.Swap(false) {
 		_, _ = s.Turn(ctx, new(c))

@@ -54,8 +54,9 @@ func reportKey(started *event) workKey { return workKey{executionOf(started), -1
 type message struct {
 	cancel context.CancelFunc
 	done   chan struct{}
-	// child is the instance that it creates, if any.
+	// child is the instance that it creates with start, if any.
 	child address
+	start childStart
 }
 
 // activityQueues is what Activities may implement in addition, as *activity.Runner does. Its methods follow the same rules.
@@ -333,7 +334,7 @@ func (o *outbox) sendUnfinished() {
 		}
 	}
 	if d.index.Ended != nil {
-		o.sendEnd()
+		o.sendEnd(true)
 	}
 	o.sendJoin()
 	o.sendLifecycle()
@@ -380,19 +381,11 @@ func (o *outbox) sendActivity(step *event, history []*event, recovered bool) {
 func (o *outbox) sendChild(step *event, history []*event) {
 	// The message's goroutine must not read o.data.
 	started := o.data.start
-	received := o.data.rec.Propagated
-	if !propagation.Wanted(step) {
-		history, received = nil, nil // The message would keep them in memory after an eviction.
-	}
+	start := o.startOfChild(step, history)
 	key := o.keyOf(step, workCreateChild)
-	o.sendMessage(key, nil, func(ctx context.Context) error {
-		propagated, err := o.historyToPropagate(step, history, received)
-		if err != nil {
-			return err
-		}
-		return o.engine.startChild(ctx, o.id, started, step, propagated)
-	})
+	o.sendMessage(key, nil, func(ctx context.Context) error { return o.engine.startChild(ctx, o.id, started, step, start) })
 	o.messages[key].child = childOf(o.id, step)
+	o.messages[key].start = start
 }
 
 func (o *outbox) sendEvent(step *event) {
@@ -421,8 +414,9 @@ func (o *outbox) historyToPropagate(step *event, history []*event, received *pro
 }
 
 // sendEnd tells the parent and the queues of an instance that it has ended, and drops its queued activities. After a termination, it
-// cancels all activities, and terminates the children if the caller has asked for that.
-func (o *outbox) sendEnd() {
+// cancels all activities, and terminates the children if the caller has asked for that. recovered says that the end was
+// read from the store.
+func (o *outbox) sendEnd(recovered bool) {
 	o.sendLeaves()
 	o.reportToParent()
 	termination := o.data.index.Terminated
@@ -435,12 +429,7 @@ func (o *outbox) sendEnd() {
 	if !termination.GetRecurse() {
 		return
 	}
-	o.terminateChildren(termination)
-	for key := range o.messages {
-		if key.kind == workCreateChild {
-			o.cancel(key)
-		}
-	}
+	o.terminateChildren(termination, o.cancelStarts(recovered))
 }
 
 // reportToParent sends the result of an instance that has ended to its parent, if it has one.

@@ -49,30 +49,43 @@ func (e *Engine) purge(ctx context.Context, to address, o PurgeOptions) (int, er
 
 // servePurge serves methodPurge. It returns how many instances it has deleted.
 func (e *Engine) servePurge(ctx context.Context, id string, expected expectation, o PurgeOptions) (int, error) {
-	children := 0
+	deleted := 0
+	found := false
 	from := expected.source()
-	if o.Recursive {
-		var history []*event
-		check := &request{isPurge: true, source: from, do: func(in *instance) error {
-			history = in.data.rec.History
-			return in.checkPurge(expected, o.Force)
-		}}
-		err := e.submit(ctx, id, check)
+	purged := make(map[workKey]bool)
+	for round := 0; ; round++ {
+		var children []unpurgedChild
+		mayRecurse := round < maxPurgeRounds
+		r := &request{isPurge: true, source: from}
+		r.do = func(in *instance) error {
+			if o.Recursive {
+				children = in.outbox.unpurgedChildren(purged)
+			}
+			found = found || in.data.exists()
+			childrenFirst := len(children) > 0 && mayRecurse
+			if !found || childrenFirst {
+				return in.checkPurge(expected, o.Force)
+			}
+			return in.admitPurge(r, expected, o.Force)
+		}
+		if err := e.submit(ctx, id, r); err != nil {
+			return deleted, err
+		}
+		if len(children) == 0 {
+			return deleted + 1, nil
+		}
+		if !mayRecurse {
+			e.opts.Log.Warn("a workflow instance was purged while it kept starting children, which may remain: purge them too",
+				"instance", id, "children", len(children), "first", childOf(id, children[0].step).id)
+			return deleted + 1, nil
+		}
+		n, err := e.purgeRound(ctx, id, children, purged, o)
+		deleted += n
 		if err != nil {
-			return 0, err
+			return deleted, err
 		}
 		from = fromBegunWork
-		children, err = e.purgeChildren(ctx, id, history, o)
-		if err != nil {
-			return children, err
-		}
 	}
-	r := &request{isPurge: true, source: from}
-	r.do = func(in *instance) error { return in.admitPurge(r, expected, o.Force) }
-	if err := e.submit(ctx, id, r); err != nil {
-		return children, err
-	}
-	return children + 1, nil
 }
 
 // admitPurge deletes the instance, if it may be deleted. A parent that still waits for it gets a notice.
