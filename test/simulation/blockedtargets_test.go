@@ -40,6 +40,6 @@ func (s *story) overtake() {
 		if len(attempts) > 0 {
 			w.noteDelay(delay{what: "the event " + s.id, span: span{last.responded, attempts[0].began}, apps: []*app{s.app}})
 		}
-		return unless(len(attempts) > 0 || !last.kept() || w.mayLoseRequests(s.app), "%s has had no attempt", s.id)
+		return unless(len(attempts) > 0 || !last.kept() || w.mayLoseRequests(s.app, span{last.sent, last.responded.Add(promptBound)}), "%s has had no attempt", s.id)
 	})
 }

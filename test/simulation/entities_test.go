@@ -143,6 +143,7 @@ func (s *story) sendToEntity(event string, input program) {
 	w, id := s.world, s.id+entitySuffix
 	var kept func() bool
 	refused := false
+	sent := time.Now()
 	if s.chance(50) {
 		p := s.publishAfter(0, s.app, entityTopic, map[string]any{"id": id, "input": event, "program": input}, nil)
 		kept = func() bool { return p.kept(theStore) }
@@ -160,15 +161,22 @@ func (s *story) sendToEntity(event string, input program) {
 			return unless(!kept(), "%s for %s, which has not started", event, id)
 		}
 		times := len(slices.DeleteFunc(slices.Clone(in.consumed), func(other string) bool { return other != event }))
-		// A purge ends deduplication, and a fault can repeat a delivery after it.
-		mayRepeat := len(in.purges) > 0 && w.anyOutage(func(o outage) bool { return o.repeats || o.holdsMessages })
 		switch {
-		case times > 1 && !mayRepeat:
+		case times > 1 && !w.mayRepeat(in, sent):
 			w.violate(consumedTwice, "%s has consumed %v", in, in.consumed)
 		case times > 0 && refused:
 			w.violate(refusedButDone, "%s has consumed %s", in, event)
 		}
 		return unless(times > 0 || !kept(), "%s for %s, which has consumed %v", event, in, in.consumed)
+	})
+}
+
+// mayRepeat reports whether a fault may have delivered an event from some time again after a purge of its instance, which
+// ends deduplication. The fault must have kept a copy from between the two.
+func (w *world) mayRepeat(in *instance, sent time.Time) bool {
+	copying := w.spansOf(func(o outage) bool { return o.repeats || o.holdsMessages })
+	return slices.ContainsFunc(in.purges, func(purged time.Time) bool {
+		return purged.After(sent) && slices.ContainsFunc(copying, span{sent, purged}.overlaps)
 	})
 }
 

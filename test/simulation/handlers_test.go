@@ -77,14 +77,14 @@ type handlerLog struct {
 	handled      map[string][]*attempt  // by task, in the order in which they began
 	turns        map[string][]*attempt  // by actor
 	distantJobs  map[string]bool        // those that are never due
-	lossyApps    map[*app]bool          // see noteNow
+	lossyApps    map[*app][]time.Time   // see noteNow
 	endpoints    []*pod                 // all that have started
 }
 
 func newHandlerLog() handlerLog {
 	return handlerLog{
 		destinations: map[string]destination{}, handled: map[string][]*attempt{}, turns: map[string][]*attempt{},
-		distantJobs: map[string]bool{}, lossyApps: map[*app]bool{},
+		distantJobs: map[string]bool{}, lossyApps: map[*app][]time.Time{},
 	}
 }
 
@@ -100,11 +100,19 @@ func (w *world) attemptsAt(id string) (all []attempt) {
 
 func hasSucceeded(a attempt) bool { return a.succeeded }
 
-// mayLoseRequests reports whether a sidecar of the app may have counted a failure that no handler has seen.
-func (w *world) mayLoseRequests(a *app) bool {
+// mayLoseRequests reports whether a sidecar of the app may have counted a failure that no handler has seen, during a span.
+func (w *world) mayLoseRequests(a *app, during span) bool {
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.lossyApps[a]
+	closings := slices.Clone(w.lossyApps[a])
+	w.mu.Unlock()
+	return slices.ContainsFunc(closings, func(at time.Time) bool {
+		closing := span{at, at}
+		// A paused sidecar uses the closed connections when it resumes.
+		return closing.overlaps(during) || w.anyOutage(func(o outage) bool {
+			lasted := span{o.began, o.ended}
+			return o.holdsMessages && lasted.overlaps(closing) && lasted.overlaps(during)
+		})
+	})
 }
 
 // countAttempt returns 1 for the first attempt at a task or an activity.

@@ -252,21 +252,21 @@ func (r *series) unmet() string {
 		return ""
 	}
 	isComplete := r.compareWithModel(attempts)
+	mustSucceed := r.retries == endless && r.ttl == 0
 	switch {
 	case r.withdrawn.mayHaveActed() || !r.kept(r.created, theScheduler):
 		return ""
 	case w.isFaultless(time.Now()):
 		return unless(isComplete, "%s has had only %d attempts", id, len(attempts))
-	case r.retries == endless && r.ttl == 0:
+	case mustSucceed:
 		attempts = slices.DeleteFunc(attempts, func(a attempt) bool { return !a.succeeded })
-	case w.mayLoseRequests(r.app):
-		return ""
 	}
 	// A fault may repeat a firing, which must not stand in for a later one.
 	for n := range r.firings {
 		planned := r.due().from.Add(time.Duration(n) * period)
 		attempts = slices.DeleteFunc(attempts, func(a attempt) bool { return a.began.Before(planned) })
-		if len(attempts) < r.firings-n {
+		mayBeUnseen := !mustSucceed && w.mayLoseRequests(r.app, span{from: planned})
+		if len(attempts) < r.firings-n && !mayBeUnseen {
 			return fmt.Sprintf("%s has had %d of its %d firings from %s on", id, len(attempts), r.firings-n, w.clock(planned))
 		}
 	}

@@ -67,7 +67,7 @@ func (s *story) checkFlood(all []attempt, events []*sentEvent) {
 	w := s.world
 	slices.SortFunc(all, func(a, b attempt) int { return a.began.Compare(b.began) })
 	// As for activities, a rate also holds while pods are killed and rolled out.
-	slotsLost := w.spansOf(freesSharedSlots)
+	slotsLost := w.slotLosses(freesSharedSlots)
 	startsLost := w.spansOf(func(o outage) bool { return o.holdsMessages || strings.HasPrefix(o.name, schedulerFaults) })
 	var busy []span
 	for i, a := range all {

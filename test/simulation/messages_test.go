@@ -189,7 +189,7 @@ func (e *sentEvent) hasEarned(letter *message, attempts []attempt) bool {
 	switch {
 	case !hasDeadLetters(e.kind):
 		return false
-	case slices.ContainsFunc(attempts, func(a attempt) bool { return !a.succeeded }) || w.mayLoseRequests(e.receiver):
+	case slices.ContainsFunc(attempts, func(a attempt) bool { return !a.succeeded }) || w.mayLoseRequests(e.receiver, span{e.sent, letter.at}):
 		return true
 	case e.kind != actorTopic:
 		return false

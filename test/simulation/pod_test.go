@@ -149,7 +149,7 @@ func (p *pod) noteNow(field *time.Time) {
 	defer w.mu.Unlock()
 	*field = time.Now()
 	if !dead && (p.closed.Equal(p.used) || paused && field == &p.closed) {
-		w.lossyApps[p.app] = true
+		w.lossyApps[p.app] = append(w.lossyApps[p.app], *field)
 	}
 }
 

@@ -94,7 +94,7 @@ func (w *world) saturated(a *app, kind runKind) []span {
 // early only if it is paused. Those of all replicas are also lost with a sidecar or its connection to the scheduler.
 func (w *world) checkLimits() {
 	for kind, l := range w.settings.limits {
-		excused := w.spansOf(func(o outage) bool { return o.holdsMessages || l.isGlobal && freesSharedSlots(o) })
+		excused := w.slotLosses(func(o outage) bool { return o.holdsMessages || l.isGlobal && freesSharedSlots(o) })
 		groups := map[string][]workerRun{}
 		for _, r := range w.findRuns(func(r *workerRun) bool { return l.covers(kind, r) }) {
 			scope := r.pod.name
@@ -111,6 +111,22 @@ func (w *world) checkLimits() {
 			}
 		}
 	}
+}
+
+// slotLossTime is how long after a fault a slot may still be lost. Until then, a connection that the fault has silenced
+// may time out, and a sidecar that the fault has stopped may drain.
+const slotLossTime = 15 * time.Second
+
+// slotLosses returns when the matching outages may free the slot of work that goes on. Unlike spansOf, it leaves out the
+// recovery, because recovered work takes slots as any other does.
+func (w *world) slotLosses(matches func(o outage) bool) (spans []span) {
+	w.anyOutage(func(o outage) bool {
+		if matches(o) {
+			spans = append(spans, span{o.began, o.ended}.extended(slotLossTime))
+		}
+		return false
+	})
+	return spans
 }
 
 func freesSharedSlots(o outage) bool {

@@ -99,7 +99,7 @@ func (w *world) throttled(a *app, instanceID string) (spans []span) {
 // a scheduler that restarts knows only the starts of the sidecars that still run.
 func (w *world) checkMeters() {
 	for _, m := range w.settings.meters {
-		violated, excused := limitExceeded, w.spansOf(freesSharedSlots)
+		violated, excused := limitExceeded, w.slotLosses(freesSharedSlots)
 		if m.period > 0 {
 			violated, excused = rateExceeded, w.spansOf(func(o outage) bool { return o.holdsMessages || strings.HasPrefix(o.name, "the scheduler") })
 		}
