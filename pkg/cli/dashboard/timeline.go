@@ -26,6 +26,8 @@ type step struct {
 	Member bool
 	// Queue describes the wait of an activity that has not started, or of a fan-out's first such task. It may be nil.
 	Queue *workflowapi.Wait
+	// Retry is the attempt of an activity that the sidecar repeats, or nil. The history has only its last result.
+	Retry *workflowapi.Attempt
 	// Chosen opens the row.
 	Chosen bool
 }
@@ -94,7 +96,7 @@ func (w workflowCourse) timeline(steps []*workflows.Step, expanded string, onlyF
 		}
 		row.FanOut.Expanded, chosen = true, len(rows)-1
 		if onlyFailed {
-			if members = slices.DeleteFunc(members, func(s step) bool { return !s.Last().Failed }); len(members) > 0 {
+			if members = slices.DeleteFunc(members, func(s step) bool { return !s.Last().Failed && s.Retry == nil }); len(members) > 0 {
 				members[0].Chosen, chosen = true, len(rows)
 			}
 		}
@@ -111,7 +113,7 @@ func (w workflowCourse) fanOutRow(members []step) step {
 		all.cover(m.Attempts[0].Begin)
 		all.cover(m.Attempts[0].Begin.Add(m.Took))
 		switch last := m.Last(); {
-		case w.retries(last):
+		case w.retries(last), m.Retry != nil:
 			f.Retrying++
 		case last.Failed:
 			f.Failed++
@@ -179,16 +181,28 @@ func (w workflowCourse) row(s *workflows.Step) step {
 		row.Tone, row.Label = "warn", "Retrying"
 	}
 	if last := s.Last(); s.Kind == workflows.ActivityStep && last.End.IsZero() && !w.Ended() {
-		i := slices.IndexFunc(w.Waits, func(one wait) bool { return one.EventID != nil && *one.EventID == last.EventID })
-		switch {
-		case i < 0 && w.MoreWaits > 0: // the sidecar has not said whether it runs
-			row.Label = "Scheduled"
-		case i >= 0 && !w.Waits[i].Queued.IsZero():
-			row.Tone, row.Label, row.Queue = "warn", "Queued", &w.Waits[i].Wait
-			row.Bars[len(row.Bars)-1].Class = "warn unfinished"
-		}
+		w.addWait(&row, last.EventID)
 	}
 	return row
+}
+
+// addWait adds what only the sidecar knows of an activity that has no result in the history.
+func (w workflowCourse) addWait(row *step, eventID int32) {
+	i := slices.IndexFunc(w.Waits, func(one wait) bool { return one.EventID != nil && *one.EventID == eventID })
+	if i >= 0 && w.Waits[i].Attempt.Number > 0 {
+		row.Retry = &w.Waits[i].Attempt
+	}
+	switch {
+	case i < 0 && w.MoreWaits > 0: // the sidecar has not said whether it runs
+		row.Label = "Scheduled"
+	case i < 0 && w.StalledByError(): // its result waits in the inbox
+		row.Tone, row.Label = "warn", "Stalled"
+	case i >= 0 && !w.Waits[i].Queued.IsZero():
+		row.Tone, row.Label, row.Queue = "warn", "Queued", &w.Waits[i].Wait
+	case row.Retry != nil:
+		row.Tone, row.Label = "warn", "Retrying"
+	}
+	row.Bars[len(row.Bars)-1].Class = row.Tone + " unfinished"
 }
 
 func (w workflowCourse) outcomeOf(s *workflows.Step, a *workflows.Attempt) (tone, label string) {

@@ -24,6 +24,7 @@ type bulkAction struct{ Action, Verb, Done, Icon, Class, Warning string }
 
 func bulkActions() []bulkAction {
 	return []bulkAction{
+		{workflowapi.Retry, "Retry", "Retried", "restart", "", "The failed activities of the instances that an error has stalled run again. No completed step does."},
 		{workflowapi.Suspend, "Suspend", "Suspended", "pause", "", "Running activities continue. Their results, events and timers wait until you resume the instances."},
 		{workflowapi.Resume, "Resume", "Resumed", "play", "", "The instances continue where they were suspended."},
 		{workflowapi.Terminate, "Terminate", "Terminated", "stop", "danger", "The instances and their child workflows stop immediately. No more of their code runs, including compensation."},
@@ -37,26 +38,33 @@ type bulkButton struct {
 	Link  string
 }
 
-// bulkButtons returns the actions that have an effect on instances of the list. Their links have the number that the
-// user confirms, and leave out the instances that are created after the page has loaded.
+// bulkButtons returns the actions that have an effect on instances of the list. Retry belongs to the groups of errors,
+// because it does not help every stalled instance.
 func (r *request) bulkButtons(app string, q workflowapi.Query, page workflowapi.Page) (buttons []bulkButton) {
-	before := ""
-	if q.Token == "" && len(page.Instances) > 0 && !page.Instances[0].Created.IsZero() {
-		before = firstCreated(page.Instances[0]).Add(time.Nanosecond).UTC().Format(time.RFC3339Nano)
-	}
 	for _, a := range bulkActions() {
 		narrow, err := workflows.Change{Action: a.Action}.Narrow(q)
 		count := 0
 		for _, status := range narrow.Statuses {
 			count += page.Counts[status]
 		}
-		if err == nil && count > 0 {
-			buttons = append(buttons, bulkButton{a, count, link("workflows-"+a.Action,
-				"app", app, "name", q.Name, "key", q.Key, "prefix", q.IDPrefix,
-				"status", r.Get("status"), "age", r.Get("age"), "before", before, "count", strconv.Itoa(count))})
+		if err == nil && count > 0 && a.Action != workflowapi.Retry {
+			buttons = append(buttons, bulkButton{a, count, r.bulkLink(a.Action, app, q, page, count)})
 		}
 	}
 	return buttons
+}
+
+// bulkLink has the number that the user confirms, and leaves out the instances that are created after the page has
+// loaded. more has the names and values of further parameters.
+func (r *request) bulkLink(action, app string, q workflowapi.Query, page workflowapi.Page, count int, more ...string) string {
+	before := ""
+	if q.Token == "" && len(page.Instances) > 0 && !page.Instances[0].Created.IsZero() {
+		before = firstCreated(page.Instances[0]).Add(time.Nanosecond).UTC().Format(time.RFC3339Nano)
+	}
+	return link("workflows-"+action, append([]string{
+		"app", app, "name", q.Name, "key", q.Key, "prefix", q.IDPrefix,
+		"status", r.Get("status"), "age", r.Get("age"), "before", before, "count", strconv.Itoa(count),
+	}, more...)...)
 }
 
 func firstCreated(i workflowapi.Instance) time.Time { return cmp.Or(i.FirstCreated, i.Created) }
@@ -67,6 +75,10 @@ func (a bulkAction) plan(r *request) (plan, error) {
 		return plan{}, fmt.Errorf("%q is not a number of instances: use the buttons of the list", r.Get("count"))
 	}
 	change := workflows.Change{Action: a.Action}
+	verb := a.Verb
+	if a.Action == workflowapi.Retry {
+		change.Error, verb = r.Get("error"), "Retry up to" // The count may include instances whose errors were not read.
+	}
 	q, err := r.workflowQuery()
 	if err == nil {
 		q, err = change.Narrow(q)
@@ -83,9 +95,9 @@ func (a bulkAction) plan(r *request) (plan, error) {
 	}
 	isNew := func(i workflowapi.Instance) bool { return !before.IsZero() && !firstCreated(i).Before(before) }
 	return plan{
-		Title: fmt.Sprintf("%s %s of %s", a.Verb, quantity.Count(confirmed, "instance"), r.Get("app")), Warning: a.Warning,
+		Title: fmt.Sprintf("%s %s of %s", verb, quantity.Count(confirmed, "instance"), r.Get("app")), Warning: a.Warning,
 		Command: r.Command(arguments("workflow "+a.Action, nil, "--app-id", r.Get("app"), "--filter-name", q.Name,
-			"--filter-key", q.Key, "--filter-id-prefix", q.IDPrefix,
+			"--filter-key", q.Key, "--filter-id-prefix", q.IDPrefix, "--filter-error", change.Error,
 			"--filter-status", strings.Join(q.Statuses, ","), "--filter-max-age", r.Get("age"), "--filter-min-age", r.Get("before"))...),
 		run: func(ctx context.Context) (outcome, error) {
 			return withWorkflows(ctx, r, r.Get("app"), func(app *workflows.App) (outcome, error) {

@@ -22,6 +22,9 @@ type workflowList struct {
 	HasQueued bool
 	Total     int
 	Bulk      []bulkButton
+	// Errors groups the stalled instances, and RetryLinks has the action for each group.
+	Errors     workflows.ErrorGroups
+	RetryLinks []string
 
 	Next, Command string
 }
@@ -65,6 +68,9 @@ func loadWorkflows(ctx context.Context, r *request) (any, error) {
 		if err == nil && (len(q.Statuses) > 0 || page.Counts == nil) {
 			page.Counts, err = attention.CountWorkflows(ctx, app, q, workflowapi.Statuses()...)
 		}
+		if err == nil && page.Counts["STALLED"] > 0 {
+			l.Errors, err = app.StalledByError(ctx, q)
+		}
 		return page, err
 	})
 	if err != nil {
@@ -76,6 +82,9 @@ func loadWorkflows(ctx context.Context, r *request) (any, error) {
 		}
 	}
 	l.Total, l.Next, l.Bulk = page.Total, page.Token, r.bulkButtons(l.App, q, page)
+	for _, g := range l.Errors.Groups {
+		l.RetryLinks = append(l.RetryLinks, r.bulkLink(workflowapi.Retry, l.App, q, page, g.Count+l.Errors.Unread, "error", g.ID))
+	}
 	now := r.now() // it reads a file
 	for _, i := range page.Instances {
 		l.Instances, l.Names = append(l.Instances, instance{i, now}), append(l.Names, i.Name)

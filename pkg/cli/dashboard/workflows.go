@@ -27,7 +27,9 @@ func (s *Server) addWorkflows() {
 	for _, a := range bulkActions() {
 		s.action("workflows-"+a.Action, a.plan)
 	}
-	for _, action := range []string{workflowapi.Raise, workflowapi.Suspend, workflowapi.Resume, workflowapi.Terminate, workflowapi.Rerun, workflowapi.Purge} {
+	for _, action := range []string{
+		workflowapi.Raise, workflowapi.Suspend, workflowapi.Resume, workflowapi.Terminate, workflowapi.Retry, workflowapi.Rerun, workflowapi.RerunFromFailure, workflowapi.Purge,
+	} {
 		s.action("workflow-"+action, func(r *request) (plan, error) { return planChange(r, action) })
 	}
 }
@@ -107,6 +109,16 @@ type workflowCourse struct {
 	FirstTask string
 	Steps     []step
 	Pages     lanePages
+}
+
+// StalledByError reports whether the instance waits to be retried or given up.
+func (w workflowCourse) StalledByError() bool {
+	return w.Status == "STALLED" && w.StallReason == workflowapi.StallFailure
+}
+
+// Pauses reports whether an activity waits for the sidecar's next attempt.
+func (w workflowCourse) Pauses() bool {
+	return w.Status == "RUNNING" && slices.ContainsFunc(w.Waits, func(one wait) bool { return !one.Attempt.Next.IsZero() })
 }
 
 // wait has the command with which a remedy ends apart from its text.
@@ -200,6 +212,7 @@ func planChange(r *request, action string) (p plan, err error) {
 		return p, err
 	}
 	operand, flags := id, []string{"--app-id", r.Get("app")}
+	command := "workflow " + action
 	var done outcome
 	switch action {
 	case workflowapi.Raise:
@@ -218,6 +231,17 @@ func planChange(r *request, action string) (p plan, err error) {
 	case workflowapi.Purge:
 		p.Title, done = "Purge "+id, outcome{Message: "The instance was purged.", Next: link("workflows", "app", r.Get("app"))}
 		p.Warning = "This deletes the instance with its history and its child workflows, and cannot be undone."
+	case workflowapi.Retry:
+		p.Title, done.Message = "Retry "+id, "The instance goes on."
+		c.GiveUp = r.Get("give-up") != ""
+		if c.GiveUp {
+			command += " --give-up"
+			p.Title, done.Message = "Give up "+id, "The instance was given up."
+			p.Warning = "The instance fails with its error, which its parent then gets. It can no longer go on under this ID."
+		}
+	case workflowapi.RerunFromFailure:
+		command = "workflow rerun --from-failure"
+		p.Title, p.Warning = "Rerun "+id+" from its failure", "A new instance repeats the failed tasks and those without a result, and then goes on."
 	case workflowapi.Rerun:
 		from, err := strconv.ParseUint(r.Get("from"), 10, 32)
 		if err != nil {
@@ -230,7 +254,7 @@ func planChange(r *request, action string) (p plan, err error) {
 			done.Message = "The events were sent to " + to + "."
 		}
 	}
-	p.Command = r.Command(arguments("workflow "+action, []string{operand}, flags...)...)
+	p.Command = r.Command(arguments(command, []string{operand}, flags...)...)
 	p.run = func(ctx context.Context) (outcome, error) {
 		return withWorkflows(ctx, r, r.Get("app"), func(app *workflows.App) (outcome, error) {
 			result := app.Apply(ctx, c, id)

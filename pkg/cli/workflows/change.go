@@ -32,6 +32,12 @@ type Change struct {
 	// OrStart is the workflow that Raise starts if the instance is missing or has ended, or is empty. StartInput may be nil.
 	OrStart    string
 	StartInput *string
+	// Error limits Select to the instances whose error contains this text, or whose ErrorGroup has this ID.
+	Error string
+}
+
+func (c Change) reruns() bool {
+	return c.Action == workflowapi.Rerun || c.Action == workflowapi.RerunFromFailure
 }
 
 // statuses returns those of the instances on which the action has an effect.
@@ -45,17 +51,23 @@ func (c Change) statuses() []string {
 		return []string{"PENDING", "RUNNING", "SUSPENDED"}
 	case workflowapi.Purge, workflowapi.Rerun:
 		return ended
+	case workflowapi.RerunFromFailure:
+		return []string{"FAILED"}
+	case workflowapi.Retry:
+		return []string{"STALLED"}
 	}
 	return unfinished
 }
 
 // Narrow limits a query to the instances on which the change has an effect. It is an error if the query names
 // another status. A forced purge takes any status, but selects an unfinished instance only if the query names its
-// status.
+// status. Likewise, Retry ends the pauses of running instances only if the query names that status.
 func (c Change) Narrow(q workflowapi.Query) (workflowapi.Query, error) {
 	for _, status := range q.Statuses {
 		switch {
-		case slices.Contains(c.statuses(), status) || c.Force:
+		case slices.Contains(c.statuses(), status):
+		case c.Action == workflowapi.Purge && c.Force:
+		case c.Action == workflowapi.Retry && !c.GiveUp && status == "RUNNING":
 		case c.Action == workflowapi.Purge:
 			return q, fmt.Errorf("an instance that is %s has not ended: terminate it first, or purge it with --force", status)
 		default:
@@ -72,10 +84,11 @@ func (c Change) Narrow(q workflowapi.Query) (workflowapi.Query, error) {
 func (a *App) Select(ctx context.Context, c Change, q workflowapi.Query) ([]workflowapi.Instance, error) {
 	q.Reindex = c.Action == workflowapi.Recover // neither Dapr nor a restore keeps the index of the list
 	found, _, err := a.List(ctx, q)
-	if c.Action == workflowapi.Rerun { // a child runs again only with its parent
-		found = slices.DeleteFunc(found, func(i workflowapi.Instance) bool { return i.Parent != "" })
-	}
-	return found, err
+	return slices.DeleteFunc(found, func(i workflowapi.Instance) bool {
+		rerunsWithParent := c.reruns() && i.Parent != ""
+		hasOtherStall := c.Action == workflowapi.Retry && i.Status == "STALLED" && i.StallReason != workflowapi.StallFailure
+		return rerunsWithParent || hasOtherStall || !hasError(i, c.Error)
+	}), err
 }
 
 // Result is what a change has done to one instance.
@@ -90,11 +103,14 @@ type Result struct {
 
 // Apply changes one instance. It skips one that has ended, unless the change is for those.
 func (a *App) Apply(ctx context.Context, c Change, id string) Result {
-	if c.Action != workflowapi.Purge && c.Action != workflowapi.Rerun && c.OrStart == "" {
+	if c.Action != workflowapi.Purge && !c.reruns() && c.OrStart == "" {
 		// The sidecar accepts these actions without an effect, as the SDKs expect.
 		if i, err := a.Get(ctx, id); err == nil && slices.Contains(ended, i.Status) {
 			if c.Action == workflowapi.Raise {
 				return Result{ID: id, Err: fmt.Errorf("the instance %q is %s, and takes no more events", id, i.Status)}
+			}
+			if c.Action == workflowapi.Retry && !c.GiveUp && i.Status == "FAILED" {
+				return Result{ID: id, Err: fmt.Errorf(`the instance %q has already failed: continue it with "dapr workflow rerun --from-failure"`, id)}
 			}
 			return Result{ID: id, Skipped: "it is " + i.Status}
 		}
@@ -114,6 +130,9 @@ func (a *App) send(ctx context.Context, c Change, id string) Result {
 	}
 	var started workflowapi.Started
 	err := a.call(ctx, http.MethodPost, id, c.Action, c.ActionRequest, &started)
+	if started.Existed {
+		return Result{ID: id, Skipped: "it was already rerun as " + started.ID}
+	}
 	return Result{ID: id, NewID: started.ID, Err: err}
 }
 
@@ -151,6 +170,8 @@ func (a *App) ApplyAll(ctx context.Context, c Change, instances []workflowapi.In
 				return r.Err
 			case code == workflowapi.CodeNotFound: // such as the child of a purged instance
 				r = Result{ID: i.ID, Skipped: "it is purged already"}
+			case code == workflowapi.CodeConflict && c.Action == workflowapi.Retry && i.Status == "RUNNING":
+				r = Result{ID: i.ID, Skipped: "no activity waits for its next attempt"}
 			case code == workflowapi.CodeConflict:
 				if now, err := a.Get(ctx, i.ID); err == nil && now.Status != i.Status {
 					r = Result{ID: i.ID, Skipped: "it has become " + now.Status}

@@ -49,7 +49,8 @@ func fatalOf(steps []workflowapi.FailedStep) *workflowapi.FailedStep {
 
 // AddFailures adds the instance's own error and its failed steps to an explanation.
 func (c Course) AddFailures(e *workflowapi.Explanation) {
-	e.ErrorType, e.StackTrace = c.failure.GetErrorType(), c.failure.GetStackTrace().GetValue()
+	e.ErrorType = c.failure.GetErrorType()
+	e.StackTrace = cmp.Or(c.failure.GetStackTrace().GetValue(), e.StackTrace) // The sidecar gives that of a stall.
 	steps := c.failedSteps()
 	kept := min(len(steps), maxFailedSteps)
 	e.FailedSteps, e.MoreFailedSteps = steps[:kept], len(steps)-kept

@@ -80,6 +80,12 @@ func (a *App) addFeatures(ctx context.Context, l *Losses) {
 	if s.ActivityTimeouts {
 		l.feature("timeouts of activities in its Configuration")
 	}
+	if s.ActivityRetries {
+		l.feature("activityRetries in its Configuration")
+	}
+	if s.OnFailure {
+		l.feature("onFailure in its Configuration")
+	}
 	if s.MaxRunning {
 		l.feature("maxRunning in its Configuration")
 	}

@@ -119,7 +119,34 @@ or its status, and works while the app has no worker.`,
 	return cmd
 }
 
+func newCmdRetry(opts *options) *cobra.Command {
+	c := opts.changer(workflowapi.Retry, "Retrying", withID("Retrying workflow instance %q"))
+	cmd := c.command(&cobra.Command{
+		Use:   "retry [ID...]",
+		Short: "Continue workflow instances that an error has stalled",
+		Long: `Continue workflow instances that the setting onFailure has stalled, under the same IDs. The
+failed activities run again, and no completed step does. An activity that waits for its
+next attempt runs at once; with filters, that needs --filter-status RUNNING. For instances
+that are FAILED, use "dapr workflow rerun --from-failure".`,
+		Example: `  dapr workflow retry a1
+  dapr workflow retry --all --kubernetes --app-id shop
+  dapr workflow retry --filter-error "card declined" --give-up --dry-run`,
+		Args: cmdutil.ArgsAsInUse(0, -1),
+		RunE: func(cmd *cobra.Command, ids []string) error {
+			if c.change.GiveUp {
+				c.doing, c.done = "Giving up", withID("Gave up workflow instance %q")
+			}
+			return c.run(cmd.Context(), ids)
+		},
+	})
+	c.errorFlag(cmd)
+	cmd.Flags().BoolVar(&c.change.GiveUp, "give-up", false, "Let the instances fail with their errors, which their parents then get")
+	cmdutil.CommandLineOnly(cmd.Flags(), "give-up")
+	return cmd
+}
+
 func newCmdRerun(opts *options) *cobra.Command {
+	var fromFailure bool
 	c := opts.changer(workflowapi.Rerun, "Rerunning", nil)
 	c.done = func(r workflows.Result) string {
 		if c.selects() {
@@ -133,22 +160,39 @@ func newCmdRerun(opts *options) *cobra.Command {
 		Long: `Start a new instance with the history of one that has ended, up to the activity, timer or
 child that --event-id names. This task and all after it run again. "dapr workflow history"
 shows the IDs. A timer keeps its due time, so an expired one fires at once. A child cannot
-be rerun alone.`,
+be rerun alone.
+
+--from-failure repeats only the failed steps of a FAILED instance, and keeps its events and
+its other results. It skips an instance that it has rerun before, until that rerun is purged.`,
 		Example: `  dapr workflow rerun a1
   dapr workflow rerun a1 --event-id 2 --new-instance-id a1-again
-  dapr workflow rerun --filter-status FAILED --filter-max-age 1h --dry-run`,
+  dapr workflow rerun --from-failure --filter-max-age 1h --dry-run`,
 		Args: cmdutil.ArgsAsInUse(0, -1),
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			if c.change.NewID != "" && len(ids) != 1 {
 				return cmdutil.FlagErrorf("--new-instance-id needs the id of exactly one instance")
 			}
-			c.change.FromFirstTask = !cmd.Flags().Changed("event-id")
+			switch {
+			case fromFailure:
+				c.change.Action = workflowapi.RerunFromFailure
+			case c.change.Force:
+				return cmdutil.FlagErrorf("--force needs --from-failure")
+			default:
+				c.change.FromFirstTask = !cmd.Flags().Changed("event-id")
+			}
 			return c.run(cmd.Context(), ids)
 		},
 	})
 	cmd.Flags().Uint32VarP(&c.change.EventID, "event-id", "e", 0, "ID of the task from which the instance runs again (default: its first task)")
-	cmd.Flags().StringVar(&c.change.NewID, "new-instance-id", "", "ID of the new instance (default: a random one)")
+	cmd.Flags().StringVar(&c.change.NewID, "new-instance-id", "", "ID of the new instance (default: a generated one)")
 	dataFlag(cmd, &c.change.Data, "input", "x", "New input of that task")
+	c.errorFlag(cmd)
+	cmd.Flags().BoolVar(&fromFailure, "from-failure", false, "Begin at the step that has made the instance fail")
+	cmd.Flags().BoolVar(&c.change.Force, "force", false, "With --from-failure: also if steps have completed after the failure, such as compensations")
+	cmdutil.CommandLineOnly(cmd.Flags(), "from-failure")
+	cmdutil.CommandLineOnly(cmd.Flags(), "force")
+	cmd.MarkFlagsMutuallyExclusive("from-failure", "event-id")
+	cmd.MarkFlagsMutuallyExclusive("from-failure", "input")
 	return cmd
 }
 

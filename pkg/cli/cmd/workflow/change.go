@@ -59,7 +59,13 @@ them and changes nothing.`
 }
 
 // selects reports whether flags select the instances.
-func (c *changer) selects() bool { return c.all || c.query.Values().Encode() != "" }
+func (c *changer) selects() bool {
+	return c.all || c.change.Error != "" || c.query.Values().Encode() != ""
+}
+
+func (c *changer) errorFlag(cmd *cobra.Command) {
+	textFlag(cmd, &c.change.Error, "filter-error", "", "Only instances whose error contains this text, or is in the dashboard's group with this ID", "a part of an error")
+}
 
 func (c *changer) run(ctx context.Context, ids []string) error {
 	err := c.apply(ctx, ids)

@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -87,7 +88,8 @@ func (opts *options) explanation(e workflowapi.Explanation, appFlags string) str
 		field("Output", cut(*e.Output))
 	}
 	field("Failure", e.Failure)
-	field("  type", e.ErrorType)
+	field("Stalled by", e.StallError)
+	field("  type", cmp.Or(e.ErrorType, e.StallErrorType))
 	writeStack(&b, e.StackTrace)
 	for _, failed := range e.FailedSteps {
 		title := "Failed step"

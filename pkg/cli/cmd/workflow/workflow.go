@@ -44,7 +44,7 @@ In a cluster, you need permission to forward ports to the pods of the app.`,
 	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
 	for _, newCmd := range []func(*options) *cobra.Command{
 		newCmdRun, newCmdList, newCmdHistory, newCmdExplain, newCmdRaiseEvent,
-		newCmdSuspend, newCmdResume, newCmdTerminate, newCmdPurge, newCmdRerun, newCmdRecover, newCmdCheck,
+		newCmdSuspend, newCmdResume, newCmdTerminate, newCmdPurge, newCmdRetry, newCmdRerun, newCmdRecover, newCmdCheck,
 	} {
 		sub := newCmd(opts)
 		cmdutil.ClusterFlags(sub, f)

@@ -83,6 +83,15 @@ func lackingInDapr(o *unstructured.Unstructured) (losses []string) {
 				add("Dapr has no spec.workflow.%s; let the activities limit their own time", field)
 			}
 		}
+		if has(workflow, "activityRetries") {
+			add("Dapr has no spec.workflow.activityRetries; retry the activities in the workflow's code")
+		}
+		if has(workflow, "onFailure") {
+			add("Dapr has no spec.workflow.onFailure; retry the stalled instances first, because an uncaught error fails them")
+		}
+		if has(workflow, "readsAllEvents") {
+			add("Dapr has no spec.workflow.readsAllEvents; start an instance before you raise its events")
+		}
 		if has(workflow, "lifecycleEvents") {
 			add("Dapr has no spec.workflow.lifecycleEvents; publish these events from activities")
 		}

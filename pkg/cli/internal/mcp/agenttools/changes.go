@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -28,7 +29,7 @@ func (s *server) addChanges() {
 	addChange(s, changes("replay", "Replay dead letters", "Delivers the dead letters of a subscription to its app again. Those that fail again stay dead letters."), replay)
 	addChange(s, changes("cancel_delayed", "Cancel a delayed event", "Removes one event that was published for later."), cancelDelayed)
 	addChange(s, changes("restart", "Restart an app", "Restarts an app, so that it runs its changed code. Also starts an app of a run file that has stopped or crashed."), restart)
-	addChange(s, changes("steer_workflow", "Manage a workflow", "Starts a workflow, or suspends, resumes, terminates, reruns or purges one instance, or raises an event."), steer)
+	addChange(s, changes("steer_workflow", "Manage a workflow", "Starts a workflow, or suspends, resumes, terminates, retries, reruns or purges one instance, or raises an event. Also retries a group."), steer)
 }
 
 // connect returns a client of a sidecar of the app, which works until stop is called.
@@ -191,18 +192,31 @@ type steerInput struct {
 	destination
 
 	App     string  `json:"app" jsonschema:"app ID"`
-	Action  string  `json:"action" jsonschema:"start, raise-event, suspend, resume, terminate, rerun or purge"`
-	ID      string  `json:"id,omitempty" jsonschema:"instance ID; optional only for start, where it replaces an instance that has ended"`
+	Action  string  `json:"action" jsonschema:"start, raise-event, suspend, resume, terminate, rerun or purge; retry or give-up if an error has stalled it; rerun-from-failure if it is FAILED"`
+	ID      string  `json:"id,omitempty" jsonschema:"instance ID; optional for start, where it replaces an instance that has ended"`
+	Group   string  `json:"errorGroup,omitempty" jsonschema:"for retry, in place of id: a group from the tool workflows, with all its instances in the app"`
 	Name    string  `json:"name,omitempty" jsonschema:"the workflow to start, or the event to raise"`
 	Data    string  `json:"data,omitempty" jsonschema:"JSON text: the input for start or rerun, the event's data, or the output for terminate"`
 	EventID *uint32 `json:"eventId,omitempty" jsonschema:"for rerun: the task from which a new instance repeats all work; by default the first"`
 }
 
+// groupID matches the ID of a group. A search for any other text would confirm parts of the secrets in errors.
+var groupID = regexp.MustCompile(`^[0-9a-f]{12}$`)
+
+// giveUp is the action for workflowapi.Retry with GiveUp.
+const giveUp = "give-up"
+
 func (in steerInput) validate() error {
 	const start = "start"
-	actions := []string{start, workflowapi.Raise, workflowapi.Suspend, workflowapi.Resume, workflowapi.Terminate, workflowapi.Rerun, workflowapi.Purge}
+	actions := []string{
+		start, workflowapi.Raise, workflowapi.Suspend, workflowapi.Resume, workflowapi.Terminate, workflowapi.Rerun, workflowapi.Purge,
+		workflowapi.Retry, giveUp, workflowapi.RerunFromFailure,
+	}
+	if in.Group != "" && (in.Action != workflowapi.Retry || in.ID != "" || !groupID.MatchString(in.Group)) {
+		return usage("errorGroup must be one from the tool workflows, and needs the action retry and no id")
+	}
 	required := []string{"app", in.App, "action", in.Action}
-	if in.Action != start {
+	if in.Action != start && in.Group == "" {
 		required = append(required, "id", in.ID)
 	}
 	if in.Action == start || in.Action == workflowapi.Raise {
@@ -215,7 +229,10 @@ func steer(ctx context.Context, c *call, in steerInput) (response, error) {
 	if err := in.validate(); err != nil {
 		return response{}, err
 	}
-	change := workflows.Change{Action: in.Action, FromFirstTask: in.EventID == nil}
+	change := workflows.Change{Action: in.Action, FromFirstTask: in.Action == workflowapi.Rerun && in.EventID == nil, Error: in.Group}
+	if in.Action == giveUp {
+		change.Action, change.GiveUp = workflowapi.Retry, true
+	}
 	change.Event, change.EventID = in.Name, *cmp.Or(in.EventID, new(uint32))
 	if in.Data != "" {
 		data, err := workflows.ParseData(in.Data)
@@ -229,6 +246,9 @@ func steer(ctx context.Context, c *call, in steerInput) (response, error) {
 		return response{}, notSentError{err}
 	}
 	defer app.Close()
+	if in.Group != "" {
+		return retryGroup(ctx, app, change)
+	}
 	var result workflows.Result
 	if in.Action == "start" {
 		result.NewID, result.Err = app.Start(ctx, workflowapi.StartRequest{Name: in.Name, ID: in.ID, Input: change.Data})
@@ -245,4 +265,26 @@ func steer(ctx context.Context, c *call, in steerInput) (response, error) {
 		a.next = `"workflows" lists the instances that are left.`
 	}
 	return a, result.Err
+}
+
+func retryGroup(ctx context.Context, app *workflows.App, change workflows.Change) (response, error) {
+	instances, err := app.Select(ctx, change, workflowapi.Query{Statuses: []string{"STALLED"}})
+	if err != nil {
+		return response{}, notSentError{err}
+	}
+	var retried int
+	var refused []object
+	err = app.ApplyAll(ctx, change, instances, func(r workflows.Result) {
+		if r.Err != nil {
+			refused = append(refused, object{"id", r.ID, "error", r.Err.Error()})
+		} else if r.Skipped == "" {
+			retried++
+		}
+	})
+	a := response{
+		title: fmt.Sprintf("Retried %d of %s.", retried, quantity.Count(len(instances), "instance")), problem: err, failed: err != nil || len(refused) > 0,
+		long: true, whole: `"dapr workflow retry" prints them.`, next: `"workflows" with status=STALLED shows those that have stalled again.`,
+	}
+	list(&a, refused[:min(len(refused), pageSize)], 0, same)
+	return a, nil
 }

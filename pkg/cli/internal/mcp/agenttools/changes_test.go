@@ -63,6 +63,13 @@ func TestReplaySelectsWhatWasMeant(t *testing.T) {
 	assert.Contains(t, c.call("steer_workflow", "app", "shop", "action", "rerun", "id", "1", "eventId", json.RawMessage("null")), accepted)
 }
 
+func TestAnErrorGroupIsNoSearchAndOnlyForRetry(t *testing.T) {
+	c := connect(t, Options{AllowChanges: true}, nil)
+	for action, group := range map[string]string{"retry": "password=a", "give-up": "0123456789ab"} {
+		assert.Contains(t, c.call("steer_workflow", "app", "shop", "action", action, "errorGroup", group), "The arguments are wrong", action)
+	}
+}
+
 func TestAChangeGoesOnlyToTheClusterThatItNames(t *testing.T) {
 	var requests atomic.Int64
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

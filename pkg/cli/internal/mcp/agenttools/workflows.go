@@ -54,14 +54,35 @@ func readWorkflows(ctx context.Context, c *call, in workflowsInput) (response, e
 	case in.ID != "":
 		return c.explain(ctx, app, in)
 	}
-	found, _, err := app.List(ctx, workflowapi.Query{Name: in.Name, Key: in.Key, IDPrefix: in.IDPrefix, Statuses: strings.Fields(status), Limit: wanted(in.Skip)})
+	q := workflowapi.Query{Name: in.Name, Key: in.Key, IDPrefix: in.IDPrefix, Statuses: strings.Fields(status), Limit: wanted(in.Skip)}
+	found, _, err := app.List(ctx, q)
 	slices.Reverse(found)
 	a := response{title: "Instances, newest first.", whole: "Give id.", next: "Give id to see why an instance failed, or what it waits for."}
 	list(&a, found, in.Skip, func(i workflowapi.Instance) any { return describeInstance(i) })
 	if len(a.items) == 0 {
 		a.title, a.next = "No instances match.", `Leave out the filters, or give another app.`
 	}
+	if err == nil && in.Skip == 0 && slices.ContainsFunc(found, func(i workflowapi.Instance) bool { return i.Status == "STALLED" }) {
+		var stalled workflows.ErrorGroups
+		stalled, err = app.StalledByError(ctx, q)
+		c.addErrorGroups(&a, stalled)
+	}
 	return a, err
+}
+
+func (c *call) addErrorGroups(a *response, stalled workflows.ErrorGroups) {
+	if len(stalled.Groups) == 0 {
+		return
+	}
+	a.title = "The errors that have stalled instances, the most frequent first. Then instances, newest first."
+	a.next += " After a fix, " + c.change("steer_workflow", "dapr workflow retry --filter-error") + " retries an errorGroup."
+	for _, g := range stalled.Groups {
+		i := g.Newest
+		a.about = append(a.about, object{"errorGroup", g.ID, "instances", g.Count, "workflow", i.Name, "newest", i.ID, "errorType", i.StallErrorType, "error", i.StallError})
+	}
+	if stalled.More+stalled.Unread > 0 {
+		a.about = append(a.about, object{"smallerGroups", stalled.More, "instancesNotGrouped", stalled.Unread})
+	}
 }
 
 func describeInstance(i workflowapi.Instance) object {
@@ -78,7 +99,7 @@ func (c *call) explain(ctx context.Context, app *workflows.App, in workflowsInpu
 	a := response{
 		title: "One instance, then its failed steps, what it waits for, and the events that it has not consumed.", long: true, whole: `"dapr workflow explain -o json" prints them.`,
 		about: []any{append(describeInstance(e.Instance), "errorType", e.ErrorType, "stackTrace", e.StackTrace, "input", optional(e.Input), "output", optional(e.Output))},
-		next:  "Give history=true for all events. After a fix, " + c.change("steer_workflow", "dapr workflow") + " can rerun or resume it, or raise an event.",
+		next:  "Give history=true for all events. After a fix, " + c.change("steer_workflow", "dapr workflow") + " can retry, rerun or resume it, or raise an event.",
 	}
 	var items []any
 	for _, step := range e.FailedSteps {

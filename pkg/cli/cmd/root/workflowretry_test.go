@@ -1,0 +1,56 @@
+package root
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+func TestRetryAndRerunSelectOnlyWhatTheyCanContinue(t *testing.T) {
+	h := &workflowHost{refusals: map[string]string{"busy": workflowapi.CodeConflict}, instances: []workflowapi.Instance{
+		{ID: "down", Status: "STALLED", StallReason: workflowapi.StallFailure, Stall: "the bank is down", Parent: "busy"},
+		{ID: "bug", Status: "STALLED", StallReason: workflowapi.StallFailure, Stall: "a bug"},
+		{ID: "changed", Status: "STALLED", StallReason: "code_mismatch"},
+		{ID: "pausing", Status: "RUNNING"},
+		{ID: "busy", Status: "RUNNING"},
+		{ID: "failed", Status: "FAILED", Failure: "the bank is down"},
+		{ID: "child", Status: "FAILED", Parent: "failed"},
+		{ID: "done", Status: "COMPLETED"},
+	}}
+	p := withWorkflows(t, h)
+	run := func(line string) (string, int) {
+		out, errOut, code := p.run(strings.Fields("workflow -k " + line)...)
+		return out + errOut, code
+	}
+	for line, want := range map[string][]string{
+		"retry --all":                             {"POST /down/retry {}\n", "POST /bug/retry {}\n"},
+		"retry --filter-error bank":               {"POST /down/retry {}\n"},
+		"retry --all --dry-run":                   nil,
+		"retry --filter-status RUNNING":           {"POST /pausing/retry {}\n"},
+		"retry bug --give-up":                     {`POST /bug/retry {"giveUp":true}` + "\n"},
+		"rerun --from-failure --all":              {"POST /failed/rerun-from-failure {}\n"},
+		"rerun --from-failure --filter-error bug": nil,
+		"rerun --from-failure failed --force":     {`POST /failed/rerun-from-failure {"force":true}` + "\n"},
+	} {
+		text, code := run(line)
+		assert.Zero(t, code, "%s: %s", line, text)
+		assert.ElementsMatch(t, want, h.taken(), line)
+	}
+	for line, want := range map[string]string{
+		"retry failed":               "rerun --from-failure",
+		"retry busy":                 "refused",
+		"retry --give-up -s RUNNING": "use the status STALLED",
+		"rerun --from-failure --force -s COMPLETED": "use the status FAILED",
+		"rerun --from-failure failed --event-id 1":  "event-id",
+		"rerun --from-failure failed --input 1":     "input",
+		"rerun failed --force":                      "--force needs --from-failure",
+	} {
+		text, code := run(line)
+		assert.NotZero(t, code, line)
+		assert.Contains(t, text, want, line)
+		assert.Empty(t, h.taken(), line)
+	}
+}
