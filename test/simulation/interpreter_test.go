@@ -42,7 +42,7 @@ func (k worker) interpret(ctx *sdk.WorkflowContext) (any, error) {
 		}
 	}
 	ctx.SetCustomStatus(lastCustomStatus)
-	if p.Fails {
+	if p.Fails || strings.Contains(strings.Join(p.Results, " "), serviceDown) {
 		return nil, errors.New(plannedFailure + strings.Join(p.Results, " "))
 	}
 	return strings.Join(p.Results, " "), nil
@@ -170,6 +170,9 @@ func (k worker) work(ctx sdk.ActivityContext) (any, error) {
 	}
 	w, s := k.app.world, in.Step
 	id := fmt.Sprint(in.Instance, "_", s.Number)
+	if s.NeedsService && !w.treeOf(in.Instance).isRepaired {
+		return nil, errors.New(serviceDown)
+	}
 	attempt := w.countAttempt(id)
 	w.note(k.name, "runs the activity %s, attempt %d", id, attempt)
 	result, fails, takes := fmt.Sprint(s.Number, "@", k.app.id), attempt <= s.Failures, s.Time

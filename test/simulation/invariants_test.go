@@ -216,7 +216,7 @@ func (w *world) checkResults() {
 		if starts > 1 && !mayRepeat {
 			w.violate(startedTwice, "%s", in)
 		}
-		if in.end == nil || t.terminated && in.status() == "TERMINATED" {
+		if in.end == nil || in.awaitsRerun() || t.terminated && in.status() == "TERMINATED" {
 			continue
 		}
 		p := t.program

@@ -54,6 +54,8 @@ type step struct {
 	Paced    bool   `json:"paced,omitempty"`
 	Saves    bool   `json:"saves,omitempty"`
 	Steps    []step `json:"steps,omitempty"`
+	// NeedsService makes an activity fail until its story is repaired, and the workflow fail with that error.
+	NeedsService bool `json:"needsService,omitempty"`
 }
 
 const (

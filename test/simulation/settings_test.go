@@ -28,6 +28,7 @@ const (
 	startTimes      feature = "start times"
 	termination     feature = "termination"
 	suspension      feature = "suspension"
+	failedReruns    feature = "reruns from a failure"
 	purges          feature = "purges"
 	retention       feature = "retention"
 	lifecycle       feature = "lifecycle events"
@@ -54,7 +55,7 @@ const (
 )
 
 var allFeatures = []feature{
-	timers, longTimers, fanOuts, activities, retries, timeouts, raisedEvents, children, unawaited, continueAsNew, otherApps, limits, startTimes,
+	timers, longTimers, fanOuts, activities, retries, timeouts, raisedEvents, children, unawaited, continueAsNew, otherApps, limits, startTimes, failedReruns,
 	termination, suspension, purges, retention, lifecycle, lists, jobs, reminders, scheduledFlows, events, delayedEvents, targets,
 	unrecordedWaits, actorState, actorCalls, invocation, keys, rates, queues, limitedTopics, raiseOrStart, encryption, dotnetWorker,
 	maxRunning, orderingKeys,

@@ -58,6 +58,9 @@ func (w *world) drawWorkload(d *dice) {
 	if has(termination) {
 		begin((*story).terminateWhileStarting, main, d.between(0, busyTime/2), false)
 	}
+	if has(failedReruns) && !has(timeouts) { // With timeouts, the workflow retries every failure.
+		begin((*story).rerunFromFailure, main, d.between(0, busyTime), false)
+	}
 	if has(limitedTopics) {
 		begin((*story).flood, main, d.between(0, busyTime/2), false)
 	}

@@ -1,0 +1,17 @@
+package mutations
+
+// rerunBugs are in the rerun from a failure.
+var rerunBugs = []bug{
+	{
+		name: "a rerun forgets the results after the failure", file: "runtime/workflow/rerun/failure.go",
+		old: "succeeds := isResult &&", new: "succeeds := !BUG && isResult &&", flags: []string{"-features=^reruns from", "-faults=^$", "-histories=10"},
+	},
+	{
+		name: "a rerun keeps the failure", file: "runtime/workflow/rerun/failure.go",
+		old: "	for cut > 0 &&", new: "if BUG {\ncut = len(source) - 1\n}\nfor cut > 0 &&", flags: []string{"-features=^reruns from", "-faults=^$", "-histories=10"},
+	},
+	{
+		name: "a rerun sends the steps whose results it has copied", file: "runtime/workflow/engine/rerunfailure.go",
+		old: "	if from > 0 ||", new: "	if BUG || from > 0 ||", flags: []string{"-features=^reruns from", "-faults=^$", "-histories=10"},
+	},
+}
