@@ -41,7 +41,7 @@ var suites = []suite{
 	{dir: "test/actors", left: "the long kill and load tests"},
 	// With the detector, its minute would have only a few histories.
 	{dir: "test/simulation", race: never, left: "the broker's model in the shared suite"},
-	{dir: "test/sdks", needs: "sdks", left: "all SDKs but Python's 1.19"},
+	{dir: "test/sdks", needs: "sdks java", left: "all SDKs but Python's 1.19"},
 	{dir: "test/dotnet", second: true, needs: "dotnet", left: "the ASP.NET Core app"},
 	{dir: "test/java", second: true, needs: "java", left: "the Spring Boot app"},
 	{dir: "test/production", second: true, needs: "pages", left: "the samples under the production profile"},
