@@ -18,6 +18,10 @@ spec:
     maxConcurrentWorkflowInvocations: 50
     maxConcurrentActivityInvocations: 20
     # These workflows and activities are those of the other samples. Name your own.
+    activityRetries:                     # about an hour of attempts
+    - {name: price, maxAttempts: 20, interval: 1s, maxInterval: 5m, except: [unknown item]}
+    onFailure:                           # then wait for "dapr workflow retry", or for fixed code
+    - {name: quote, action: stall, except: [unknown item]}
     keys:
     - {name: order, key: 'has(input.data) && has(input.data.tenant) ? input.data.tenant : ""'}
     - {name: review, key: 'has(input.tenant) ? input.tenant : ""'}

@@ -9,6 +9,24 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+func TestAnOutageIsRetriedAndThenStalls(t *testing.T) {
+	t.Parallel()
+	newMachine(t).sh(`cat > patterns/tests/test_outage.py <<'END'
+from test_patterns import fail, output, read, start
+
+def test_outage(dapr):
+    fail(dapr, "price", times=20)
+    start(dapr, "quote", ["hat"])
+    assert read(dapr)["runtimeStatus"] == "RUNNING"
+    dapr.advance("2h")
+    assert read(dapr)["runtimeStatus"] == "STALLED"
+    dapr.request("/v1.0-alpha1/workflow-instances/w1/retry", {"giveUp": False}, app="patterns")
+    dapr.quiet()
+    assert output(dapr) > 0
+END
+		cd patterns && dapr test -f python -- python3 -m pytest -q tests/test_outage.py`)
+}
+
 func TestTheTestsOfTheSamples(t *testing.T) {
 	t.Parallel()
 	for sample, c := range map[string]struct{ script, passed string }{

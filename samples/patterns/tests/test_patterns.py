@@ -1,8 +1,6 @@
 """Tests the patterns through the sidecar's API, so the same tests fit the apps in both languages."""
 
 import json
-from datetime import datetime
-from itertools import pairwise
 from typing import Any
 
 import pytest
@@ -26,6 +24,12 @@ def activities(dapr: Dapr) -> list[str]:
     return [event["taskScheduled"]["name"] for event in history(dapr) if "taskScheduled" in event]
 
 
+def completed(dapr: Dapr) -> list[str]:
+    events = history(dapr)
+    names = {event["eventId"]: event["taskScheduled"]["name"] for event in events if "taskScheduled" in event}
+    return [names[event["taskCompleted"]["taskScheduledId"]] for event in events if "taskCompleted" in event]
+
+
 def output(dapr: Dapr, instance: str = "w1") -> Any:
     state = read(dapr, instance)
     assert state["runtimeStatus"] == "COMPLETED", state
@@ -47,26 +51,21 @@ def decide(dapr: Dapr, approved: object) -> None:
     dapr.quiet()
 
 
-def minutes_between_activities(dapr: Dapr) -> list[int]:
-    """Rounds to minutes, because the virtual clock also runs on in real time."""
-    times = [datetime.fromisoformat(event["timestamp"][:19]) for event in history(dapr) if "taskScheduled" in event]
-    return [round((later - earlier).total_seconds() / 60) for earlier, later in pairwise(times)]
-
-
-def test_retries_end_at_the_first_success(dapr: Dapr) -> None:
-    fail(dapr, "send", times=2)
+@pytest.mark.parametrize(("failures", "minutes"), [(1, 1), (2, 3), (3, 7), (4, 12)])
+def test_retries_back_off_until_the_first_success(dapr: Dapr, failures: int, minutes: int) -> None:
+    fail(dapr, "send", times=failures)
     start(dapr, "deliver", "a@example.com")
-    dapr.advance("1h")
+    dapr.advance(f"{minutes * 60 - 50}s")  # with a margin, because the virtual clock also runs on in real time
+    assert read(dapr)["runtimeStatus"] == "RUNNING"
+    dapr.advance("1m")
     assert output(dapr) == "sent to a@example.com"
-    assert activities(dapr) == ["send"] * 3
 
 
-def test_retries_back_off_until_they_are_exhausted(dapr: Dapr) -> None:
+def test_retries_end_after_five_attempts(dapr: Dapr) -> None:
     fail(dapr, "send", times=5)
     start(dapr, "deliver", "a@example.com")
     dapr.advance("1h")
     assert "injected" in failure(dapr)
-    assert minutes_between_activities(dapr) == [1, 2, 4, 5]
 
 
 def test_fan_out_schedules_all_activities_before_the_first_result(dapr: Dapr) -> None:
@@ -138,8 +137,9 @@ def test_saga_retries_a_compensation(dapr: Dapr) -> None:
     dapr.fault("error", app="patterns", name="charge", count=1)
     dapr.fault("error", app="patterns", name="refund", count=1)
     start(dapr, "order", "a1")
+    assert completed(dapr) == ["reserve"]
     dapr.advance("1m")
-    assert activities(dapr) == ["reserve", "charge", "refund", "refund", "release"]
+    assert completed(dapr) == ["reserve", "refund", "release"]
     assert read(dapr)["runtimeStatus"] == "FAILED"
 
 
@@ -150,7 +150,7 @@ def test_saga_reports_failed_compensations_and_runs_the_rest(dapr: Dapr) -> None
     start(dapr, "order", "a1")
     dapr.advance("1h")
     assert "injected" in failure(dapr)
-    assert activities(dapr) == ["reserve", "charge", "ship", *["recall"] * 5, *["refund"] * 5, "release"]
+    assert completed(dapr) == ["reserve", "charge", "release"]
     assert "failed compensations: recall,refund" in read(dapr)["properties"]["dapr.workflow.custom_status"]
 
 

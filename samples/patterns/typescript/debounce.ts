@@ -1,7 +1,6 @@
 // Debouncing: indexes the last version of a document, once the event "changed" has not arrived for five minutes.
 
 import type { WorkflowActivityContext, WorkflowContext } from "@dapr/dapr";
-import { retry } from "./retries.js";
 
 export function index(ctx: WorkflowActivityContext, version: number): void {
   console.log("indexed the version", version, "of", ctx.getWorkflowInstanceId());
@@ -14,5 +13,5 @@ export async function* reindex(ctx: WorkflowContext): AsyncGenerator<unknown, vo
     if ((yield ctx.whenAny([change, ctx.createTimer(300)])) !== change) break;
     version = change.getResult();
   }
-  yield* retry(ctx, index, version);
+  yield ctx.callActivity(index, version);
 }

@@ -1,7 +1,6 @@
 // One at a time: installs a release, and verifies it ten minutes later. config.yaml allows one for each environment.
 
 import type { WorkflowActivityContext, WorkflowContext } from "@dapr/dapr";
-import { retry } from "./retries.js";
 
 type Release = { environment: string; version: string };
 
@@ -14,7 +13,7 @@ export function verify(_: WorkflowActivityContext, release: Release): void {
 }
 
 export async function* deploy(ctx: WorkflowContext, release: Release): AsyncGenerator<unknown, void> {
-  yield* retry(ctx, install, release);
+  yield ctx.callActivity(install, release);
   yield ctx.createTimer(600);
   yield ctx.callActivity(verify, release);
 }

@@ -1,7 +1,6 @@
 // Monitor: checks every ten minutes whether a key has a value in the state store, up to a number of checks.
 
 import { DaprClient, type WorkflowActivityContext, type WorkflowContext } from "@dapr/dapr";
-import { retry } from "./retries.js";
 
 interface Watch {
   key: string;
@@ -15,7 +14,7 @@ export async function check(_: WorkflowActivityContext, key: string): Promise<bo
 }
 
 export async function* watch(ctx: WorkflowContext, state: Watch): AsyncGenerator<unknown, string | void> {
-  if (yield* retry(ctx, check, state.key)) return "found";
+  if (yield ctx.callActivity(check, state.key)) return "found";
   if (state.checks <= 1) return "missing";
   yield ctx.createTimer(600);
   ctx.continueAsNew({ ...state, checks: state.checks - 1 }, true);

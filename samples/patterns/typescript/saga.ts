@@ -1,9 +1,8 @@
 // Saga: if a step of an order fails, compensates that step and the earlier ones in reverse order.
 
-import type { WorkflowContext } from "@dapr/dapr";
-import { type Activity, retry } from "./retries.js";
+import type { WorkflowActivityContext, WorkflowContext } from "@dapr/dapr";
 
-type Step = Activity<string, void>;
+type Step = (ctx: WorkflowActivityContext, id: string) => void;
 
 const reserve: Step = (_, id) => console.log("reserved", id);
 const release: Step = (_, id) => console.log("released", id);
@@ -25,7 +24,7 @@ export async function* order(ctx: WorkflowContext, id: string): AsyncGenerator<u
     const failed = [];
     for (const compensation of compensations.reverse()) {
       try {
-        yield* retry(ctx, compensation, id);
+        yield ctx.callActivity(compensation, id);
       } catch {
         failed.push(compensation.name);
         ctx.setCustomStatus(`failed compensations: ${failed.join()}`);
