@@ -214,7 +214,7 @@ type Wait struct {
 
 // Attempt is the current or the next attempt of an activity that has failed before. The history has no event for it.
 type Attempt struct {
-	// Number is 2 after the first failure. Max is the number of the last attempt, or 0 without a limit.
+	// Number is 2 after the first failure, and 0 if only Retry starts another. Max is the number of the last attempt, or 0 without a limit.
 	Number int `json:"number"`
 	Max    int `json:"max,omitempty"`
 	// LastErrorType and LastError are those of the attempt before, which has failed at LastFailed.

@@ -113,9 +113,9 @@ func (w workflowCourse) fanOutRow(members []step) step {
 		all.cover(m.Attempts[0].Begin)
 		all.cover(m.Attempts[0].Begin.Add(m.Took))
 		switch last := m.Last(); {
-		case w.retries(last), m.Retry != nil:
+		case w.retries(last), m.Retry != nil && m.Retry.Number > 0:
 			f.Retrying++
-		case last.Failed:
+		case last.Failed, m.Retry != nil:
 			f.Failed++
 		case !last.End.IsZero():
 			f.Completed++
@@ -189,7 +189,7 @@ func (w workflowCourse) row(s *workflows.Step) step {
 // addWait adds what only the sidecar knows of an activity that has no result in the history.
 func (w workflowCourse) addWait(row *step, eventID int32) {
 	i := slices.IndexFunc(w.Waits, func(one wait) bool { return one.EventID != nil && *one.EventID == eventID })
-	if i >= 0 && w.Waits[i].Attempt.Number > 0 {
+	if i >= 0 && !w.Waits[i].Attempt.LastFailed.IsZero() {
 		row.Retry = &w.Waits[i].Attempt
 	}
 	switch {
@@ -197,6 +197,8 @@ func (w workflowCourse) addWait(row *step, eventID int32) {
 		row.Label = "Scheduled"
 	case i < 0 && w.StalledByError(): // its result waits in the inbox
 		row.Tone, row.Label = "warn", "Stalled"
+	case row.Retry != nil && row.Retry.Number == 0:
+		row.Tone, row.Label = "bad", "Failed"
 	case i >= 0 && !w.Waits[i].Queued.IsZero():
 		row.Tone, row.Label, row.Queue = "warn", "Queued", &w.Waits[i].Wait
 	case row.Retry != nil:

@@ -148,8 +148,11 @@ func loadWorkflow(ctx context.Context, r *request) (any, error) {
 		w.LastFailedRun, w.RunOf, w.EventsOf = e.LastFailedRun, e.RunOf, e.EventsOf
 		for _, explained := range e.Waits {
 			one := wait{Wait: explained}
-			if text, rest, ok := strings.Cut(one.Remedy, "dapr workflow "); ok {
-				one.Remedy, one.Command = text, r.Command("workflow", "--app-id", app.ID)+" "+rest
+			command := r.Command("workflow", "--app-id", app.ID) + " "
+			if parts := workflows.SplitRemedy(one.Remedy); len(parts) == 2 {
+				one.Remedy, one.Command = parts[0], command+parts[1]
+			} else { // Several commands stay in their sentence, because they are alternatives.
+				one.Remedy = strings.Join(parts, command)
 			}
 			w.Waits = append(w.Waits, one)
 			if one.Kind == "event" {

@@ -79,3 +79,18 @@ func (a *App) Waits(ctx context.Context, id string) (e workflowapi.Explanation, 
 	}
 	return e, nil
 }
+
+// SplitRemedy cuts the words "dapr workflow " out of each command in the remedy of a wait, so that the caller can put
+// them back with the flags that choose the app. A command after the first follows a colon.
+func SplitRemedy(remedy string) []string {
+	const command = "dapr workflow "
+	text, rest, found := strings.Cut(remedy, command)
+	if !found {
+		return []string{remedy}
+	}
+	parts := strings.SplitAfter(rest, ": "+command)
+	for i := range len(parts) - 1 {
+		parts[i] = strings.TrimSuffix(parts[i], command)
+	}
+	return append([]string{text}, parts...)
+}

@@ -222,7 +222,7 @@ func (b *Block) serveAction(w http.ResponseWriter, r *http.Request) (err error) 
 			}
 		}
 	default:
-		err = errInvalid(codeBadRequest, "there is no action %.100q: use suspend, resume, terminate, raise-event, purge, retry, recover or rerun", action)
+		err = errInvalid(codeBadRequest, "there is no action %.100q: use suspend, resume, terminate, raise-event, purge, retry, recover, rerun or rerun-from-failure", action)
 	}
 	if err != nil {
 		return err

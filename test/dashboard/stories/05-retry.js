@@ -29,7 +29,8 @@ export default async ({ page, home, open, done, check, dapr, start, until, hosti
   await status("Failed");
   await open("workflow?app=bank&id=ann");
   await status("Stalled");
-  await page.locator("details.lane", { hasText: "charge" }).filter({ hasText: "Stalled" }).first().waitFor();
+  await page.locator("details.lane", { hasText: "charge" }).filter({ hasText: /Failed/ }).first().waitFor();
+  await page.getByText(/--app-id bank [^;]*retry ann --give-up/).waitFor();
   await check("workflow-stalled");
 
   await open("workflows?app=bank");

@@ -113,7 +113,7 @@ func (opts *options) explanation(e workflowapi.Explanation, appFlags string) str
 		field("Waits for", w.What)
 		field("  since", opts.moment(w.Since))
 		field("  until", opts.moment(w.Until))
-		field("  to unblock", strings.Replace(w.Remedy, "dapr workflow ", "dapr workflow "+appFlags, 1))
+		field("  to unblock", strings.Join(workflows.SplitRemedy(w.Remedy), "dapr workflow "+appFlags))
 	}
 	if e.More > 0 {
 		fmt.Fprintf(&b, "\nIt waits for %d more; \"dapr workflow history\" shows all tasks.\n", e.More)

@@ -96,7 +96,9 @@ func (f *Facts) ofHeldFailures() (waits []wait) {
 			continue
 		}
 		next := failures.Attempt{}.Next(failed)
-		w := f.ofAttempt(f.ofStep(e, nil), workflowapi.Attempt{Number: next.Failed + 1, LastErrorType: next.ErrorType, LastError: next.Error, LastFailed: next.FailedAt})
+		w := f.ofStep(e, nil)
+		w.Attempt = workflowapi.Attempt{LastErrorType: next.ErrorType, LastError: next.Error, LastFailed: next.FailedAt}
+		w.What = "a retry of the activity " + w.Name + suffix(" in the app ", w.AppID) + ", which has failed" + suffix(" with ", cmp.Or(next.Error, next.ErrorType))
 		w.Remedy = Command("retry", f.ID)
 		waits = append(waits, w)
 	}
