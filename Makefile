@@ -135,7 +135,7 @@ test-faults: ## cut the networks between hosts, and print when work resumes; FAU
 	@.ci/deps faults
 	$(SETTINGS) $(TEST) -timeout 0 -v ./test/faults -faults $(FAULTS) -rounds $(ROUNDS) -seed $(SEED)
 
-CLUSTER_TEST := $(TEST) -tags kubernetes,$(TAG) -failfast -timeout 45m -v ./test/kubernetes
+CLUSTER_TEST := $(TEST) -tags kubernetes,$(TAG) -failfast -timeout 60m -v ./test/kubernetes
 test-walkthrough: build ## run the walkthrough and the upgrade from the previous release, in one cluster (root)
 	@.ci/deps cluster apps previous
 	TEST_TIER=first $(SETTINGS) test/cluster/run.sh $(CLUSTER_TEST) -run '^Test(Walkthrough|HighAvailability)$$'

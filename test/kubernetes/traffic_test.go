@@ -24,6 +24,7 @@ type stream struct {
 	Failures, Lost []string
 	Awaited        []int
 	LongestPause   time.Duration
+	FailingFor     time.Duration
 }
 
 // traffic is the pod of testdata/traffic.yaml.
@@ -95,7 +96,8 @@ func (tr *traffic) compare(t *testing.T, before, after map[string]stream, flawle
 	failures := func(kind string) []string { return after[kind].Failures[len(before[kind].Failures):] }
 	for _, kind := range everything {
 		s, failed := after[kind], failures(kind)
-		t.Logf("%d %s, longest pause %s, %d failed %q", s.Sent-before[kind].Sent, kind, s.LongestPause.Round(time.Millisecond), len(failed), failed[:min(3, len(failed))])
+		t.Logf("%d %s, longest pause %s, %d failed within %s %q", s.Sent-before[kind].Sent, kind, s.LongestPause.Round(time.Millisecond),
+			len(failed), s.FailingFor.Round(time.Millisecond), failed[:min(3, len(failed))])
 	}
 	for _, kind := range flawless {
 		require.Empty(t, failures(kind), "%s have failed", kind)

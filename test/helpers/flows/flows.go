@@ -54,12 +54,14 @@ type job struct {
 }
 
 // Registry returns the workflow and its activity.
-func Registry() (*task.TaskRegistry, error) {
+func Registry() (*task.TaskRegistry, error) { return registryWith(work) }
+
+func registryWith(activity task.Activity) (*task.TaskRegistry, error) {
 	r := task.NewTaskRegistry()
 	if err := r.AddWorkflowN(Name, follow); err != nil {
 		return nil, err
 	}
-	return r, r.AddActivityN("work", work)
+	return r, r.AddActivityN("work", activity)
 }
 
 func work(ctx task.ActivityContext) (any, error) {

@@ -2,11 +2,13 @@ package flows
 
 import (
 	"context"
+	"errors"
 	"io"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/client"
+	"github.com/dapr/durabletask-go/task"
 	"github.com/dapr/kit/logger"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
@@ -32,7 +34,16 @@ func Dial(address string) (*grpc.ClientConn, error) {
 
 // Work is the Go SDK's worker for the sidecar at the address, until ctx ends. It waits for the sidecar to start.
 func Work(ctx context.Context, address string, log io.Writer) error {
-	registry, err := Registry()
+	return workWith(ctx, address, log, work)
+}
+
+// Fail is Work for an app that has not finished its start, so that every activity fails.
+func Fail(ctx context.Context, address string, log io.Writer) error {
+	return workWith(ctx, address, log, func(task.ActivityContext) (any, error) { return nil, errors.New("the app has not started") })
+}
+
+func workWith(ctx context.Context, address string, log io.Writer, activity task.Activity) error {
+	registry, err := registryWith(activity)
 	if err != nil {
 		return err
 	}

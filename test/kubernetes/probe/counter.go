@@ -47,6 +47,9 @@ func hostCounters(ctx context.Context, address string) error {
 		fmt.Fprint(w, `{"entities":["counter"]}`)
 	})
 	mux.HandleFunc("GET /healthz", func(http.ResponseWriter, *http.Request) {})
+	mux.HandleFunc("GET /page", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Connection", "close") // only a new connection shows that the pod has left its Service
+	})
 	mux.HandleFunc("POST /orders", takeOrder)
 	mux.HandleFunc("DELETE /actors/counter/{id}", func(http.ResponseWriter, *http.Request) {})
 	mux.HandleFunc("/actors/counter/{id}/method/think", think)

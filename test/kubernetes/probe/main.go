@@ -6,6 +6,7 @@
 //	probe once URL                     calls URL until it succeeds, and ends
 //	probe counters ADDRESS             hosts actors that count, and works for the workflow of package flows
 //	probe work                         works for that workflow, with the sidecar in DAPR_GRPC_PORT
+//	probe fail                         works for that workflow, and fails every activity
 //	probe count                        adds to these counters twenty times a second, and checks them
 //	probe counter ID METHOD            calls a counter, and prints its count
 //	probe traffic ADDRESS              sends calls, events, jobs and actor calls, and serves their record
@@ -65,6 +66,7 @@ func run(ctx context.Context, args []string, env func(string) string, out io.Wri
 		"work": {0, func(ctx context.Context, _ []string) error {
 			return flows.Work(ctx, "127.0.0.1:"+env("DAPR_GRPC_PORT"), out)
 		}},
+		"fail":    {0, func(ctx context.Context, _ []string) error { return flows.Fail(ctx, "localhost:50001", out) }},
 		"start":   {0, func(ctx context.Context, _ []string) error { return startWorkflows(ctx, out) }},
 		"finish":  {1, func(ctx context.Context, args []string) error { return finishWorkflows(ctx, args[0]) }},
 		"publish": {1, func(ctx context.Context, args []string) error { return publishOrder(ctx, args[0]) }},

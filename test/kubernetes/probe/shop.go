@@ -27,6 +27,7 @@ func shop(ctx context.Context, protocol, address, traffic string) error {
 		})
 	}
 	mux.HandleFunc("/order", func(http.ResponseWriter, *http.Request) {})
+	mux.HandleFunc("GET /healthz", func(http.ResponseWriter, *http.Request) {})
 	handle("POST /publish/{id}", func(_ *http.Request, id string) (string, string, error) {
 		return api + "publish/events/orders", strconv.Quote(id), nil
 	})

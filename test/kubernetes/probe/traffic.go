@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -26,8 +27,10 @@ type stream struct {
 	Awaited []int
 	// LongestPause is the longest time between two successes.
 	LongestPause time.Duration
+	// FailingFor is the time from the last success before the first failure to the last failure.
+	FailingFor time.Duration
 
-	succeeded time.Time
+	succeeded, failingSince time.Time
 	// arrived is nil unless the requests cause a delivery.
 	arrived map[int]bool
 }
@@ -115,6 +118,8 @@ func (l *ledger) record(kind string, n int, err error) {
 	s.Sent = n
 	if err != nil {
 		s.Streak = 0
+		s.failingSince = cmp.Or(s.failingSince, s.succeeded, now)
+		s.FailingFor = now.Sub(s.failingSince)
 		s.Failures = append(s.Failures, fmt.Sprintf("%s: request %d: %v", now.Format(time.TimeOnly), n, err))
 		return
 	}
@@ -141,7 +146,7 @@ func (l *ledger) arrive(_ http.ResponseWriter, r *http.Request) {
 	s.Awaited = slices.DeleteFunc(s.Awaited, func(awaited int) bool { return awaited == n })
 }
 
-// report sends the streams. With the parameter reset, it then forgets their longest pauses.
+// report sends the streams. With the parameter reset, it then forgets their durations.
 func (l *ledger) report(w http.ResponseWriter, r *http.Request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -149,6 +154,7 @@ func (l *ledger) report(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Query().Has("reset") {
 		for _, s := range l.streams {
 			s.LongestPause = 0
+			s.FailingFor, s.failingSince = 0, time.Time{}
 		}
 	}
 }

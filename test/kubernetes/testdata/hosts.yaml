@@ -55,7 +55,7 @@ spec:
       containers:
         - name: probe
           image: localhost/probe:1
-          args: [counters, "localhost:3000"]
+          args: [counters, ":3000"]
 ---
 apiVersion: apps/v1
 kind: Deployment
