@@ -220,14 +220,9 @@ func (input turnInput) restart(end *protos.CompleteWorkflowAction) []*event {
 	start.Router = &protos.TaskRouter{SourceAppID: input.appID}
 	events := []*event{start}
 	for _, e := range end.GetCarryoverEvents() {
-		if e.GetEventRaised() == nil {
-			continue
+		if e.GetEventRaised() != nil {
+			events = append(events, e)
 		}
-		if e.GetTimestamp().CheckValid() != nil {
-			// An invalid timestamp could not be encoded as JSON.
-			e.Timestamp = start.GetTimestamp()
-		}
-		events = append(events, e)
 	}
 	return events
 }

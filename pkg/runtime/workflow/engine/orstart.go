@@ -141,28 +141,3 @@ func ordinary(e *event) *event {
 	addDeliveryKeys(plain, deliveryKeysOf(e)...)
 	return plain
 }
-
-// markCarried marks the starting events among those that a turn carries over to the next execution. Most SDKs return
-// only the name and the data of an event, but those that they carry over are the last of their name.
-func markCarried(carried []*event, req *protos.WorkflowRequest) {
-	if len(carried) == 0 {
-		return
-	}
-	byName := make(map[string][]*event)
-	for _, e := range slices.Concat(req.GetPastEvents(), req.GetNewEvents()) {
-		if e.GetEventRaised() != nil {
-			byName[backlogName(e)] = append(byName[backlogName(e)], e)
-		}
-	}
-	for _, e := range slices.Backward(carried) {
-		originals := byName[backlogName(e)]
-		if len(originals) == 0 {
-			continue
-		}
-		original := originals[len(originals)-1]
-		byName[backlogName(e)] = originals[:len(originals)-1]
-		if isStarting(original) && !isStarting(e) {
-			addField(e, startField, append([]byte{startVersion}, startBytes(original)...))
-		}
-	}
-}

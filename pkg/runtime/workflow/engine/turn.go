@@ -242,7 +242,7 @@ func (r *turnRunner) restart(t *turn, events []*event) error {
 	t.past.deliveries.carry(start, t.request.GetNewEvents())
 	carryChildren(start, t)
 	workflowhistory.SetLastFailedRun(start, workflowhistory.LastFailedRun(t.started))
-	markCarried(events[1:], t.request)
+	restoreCarried(start, events[1:], t.request)
 	t.discarded = append(t.discarded, t.notCarried(events[1:])...)
 	t.continued = append(t.continued, t.started)
 	t.started = start

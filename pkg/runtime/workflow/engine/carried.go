@@ -1,0 +1,67 @@
+package engine
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dapr/durabletask-go/api/protos"
+)
+
+// restoreCarried restores what a worker loses of the events that it carries over to the next execution: their order,
+// and the marks of starting events. start begins that execution, and req is the last turn of the previous one.
+//
+// A worker returns either whole events in any order, as in Java, or only names and data, grouped by name. In the second
+// case, the carried events are the last of their name.
+func restoreCarried(start *event, carried []*event, req *protos.WorkflowRequest) {
+	if len(carried) == 0 {
+		return
+	}
+	history := slices.Concat(req.GetPastEvents(), req.GetNewEvents())
+	positions := findOriginals(carried, history, identityOf)
+	areWhole := !slices.ContainsFunc(carried, func(e *event) bool { return positions[e] < 0 || e.GetTimestamp().GetSeconds() == 0 })
+	if !areWhole {
+		positions = findOriginals(carried, history, backlogName)
+	}
+	slices.SortStableFunc(carried, func(a, b *event) int { return cmp.Compare(positions[a], positions[b]) })
+	for _, e := range carried {
+		if e.GetTimestamp().CheckValid() != nil {
+			// An invalid timestamp could not be encoded as JSON.
+			e.Timestamp = start.GetTimestamp()
+		}
+		if at := positions[e]; at >= 0 && isStarting(history[at]) && !isStarting(e) {
+			addField(e, startField, append([]byte{startVersion}, startBytes(history[at])...))
+		}
+	}
+}
+
+// identity distinguishes raised events by the fields that all SDKs know.
+type identity struct {
+	nanos      int64
+	name, data string
+}
+
+func identityOf(e *event) identity {
+	return identity{e.GetTimestamp().AsTime().UnixNano(), e.GetEventRaised().GetName(), e.GetEventRaised().GetInput().GetValue()}
+}
+
+// findOriginals returns the index in the history of each carried event, or -1. It pairs the carried events of a key with
+// the last raised events of that key.
+func findOriginals[K comparable](carried, history []*event, keyOf func(*event) K) map[*event]int {
+	candidates := make(map[K][]int)
+	for at, e := range history {
+		if e.GetEventRaised() != nil {
+			key := keyOf(e)
+			candidates[key] = append(candidates[key], at)
+		}
+	}
+	positions := make(map[*event]int, len(carried))
+	for _, e := range slices.Backward(carried) {
+		positions[e] = -1
+		key := keyOf(e)
+		if left := candidates[key]; len(left) > 0 {
+			positions[e] = left[len(left)-1]
+			candidates[key] = left[:len(left)-1]
+		}
+	}
+	return positions
+}
