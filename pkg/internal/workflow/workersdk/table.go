@@ -54,6 +54,8 @@ var table = []SDK{
 		},
 	},
 	{
+		// A blocking wait compares names exactly, and up to 1.17 its timer has the event's name but no origin. Both matter
+		// without a worker too, so workflowhistory.Steps.FollowsGap recognizes such a wait in the history.
 		Language: "java", Title: "Java", library: "grpc-java",
 
 		RecordsWaits: true,

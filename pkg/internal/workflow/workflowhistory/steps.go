@@ -58,8 +58,31 @@ type Steps struct {
 	timeouts map[string][]int32
 	// extended has the event names of the open timers that continue a long timeout, by their ids.
 	extended map[int32]string
-	length   int
-	nextID   int32
+	// spellings has the exact event names of the open waits whose timers have a name, by their ids.
+	spellings map[int32]string
+	// whole is nil unless these Steps come from Excerpt.
+	whole  *Steps
+	length int
+	nextID int32
+}
+
+// Excerpt returns empty Steps for some events of this history, and for later ones. Unlike the zero value, they do not
+// take the omitted steps for unused numbers.
+func (s *Steps) Excerpt() Steps { return Steps{whole: s} }
+
+// FollowsGap reports whether no step has the number before id. That identifies the timer of a wait in the Java SDK,
+// where the wait itself takes a number. The Go SDK, which also names such timers, leaves no number unused.
+func (s *Steps) FollowsGap(id int32) bool {
+	_, used := s.byID[id-1]
+	return id > 0 && !used && (s.whole == nil || s.whole.FollowsGap(id))
+}
+
+// rejectsCase reports whether the wait with a timer ignores an event because of the letter case of its name. Only a
+// blocking wait of the Java SDK does so.
+func (s *Steps) rejectsCase(id int32, event string) bool {
+	spelling, named := s.spellings[id]
+	_, extended := s.extended[id]
+	return named && spelling != event && (extended || s.FollowsGap(id))
 }
 
 // Add takes the next event. It returns the open timer that the event ends without a result, if there is one: the timeout
@@ -67,6 +90,7 @@ type Steps struct {
 func (s *Steps) Add(e *protos.HistoryEvent) (ended Step, ok bool) {
 	if s.byID == nil {
 		s.byID, s.timeouts, s.extended = make(map[int32]Step), make(map[string][]int32), make(map[int32]string)
+		s.spellings = make(map[int32]string)
 	}
 	if kind, begins := KindOf(e); begins {
 		ended, ok = s.begin(kind, e)
@@ -93,6 +117,9 @@ func (s *Steps) begin(kind dedup.Kind, e *protos.HistoryEvent) (replaced Step, o
 	if wait := e.GetTimerCreated().GetExternalEvent(); wait != nil {
 		name := strings.ToUpper(wait.GetName())
 		s.timeouts[name] = append(s.timeouts[name], id)
+		if timerName != "" {
+			s.spellings[id] = wait.GetName()
+		}
 		if timerName != "" && timerName != wait.GetName() {
 			s.extended[id] = name
 		}
@@ -108,6 +135,7 @@ func (s *Steps) finish(kind dedup.Kind, id int32) {
 	step.Done, step.StillFires = true, false
 	s.byID[id] = step
 	delete(s.extended, id)
+	delete(s.spellings, id)
 }
 
 func (s *Steps) endWait(id int32, event string) Step {
@@ -134,7 +162,7 @@ func (s *Steps) Cancels(event string, id int32) bool {
 }
 
 // TimeoutOf returns the timer of the oldest open wait that the SDK has recorded for a raised event. The case of the name
-// does not matter. It passes over the timers in skip, which may be nil.
+// matters only in Java. It passes over the timers in skip, which may be nil.
 func (s *Steps) TimeoutOf(e *protos.HistoryEvent, skip map[int32]bool) (id int32, ok bool) {
 	raised := e.GetEventRaised()
 	if raised == nil {
@@ -146,7 +174,8 @@ func (s *Steps) TimeoutOf(e *protos.HistoryEvent, skip map[int32]bool) (id int32
 		ids = ids[1:]
 		s.timeouts[name] = ids
 	}
-	if i := slices.IndexFunc(ids, func(id int32) bool { return !skip[id] && !s.byID[id].Done }); i >= 0 {
+	takesEvent := func(id int32) bool { return !skip[id] && !s.byID[id].Done && !s.rejectsCase(id, raised.GetName()) }
+	if i := slices.IndexFunc(ids, takesEvent); i >= 0 {
 		return ids[i], true
 	}
 	return 0, false

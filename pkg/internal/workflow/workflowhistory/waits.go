@@ -1,6 +1,7 @@
 package workflowhistory
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -37,7 +38,7 @@ func (w *Waits) Add(e *protos.HistoryEvent) (ended Step, ok bool) {
 		w.forgetConsumed()
 		if wait := e.GetTimerCreated().GetExternalEvent(); wait != nil {
 			w.unnamed = w.unnamed || e.GetTimerCreated().GetName() == ""
-			if !ok && w.takeEarly(strings.ToUpper(wait.GetName())) {
+			if !ok && !w.rejectsInputs(e.GetEventId()) && w.takeEarly(strings.ToUpper(wait.GetName())) {
 				return w.endWait(e.GetEventId(), wait.GetName()), true
 			}
 		}
@@ -68,6 +69,12 @@ func (w *Waits) forgetConsumed() {
 		delete(w.buffered, name)
 	}
 	clear(w.fresh)
+}
+
+// rejectsInputs reports whether the wait with a timer needs an exact name, which no event of the current turn has.
+func (w *Waits) rejectsInputs(id int32) bool {
+	mayEndWait := func(e *protos.HistoryEvent) bool { return !w.rejectsCase(id, e.GetEventRaised().GetName()) }
+	return len(w.inputs) > 0 && !slices.ContainsFunc(w.inputs, mayEndWait)
 }
 
 // takeEarly consumes the event that ends a new wait, and reports whether there is one.

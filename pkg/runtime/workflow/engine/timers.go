@@ -35,8 +35,9 @@ func isTimerCreated(e *event) bool { return e.GetTimerCreated() != nil }
 func firesTimer(r *request) bool { return r.event.GetTimerFired() != nil }
 
 // timersAfter returns the timers that have yet to fire once more events follow a history, in the order of their due
-// times. open has the open timers of that history by their ids.
-func timersAfter(open map[int32]*event, more []*event) []*event {
+// times.
+func timersAfter(past *historyIndex, more []*event) []*event {
+	open := past.timers
 	if len(open) == 0 && !slices.ContainsFunc(more, isTimerCreated) {
 		return nil
 	}
@@ -45,7 +46,7 @@ func timersAfter(open map[int32]*event, more []*event) []*event {
 	if !slices.ContainsFunc(events, func(e *event) bool { return isTimerCreated(e) && !workflowhistory.Endless(e) }) {
 		return nil
 	}
-	var steps workflowhistory.Steps
+	steps := past.steps.Excerpt()
 	for _, e := range events {
 		steps.Add(e)
 	}
@@ -61,13 +62,13 @@ func timersAfter(open map[int32]*event, more []*event) []*event {
 // to fire at the right time.
 func (c *committer) alarmAfter(tx *transaction) record.Alarm {
 	d := c.data
-	open := d.index.timers
+	past := d.index
 	if tx.Reset {
-		open = nil
+		past = new(historyIndex)
 	}
 	due := tx.attempts.FirstDue()
 	endsPause := !due.IsZero()
-	switch timers := timersAfter(open, slices.Concat(tx.History, tx.keptInbox, tx.Inbox)); {
+	switch timers := timersAfter(past, slices.Concat(tx.History, tx.keptInbox, tx.Inbox)); {
 	case tx.ended:
 		return record.Alarm{}
 	case tx.needsTurn && d.startsLater(tx.started, c.engine.opts.Clock):
@@ -136,7 +137,7 @@ func (in *instance) admitTimerReminder(r *request, name string) error {
 	if d.index.Started == nil && !d.startsLater(d.start, in.engine.opts.Clock) {
 		return in.redispatch()
 	}
-	timers := timersAfter(d.index.timers, d.waiting())
+	timers := timersAfter(d.index, d.waiting())
 	if notDue := slices.IndexFunc(timers, func(t *event) bool { return !d.hasCome(fireAt(t), in.engine.opts.Clock) }); notDue >= 0 {
 		timers = timers[:notDue]
 	}
@@ -173,7 +174,7 @@ func (in *instance) fire(r *request, timers []*event) (queued error) {
 // Unscheduled returns the ids of the events of an instance's open timers that no reminder is going to fire, and that
 // of its ExecutionStarted if the same holds for the start time. With an error, it returns all that need a reminder.
 func (e *Engine) Unscheduled(ctx context.Context, id string, history, inbox []*protos.HistoryEvent) (ids []int32, err error) {
-	for _, timer := range timersAfter(nil, slices.Concat(history, inbox)) {
+	for _, timer := range timersAfter(new(historyIndex), slices.Concat(history, inbox)) {
 		ids = append(ids, timer.GetEventId())
 	}
 	started := firstStart(history, inbox)

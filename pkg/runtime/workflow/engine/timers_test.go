@@ -6,9 +6,11 @@ import (
 	"time"
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/task"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -204,5 +206,44 @@ func TestTheTimeoutsOfALoopShareOneReminderAndEndWithTheInstance(t *testing.T) {
 		assert.Equal(t, []string{"a timer"}, env.reminders())
 		assert.Equal(t, "COMPLETED", env.status("a", time.Minute))
 		assert.Empty(t, env.jobNames())
+	})
+}
+
+func TestAnEventInAnotherCaseLeavesTheTimeoutOfAJavaWait(t *testing.T) {
+	// The wait has the number 0, and its timer the number 1.
+	java := func(past, news []*protos.HistoryEvent, _ replay) *protos.WorkflowResponse {
+		res := new(protos.WorkflowResponse)
+		if len(past) == 0 {
+			res.Actions = []*protos.WorkflowAction{{Id: 1, WorkflowActionType: &protos.WorkflowAction_CreateTimer{CreateTimer: &protos.CreateTimerAction{
+				FireAt: timestamppb.New(time.Now().Add(time.Hour)), Name: new("Go"),
+				Origin: &protos.CreateTimerAction_ExternalEvent{ExternalEvent: &protos.TimerOriginExternalEvent{Name: "Go"}},
+			}}}}
+		} else if news[len(news)-1].GetTimerFired() != nil {
+			res.Actions = completion(protos.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED)
+		}
+		return res
+	}
+	withSDK(t, java, simple, func(t *testing.T, env *environment) {
+		for event, want := range map[string]string{"go": "FAILED", "Go": "RUNNING"} {
+			require.NoError(t, env.create("await", event))
+			require.NoError(t, env.raise(event, event, 1))
+			assert.Equal(t, want, env.status(event, 2*time.Hour), event)
+		}
+	})
+}
+
+func TestAnEventInAnotherCaseCancelsTheTimeoutOfAGoWait(t *testing.T) {
+	withSDK(t, goSDK, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
+		_, _ = sum(echo(c, 1), c.WaitForSingleEvent("Go", time.Hour))
+		return await(c)
+	}}, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("w", "a"))
+		time.Sleep(time.Minute)
+		require.NoError(t, env.raise("a", "go", 1))
+		time.Sleep(time.Minute)
+		assert.Empty(t, env.reminders())
+		time.Sleep(time.Hour)
+		require.NoError(t, env.raise("a", "go", 2))
+		assert.Equal(t, "2", env.output("a"))
 	})
 }
