@@ -227,6 +227,9 @@ func (c Checkpoint) compareSteps(actions []*protos.WorkflowAction, fitting func(
 		if was, _ := stepOfEvent(h[at]); !fits(was, now) {
 			return h.changed(at, now)
 		}
+		if m := h.renamedWait(at, a.GetCreateTimer()); m != nil {
+			return m
+		}
 		fitting(at, a)
 	}
 	return nil

@@ -98,6 +98,35 @@ func (h history) changed(at int, now Step) *Mismatch {
 	return m
 }
 
+// renamedWait returns a mismatch if the timer at the index at is the timeout of a wait, and the code's timer, which may
+// be nil, belongs to a wait for another event. It covers the Java SDK 1.17, whose timers have the event's name but no
+// origin. Renaming any other timer is harmless.
+func (h history) renamedWait(at int, timer *protos.CreateTimerAction) *Mismatch {
+	created := h[at].GetTimerCreated()
+	was, now := created.GetExternalEvent().GetName(), timer.GetExternalEvent().GetName()
+	if created.GetOrigin() == nil {
+		was = created.GetName()
+	}
+	if timer.GetOrigin() == nil {
+		now = timer.GetName()
+	}
+	if was == "" || now == "" || was == now {
+		return nil
+	}
+	var steps workflowhistory.Steps
+	for _, e := range h {
+		steps.Add(e)
+	}
+	// In Java, a name in another letter case is another name.
+	isJavaWait := created.GetName() != "" && steps.FollowsGap(h[at].GetEventId())
+	if !isJavaWait {
+		return nil
+	}
+	m := h.changed(at, Step{Wait, now})
+	m.Was = Step{Wait, was}
+	return m
+}
+
 // diagnose looks for signs of changed code in the actions that a worker returns after replaying the first n events: a
 // missing version, an SDK's own mismatch error, or another step under a recorded sequence number. It returns nil if
 // there are none.

@@ -1,0 +1,40 @@
+package replay_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/prototext"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
+)
+
+func TestARenamedWaitOfJavaIsAMismatch(t *testing.T) {
+	const renamed = "step 1 of w was a wait for the event a, and is now a wait for the event "
+	for name, c := range map[string]struct {
+		id             int
+		was, now, want string
+	}{
+		"1.17":                   {1, `name:"a"`, `name:"b"`, renamed + "b"},
+		"another case":           {1, `name:"a"`, `name:"A"`, renamed + "A"},
+		"together with upgrade":  {1, `name:"a"`, `name:"b" externalEvent{name:"b"}`, renamed + "b"},
+		"only an upgrade":        {1, `name:"a"`, `name:"a" externalEvent{name:"a"}`, ""},
+		"upgrade from no names":  {1, ``, `name:"a"`, ""},
+		"a renamed sleep":        {0, `name:"a"`, `name:"b"`, ""},
+		"a sleep after a wait":   {1, `name:"a" createTimer{}`, `name:"b" createTimer{}`, ""},
+		"another case in Python": {1, `externalEvent{name:"a"}`, `externalEvent{name:"A"}`, ""},
+	} {
+		var req protos.WorkflowRequest
+		var res protos.WorkflowResponse
+		require.NoError(t, prototext.Unmarshal(fmt.Appendf(nil, `pastEvents:[{executionStarted{name:"w"}}, {eventId:%d timerCreated{%s}}]`, c.id, c.was), &req))
+		require.NoError(t, prototext.Unmarshal(fmt.Appendf(nil, `actions{id:%d createTimer{%s}}`, c.id, c.now), &res))
+		got := ""
+		if m := replay.Checkpoints(req.GetPastEvents())[0].Compare(&res); m != nil {
+			got = m.String()
+		}
+		assert.Equal(t, c.want, got, name)
+	}
+}
