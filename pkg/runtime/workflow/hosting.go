@@ -37,6 +37,9 @@ func (b *Block) connected(ctx context.Context, connected bool) {
 		}
 		goroutine.Wake(b.temporaryHost.wanted)
 		b.engine.Recovery().Resync()
+		if b.temporaryHost.active.Load() || b.builtin.standsIn { // Without a worker, its queues have kept their stored limits.
+			b.engine.Recovery().ReviewOwnQueues()
+		}
 	} else {
 		b.workerLeft.Store(new(b.o.Clock.Now()))
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/runqueue"
 )
@@ -20,6 +21,11 @@ func (b *Block) maxRunning(workflow string) runqueue.Limits {
 		}
 	}
 	return runqueue.Limits{}
+}
+
+// lacksWorker implements engine.Options.LacksWorker.
+func (b *Block) lacksWorker(workflow string) bool {
+	return b.pool.Count() == 0 && !mcpworkflow.Reserved(workflow)
 }
 
 // followMaxRunning wakes the queues after a reload that has changed or removed a limit. A new limit has no queue yet.

@@ -213,7 +213,8 @@ func New(o Options) *Block {
 		RecordsWaits: b.recordsWaits, ReadsAllEvents: b.readsAllEvents,
 		Load:       o.Load,
 		Failures:   b.failurePolicy,
-		MaxRunning: b.maxRunning, Retention: b.retention, AllSweep: b.allHostSweeper, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
+		MaxRunning: b.maxRunning, LacksWorker: b.lacksWorker,
+		Retention: b.retention, AllSweep: b.allHostSweeper, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
 	})
 	o.Symptoms.AddSettings(b.misspelledSettings)
 	o.Symptoms.AddSource(b.stuckInstances)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 )
 
@@ -36,6 +37,9 @@ type Ending struct {
 type ending struct {
 	Ending
 	logged bool
+	// drained is the callback of Runner.Drain, or nil. It is due when left, the number of its tasks, reaches 0.
+	drained func()
+	left    int
 }
 
 // end implements Runner.End.
@@ -61,12 +65,15 @@ func (s *start) isDroppedAfter(err error) bool {
 	if s.end == nil || err == nil {
 		return false
 	}
+	if s.end.drained != nil { // After any other error, a replica may still run the task.
+		return errors.Is(err, errNoSlot) || errors.Is(err, placementclient.ErrNoHost)
+	}
 	return s.end.Failed || s.tries.atLimit && errors.Is(err, errNoSlot)
 }
 
 // watchEnded makes reviewEnded look at a task, if its execution has ended. The caller holds mu.
 func (d *dispatcher) watchEnded(s *start) {
-	if s.end == nil || s.forgotten || d.life.Err() != nil {
+	if s.end == nil || s.end.drained != nil || s.forgotten || d.life.Err() != nil {
 		return
 	}
 	if d.ended == nil {

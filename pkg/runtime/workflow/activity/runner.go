@@ -98,6 +98,10 @@ func (r *Runner) Moved(gone func(instanceID string) bool) { r.dispatcher.moved(g
 // Cancel gives up the activities of an instance that was terminated or purged. Those that no worker has yet do not run.
 func (r *Runner) Cancel(instanceID string) { r.dispatcher.cancel(instanceID) }
 
+// Drain is Cancel, but keeps track of the activities that workers have. Once those have ended or timed out, it calls done
+// on another goroutine, unless Start or Drain names them again. Drain does not wait.
+func (r *Runner) Drain(instanceID string, done func()) { r.dispatcher.drain(instanceID, done) }
+
 // CancelAll is Cancel for all instances.
 func (r *Runner) CancelAll() { r.dispatcher.cancelAll() }
 

@@ -248,6 +248,7 @@ func (d *dispatcher) forget(s *start) {
 // giveUp takes a start out of its queue, or ends its goroutine. The caller holds mu, and removes it from its group.
 func (d *dispatcher) giveUp(s *start) {
 	s.forgotten = true
+	d.countDrained(s)
 	d.uncountInput(s)
 	delete(d.ended, s)
 	if s.held {

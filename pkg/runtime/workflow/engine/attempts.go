@@ -10,6 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reminders"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
 // With activityRetries, a failure becomes no event. One commit records the next attempt and its due time, and leaves the
@@ -86,7 +87,9 @@ func (tx *transaction) planAttempts(d *mutableState, sent failures.Attempts) {
 	if len(d.attempts)+len(d.unsavedAttempts)+len(sent) == 0 {
 		return
 	}
-	if !tx.Reset && !tx.ended {
+	// The next owner of a draining instance needs the number of an attempt to find its run.
+	isOver := tx.ended && tx.Ticket.Awaits != record.ActivitiesGate
+	if !tx.Reset && !isOver {
 		tx.attempts = make(failures.Attempts)
 		maps.Copy(tx.attempts, d.attempts)
 		maps.Copy(tx.attempts, sent)

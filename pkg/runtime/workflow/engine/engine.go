@@ -127,6 +127,9 @@ type Options struct {
 	AssignKey func(ctx context.Context, start *protos.HistoryEvent)
 	// MaxRunning returns the current limits of a workflow, and must not block. Nil means that there are none.
 	MaxRunning func(workflow string) runqueue.Limits
+	// LacksWorker reports whether this sidecar has no worker for a workflow, in which case MaxRunning may not be that of
+	// the app. It must not block. Nil means false.
+	LacksWorker func(workflow string) bool
 	// Replay is Workers.RunWorkflow for past events that differ from the committed history. Nil means Workers.RunWorkflow.
 	Replay func(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error)
 	// Failures returns the current settings for failures, and must not block. Nil means that there are none.
@@ -207,6 +210,9 @@ func New(o Options) *Engine {
 	if o.Failures == nil {
 		o.Failures = func() failures.Policy { return failures.Policy{} }
 	}
+	if o.LacksWorker == nil {
+		o.LacksWorker = func(string) bool { return false }
+	}
 	if o.MaxRunning == nil {
 		o.MaxRunning = func(string) runqueue.Limits { return runqueue.Limits{} }
 	}
@@ -236,7 +242,9 @@ func New(o Options) *Engine {
 		Engine: recoveryTarget{e}, Records: o.Records, Instances: e.reminders, Shared: shared, ExpiryIsScheduled: e.retention.IsScheduled, Clock: o.Clock, Log: o.Log,
 		RunQueues: func() recovery.RunQueues { return e.queues },
 	})
-	e.queues = runqueue.New(runqueue.Options{ActorType: e.queueType, Records: o.Records, Actors: o.Actors, Recovery: e.recovery, Limits: o.MaxRunning, Admit: e.admit})
+	e.queues = runqueue.New(runqueue.Options{
+		ActorType: e.queueType, Records: o.Records, Actors: o.Actors, Recovery: e.recovery, Limits: o.MaxRunning, LacksWorker: o.LacksWorker, Admit: e.admit,
+	})
 	o.Observer.WatchStalls(e.countStalled)
 	for _, b := range e.bottlenecks() {
 		o.Observer.WatchWaiting(b.label, b.AllWaiting)

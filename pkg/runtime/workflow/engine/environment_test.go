@@ -121,6 +121,8 @@ type environment struct {
 
 	// limits has the runqueue.Limits of all workflows.
 	limits atomic.Value
+	// lacksWorker makes the sidecar a temporary host, as far as its queues know.
+	lacksWorker atomic.Bool
 
 	// outage has the settings for failures, and makes the activity "charge" fail.
 	outage outage
@@ -237,6 +239,7 @@ func (env *environment) start() {
 		ReadsAllEvents:    func(string) bool { return env.readsAllEvents.Load() },
 		AwaitRedeliveries: env.awaitRedeliveries,
 		MaxRunning:        env.maxRunning,
+		LacksWorker:       func(string) bool { return env.lacksWorker.Load() },
 		Failures:          env.outage.policy,
 		Load:              env.load,
 		Retention: func(status protos.OrchestrationStatus) (time.Duration, bool) {
@@ -513,6 +516,9 @@ func (s *sidecar) RunActivity(ctx context.Context, req *protos.ActivityRequest) 
 	time.Sleep(10 * time.Millisecond)
 	if failure := s.env.outage.failure.Load(); failure != nil && req.GetName() == "charge" {
 		return &protos.ActivityResponse{FailureDetails: failure}, nil
+	}
+	if req.GetName() == "install" {
+		time.Sleep(installTime)
 	}
 	if req.GetName() == "linger" {
 		<-ctx.Done()

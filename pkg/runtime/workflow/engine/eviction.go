@@ -77,7 +77,8 @@ func (in *instance) nextDeadline(state instanceState, now time.Time) (at time.Ti
 // mustStayInMemory reports whether a caller or something that the instance has sent needs it in memory.
 func (in *instance) mustStayInMemory(state instanceState) bool {
 	hasCallers := len(in.backlog) > 0
-	return hasCallers || in.outbox.busy() && !in.awaitsOnlyActivities(state)
+	isDraining := state == stateEnded && in.data.isDraining()
+	return hasCallers || isDraining || in.outbox.busy() && !in.awaitsOnlyActivities(state)
 }
 
 // awaitsOnlyActivities reports whether the instance can leave the memory while its activities are queued. It stays

@@ -23,6 +23,8 @@ type gateState struct {
 	waits, hasSlot bool
 	// saveBy is set once the instance has passed its last gate. The first turn commits that, unless it takes until saveBy.
 	saveBy time.Time
+	// drain belongs to record.ActivitiesGate.
+	drain drainState
 }
 
 func (g *gateState) passedLast() bool { return !g.saveBy.IsZero() }
@@ -68,6 +70,18 @@ func (in *instance) newTicket(start *event) record.Ticket {
 	return in.nextTicket(record.Ticket{ID: rand.Uint64() | 1}, start)
 }
 
+// rerunTicket is newTicket for a rerun, whose only gate is maxRunning.
+func (in *instance) rerunTicket(start *event) record.Ticket {
+	return in.nextTicket(record.Ticket{ID: rand.Uint64() | 1, Awaits: record.StartTimeGate}, start)
+}
+
+// isQueuedRerun reports whether the instance has a history whose open steps must wait for a slot.
+func (d *mutableState) isQueuedRerun() bool { return d.rec.Ticket().Queued() && d.index.Started != nil }
+
+// hasGatedWork reports whether the record must stay marked as working because of its gate. Without the mark, an older
+// sidecar would admit a rerun and never send its steps.
+func (d *mutableState) hasGatedWork() bool { return d.isQueuedRerun() || d.isDraining() }
+
 // nextTicket returns the ticket for the gate after the one that t awaits.
 func (in *instance) nextTicket(t record.Ticket, start *event) record.Ticket {
 	limits := in.engine.opts.MaxRunning(nameOf(start))
@@ -92,14 +106,21 @@ func ticketAfter(d *mutableState, tx *transaction) record.Ticket {
 	switch {
 	case tx.Ticket.ID != 0 || reusesID:
 		return tx.Ticket
+	case d.isDraining() || mustDrain(d, tx):
+		t := d.ticket()
+		t.Awaits = record.ActivitiesGate
+		return t
 	case tx.ended:
 		return withoutGate(d.ticket())
 	}
 	return d.ticket()
 }
 
-// hasQueueMessage reports whether the instance must join or leave a queue after a transaction.
+// hasQueueMessage reports whether the instance must join or leave a queue after a transaction, or has work behind a gate.
 func hasQueueMessage(d *mutableState, tx *transaction) bool {
+	if d.hasGatedWork() {
+		return true
+	}
 	if tx.Ticket.Queued() {
 		return tx.Ticket != d.rec.Ticket() || d.isJoining()
 	}
@@ -114,6 +135,8 @@ func (in *instance) passGates(now time.Time) (instanceState, error) {
 		t := d.ticket()
 		isDue := t.Awaits == record.StartTimeGate && state.needsTurn()
 		switch {
+		case t.Awaits == record.ActivitiesGate:
+			return state, in.drain()
 		case t.Awaits == record.NoGate || d.terminating:
 			return state, nil
 		case !isDue && !d.gate.hasSlot:
@@ -123,12 +146,38 @@ func (in *instance) passGates(now time.Time) (instanceState, error) {
 			return state, nil
 		}
 		next := in.nextTicket(t, d.start)
-		if next.Awaits == record.NoGate {
-			d.passLastGate(now.Add(callerSaveDelay))
-		} else if err := in.committer.commit(change{Change: record.Change{Ticket: next}}); err != nil {
+		// A sidecar without a worker may lack the app's Configuration, so it cannot conclude that there is no limit.
+		workers := in.engine.opts.Workers.Changes()
+		if !next.Limited && in.engine.opts.LacksWorker(nameOf(d.start)) {
+			if isDue {
+				return stateUnattended, in.turns.skipTurn(turnAttempt{workers, now})
+			}
+			next.Awaits = record.StartTimeGate
+		}
+		if err := in.enterGate(next, now); err != nil {
 			return state, err
 		}
 	}
+}
+
+// enterGate gives the instance its next ticket.
+func (in *instance) enterGate(next record.Ticket, now time.Time) error {
+	isRerun := in.data.isQueuedRerun()
+	if next.Awaits == record.NoGate && !isRerun {
+		in.data.passLastGate(now.Add(callerSaveDelay))
+		return nil
+	}
+	err := in.committer.commit(change{Change: record.Change{Ticket: next}})
+	if err == nil && isRerun && in.ctx.Err() == nil {
+		in.outbox.sendUnfinished()
+	}
+	return err
+}
+
+// skipTurn acts as if an attempt at a turn had found no worker.
+func (r *turnRunner) skipTurn(attempt turnAttempt) error {
+	r.last = attempt
+	return r.awaitWorker()
 }
 
 // submitStart is submit for a request that may start an instance. It returns only once the instance has its place in
@@ -141,7 +190,8 @@ func (e *Engine) submitStart(ctx context.Context, id string, r *request) (queued
 	defer cancel()
 	var ticket record.Ticket
 	err := e.submit(limited, id, &request{isConfirmed: true, do: func(in *instance) error {
-		if in.data.isJoining() || in.data.needsSuccessor() {
+		successorIsDue := in.data.needsSuccessor() && !in.data.isDraining()
+		if in.data.isJoining() || successorIsDue {
 			return errParked
 		}
 		ticket = in.data.ticket()

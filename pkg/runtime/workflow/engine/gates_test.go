@@ -34,6 +34,9 @@ var gated = map[string]task.Workflow{
 		}
 		return sum(c.CallActivity("echo", task.WithActivityInput(1)))
 	},
+	"deploy": func(c *task.WorkflowContext) (any, error) {
+		return nil, c.CallActivity("install", task.WithActivityInput(c.ID)).Await(nil)
+	},
 	"sleep": func(c *task.WorkflowContext) (any, error) { return sum(c.CreateTimer(5 * time.Minute)) },
 	// "nest" continues as new, and then awaits a child of the same workflow.
 	"nest": func(c *task.WorkflowContext) (any, error) {

@@ -45,7 +45,7 @@ func lifecycleTypeOf(e *event) string {
 
 // hasBegun reports whether an instance counts as started. One with a start time or a queue does not before its first turn.
 func hasBegun(start *event, ticket record.Ticket, hadTurn bool) bool {
-	return hadTurn || !ticket.HasQueue() && start.GetExecutionStarted().GetScheduledStartTimestamp() == nil
+	return hadTurn && !ticket.Queued() || !ticket.HasQueue() && start.GetExecutionStarted().GetScheduledStartTimestamp() == nil
 }
 
 // unpublishedAfter returns the lifecycle events that are unpublished after a transaction.
@@ -116,7 +116,8 @@ func (e *Engine) lifecycleEvent(rec *record.Instance, eventType string, start, c
 	}
 	// The caller of a start can choose the execution's id, so the time is part of the name too.
 	name := fmt.Sprintf("%s %q %q %d %d", e.workflowType, rec.ID, executionOf(start), index, at.UnixNano())
-	if cause == start && rec.Ticket().HasQueue() && rec.FirstTurn() != nil {
+	// A rerun has copied its first turn, which is therefore older than its start.
+	if cause == start && rec.Ticket().HasQueue() && rec.FirstTurn().GetTimestamp().AsTime().After(at) {
 		at = rec.FirstTurn().GetTimestamp().AsTime()
 	}
 	out := lifecycle.Event{

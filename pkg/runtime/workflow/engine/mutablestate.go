@@ -186,7 +186,9 @@ func sameEvent(a, b *event) bool {
 func (d *mutableState) exists() bool { return d.start != nil || d.rec.Exists() }
 
 // status returns the committed status.
-func (d *mutableState) status() protos.OrchestrationStatus { return d.index.Status(d.rec.Inbox) }
+func (d *mutableState) status() protos.OrchestrationStatus {
+	return d.rec.Ticket().Status(d.index.Progress, d.rec.Inbox)
+}
 
 // suspendedInHistory reports whether the committed history ends with a suspension that is still in force.
 func (d *mutableState) suspendedInHistory() bool {

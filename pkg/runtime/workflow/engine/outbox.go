@@ -70,6 +70,8 @@ type activityQueues interface {
 	SetSuspended(instanceID string, suspended bool)
 	// End drops the queued activities of executions that have ended.
 	End(instanceID string, e activity.Ending)
+	// Drain drops the activities of an instance that no worker has, and calls done once the others have ended.
+	Drain(instanceID string, done func())
 	// KeepInputs gives waiting activities the inputs that they have left in the history, before that is deleted.
 	KeepInputs(instanceID string, read func(executionID string, taskID int32) (*protos.ActivityInvocation, error)) error
 }
@@ -287,6 +289,9 @@ func (o *outbox) openActivities() (keys []workKey) {
 // pendingSteps returns the indexes in the history of the open steps that are not paused, and whose results do not wait for a turn.
 func (o *outbox) pendingSteps() (steps []int) {
 	d := o.data
+	if d.isQueuedRerun() {
+		return nil
+	}
 	arrived := make(map[int32]bool)
 	for _, e := range d.waiting() {
 		if _, id, ok := dedup.Of(e); ok {
@@ -316,7 +321,7 @@ func (o *outbox) reset() {
 	for key := range o.messages {
 		o.cancel(key)
 	}
-	if o.data.index.Ended == nil {
+	if o.data.index.Ended == nil || o.data.index.Terminated != nil {
 		// After a regular end, endActivities has decided which unawaited activities still run.
 		o.engine.opts.Activities.Cancel(o.id)
 	}
@@ -343,6 +348,9 @@ func (o *outbox) sendUnfinished() {
 // send starts the step that the event at an index of the history has begun. recovered says that the step may have been
 // started before. Timers are not sent, because the alarm is created before the commit.
 func (o *outbox) send(index int, recovered bool) {
+	if o.data.isQueuedRerun() {
+		return
+	}
 	history := o.data.rec.History[:index+1]
 	step := history[index]
 	switch step.GetEventType().(type) {
@@ -374,7 +382,7 @@ func (o *outbox) sendActivity(step *event, history []*event, recovered bool) {
 	}
 	o.engine.opts.Activities.Start(activity.Task{
 		InstanceID: o.id, ExecutionID: key.execution, Generation: o.data.rec.Generation, Event: step, PropagatedHistory: propagated, Recovered: recovered,
-		Suspended: o.data.suspendedInHistory(), Key: workflowkey.Of(o.data.start), Attempt: int32(o.data.attempts[key.id].Failed),
+		Suspended: o.data.suspendedInHistory() || o.data.isDraining(), Key: workflowkey.Of(o.data.start), Attempt: int32(o.data.attempts[key.id].Failed),
 	})
 }
 
@@ -424,8 +432,7 @@ func (o *outbox) sendEnd(recovered bool) {
 		o.endActivities()
 		return
 	}
-	o.engine.opts.Activities.Cancel(o.id)
-	clear(o.activities)
+	o.stopActivities()
 	if !termination.GetRecurse() {
 		return
 	}

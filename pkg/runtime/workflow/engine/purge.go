@@ -146,6 +146,9 @@ func (in *instance) checkPurge(expected expectation, force bool) error {
 // awaitOutbox returns nil if an instance that has ended has delivered all its messages and has no events for a successor,
 // so that its record may be deleted. It returns errParked until then, and a refusal if the messages keep failing.
 func (in *instance) awaitOutbox() error {
+	if err := in.awaitDrain(); err != nil {
+		return err
+	}
 	// A purge must not send the unfinished work of a history that cannot be verified.
 	if in.data.checkVerified(in.engine.opts.Signer) == nil && !in.isProtected() && mayHaveMessages(in.data) {
 		// Only its recovery reminder shows that an older sidecar has left work unfinished.

@@ -139,7 +139,7 @@ func (in *instance) redispatch() error {
 
 // hasUnfinishedWork reports whether the instance has work that would be lost with the sidecar.
 func (in *instance) hasUnfinishedWork() bool {
-	return in.outbox.busy() || in.state().needsTurn() || len(in.outbox.unpublished()) > 0
+	return in.outbox.busy() || in.data.hasGatedWork() || in.state().needsTurn() || len(in.outbox.unpublished()) > 0
 }
 
 func (s *scope) isProtected() bool { return s.engine.recovery.Protects(s.id) }

@@ -92,14 +92,16 @@ func (e *Engine) serveRerun(ctx context.Context, id, caller string, req *protos.
 	if err != nil {
 		return err
 	}
-	return e.submit(ctx, id, &request{source: fromClient, size: int(source.Footprint()), do: func(in *instance) error {
+	_, err = e.submitStart(ctx, id, &request{source: fromClient, size: int(source.Footprint()), do: func(in *instance) error {
 		switch {
 		case !in.data.exists():
-			return in.committer.commit(change{Change: record.Change{Reset: true, History: history, Inbox: inbox, Propagated: source.Propagated}})
+			ticket := in.rerunTicket(firstStart(history, inbox))
+			return in.committer.commit(change{Change: record.Change{Reset: true, Ticket: ticket, History: history, Inbox: inbox, Propagated: source.Propagated}})
 		case executionOf(in.data.start) == executionOf(firstStart(history, inbox)):
 			// An earlier try has created the instance, although the store has reported an error.
 			return nil
 		}
 		return refusal{status.Convert(rerun.Exists(id))}
 	}})
+	return err
 }

@@ -17,7 +17,7 @@ type instanceState uint8
 const (
 	// stateUnloaded has no record in memory. A request, or a write with an unknown outcome, loads it: to any state.
 	stateUnloaded instanceState = iota
-	// stateAbsent has no execution. A start leads to stateScheduled or stateReady, and a rerun to stateWaiting.
+	// stateAbsent has no execution. A start leads to stateScheduled or stateReady, and a rerun to stateQueued or stateWaiting.
 	stateAbsent
 	// stateScheduled waits for its start time, whose alarm leads to stateReady.
 	stateScheduled
@@ -76,6 +76,8 @@ func (in *instance) state() instanceState {
 		return stateAbsent
 	case d.suspended:
 		return stateSuspended
+	case d.ticket().Queued():
+		return stateQueued
 	case in.turns.current != nil:
 		return stateInTurn
 	case d.index.Stall != nil && in.turns.retryStalled:
@@ -84,8 +86,6 @@ func (in *instance) state() instanceState {
 		return stateStalled
 	case d.countWaiting() == 0 || d.holdsBack():
 		return stateWaiting
-	case d.ticket().Queued():
-		return stateQueued
 	case d.startsLater(d.start, in.engine.opts.Clock):
 		return stateScheduled
 	case in.turns.noWorker:
@@ -107,7 +107,7 @@ func (in *instance) transition() error {
 		return in.turns.terminate()
 	case state == stateEnded && len(d.keptEvents()) > 0:
 		return in.saveKeptEvents()
-	case state == stateEnded && d.needsSuccessor() && in.outbox.hasSentAll():
+	case state == stateEnded && d.needsSuccessor() && !d.isDraining() && in.outbox.hasSentAll():
 		return in.startWith(slices.DeleteFunc(d.waiting(), func(e *event) bool { return !mayStart(e) }))
 	case state == stateSuspended:
 		if err := in.turns.suspend(); err != nil {

@@ -69,7 +69,7 @@ func (c *committer) alarmAfter(tx *transaction) record.Alarm {
 	due := tx.attempts.FirstDue()
 	endsPause := !due.IsZero()
 	switch timers := timersAfter(past, slices.Concat(tx.History, tx.keptInbox, tx.Inbox)); {
-	case tx.ended:
+	case tx.ended || tx.Ticket.Queued():
 		return record.Alarm{}
 	case tx.needsTurn && d.startsLater(tx.started, c.engine.opts.Clock):
 		due = tx.started.GetExecutionStarted().GetScheduledStartTimestamp().AsTime()

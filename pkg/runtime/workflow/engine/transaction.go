@@ -101,8 +101,8 @@ func plan(d *mutableState, c change) transaction {
 		tx.started = firstStart(tx.History, tx.Inbox)
 	}
 	tx.ended = ends || before.Ended != nil
-	tx.planAttempts(d, c.sent)
 	tx.Ticket = ticketAfter(d, &tx)
+	tx.planAttempts(d, c.sent)
 	tx.Backlog = isBacklog(tx.keptInbox, tx.Inbox)
 	staysHeldBack := len(c.History)+len(c.Inbox) == 0 && d.holdsBack()
 	hasInbox := len(tx.keptInbox)+len(tx.Inbox) > 0 && !staysHeldBack

@@ -62,7 +62,7 @@ func summaryOf(rec *record.Instance, p workflowhistory.Progress) record.Summary 
 	s := rec.Summary()
 	s.Start = p.Start(rec.Inbox)
 	s.End = p.Ended
-	s.Status = p.Status(rec.Inbox)
+	s.Status = s.Ticket.Status(p, rec.Inbox)
 	s.FirstTurn = rec.FirstTurn()
 	s.CustomStatus = rec.CustomStatus
 	return s

@@ -57,7 +57,7 @@ type Facts struct {
 	Troubles []Trouble
 	// Queued has the turn and the activities that have not started, because of a limit or a suspension.
 	Queued []slots.Wait
-	// InQueue is the wait of an instance that is queued before its first turn, or nil.
+	// InQueue is the wait of an instance that is queued before its first turn, or that keeps its slot after its end, or nil.
 	InQueue *workflowapi.Wait
 	// OmitsWaits says that the app's SDK records no wait without a timeout, although it gives its timers an origin.
 	OmitsWaits bool
@@ -81,7 +81,7 @@ type Trouble struct {
 }
 
 // Waits returns what holds up the whole instance, then the steps in trouble, then the others, oldest first. more is
-// the number of waits beyond MaxWaits. An instance that has ended has no waits but its troubles. The result is not nil.
+// the number of waits beyond MaxWaits. An instance that has ended has no waits but its troubles and InQueue. The result is not nil.
 func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 	waits = []wait{}
 	if f.Damage != nil {
@@ -98,10 +98,15 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 		waits = append(waits, wait{Kind: "error", What: t.Error, Since: t.Since, Remedy: cmp.Or(t.Remedy, triesAgain)})
 	}
 	progress := workflowhistory.ProgressOf(f.History)
+	if progress.Ended == nil {
+		waits = append(waits, f.ofInstance(progress)...)
+	}
+	if f.InQueue != nil { // The open steps of a queued rerun have not begun.
+		return append(waits, *f.InQueue), 0
+	}
 	if progress.Ended != nil {
 		return waits, 0
 	}
-	waits = append(waits, f.ofInstance(progress)...)
 	if workflowhistory.FailureOf(progress.Stall.GetExecutionStalled()) != nil {
 		waits = append(waits, f.ofHeldFailures()...)
 	}
@@ -238,7 +243,7 @@ func (f *Facts) ofInstance(progress workflowhistory.Progress) (waits []wait) {
 		waits = append(waits, w)
 	}
 	if f.InQueue != nil {
-		return append(waits, *f.InQueue)
+		return waits
 	}
 	if q, ok := f.queued(true, 0); ok {
 		return append(waits, f.ofQueued(wait{Kind: "worker", What: "a turn", Since: q.Since}, q, false))

@@ -36,7 +36,7 @@ func (p *progress) summarize(m *metadata, waiting []*protos.HistoryEvent) {
 	if m.first, m.last, m.updated = p.first, p.last, p.updated; m.updated == 0 {
 		m.updated = m.created
 	}
-	m.status = p.Status(waiting)
+	m.status = m.ticket.Status(p.Progress, waiting)
 }
 
 func timeOf(e *protos.HistoryEvent) int64 {

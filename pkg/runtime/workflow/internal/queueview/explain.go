@@ -17,8 +17,15 @@ import (
 // maxNamed limits the holders that an explanation names.
 const maxNamed = 5
 
-// Explain returns the wait of a queued instance, and sets Queue and Holders of e. It returns nil for any other instance.
+// Explain returns the wait of a queued instance, and sets Queue and Holders of e. It also returns the wait of a
+// terminated instance that keeps its slot, and nil for any other instance.
 func (v View) Explain(ctx context.Context, s record.Summary, e *workflowapi.Explanation) *workflowapi.Wait {
+	if s.Ticket.Awaits == record.ActivitiesGate {
+		return &workflowapi.Wait{
+			Kind: "queue", What: "its running activities: it keeps its slot until they have ended or timed out", Since: s.Updated,
+			Remedy: freeAtOnce(s.ID),
+		}
+	}
 	if !s.Ticket.Queued() {
 		return nil
 	}
@@ -54,12 +61,18 @@ func (v View) Explain(ctx context.Context, s record.Summary, e *workflowapi.Expl
 	switch {
 	case len(holders) > 0 && holders[0].standsStill():
 		w.Remedy = holders[0].remedy()
+	case len(holders) > 0 && holders[0].status == "TERMINATED":
+		w.Remedy = "the holder is terminated, but keeps its slot until its running activities have ended or timed out; " + freeAtOnce(holders[0].ID)
 	case len(holders) > 0:
 		w.Remedy += "; see what a holder waits for: " + explain.Command("explain", holders[0].ID)
 	case l.perKey:
 		w.Remedy += "; find the holders: " + explain.Command("list --filter-status RUNNING,SUSPENDED,STALLED --filter-key", s.Key)
 	}
 	return w
+}
+
+func freeAtOnce(id string) string {
+	return "to free the slot while they run: " + explain.Command("purge", id) + " --force"
 }
 
 // limit is what an instance waits for. holders has the known ones of the running instances that count toward it.

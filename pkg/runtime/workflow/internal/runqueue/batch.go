@@ -9,6 +9,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/runqueue/lanes"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
 // submit passes a request to the goroutine of its queue, and waits for the commit.
@@ -142,6 +143,10 @@ func (q *Queues) process(ctx context.Context, name Name, b *batch, requests []*r
 	if err := q.store.prefetch(ctx, b.workingCopy, membersOf(requests)); err != nil {
 		return err
 	}
+	formerLimits := b.head.Limits
+	if name.Gate == record.LimitGate && b.isOwner {
+		b.adoptLimits(q.o.LacksWorker(name.Of))
+	}
 	b.apply(requests, room)
 	if errors.Is(b.queue.Err, lanes.ErrBrokenLink) {
 		return cmp.Or(q.store.confirm(ctx, &b.head), q.store.damaged(name.actorID(), b.queue.Err))
@@ -161,7 +166,8 @@ func (q *Queues) process(ctx context.Context, name Name, b *batch, requests []*r
 		}
 		b.head.Listed = true
 	}
-	if !changed {
+	hasNewLimits := b.head.exists() && b.head.Limits != formerLimits
+	if !changed && !hasNewLimits {
 		return q.store.confirm(ctx, &b.head)
 	}
 	b.head.Head = b.queue.Head

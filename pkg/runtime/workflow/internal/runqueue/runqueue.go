@@ -100,6 +100,8 @@ type Options struct {
 	Recovery  Recovery
 	// Limits returns the current limits of a workflow. It must not block.
 	Limits func(workflow string) Limits
+	// LacksWorker reports whether this sidecar has no worker for a workflow. It must not block.
+	LacksWorker func(workflow string) bool
 	// Admit tells an instance that it has the slot at a gate, and blocks until that is committed. It returns false if the
 	// instance is known not to need the slot.
 	Admit func(ctx context.Context, gate record.Gate, m Member) (bool, error)

@@ -34,7 +34,8 @@ func withHolders(t *testing.T, ids ...string) *sidecar {
 	t.Helper()
 	s := &sidecar{rows: make(map[string]string)}
 	s.queues = runqueue.New(runqueue.Options{
-		Records: record.New(s, "workflow", record.Options{}), Actors: s, Recovery: s, Limits: func(string) runqueue.Limits { return runqueue.Limits{} },
+		LacksWorker: func(string) bool { return false },
+		Records:     record.New(s, "workflow", record.Options{}), Actors: s, Recovery: s, Limits: func(string) runqueue.Limits { return runqueue.Limits{} },
 	})
 	t.Cleanup(s.queues.Close)
 	for _, id := range ids {

@@ -37,6 +37,8 @@ type head struct {
 	lanes.Head
 	// Listed says that the queue was added to the directory, where recovery finds it.
 	Listed bool `json:"listed,omitempty"`
+	// Limits are those that the last owner has applied. They are zero after the write of an older sidecar.
+	Limits storedLimits `json:"limits,omitzero"`
 	// Write is a new random number in each transaction, so a reader can tell whether the queue was written between two
 	// reads.
 	Write uint64 `json:"write,string"`
