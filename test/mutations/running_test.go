@@ -50,4 +50,23 @@ var runningBugs = []bug{
 		name: "a run queue is never reviewed", file: "runtime/workflow/internal/recovery/runqueues.go",
 		old: "	if t.kind == reviewQueue {\n", new: "if BUG {\nreturn nil\n}\nif t.kind == reviewQueue {\n",
 	},
+	{
+		name: "a terminated instance frees its slot while its activity runs", file: "runtime/workflow/engine/drain.go", flags: calmQueues,
+		old: "if !hasSlot ||", new: "if BUG || !hasSlot ||",
+	},
+	{
+		name: "a review frees the slot of a terminated instance", file: "runtime/workflow/record/ticket.go", flags: calmQueues,
+		old: "m.ticket.Awaits != ActivitiesGate", new: "(BUG || m.ticket.Awaits != ActivitiesGate)",
+	},
+	{
+		name: "a rerun skips the run queue", file: "runtime/workflow/engine/rerun.go", flags: calmQueues,
+		old: "Ticket: ticket,", new: "Ticket: map[bool]record.Ticket{false: ticket}[BUG],",
+	},
+	{
+		name: "carried events keep the order of the worker", file: "runtime/workflow/engine/carried.go",
+		flags: []string{"-features=^(continue-as-new|raised events|events that start their instance)$", "-faults=^$", "-histories=30"},
+		old:   "if !areWhole {", new: "if BUG || !areWhole {",
+	},
 }
+
+var calmQueues = []string{"-features=^maxRunning$", "-faults=^$", "-histories=20"}

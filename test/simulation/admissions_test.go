@@ -28,6 +28,7 @@ type incarnation struct {
 	startTime           time.Time
 	// suspendedEarly says that the instance was suspended before its first turn, so it may have held a slot without running.
 	suspendedEarly bool
+	terminated     bool
 	// earlyCommits are the times of the commits after the start, up to the first turn. Any of them may be an admission.
 	earlyCommits []time.Time
 }
@@ -53,7 +54,8 @@ func (in *instance) followIncarnation(before *instance, at time.Time) {
 		c.earlyCommits = append(slices.Clip(c.earlyCommits), at)
 	}
 	hasContinued := !isNew && in.execution() != before.execution()
-	if c.ran.IsZero() && (hasContinued || in.turns > before.turns && in.status() != "TERMINATED") {
+	isCopy := isNew && isRerun(in.id)
+	if c.ran.IsZero() && !isCopy && (hasContinued || in.turns > before.turns && in.status() != "TERMINATED") {
 		c.ran = at
 	}
 	if c.ran.IsZero() && isSuspended(slices.Concat(in.history, in.inbox)) {
@@ -61,6 +63,7 @@ func (in *instance) followIncarnation(before *instance, at time.Time) {
 	}
 	if c.ended.IsZero() && (in.end != nil || !in.exists()) {
 		c.ended = at
+		c.terminated = in.status() == "TERMINATED"
 	}
 }
 
@@ -73,6 +76,8 @@ type member struct {
 	isLimited            bool
 	// acknowledged is the time of the response to the start, or zero if there was none or a restore may have undone its effect.
 	acknowledged time.Time
+	// drained is ended, or the later end of the activities that a termination has left running.
+	drained time.Time
 }
 
 func (w *world) isMember(id string) bool {
@@ -88,6 +93,7 @@ func (w *world) members() (all []*member) {
 		t := w.treeOf(in.id)
 		for _, c := range in.incarnations {
 			m := &member{incarnation: c, id: in.id, key: w.keyOf(in.id), orderingKey: t.orderingKey, isLimited: workflowOf(in.id) == limitedWorkflow}
+			m.drained = w.drainedAt(in.id, c)
 			for _, request := range t.starts {
 				if request.overlaps(span{c.created, c.created}) && !w.mayHaveForgotten(theStore, request.from, request.to) {
 					m.acknowledged = request.to
@@ -218,7 +224,7 @@ func (w *world) checkSlots(m *member, slots int, rivals []*member, isAhead func(
 	var running, ahead []string
 	for _, other := range rivals {
 		switch {
-		case isBy(other.ended, m.ran):
+		case isBy(other.ended, m.ran) && !w.mustHoldSlot(other, m.ran):
 		case isBy(other.ran, m.ran):
 			running = append(running, other.id)
 		case isAhead(other):
@@ -267,7 +273,7 @@ func (w *world) queuedSpans(id string) (spans []span) {
 		}
 		for _, other := range m.rivals(all, m.sharesOrderingKey) {
 			if isBy(other.ended, m.ran) {
-				spans = append(spans, span{other.created, other.ended})
+				spans = append(spans, span{other.created, other.drained})
 			}
 		}
 		spans = append(spans, m.withoutSlot(all, w.settings.running, span{m.created, earliest(reloaded, m.ran)})...)
@@ -281,7 +287,7 @@ func (m *member) withoutSlot(all []*member, limit runningLimit, during span) (sp
 	add := func(slots int, matches func(*member) bool) {
 		var held []workerRun
 		for _, other := range m.rivals(all, matches) {
-			end := cmp.Or(other.ended, time.Now())
+			end := cmp.Or(other.drained, time.Now())
 			from := cmp.Or(other.ran, end).Add(-admissionTime)
 			if other.suspendedEarly {
 				from = other.created

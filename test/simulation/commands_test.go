@@ -42,7 +42,9 @@ func (s *story) act(action string, request workflowapi.ActionRequest) outcome {
 	if s.mayBeMissing(o) {
 		permitted = append(permitted, http.StatusNotFound)
 	}
-	isUnfinished := func(in *instance) bool { return in.end == nil || !in.ended.Before(o.sent) }
+	isUnfinished := func(in *instance) bool {
+		return in.end == nil || !in.ended.Before(o.sent) || s.world.drainOf(in).to.After(o.sent)
+	}
 	switch root := s.world.ledger.get(s.id); {
 	case action == workflowapi.Purge && s.mayMissDescendants(o):
 		permitted = append(permitted, http.StatusConflict, http.StatusServiceUnavailable)

@@ -139,6 +139,9 @@ func (w *world) checkRetention() {
 			d.from = d.from.Add(max(redeliveryWindow-keep, 0))
 			d.busy = periods(slices.Concat(w.faultSpans(), w.app(in.app).asleepSpans())).extended(redeliveryTime)
 		}
+		if drain := w.drainOf(in); drain.to.After(in.ended.Add(keep)) {
+			d.busy = append(d.busy, span{drain.from, drain.to.Add(purgeRetry)})
+		}
 		w.noteDelay(d)
 	}
 }

@@ -98,6 +98,9 @@ func (s *story) fillQueues() {
 	}
 	reloads := w.settings.reloadedRunning != w.settings.running
 	begin(next(0), (*story).reloadRunning, reloads)
+	if s.chance(50) {
+		next(30).terminateDuringActivity()
+	}
 	for n := range s.number(3, 6) {
 		hold := s.between(2*time.Second, 8*time.Second)
 		if n < 2 && s.chance(25) || n == 0 && reloads { // Then only the reload can wake the queue in time.
@@ -111,6 +114,7 @@ func (s *story) fillQueues() {
 	}
 	begin(next(50), (*story).reuseID, s.chance(60))
 	if s.has(maxRunning) { // Only the API takes an ordering key.
+		begin(next(0), (*story).rerunInQueue, s.chance(50))
 		begin(next(0), (*story).workflowByEvent, s.has(targets))
 		begin(next(0), (*story).workflowByJob, s.has(scheduledFlows))
 		begin(next(0), (*story).entity, s.has(raiseOrStart))

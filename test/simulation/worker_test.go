@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -43,6 +44,9 @@ func (k worker) intercept(ctx context.Context, method string, request, response 
 		sleep(ctx, w.settings.turnTime)
 		end()
 		w.checkReplay(turn)
+		for _, action := range turn.GetActions() { // The Java SDK returns these events in any order.
+			slices.Reverse(action.GetCompleteWorkflow().GetCarryoverEvents())
+		}
 		if w.settings.has(unrecordedWaits) {
 			sdkmock.JavaScript(turn)
 		}
