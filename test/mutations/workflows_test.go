@@ -123,14 +123,14 @@ var workflowBugs = []bug{
 		old: "	if d.hasDelivery(key) {", new: "	if !BUG && d.hasDelivery(key) {",
 	},
 	{
-		name: "a termination cancels no activity", file: "runtime/workflow/engine/outbox.go",
-		old: "	o.engine.opts.Activities.Cancel(o.id)\n	clear(o.activities)\n	if !termination",
-		new: "	if !BUG {\no.engine.opts.Activities.Cancel(o.id)\n}\n	clear(o.activities)\n	if !termination",
+		name: "a termination cancels no activity", file: "runtime/workflow/engine/drain.go",
+		old: "	o.engine.opts.Activities.Cancel(o.id)\n",
+		new: "	if !BUG {\no.engine.opts.Activities.Cancel(o.id)\n}\n",
 	},
 	{
 		name: "continue-as-new drops carried events", file: "runtime/workflow/engine/decide.go",
-		old: "		if e.GetEventRaised() == nil {\n			continue",
-		new: "		if BUG || e.GetEventRaised() == nil {\n			continue",
+		old: "		if e.GetEventRaised() != nil {",
+		new: "		if !BUG && e.GetEventRaised() != nil {",
 	},
 	{
 		name: "a result is accepted twice", file: "runtime/workflow/engine/index.go",
