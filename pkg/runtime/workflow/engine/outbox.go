@@ -422,7 +422,7 @@ func (o *outbox) historyToPropagate(step *event, history []*event, received *pro
 }
 
 // sendEnd tells the parent and the queues of an instance that it has ended, and drops its queued activities. After a termination, it
-// cancels all activities, and terminates the children if the caller has asked for that. recovered says that the end was
+// stops the activities, and terminates the children if the caller has asked for that. recovered says that the end was
 // read from the store.
 func (o *outbox) sendEnd(recovered bool) {
 	o.sendLeaves()
