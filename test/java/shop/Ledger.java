@@ -1,29 +1,26 @@
 package shop;
 
-import io.dapr.durabletask.TaskCanceledException;
 import io.dapr.workflows.Workflow;
 import io.dapr.workflows.WorkflowStub;
 import io.dapr.workflows.runtime.WorkflowRuntimeBuilder;
 import java.time.Duration;
 
-/** Waits until it is opened, and then books one buffered entry in each execution. */
+/** Waits until it is opened, and then books eight entries in its next execution. */
 public class Ledger implements Workflow {
   private static String opening;
 
   public WorkflowStub create() {
     return ctx -> {
-      var booked = ctx.getInput(String.class);
-      if (booked.isEmpty()) {
+      if (ctx.getInput(String.class).isEmpty()) {
         ctx.waitForExternalEvent(opening, Duration.ofDays(1), Integer.class).await();
-      }
-      int entry;
-      try {
-        entry = ctx.waitForExternalEvent("entry", Duration.ZERO, Integer.class).await();
-      } catch (TaskCanceledException none) {
-        ctx.complete(booked);
+        ctx.continueAsNew("opened", true);
         return;
       }
-      ctx.continueAsNew(booked + entry, true);
+      var booked = "";
+      while (booked.length() < 8) {
+        booked += ctx.waitForExternalEvent("entry", Integer.class).await();
+      }
+      ctx.complete(booked);
     };
   }
 
