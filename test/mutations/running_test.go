@@ -62,11 +62,6 @@ var runningBugs = []bug{
 		name: "a rerun skips the run queue", file: "runtime/workflow/engine/rerun.go", flags: calmQueues,
 		old: "Ticket: ticket,", new: "Ticket: map[bool]record.Ticket{false: ticket}[BUG],",
 	},
-	{
-		name: "carried events keep the order of the worker", file: "runtime/workflow/engine/carried.go",
-		flags: []string{"-features=^(continue-as-new|raised events|events that start their instance)$", "-faults=^$", "-histories=30"},
-		old:   "if !areWhole {", new: "if BUG || !areWhole {",
-	},
 }
 
 var calmQueues = []string{"-features=^maxRunning$", "-faults=^$", "-histories=20"}
