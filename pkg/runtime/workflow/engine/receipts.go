@@ -112,8 +112,8 @@ func leftoversOf(history []*event) (l leftovers) {
 		// The lost rows may have had receipts.
 		return leftovers{kept: append(undecided, unconsumed...)}
 	case progress.Status(nil) == failed:
-		// A failed run keeps all other events for its rerun.
-		return leftovers{passed: slices.DeleteFunc(unconsumed, isStarter)}
+		// A failed run keeps the event that has started it for its rerun.
+		return leftovers{passed: slices.DeleteFunc(unconsumed, isStarter), kept: undecided}
 	}
 	l.kept = undecided
 	for _, e := range unconsumed {
@@ -151,14 +151,16 @@ func withoutPassed(history []*event) (rest []*event) {
 }
 
 // missingEvents returns the starting events that a rerun needs beside those that it has copied, because nobody sends them
-// again: all that a failed source has kept, and the one that has started any other source. They start no successor.
+// again: all that a failed source has consumed, and the one that has started any source. They start no successor.
 func missingEvents(source, copied []*event) (missing []*event) {
 	isOther := func(e *event) bool { return e.GetEventRaised() == nil }
 	own := slices.DeleteFunc(withoutPassed(source), isOther)
 	known := len(slices.DeleteFunc(slices.Clone(copied), isOther))
 	hasFailed := workflowhistory.ProgressOf(source).Status(nil) == failed
+	undecided := leftoversOf(source).kept // These have an instance of their own, whose rerun delivers them.
 	for _, e := range own[known:] {
-		if isStarter(e) || hasFailed && isStarting(e) {
+		wasConsumed := isStarting(e) && !slices.Contains(undecided, e)
+		if isStarter(e) || hasFailed && wasConsumed {
 			missing = append(missing, asStarter(e))
 		}
 	}

@@ -131,6 +131,7 @@ func TestARunThatFailsInItsFirstTurnKeepsItsEvent(t *testing.T) {
 			env.rerunFromStart(run)
 		}
 		assert.Equal(t, eachOnce(3), env.runsByInput())
+		assert.Empty(t, env.copies("events"))
 		assert.NotContains(t, env.log.String(), "event dropped")
 	})
 }

@@ -127,7 +127,15 @@ func (tx *transaction) keepStarter() {
 		return
 	}
 	starters := slices.DeleteFunc(slices.Clone(tx.keptInbox), func(e *event) bool { return !isStarter(e) })
-	tx.History = slices.Insert(slices.Clip(tx.History), slices.Index(tx.History, end), starters...)
+	if len(starters) == 0 {
+		return
+	}
+	lacksReceipts := workflowhistory.ProgressOf(tx.History).Started != nil && !slices.ContainsFunc(tx.History, isStarting)
+	tx.History = slices.Insert(slices.Clone(tx.History), slices.Index(tx.History, end), starters...)
+	if lacksReceipts {
+		// Without receipts, the event would count as undecided.
+		tx.History[0] = workflowhistory.WithReceipts(tx.History[0], nil)
+	}
 }
 
 // addLeftovers takes care of the starting events of the history that the instance ends without.
