@@ -679,6 +679,7 @@ func (env *environment) jobNames() []string {
 // reminders is jobNames for single instances. The mark as working counts as a recovery reminder. A sidecar's own,
 // which outlasts the work, does not.
 func (env *environment) reminders() []string {
+	synctest.Wait() // An instance deletes its recovery reminder after it has responded.
 	names := slices.DeleteFunc(env.jobNames(), func(name string) bool { return name == "recover-sidecar" })
 	env.mu.Lock()
 	defer env.mu.Unlock()

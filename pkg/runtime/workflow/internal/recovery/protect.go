@@ -96,6 +96,8 @@ func (c *Controller) HandleOwnReminder(ctx context.Context, id, name string) (ow
 	if slowsDown {
 		// An error in slowing the recovery reminder down is harmless: the reminder keeps firing at its short period.
 		_ = c.o.Instances.Create(ctx, reminders.Reminder{ActorID: id, Name: name, Every: slowInterval})
+		// If the instance has finished meanwhile, that call may have brought its deleted reminder back.
+		return c.HandleOwnReminder(ctx, id, name)
 	}
 	return own
 }
