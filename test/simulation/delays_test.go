@@ -99,10 +99,10 @@ type slowStep struct {
 	app, id string
 }
 
-// openSteps returns the time before which each step is not due. A suspended instance owes nothing.
+// openSteps returns the time before which each step is not due. A suspended or stalled instance owes nothing.
 func (in *instance) openSteps() map[openStep]time.Time {
 	events := slices.Concat(in.history, in.inbox)
-	if !in.exists() || in.end != nil || isSuspended(events) {
+	if !in.exists() || in.end != nil || isSuspended(events) || in.isStalled() {
 		return nil
 	}
 	steps, ended := map[openStep]time.Time{}, map[any]bool{}

@@ -12,10 +12,11 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/sdkmock"
 )
 
-// registry has the code of an app's worker: the workflows "run" and "limited", and the activities "work", "metered" and "paced".
+// registry has the code of an app's worker. All workflows have the same, and so have all activities.
 func (k worker) registry() *sdk.TaskRegistry {
 	r := sdk.NewTaskRegistry()
 	err := errors.Join(r.AddWorkflowN("run", k.interpret), r.AddWorkflowN(limitedWorkflow, k.interpret),
+		r.AddWorkflowN(fragileWorkflow, k.interpret), r.AddActivityN(flaky, k.work),
 		r.AddActivityN("work", k.work), r.AddActivityN(metered, k.work), r.AddActivityN(paced, k.work))
 	if err != nil {
 		panic(err)
@@ -36,6 +37,9 @@ func (k worker) interpret(ctx *sdk.WorkflowContext) (any, error) {
 	}
 	for i, s := range p.Steps {
 		p.Results = append(p.Results, k.begin(ctx, s)())
+		if message, failed := strings.CutPrefix(p.Results[len(p.Results)-1], "error: "); failed && s.Flaky {
+			return nil, errors.New(message)
+		}
 		if s.Op == opContinue {
 			ctx.ContinueAsNew(program{Steps: p.Steps[i+1:], Results: p.Results, Fails: p.Fails}, sdk.WithKeepUnprocessedEvents())
 			return nil, nil

@@ -267,7 +267,7 @@ func (w *world) checkLeftovers() {
 	stranded := map[string]int{} // by instance
 	for _, job := range w.jobs() {
 		stranded[job.Key.ActorID]++
-		isAlarm := strings.HasSuffix(job.Key.ActorType, ".workflow") && strings.HasPrefix(job.Key.Name, "timer-next-") && job.Next.After(time.Now())
+		isAlarm := strings.HasSuffix(job.Key.ActorType, ".workflow") && strings.Contains(job.Key.Name, "-next-") && job.Next.After(time.Now())
 		if excused := isAlarm && stranded[job.Key.ActorID] <= w.strandedAlarms(job.Key.ActorID); !excused && !w.distantJobs[job.Key.Name] {
 			w.violate(jobsLeft, "%s, due at %s", job.Key, job.Next)
 		}

@@ -91,6 +91,9 @@ func (w *world) checkEventsOf(in *instance, events []lifecycleEvent) {
 		if e.app != in.app || e.Source != a.id || e.Data != (lifecycleData{status, a.id, in.id, workflowOf(in.id), in.parent(), w.keyOf(in.id)}) {
 			w.violate(wrongLifecycleEvent, "%s has %+v", in, e)
 		}
+		if status == "stalled" && workflowOf(in.id) == fragileWorkflow {
+			continue
+		}
 		if len(withStatus(events, status)) > in.starts {
 			w.violate(publishedTwice, "%s %s", in, status)
 		}

@@ -52,6 +52,7 @@ type step struct {
 	Retried  bool   `json:"retried,omitempty"`
 	Metered  bool   `json:"metered,omitempty"`
 	Paced    bool   `json:"paced,omitempty"`
+	Flaky    bool   `json:"flaky,omitempty"`
 	Saves    bool   `json:"saves,omitempty"`
 	Steps    []step `json:"steps,omitempty"`
 	// NeedsService makes an activity fail until its story is repaired, and the workflow fail with that error.
@@ -88,6 +89,8 @@ func (s step) activity() string {
 	switch {
 	case s.Metered:
 		return metered
+	case s.Flaky:
+		return flaky
 	case s.Paced:
 		return paced
 	}

@@ -135,18 +135,18 @@ func freesSharedSlots(o outage) bool {
 }
 
 func (l limit) covers(kind runKind, r *workerRun) bool {
-	hasOtherName := r.name == metered || r.name == paced || r.kind == turnRun && workflowOf(r.instance) == limitedWorkflow
+	hasOtherName := r.name == metered || r.name == paced || r.name == flaky || r.kind == turnRun && workflowOf(r.instance) != "run"
 	return r.kind == kind && (!l.byName || !hasOtherName)
 }
 
-// checkRepetitions requires that only a fault repeats an attempt of an activity.
+// checkRepetitions requires that only a fault repeats an attempt of an activity. checkAttempts counts those of "flaky".
 func (w *world) checkRepetitions() {
 	type attempt struct {
 		step string
 		task int32
 	}
 	seen := map[attempt]bool{}
-	for _, r := range w.findRuns(func(r *workerRun) bool { return r.kind == activityRun }) {
+	for _, r := range w.findRuns(func(r *workerRun) bool { return r.kind == activityRun && r.name != flaky }) {
 		key := attempt{r.step, r.task}
 		// A result that waits too long for space in the scheduler is dropped.
 		since := span{w.treeOf(r.instance).began, r.from}

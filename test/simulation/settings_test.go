@@ -52,13 +52,14 @@ const (
 	encryption      feature = "encryption"
 	maxRunning      feature = "maxRunning"
 	orderingKeys    feature = "ordering keys"
+	failedSteps     feature = "failed steps"
 )
 
 var allFeatures = []feature{
 	timers, longTimers, fanOuts, activities, retries, timeouts, raisedEvents, children, unawaited, continueAsNew, otherApps, limits, startTimes, failedReruns,
 	termination, suspension, purges, retention, lifecycle, lists, jobs, reminders, scheduledFlows, events, delayedEvents, targets,
 	unrecordedWaits, actorState, actorCalls, invocation, keys, rates, queues, limitedTopics, raiseOrStart, encryption, dotnetWorker,
-	maxRunning, orderingKeys,
+	maxRunning, orderingKeys, failedSteps,
 }
 
 // activityTimeout applies with the feature timeouts.
@@ -99,7 +100,7 @@ type settings struct {
 type limit struct {
 	most     int
 	isGlobal bool
-	// byName says that it does not apply to the activities "metered" and "paced", or to the workflow "limited".
+	// byName says that it applies only to the activity "work", or to the workflow "run".
 	byName bool
 }
 
@@ -130,7 +131,13 @@ func drawSettings(d *dice) settings {
 	}
 	s.features[keys] = s.has(keys) || s.has(rates) || s.has(maxRunning) && d.chance(60)
 	if s.has(keys) {
-		s.workflow["keys"] = []any{map[string]string{"name": "run", "key": "input.tenant"}, map[string]string{"name": limitedWorkflow, "key": "input.tenant"}}
+		s.workflow["keys"] = []any{
+			map[string]string{"name": "run", "key": "input.tenant"}, map[string]string{"name": limitedWorkflow, "key": "input.tenant"},
+			map[string]string{"name": fragileWorkflow, "key": "input.tenant"},
+		}
+	}
+	if s.has(failedSteps) {
+		s.addFailedSteps()
 	}
 	if s.has(maxRunning) {
 		s.drawRunning(d)

@@ -94,6 +94,9 @@ func (w *world) drawWorkload(d *dice) {
 	if has(maxRunning) || has(orderingKeys) {
 		begin((*story).fillQueues, main, d.between(0, busyTime/2), false)
 	}
+	if has(failedSteps) {
+		begin((*story).outlastFailures, main, d.between(0, busyTime/2), false)
+	}
 	if has(lists) {
 		begin((*story).list, main, d.between(0, busyTime), false)
 	}

@@ -1,0 +1,19 @@
+package mutations
+
+var withFailedSteps = []string{"-features=^failed steps$", "-faults=^$", "-histories=10"}
+
+// failedStepBugs are in activityRetries, onFailure and the retry of a stalled instance.
+var failedStepBugs = []bug{
+	{
+		name: "a failed step has no alarm for its next attempt", file: "runtime/workflow/engine/timers.go", flags: withFailedSteps,
+		old: "endsPause := !due.IsZero()", new: "endsPause := !BUG && !due.IsZero()",
+	},
+	{
+		name: "a failed step gets one attempt too many", file: "runtime/workflow/engine/attempts.go", flags: withFailedSteps,
+		old: "next := current.Next(failed)", new: "next := current.Next(failed); if BUG { next.Exempt = max(next.Exempt, 1) }",
+	},
+	{
+		name: "a failed step keeps its failure after a retry", file: "runtime/workflow/engine/retry.go", flags: withFailedSteps,
+		old: "return e.GetTaskFailed() != nil", new: "return !BUG && e.GetTaskFailed() != nil",
+	},
+}
