@@ -55,6 +55,13 @@ func (a *apps) addWorkflows(t *testing.T, r *task.TaskRegistry) {
 		}
 		return nil, errors.Join(tasks[0].Await(nil), tasks[1].Await(nil), tasks[2].Await(nil))
 	}))
+	require.NoError(t, r.AddWorkflowN("fragile", func(c *task.WorkflowContext) (any, error) {
+		return nil, c.CallActivity("flaky").Await(nil)
+	}))
+	require.NoError(t, r.AddActivityN("flaky", func(task.ActivityContext) (any, error) {
+		a.note("flaky")
+		return nil, errors.New("the bank is down")
+	}))
 	var replayed atomic.Bool
 	require.NoError(t, r.AddWorkflowN("stalling", func(c *task.WorkflowContext) (any, error) {
 		if !replayed.Swap(true) {
@@ -143,6 +150,17 @@ func (a *apps) hungActivity(t *testing.T) {
 	require.NoError(t, a.Advance(t.Context(), 20*time.Minute, patience, "activity hang"))
 	a.quiet(t)
 	assert.Equal(t, []string{"FAILED", "COMPLETED"}, []string{a.status(t, hung), a.status(t, quick)})
+}
+
+// The pauses last 1, 2 and 4 hours, without jitter.
+func (a *apps) attempts(t *testing.T) {
+	id := a.run(t, "fragile", nil)
+	a.quiet(t)
+	a.advance(t, 55*time.Minute)
+	assert.Len(t, a.take(), 1)
+	a.advance(t, 7*time.Hour)
+	assert.Len(t, a.take(), 3)
+	assert.Equal(t, "FAILED", a.status(t, id))
 }
 
 type tenant struct {

@@ -89,6 +89,7 @@ spec:
   workflow:
     stateRetentionPolicy: {anyTerminal: 168h}
     activityTimeouts: [{name: hang, timeout: 1h}]
+    activityRetries: [{name: flaky, maxAttempts: 4, interval: 1h, maxInterval: 24h}]
     activityConcurrencyLimits: [{name: hang, maxConcurrent: 1}, {name: meter, rate: 3/1h, perKey: {rate: 2/3h}}]
     keys: [{name: metered, key: input.tenant}]
     lifecycleEvents: {pubsubname: events, topic: lives, workflows: [announced]}
