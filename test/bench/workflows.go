@@ -89,6 +89,9 @@ func (b *bench) measureWorkflows(ctx context.Context, r *report, others []group)
 	if err := b.measureQueued(ctx, r); err != nil {
 		return err
 	}
+	if err := b.measureFailed(ctx, r); err != nil {
+		return err
+	}
 	if err := b.measureMaxRunning(ctx, r); err != nil {
 		return err
 	}

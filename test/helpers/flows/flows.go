@@ -3,6 +3,7 @@
 package flows
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -33,6 +34,8 @@ type Step struct {
 
 	// Work is how long each activity takes.
 	Work time.Duration `json:"work,omitempty"`
+	// Fails makes each activity fail.
+	Fails bool `json:"fails,omitempty"`
 	// App runs the activities, if it is not the workflow's own.
 	App string `json:"app,omitempty"`
 }
@@ -51,6 +54,7 @@ func (r *Result) add(other Result) { r.Value, r.Run = r.Value+other.Value, r.Run
 type job struct {
 	Value int           `json:"value"`
 	Work  time.Duration `json:"work,omitempty"`
+	Fails bool          `json:"fails,omitempty"`
 }
 
 // Registry returns the workflow and its activity.
@@ -70,6 +74,9 @@ func work(ctx task.ActivityContext) (any, error) {
 		return nil, err
 	}
 	time.Sleep(j.Work)
+	if j.Fails {
+		return nil, errors.New("the service is down")
+	}
 	return Result{j.Value, rand.Uint32()}, nil
 }
 
@@ -93,7 +100,7 @@ func follow(ctx *task.WorkflowContext) (any, error) {
 
 func (s Step) do(ctx *task.WorkflowContext, index int, sum *Result) error {
 	call := func(i int) task.Task {
-		options := []task.CallActivityOption{task.WithActivityInput(job{i + 1, s.Work})}
+		options := []task.CallActivityOption{task.WithActivityInput(job{i + 1, s.Work, s.Fails})}
 		if s.App != "" {
 			options = append(options, task.WithActivityAppID(s.App))
 		}
