@@ -146,7 +146,7 @@ type Explanation struct {
 	// EventsOf is the ID of the instance whose undecided events this one keeps. Rerun delivers them.
 	EventsOf string `json:"eventsOf,omitempty"`
 
-	// The sidecar leaves the remaining fields empty: the CLI takes them from the history.
+	// The sidecar leaves the remaining fields empty, except the StackTrace of a stall: the CLI takes them from the history.
 
 	// ErrorType and StackTrace belong to Failure, if the SDK has recorded them.
 	ErrorType  string `json:"errorType,omitempty"`
