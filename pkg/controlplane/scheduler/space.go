@@ -121,6 +121,11 @@ func (e *engine) fitsReserve(job *entry, excess int64) bool {
 	return taken+excess <= size-size/4 || taken+excess <= e.limitOf(job, size)
 }
 
+// isAlarm reports whether a workflow's reminder is that for its timers, which has another name while an activity pauses.
+func isAlarm(name string) bool {
+	return strings.HasPrefix(name, reservedactor.TimerPrefix) || strings.HasPrefix(name, "attempt-")
+}
+
 // limitOf returns how much of a reserve may be used with a new reminder. An instance needs up to three, one after the
 // other, before it frees any: its timer, one for its recovery, and then one for its retention, or a successor. Each has
 // a higher limit than the one before, so that the instances which have the first ones cannot block each other.
@@ -129,7 +134,7 @@ func (e *engine) limitOf(job *entry, size int64) int64 {
 	if !reservedactor.IsKind(key.ActorType, reservedactor.Workflow) {
 		return size - size/16
 	}
-	isTimer := strings.HasPrefix(key.Name, reservedactor.TimerPrefix)
+	isTimer := isAlarm(key.Name)
 	actor := strings.TrimSuffix(job.key, key.Name)
 	reminders, alike := 0, 0
 	e.jobs.AscendGreaterOrEqual(&entry{key: actor}, func(other *entry) bool {
@@ -138,7 +143,7 @@ func (e *engine) limitOf(job *entry, size int64) int64 {
 			return false
 		}
 		reminders++
-		if strings.HasPrefix(name, reservedactor.TimerPrefix) == isTimer {
+		if isAlarm(name) == isTimer {
 			alike++
 		}
 		return alike < 2 && reminders < maxInspected
