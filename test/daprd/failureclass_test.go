@@ -54,7 +54,7 @@ spec:
     circuitBreakers: {DefaultCircuitBreakerPolicy: {trip: consecutiveFailures >= 1, timeout: 1h}}
   targets:
     apps: {outside: {timeout: short}, absent: {retry: never}}
-    components: {slow: {outbound: {timeout: short}}, secrets: {outbound: {retry: forever}}}
+    components: {slow: {outbound: {timeout: short}}, state: {outbound: {retry: forever}}}
 `})
 	const refused, encrypt = "circuit breaker is open", "/v1.0-alpha1/crypto/keys/encrypt"
 	for _, tt := range []struct {

@@ -19,7 +19,7 @@ func callProvider[R any](ctx context.Context, p *provider, operation int, f func
 		result, err := f(ctx)
 		invalid := local && !errors.Is(err, errclass.Fault)
 		if invalid || errclass.SaysMissing(err) {
-			err = errclass.Mistake.Mark(err)
+			err = errclass.Rejected.Mark(err)
 		}
 		return result, err
 	})

@@ -125,7 +125,7 @@ func (s *store) get(ctx context.Context, name string, metadata map[string]string
 	res, err := outbound.Call(ctx, s.target, opGet, func(ctx context.Context) (secretstores.GetSecretResponse, error) {
 		res, err := s.GetSecret(ctx, secretstores.GetSecretRequest{Name: name, Metadata: metadata})
 		if errclass.SaysMissing(err) {
-			err = errclass.Mistake.Mark(err)
+			err = errclass.Rejected.Mark(err)
 		}
 		return res, err
 	})

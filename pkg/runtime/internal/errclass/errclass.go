@@ -19,7 +19,7 @@ type Class string
 const (
 	// None is the class of a success.
 	None Class = ""
-	// Mistake means that the request can never succeed as it is, as with a wrong ETag or a missing secret. No policy
+	// Mistake means that the request can never succeed as it is, as with a wrong ETag or an invalid TTL. No policy
 	// retries it. The target works, so a circuit breaker counts a success.
 	Mistake Class = "the caller's mistake"
 	// Rejected means that the target blames the request, as with the status 404. It differs from Mistake only in that a

@@ -80,7 +80,7 @@ func (*store) RefreshInterval() time.Duration { return 5 * time.Second }
 func (s *store) GetSecret(_ context.Context, req secretstores.GetSecretRequest) (secretstores.GetSecretResponse, error) {
 	keys, found := s.current()[req.Name]
 	if !found {
-		return secretstores.GetSecretResponse{}, errclass.Mistake.Mark(fmt.Errorf("secret %s not found", req.Name))
+		return secretstores.GetSecretResponse{}, errclass.Rejected.Mark(fmt.Errorf("secret %s not found", req.Name))
 	}
 	return secretstores.GetSecretResponse{Data: maps.Clone(keys)}, nil
 }
