@@ -123,7 +123,7 @@ func (e *engine) fitsReserve(job *entry, excess int64) bool {
 
 // isAlarm reports whether a workflow's reminder is that for its timers, which has another name while an activity pauses.
 func isAlarm(name string) bool {
-	return strings.HasPrefix(name, reservedactor.TimerPrefix) || strings.HasPrefix(name, "attempt-")
+	return strings.HasPrefix(name, reservedactor.TimerPrefix) || strings.HasPrefix(name, reservedactor.AttemptPrefix)
 }
 
 // limitOf returns how much of a reserve may be used with a new reminder. An instance needs up to three, one after the

@@ -40,6 +40,9 @@ const RecoveryPrefix = "recover-"
 // TimerPrefix begins the name of a Workflow's reminder for a timer.
 const TimerPrefix = "timer-"
 
+// AttemptPrefix takes the place of TimerPrefix while the Workflow has an activity that pauses between two attempts.
+const AttemptPrefix = "attempt-"
+
 // Is reports whether a name begins with Prefix.
 func Is(name string) bool { return strings.HasPrefix(name, Prefix) }
 

@@ -25,7 +25,7 @@ import (
 const startPrefix = "start-"
 
 func isTimerReminder(name string) bool {
-	return strings.HasPrefix(name, reservedactor.TimerPrefix) || strings.HasPrefix(name, startPrefix) || strings.HasPrefix(name, reminders.AttemptPrefix)
+	return strings.HasPrefix(name, reservedactor.TimerPrefix) || strings.HasPrefix(name, startPrefix) || strings.HasPrefix(name, reservedactor.AttemptPrefix)
 }
 
 func fireAt(timer *event) time.Time { return timer.GetTimerCreated().GetFireAt().AsTime() }
@@ -126,7 +126,7 @@ func (in *instance) admitTimerReminder(r *request, name string) error {
 	}
 	if name == reminders.AlarmName(d.alarm()) {
 		d.noteAlarmFired()
-	} else if strings.HasPrefix(name, reminders.AttemptPrefix) {
+	} else if strings.HasPrefix(name, reservedactor.AttemptPrefix) {
 		// An older sidecar may have replaced the alarm, and has then dropped the pauses.
 		return in.takeOver()
 	}

@@ -137,13 +137,10 @@ func (c Client) describe(operation, actorID string, err error) error {
 // so creates a reminder for each open timer when the alarm fires.
 func AlarmName(a record.Alarm) string {
 	if EndsPause(a) {
-		return AttemptPrefix + "next-" + strconv.FormatUint(a.ID, 36)
+		return reservedactor.AttemptPrefix + "next-" + strconv.FormatUint(a.ID, 36)
 	}
 	return reservedactor.TimerPrefix + "next-" + strconv.FormatUint(a.ID, 36)
 }
-
-// AttemptPrefix begins the name of the alarm of an instance with paused activities.
-const AttemptPrefix = "attempt-"
 
 // NewAlarm returns an alarm with a random ID, which is even if the instance has paused activities. Such an alarm has a name that
 // older sidecars neither know nor delete. Its firing makes them send all open activities, of whose pauses they know nothing.
