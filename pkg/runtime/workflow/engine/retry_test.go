@@ -214,6 +214,25 @@ func TestFixedCodeContinuesAStalledInstance(t *testing.T) {
 	}
 }
 
+func TestAStalledChildIsNotAdvisedToBeRerun(t *testing.T) {
+	workflows := map[string]task.Workflow{
+		"parent": func(c *task.WorkflowContext) (any, error) {
+			return nil, c.CallChildWorkflow("w", task.WithChildWorkflowInstanceID("i")).Await(nil)
+		},
+		"w": func(c *task.WorkflowContext) (any, error) {
+			return nil, errors.Join(c.CallActivity("charge").Await(nil), c.CallActivity("compensate").Await(nil))
+		},
+	}
+	withSDK(t, goSDK, workflows, func(t *testing.T, env *environment) {
+		env.outage.begin(1, "stall")
+		require.NoError(t, env.create("parent", "p"))
+		require.Equal(t, "STALLED", env.status("i", time.Minute))
+		_, err := env.engine().Retry(t.Context(), "i", false)
+		require.ErrorContains(t, err, "only its parent can then be rerun, which repeats all steps of this child")
+		assert.NotContains(t, err.Error(), "--from-failure")
+	})
+}
+
 func TestACommittedFailureCanOnlyBeGivenUp(t *testing.T) {
 	workflows := map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
 		return nil, errors.Join(c.CallActivity("charge").Await(nil), c.CallActivity("compensate").Await(nil))

@@ -39,7 +39,11 @@ func FailureRemedy(id string, history, inbox []*protos.HistoryEvent) string {
 	if cause.GetTaskFailed() == nil {
 		why = stepOf(cause, history) + " has ended"
 	}
-	return why + ", so a retry cannot repeat that step. Deploy code that handles the error, or " + giveUp + "; and then: " + Command("rerun", id) + " --from-failure"
+	remedy := why + ", so a retry cannot repeat that step. Deploy code that handles the error, or " + giveUp
+	if progress.Start(inbox).GetExecutionStarted().GetParentInstance() != nil {
+		return remedy + "; but only its parent can then be rerun, which repeats all steps of this child"
+	}
+	return remedy + "; and then: " + Command("rerun", id) + " --from-failure"
 }
 
 // stepOf names the activity or the child that a result belongs to.
