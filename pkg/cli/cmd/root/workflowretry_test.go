@@ -43,10 +43,11 @@ func TestRetryAndRerunSelectOnlyWhatTheyCanContinue(t *testing.T) {
 		"retry failed":               "rerun --from-failure",
 		"retry busy":                 "refused",
 		"retry --give-up -s RUNNING": "use the status STALLED",
-		"rerun --from-failure --force -s COMPLETED": "use the status FAILED",
-		"rerun --from-failure failed --event-id 1":  "event-id",
-		"rerun --from-failure failed --input 1":     "input",
-		"rerun failed --force":                      "--force needs --from-failure",
+		"rerun --from-failure --force -s COMPLETED":          "use the status FAILED",
+		"rerun --from-failure failed --event-id 1":           "event-id",
+		"rerun --from-failure failed --input 1":              "input",
+		"rerun failed --force":                               "--force needs --from-failure",
+		"rerun --from-failure failed --new-instance-id mine": "remove --new-instance-id",
 	} {
 		text, code := run(line)
 		assert.NotZero(t, code, line)

@@ -162,8 +162,9 @@ child that --event-id names. This task and all after it run again. "dapr workflo
 shows the IDs. A timer keeps its due time, so an expired one fires at once. A child cannot
 be rerun alone.
 
---from-failure repeats only the failed steps of a FAILED instance, and keeps its events and
-its other results. It skips an instance that it has rerun before, until that rerun is purged.`,
+--from-failure repeats the steps of a FAILED instance that had failed or were still running,
+and keeps its events and its other results. Such a child starts from its beginning. The
+command skips an instance that it has rerun before, until that rerun is purged.`,
 		Example: `  dapr workflow rerun a1
   dapr workflow rerun a1 --event-id 2 --new-instance-id a1-again
   dapr workflow rerun --from-failure --filter-max-age 1h --dry-run`,
@@ -173,6 +174,8 @@ its other results. It skips an instance that it has rerun before, until that rer
 				return cmdutil.FlagErrorf("--new-instance-id needs the id of exactly one instance")
 			}
 			switch {
+			case fromFailure && c.change.NewID != "":
+				return cmdutil.FlagErrorf("remove --new-instance-id: --from-failure derives the ID, so that no later command reruns the instance again")
 			case fromFailure:
 				c.change.Action = workflowapi.RerunFromFailure
 			case c.change.Force:
