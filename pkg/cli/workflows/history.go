@@ -241,7 +241,11 @@ func (t *timeline) follow(e *Event, stored *protos.HistoryEvent) {
 	case *protos.HistoryEvent_ExecutionResumed:
 		e.detail("reason", event.ExecutionResumed.GetInput().GetValue())
 	case *protos.HistoryEvent_ExecutionStalled:
-		e.detail("reason", event.ExecutionStalled.GetReason().String())
+		reason := event.ExecutionStalled.GetReason().String()
+		if workflowhistory.FailureOf(event.ExecutionStalled) != nil { // Dapr's protocol has no such reason.
+			reason = strings.ToUpper(workflowapi.StallFailure)
+		}
+		e.detail("reason", reason)
 		e.detail("description", event.ExecutionStalled.GetDescription())
 	case *protos.HistoryEvent_EventRaised:
 		e.Name = event.EventRaised.GetName()
