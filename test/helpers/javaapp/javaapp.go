@@ -8,8 +8,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
@@ -26,19 +24,24 @@ func Compile(t *testing.T, dirs ...string) Classes {
 	t.Helper()
 	tier.Second(t, "needs the SDK for Java")
 	java, err := exec.LookPath("java")
-	require.NoError(t, err, "run make deps")
+	if err != nil {
+		t.Fatalf("%v: run make deps", err)
+	}
 	out := t.TempDir()
 	classPath := out + string(filepath.ListSeparator) + filepath.Join(servers.Jars(t, "sdk"), "*")
 
 	args := []string{"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-Xlint:all", "-Werror", "-proc:none", "-parameters", "-cp", classPath, "-d", out}
 	for _, dir := range dirs {
 		sources, err := filepath.Glob(filepath.Join(dir, "*.java"))
-		require.NoError(t, err)
-		require.NotEmpty(t, sources, "the Java files in %s", dir)
+		if len(sources) == 0 {
+			t.Fatalf("found no Java file in %s: %v", dir, err)
+		}
 		args = append(args, sources...)
 	}
 	output, err := exec.Command("javac", args...).CombinedOutput()
-	require.NoError(t, err, "%s", output)
+	if err != nil {
+		t.Fatalf("javac: %v\n%s", err, output)
+	}
 	return Classes{jvm: append([]string{java}, servers.JavaOptions(classPath, t.TempDir())...)}
 }
 

@@ -15,6 +15,7 @@ import (
 
 // parseHistory makes an event of each word, such as "call:1:charge". The word "|" begins a turn.
 func parseHistory(t *testing.T, text string) []*protos.HistoryEvent {
+	t.Helper()
 	formats := map[string]string{
 		"|": `workflowStarted{}`, "start": `executionStarted{}`, "child-start": `executionStarted{parentInstance{workflowInstance{instanceId:"mother"}}}`,
 		"call": `eventId:%s taskScheduled{name:%q}`, "done": `taskCompleted{taskScheduledId:%s}`, "fail": `taskFailed{taskScheduledId:%s failureDetails{errorMessage:%q}}`,

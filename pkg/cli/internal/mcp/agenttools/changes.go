@@ -286,5 +286,5 @@ func retryGroup(ctx context.Context, app *workflows.App, change workflows.Change
 		long: true, whole: `"dapr workflow retry" prints them.`, next: `"workflows" with status=STALLED shows those that have stalled again.`,
 	}
 	list(&a, refused[:min(len(refused), pageSize)], 0, same)
-	return a, nil
+	return a, nil //nolint:nilerr // the response has the error, beside the instances that were retried before it
 }
