@@ -134,6 +134,9 @@ func (s *sidecar) counters() map[string]float64 {
 	s.T.Helper()
 	all := make(map[string]float64)
 	for line := range strings.Lines(s.metrics()) {
+		if strings.HasPrefix(line, "dapr_component_calls_in_flight{") || strings.HasPrefix(line, "dapr_component_calls_waiting{") {
+			continue // these gauges follow the load
+		}
 		if i := strings.LastIndexByte(line, ' '); strings.HasPrefix(line, "dapr_") && i > 0 {
 			n, err := strconv.ParseFloat(strings.TrimSpace(line[i:]), 64)
 			require.NoError(s.T, err)
