@@ -70,6 +70,7 @@ var suites = []suite{
 	{dir: "pkg/runtime/components/all", left: "the comparison of lint with the sidecar for every setting"},
 	{dir: "pkg/runtime/vector/postgresql", needs: "servers", left: "pgvector"},
 	{dir: "pkg/runtime/kafka", left: "the tests that wait for the periodic checks of the driver"},
+	{dir: "pkg/runtime/workflow/engine", left: "the faults at each write of a backlog"},
 	{dir: "pkg/runtime/pubsub/mqtt", needs: "servers", left: "Mosquitto"},
 	{dir: "pkg/system/socket", race: never}, // with the detector, the package does nothing
 
