@@ -94,6 +94,9 @@ const (
 	StoreSwitched Kind = "store-switched"
 	// Setting has no effect. Its Name describes it.
 	Setting Kind = "setting"
+	// ServerSetting can lose the data of the component with the Name, or keeps one of its features from working. Its Reason
+	// is the setting, as the component's server calls it.
+	ServerSetting Kind = "server-setting"
 )
 
 // Subject is what has a symptom.
