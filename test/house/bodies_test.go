@@ -17,21 +17,21 @@ import (
 // bodyReaders are the functions in pkg/runtime that read the body of an API request without httpapi.DecodeJSON, each with
 // the reason why no field of it can be ignored without a sign.
 var bodyReaders = map[string]string{
-	"actor.invoke":                       "the body is the app's",
-	"crypto.stream":                      "the body is the app's",
-	"binarystore.set":                    "the body is the app's",
-	"invoke.setBody":                     "the body is the app's",
-	"metadata.putMetadata":               "the body is the app's",
-	"middleware.pipeline":                "it passes the body on to the route",
-	"pubsub.publish":                     "the body is the app's",
-	"state.batchHandler":                 "the body is binary, and an unknown version or flag is an error",
-	"state.saveBytes":                    "the body is the app's",
-	"workflow.start":                     "the body is the app's",
-	"workflow.raise":                     "the body is the app's",
-	"workflow.raiseOrStart":              "the body is the app's",
-	"internal/retrieval/storeapi.decode": "it calls Form.CheckBody",
-	"pubsub.publishBulk":                 "it calls jsonbody.Unmarshal",
-	"state.query":                        "Block.Query calls Form.Check",
+	"actor.invoke":                         "the body is the app's",
+	"crypto.stream":                        "the body is the app's",
+	"binarystore.set":                      "the body is the app's",
+	"invoke.setBody":                       "the body is the app's",
+	"metadata.putMetadata":                 "the body is the app's",
+	"middleware.pipeline":                  "it passes the body on to the route",
+	"pubsub.publish":                       "the body is the app's",
+	"state/internal/transfer.batchHandler": "the body is binary, and an unknown version or flag is an error",
+	"state.saveBytes":                      "the body is the app's",
+	"workflow.start":                       "the body is the app's",
+	"workflow.raise":                       "the body is the app's",
+	"workflow.raiseOrStart":                "the body is the app's",
+	"internal/retrieval/storeapi.decode":   "it calls Form.CheckBody",
+	"pubsub.publishBulk":                   "it calls jsonbody.Unmarshal",
+	"state.query":                          "Block.Query calls Form.Check",
 }
 
 // TestJSONBodiesHaveOneDecoder finds the routes that could bypass the check for unknown fields.

@@ -6,6 +6,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 )
 
 // openIndexTimeout limits the creation of an empty index.
@@ -19,17 +21,17 @@ func (b *Block) InstanceIndex(ctx context.Context, actorType string) (instancein
 		return nil, err
 	}
 	defer open.Release()
-	driver, ok := open.Component.driver.(instanceindex.Driver)
-	if !ok {
+	driver := open.Component.Can.InstanceIndex
+	if driver == nil {
 		return nil, nil
 	}
 	// Every commit requests the index, which is cached after the first time. So this does not count as a call to the
 	// store.
 	ctx, cancel := context.WithTimeout(ctx, openIndexTimeout)
 	defer cancel()
-	index, err := driver.InstanceIndex(ctx, b.appID+separator+actorType+separator)
+	index, err := driver.InstanceIndex(ctx, b.appID+store.Separator+actorType+store.Separator)
 	if err != nil {
-		return nil, errKeys(open.Component.name, err)
+		return nil, stateerr.Keys(open.Component.Name, err)
 	}
 	if index == nil {
 		return nil, nil
@@ -44,13 +46,13 @@ func (b *Block) InstanceIndex(ctx context.Context, actorType string) (instancein
 // guardedIndex applies the policies of a store to the calls of its index. They fail if a reload has closed the store.
 type guardedIndex struct {
 	index instanceindex.Index
-	store *store
+	store *storeComponent
 }
 
-func callIndex[T any](ctx context.Context, s *store, call func(context.Context) (T, error)) (T, error) {
-	result, err := outbound.Call(ctx, s.target, opKeys, call)
+func callIndex[T any](ctx context.Context, s *storeComponent, call func(context.Context) (T, error)) (T, error) {
+	result, err := outbound.Call(ctx, s.Target, store.OpKeys, call)
 	if err != nil {
-		return result, errKeys(s.name, err)
+		return result, stateerr.Keys(s.Name, err)
 	}
 	return result, nil
 }

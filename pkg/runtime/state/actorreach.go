@@ -46,7 +46,7 @@ func (b *Block) ReachActorStore(ctx context.Context) error {
 	}
 	defer open.Release()
 	before := b.actorCalls.responses.Load()
-	_, err = b.probe(ctx, open.Component, identityKey)
+	_, err = open.Component.Probe(ctx, identityKey)
 	if b.actorCalls.responses.Load() == before {
 		return err
 	}

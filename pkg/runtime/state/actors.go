@@ -12,43 +12,18 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
 // The state of an actor has the keys APP||TYPE||ID||KEY and the partition key APP||TYPE||ID, as in Dapr. The
-// store's keyPrefix and outbox do not apply to it, and it has an encryption of its own: see sealer.
+// store's keyPrefix and outbox do not apply to it, and it has an encryption of its own: see store.Sealer.
 
 // ErrNoActorStore is wrapped by the error of an operation on the state of an actor, if no store can keep it.
 var ErrNoActorStore = errors.New("there is no state store for actors")
-
-// UniqueETagger is a driver that never reuses an ETag for a key, even after a delete.
-type UniqueETagger interface {
-	// UniqueETags returns the metadata that a first-write needs for that, or nil. Each call may return other values.
-	// Other conditional writes may have it too, and an ETagPredictor may need that.
-	UniqueETags() map[string]string
-}
-
-// SlotFinder is a driver whose transactions may be limited to the keys of one slot.
-type SlotFinder interface {
-	// SlotSuffix returns the suffix that puts key into the same slot as other. It returns "" if no suffix is needed,
-	// or if none would work.
-	SlotSuffix(key, other string) string
-}
-
-// ETagPredictor is a driver that knows the ETag that a conditional write of bytes gives to its key.
-type ETagPredictor interface {
-	// NextETag returns that ETag, or "" if it cannot tell. etag and metadata are those of the write. The etag of a
-	// first-write is "".
-	NextETag(etag string, metadata map[string]string) string
-}
-
-// FencedWriter is a driver with a faster way for transactions that have a fence: see Operation.NewETag.
-type FencedWriter interface {
-	// MultiFenced blocks and fails as Multi does. It returns the new ETag of the first operation's key, or "" if that
-	// operation is a delete. It is called concurrently.
-	MultiFenced(ctx context.Context, operations []contrib.TransactionalStateOperation) (etag string, err error)
-}
 
 // ActorStore describes the store that keeps the state of actors.
 type ActorStore struct {
@@ -77,12 +52,12 @@ func (s ActorStore) NextETag(etag string, metadata map[string]string) string {
 		return ""
 	}
 	// The next ETag of a marked row comes from TransactActorKeys, but callers also check whether it can be predicted.
-	return s.etags.NextETag(strings.TrimPrefix(etag, markedETag), metadata)
+	return s.etags.NextETag(strings.TrimPrefix(etag, store.MarkedETag), metadata)
 }
 
 // Key returns the key in the database for a key of an actor.
 func (s ActorStore) Key(actorType, id, key string) string {
-	return s.appID + separator + actorType + separator + id + separator + key
+	return s.appID + store.Separator + actorType + store.Separator + id + store.Separator + key
 }
 
 // CheckKey returns a *keyrule.Error if the database cannot take a key of an actor.
@@ -113,14 +88,10 @@ func (b *Block) ActorStore() (ActorStore, error) {
 	}
 	defer open.Release()
 	s := open.Component
-	unique, _ := s.driver.(UniqueETagger)
-	slots, _ := s.driver.(SlotFinder)
-	etags, _ := s.driver.(ETagPredictor)
-	index, _ := s.driver.(IndexKeeper)
-	_, scans := s.driver.(Scanner)
 	return ActorStore{
-		Name: s.name, MaxOperations: s.maxOperations, Unique: unique, Index: index, Expires: s.expires, Scannable: scans || s.lister != nil,
-		appID: b.appID, slots: slots, etags: etags, rule: s.keyRule,
+		Name: s.Name, MaxOperations: s.Can.MaxOperations, Unique: s.Can.UniqueETagger, Index: s.Can.IndexKeeper, Expires: s.Expires,
+		Scannable: s.Can.Scanner != nil || s.Can.Lister != nil,
+		appID:     b.appID, slots: s.Can.SlotFinder, etags: s.Can.ETagPredictor, rule: s.Can.KeyRule,
 	}, nil
 }
 
@@ -132,14 +103,14 @@ func (b *Block) GetActorKey(ctx context.Context, actorType, id, key string) (_ I
 		return Item{}, err
 	}
 	defer open.Release()
-	s, partition := b.ofActor(open.Component, actorType, id)
-	item, err := s.get(ctx, GetRequest{Key: key, Consistency: contrib.Strong, Metadata: partition})
+	s, partition := open.Component.OfActor(actorType, id)
+	item, err := s.Get(ctx, GetRequest{Key: key, Consistency: contrib.Strong, Metadata: partition})
 	if err != nil {
 		return Item{}, err
 	}
-	s.sealer.open(actorType, s.prefix, key, &item)
+	s.Sealer.Open(actorType, s.Prefix, key, &item)
 	if item.Err != "" {
-		return Item{}, about(s.name, codeGet, apierror.New(codeGet, http.StatusInternalServerError, codes.Internal, "%s", item.Err))
+		return Item{}, stateerr.About(s.Name, stateerr.CodeGet, apierror.New(stateerr.CodeGet, http.StatusInternalServerError, codes.Internal, "%s", item.Err))
 	}
 	return item, nil
 }
@@ -153,7 +124,7 @@ func (b *Block) TransactActorKeys(ctx context.Context, actorType, id string, ope
 		return err
 	}
 	defer open.Release()
-	s, partition := b.ofActor(open.Component, actorType, id)
+	s, partition := open.Component.OfActor(actorType, id)
 	own := make([]Operation, len(operations))
 	for i, o := range operations {
 		b.spelling.Check(o.Metadata)
@@ -165,7 +136,7 @@ func (b *Block) TransactActorKeys(ctx context.Context, actorType, id string, ope
 		maps.Copy(own[i].Metadata, o.Metadata)
 		maps.Copy(own[i].Metadata, partition)
 	}
-	return s.transactSealed(ctx, actorType, own, partition)
+	return s.TransactSealed(ctx, actorType, own, partition)
 }
 
 // ListActorKeys lists the keys of an actor, as Keys does for those of the app.
@@ -175,34 +146,26 @@ func (b *Block) ListActorKeys(ctx context.Context, actorType, id string, r KeysR
 		return KeysPage{}, err
 	}
 	defer open.Release()
-	s, _ := b.ofActor(open.Component, actorType, id)
-	return s.keys(ctx, r)
-}
-
-// ofActor returns the store as an actor sees it, and the metadata of its requests.
-func (b *Block) ofActor(s *store, actorType, id string) (*store, map[string]string) {
-	partition := b.appID + separator + actorType + separator + id
-	view := *s
-	view.prefix, view.cipher, view.nested = partition+separator, nil, true
-	return &view, map[string]string{"partitionKey": partition}
+	s, _ := open.Component.OfActor(actorType, id)
+	return s.Keys(ctx, r)
 }
 
 // openForActors returns the store of actors. The caller must release it.
-func (b *Block) openForActors() (*component.Instance[*store], error) {
+func (b *Block) openForActors() (*component.Instance[*storeComponent], error) {
 	b.actorsMu.Lock()
 	name := b.actorsStore
 	b.actorsMu.Unlock()
 	open, err := b.stores.Get(name)
 	if missing, ok := errors.AsType[*component.MissingError](err); ok && missing.Reason != nil {
-		return nil, errNotReady(name, missing.Reason)
+		return nil, stateerr.NotReady(name, missing.Reason)
 	}
 	if err == nil {
 		s := open.Component
-		if s.forActors && s.fitsActors() {
+		if s.ForActors && s.FitsActors() {
 			return b.unlessImporting(open)
 		}
 		open.Release()
-		if s.forActors {
+		if s.ForActors {
 			return nil, fmt.Errorf("%w: %s has no transactions with etags: set actorStateStore on one that has, such as SQLite, Redis or PostgreSQL", ErrNoActorStore, name)
 		}
 	}
@@ -212,4 +175,20 @@ func (b *Block) openForActors() (*component.Instance[*store], error) {
 		}
 	}
 	return nil, fmt.Errorf(`%w: add the metadata actorStateStore with the value "true" to one state store`, ErrNoActorStore)
+}
+
+// Reencrypted reports whether two ETags of a workflow's metadata show that the instance's encryption was turned on or
+// off between them. "dapr state reencrypt" does that without changing the value that readers see.
+func Reencrypted(before, after string) bool {
+	return strings.HasPrefix(before, store.MarkedETag) != strings.HasPrefix(after, store.MarkedETag)
+}
+
+// unreadableRows returns a symptom if a row could not be opened recently. A reload of the store clears the symptom.
+func (b *Block) unreadableRows(context.Context) []symptom.Symptom {
+	open, err := b.openForActors()
+	if err != nil {
+		return nil
+	}
+	defer open.Release()
+	return open.Component.Sealer.Symptoms()
 }

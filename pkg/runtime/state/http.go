@@ -10,11 +10,13 @@ import (
 	"strings"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/internal/security/keyusage"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
@@ -38,9 +40,9 @@ func (b *Block) Routes() []httpapi.Route {
 	keys.Version = "v1alpha1"
 	saveBytes := route([]string{http.MethodPut}, "/v1.0-alpha1/state/{store}/bytes", "SaveStateBytes", named(b.saveBytes))
 	saveBytes.Version, saveBytes.Extends = "v1alpha1", "v1"
-	keyUsage := route(get, keyusage.Path, "GetEncryptionKeyUsage", b.serveKeyUsage)
+	keyUsage := route(get, keyusage.Path, "GetEncryptionKeyUsage", b.rekey.ServeKeyUsage)
 	keyUsage.Version, keyUsage.Extends, keyUsage.YieldsToApp = "v1alpha1", "v1", true
-	reencrypt := route([]string{http.MethodPost}, keyusage.ReencryptPath, "ReencryptState", b.serveReencrypt)
+	reencrypt := route([]string{http.MethodPost}, keyusage.ReencryptPath, "ReencryptState", b.rekey.ServeReencrypt)
 	reencrypt.Version, reencrypt.Extends, reencrypt.YieldsToApp = "v1alpha1", "v1", true
 	return []httpapi.Route{
 		route(get, "/v1.0/state/{store}/{key}", "GetState", named(b.get)),
@@ -68,7 +70,7 @@ func (b *Block) withAppID(h httpapi.HandlerFunc) httpapi.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		err := h(w, r)
 		var e *apierror.Error
-		if errors.As(err, &e) && (e.Code == codeNotFound || e.Code == codeNotConfigured) {
+		if errors.As(err, &e) && (e.Code == stateerr.CodeNotFound || e.Code == stateerr.CodeNotConfigured) {
 			for _, d := range e.Details {
 				if info, ok := d.(*errdetails.ErrorInfo); ok {
 					info.Metadata = map[string]string{"appID": b.appID}
@@ -148,7 +150,7 @@ func checkLists(body []byte) error {
 
 func (b *Block) get(w http.ResponseWriter, r *http.Request, store string) error {
 	if httpapi.Param(r, "key") == "" { // the URL is not that of a key
-		return errEmptyKey(store)
+		return stateerr.EmptyKey(store)
 	}
 	item, err := b.Get(r.Context(), store, GetRequest{
 		Key:         httpapi.Param(r, "key"),
@@ -412,4 +414,8 @@ func merge(base, over map[string]string) map[string]string {
 	}
 	maps.Copy(base, over)
 	return base
+}
+
+func errKeysLimit(limit string) *apierror.Error {
+	return apierror.New(stateerr.CodeMalformed, http.StatusBadRequest, codes.InvalidArgument, "limit %q is not a number from 1 to %d", limit, maxKeys)
 }

@@ -9,13 +9,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 )
 
 // The id of a store is a key of an actor that does not exist. The version of its format is part of the key.
 const (
-	identityType, identityActor, identityKey = reservedactor.StoreType, "store", "id-v1"
-	identityLength                           = 8
+	identityKey    = "id-v1"
+	identityLength = 8
 )
 
 // MemoryStoreID is the ID of all in-memory stores.
@@ -36,7 +36,7 @@ func (b *Block) actorStoreID(ctx context.Context, create bool) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	volatile, expires := open.Component.volatile, open.Component.expires
+	volatile, expires := open.Component.Volatile, open.Component.Expires
 	open.Release()
 	if volatile {
 		return MemoryStoreID, nil
@@ -48,7 +48,7 @@ func (b *Block) actorStoreID(ctx context.Context, create bool) (string, error) {
 	case <-ctx.Done():
 		return "", ctx.Err()
 	}
-	item, err := b.GetActorKey(ctx, identityType, identityActor, identityKey)
+	item, err := b.GetActorKey(ctx, store.IdentityType, store.IdentityActor, identityKey)
 	if err != nil {
 		return "", err
 	}
@@ -62,10 +62,10 @@ func (b *Block) actorStoreID(ctx context.Context, create bool) (string, error) {
 		if expires {
 			write.Metadata = map[string]string{"ttlInSeconds": "-1"}
 		}
-		return id, b.TransactActorKeys(ctx, identityType, identityActor, []Operation{{Type: "upsert", SaveRequest: write}})
+		return id, b.TransactActorKeys(ctx, store.IdentityType, store.IdentityActor, []Operation{{Type: "upsert", SaveRequest: write}})
 	}
 	if len(id) != identityLength || strings.Trim(id, "abcdefghijklmnopqrstuvwxyz234567") != "" {
-		return "", status.Errorf(codes.DataLoss, "the key %s is damaged: delete it, and restart the sidecar", strings.Join([]string{b.appID, identityType, identityActor, identityKey}, separator))
+		return "", status.Errorf(codes.DataLoss, "the key %s is damaged: delete it, and restart the sidecar", strings.Join([]string{b.appID, store.IdentityType, store.IdentityActor, identityKey}, store.Separator))
 	}
 	return id, nil
 }

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	contrib "github.com/dapr/components-contrib/state"
-
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 )
 
 const (
@@ -33,15 +33,15 @@ const stampLayout = "at:" + time.RFC3339
 
 // stamp writes the time to one of the store's own keys.
 func (b *Block) stamp(ctx context.Context, key string) error {
-	store, err := b.ActorStore()
+	actors, err := b.ActorStore()
 	if err != nil {
 		return err
 	}
 	write := SaveRequest{Key: key, Value: time.Now().UTC().AppendFormat(nil, stampLayout)}
-	if store.Expires {
+	if actors.Expires {
 		write.Metadata = map[string]string{"ttlInSeconds": "-1"}
 	}
-	return b.TransactActorKeys(ctx, identityType, identityActor, []Operation{{Type: "upsert", SaveRequest: write}})
+	return b.TransactActorKeys(ctx, store.IdentityType, store.IdentityActor, []Operation{{Type: "upsert", SaveRequest: write}})
 }
 
 // FinishImport removes the mark of BeginImport, if the store has it.
@@ -53,7 +53,7 @@ func (b *Block) FinishImport(ctx context.Context) error {
 	if err := b.stamp(ctx, receiptKey); err != nil {
 		return err
 	}
-	return b.TransactActorKeys(ctx, identityType, identityActor, []Operation{{Type: "delete", SaveRequest: SaveRequest{Key: importKey}}})
+	return b.TransactActorKeys(ctx, store.IdentityType, store.IdentityActor, []Operation{{Type: "delete", SaveRequest: SaveRequest{Key: importKey}}})
 }
 
 // ImportFinished returns the time of the last FinishImport. It is zero without one, or after another BeginImport.
@@ -64,7 +64,7 @@ func (b *Block) ImportFinished(ctx context.Context) (finished time.Time, _ error
 	case err != nil:
 		return finished, err
 	}
-	item, err := b.GetActorKey(ctx, identityType, identityActor, receiptKey)
+	item, err := b.GetActorKey(ctx, store.IdentityType, store.IdentityActor, receiptKey)
 	finished, _ = time.Parse(stampLayout, string(item.Data)) // zero without the key
 	return finished, err
 }
@@ -76,7 +76,7 @@ func (b *Block) CheckImport(ctx context.Context) error {
 		return err
 	}
 	defer open.Release()
-	item, err := b.probe(ctx, open.Component, importKey)
+	item, err := open.Component.Probe(ctx, importKey)
 	if len(item.Data) > 0 {
 		return b.errImporting()
 	}
@@ -86,7 +86,7 @@ func (b *Block) CheckImport(ctx context.Context) error {
 func (b *Block) errImporting() error {
 	return fmt.Errorf("%w: wait for \"dapr state import\" or, if it was interrupted, stop the app and run it again. "+
 		"To go on with a part of the data instead, delete the key %s in the database",
-		ErrImporting, strings.Join([]string{b.appID, identityType, identityActor, importKey}, separator))
+		ErrImporting, strings.Join([]string{b.appID, store.IdentityType, store.IdentityActor, importKey}, store.Separator))
 }
 
 // RefuseDuringImport makes the block look for the mark of BeginImport whenever it opens an actor store. If the store has
@@ -95,12 +95,12 @@ func (b *Block) errImporting() error {
 func (b *Block) RefuseDuringImport(found func()) { b.importFound = &found }
 
 // findImport is a part of opening a store, so that no request has to read the mark.
-func (b *Block) findImport(ctx context.Context, s *store) error {
-	hasDurableActors := s.forActors && s.fitsActors() && !s.volatile
+func (b *Block) findImport(ctx context.Context, s *storeComponent) error {
+	hasDurableActors := s.ForActors && s.FitsActors() && !s.Volatile
 	if b.importFound == nil || !hasDurableActors {
 		return nil
 	}
-	item, err := b.probe(ctx, s, importKey)
+	item, err := s.Probe(ctx, importKey)
 	if len(item.Data) > 0 {
 		s.importing.Store(true)
 		(*b.importFound)()
@@ -109,10 +109,10 @@ func (b *Block) findImport(ctx context.Context, s *store) error {
 }
 
 // unlessImporting releases a store that it does not return.
-func (b *Block) unlessImporting(open *component.Instance[*store]) (*component.Instance[*store], error) {
+func (b *Block) unlessImporting(open *component.Instance[*storeComponent]) (*component.Instance[*storeComponent], error) {
 	if open.Component.importing.Load() {
 		open.Release()
-		return nil, errNotReady(open.Component.name, b.errImporting())
+		return nil, stateerr.NotReady(open.Component.Name, b.errImporting())
 	}
 	return open, nil
 }
@@ -121,28 +121,17 @@ func (b *Block) unlessImporting(open *component.Instance[*store]) (*component.In
 // context of run ends when its store closes. While awaitImport runs, the block watches for the end of an unfinished
 // import; it returns at once without one. FollowActorStore returns when ctx has ended.
 func (b *Block) FollowActorStore(ctx context.Context, run func(ctx context.Context, awaitImport func())) {
-	b.stores.Follow(ctx, func(ctx context.Context, _ string, s *store) {
-		if !s.forActors || !s.fitsActors() {
+	b.stores.Follow(ctx, func(ctx context.Context, _ string, s *storeComponent) {
+		if !s.ForActors || !s.FitsActors() {
 			return
 		}
 		run(ctx, func() {
 			for s.importing.Load() && backoff.Sleep(ctx, importPoll) {
 				attempt, cancel := context.WithTimeout(ctx, 10*importPoll)
-				item, err := b.probe(attempt, s, importKey)
+				item, err := s.Probe(attempt, importKey)
 				cancel()
 				s.importing.Store(err != nil || len(item.Data) > 0)
 			}
 		})
 	})
-}
-
-// probe reads one of the store's own keys, without decrypting it. It is not a call from the app, so it bypasses the
-// store's policies, injected faults and metrics.
-func (b *Block) probe(ctx context.Context, store *store, key string) (Item, error) {
-	s, partition := b.ofActor(store, identityType, identityActor)
-	target := *s.target
-	target.Declared, target.Fault, target.Metrics = nil, nil, nil
-	target.Timeout, target.IgnoresContext = 0, true
-	s.target = &target
-	return s.get(ctx, GetRequest{Key: key, Consistency: contrib.Strong, Metadata: partition})
 }

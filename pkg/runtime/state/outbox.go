@@ -28,6 +28,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
@@ -62,12 +64,6 @@ const (
 	// refusedTTL is how long the marker of a refused transaction stays, in seconds. No database
 	// executes the transaction after that.
 	refusedTTL = "3600"
-)
-
-// The values of a marker.
-const (
-	saved   = `"saved"`
-	refused = `"refused"`
 )
 
 // outbox says where the events of a store go.
@@ -121,11 +117,8 @@ type announcement struct {
 	Database string `json:"database,omitempty"`
 }
 
-// markerPrefix begins the keys of markers, and the IDs of Dapr's messages in its internal topic.
-const markerPrefix = "outbox-"
-
 // marker returns the key of the transaction's marker.
-func (a *announcement) marker() string { return markerPrefix + a.ID }
+func (a *announcement) marker() string { return store.MarkerPrefix + a.ID }
 
 // partition returns the metadata to read, save and delete the marker. Cosmos DB keeps it in the partition of the
 // transaction, and would look for it in another one, also if the transaction names no partition.
@@ -134,20 +127,20 @@ func (a *announcement) partition() map[string]string {
 }
 
 // transactAndPublish executes a transaction of a store with an outbox.
-func (b *Block) transactAndPublish(ctx context.Context, s *store, operations []Operation, metadata map[string]string) error {
+func (b *Block) transactAndPublish(ctx context.Context, s *storeComponent, operations []Operation, metadata map[string]string) error {
 	operations, events, err := b.events(operations, tracing.FromContext(ctx))
 	if err != nil {
-		return errTransaction(s.name, err)
+		return stateerr.Transaction(s.Name, err)
 	}
-	if len(events) == 0 || s.transactional == nil {
-		return s.transact(ctx, operations, metadata)
+	if len(events) == 0 || s.Can.Transactional == nil {
+		return s.Transact(ctx, operations, metadata)
 	}
 	if option := delayOption(metadata, events); option != "" {
-		return apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument,
-			"the outbox of state store %s cannot delay or cancel events: remove the metadata %s, and publish that event yourself", s.name, option)
+		return apierror.New(stateerr.CodeMalformed, http.StatusBadRequest, codes.InvalidArgument,
+			"the outbox of state store %s cannot delay or cancel events: remove the metadata %s, and publish that event yourself", s.Name, option)
 	}
 	a := announcement{
-		ID: uuid.NewString(), Store: s.name, Pubsub: s.outbox.pubsub, Topic: s.outbox.topic, PartitionKey: metadata["partitionKey"],
+		ID: uuid.NewString(), Store: s.Name, Pubsub: s.outbox.pubsub, Topic: s.outbox.topic, PartitionKey: metadata["partitionKey"],
 	}
 	for i, event := range events {
 		if own, given := event["baggage"].(string); given {
@@ -163,24 +156,24 @@ func (b *Block) transactAndPublish(ctx context.Context, s *store, operations []O
 		}
 		data, err := json.Marshal(event)
 		if err != nil {
-			return errTransaction(s.name, err)
+			return stateerr.Transaction(s.Name, err)
 		}
 		a.Events = append(a.Events, data)
 	}
 	err = b.broker.MayPublish(a.Pubsub, a.Topic)
 	if err == nil {
-		err = s.target.CheckRoom(ctx)
+		err = s.Target.CheckRoom(ctx)
 	}
 	if err == nil {
 		err = b.announce(ctx, s, &a)
 	}
 	if err != nil {
-		return errTransaction(s.name, err)
+		return stateerr.Transaction(s.Name, err)
 	}
-	create := Operation{Type: string(contrib.OperationUpsert), SaveRequest: createMarker(&a, saved)}
-	if err := s.transact(ctx, append(operations, create), metadata); err != nil {
+	create := Operation{Type: string(contrib.OperationUpsert), SaveRequest: createMarker(&a, store.MarkerSaved)}
+	if err := s.Transact(ctx, append(operations, create), metadata); err != nil {
 		// Refusing the transaction now saves its events from waiting for outboxLimit. If this write fails, they wait.
-		_ = s.save(context.WithoutCancel(ctx), []SaveRequest{createMarker(&a, refused)})
+		_ = s.Save(context.WithoutCancel(ctx), []SaveRequest{createMarker(&a, store.MarkerRefused)})
 		return err
 	}
 	return nil
@@ -200,7 +193,7 @@ func delayOption(metadata map[string]string, events []map[string]any) string {
 
 func createMarker(a *announcement, value string) SaveRequest {
 	r := SaveRequest{Key: a.marker(), Value: []byte(value), JSON: true, Condition: Condition{Concurrency: contrib.FirstWrite, Metadata: a.partition()}}
-	if value == refused {
+	if value == store.MarkerRefused {
 		r.Metadata["ttlInSeconds"] = refusedTTL
 	}
 	return r
@@ -281,7 +274,7 @@ var errForeign = errors.New("this message of an outbox is for another database: 
 func (b *Block) deliver(ctx context.Context, data []byte) error {
 	var a announcement
 	err := json.Unmarshal(data, &a)
-	if strings.HasPrefix(a.ID, markerPrefix) {
+	if strings.HasPrefix(a.ID, store.MarkerPrefix) {
 		return errForDapr
 	}
 	if err != nil || uuid.Validate(a.ID) != nil {
@@ -294,7 +287,7 @@ func (b *Block) deliver(ctx context.Context, data []byte) error {
 	if result == "" {
 		return eventdrop.New(eventdrop.Foreign, fmt.Sprintf("the events of a transaction of %.200s are dropped, because no sidecar with its database has taken them", a.Store))
 	}
-	if result != saved {
+	if result != store.MarkerSaved {
 		b.log.Debug("the events of a failed transaction are dropped", "component", a.Store, "id", a.ID)
 		return nil
 	}
@@ -329,9 +322,9 @@ func (b *Block) result(ctx context.Context, a *announcement) (string, error) {
 			return "", nil
 		}
 		if time.Now().After(limit) {
-			err := b.Save(ctx, a.Store, []SaveRequest{createMarker(a, refused)})
+			err := b.Save(ctx, a.Store, []SaveRequest{createMarker(a, store.MarkerRefused)})
 			if err == nil {
-				return refused, nil
+				return store.MarkerRefused, nil
 			}
 			// The transaction may have created the marker since.
 			b.log.Debug("cannot refuse a transaction; trying again", "component", a.Store, "id", a.ID, "error", err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 )
 
 // Only a sidecar with the same database can find the marker of a transaction. But two projects can have the same app ID
@@ -24,9 +25,7 @@ import (
 // The others send to it only if the user has named it, or if the broker does not create their own topic.
 
 const (
-	// databaseKey has the ID of the database. It has the form of a marker, so that it is hidden with them.
-	databaseKey = markerPrefix + "00000000-0000-0000-0000-000000000000"
-	// databaseValue is before the ID in the value of databaseKey, a string in JSON.
+	// databaseValue is before the ID in the value of store.DatabaseKey, a string in JSON.
 	databaseValue = "database v1 "
 	// rereadAfter is how long a sidecar caches the ID that it has read.
 	rereadAfter = time.Second
@@ -42,23 +41,23 @@ type database struct {
 
 // databaseID returns the ID of the database of a store with an outbox. The first sidecar chooses it. If the database
 // loses it, a sidecar that knows it saves it again: the next sidecar must find the topic with the waiting messages.
-func (s *store) databaseID(ctx context.Context) (string, error) {
+func (s *storeComponent) databaseID(ctx context.Context) (string, error) {
 	known := s.outbox.database.Load()
 	if known == nil {
 		known = &database{id: uuid.NewString()[:8]}
 	} else if time.Since(known.read) < rereadAfter {
 		return known.id, nil
 	}
-	plain := *s
-	plain.cipher = nil // the ID outlasts the keys for encryption
-	read := GetRequest{Key: databaseKey, Consistency: contrib.Strong}
-	item, err := plain.get(ctx, read)
+	plain := *s.Store
+	plain.Cipher = nil // the ID outlasts the keys for encryption
+	read := GetRequest{Key: store.DatabaseKey, Consistency: contrib.Strong}
+	item, err := plain.Get(ctx, read)
 	if err == nil && len(item.Data) == 0 {
-		notSaved := plain.save(ctx, []SaveRequest{{
-			Key: databaseKey, Value: []byte(`"` + databaseValue + known.id + `"`), JSON: true,
+		notSaved := plain.Save(ctx, []SaveRequest{{
+			Key: store.DatabaseKey, Value: []byte(`"` + databaseValue + known.id + `"`), JSON: true,
 			Condition: Condition{Concurrency: contrib.FirstWrite, Metadata: map[string]string{"ttlInSeconds": "-1"}},
 		}})
-		if item, err = plain.get(ctx, read); len(item.Data) == 0 { // another sidecar may have been faster
+		if item, err = plain.Get(ctx, read); len(item.Data) == 0 { // another sidecar may have been faster
 			err = cmp.Or(notSaved, err)
 		}
 	}
@@ -67,7 +66,7 @@ func (s *store) databaseID(ctx context.Context) (string, error) {
 	}
 	id, ok := strings.CutPrefix(strings.Trim(string(item.Data), `"`), databaseValue)
 	if !ok {
-		return "", fmt.Errorf("the key %s does not have the ID of the database for the outbox: delete it", databaseKey)
+		return "", fmt.Errorf("the key %s does not have the ID of the database for the outbox: delete it", store.DatabaseKey)
 	}
 	if old := s.outbox.database.Swap(&database{id, time.Now()}); old == nil || old.id != id {
 		goroutine.Wake(s.outbox.newID)
@@ -81,7 +80,7 @@ func (o *outbox) own(database string) topicName {
 }
 
 // announce sends the events of a transaction to the internal topic.
-func (b *Block) announce(ctx context.Context, s *store, a *announcement) (err error) {
+func (b *Block) announce(ctx context.Context, s *storeComponent, a *announcement) (err error) {
 	if a.Database, err = s.databaseID(ctx); err != nil {
 		return err
 	}
@@ -107,7 +106,7 @@ func (b *Block) announce(ctx context.Context, s *store, a *announcement) (err er
 	}
 	if !o.ownFails.Swap(true) {
 		b.log.Warn("the outbox cannot use the topic of its database, and uses "+o.shared.topic+": if the broker creates no topics, set outboxInternalTopic to that name",
-			"component", s.name, "error", ownErr)
+			"component", s.Name, "error", ownErr)
 	}
 	return err
 }
@@ -122,17 +121,17 @@ func (b *Block) Work(ctx context.Context) {
 			group.Go(func() { b.broker.ReceiveInternal(ctx, from.pubsub, from.topic, b.deliver) })
 		}
 	}
-	b.stores.Follow(ctx, func(open context.Context, _ string, s *store) {
+	b.stores.Follow(ctx, func(open context.Context, _ string, s *storeComponent) {
 		if s.outbox == nil {
 			return
 		}
 		receive(s.outbox.shared)
-		for s.transactional != nil && !s.outbox.named {
+		for s.Can.Transactional != nil && !s.outbox.named {
 			var retry <-chan time.Time
 			if id, err := s.databaseID(open); err == nil {
 				receive(s.outbox.own(id))
 			} else {
-				b.log.Debug("cannot read the ID of the database for the outbox; trying again", "component", s.name, "error", err)
+				b.log.Debug("cannot read the ID of the database for the outbox; trying again", "component", s.Name, "error", err)
 				retry = time.After(backoff.Jitter(time.Second))
 			}
 			select {

@@ -11,6 +11,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/jsonquery"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 )
 
 // Answer is the result of a query.
@@ -34,17 +36,17 @@ func (b *Block) Query(ctx context.Context, storeName string, query []byte, metad
 	defer open.Release()
 	s := open.Component
 
-	finder, finds := s.driver.(jsonquery.Finder)
+	finder := s.Can.Finder
 	switch {
-	case !finds && s.querier == nil:
-		return Answer{}, errNoQueries(s.name)
-	case s.cipher != nil:
-		return Answer{}, errQueryEncrypted(s.name)
+	case finder == nil && s.Can.Querier == nil:
+		return Answer{}, stateerr.NoQueries(s.Name)
+	case s.Cipher != nil:
+		return Answer{}, stateerr.QueryEncrypted(s.Name)
 	}
 	if err := b.checkFields(query); err != nil {
-		return Answer{}, errMalformedQuery(err)
+		return Answer{}, stateerr.MalformedQuery(err)
 	}
-	if finds {
+	if finder != nil {
 		return s.find(ctx, finder, query, metadata)
 	}
 	return s.queryAllApps(ctx, query, metadata)
@@ -67,19 +69,19 @@ func (b *Block) checkFields(query []byte) error {
 }
 
 // find queries again for as many results as it has filtered out, so that only the last page is short.
-func (s *store) find(ctx context.Context, finder jsonquery.Finder, text []byte, metadata map[string]string) (page Answer, _ error) {
-	q, err := jsonquery.Parse(text, s.prefix)
+func (s *storeComponent) find(ctx context.Context, finder jsonquery.Finder, text []byte, metadata map[string]string) (page Answer, _ error) {
+	q, err := jsonquery.Parse(text, s.Prefix)
 	if err != nil {
-		return Answer{}, errMalformedQuery(err)
+		return Answer{}, stateerr.MalformedQuery(err)
 	}
 	q.Metadata = metadata
 	for limit := q.Limit; ; q.Limit = limit - len(page.Items) {
 		request := *q // a call that timed out can still read it
-		results, err := outbound.Call(ctx, s.target, opQuery, func(ctx context.Context) ([]jsonquery.Result, error) {
+		results, err := outbound.Call(ctx, s.Target, store.OpQuery, func(ctx context.Context) ([]jsonquery.Result, error) {
 			return finder.Find(ctx, &request)
 		})
 		if err != nil {
-			return Answer{}, errQuery(s.name, err)
+			return Answer{}, stateerr.Query(s.Name, err)
 		}
 		for _, r := range results {
 			page.Items = s.appendOwn(page.Items, r.QueryItem)
@@ -96,7 +98,7 @@ func (s *store) find(ctx context.Context, finder jsonquery.Finder, text []byte, 
 	// The last page with items has a token too, as in Dapr: some clients continue until a page is empty.
 	if len(page.Items) > 0 {
 		if page.Token, err = q.Token(q.After); err != nil {
-			return Answer{}, errQuery(s.name, err)
+			return Answer{}, stateerr.Query(s.Name, err)
 		}
 	}
 	return page, nil
@@ -104,19 +106,19 @@ func (s *store) find(ctx context.Context, finder jsonquery.Finder, text []byte, 
 
 // queryAllApps is for a driver that cannot filter by key prefix. It removes the values of other apps from each page. It
 // skips pages that have nothing else, because some clients stop at an empty one.
-func (s *store) queryAllApps(ctx context.Context, text []byte, metadata map[string]string) (Answer, error) {
+func (s *storeComponent) queryAllApps(ctx context.Context, text []byte, metadata map[string]string) (Answer, error) {
 	query, err := jsonquery.ParseLibrary(text)
 	if err != nil {
-		return Answer{}, errMalformedQuery(err)
+		return Answer{}, stateerr.MalformedQuery(err)
 	}
 	var page Answer
 	for range maxSkippedPages {
 		request := contrib.QueryRequest{Query: query, Metadata: metadata}
-		response, err := outbound.Call(ctx, s.target, opQuery, func(ctx context.Context) (*contrib.QueryResponse, error) {
-			return s.querier.Query(ctx, &request)
+		response, err := outbound.Call(ctx, s.Target, store.OpQuery, func(ctx context.Context) (*contrib.QueryResponse, error) {
+			return s.Can.Querier.Query(ctx, &request)
 		})
 		if err != nil {
-			return Answer{}, errQuery(s.name, err)
+			return Answer{}, stateerr.Query(s.Name, err)
 		}
 		if response == nil {
 			return Answer{}, nil
@@ -140,9 +142,9 @@ func (s *store) queryAllApps(ctx context.Context, text []byte, metadata map[stri
 const maxSkippedPages = 100
 
 // appendOwn appends a result, unless it belongs to another app, an actor, a workflow or the outbox.
-func (s *store) appendOwn(items []Item, r contrib.QueryItem) []Item {
-	item := Item{Key: strings.TrimPrefix(r.Key, s.prefix), Data: r.Data, ETag: deref(r.ETag), Err: s.target.Secrets.Text(r.Error)}
-	if scope := (jsonquery.Query{Prefix: s.prefix}); !scope.Owns(r.Key) || isMarker(item) {
+func (s *storeComponent) appendOwn(items []Item, r contrib.QueryItem) []Item {
+	item := Item{Key: strings.TrimPrefix(r.Key, s.Prefix), Data: r.Data, ETag: store.Deref(r.ETag), Err: s.Target.Secrets.Text(r.Error)}
+	if scope := (jsonquery.Query{Prefix: s.Prefix}); !scope.Owns(r.Key) || store.IsMarker(item) {
 		return items
 	}
 	return append(items, item)

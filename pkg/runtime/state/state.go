@@ -9,23 +9,27 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	contrib "github.com/dapr/components-contrib/state"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rekey"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/transfer"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
 // Drivers lists the compiled-in drivers of state stores.
 var Drivers = component.Registry[contrib.Store]{Settings: []string{
-	"actorStateStore", "keyPrefix", primaryKey, secondaryKey, oldKeys, encryptActors,
+	"actorStateStore", "keyPrefix", store.PrimaryKey, store.SecondaryKey, store.OldKeys, store.EncryptActors,
 	"outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub",
 }}
 
@@ -53,7 +57,7 @@ type Block struct {
 	hooks            testhooks.Hooks
 	log              *slog.Logger
 	metrics          *telemetry.ComponentMetrics
-	stores           *component.Set[*store]
+	stores           *component.Set[*storeComponent]
 	broker           Broker
 	spelling         *nearmiss.Checker
 	ignored          *jsonbody.Warner
@@ -64,10 +68,9 @@ type Block struct {
 	actorCalls   actorCalls
 	importFound  *func() // the argument of RefuseDuringImport, or nil
 
-	censuses *sync.Map // *census by *store
+	rekey *rekey.Service
 	// identifying has an element while a caller reads or creates the ID of the actor store.
 	identifying chan struct{}
-	stopping    atomic.Bool // EndStreams was called
 }
 
 var (
@@ -88,16 +91,16 @@ func New(o Options) *Block {
 		namespace: o.Namespace,
 		broker:    o.Broker,
 		log:       telemetry.Scope(o.Log, "dapr.runtime.state"),
-		metrics:   newMetrics(o.Metrics, o.Namespace),
+		metrics:   store.NewMetrics(o.Metrics, o.Namespace),
 	}
 	b.ignored = jsonbody.NewWarner(b.log)
 	b.spelling = nearmiss.New(b.log, nearmiss.Names{
 		Of: "the metadata of a state request", Exact: []string{"ttlInSeconds", "contentType", "partitionKey", "queryIndexName", projection},
 	})
-	b.censuses = new(sync.Map)
+	b.rekey = rekey.New(storeSet{b}, b.log)
 	b.identifying = make(chan struct{}, 1)
-	b.stores = component.NewSet(component.Kind[*store]{
-		Category: "state", Check: Drivers.Check, Open: b.openStore, Capabilities: (*store).capabilities, Log: b.log,
+	b.stores = component.NewSet(component.Kind[*storeComponent]{
+		Category: "state", Check: Drivers.Check, Open: b.openStore, Capabilities: (*storeComponent).capabilities, Log: b.log,
 	})
 	if o.Rules != nil {
 		o.Rules.Symptoms.AddSource(b.unreadableRows)
@@ -110,10 +113,10 @@ func New(o Options) *Block {
 func (b *Block) Components() component.Owner { return b.stores }
 
 // open returns the store with the name. The caller must release it.
-func (b *Block) open(name string) (*component.Instance[*store], error) {
+func (b *Block) open(name string) (*component.Instance[*storeComponent], error) {
 	s, err := b.stores.Get(name)
 	if err != nil {
-		return nil, component.Explain(err, errNotReady, func() *apierror.Error { return errNotConfigured(name) }, errNotFound)
+		return nil, component.Explain(err, stateerr.NotReady, func() *apierror.Error { return stateerr.NotConfigured(name) }, stateerr.NotFound)
 	}
 	return b.unlessImporting(s)
 }
@@ -129,7 +132,7 @@ func (b *Block) defaultName() (string, error) {
 	case len(names) == 0, slices.Contains(names, conventional):
 		return conventional, nil
 	}
-	return "", errNoDefault(names)
+	return "", stateerr.NoDefault(names)
 }
 
 // claimActors makes the store the one for the state of actors. It fails if another
@@ -150,3 +153,15 @@ func (b *Block) releaseActors() {
 	defer b.actorsMu.Unlock()
 	b.actorsClaims--
 }
+
+// TransferRoutes returns the operations that export and import rows. They bypass the fences of actors, so only a sidecar
+// that runs nothing of the app may serve them, and only with an API token.
+//
+// checkWorkflow may be nil. Before an import, it is called concurrently with the metadata and the certificates of each
+// workflow instance. Its error refuses the import.
+func (b *Block) TransferRoutes(checkWorkflow func(instance, key string, clearValue []byte) error) []httpapi.Route {
+	return transfer.Routes(storeSet{b}, group, checkWorkflow)
+}
+
+// EndStreams ends each re-encryption after its current batch.
+func (b *Block) EndStreams() { b.rekey.Stop() }

@@ -1,66 +1,18 @@
 package state
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
-	"maps"
-	"net"
-	"slices"
-	"strconv"
-	"sync/atomic"
 
 	contrib "github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
-	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/unconfirmed"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 )
-
-// Condition has the options of a write.
-type Condition struct {
-	// ETag is the version that the stored value must have. Empty means any. A save with "-1" fails if the
-	// key has a value.
-	ETag string
-	// Concurrency is "first-write", "last-write" or "". With first-write and no ETag,
-	// the write fails if the key has a value. With last-write, ETag is ignored.
-	Concurrency string
-	// Consistency is "eventual", "strong" or "", which means the store's default.
-	Consistency string
-	// Metadata is passed to the driver, such as ttlInSeconds.
-	Metadata map[string]string
-}
-
-// SaveRequest sets the value of a key.
-type SaveRequest struct {
-	Key string
-	// Value must not be changed after the call.
-	Value []byte
-	// JSON is true if Value is JSON. The store may then change its format, for queries. Other values are stored
-	// unchanged.
-	JSON bool
-	// ContentType is passed to the driver. It may be empty.
-	ContentType string
-	Condition
-}
 
 // DeleteRequest removes the value of a key.
 type DeleteRequest struct {
 	Key string
 	Condition
-}
-
-// Operation is one step of a transaction.
-type Operation struct {
-	// Type is "upsert" or "delete". A delete ignores Value, JSON and ContentType.
-	Type string
-	SaveRequest
-	// NewETag marks a transaction's first operation as its fence, if it is not nil. That operation must have a condition,
-	// and transactions with fences of different keys must share no key. After a fence's upsert has succeeded, NewETag
-	// gets the ETag of the key, if the driver is a FencedWriter.
-	NewETag *string
 }
 
 // Save writes values. If one write fails, the others can still succeed. If a key is in several requests, it
@@ -74,39 +26,7 @@ func (b *Block) Save(ctx context.Context, storeName string, requests []SaveReque
 		return err
 	}
 	defer open.Release()
-	return open.Component.save(ctx, requests)
-}
-
-func (s *store) save(ctx context.Context, requests []SaveRequest) error {
-	sets := make([]contrib.SetRequest, len(requests))
-	for i := range requests {
-		if requests[i].Key == "" {
-			return errEmptyKeyToSave(s.name)
-		}
-		key, err := s.driverKey(requests[i].Key)
-		if err != nil {
-			return err
-		}
-		if sets[i], err = s.setRequest(key, &requests[i]); err != nil {
-			return errSave(s.name, err)
-		}
-	}
-	if len(sets) == 0 {
-		return nil
-	}
-	unsaved, err := writeAll(ctx, s, opSet, sets, s.setAll)
-	if err != nil {
-		return errSave(s.name, s.explain(ctx, unsaved, err))
-	}
-	return nil
-}
-
-// setAll sends one batch to the driver.
-func (s *store) setAll(ctx context.Context, sets []contrib.SetRequest) error {
-	if len(sets) == 1 {
-		return s.driver.Set(ctx, &sets[0])
-	}
-	return s.driver.BulkSet(ctx, sets, contrib.BulkStoreOpts{Parallelism: defaultParallelism})
+	return open.Component.Save(ctx, requests)
 }
 
 // Delete removes one key. If the key has no value, Delete fails only if the request
@@ -120,17 +40,17 @@ func (b *Block) Delete(ctx context.Context, storeName string, r DeleteRequest) e
 	defer open.Release()
 	s := open.Component
 
-	key, err := s.driverKey(r.Key)
+	key, err := s.DriverKey(r.Key)
 	if err != nil {
 		return err
 	}
-	request, err := deleteRequest(key, &r.Condition)
+	request, err := store.DriverDelete(key, &r.Condition)
 	if err != nil {
-		return errDelete(s.name, r.Key, err)
+		return stateerr.Delete(s.Name, r.Key, err)
 	}
-	err = doWrite(ctx, s.target, opDelete, func(ctx context.Context) error { return s.driver.Delete(ctx, &request) })
+	err = store.DoWrite(ctx, s.Target, store.OpDelete, func(ctx context.Context) error { return s.Driver.Delete(ctx, &request) })
 	if err != nil {
-		return errDelete(s.name, r.Key, err)
+		return stateerr.Delete(s.Name, r.Key, err)
 	}
 	return nil
 }
@@ -152,19 +72,19 @@ func (b *Block) DeleteBulk(ctx context.Context, storeName string, requests []Del
 
 	deletes := make([]contrib.DeleteRequest, len(requests))
 	for i := range requests {
-		key, err := s.driverKey(requests[i].Key)
+		key, err := s.DriverKey(requests[i].Key)
 		if err != nil {
 			return err
 		}
-		if deletes[i], err = deleteRequest(key, &requests[i].Condition); err != nil {
-			return errDeleteBulk(s.name, err)
+		if deletes[i], err = store.DriverDelete(key, &requests[i].Condition); err != nil {
+			return stateerr.DeleteBulk(s.Name, err)
 		}
 	}
-	_, err = writeAll(ctx, s, opBulkDelete, deletes, func(ctx context.Context, deletes []contrib.DeleteRequest) error {
-		return s.driver.BulkDelete(ctx, deletes, contrib.BulkStoreOpts{Parallelism: defaultParallelism})
+	_, err = store.WriteAll(ctx, s.Store, store.OpBulkDelete, deletes, func(ctx context.Context, deletes []contrib.DeleteRequest) error {
+		return s.Driver.BulkDelete(ctx, deletes, contrib.BulkStoreOpts{Parallelism: store.DefaultParallelism})
 	})
 	if err != nil {
-		return errDeleteBulk(s.name, err)
+		return stateerr.DeleteBulk(s.Name, err)
 	}
 	return nil
 }
@@ -184,195 +104,5 @@ func (b *Block) Transact(ctx context.Context, storeName string, operations []Ope
 	if open.Component.outbox != nil {
 		return b.transactAndPublish(ctx, open.Component, operations, metadata)
 	}
-	return open.Component.transact(ctx, operations, metadata)
-}
-
-func (s *store) transact(ctx context.Context, operations []Operation, metadata map[string]string) (err error) {
-	if s.transactional == nil {
-		return errNoTransactions(s.name)
-	}
-	if s.maxOperations > 0 && len(operations) > s.maxOperations {
-		return errTooMany(s.name, len(operations), s.maxOperations)
-	}
-	steps := make([]contrib.TransactionalStateOperation, len(operations))
-	for i := range operations {
-		o := &operations[i]
-		key := s.prefix
-		if o.Key != "" { // Dapr allows an empty key in a transaction
-			key, err = s.driverKey(o.Key)
-		} else {
-			err = s.checkKey(key)
-		}
-		if err != nil {
-			return err
-		}
-		switch contrib.OperationType(o.Type) {
-		case contrib.OperationUpsert:
-			steps[i], err = s.setRequest(key, &o.SaveRequest)
-		case contrib.OperationDelete:
-			steps[i], err = deleteRequest(key, &o.Condition)
-		default:
-			return errUnknownOperation(o.Type)
-		}
-		if err != nil {
-			return errTransaction(s.name, err)
-		}
-	}
-	if len(steps) == 0 {
-		return nil
-	}
-
-	if fenced, ok := s.driver.(FencedWriter); ok && operations[0].NewETag != nil {
-		err = s.transactFenced(ctx, fenced, steps, operations[0].NewETag)
-	} else {
-		err = doWrite(ctx, s.target, opTransaction, func(ctx context.Context) error {
-			return s.transactional.Multi(ctx, &contrib.TransactionalStateRequest{Operations: steps, Metadata: metadata})
-		})
-	}
-	if err != nil {
-		return errTransaction(s.name, err)
-	}
-	return nil
-}
-
-func (s *store) transactFenced(ctx context.Context, driver FencedWriter, steps []contrib.TransactionalStateOperation, newETag *string) error {
-	var written atomic.Pointer[string] // an attempt that timed out can still run
-	err := doWrite(ctx, s.target, opTransaction, func(ctx context.Context) error {
-		etag, err := driver.MultiFenced(ctx, steps)
-		if err == nil {
-			written.Store(&etag)
-		}
-		return err
-	})
-	if err == nil {
-		*newETag = *written.Load()
-	}
-	return err
-}
-
-// noVersion is the etag with which apps create a key only if it is missing. No value has it, and Dapr's drivers for
-// Redis, MongoDB, Cosmos DB and Table Storage accept any etag for a missing key.
-const noVersion = "-1"
-
-func (s *store) setRequest(key string, r *SaveRequest) (contrib.SetRequest, error) {
-	set := contrib.SetRequest{
-		Key:      key,
-		ETag:     r.etag(),
-		Metadata: s.lifetime(r.Metadata),
-		Options:  contrib.SetStateOption{Concurrency: r.Concurrency, Consistency: r.Consistency},
-	}
-	if set.HasETag() && r.ETag == noVersion && slices.Contains(s.features, contrib.FeatureETag) {
-		set.ETag, set.Options.Concurrency = nil, cmp.Or(r.Concurrency, contrib.FirstWrite)
-	}
-	if r.ContentType != "" {
-		set.ContentType = &r.ContentType
-	}
-	switch {
-	case s.cipher != nil:
-		set.Value = s.cipher.encrypt(r.Value)
-	case r.JSON:
-		set.Value = json.RawMessage(r.Value)
-	case r.Value == nil: // SQL drivers would write NULL
-		set.Value = []byte{}
-	default:
-		set.Value = r.Value
-	}
-	return set, contrib.CheckRequestOptions(set.Options) // some drivers do not check them
-}
-
-// lifetime removes a ttlInSeconds of 0 or -1, which mean that the value never expires: several drivers would delete it
-// at once. To override a default of the component or of the database, it leaves -1.
-func (s *store) lifetime(metadata map[string]string) map[string]string {
-	const name = "ttlInSeconds"
-	if metadata[name] == "" {
-		return metadata
-	}
-	if seconds, err := strconv.Atoi(metadata[name]); err != nil || seconds > 0 || seconds < -1 {
-		s.noteTTL()
-		return metadata
-	}
-	rest := maps.Clone(metadata)
-	delete(rest, name)
-	if _, hasDefault := s.driver.(defaultTTLStore); hasDefault || s.expires {
-		rest[name] = "-1"
-	}
-	return rest
-}
-
-// defaultTTLStore is a driver whose database can have a time to live for all values, which -1 turns off.
-type defaultTTLStore interface{ HasDefaultTTL() }
-
-func deleteRequest(key string, c *Condition) (contrib.DeleteRequest, error) {
-	r := contrib.DeleteRequest{
-		Key:      key,
-		ETag:     c.etag(),
-		Metadata: c.Metadata,
-		Options:  contrib.DeleteStateOption{Concurrency: c.Concurrency, Consistency: c.Consistency},
-	}
-	return r, contrib.CheckRequestOptions(r.Options)
-}
-
-func (c *Condition) etag() *string {
-	if c.ETag == "" || c.Concurrency == contrib.LastWrite {
-		return nil
-	}
-	return &c.ETag
-}
-
-// ConflictReporter is a driver that returns an ETagError whenever a first-write finds a value. The Block
-// does not look for a conflict behind its other errors.
-type ConflictReporter interface{ ReportsConflicts() }
-
-// Unanswered reports whether err may mean that no response arrived. In that case, the database may have executed the
-// write.
-func Unanswered(err error) bool {
-	cutOff := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(net.Error))
-	return cutOff || errors.Is(err, outbound.ErrTimeout) || errors.Is(err, unconfirmed.Err)
-}
-
-// doWrite is outbound.Do for a write. If a declared retry finds a conflict, the previous attempt may have caused it.
-// That holds even after a refused connection, which may have been only the last of a client's own attempts.
-func doWrite(ctx context.Context, t *outbound.Target, operation int, write func(context.Context) error) error {
-	var sent, responded atomic.Int32 // an attempt that timed out can still run
-	err := outbound.Do(ctx, t, operation, func(ctx context.Context) error {
-		sent.Add(1)
-		err := write(ctx)
-		if ctx.Err() == nil && !Unanswered(err) {
-			responded.Add(1)
-		}
-		return err
-	})
-	if err == nil || sent.Load() < 2 {
-		return err
-	}
-	err = unconfirmed.Replace(err)
-	if responded.Load() < sent.Load() && !Unanswered(err) { // some drivers have no ETagError for a first-write
-		return fmt.Errorf("%w: an earlier attempt got no response: %w", err, unconfirmed.Err)
-	}
-	return err
-}
-
-// explain returns an ETagError if a first-write failed because the key has a value.
-// Many drivers return some other error then, and the app could not know why the
-// write failed. If the write may have succeeded, the value may be its own, and that is no conflict.
-func (s *store) explain(ctx context.Context, unsaved []contrib.SetRequest, err error) error {
-	var etag *contrib.ETagError
-	if _, reports := s.driver.(ConflictReporter); reports || errors.As(err, &etag) || Unanswered(err) {
-		return err
-	}
-	for _, set := range unsaved {
-		if set.Options.Concurrency != contrib.FirstWrite || set.HasETag() {
-			continue
-		}
-		got, getErr := outbound.Call(ctx, s.target, opGet, func(ctx context.Context) (*contrib.GetResponse, error) {
-			return s.driver.Get(ctx, &contrib.GetRequest{Key: set.Key, Metadata: set.Metadata})
-		})
-		switch {
-		case getErr != nil:
-			return err // the store has another problem, and each read could take as long
-		case got != nil && len(got.Data) > 0:
-			return contrib.NewETagError(contrib.ETagMismatch, err)
-		}
-	}
-	return err
+	return open.Component.Transact(ctx, operations, metadata)
 }

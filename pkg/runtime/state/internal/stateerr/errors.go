@@ -1,4 +1,5 @@
-package state
+// Package stateerr has the errors of the state API, with their codes for HTTP and gRPC.
+package stateerr
 
 import (
 	"errors"
@@ -11,18 +12,19 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
 // The error codes of the state API.
 const (
-	codeNotConfigured    = "ERR_STATE_STORE_NOT_CONFIGURED"
-	codeNotFound         = "ERR_STATE_STORE_NOT_FOUND"
-	codeNotSupported     = "ERR_STATE_STORE_NOT_SUPPORTED"
+	CodeNotConfigured    = "ERR_STATE_STORE_NOT_CONFIGURED"
+	CodeNotFound         = "ERR_STATE_STORE_NOT_FOUND"
+	CodeNotSupported     = "ERR_STATE_STORE_NOT_SUPPORTED"
 	codeTooMany          = "ERR_STATE_STORE_TOO_MANY_TRANSACTIONS"
 	codeUnknownOperation = "ERR_NOT_SUPPORTED_STATE_OPERATION"
-	codeMalformed        = "ERR_MALFORMED_REQUEST"
-	codeGet              = "ERR_STATE_GET"
+	CodeMalformed        = "ERR_MALFORMED_REQUEST"
+	CodeGet              = "ERR_STATE_GET"
 	codeBulkGet          = "ERR_STATE_BULK_GET"
 	codeSave             = "ERR_STATE_SAVE"
 	codeDelete           = "ERR_STATE_DELETE"
@@ -46,47 +48,53 @@ const (
 // Clients compare the messages and details of many of these errors with those of Dapr.
 // Do not change them.
 
-func errNotConfigured(name string) *apierror.Error {
-	return apierror.New(codeNotConfigured, http.StatusInternalServerError, codes.FailedPrecondition,
+// NotConfigured says that the app has no state store at all.
+func NotConfigured(name string) *apierror.Error {
+	return apierror.New(CodeNotConfigured, http.StatusInternalServerError, codes.FailedPrecondition,
 		"state store %s is not configured", name).WithReason(reasonNotConfigured, nil)
 }
 
-func errNotReady(name string, reason error) *apierror.Error {
-	return about(name, reasonNotConfigured, apierror.New(codeNotConfigured, http.StatusInternalServerError, codes.FailedPrecondition,
+// NotReady says that a store is declared, but cannot be used yet.
+func NotReady(name string, reason error) *apierror.Error {
+	return About(name, reasonNotConfigured, apierror.New(CodeNotConfigured, http.StatusInternalServerError, codes.FailedPrecondition,
 		"state store %s is not ready: %w", name, reason))
 }
 
-func errNotFound(name string) *apierror.Error {
-	return apierror.New(codeNotFound, http.StatusBadRequest, codes.InvalidArgument,
+// NotFound says that none of the app's stores has the name.
+func NotFound(name string) *apierror.Error {
+	return apierror.New(CodeNotFound, http.StatusBadRequest, codes.InvalidArgument,
 		"state store %s is not found", name).WithReason(reasonNotFound, nil)
 }
 
-func errNoDefault(candidates []string) *apierror.Error {
-	return apierror.New(codeNotFound, http.StatusBadRequest, codes.InvalidArgument,
+// NoDefault says that a request must name one of several stores.
+func NoDefault(candidates []string) *apierror.Error {
+	return apierror.New(CodeNotFound, http.StatusBadRequest, codes.InvalidArgument,
 		"the request names no state store and there are several: %s; name one in the path (/v1.0/state/<store>) or call one component statestore",
 		strings.Join(candidates, ", ")).WithReason(reasonNotFound, nil)
 }
 
-func errEmptyKey(store string) *apierror.Error {
-	return apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument,
+// EmptyKey says that a request lacks its key.
+func EmptyKey(store string) *apierror.Error {
+	return apierror.New(CodeMalformed, http.StatusBadRequest, codes.InvalidArgument,
 		"key is empty in a request to state store %s", store).WithField("key", "must not be empty")
 }
 
-// errEmptyKeyToSave has another code for gRPC than for HTTP, as in Dapr.
-func errEmptyKeyToSave(store string) *apierror.Error {
-	e := errEmptyKey(store)
+// EmptyKeyToSave has another code for gRPC than for HTTP, as in Dapr.
+func EmptyKeyToSave(store string) *apierror.Error {
+	e := EmptyKey(store)
 	return e.WithStatus(e.WithReason(codeSave, nil).GRPCStatus())
 }
 
-func errIllegalKey(store, key string) *apierror.Error {
-	e := about(store, reasonIllegalKey, apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument,
-		"input key/keyPrefix '%s' can't contain '%s'", key, separator))
+// IllegalKey says that a key contains the separator of prefixes.
+func IllegalKey(store, key string) *apierror.Error {
+	e := About(store, reasonIllegalKey, apierror.New(CodeMalformed, http.StatusBadRequest, codes.InvalidArgument,
+		"input key/keyPrefix '%s' can't contain '%s'", key, component.KeySeparator))
 	return e.WithField(key, e.Message)
 }
 
-// errKeyRule says that a key breaks the rule of the store's driver. what names the key.
-func errKeyRule(store, what string, rule *keyrule.Error) *apierror.Error {
-	return about(store, reasonIllegalKey, apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument,
+// KeyRule says that a key breaks the rule of the store's driver. what names the key.
+func KeyRule(store, what string, rule *keyrule.Error) *apierror.Error {
+	return About(store, reasonIllegalKey, apierror.New(CodeMalformed, http.StatusBadRequest, codes.InvalidArgument,
 		"state store %s cannot take %s: %w", store, what, rule)).WithField("key", rule.Rule)
 }
 
@@ -94,18 +102,20 @@ func errKeyRule(store, what string, rule *keyrule.Error) *apierror.Error {
 func orKeyRule(store string, e *apierror.Error) *apierror.Error {
 	var rule *keyrule.Error
 	if errors.As(e, &rule) {
-		return errKeyRule(store, "a key of the request", rule)
+		return KeyRule(store, "a key of the request", rule)
 	}
 	return e
 }
 
-func errMalformedQuery(err error) *apierror.Error {
-	return apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument,
+// MalformedQuery says that a query cannot be parsed.
+func MalformedQuery(err error) *apierror.Error {
+	return apierror.New(CodeMalformed, http.StatusBadRequest, codes.InvalidArgument,
 		"failed to parse the query: %w", err).WithField("query", "must be the JSON of a query")
 }
 
-func errNoTransactions(store string) *apierror.Error {
-	e := about(store, reasonNoTransactions, apierror.New(codeNotSupported, http.StatusInternalServerError, codes.Unimplemented,
+// NoTransactions says that the driver does not support transactions.
+func NoTransactions(store string) *apierror.Error {
+	e := About(store, reasonNoTransactions, apierror.New(CodeNotSupported, http.StatusInternalServerError, codes.Unimplemented,
 		"state store %s doesn't support transactions", store))
 	e.Details = append(e.Details, &errdetails.Help{Links: []*errdetails.Help_Link{{
 		Url:         "https://docs.dapr.io/reference/components-reference/supported-state-stores/",
@@ -114,17 +124,20 @@ func errNoTransactions(store string) *apierror.Error {
 	return e
 }
 
-func errNoQueries(store string) *apierror.Error {
-	return about(store, reasonNoQueries, apierror.New(codeNotSupported, http.StatusInternalServerError, codes.Internal,
+// NoQueries says that the driver does not support queries.
+func NoQueries(store string) *apierror.Error {
+	return About(store, reasonNoQueries, apierror.New(CodeNotSupported, http.StatusInternalServerError, codes.Internal,
 		"state store does not support querying"))
 }
 
-func errQueryEncrypted(store string) *apierror.Error {
-	return about(store, reasonNoQueries, apierror.New(codeNotSupported, http.StatusInternalServerError, codes.Internal,
+// QueryEncrypted says that encrypted values cannot be queried.
+func QueryEncrypted(store string) *apierror.Error {
+	return About(store, reasonNoQueries, apierror.New(CodeNotSupported, http.StatusInternalServerError, codes.Internal,
 		"state store %s cannot be queried: its values are encrypted", store))
 }
 
-func errTooMany(store string, count, limit int) *apierror.Error {
+// TooMany says that a transaction has more operations than the driver allows.
+func TooMany(store string, count, limit int) *apierror.Error {
 	return apierror.New(codeTooMany, http.StatusBadRequest, codes.InvalidArgument,
 		"the transaction contains %d operations, which is more than what the state store supports: %d", count, limit).
 		WithReason(reasonTooMany, map[string]string{
@@ -132,30 +145,35 @@ func errTooMany(store string, count, limit int) *apierror.Error {
 		}).WithResource("state", store, "", "")
 }
 
-func errUnknownOperation(name string) *apierror.Error {
+// UnknownOperation says that an operation is neither an upsert nor a delete.
+func UnknownOperation(name string) *apierror.Error {
 	return apierror.New(codeUnknownOperation, http.StatusBadRequest, codes.InvalidArgument,
 		"operation %q is not one of upsert, delete", name)
 }
 
-func errGet(store, key string, err error) *apierror.Error {
+// Get wraps the error of reading one key.
+func Get(store, key string, err error) *apierror.Error {
 	if rich := asRich(err); rich != nil {
-		return rich.quoted(codeGet, "fail to get "+key+" from state store "+store)
+		return rich.quoted(CodeGet, "fail to get "+key+" from state store "+store)
 	}
-	return orKeyRule(store, about(store, codeGet, apierror.New(codeGet, http.StatusInternalServerError, codes.Internal,
+	return orKeyRule(store, About(store, CodeGet, apierror.New(CodeGet, http.StatusInternalServerError, codes.Internal,
 		"failed to get %s from state store %s: %w", key, store, err)))
 }
 
-func errBulkGet(store string, err error) *apierror.Error {
+// BulkGet wraps the error of reading several keys.
+func BulkGet(store string, err error) *apierror.Error {
 	return orKeyRule(store, orRich(apierror.New(codeBulkGet, http.StatusInternalServerError, codes.Internal,
 		"failed to get keys from state store %s: %w", store, err)))
 }
 
-func errBulkSize(store string) *apierror.Error {
+// BulkSize says that the values of a bulk read exceed maxBytes.
+func BulkSize(store string, maxBytes int) *apierror.Error {
 	return apierror.New(codeBulkGet, http.StatusBadRequest, codes.ResourceExhausted,
-		"the values from state store %s have more than %d MiB together: read fewer keys at a time", store, maxBulkSize>>20)
+		"the values from state store %s have more than %d MiB together: read fewer keys at a time", store, maxBytes>>20)
 }
 
-func errSave(store string, err error) *apierror.Error {
+// Save wraps the error of a save. An ETag mismatch has the status 409.
+func Save(store string, err error) *apierror.Error {
 	if rich := asRich(err); rich != nil {
 		return rich.quoted(codeSave, "failed saving state in state store "+store)
 	}
@@ -163,7 +181,8 @@ func errSave(store string, err error) *apierror.Error {
 	return orKeyRule(store, apierror.New(codeSave, httpStatus, grpcCode, "failed to save state in state store %s: %w", store, err))
 }
 
-func errDelete(store, key string, err error) *apierror.Error {
+// Delete wraps the error of deleting one key. An ETag mismatch has the status 409.
+func Delete(store, key string, err error) *apierror.Error {
 	if rich := asRich(err); rich != nil {
 		return rich.quoted(codeDelete, "failed deleting state with key "+key)
 	}
@@ -171,23 +190,25 @@ func errDelete(store, key string, err error) *apierror.Error {
 	return orKeyRule(store, apierror.New(codeDelete, httpStatus, grpcCode, "failed to delete %s in state store %s: %w", key, store, err))
 }
 
-func errDeleteBulk(store string, err error) *apierror.Error {
+// DeleteBulk wraps the error of deleting several keys. An ETag mismatch has the status 409.
+func DeleteBulk(store string, err error) *apierror.Error {
 	httpStatus, grpcCode := writeStatus(err)
 	return orKeyRule(store, orRich(apierror.New(codeBulkDelete, httpStatus, grpcCode, "failed to delete keys in state store %s: %w", store, err)))
 }
 
-// errTransaction has the same status for all causes, also for an etag that does not
+// Transaction has the same status for all causes, also for an etag that does not
 // match: clients expect that.
-func errTransaction(store string, err error) *apierror.Error {
+func Transaction(store string, err error) *apierror.Error {
 	return orKeyRule(store, orRich(apierror.New(codeTransaction, http.StatusInternalServerError, codes.Internal,
 		"failed to execute the transaction in state store %s: %w", store, err)))
 }
 
-func errQuery(store string, err error) *apierror.Error {
+// Query wraps the error of a query.
+func Query(store string, err error) *apierror.Error {
 	if rich := asRich(err); rich != nil {
 		return rich.quoted(codeQuery, "state store "+store+" query failed").WithBody(rich.kit.JSONErrorValue())
 	}
-	return about(store, reasonQueryFailed, apierror.New(codeQuery, http.StatusInternalServerError, codes.Internal,
+	return About(store, reasonQueryFailed, apierror.New(codeQuery, http.StatusInternalServerError, codes.Internal,
 		"state store %s query failed: %w", store, err))
 }
 
@@ -195,29 +216,18 @@ func errQuery(store string, err error) *apierror.Error {
 // list keys.
 var ErrCannotList = errors.New("cannot list its keys")
 
-func errNoKeys(store string) *apierror.Error {
-	return apierror.New(codeNotSupported, http.StatusInternalServerError, codes.Internal, "state store %s %w", store, ErrCannotList)
+// NoKeys says that the driver cannot list keys. It wraps ErrCannotList.
+func NoKeys(store string) *apierror.Error {
+	return apierror.New(CodeNotSupported, http.StatusInternalServerError, codes.Internal, "state store %s %w", store, ErrCannotList)
 }
 
-// errNoLister is errNoKeys for an operation that must not start an expensive scan.
-func (s *store) errNoLister() *apierror.Error {
-	if s.keyScanner == nil {
-		return errNoKeys(s.name)
-	}
-	return apierror.New(codeNotSupported, http.StatusInternalServerError, codes.Internal,
-		"state store %s %w for this operation, only for `dapr state`", s.name, ErrCannotList)
-}
-
-func errKeys(store string, err error) *apierror.Error {
+// Keys wraps the error of listing keys.
+func Keys(store string, err error) *apierror.Error {
 	return orKeyRule(store, orRich(apierror.New(codeKeys, http.StatusInternalServerError, codes.Internal, "failed to list the keys of state store %s: %w", store, err)))
 }
 
-func errKeysLimit(limit string) *apierror.Error {
-	return apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument, "limit %q is not a number from 1 to %d", limit, maxKeys)
-}
-
-// about adds the reason and the store to the details.
-func about(store, reason string, e *apierror.Error) *apierror.Error {
+// About adds the reason and the store to the details.
+func About(store, reason string, e *apierror.Error) *apierror.Error {
 	return e.WithReason(reason, nil).WithResource("state", store, "", "")
 }
 

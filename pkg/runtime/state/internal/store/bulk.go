@@ -1,4 +1,4 @@
-package state
+package store
 
 import (
 	"context"
@@ -15,24 +15,25 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
 )
 
 // bulkGet is the BulkGet of a driver.
 type bulkGet func(context.Context, []contrib.GetRequest, contrib.BulkGetOpts) ([]contrib.BulkGetResponse, error)
 
-// readAll reads the keys in batches. It fails as soon as the values have more than maxSize bytes.
-func (s *store) readAll(ctx context.Context, get bulkGet, requests []contrib.GetRequest, parallelism, maxSize int) (all []contrib.BulkGetResponse, failure error) {
-	parallel := s.batches.Parallel
+// ReadAll reads the keys in batches. It fails as soon as the values have more than maxSize bytes.
+func (s *Store) ReadAll(ctx context.Context, get bulkGet, requests []contrib.GetRequest, parallelism, maxSize int) (all []contrib.BulkGetResponse, failure error) {
+	parallel := s.Can.Batches.Parallel
 	if parallelism < 1 {
-		parallelism = defaultParallelism
-	} else if s.batches.Reads == 1 {
+		parallelism = DefaultParallelism
+	} else if s.Can.Batches.Reads == 1 {
 		parallel = parallelism
 	}
 	var mu sync.Mutex
 	size := 0
-	parts := batch.Cut(requests, s.batches.Reads, s.batches.Bytes, func(r *contrib.GetRequest) int { return len(r.Key) })
+	parts := batch.Cut(requests, s.Can.Batches.Reads, s.Can.Batches.Bytes, func(r *contrib.GetRequest) int { return len(r.Key) })
 	batch.Each(parts, parallel, func(part []contrib.GetRequest) bool {
-		responses, err := outbound.Call(ctx, s.target, opBulkGet, func(ctx context.Context) ([]contrib.BulkGetResponse, error) {
+		responses, err := outbound.Call(ctx, s.Target, opBulkGet, func(ctx context.Context) ([]contrib.BulkGetResponse, error) {
 			// Some drivers need time for each unused unit of parallelism.
 			return get(ctx, part, contrib.BulkGetOpts{Parallelism: min(parallelism, len(part))})
 		})
@@ -44,9 +45,9 @@ func (s *store) readAll(ctx context.Context, get bulkGet, requests []contrib.Get
 		}
 		switch {
 		case err != nil:
-			failure = errBulkGet(s.name, err)
+			failure = stateerr.BulkGet(s.Name, err)
 		case size > maxSize:
-			failure = errBulkSize(s.name)
+			failure = stateerr.BulkSize(s.Name, MaxBulkSize)
 		}
 		return failure == nil
 	})
@@ -69,18 +70,18 @@ func sizeOf[R write](r *R) int {
 	return size
 }
 
-// writeAll writes the requests in batches, and those of one key in their order. It continues after an error, unless the
+// WriteAll writes the requests in batches, and those of one key in their order. It continues after an error, unless the
 // store does not respond. It returns the requests that have failed.
-func writeAll[R write](ctx context.Context, s *store, operation int, requests []R, send func(context.Context, []R) error) ([]R, error) {
+func WriteAll[R write](ctx context.Context, s *Store, operation int, requests []R, send func(context.Context, []R) error) ([]R, error) {
 	if len(requests) == 1 {
-		return requests, doWrite(ctx, s.target, operation, func(ctx context.Context) error { return send(ctx, requests) })
+		return requests, DoWrite(ctx, s.Target, operation, func(ctx context.Context) error { return send(ctx, requests) })
 	}
 	var mu sync.Mutex
 	var failed []R
 	var errs []error
 	unsent := len(requests)
 	sendPart := func(part []R) bool {
-		rest, err := writePart(ctx, s.target, operation, part, send)
+		rest, err := writePart(ctx, s.Target, operation, part, send)
 		mu.Lock()
 		defer mu.Unlock()
 		unsent -= len(part)
@@ -91,7 +92,7 @@ func writeAll[R write](ctx context.Context, s *store, operation int, requests []
 		return !Unanswered(err) && !errors.Is(err, admission.ErrBusy) && ctx.Err() == nil
 	}
 	for _, round := range batch.Rounds(requests) {
-		if !batch.Each(batch.Cut(round, s.batches.Writes, s.batches.Bytes, sizeOf), s.batches.Parallel, sendPart) {
+		if !batch.Each(batch.Cut(round, s.Can.Batches.Writes, s.Can.Batches.Bytes, sizeOf), s.Can.Batches.Parallel, sendPart) {
 			break
 		}
 	}
@@ -131,7 +132,7 @@ func (e bulkError) Error() string {
 func writePart[R write](ctx context.Context, t *outbound.Target, operation int, requests []R, send func(context.Context, []R) error) ([]R, error) {
 	var rest atomic.Pointer[[]R] // atomic, because an attempt that timed out can still run during the next one
 	rest.Store(&requests)
-	err := doWrite(ctx, t, operation, func(ctx context.Context) error {
+	err := DoWrite(ctx, t, operation, func(ctx context.Context) error {
 		tried := *rest.Load()
 		err := send(ctx, tried)
 		if keys := failedKeys(err); len(keys) > 0 { // otherwise, the error does not say what failed
@@ -160,3 +161,11 @@ func failedKeys(err error) map[string]bool {
 	}
 	return keys
 }
+
+// DefaultParallelism is how many keys of a batch a driver may read or write at the same time, if it sends them
+// one by one.
+const DefaultParallelism = 10
+
+// MaxBulkSize limits the size of all values in a bulk response, in bytes. A request can
+// name the same large value many times.
+const MaxBulkSize = 64 << 20

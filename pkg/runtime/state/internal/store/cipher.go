@@ -1,4 +1,4 @@
-package state
+package store
 
 import (
 	"bytes"
@@ -11,33 +11,34 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/internal/security/keyusage"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/envelope"
 )
 
 // The metadata names of a component's encryption keys.
 const (
-	primaryKey   = "primaryEncryptionKey"
-	secondaryKey = "secondaryEncryptionKey"
-	oldKeys      = "oldEncryptionKeys"
+	PrimaryKey   = "primaryEncryptionKey"
+	SecondaryKey = "secondaryEncryptionKey"
+	OldKeys      = "oldEncryptionKeys"
 )
 
-var keySettings = []string{primaryKey, secondaryKey, oldKeys}
+var keySettings = []string{PrimaryKey, SecondaryKey, OldKeys}
 
-// maxOldKeys limits the keys in oldKeys.
-const maxOldKeys = 64
+// MaxOldKeys limits the keys in OldKeys.
+const MaxOldKeys = 64
 
 var (
 	errNotEncrypted = errors.New("the stored value is not encrypted: it was written before the component had a primaryEncryptionKey; \"dapr state reencrypt\" encrypts such values")
 	errWrongKey     = errors.New("the stored value was encrypted with a key that is neither the primary nor the secondary one, or it is damaged")
 )
 
-// cipher encrypts values with AES-GCM. An encrypted value is
+// Cipher encrypts values with AES-GCM. An encrypted value is
 //
 //	base64(nonce, ciphertext) + "||" + the name of the key
 //
 // Dapr uses the same format, so that both can read the values of the other.
-type cipher struct {
+type Cipher struct {
 	keys []encryptionKey // the first one encrypts, all decrypt
 }
 
@@ -51,27 +52,27 @@ type encryptionKey struct {
 
 // newCipher returns the component's cipher, or nil if the component has no
 // encryption key. It ignores keys that do not come from a secret store.
-func newCipher(spec component.Spec) (*cipher, error) {
-	var c cipher
+func newCipher(spec component.Spec) (*Cipher, error) {
+	var c Cipher
 	for _, name := range keySettings {
 		value, _ := spec.Property(name)
 		secret := secretName(spec, name)
 		if value == "" || secret == "" {
 			continue
 		}
-		if name != primaryKey && len(c.keys) == 0 {
-			return nil, fmt.Errorf("metadata %s needs a %s beside it: values are written with the primary key", name, primaryKey)
+		if name != PrimaryKey && len(c.keys) == 0 {
+			return nil, fmt.Errorf("metadata %s needs a %s beside it: values are written with the primary key", name, PrimaryKey)
 		}
 		hexKeys := []string{value}
-		if name == oldKeys {
+		if name == OldKeys {
 			hexKeys = strings.Fields(strings.ReplaceAll(value, ",", " "))
 		}
-		if len(hexKeys) > maxOldKeys {
-			return nil, fmt.Errorf(`metadata %s has %d keys, and the limit is %d: remove those that "dapr doctor" finds unused`, name, len(hexKeys), maxOldKeys)
+		if len(hexKeys) > MaxOldKeys {
+			return nil, fmt.Errorf(`metadata %s has %d keys, and the limit is %d: remove those that "dapr doctor" finds unused`, name, len(hexKeys), MaxOldKeys)
 		}
 		for i, hexKey := range hexKeys {
 			key := encryptionKey{name: secret, setting: name}
-			if name == oldKeys {
+			if name == OldKeys {
 				key.setting = fmt.Sprintf("key %d of %s", i+1, name)
 			}
 			if err := key.parse(hexKey); err != nil {
@@ -113,21 +114,22 @@ func (k *encryptionKey) parse(hexKey string) error {
 	return err
 }
 
-func (c *cipher) encrypt(value []byte) []byte {
+// Encrypt returns the stored form of a value, with the primary key.
+func (c *Cipher) Encrypt(value []byte) []byte {
 	key := c.keys[0]
 	sealed := make([]byte, key.aead.NonceSize(), key.aead.NonceSize()+len(value)+key.aead.Overhead())
 	_, _ = rand.Read(sealed) // never fails: see crypto/rand
 	sealed = key.aead.Seal(sealed, sealed, value, nil)
 
-	stored := make([]byte, 0, base64.StdEncoding.EncodedLen(len(sealed))+len(separator)+len(key.name))
+	stored := make([]byte, 0, base64.StdEncoding.EncodedLen(len(sealed))+len(Separator)+len(key.name))
 	stored = base64.StdEncoding.AppendEncode(stored, sealed)
-	stored = append(stored, separator...)
+	stored = append(stored, Separator...)
 	return append(stored, key.name...)
 }
 
-// decrypt returns the plaintext and the key that decrypted it.
-func (c *cipher) decrypt(stored []byte) ([]byte, encryptionKey, error) {
-	encoded, _, found := bytes.Cut(stored, []byte(separator))
+// Decrypt returns the plaintext and the key that decrypted it.
+func (c *Cipher) Decrypt(stored []byte) ([]byte, encryptionKey, error) {
+	encoded, _, found := bytes.Cut(stored, []byte(Separator))
 	if !found {
 		return nil, encryptionKey{}, errNotEncrypted
 	}
@@ -147,4 +149,13 @@ func (c *cipher) decrypt(stored []byte) ([]byte, encryptionKey, error) {
 		}
 	}
 	return nil, encryptionKey{}, errWrongKey
+}
+
+// Describe returns the ID and the setting of each key, the primary one first.
+func (c *Cipher) Describe() []keyusage.Key {
+	keys := make([]keyusage.Key, len(c.keys))
+	for i, key := range c.keys {
+		keys[i] = keyusage.Key{ID: key.forActors.ID.String(), Setting: key.setting}
+	}
+	return keys
 }

@@ -1,4 +1,4 @@
-package state
+package transfer
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 )
 
 var (
@@ -50,18 +51,18 @@ func claim(owners map[keyHash]keyHash, slot, owner string) bool {
 	return true
 }
 
-// keyDir returns nil if the store tells all keys apart.
-func (s *store) keyDir() rawrow.KeyFolder {
-	if dir, ok := s.driver.(rawrow.KeyFolder); ok && dir.FoldsKeys() {
-		return dir
+// keyFolding returns nil if the store tells all keys apart.
+func keyFolding(s *store.Store) rawrow.KeyFolder {
+	if folding := s.Can.KeyFolder; folding != nil && folding.FoldsKeys() {
+		return folding
 	}
 	return nil
 }
 
 // add notes a batch of the export. It refuses the rows that would replace another one, and returns the rest.
-func (o *overlap) add(ctx context.Context, target *rowScan, rows []importedRow, result *statetransfer.RowsResult) ([]importedRow, error) {
-	dir := target.store.keyDir()
-	if dir == nil && !slices.ContainsFunc(rows, func(row importedRow) bool { return row.Partition != "" }) {
+func (o *overlap) add(ctx context.Context, target *store.RowScan, rows []importedRow, result *statetransfer.RowsResult) ([]importedRow, error) {
+	folding := keyFolding(target.Store)
+	if folding == nil && !slices.ContainsFunc(rows, func(row importedRow) bool { return row.Partition != "" }) {
 		return rows, nil
 	}
 	o.mu.Lock()
@@ -72,14 +73,14 @@ func (o *overlap) add(ctx context.Context, target *rowScan, rows []importedRow, 
 		}
 		o.listed = true
 	}
-	_, partitioned := target.store.driver.(rawrow.Partitioner)
+	partitioned := target.Store.Can.HasPartitions
 	accepted := rows[:0]
 	for _, row := range rows {
-		if _, inTarget := o.imported[hashKey(row.Partition)]; inTarget && row.actorType != "" {
+		if _, inTarget := o.imported[hashKey(row.Partition)]; inTarget && row.ActorType != "" {
 			o.imported[hashKey(row.Partition)] = true
 		}
 		delete(o.unmatched, hashKey(row.Key))
-		ownSpelling := dir == nil || claim(o.spellings, dir.FoldKey(row.Key), row.Key)
+		ownSpelling := folding == nil || claim(o.spellings, folding.FoldKey(row.Key), row.Key)
 		onePartition := partitioned || row.source.Partition == "" || claim(o.partitions, row.Key, row.Partition)
 		switch {
 		case !ownSpelling:
@@ -94,21 +95,21 @@ func (o *overlap) add(ctx context.Context, target *rowScan, rows []importedRow, 
 }
 
 // list notes the keys that the target has.
-func (o *overlap) list(ctx context.Context, target *rowScan) error {
+func (o *overlap) list(ctx context.Context, target *store.RowScan) error {
 	o.unmatched = make(map[keyHash]struct{})
 	o.imported = make(map[keyHash]bool)
 	o.spellings = make(map[keyHash]keyHash)
 	o.partitions = make(map[keyHash]keyHash)
-	if !target.store.canList() {
+	if !target.Store.CanList() {
 		return nil
 	}
-	dir := target.store.keyDir()
-	return target.keys(ctx, func(rows []appRow) error {
+	folding := keyFolding(target.Store)
+	return target.Keys(ctx, func(rows []store.AppRow) error {
 		for _, row := range rows {
-			if dir != nil {
-				claim(o.spellings, dir.FoldKey(row.Key), row.Key)
+			if folding != nil {
+				claim(o.spellings, folding.FoldKey(row.Key), row.Key)
 			}
-			if row.actorType != "" && !row.belongsToStore() {
+			if row.ActorType != "" && !row.BelongsToStore() {
 				o.unmatched[hashKey(row.Key)] = struct{}{}
 				o.imported[hashKey(row.Partition)] = false
 			}
@@ -118,24 +119,24 @@ func (o *overlap) list(ctx context.Context, target *rowScan) error {
 }
 
 // extraRows refuses the target's rows that the export lacks although it has their actor. It follows the last add.
-func (o *overlap) extraRows(ctx context.Context, target *rowScan) (result statetransfer.RowsResult, err error) {
+func (o *overlap) extraRows(ctx context.Context, target *store.RowScan) (result statetransfer.RowsResult, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.unmatched) == 0 {
 		return result, nil
 	}
-	err = target.keys(ctx, func(rows []appRow) error {
-		rows = slices.DeleteFunc(rows, func(row appRow) bool {
+	err = target.Keys(ctx, func(rows []store.AppRow) error {
+		rows = slices.DeleteFunc(rows, func(row store.AppRow) bool {
 			_, unmatched := o.unmatched[hashKey(row.Key)]
 			return !unmatched || !o.imported[hashKey(row.Partition)]
 		})
-		for part := range slices.Chunk(rows, scanReads) {
-			extra, _, err := target.withValues(ctx, part) // Some stores also list expired keys.
+		for part := range slices.Chunk(rows, store.ScanReads) {
+			extra, _, err := target.WithValues(ctx, part) // Some stores also list expired keys.
 			if err != nil {
 				return err
 			}
 			for i := range extra {
-				refuseRow(&result, extra[i].portable(), errExtraRow)
+				refuseRow(&result, portable(&extra[i]), errExtraRow)
 			}
 		}
 		return nil

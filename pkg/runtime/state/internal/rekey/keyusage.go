@@ -1,4 +1,4 @@
-package state
+package rekey
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/internal/security/keyusage"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 )
 
 const (
@@ -29,26 +30,25 @@ type census struct {
 	count keyusage.Count
 }
 
-// serveKeyUsage handles a request for keyusage.Path.
-func (b *Block) serveKeyUsage(w http.ResponseWriter, r *http.Request) error {
+// ServeKeyUsage handles a request for keyusage.Path.
+func (svc *Service) ServeKeyUsage(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), censusWait)
 	defer cancel()
 	all := []keyusage.Store{}
-	for _, name := range b.stores.Names() {
-		open, err := b.open(name)
+	for _, name := range svc.stores.Names() {
+		s, release, err := svc.stores.Acquire(name)
 		if err != nil {
 			continue // A store that is not open has a symptom of its own.
 		}
-		s := open.Component
-		open.Release() // The census must not hold up a reload.
-		if s.cipher == nil {
+		release() // The census must not hold up a reload.
+		if s.Cipher == nil {
 			continue
 		}
-		usage := keyusage.Store{Name: name, ActorsInClear: s.sealer.forgotten, Actors: s.actorsSetting(), Shared: s.shared, Keys: s.cipher.describe()}
+		usage := keyusage.Store{Name: name, ActorsInClear: s.Sealer.Forgotten, Actors: s.ActorsSetting(), Shared: s.Shared, Keys: s.Cipher.Describe()}
 		switch {
 		case httpapi.Query(r, keyusage.CountParam) != "true":
-		case s.lister != nil:
-			usage.Keys, usage.Count = b.awaitCensus(ctx, s)
+		case s.Can.Lister != nil:
+			usage.Keys, usage.Count = svc.awaitCensus(ctx, s)
 		case usage.Actors != keyusage.ActorsUnset || len(usage.Keys) > 1:
 			usage.Count = &keyusage.Count{Error: "the store has no cheap way to list its keys"} // See package keyscan.
 		}
@@ -57,28 +57,20 @@ func (b *Block) serveKeyUsage(w http.ResponseWriter, r *http.Request) error {
 	return httpapi.WriteJSON(w, http.StatusOK, all)
 }
 
-func (c *cipher) describe() []keyusage.Key {
-	keys := make([]keyusage.Key, len(c.keys))
-	for i, key := range c.keys {
-		keys[i] = keyusage.Key{ID: key.forActors.ID.String(), Setting: key.setting}
-	}
-	return keys
-}
-
 // awaitCensus starts a census unless the store has one, and returns what it has found when it or ctx ends.
-func (b *Block) awaitCensus(ctx context.Context, s *store) ([]keyusage.Key, *keyusage.Count) {
-	c := &census{done: make(chan struct{}), keys: s.cipher.describe()}
-	if s.actorsSetting() == keyusage.ActorsOff {
+func (svc *Service) awaitCensus(ctx context.Context, s *store.Store) ([]keyusage.Key, *keyusage.Count) {
+	c := &census{done: make(chan struct{}), keys: s.Cipher.Describe()}
+	if s.ActorsSetting() == keyusage.ActorsOff {
 		c.count.Remaining = new(keyusage.Remaining)
 	}
-	if earlier, exists := b.censuses.LoadOrStore(s, c); exists {
+	if earlier, exists := svc.censuses.LoadOrStore(s, c); exists {
 		c, _ = earlier.(*census)
 	} else {
-		go b.runCensus(introspection.Mark(context.WithoutCancel(ctx)), s, c)
+		go svc.runCensus(introspection.Mark(context.WithoutCancel(ctx)), s, c)
 	}
 	select {
 	case <-c.done:
-		b.censuses.CompareAndDelete(s, c)
+		svc.censuses.CompareAndDelete(s, c)
 	case <-ctx.Done():
 	}
 	c.mu.Lock()
@@ -87,14 +79,14 @@ func (b *Block) awaitCensus(ctx context.Context, s *store) ([]keyusage.Key, *key
 }
 
 // runCensus ends early when the store is closed or replaced.
-func (b *Block) runCensus(ctx context.Context, s *store, c *census) {
-	err := b.scanRows(ctx, s, func(rows []appRow) error {
-		return b.whileCurrent(s, func() error {
-			examined, err := b.examineRows(ctx, s, rows)
+func (svc *Service) runCensus(ctx context.Context, s *store.Store, c *census) {
+	err := s.ScanRows(ctx, func(rows []store.AppRow) error {
+		return svc.whileCurrent(s, func() error {
+			examined, err := store.ExamineRows(ctx, svc.stores, s, rows)
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			for i := range examined {
-				c.add(&examined[i], s.sealer.on)
+				c.add(&examined[i], s.Sealer.On)
 			}
 			return err
 		})
@@ -106,23 +98,23 @@ func (b *Block) runCensus(ctx context.Context, s *store, c *census) {
 	}
 	c.mu.Unlock()
 	close(c.done)
-	time.AfterFunc(keepCensus, func() { b.censuses.CompareAndDelete(s, c) })
+	time.AfterFunc(keepCensus, func() { svc.censuses.CompareAndDelete(s, c) })
 }
 
 // add counts a row. The caller holds the lock.
-func (c *census) add(row *examinedRow, encryptsActors bool) {
+func (c *census) add(row *store.ExaminedRow, encryptsActors bool) {
 	c.count.Rows++
-	ofActor := row.actorType != ""
-	readableByAll := row.form == formExempt || row.form == formClear || row.form == formUnmarked
+	ofActor := row.ActorType != ""
+	readableByAll := row.Form == store.FormExempt || row.Form == store.FormClear || row.Form == store.FormUnmarked
 	if left := c.count.Remaining; left != nil && ofActor && !readableByAll {
 		c.count.Remaining = &keyusage.Remaining{Rows: left.Rows + 1, Example: row.Key} // A response may share the old value.
 	}
-	switch row.form {
-	case formEncrypted, formKeyMissing:
+	switch row.Form {
+	case store.FormEncrypted, store.FormKeyMissing:
 		c.addToKey(row)
-	case formUnreadable:
+	case store.FormUnreadable:
 		c.count.Unreadable = keyusage.Left{Rows: c.count.Unreadable.Rows + 1, Example: row.Key}
-	case formClear, formAmbiguous:
+	case store.FormClear, store.FormAmbiguous:
 		if !ofActor {
 			c.count.Unencrypted = keyusage.Left{Rows: c.count.Unencrypted.Rows + 1, Example: row.Key}
 		} else if encryptsActors {
@@ -131,10 +123,10 @@ func (c *census) add(row *examinedRow, encryptsActors bool) {
 	}
 }
 
-func (c *census) addToKey(row *examinedRow) {
-	id := row.keyID.String()
+func (c *census) addToKey(row *store.ExaminedRow) {
+	id := row.KeyID.String()
 	i := slices.IndexFunc(c.keys, func(k keyusage.Key) bool { return k.ID == id })
-	if i < 0 && len(c.keys) >= 2*maxOldKeys { // Damaged rows can name any number of keys.
+	if i < 0 && len(c.keys) >= 2*store.MaxOldKeys { // Damaged rows can name any number of keys.
 		return
 	}
 	if i < 0 {

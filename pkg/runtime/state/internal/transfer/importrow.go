@@ -1,9 +1,8 @@
-package state
+package transfer
 
 import (
 	"bytes"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/envelope"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/jsondigest"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 )
 
 // This file translates one row of an export for the target, and compares it with what the target has.
@@ -25,37 +25,37 @@ const expiryTolerance = 30 * time.Second
 
 var (
 	errNoRow      = errors.New("no export has such a row: export the state again")
-	errMissingKey = errors.New("it is encrypted with a key that the store lacks: give the component the source's key, as its " + primaryKey + " or in " + oldKeys)
+	errMissingKey = errors.New("it is encrypted with a key that the store lacks: give the component the source's key, as its " + store.PrimaryKey + " or in " + store.OldKeys)
 )
 
 // importedRow is a row of an export as the target stores it.
 type importedRow struct {
-	appRow
+	store.AppRow
 	source *statetransfer.Row
 	// plain is the value as the app reads it.
 	plain []byte
 }
 
 // translate returns the row for a store. Its error says why the store cannot hold the row.
-func (b *Block) translate(s *store, source *statetransfer.Row) (row importedRow, err error) {
+func translate(s *store.Store, source *statetransfer.Row) (row importedRow, err error) {
 	row = importedRow{source: source, plain: source.Value}
-	row.name = source.Key
+	row.Name = source.Key
 	row.Row = rawrow.Row{Partition: source.Partition, Value: source.Value, JSON: source.JSON, Expires: source.Expires}
 	if source.Actor == "" {
-		err = s.translateValue(&row)
+		err = translateValue(s, &row)
 	} else {
-		err = b.translateActorRow(s, &row)
+		err = translateActorRow(s, &row)
 	}
 	if err != nil {
 		return row, err
 	}
-	if !row.Expires.IsZero() && !slices.Contains(s.features, contrib.FeatureTTL) {
+	if !row.Expires.IsZero() && !s.Can.Has(contrib.FeatureTTL) {
 		return row, errors.New("it expires, and the store has no time to live: use another store, or save the value without ttlInSeconds")
 	}
-	if s.keyRule != nil {
-		err = s.keyRule.CheckKey(row.Key)
+	if s.Can.KeyRule != nil {
+		err = s.Can.KeyRule.CheckKey(row.Key)
 	}
-	if checker, ok := s.driver.(rawrow.ValueChecker); ok && err == nil {
+	if checker := s.Can.ValueChecker; checker != nil && err == nil {
 		err = checker.CheckValue(row.Key, row.Value)
 	}
 	if err != nil {
@@ -64,97 +64,97 @@ func (b *Block) translate(s *store, source *statetransfer.Row) (row importedRow,
 	return row, nil
 }
 
-func (s *store) translateValue(row *importedRow) error {
-	row.Key = s.prefix + row.name
+func translateValue(s *store.Store, row *importedRow) error {
+	row.Key = s.Prefix + row.Name
 	switch {
-	case strings.Contains(row.name, separator), row.name == databaseKey:
+	case strings.Contains(row.Name, store.Separator), row.Name == store.DatabaseKey:
 		return errNoRow
 	case row.Key == "":
 		return errors.New("an empty key needs a prefix: set another keyPrefix than none")
-	case s.cipher == nil && row.source.Encrypted:
+	case s.Cipher == nil && row.source.Encrypted:
 		return errMissingKey
-	case s.cipher == nil:
+	case s.Cipher == nil:
 		return nil
 	}
 	// The value is also tried if it is not marked as encrypted, because the source's component may have lacked the key.
-	switch plain, _, err := s.cipher.decrypt(row.Value); {
+	switch plain, _, err := s.Cipher.Decrypt(row.Value); {
 	case err == nil:
 		row.plain = plain
 	case row.source.Encrypted:
 		return errMissingKey
 	default:
-		row.Value = s.cipher.encrypt(row.Value)
+		row.Value = s.Cipher.Encrypt(row.Value)
 	}
 	row.JSON = false
 	return nil
 }
 
-func (b *Block) translateActorRow(s *store, row *importedRow) (err error) {
+func translateActorRow(s *store.Store, row *importedRow) (err error) {
 	switch {
-	case !s.fitsActors():
+	case !s.FitsActors():
 		return errors.New("actors and workflows need transactions with ETags: use a store that has them, such as SQLite, Redis or PostgreSQL")
-	case !s.forActors:
+	case !s.ForActors:
 		return errors.New(`the store is not that of actors: add the metadata actorStateStore with the value "true"`)
 	}
-	if err := b.placeActorRow(row); err != nil {
+	if err := placeActorRow(s, row); err != nil {
 		return err
 	}
-	sourceKey := b.appID + separator + row.source.Actor + separator + row.source.Key
+	sourceKey := s.AppID + store.Separator + row.source.Actor + store.Separator + row.source.Key
 	_, encrypted := envelope.KeyOf(row.Value)
-	if encrypted && s.cipher == nil {
+	if encrypted && s.Cipher == nil {
 		return errMissingKey
 	}
-	if row.plain, err = s.plainValue(&row.appRow, sourceKey, row.Value); err != nil {
+	if row.plain, err = plainValue(s, &row.AppRow, sourceKey, row.Value); err != nil {
 		return err
 	}
 	// An envelope is bound to the whole key of its row.
 	renamed := encrypted && row.Key != sourceKey
-	exposed := !encrypted && s.sealer.encrypts(&row.appRow)
+	exposed := !encrypted && s.Sealer.Encrypts(&row.AppRow)
 	switch {
-	case isInstanceRow(row.actorType, row.name):
-		row.Value = s.sealer.marked(row.Value)
+	case store.IsInstanceRow(row.ActorType, row.Name):
+		row.Value = s.Sealer.Marked(row.Value)
 	case renamed, exposed:
-		row.Value = s.sealer.keys[0].Seal(row.Key, row.plain)
+		row.Value = s.Sealer.Keys[0].Seal(row.Key, row.plain)
 		row.JSON = false
 	}
 	return nil
 }
 
 // placeActorRow sets the key of an actor's row. A reserved type gets the target's namespace, also within a hash tag.
-func (b *Block) placeActorRow(row *importedRow) error {
-	sourceType, id, ok := strings.Cut(row.source.Actor, separator)
+func placeActorRow(s *store.Store, row *importedRow) error {
+	sourceType, id, ok := strings.Cut(row.source.Actor, store.Separator)
 	if !ok || sourceType == "" || sourceType == reservedactor.StoreType {
 		return errNoRow
 	}
-	row.actorType, row.actorID = sourceType, id
+	row.ActorType, row.ActorID = sourceType, id
 	if reservedactor.Is(sourceType) {
 		kind := sourceType[strings.LastIndexByte(sourceType, '.')+1:]
-		if !strings.HasSuffix(sourceType, "."+b.appID+"."+kind) {
+		if !strings.HasSuffix(sourceType, "."+s.AppID+"."+kind) {
 			return errors.New("it belongs to the workflows of another app: import it with that app's ID")
 		}
-		row.actorType = reservedactor.Type(b.actorNamespace(), b.appID, kind)
-		tag := "{" + b.appID + separator
-		row.name = strings.Replace(row.name, tag+sourceType+separator, tag+row.actorType+separator, 1)
+		row.ActorType = reservedactor.Type(s.ActorNamespace(), s.AppID, kind)
+		tag := "{" + s.AppID + store.Separator
+		row.Name = strings.Replace(row.Name, tag+sourceType+store.Separator, tag+row.ActorType+store.Separator, 1)
 	}
-	row.Partition = b.appID + separator + row.actorType + separator + id
-	row.Key = row.Partition + separator + row.name
+	row.Partition = s.AppID + store.Separator + row.ActorType + store.Separator + id
+	row.Key = row.Partition + store.Separator + row.Name
 	return nil
 }
 
 // plainValue returns what the app reads if a row has a stored value under a whole key.
-func (s *store) plainValue(row *appRow, key string, stored []byte) ([]byte, error) {
+func plainValue(s *store.Store, row *store.AppRow, key string, stored []byte) ([]byte, error) {
 	switch {
-	case row.actorType == "":
-		return s.decrypt(stored)
-	case isInstanceRow(row.actorType, row.name):
-		return bytes.TrimSuffix(bytes.TrimPrefix(stored, []byte(instanceindex.Signature)), []byte(sealMark)), nil
+	case row.ActorType == "":
+		return s.Decrypt(stored)
+	case store.IsInstanceRow(row.ActorType, row.Name):
+		return bytes.TrimSuffix(bytes.TrimPrefix(stored, []byte(instanceindex.Signature)), []byte(store.SealMark)), nil
 	}
-	return envelope.Open(s.sealer.keys, key, stored)
+	return envelope.Open(s.Sealer.Keys, key, stored)
 }
 
 // matches reports whether a stored row has the value and the expiry of an imported one, and whether with other bytes.
-func (s *store) matches(row *importedRow, stored *rawrow.Row) (equal, reformatted bool) {
-	plain, err := s.plainValue(&row.appRow, row.Key, stored.Value)
+func matches(s *store.Store, row *importedRow, stored *rawrow.Row) (equal, reformatted bool) {
+	plain, err := plainValue(s, &row.AppRow, row.Key, stored.Value)
 	switch {
 	case err != nil, row.Expires.Sub(stored.Expires).Abs() > expiryTolerance:
 		return false, false

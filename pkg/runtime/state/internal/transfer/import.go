@@ -1,4 +1,4 @@
-package state
+package transfer
 
 import (
 	"context"
@@ -18,32 +18,34 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state/exactjson"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/jsondigest"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 )
 
 // importRows executes one step of an import, such as statetransfer.CheckRows, for a batch.
-func (t *transfer) importRows(ctx context.Context, s *store, step string, batch []statetransfer.Row) (result statetransfer.RowsResult, err error) {
+func (t *transfer) importRows(ctx context.Context, s *store.Store, step string, batch []statetransfer.Row) (result statetransfer.RowsResult, err error) {
 	rows := t.acceptedRows(s, step, batch, &result)
 	if step == statetransfer.CheckRows {
-		if rows, err = s.writableRows(ctx, rows, &result); err != nil {
+		if rows, err = writableRows(ctx, s, rows, &result); err != nil {
 			return result, err
 		}
-		if rows, err = t.overlapOf(s).add(ctx, t.block.newScan(s), rows, &result); err != nil {
+		if rows, err = t.overlapOf(s).add(ctx, s.NewScan(), rows, &result); err != nil {
 			return result, err
 		}
 	}
-	missing, different, err := s.compareRows(ctx, step, rows, &result)
+	missing, different, err := compareRows(ctx, s, step, rows, &result)
 	switch {
 	case err != nil:
 	case step == statetransfer.WriteRows:
-		err = t.writeRows(ctx, s, missing, rows)
+		err = writeRows(ctx, s, missing, rows)
 	case step == statetransfer.OverwriteRows:
-		err = t.writeRows(ctx, s, append(missing, different...), rows)
+		err = writeRows(ctx, s, append(missing, different...), rows)
 	}
 	return result, err
 }
 
 // acceptedRows translates the rows that the store can hold, and counts the others.
-func (t *transfer) acceptedRows(s *store, step string, batch []statetransfer.Row, result *statetransfer.RowsResult) []importedRow {
+func (t *transfer) acceptedRows(s *store.Store, step string, batch []statetransfer.Row, result *statetransfer.RowsResult) []importedRow {
 	now := time.Now()
 	rows := make([]importedRow, 0, len(batch))
 	for i := range batch {
@@ -52,7 +54,7 @@ func (t *transfer) acceptedRows(s *store, step string, batch []statetransfer.Row
 			result.Expired++
 			continue
 		}
-		row, err := t.block.translate(s, source)
+		row, err := translate(s, source)
 		if err == nil && step == statetransfer.CheckRows {
 			err = t.checkWorkflowRow(&row)
 		}
@@ -70,14 +72,14 @@ func expiresBy(row *statetransfer.Row, at time.Time) bool {
 }
 
 func (t *transfer) checkWorkflowRow(row *importedRow) error {
-	if t.checkWorkflow == nil || !reservedactor.IsKind(row.actorType, reservedactor.Workflow) {
+	if t.checkWorkflow == nil || !reservedactor.IsKind(row.ActorType, reservedactor.Workflow) {
 		return nil
 	}
-	key, _, _ := strings.Cut(row.name, "{")
-	if key != instanceRow && !strings.HasPrefix(key, "sigcert-") {
+	key, _, _ := strings.Cut(row.Name, "{")
+	if key != store.InstanceRow && !strings.HasPrefix(key, "sigcert-") {
 		return nil
 	}
-	return t.checkWorkflow(row.actorID, key, row.plain)
+	return t.checkWorkflow(row.ActorID, key, row.plain)
 }
 
 func refuseRow(result *statetransfer.RowsResult, row *statetransfer.Row, why error) {
@@ -95,23 +97,23 @@ func withExample(examples []string, row *statetransfer.Row) []string {
 }
 
 // compareRows counts how the rows relate to those of the store.
-func (s *store) compareRows(ctx context.Context, step string, rows []importedRow, result *statetransfer.RowsResult) (missing, different []*importedRow, err error) {
+func compareRows(ctx context.Context, s *store.Store, step string, rows []importedRow, result *statetransfer.RowsResult) (missing, different []*importedRow, err error) {
 	keys := make([]rawrow.Row, len(rows))
 	for i := range rows {
 		keys[i] = rows[i].Row
 	}
-	found, err := s.readRaw(ctx, keys)
+	found, err := s.ReadRaw(ctx, keys)
 	if err != nil {
 		return nil, nil, err
 	}
 	written := step == statetransfer.CompareRows
 	soon := time.Now().Add(expiryTolerance)
-	hidesEmpty := !slices.Contains(s.features, contrib.FeatureETag) // Only an ETag tells an empty value from none.
+	hidesEmpty := !s.Can.Has(contrib.FeatureETag) // Only an ETag tells an empty value from none.
 	for i, stored := range found {
 		row := &rows[i]
 		var equal, reformatted bool
 		if stored != nil {
-			equal, reformatted = s.matches(row, stored)
+			equal, reformatted = matches(s, row, stored)
 		}
 		switch {
 		case reformatted:
@@ -119,7 +121,7 @@ func (s *store) compareRows(ctx context.Context, step string, rows []importedRow
 			result.Reformatted++
 		case equal:
 			result.Equal++
-		case stored != nil && row.actorType != "" && !s.canList():
+		case stored != nil && row.ActorType != "" && !s.CanList():
 			refuseRow(result, row.source, errors.New("the store has another version of this actor, and cannot list its other keys: import into an empty store"))
 		case stored != nil:
 			different = append(different, row)
@@ -139,60 +141,58 @@ func (s *store) compareRows(ctx context.Context, step string, rows []importedRow
 }
 
 // writeRows writes the changed rows of a batch, and has the index of instances rebuilt where no trigger does that.
-func (t *transfer) writeRows(ctx context.Context, s *store, changed []*importedRow, batch []importedRow) error {
-	if err := s.writeImported(ctx, changed); err != nil {
-		return errSave(s.name, err)
+func writeRows(ctx context.Context, s *store.Store, changed []*importedRow, batch []importedRow) error {
+	if err := writeImported(ctx, s, changed); err != nil {
+		return stateerr.Save(s.Name, err)
 	}
 	// Unchanged rows count too, because an earlier import may have been killed at this point.
-	i := slices.IndexFunc(batch, func(row importedRow) bool { return isInstanceRow(row.actorType, row.name) })
-	keeper, ok := s.driver.(IndexKeeper)
-	if i < 0 || !ok {
+	i := slices.IndexFunc(batch, func(row importedRow) bool { return store.IsInstanceRow(row.ActorType, row.Name) })
+	keeper := s.Can.IndexKeeper
+	if i < 0 || keeper == nil {
 		return nil
 	}
-	err := outbound.Do(ctx, s.target, opKeys, func(ctx context.Context) error {
-		return keeper.Outdate(ctx, t.block.appID+separator+batch[i].actorType+separator, instanceindex.Suffix)
+	err := outbound.Do(ctx, s.Target, store.OpKeys, func(ctx context.Context) error {
+		return keeper.Outdate(ctx, s.AppID+store.Separator+batch[i].ActorType+store.Separator, instanceindex.Suffix)
 	})
 	if err != nil {
-		return errKeys(s.name, err)
+		return stateerr.Keys(s.Name, err)
 	}
 	return nil
 }
 
-func (s *store) writeImported(ctx context.Context, rows []*importedRow) error {
+func writeImported(ctx context.Context, s *store.Store, rows []*importedRow) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	writer, writesRows := s.driver.(rawrow.Writer)
 	raw := make([]rawrow.Row, len(rows))
 	for i, row := range rows {
-		raw[i] = s.toWrite(row.Row)
+		raw[i] = toWrite(s, row.Row)
 	}
-	if writesRows {
-		return doWrite(ctx, s.target, opSet, func(ctx context.Context) error { return writer.WriteRows(ctx, raw) })
+	if writer := s.Can.RowWriter; writer != nil {
+		return store.DoWrite(ctx, s.Target, store.OpSet, func(ctx context.Context) error { return writer.WriteRows(ctx, raw) })
 	}
 	var forQueries map[string]string
-	if documents, ok := s.driver.(rawrow.DocumentWriter); ok {
+	if documents := s.Can.DocumentWriter; documents != nil {
 		forQueries = documents.DocumentMetadata()
 	}
 	sets := make([]contrib.SetRequest, len(raw))
 	for i := range raw {
-		sets[i] = s.rawSet(&raw[i])
-		if raw[i].JSON && rows[i].actorType == "" {
+		sets[i] = s.RawSet(&raw[i])
+		if raw[i].JSON && rows[i].ActorType == "" {
 			maps.Copy(sets[i].Metadata, forQueries)
 		}
 	}
-	_, err := writeAll(ctx, s, opSet, sets, s.setAll)
+	_, err := store.WriteAll(ctx, s, store.OpSet, sets, s.SetAll)
 	return err
 }
 
 // toWrite returns an imported row as the driver gets it.
-func (s *store) toWrite(row rawrow.Row) rawrow.Row {
-	_, writesRows := s.driver.(rawrow.Writer)
+func toWrite(s *store.Store, row rawrow.Row) rawrow.Row {
 	// JSON that the database would refuse or damage is stored as bytes. MySQL, for example, rounds long numbers.
 	if row.JSON {
 		_, row.JSON = jsondigest.Of(row.Value)
 	}
-	if row.JSON && !writesRows && s.querier == nil {
+	if row.JSON && s.Can.RowWriter == nil && s.Can.Querier == nil {
 		_, row.JSON = exactjson.Decodable(row.Value)
 	}
 	return row

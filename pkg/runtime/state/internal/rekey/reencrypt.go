@@ -1,4 +1,4 @@
-package state
+package rekey
 
 import (
 	"bytes"
@@ -12,12 +12,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/security/keyusage"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/envelope"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 )
 
 // Re-encryption replaces each row in place, on the condition that it is unchanged. Readers see the same value
 // afterwards, so it needs neither the fence of an actor nor an event in the outbox.
 //
-// The metadata of an instance must have sealMark whenever another of its rows is encrypted, also after an interruption.
+// The metadata of an instance must have store.SealMark whenever another of its rows is encrypted, also after an interruption.
 // So the first scan adds marks and decrypts histories, and a second scan, if one is needed, encrypts clear histories
 // and removes marks. A rotation changes no mark, and needs one scan.
 
@@ -32,9 +34,9 @@ const (
 // reencryption is one run for one store.
 type reencryption struct {
 	keyusage.Request
-	block  *Block
-	store  *store
-	totals keyusage.Totals
+	service *Service
+	store   *store.Store
+	totals  keyusage.Totals
 
 	secondScan bool
 	// postponed counts the rows for the second scan. blocked says that the first has left a row on which they depend.
@@ -44,11 +46,11 @@ type reencryption struct {
 
 // run calls afterBatch between its writes, and ends if that fails.
 func (e *reencryption) run(ctx context.Context, afterBatch func() error) error {
-	visit := func(rows []appRow) error {
+	visit := func(rows []store.AppRow) error {
 		for more := true; more; more = len(rows) > 0 { // An empty page has cost the database time too.
 			batch := rows[:min(len(rows), rewriteBatch)]
 			rows = rows[len(batch):]
-			if err := e.block.whileCurrent(e.store, func() error { return e.rewrite(ctx, batch) }); err != nil {
+			if err := e.service.whileCurrent(e.store, func() error { return e.rewrite(ctx, batch) }); err != nil {
 				return err
 			}
 			if err := afterBatch(); err != nil {
@@ -57,7 +59,7 @@ func (e *reencryption) run(ctx context.Context, afterBatch func() error) error {
 		}
 		return nil
 	}
-	if err := e.block.scanRows(ctx, e.store, visit); err != nil || e.postponed == 0 {
+	if err := e.store.ScanRows(ctx, visit); err != nil || e.postponed == 0 {
 		return err
 	}
 	if e.blocked {
@@ -65,22 +67,22 @@ func (e *reencryption) run(ctx context.Context, afterBatch func() error) error {
 		return nil
 	}
 	e.secondScan = true
-	return e.block.scanRows(ctx, e.store, visit)
+	return e.store.ScanRows(ctx, visit)
 }
 
 // replacement is a row as it was read, with its new value.
 type replacement struct {
-	appRow
+	store.AppRow
 	newValue []byte
 }
 
 // rewrite brings rows into the form that the store's settings ask for, or counts why it cannot.
-func (e *reencryption) rewrite(ctx context.Context, rows []appRow) error {
+func (e *reencryption) rewrite(ctx context.Context, rows []store.AppRow) error {
 	if !e.secondScan {
 		e.totals.Read += len(rows)
 	}
 	for attempt := 0; len(rows) > 0; attempt++ {
-		examined, err := e.block.examineRows(ctx, e.store, rows)
+		examined, err := store.ExamineRows(ctx, e.service.stores, e.store, rows)
 		if err != nil {
 			return err
 		}
@@ -93,7 +95,7 @@ func (e *reencryption) rewrite(ctx context.Context, rows []appRow) error {
 				e.leave(&row, keyusage.NoETag, "")
 			case attempt == rewriteAttempts:
 				e.leave(&row, keyusage.Failed, fmt.Sprintf("it has changed before each of %d attempts", attempt))
-			case isInstanceRow(row.actorType, row.name):
+			case store.IsInstanceRow(row.ActorType, row.Name):
 				marks = append(marks, replacement{row, value})
 			default:
 				values = append(values, replacement{row, value})
@@ -112,13 +114,13 @@ func (e *reencryption) rewrite(ctx context.Context, rows []appRow) error {
 }
 
 // newValue returns what the current scan writes to a row, or nil.
-func (e *reencryption) newValue(row *examinedRow) []byte {
-	isValue := row.actorType == ""
+func (e *reencryption) newValue(row *store.ExaminedRow) []byte {
+	isValue := row.ActorType == ""
 	on := e.Actors == keyusage.ActorsOn
 	off := e.Actors == keyusage.ActorsOff
 
-	clearHistory := row.form == formClear && reservedactor.IsKind(row.actorType, reservedactor.Workflow)
-	forSecondScan := on && clearHistory || off && row.form == formMarked
+	clearHistory := row.Form == store.FormClear && reservedactor.IsKind(row.ActorType, reservedactor.Workflow)
+	forSecondScan := on && clearHistory || off && row.Form == store.FormMarked
 	if forSecondScan != e.secondScan {
 		if forSecondScan {
 			e.postponed++
@@ -126,44 +128,44 @@ func (e *reencryption) newValue(row *examinedRow) []byte {
 		return nil
 	}
 
-	switch row.form {
-	case formUnmarked:
+	switch row.Form {
+	case store.FormUnmarked:
 		if on {
-			return slices.Concat(row.plain, []byte(sealMark))
+			return slices.Concat(row.Plain, []byte(store.SealMark))
 		}
-	case formMarked:
+	case store.FormMarked:
 		if off {
-			return row.plain
+			return row.Plain
 		}
-	case formClear:
+	case store.FormClear:
 		if isValue || on {
 			return e.encrypt(row)
 		}
-	case formEncrypted:
+	case store.FormEncrypted:
 		if !isValue && off {
-			return inClear(row.plain)
+			return inClear(row.Plain)
 		}
-		if row.keyID != e.store.sealer.keys[0].ID {
+		if row.KeyID != e.store.Sealer.Keys[0].ID {
 			return e.encrypt(row)
 		}
-	case formAmbiguous:
+	case store.FormAmbiguous:
 		if e.AssumeClear {
 			return e.encrypt(row)
 		}
-		e.leave(&row.appRow, keyusage.Ambiguous, "")
-	case formKeyMissing, formUnreadable:
-		e.leave(&row.appRow, keyusage.Unreadable, "")
-	case formOtherStore:
+		e.leave(&row.AppRow, keyusage.Ambiguous, "")
+	case store.FormKeyMissing, store.FormUnreadable:
+		e.leave(&row.AppRow, keyusage.Unreadable, "")
+	case store.FormOtherStore:
 		e.totals.OfOtherStores++
 	}
 	return nil
 }
 
-func (e *reencryption) encrypt(row *examinedRow) []byte {
-	if row.actorType == "" {
-		return e.store.cipher.encrypt(row.plain)
+func (e *reencryption) encrypt(row *store.ExaminedRow) []byte {
+	if row.ActorType == "" {
+		return e.store.Cipher.Encrypt(row.Plain)
 	}
-	return e.store.sealer.keys[0].Seal(row.Key, row.plain)
+	return e.store.Sealer.Keys[0].Seal(row.Key, row.Plain)
 }
 
 // inClear returns what the store has for an actor's value without encryption.
@@ -174,16 +176,16 @@ func inClear(value []byte) []byte {
 	return value
 }
 
-func (e *reencryption) leave(row *appRow, reason, detail string) {
+func (e *reencryption) leave(row *store.AppRow, reason, detail string) {
 	e.totals.Leave(reason, keyusage.Left{Rows: 1, Example: row.Key, Error: detail})
-	staysEncrypted := e.Actors == keyusage.ActorsOff && reservedactor.IsKind(row.actorType, reservedactor.Workflow)
-	if staysEncrypted || isInstanceRow(row.actorType, row.name) {
+	staysEncrypted := e.Actors == keyusage.ActorsOff && reservedactor.IsKind(row.ActorType, reservedactor.Workflow)
+	if staysEncrypted || store.IsInstanceRow(row.ActorType, row.Name) {
 		e.blocked = true
 	}
 }
 
 // replace writes the new values. It returns the current versions of the rows that another writer has changed meanwhile.
-func (e *reencryption) replace(ctx context.Context, batch []replacement) (changed []appRow, err error) {
+func (e *reencryption) replace(ctx context.Context, batch []replacement) (changed []store.AppRow, err error) {
 	if len(batch) == 0 {
 		return nil, nil
 	}
@@ -192,40 +194,36 @@ func (e *reencryption) replace(ctx context.Context, batch []replacement) (change
 	keys := make([]rawrow.Row, len(batch))
 	for i, r := range batch {
 		keys[i] = r.Row
-		sets[i] = s.rawSet(&rawrow.Row{Key: r.Key, Partition: r.Partition, Expires: r.Expires, Value: r.newValue})
+		sets[i] = s.RawSet(&rawrow.Row{Key: r.Key, Partition: r.Partition, Expires: r.Expires, Value: r.newValue})
 		if r.ETag != "" {
 			sets[i].ETag = &r.ETag
 		}
-		if _, repeats := s.driver.(valueComparer); repeats {
+		if s.Can.ComparesValues {
 			sets[i].Metadata[keyusage.ExpectedValue] = string(r.Value)
 		}
 	}
-	_, failure := writeAll(ctx, s, opSet, sets, s.setAll)
+	_, failure := store.WriteAll(ctx, s, store.OpSet, sets, s.SetAll)
 	if failure == nil {
 		e.totals.Rewritten += len(batch)
 		return nil, nil
 	}
-	if Unanswered(failure) {
-		return nil, errSave(s.name, failure)
+	if store.Unanswered(failure) {
+		return nil, stateerr.Save(s.Name, failure)
 	}
 
 	// Drivers differ in how they report a conflict, so the rows themselves show what has happened.
-	current, err := s.readRaw(ctx, keys)
+	current, err := s.ReadRaw(ctx, keys)
 	for i, now := range current {
 		switch r := batch[i]; {
 		case now == nil:
 		case bytes.Equal(now.Value, r.newValue):
 			e.totals.Rewritten++
-		case sameVersion(now, &r.Row):
-			e.leave(&r.appRow, keyusage.Failed, fmt.Sprintf("%.300s", s.target.Secrets.Text(failure.Error())))
+		case store.SameVersion(now, &r.Row):
+			e.leave(&r.AppRow, keyusage.Failed, fmt.Sprintf("%.300s", s.Target.Secrets.Text(failure.Error())))
 		default:
 			r.Row = *now
-			changed = append(changed, r.appRow)
+			changed = append(changed, r.AppRow)
 		}
 	}
 	return changed, err
 }
-
-// valueComparer is a driver that takes the metadata keyusage.ExpectedValue. No other driver gets it, because a driver
-// may store a request's metadata with the row.
-type valueComparer interface{ ComparesValues() }

@@ -1,4 +1,4 @@
-package state
+package transfer
 
 import (
 	"context"
@@ -7,20 +7,21 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
-	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
 // writableRows returns the rows whose writes the driver would accept, and counts the others as refused.
-func (s *store) writableRows(ctx context.Context, rows []importedRow, result *statetransfer.RowsResult) ([]importedRow, error) {
-	checker, ok := s.driver.(rawrow.WriteChecker)
-	if !ok {
+func writableRows(ctx context.Context, s *store.Store, rows []importedRow, result *statetransfer.RowsResult) ([]importedRow, error) {
+	checker := s.Can.WriteChecker
+	if checker == nil {
 		return rows, nil
 	}
 	writable := rows[:0]
 	for _, row := range rows {
-		set := s.rawSet(new(s.toWrite(row.Row)))
-		broken, err := outbound.Call(ctx, s.target, opGet, func(ctx context.Context) (*keyrule.Error, error) {
+		set := s.RawSet(new(toWrite(s, row.Row)))
+		broken, err := outbound.Call(ctx, s.Target, store.OpGet, func(ctx context.Context) (*keyrule.Error, error) {
 			err := checker.CheckWrite(ctx, &set)
 			if rule, ok := errors.AsType[*keyrule.Error](err); ok {
 				return rule, nil
@@ -29,7 +30,7 @@ func (s *store) writableRows(ctx context.Context, rows []importedRow, result *st
 		})
 		switch {
 		case err != nil:
-			return nil, errGet(s.name, row.name, err)
+			return nil, stateerr.Get(s.Name, row.Name, err)
 		case broken != nil:
 			refuseRow(result, row.source, errUnfit(broken))
 		default:

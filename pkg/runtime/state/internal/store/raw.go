@@ -1,4 +1,4 @@
-package state
+package store
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/stateexpiry"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
 )
 
 // This file reads and writes rows by their whole keys, without encryption.
@@ -31,8 +32,8 @@ type rawRead struct {
 	position int
 }
 
-// readRaw reads the rows that have these keys and partitions, with strong consistency. A missing row is nil.
-func (s *store) readRaw(ctx context.Context, keys []rawrow.Row) ([]*rawrow.Row, error) {
+// ReadRaw reads the rows that have these keys and partitions, with strong consistency. A missing row is nil.
+func (s *Store) ReadRaw(ctx context.Context, keys []rawrow.Row) ([]*rawrow.Row, error) {
 	found, err := s.readRawWith(ctx, keys, nil)
 	rows := make([]*rawrow.Row, len(found))
 	for i, row := range found {
@@ -43,8 +44,8 @@ func (s *store) readRaw(ctx context.Context, keys []rawrow.Row) ([]*rawrow.Row, 
 	return rows, err
 }
 
-// readRawWith is readRaw with more metadata for the driver.
-func (s *store) readRawWith(ctx context.Context, keys []rawrow.Row, metadata map[string]string) ([]*foundRow, error) {
+// readRawWith is ReadRaw with more metadata for the driver.
+func (s *Store) readRawWith(ctx context.Context, keys []rawrow.Row, metadata map[string]string) ([]*foundRow, error) {
 	shared := map[string]string{stateexpiry.AskKey: "true"}
 	maps.Copy(shared, metadata)
 	reads := make([]rawRead, len(keys))
@@ -65,17 +66,17 @@ func (s *store) readRawWith(ctx context.Context, keys []rawrow.Row, metadata map
 			requests[i] = read.GetRequest
 			position[read.Key] = read.position
 		}
-		responses, err := s.readAll(ctx, s.getAllOrNone, requests, actorParallelism, math.MaxInt)
+		responses, err := s.ReadAll(ctx, s.getAllOrNone, requests, actorParallelism, math.MaxInt)
 		if err != nil {
 			return nil, err
 		}
 		for _, r := range responses {
 			i, requested := position[r.Key]
-			if exists := r.Data != nil || deref(r.ETag) != ""; !requested || !exists {
+			if exists := r.Data != nil || Deref(r.ETag) != ""; !requested || !exists {
 				continue
 			}
 			if found[i], err = rowOf(&r, keys[i].Partition); err != nil {
-				return nil, errBulkGet(s.name, err)
+				return nil, stateerr.BulkGet(s.Name, err)
 			}
 		}
 	}
@@ -84,8 +85,8 @@ func (s *store) readRawWith(ctx context.Context, keys []rawrow.Row, metadata map
 
 func rowOf(r *contrib.BulkGetResponse, partition string) (row *foundRow, err error) {
 	row = &foundRow{
-		Row:     rawrow.Row{Key: r.Key, Partition: partition, Value: r.Data, ETag: deref(r.ETag), JSON: deref(r.ContentType) == rawrow.JSONType},
-		untyped: deref(r.ContentType) == "",
+		Row:     rawrow.Row{Key: r.Key, Partition: partition, Value: r.Data, ETag: Deref(r.ETag), JSON: Deref(r.ContentType) == rawrow.JSONType},
+		untyped: Deref(r.ContentType) == "",
 	}
 	if text := r.Metadata[contrib.GetRespMetaKeyTTLExpireTime]; text != "" {
 		if row.Expires, err = time.Parse(time.RFC3339, text); err != nil {
@@ -95,8 +96,8 @@ func rowOf(r *contrib.BulkGetResponse, partition string) (row *foundRow, err err
 	return row, nil
 }
 
-// rawSet returns the unconditional write of a row. The store's default time to live does not apply to it.
-func (s *store) rawSet(row *rawrow.Row) contrib.SetRequest {
+// RawSet returns the unconditional write of a row. The store's default time to live does not apply to it.
+func (s *Store) RawSet(row *rawrow.Row) contrib.SetRequest {
 	metadata := map[string]string{"ttlInSeconds": "-1"}
 	if ttl := row.TTL(); ttl != nil {
 		metadata["ttlInSeconds"] = strconv.Itoa(*ttl)

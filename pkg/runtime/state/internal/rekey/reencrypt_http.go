@@ -1,10 +1,9 @@
-package state
+package rekey
 
 import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"slices"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/state"
@@ -15,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/internal/security/keyusage"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
 )
 
 const (
@@ -25,21 +25,18 @@ const (
 	maxPause = 5 * time.Second
 )
 
-// EndStreams ends each re-encryption after its current batch.
-func (b *Block) EndStreams() { b.stopping.Store(true) }
-
-// serveReencrypt handles a request for keyusage.ReencryptPath.
-func (b *Block) serveReencrypt(w http.ResponseWriter, r *http.Request) error {
-	e := reencryption{block: b}
+// ServeReencrypt handles a request for keyusage.ReencryptPath.
+func (svc *Service) ServeReencrypt(w http.ResponseWriter, r *http.Request) error {
+	e := reencryption{service: svc}
 	if err := httpapi.DecodeJSON(r, &e.Request); err != nil {
 		return err
 	}
-	open, err := b.open(e.Store)
+	s, release, err := svc.stores.Acquire(e.Store)
 	if err != nil {
 		return err
 	}
-	e.store = open.Component
-	open.Release()
+	e.store = s
+	release()
 	if err := e.check(); err != nil {
 		return err
 	}
@@ -51,18 +48,18 @@ func (b *Block) serveReencrypt(w http.ResponseWriter, r *http.Request) error {
 		if !e.NoPause {
 			backoff.Sleep(ctx, min(pauseFactor*time.Since(began), maxPause))
 		}
-		if b.stopping.Load() {
+		if svc.stopping.Load() {
 			return errors.New("the sidecar is shutting down")
 		}
 		began = time.Now()
 		return errors.Join(ctx.Err(), writeProgress(w, keyusage.Progress{Totals: e.totals}))
 	})
-	b.censuses.Delete(e.store) // A result that waits for "dapr doctor" is outdated.
+	svc.censuses.Delete(e.store) // A result that waits for "dapr doctor" is outdated.
 	last := keyusage.Progress{Totals: e.totals, Done: err == nil}
 	if err != nil {
 		last.Error = err.Error()
 	}
-	b.log.Info("re-encryption has ended", "component", e.Store, "rewritten", last.Rewritten, "complete", last.Done && len(last.Left) == 0)
+	svc.log.Info("re-encryption has ended", "component", e.Store, "rewritten", last.Rewritten, "complete", last.Done && len(last.Left) == 0)
 	_ = writeProgress(w, last) // The client treats a missing last line as a failure.
 	return nil
 }
@@ -72,20 +69,20 @@ func (e *reencryption) check() error {
 	s := e.store
 	var why string
 	switch {
-	case s.cipher == nil:
+	case s.Cipher == nil:
 		why = "it has no primaryEncryptionKey: set one as a secretKeyRef"
-	case e.KeyID != s.sealer.keys[0].ID.String() || e.Actors != s.actorsSetting():
+	case e.KeyID != s.Sealer.Keys[0].ID.String() || e.Actors != s.ActorsSetting():
 		why = "its primary key or encryptActorState differs from that of the request: run the command again"
-	case !s.canList():
-		return errNoKeys(s.name)
-	case s.shared && !e.Shared:
+	case !s.CanList():
+		return stateerr.NoKeys(s.Name)
+	case s.Shared && !e.Shared:
 		why = "its keys lack the app's ID as their prefix, so other apps may use its values: give all of them the same primary key, and add --shared"
-	case !slices.Contains(s.features, contrib.FeatureETag) && !e.Force:
+	case !s.Can.Has(contrib.FeatureETag) && !e.Force:
 		why = "it has no etags, so a concurrent write could be lost: stop all writes, and add --force"
 	default:
 		return nil
 	}
-	return apierror.New(codeNotSupported, http.StatusConflict, codes.FailedPrecondition, "cannot re-encrypt the state store %s, because %s", s.name, why)
+	return apierror.New(stateerr.CodeNotSupported, http.StatusConflict, codes.FailedPrecondition, "cannot re-encrypt the state store %s, because %s", s.Name, why)
 }
 
 func writeProgress(w http.ResponseWriter, progress keyusage.Progress) error {

@@ -1,4 +1,5 @@
-package state
+// Package transfer is the sidecar's part of "dapr state export" and "dapr state import".
+package transfer
 
 import (
 	"bytes"
@@ -10,23 +11,22 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 )
 
 // transfer serves "dapr state export" and "dapr state import".
 type transfer struct {
-	block         *Block
+	stores        store.Set
 	checkWorkflow func(instance, key string, clearValue []byte) error
 	// overlaps has an *overlap by the name of each store whose check has begun.
 	overlaps sync.Map
 }
 
-// TransferRoutes returns the operations that export and import rows. They bypass the fences of actors, so only a sidecar
-// that runs nothing of the app may serve them, and only with an API token.
-//
-// checkWorkflow may be nil. Before an import, it is called concurrently with the metadata and the certificates of each
-// workflow instance. Its error refuses the import.
-func (b *Block) TransferRoutes(checkWorkflow func(instance, key string, clearValue []byte) error) []httpapi.Route {
-	t := &transfer{block: b, checkWorkflow: checkWorkflow}
+// Routes returns the operations for the stores of an app. state.Block.TransferRoutes says who may serve them, and
+// describes checkWorkflow. group is their name in the Configuration's spec.api.
+func Routes(stores store.Set, group string, checkWorkflow func(instance, key string, clearValue []byte) error) []httpapi.Route {
+	t := &transfer{stores: stores, checkWorkflow: checkWorkflow}
 	route := func(method, path, name string, h httpapi.HandlerFunc) httpapi.Route {
 		return httpapi.Route{
 			Methods: []string{method}, Path: statetransfer.StoresPath + path, Group: group, Version: "v1alpha1", Name: name,
@@ -45,49 +45,46 @@ func (b *Block) TransferRoutes(checkWorkflow func(instance, key string, clearVal
 	return routes
 }
 
-type openStoreHandler func(http.ResponseWriter, *http.Request, *store) error
+type openStoreHandler func(http.ResponseWriter, *http.Request, *store.Store) error
 
 func (t *transfer) withStore(h openStoreHandler) httpapi.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		open, err := t.block.open(httpapi.Param(r, "store"))
+		s, release, err := t.stores.Acquire(httpapi.Param(r, "store"))
 		if err != nil {
 			return err
 		}
-		defer open.Release()
-		return h(w, r, open.Component)
+		defer release()
+		return h(w, r, s)
 	}
 }
 
 func (t *transfer) serveStores(w http.ResponseWriter, _ *http.Request) error {
-	b := t.block
 	stores := []statetransfer.Store{}
-	for _, name := range b.stores.Names() {
-		open, err := b.open(name)
+	for _, name := range t.stores.Names() {
+		s, release, err := t.stores.Acquire(name)
 		if err != nil {
 			return err
 		}
-		s := open.Component
-		own := s.prefix == b.appID+separator || s.prefix == b.namespace+"."+b.appID+separator
 		stores = append(stores, statetransfer.Store{
-			Name: name, Type: s.kind, Shared: !own, Actors: s.forActors && s.fitsActors(), Lists: s.canList(), Volatile: s.volatile, Encrypted: s.cipher != nil,
+			Name: name, Type: s.Kind, Shared: !s.HasOwnPrefix(), Actors: s.ForActors && s.FitsActors(), Lists: s.CanList(), Volatile: s.Volatile, Encrypted: s.Cipher != nil,
 		})
-		open.Release()
+		release()
 	}
 	return httpapi.WriteJSON(w, http.StatusOK, stores)
 }
 
-func (t *transfer) serveRows(w http.ResponseWriter, r *http.Request, s *store) error {
-	if !s.canList() {
-		return errNoKeys(s.name)
+func (t *transfer) serveRows(w http.ResponseWriter, r *http.Request, s *store.Store) error {
+	if !s.CanList() {
+		return stateerr.NoKeys(s.Name)
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	stream := statetransfer.StreamWriter{To: w}
-	_ = stream.End(t.block.exportRows(r.Context(), s, stream.Add)) // It fails only if the client has gone.
+	_ = stream.End(exportRows(r.Context(), s, stream.Add)) // It fails only if the client has gone.
 	return nil
 }
 
 func (t *transfer) batchHandler(step string) openStoreHandler {
-	return func(w http.ResponseWriter, r *http.Request, s *store) error {
+	return func(w http.ResponseWriter, r *http.Request, s *store.Store) error {
 		// ReadBody would copy a batch several times while its buffer grows.
 		var body bytes.Buffer
 		body.Grow(int(min(r.ContentLength, statetransfer.UsualBatchBytes)) + bytes.MinRead)
@@ -107,19 +104,19 @@ func (t *transfer) batchHandler(step string) openStoreHandler {
 }
 
 func errBatch(err error) error {
-	return apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument, "cannot read the rows: %w", err)
+	return apierror.New(stateerr.CodeMalformed, http.StatusBadRequest, codes.InvalidArgument, "cannot read the rows: %w", err)
 }
 
-func (t *transfer) serveActorCheck(w http.ResponseWriter, r *http.Request, s *store) error {
-	defer t.overlaps.Delete(s.name)
-	result, err := t.overlapOf(s).extraRows(r.Context(), t.block.newScan(s))
+func (t *transfer) serveActorCheck(w http.ResponseWriter, r *http.Request, s *store.Store) error {
+	defer t.overlaps.Delete(s.Name)
+	result, err := t.overlapOf(s).extraRows(r.Context(), s.NewScan())
 	if err != nil {
 		return err
 	}
 	return httpapi.WriteJSON(w, http.StatusOK, result)
 }
 
-func (t *transfer) overlapOf(s *store) *overlap {
-	o, _ := t.overlaps.LoadOrStore(s.name, new(overlap))
+func (t *transfer) overlapOf(s *store.Store) *overlap {
+	o, _ := t.overlaps.LoadOrStore(s.Name, new(overlap))
 	return o.(*overlap)
 }

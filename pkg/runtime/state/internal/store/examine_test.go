@@ -1,4 +1,4 @@
-package state
+package store
 
 import (
 	"strings"
@@ -9,16 +9,16 @@ import (
 
 // No encrypted value passes for clear text, whichever byte of it is damaged.
 func FuzzGuessForm(f *testing.F) {
-	c := cipher{keys: []encryptionKey{{name: "key"}}}
+	c := Cipher{keys: []encryptionKey{{name: "key"}}}
 	require.NoError(f, c.keys[0].parse(strings.Repeat("1a", 32)))
 	for _, position := range []uint{0, 20, 39, 40, 41, 44} {
 		f.Add([]byte{}, position, byte('|'))
 		f.Add([]byte(`""`), position, byte(0))
 	}
 	f.Fuzz(func(t *testing.T, value []byte, position uint, damage byte) {
-		guessForm(value)
-		stored := c.encrypt(value)
+		GuessForm(value)
+		stored := c.Encrypt(value)
 		stored[position%uint(len(stored))] = damage
-		require.NotEqual(t, formClear, guessForm(stored), "%q", stored)
+		require.NotEqual(t, FormClear, GuessForm(stored), "%q", stored)
 	})
 }

@@ -1,0 +1,110 @@
+package transfer
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/envelope"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
+)
+
+// An export keeps the hash tags and the journals of Redis Cluster, because sidecars read both in every store.
+
+// exportRows calls add for each row of the app that does not belong to the store itself.
+func exportRows(ctx context.Context, s *store.Store, add func(*statetransfer.Row) error) (statetransfer.RowCounts, error) {
+	e := exporter{store: s, add: add}
+	scan := s.NewScan()
+	err := scan.Rows(ctx, func(rows []store.AppRow) error {
+		for i := range rows {
+			export := e.actorRow
+			if rows[i].ActorType == "" {
+				export = e.value
+			}
+			if err := export(&rows[i]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	e.counts.SkippedActorRows = scan.SkippedActorRows
+	e.counts.OtherNamespaceRows = scan.OtherNamespaceRows
+	return e.counts, err
+}
+
+type exporter struct {
+	store  *store.Store
+	add    func(*statetransfer.Row) error
+	counts statetransfer.RowCounts
+}
+
+// portable returns the row in the form of an export, with its stored value.
+func portable(r *store.AppRow) *statetransfer.Row {
+	row := &statetransfer.Row{Key: r.Name, Value: r.Value, JSON: r.JSON, Expires: r.Expires}
+	if r.ActorType == "" {
+		row.Partition = r.Partition
+	} else {
+		row.Actor = r.ActorType + store.Separator + r.ActorID
+	}
+	return row
+}
+
+func (e *exporter) value(stored *store.AppRow) error {
+	row, plain := portable(stored), stored.Value
+	if c := e.store.Cipher; c != nil && len(row.Value) > 0 {
+		switch decrypted, _, err := c.Decrypt(row.Value); {
+		case err == nil:
+			plain = decrypted
+		case store.GuessForm(row.Value) == store.FormUnreadable:
+			// Such a value can also be clear text, which must not get into the export.
+			return fmt.Errorf("cannot export the %s of state store %s: %w: add its key to %s, or delete the value", row, e.store.Name, err, store.OldKeys)
+		default:
+			row.Value = c.Encrypt(plain)
+		}
+		row.Encrypted = true
+		row.JSON = false
+	}
+	if store.IsMarker(store.Item{Key: row.Key, Data: plain}) {
+		if string(plain) == store.MarkerRefused { // It only stops a late transaction in the source.
+			return nil
+		}
+		e.counts.PendingOutbox++
+	}
+	e.counts.Values++
+	return e.add(row)
+}
+
+func (e *exporter) actorRow(stored *store.AppRow) error {
+	row, sealer := portable(stored), e.store.Sealer
+	_, encrypted := envelope.KeyOf(row.Value)
+	switch {
+	case stored.Name == store.OwnerRow && namesJournal(row.Value):
+		// The actor's next activation finishes the committed transaction.
+	case stored.BelongsToStore():
+		return nil
+	case store.IsInstanceRow(stored.ActorType, stored.Name):
+		e.counts.Instances++
+		// Without the signature, the triggers of an SQL target mark the instance's entry as stale.
+		row.Value = sealer.Marked(bytes.TrimPrefix(row.Value, []byte(instanceindex.Signature)))
+		row.JSON = false
+	case !encrypted && sealer.Encrypts(stored):
+		plain, err := envelope.Open(nil, stored.Key, row.Value)
+		if err != nil {
+			return fmt.Errorf("cannot export the %s of state store %s: %w", row, e.store.Name, err)
+		}
+		row.Value = sealer.Keys[0].Seal(stored.Key, plain)
+		row.JSON = false
+	}
+	e.counts.ActorRows++
+	return e.add(row)
+}
+
+func namesJournal(owner []byte) bool {
+	var fields struct {
+		Journal string `json:"journal"`
+	}
+	return json.Unmarshal(owner, &fields) == nil && fields.Journal != ""
+}
