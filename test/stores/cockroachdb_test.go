@@ -1,43 +1,16 @@
 package stores
 
 import (
-	"cmp"
 	"testing"
 
 	contrib "github.com/dapr/components-contrib/state"
 	library "github.com/dapr/components-contrib/state/cockroachdb"
-	"github.com/dapr/kit/logger"
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/components"
-	"github.com/hyperdapr/dapr/pkg/runtime/state"
-	"github.com/hyperdapr/dapr/pkg/runtime/state/cockroachdb"
-	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
-
-type cockroachDriver interface {
-	contrib.Store
-	contrib.TransactionalStore
-	contrib.KeysLiker
-	keyrule.Checker
-	ComparesValues()
-}
-
-// shortKeys is the driver with a limit that only PostgreSQL has.
-type shortKeys struct{ cockroachDriver }
-
-func (s shortKeys) CheckKey(key string) error {
-	return cmp.Or(keyrule.Rule{MaxBytes: 2600}.CheckKey(key), s.cockroachDriver.CheckKey(key))
-}
-
-func init() {
-	state.Drivers.Register("state.cockroachdb.shortkeys", components.Library(func(log logger.Logger) contrib.Store {
-		return shortKeys{cockroachdb.New(log).(cockroachDriver)}
-	}))
-}
 
 const uniqueRowID = `CREATE SEQUENCE row_ids; CREATE FUNCTION unique_rowid() RETURNS int8 LANGUAGE sql AS $$ SELECT nextval('row_ids') $$`
 
@@ -51,9 +24,8 @@ func TestCockroachDBOnPostgreSQL(t *testing.T) {
 	_, err = conn.Exec(t.Context(), uniqueRowID)
 	require.NoError(t, err)
 
-	settings := map[string]string{"connectionString": url}
-	statetest.Run(t, spec("state.cockroachdb.shortkeys", "v1", settings))
-	s := spec("state.cockroachdb", "v1", settings)
+	s := spec("state.cockroachdb", "v1", map[string]string{"connectionString": url})
+	statetest.Run(t, s)
 	statetest.RunDurable(t, s)
 	statetest.RunQueries(t, with(s, "tableName", "queried"))
 	runWorkflows(t, s)
