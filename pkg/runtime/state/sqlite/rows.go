@@ -12,13 +12,22 @@ import (
 )
 
 // ReadRows implements rawrow.Reader.
-func (s *Store) ReadRows(ctx context.Context, prefix, from string, maxRows, maxBytes int) (page []rawrow.Row, err error) {
+func (s *Store) ReadRows(ctx context.Context, prefix, from string, maxRows, maxBytes int) ([]rawrow.Row, error) {
+	return s.readRows(ctx, s.db, prefix, from, maxRows, maxBytes)
+}
+
+// session is the pool or a transaction.
+type session interface {
+	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
+}
+
+func (s *Store) readRows(ctx context.Context, db session, prefix, from string, maxRows, maxBytes int) (page []rawrow.Row, err error) {
 	var end any = []byte{0} // SQLite sorts a blob after every text.
 	if last := len(prefix) - 1; last >= 0 {
 		end = prefix[:last] + string(rune(prefix[last]+1))
 	}
-	query := `SELECT key, value, is_binary, etag, expiration_time FROM ` + s.table + ` WHERE key >= ? AND key < ? AND ` + unexpired + ` ORDER BY key` //nolint:gosec // the driver has checked the table
-	rows, err := s.db.QueryContext(ctx, query, max(prefix, from), end)
+	query := `SELECT key, value, is_binary, etag, expiration_time FROM ` + s.table + ` WHERE key >= ? AND key < ? AND ` + unexpired + ` ORDER BY key`
+	rows, err := db.QueryContext(ctx, query, max(prefix, from), end)
 	if err != nil {
 		return nil, s.guard.Explain(err)
 	}

@@ -53,6 +53,7 @@ type Capabilities struct {
 	// Exports, imports and re-encryption
 
 	RowReader      rawrow.Reader
+	Snapshotter    rawrow.Snapshotter
 	RowWriter      rawrow.Writer
 	ValueChecker   rawrow.ValueChecker
 	WriteChecker   rawrow.WriteChecker
@@ -90,6 +91,7 @@ func Inspect(d contrib.Store) *Capabilities {
 		InstanceIndex: as[instanceindex.Driver](d),
 
 		RowReader:      as[rawrow.Reader](d),
+		Snapshotter:    as[rawrow.Snapshotter](d),
 		RowWriter:      as[rawrow.Writer](d),
 		ValueChecker:   as[rawrow.ValueChecker](d),
 		WriteChecker:   as[rawrow.WriteChecker](d),
