@@ -115,6 +115,7 @@ func (s *Scheduler) listEntries(ctx context.Context, call statetransfer.ListCall
 		}
 	}
 	note, err := a.readStoreNote(ctx)
+	page.UnknownStore = !a.knowsStore(note)
 	switch {
 	case !a.switched(note):
 	case a.Scoped:

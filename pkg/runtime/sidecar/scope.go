@@ -43,8 +43,7 @@ func (s *Sidecar) reminderScope(ctx context.Context) (string, error) {
 // scopeOf returns the scope of the store with an ID. A store without an ID has never run, so it has no reminders, unless it
 // will be the first store.
 func (s *Sidecar) scopeOf(id string) (string, error) {
-	mark := localservice.JobsMark(s.o.LocalService, cmp.Or(s.o.Namespace, "default"), s.o.AppID)
-	first, err := firstStore(filepath.Join(filepath.Dir(localservice.JobsData(s.o.LocalService)), "stores-v1", filepath.Base(mark)), id)
+	first, err := firstStore(s.firstStorePath(), id)
 	if err != nil {
 		return "", fmt.Errorf("note which state store has the app's reminders: %w", err)
 	}
@@ -53,6 +52,11 @@ func (s *Sidecar) scopeOf(id string) (string, error) {
 	}
 	const unusedID = "00000000" // as long as a real one, for the limit of keys
 	return schedulerext.StoreScope(cmp.Or(id, unusedID)), nil
+}
+
+func (s *Sidecar) firstStorePath() string {
+	mark := localservice.JobsMark(s.o.LocalService, cmp.Or(s.o.Namespace, "default"), s.o.AppID)
+	return filepath.Join(filepath.Dir(localservice.JobsData(s.o.LocalService)), "stores-v1", filepath.Base(mark))
 }
 
 // firstStore returns the id in a file. It writes its own if there is none, unless that is empty.

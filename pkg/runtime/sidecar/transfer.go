@@ -54,6 +54,7 @@ func (s *Sidecar) movingApp(states *state.Block) storemove.App {
 	}
 	if len(s.o.SchedulerAddresses) == 0 {
 		app.Scope = s.scopeOf
+		app.FirstStore = func() (string, error) { return firstStore(s.firstStorePath(), "") }
 	}
 	return app
 }

@@ -72,6 +72,9 @@ type EntriesPage struct {
 	Entries []Entry `json:"entries"`
 	// Warnings tell the user what is left out, and why. Several pages can have the same one.
 	Warnings []string `json:"warnings,omitempty"`
+	// UnknownStore is set on the first page if the scheduler has never seen the app with its actor store, or keeps the
+	// reminders of another one.
+	UnknownStore bool `json:"unknownStore,omitempty"`
 	// Next is empty on the last page.
 	Next string `json:"next,omitempty"`
 }

@@ -132,12 +132,29 @@ func (t *Transfer) read(ctx context.Context, q statetransfer.EntriesQuery) (page
 		page.Warnings = []string{"jobs, reminders and delayed events are left out: " + t.app.WhyNoScheduler}
 		return page, nil
 	}
+	return t.list(ctx, storeID, q)
+}
+
+func (t *Transfer) list(ctx context.Context, storeID string, q statetransfer.EntriesQuery) (page statetransfer.EntriesPage, err error) {
+	var first string
+	if t.app.FirstStore != nil {
+		if first, err = t.app.FirstStore(); err != nil {
+			return page, err
+		}
+		if first == "" {
+			storeID = "" // Otherwise the store would become the first one, and the next export would take it for known.
+		}
+	}
 	owner, err := t.app.owner(storeID)
 	if err != nil {
 		return page, err
 	}
 	call := statetransfer.ListCall{Owner: owner, EntriesQuery: q}
-	return schedulerext.Call[statetransfer.EntriesPage](ctx, t.app.Scheduler.Retrying(), schedulerext.EntriesList, call)
+	page, err = schedulerext.Call[statetransfer.EntriesPage](ctx, t.app.Scheduler.Retrying(), schedulerext.EntriesList, call)
+	if first != "" && first == storeID { // The scheduler of an older release has no note of that.
+		page.UnknownStore = false
+	}
+	return page, err
 }
 
 func (t *Transfer) put(ctx context.Context, call statetransfer.PutCall) (result statetransfer.EntriesResult, err error) {
