@@ -25,6 +25,17 @@ const (
 	CompareRows = "compare"
 )
 
+// The operations of a live export: see RowsPath.
+const (
+	// TakeSnapshot is a POST without bodies. It fixes the rows that the next ReadSnapshot returns.
+	TakeSnapshot = "snapshot"
+	// ReadSnapshot is ReadRows for that snapshot, which it also ends. Each row comes once.
+	ReadSnapshot = "snapshot-rows"
+	// ExportedParameter is a query parameter of ReadRows and ReadSnapshot that is repeated for each store of the export.
+	// Without it, the export has all stores.
+	ExportedParameter = "exported"
+)
+
 // RowsPath returns the path of an operation on the rows of a store.
 func RowsPath(store, operation string) string {
 	return StoresPath + "/" + url.PathEscape(store) + "/" + operation
@@ -41,6 +52,8 @@ type Store struct {
 	Actors bool `json:"actors"`
 	// Lists is true if the store can list its keys, which an export needs.
 	Lists bool `json:"lists"`
+	// Snapshots is true if the store supports TakeSnapshot.
+	Snapshots bool `json:"snapshots"`
 	// Volatile is true if the data exists only in the memory of one sidecar.
 	Volatile bool `json:"volatile"`
 	// Encrypted is true if the store has an encryption key.
@@ -60,6 +73,13 @@ type RowCounts struct {
 	SkippedActorRows int `json:"skippedActorRows"`
 	// OtherNamespaceRows counts the rows of workflows that were left out, because they belong to another namespace.
 	OtherNamespaceRows int `json:"otherNamespaceRows"`
+	// OtherStoreValues counts the values that were left out, because they belong to a component on the same table that
+	// is not exported.
+	OtherStoreValues int `json:"otherStoreValues"`
+	// Refused counts the exported rows that an import with the source's own settings would refuse. Refusals has up to
+	// MaxExamples of them, as in RowsResult.
+	Refused  int      `json:"refused"`
+	Refusals []string `json:"refusals,omitempty"`
 }
 
 // MaxExamples limits each list of examples in a RowsResult.

@@ -74,6 +74,7 @@ func Run(t *testing.T, spec component.Spec, lacks ...string) {
 	}
 	t.Run("prefixes", s.prefixes)
 	t.Run("transfer", s.transfer)
+	t.Run("snapshot", s.snapshot)
 	t.Run("transfer of partitions", s.transferPartitions)
 }
 

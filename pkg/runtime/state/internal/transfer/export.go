@@ -5,40 +5,77 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"slices"
+	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/envelope"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 )
 
 // An export keeps the hash tags and the journals of Redis Cluster, because sidecars read both in every store.
 
-// exportRows calls add for each row of the app that does not belong to the store itself.
-func exportRows(ctx context.Context, s *store.Store, add func(*statetransfer.Row) error) (statetransfer.RowCounts, error) {
-	e := exporter{store: s, add: add}
-	scan := s.NewScan()
-	err := scan.Rows(ctx, func(rows []store.AppRow) error {
-		for i := range rows {
-			export := e.actorRow
-			if rows[i].ActorType == "" {
-				export = e.value
-			}
-			if err := export(&rows[i]); err != nil {
-				return err
-			}
+// export responds with the app's rows that do not belong to the store itself. snapshot is nil unless the export is live.
+func (t *transfer) export(w http.ResponseWriter, r *http.Request, s *store.Store, snapshot rawrow.Snapshot) error {
+	ctx, exported := r.Context(), r.URL.Query()[statetransfer.ExportedParameter]
+	stream := statetransfer.StreamWriter{To: w}
+	e := exporter{transfer: t, store: s, snapshot: snapshot, add: stream.Add}
+	for _, name := range t.stores.Names() {
+		other, release, err := t.stores.Acquire(name)
+		if err != nil {
+			return err
 		}
-		return nil
-	})
-	e.counts.SkippedActorRows = scan.SkippedActorRows
-	e.counts.OtherNamespaceRows = scan.OtherNamespaceRows
-	return e.counts, err
+		defer release()
+		if mayShareValues(s, other) {
+			e.neighbors = append(e.neighbors, neighbor{
+				Store: other, exported: len(exported) == 0 || slices.Contains(exported, name),
+				sameTable: sync.OnceValues(func() (bool, error) { return seesWrites(ctx, other, s) }),
+			})
+		}
+	}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	_ = stream.End(e.run(ctx)) // It fails only if the client has gone.
+	return nil
 }
 
 type exporter struct {
-	store  *store.Store
-	add    func(*statetransfer.Row) error
-	counts statetransfer.RowCounts
+	transfer  *transfer
+	store     *store.Store
+	snapshot  rawrow.Snapshot
+	neighbors []neighbor
+	add       func(*statetransfer.Row) error
+	counts    statetransfer.RowCounts
+	// checked has the findings of the import's checks.
+	checked statetransfer.RowsResult
+}
+
+func (e *exporter) run(ctx context.Context) (_ statetransfer.RowCounts, err error) {
+	scan := e.store.NewScan()
+	if e.snapshot == nil {
+		err = scan.Rows(ctx, e.page)
+	} else {
+		err = scan.SnapshotRows(ctx, e.snapshot, e.page)
+	}
+	e.counts.SkippedActorRows = scan.SkippedActorRows
+	e.counts.OtherNamespaceRows = scan.OtherNamespaceRows
+	e.counts.Refused, e.counts.Refusals = e.checked.Refused, e.checked.Refusals
+	return e.counts, err
+}
+
+func (e *exporter) page(rows []store.AppRow) error {
+	for i := range rows {
+		export := e.actorRow
+		if rows[i].ActorType == "" {
+			export = e.value
+		}
+		if err := export(&rows[i]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // portable returns the row in the form of an export, with its stored value.
@@ -53,6 +90,9 @@ func portable(r *store.AppRow) *statetransfer.Row {
 }
 
 func (e *exporter) value(stored *store.AppRow) error {
+	if owned, err := e.owns(stored.Value); !owned {
+		return err
+	}
 	row, plain := portable(stored), stored.Value
 	if c := e.store.Cipher; c != nil && len(row.Value) > 0 {
 		switch decrypted, _, err := c.Decrypt(row.Value); {
@@ -72,6 +112,9 @@ func (e *exporter) value(stored *store.AppRow) error {
 			return nil
 		}
 		e.counts.PendingOutbox++
+		if e.snapshot != nil { // The running app publishes the events, so nothing would ever delete a restored marker.
+			return nil
+		}
 	}
 	e.counts.Values++
 	return e.add(row)
@@ -98,6 +141,8 @@ func (e *exporter) actorRow(stored *store.AppRow) error {
 		row.Value = sealer.Keys[0].Seal(stored.Key, plain)
 		row.JSON = false
 	}
+	// A refused row is exported too, because its encryption key may still be found.
+	e.transfer.acceptedRows(e.store, statetransfer.CheckRows, []statetransfer.Row{*row}, &e.checked)
 	e.counts.ActorRows++
 	return e.add(row)
 }

@@ -21,6 +21,8 @@ type transfer struct {
 	checkWorkflow func(instance, key string, clearValue []byte) error
 	// overlaps has an *overlap by the name of each store whose check has begun.
 	overlaps sync.Map
+	// snapshots has a rawrow.Snapshot by the name of each store, until it is read.
+	snapshots sync.Map
 }
 
 // Routes returns the operations for the stores of an app. state.Block.TransferRoutes says who may serve them, and
@@ -37,6 +39,8 @@ func Routes(stores store.Set, group string, checkWorkflow func(instance, key str
 	routes := []httpapi.Route{
 		route(http.MethodGet, "", "DescribeStateStores", t.serveStores),
 		route(http.MethodGet, ofStore+statetransfer.ReadRows, "ExportStateRows", t.withStore(t.serveRows)),
+		route(http.MethodPost, ofStore+statetransfer.TakeSnapshot, "ExportStateRows", t.withStore(t.takeSnapshot)),
+		route(http.MethodGet, ofStore+statetransfer.ReadSnapshot, "ExportStateRows", t.withStore(t.serveSnapshot)),
 		route(http.MethodPost, ofStore+statetransfer.CheckActors, "ImportStateRows", t.withStore(t.serveActorCheck)),
 	}
 	for _, step := range []string{statetransfer.CheckRows, statetransfer.WriteRows, statetransfer.OverwriteRows, statetransfer.CompareRows} {
@@ -67,6 +71,7 @@ func (t *transfer) serveStores(w http.ResponseWriter, _ *http.Request) error {
 		}
 		stores = append(stores, statetransfer.Store{
 			Name: name, Type: s.Kind, Shared: !s.HasOwnPrefix(), Actors: s.ForActors && s.FitsActors(), Lists: s.CanList(), Volatile: s.Volatile, Encrypted: s.Cipher != nil,
+			Snapshots: s.Can.Snapshotter != nil,
 		})
 		release()
 	}
@@ -77,10 +82,7 @@ func (t *transfer) serveRows(w http.ResponseWriter, r *http.Request, s *store.St
 	if !s.CanList() {
 		return stateerr.NoKeys(s.Name)
 	}
-	w.Header().Set("Content-Type", "application/octet-stream")
-	stream := statetransfer.StreamWriter{To: w}
-	_ = stream.End(exportRows(r.Context(), s, stream.Add)) // It fails only if the client has gone.
-	return nil
+	return t.export(w, r, s, nil)
 }
 
 func (t *transfer) batchHandler(step string) openStoreHandler {

@@ -43,7 +43,7 @@ func (c *Client) call(method, path string, body []byte) *bytes.Buffer {
 	c.t.Helper()
 	response := httptest.NewRecorder()
 	c.server.ServeHTTP(response, httptest.NewRequestWithContext(c.t.Context(), method, path, bytes.NewReader(body)))
-	if response.Code != http.StatusOK {
+	if response.Code >= http.StatusMultipleChoices {
 		c.t.Fatalf("%s has the status %d: %.1000s", path, response.Code, response.Body)
 	}
 	return response.Body
@@ -65,9 +65,21 @@ func (c *Client) Describe() statetransfer.Store {
 }
 
 // TryExport returns the app's rows, or the error that has ended their stream.
-func (c *Client) TryExport() (f File, err error) {
+func (c *Client) TryExport() (File, error) {
 	c.t.Helper()
-	stream := c.call(http.MethodGet, statetransfer.RowsPath(c.store, statetransfer.ReadRows), nil)
+	return c.Read(statetransfer.ReadRows)
+}
+
+// TakeSnapshot fixes the rows for statetransfer.ReadSnapshot.
+func (c *Client) TakeSnapshot() {
+	c.t.Helper()
+	c.call(http.MethodPost, statetransfer.RowsPath(c.store, statetransfer.TakeSnapshot), nil)
+}
+
+// Read is TryExport for an operation, which may have a query.
+func (c *Client) Read(operation string) (f File, err error) {
+	c.t.Helper()
+	stream := c.call(http.MethodGet, statetransfer.RowsPath(c.store, operation), nil)
 	f.Counts, err = statetransfer.ReadStream(stream, func(batch []byte, _ int) error {
 		f.Batches = append(f.Batches, bytes.Clone(batch))
 		return nil
