@@ -58,6 +58,9 @@ func (s *Site) createJob(ctx context.Context, token string) error {
 		return fmt.Errorf("list the Services: %w", err)
 	}
 	pod := podOf(s.workload, services.Items, token)
+	if err := s.followClaims(ctx, pod); err != nil {
+		return err
+	}
 	s.warnOfNetworkPolicies(ctx, pod)
 	job, err := s.jobs().Create(ctx, trial.JobOf(pod, lease), metav1.CreateOptions{FieldManager: kubernetes.FieldManager})
 	if err != nil {

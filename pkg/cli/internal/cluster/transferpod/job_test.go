@@ -150,3 +150,16 @@ func TestWhyThePodDoesNotStart(t *testing.T) {
 		})
 	}
 }
+
+func TestThePodJoinsTheAppThatHasItsClaim(t *testing.T) {
+	const running = `{apiVersion: v1, kind: Pod, metadata: {name: p}, status: {phase: Running}, spec: {nodeName: west,
+  containers: [{name: daprd, args: [--app-id, shop]}], volumes: [{name: v, persistentVolumeClaim: {claimName: %s}}]}}`
+	for claim, node := range map[string]string{"data": "west", "uploads": ""} {
+		c := newCluster(t, shop, fmt.Sprintf(running, claim))
+		pod, site := c.runJobs(t, true, listening), c.site(t)
+		_, err := site.Start(t.Context())
+		require.NoError(t, err)
+		require.NoError(t, site.Close(t.Context()))
+		require.Equal(t, node, pod.Spec.NodeName)
+	}
+}
