@@ -26,6 +26,7 @@ type transferOptions struct {
 	path   string
 	stores []string
 	force  bool
+	live   bool // only an export has it
 	// Only an import has these flags.
 	rename    map[string]string
 	overwrite bool
@@ -62,7 +63,7 @@ func (opts *transferOptions) site(cmd *cobra.Command) (site statemove.Site, o st
 		Progress: new(statemove.Progress), Warn: opts.printer(cmdutil.Warning),
 	}
 	if o.AppID == "" {
-		return nil, o, cmdutil.FlagErrorf("--app-id is required, because the app does not run during the %s", cmd.Name())
+		return nil, o, cmdutil.FlagErrorf("--app-id is required, because the app need not run during the %s", cmd.Name())
 	}
 	if opts.kubernetes {
 		for _, name := range []string{"run-file", "resources-path", "config", schedulerFlag, "local-redis"} {

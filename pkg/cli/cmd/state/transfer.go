@@ -24,8 +24,12 @@ func newCmdExport(parent *options) *cobra.Command {
 to a file, as a backup or for another store. Only you can read the file, and encrypted
 rows stay encrypted. If the export fails, an earlier file stays as it is.
 
-` + aboutStoppedApp,
+` + aboutStoppedApp + `
+
+With --live, the app keeps running, and the export reads a consistent snapshot of each
+store. That works on SQLite, PostgreSQL and MySQL.`,
 		Example: `  dapr state export --app-id shop --output-file shop.state
+  dapr state export --app-id shop --live --output-file shop.state
   dapr state export --app-id shop --run-file . --output-file shop.state
   dapr state export --kubernetes --app-id shop --output-file - | gzip > shop.state.gz`,
 		Args: cmdutil.NoArgs,
@@ -33,6 +37,8 @@ rows stay encrypted. If the export fails, an earlier file stays as it is.
 	}
 	opts.addFlags(cmd)
 	transferio.OutputFlag(cmd, &opts.path)
+	cmd.Flags().BoolVar(&opts.live, "live", false, "Export a snapshot while the app runs (SQLite, PostgreSQL and MySQL)")
+	cmdutil.CommandLineOnly(cmd.Flags(), "live") // DAPR_LIVE would let a move leave the last writes behind
 	return cmd
 }
 
@@ -44,11 +50,20 @@ func (opts *transferOptions) export(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	if opts.machine != nil {
+		if err := opts.machine.CheckSource(o.Stores); err != nil {
+			return err
+		}
+	}
+	export := statemove.ExportOptions{Options: o, Live: opts.live}
+	if opts.path != transferio.Standard {
+		export.Replaces = opts.path
+	}
 	var summary statemove.Summary
 	err = transferio.Write(opts.IOStreams, opts.path, func(w io.Writer) (err error) {
 		stop := transferio.ShowProgress(opts.Factory, o.Progress.String)
 		defer stop()
-		summary, err = statemove.Export(cmd.Context(), site, w, opts.Now(), o)
+		summary, err = statemove.Export(cmd.Context(), site, w, opts.Now(), export)
 		return err
 	})
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
@@ -12,11 +13,26 @@ import (
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
 
+// ExportOptions are the options of Export.
+type ExportOptions struct {
+	Options
+	// Live reads a snapshot of each store, so that the app may run.
+	Live bool
+	// Replaces is the path of the file that the output will replace, or "". The file need not exist.
+	Replaces string
+}
+
 // Export writes the state of an app, and closes the site. After an error, the output lacks its last frame, so an
 // import at the other end of a pipe writes nothing.
-func Export(ctx context.Context, site Site, to io.Writer, now time.Time, o Options) (Summary, error) {
+func Export(ctx context.Context, site Site, to io.Writer, now time.Time, o ExportOptions) (Summary, error) {
 	e := &exporter{summary: Summary{AppID: o.AppID, Namespace: o.Namespace, Exported: now.UTC().Truncate(time.Second), Scheduler: new(EntryCounts)}}
-	err := withSession(ctx, site, o, func(ctx context.Context, s *session) (err error) {
+	e.summary.Live = o.Live
+	e.summary.Torn = o.Force && !o.Live
+	if o.Live {
+		site = liveSite{site}
+		e.entries = make(entrySet)
+	}
+	err := withSession(ctx, site, o.Options, func(ctx context.Context, s *session) (err error) {
 		e.session = s
 		if err := e.chooseStores(); err != nil {
 			return err
@@ -27,6 +43,10 @@ func Export(ctx context.Context, site Site, to io.Writer, now time.Time, o Optio
 		if err := s.withoutWriters(ctx, e.chosen, e.export); err != nil {
 			return err
 		}
+		if err := e.keepFormer(o.Replaces); err != nil {
+			return err
+		}
+		e.summary.Warnings = s.warned
 		return e.out.writeJSON(summaryFrame, e.summary)
 	})
 	return e.summary, err
@@ -39,7 +59,14 @@ type exporter struct {
 	summary Summary
 	// skippedActorRows counts the rows of actors in stores other than the actor store.
 	skippedActorRows int
+	// entries has the entries that a live export has written.
+	entries entrySet
+	// unknownStore is true if the scheduler has never seen the app with its actor store.
+	unknownStore bool
 }
+
+// note prints a warning that the file records too.
+func (e *exporter) note(format string, args ...any) { e.warnOnce(fmt.Sprintf(format, args...)) }
 
 func (e *exporter) chooseStores() error {
 	for _, name := range e.Stores {
@@ -60,6 +87,8 @@ func (e *exporter) chooseStores() error {
 		case store.Volatile:
 			return fmt.Errorf(`the store %s (%s) has its data only in the memory of the app's sidecar: read it with "dapr state list" and "get" while the app runs`,
 				store.Name, store.Type)
+		case e.summary.Live && !store.Snapshots:
+			return errNoSnapshot(store)
 		case !store.Lists:
 			return fmt.Errorf("the store %s (%s) cannot list its keys: name the other stores with --store", store.Name, store.Type)
 		default:
@@ -74,7 +103,15 @@ func (e *exporter) chooseStores() error {
 
 func (e *exporter) export(ctx context.Context) error {
 	// The entries come first, because reading them fails at once if the source has an unfinished import.
-	if e.summary.Scheduler != nil {
+	if err := e.exportEntries(ctx); err != nil {
+		return err
+	}
+	if e.summary.Live {
+		if err := e.takeSnapshots(ctx); err != nil {
+			return err
+		}
+		// The second read adds what the app has scheduled meanwhile. Of an entry in both, the earlier progress stays, so
+		// that a restore repeats a firing rather than skips it.
 		if err := e.exportEntries(ctx); err != nil {
 			return err
 		}
@@ -87,12 +124,19 @@ func (e *exporter) export(ctx context.Context) error {
 	// Two components can share a table, so the actor store may have exported the rows that the other has skipped.
 	hasActors := slices.ContainsFunc(e.summary.Stores, func(s StoreSummary) bool { return s.ActorRows > 0 })
 	if e.skippedActorRows > 0 && !hasActors {
-		e.Warn("The export leaves out %s of actors and workflows, whose store lacks the setting actorStateStore", quantity.Count(e.skippedActorRows, "row"))
+		e.note("The export leaves out %s of actors and workflows, whose store lacks the setting actorStateStore", quantity.Count(e.skippedActorRows, "row"))
+	}
+	if hasActors && e.unknownStore {
+		return e.refuse("the scheduler does not know the app's actor store, so the export may lack its reminders and jobs",
+			"export where the app runs, with its user, namespace and --scheduler-host-address")
 	}
 	return nil
 }
 
 func (e *exporter) exportEntries(ctx context.Context) error {
+	if e.summary.Scheduler == nil {
+		return nil
+	}
 	e.Progress.begin("Exporting the scheduler", entryUnit, 0)
 	var query statetransfer.EntriesQuery
 	for {
@@ -102,6 +146,12 @@ func (e *exporter) exportEntries(ctx context.Context) error {
 		}
 		for _, warning := range page.Warnings {
 			e.warnOnce(warning)
+		}
+		if query.After == "" {
+			e.unknownStore = page.UnknownStore
+		}
+		if e.summary.Live {
+			page.Entries = slices.DeleteFunc(page.Entries, e.entries.repeats)
 		}
 		for i := range page.Entries {
 			e.summary.Scheduler.add(&page.Entries[i])
@@ -124,7 +174,7 @@ func (e *exporter) exportRows(ctx context.Context, store statetransfer.Store) er
 	if err := e.out.write(storeFrame, nil); err != nil {
 		return err
 	}
-	stream, err := e.open(ctx, http.MethodGet, statetransfer.RowsPath(store.Name, statetransfer.ReadRows), nil)
+	stream, err := e.open(ctx, http.MethodGet, e.rowsPath(store.Name), nil)
 	if err != nil {
 		return err
 	}
@@ -139,11 +189,34 @@ func (e *exporter) exportRows(ctx context.Context, store statetransfer.Store) er
 	e.summary.Stores = append(e.summary.Stores, StoreSummary{
 		Name: store.Name, Type: store.Type, Actors: store.Actors, Values: counts.Values, ActorRows: counts.ActorRows, Workflows: counts.Instances,
 	})
-	e.skippedActorRows += counts.SkippedActorRows
-	if counts.OtherNamespaceRows > 0 {
-		e.Warn("The export leaves out %s of workflows in other namespaces than %s", quantity.Count(counts.OtherNamespaceRows, "row"), e.Namespace)
+	return e.review(store.Name, counts)
+}
+
+func (e *exporter) rowsPath(store string) string {
+	operation := statetransfer.ReadRows
+	if e.summary.Live {
+		operation = statetransfer.ReadSnapshot
 	}
-	if counts.PendingOutbox > 0 {
+	return statetransfer.RowsPath(store, operation) + "?" + url.Values{statetransfer.ExportedParameter: e.Stores}.Encode()
+}
+
+// review reports what the sidecar has found among the rows of a store.
+func (e *exporter) review(store string, counts statetransfer.RowCounts) error {
+	e.skippedActorRows += counts.SkippedActorRows
+	if counts.Refused > 0 {
+		e.note("An import with the same settings will refuse %s of the store %s, unless it has --skip-refused: %s",
+			quantity.Count(counts.Refused, "row"), store, examples(counts.Refusals, counts.Refused, "; "))
+	}
+	if counts.OtherStoreValues > 0 {
+		e.note("The export leaves out %s of another component on the table of %s, which --store does not name", quantity.Count(counts.OtherStoreValues, "value"), store)
+	}
+	if counts.OtherNamespaceRows > 0 {
+		e.note("The export leaves out %s of workflows in other namespaces than %s", quantity.Count(counts.OtherNamespaceRows, "row"), e.Namespace)
+	}
+	if counts.PendingOutbox > 0 && e.summary.Live {
+		e.note("The outbox of %s had yet to publish the events of %s. The running app publishes them, and a restored one does not",
+			store, quantity.Count(counts.PendingOutbox, "transaction"))
+	} else if counts.PendingOutbox > 0 {
 		return e.refuse("the outbox has not published the events of "+quantity.Count(counts.PendingOutbox, "transaction"),
 			"run the app on this store until they are published")
 	}

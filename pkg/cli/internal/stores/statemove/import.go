@@ -58,6 +58,7 @@ func (o *ImportOptions) accept(export Summary) error {
 			return fmt.Errorf("the export has no store %q (it has %s)", name, cmp.Or(strings.Join(names, ", "), "none"))
 		}
 	}
+	export.warn(o.Warn)
 	if export.Namespace != o.Namespace {
 		o.Warn("The export is from the namespace %s, and the target is the namespace %s", export.Namespace, o.Namespace)
 	}

@@ -15,6 +15,22 @@ type Summary struct {
 	Stores    []StoreSummary `json:"stores"`
 	// Scheduler is nil if the entries of the scheduler are left out.
 	Scheduler *EntryCounts `json:"scheduler,omitempty"`
+	// Live is true if the rows of each store are from a snapshot.
+	Live bool `json:"live,omitempty"`
+	// Torn is true if the app may have written while the rows were read.
+	Torn bool `json:"possiblyTorn,omitempty"`
+	// Warnings are those of the export: what it has left out, and what an import may refuse.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// warn repeats the export's warnings, because whoever restores a backup has not seen them.
+func (s Summary) warn(warn func(format string, args ...any)) {
+	if s.Torn {
+		warn("The export was made with --force, and may be torn: if the app was running, the file can have a part of a transaction or a workflow")
+	}
+	for _, text := range s.Warnings {
+		warn("The export has warned: %s", text)
+	}
 }
 
 // StoreSummary describes the rows of one store.

@@ -15,7 +15,7 @@ import (
 
 func (s *fakeSite) export(o Options) ([]byte, error) {
 	var out bytes.Buffer
-	_, err := Export(s.t.Context(), s, &out, time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), o)
+	_, err := Export(s.t.Context(), s, &out, time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), ExportOptions{Options: o})
 	return out.Bytes(), err
 }
 
@@ -135,6 +135,7 @@ func TestAnImportThatFailsIsNotFinished(t *testing.T) {
 func TestAnInconsistentExportNeedsForce(t *testing.T) {
 	for want, prepare := range map[string]func(*fakeSite){
 		"events of 2 transactions": func(s *fakeSite) { s.counts.PendingOutbox = 2 },
+		"scheduler does not know":  func(s *fakeSite) { s.responses["entries/read"] = statetransfer.EntriesPage{UnknownStore: true} },
 		"dapr stop shop": func(s *fakeSite) {
 			s.responses["entries/read"] = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				s.addWriter()

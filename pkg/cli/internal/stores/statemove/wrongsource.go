@@ -1,0 +1,85 @@
+package statemove
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
+	"github.com/hyperdapr/dapr/pkg/resource"
+)
+
+// This file recognizes an export of the wrong database. Force overrides neither check, because scripts pass that flag
+// to export a running app.
+
+// CheckSource returns an error if the relative path of a SQLite store names no file. The sidecar would create an empty
+// database there, and export that. stores has the names of the stores to export, and is empty for all.
+func (m *Machine) CheckSource(stores []string) error {
+	for _, c := range m.stores {
+		selected := len(stores) == 0 || slices.Contains(stores, c.Name())
+		if !selected || c.Spec.Type != "state.sqlite" {
+			continue
+		}
+		for _, relative := range m.relativePaths(c) {
+			path, err := filepath.Abs(filepath.Join(m.run.Dir, relative))
+			if err != nil {
+				return err
+			}
+			if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+				return fmt.Errorf("the store %s has a relative path, and %s does not exist: export from the directory in which the app runs, or add --run-file", c.Name(), path)
+			}
+		}
+	}
+	return nil
+}
+
+// relativePaths leaves out the paths that only the sidecar can resolve: those in secrets, or with other placeholders.
+func (m *Machine) relativePaths(c *resource.Component) (paths []string) {
+	for _, setting := range c.Spec.Metadata {
+		if setting.Value == nil {
+			continue
+		}
+		value := strings.ReplaceAll(string(*setting.Value), "{appID}", m.run.AppID)
+		for _, path := range pathsetting.In(c.Spec.Type, setting.Name, value) {
+			if !filepath.IsAbs(path.Name) && !strings.ContainsAny(path.Name, "~{:") {
+				paths = append(paths, path.Name)
+			}
+		}
+	}
+	return paths
+}
+
+// keepFormer returns an error if an export without rows would replace one with rows.
+func (e *exporter) keepFormer(path string) error {
+	if e.summary.Rows() > 0 || !hasRows(path) {
+		return nil
+	}
+	return fmt.Errorf("the stores have no values, actors or workflows of the app %s, but the export in %s has some: "+
+		"check the app ID, the namespace, the resources and the working directory. If the app is empty, remove that file or name another", e.AppID, path)
+}
+
+// hasRows reads an export up to its first row.
+func hasRows(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // Opening a pipe would block.
+		return false
+	}
+	former, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer former.Close()
+	var (
+		kind    byte
+		payload bytes.Buffer
+	)
+	r, err := newFrameReader(former)
+	for err == nil && kind != rowsFrame {
+		kind, err = r.next(&payload)
+	}
+	return err == nil
+}
