@@ -27,6 +27,7 @@ func (s *Scheduler) RegisterEntries(server grpc.ServiceRegistrar) {
 	schedulerext.Register(server,
 		schedulerext.Unary(schedulerext.EntriesList, s.listEntries),
 		schedulerext.Unary(schedulerext.EntriesPut, s.putEntries),
+		schedulerext.Unary(schedulerext.EntriesDelete, s.deleteEntries),
 		schedulerext.Unary(schedulerext.EntriesBind, s.bindStore),
 	)
 }
@@ -186,16 +187,6 @@ func (a appEntries) bind(key schedulerapi.Key) (schedulerapi.Key, error) {
 	return key, nil
 }
 
-func describeEntry(key schedulerapi.Key) string {
-	switch key.ActorType {
-	case "":
-		return fmt.Sprintf("job %.200q", key.Name)
-	case neutralDelayed:
-		return fmt.Sprintf("delayed event %.200q to %.200q", key.Name, key.ActorID)
-	}
-	return fmt.Sprintf("reminder %.200q of %.400q", key.Name, key.ActorType+"/"+key.ActorID)
-}
-
 // putEntries stores nothing if one of the entries is invalid. The namespace's quota applies, because any app can call it.
 func (s *Scheduler) putEntries(ctx context.Context, call statetransfer.PutCall) (result statetransfer.EntriesResult, _ error) {
 	a, err := s.entriesOf(ctx, call.Owner)
@@ -209,7 +200,7 @@ func (s *Scheduler) putEntries(ctx context.Context, call statetransfer.PutCall) 
 	replaces := call.Overwrite && !call.CompareOnly
 	var writes []*write
 	for _, r := range call.Entries {
-		name := describeEntry(r.Key)
+		name := statetransfer.DescribeEntry(r.Key)
 		var job *entry
 		if r.Key, err = a.bind(r.Key); err == nil {
 			job, err = entryOf(r, now)

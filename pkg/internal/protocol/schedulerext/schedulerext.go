@@ -103,6 +103,7 @@ const (
 	EntriesService        = "dapr.scheduler.entries.v1.Entries"
 	EntriesList    Method = EntriesService + "/List"
 	EntriesPut     Method = EntriesService + "/Put"
+	EntriesDelete  Method = EntriesService + "/Delete"
 	EntriesBind    Method = EntriesService + "/Bind"
 
 	// ReplicaService is that of one replica, on its admin port. Its calls do not go to the leader.

@@ -3,8 +3,10 @@
 package statetransfer
 
 import (
+	"fmt"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -54,6 +56,17 @@ type ImportStatus struct {
 // An Entry is a job, a reminder or a delayed event with its progress. It names no namespace, app or store: Key.Namespace
 // and Key.AppID are empty, and a reserved actor type is dapr.internal.KIND.
 type Entry = schedulerapi.Record
+
+// DescribeEntry names the entry with a key in a message.
+func DescribeEntry(key schedulerapi.Key) string {
+	switch key.ActorType {
+	case "":
+		return fmt.Sprintf("job %.200q", key.Name)
+	case reservedactor.Prefix + reservedactor.Delayed:
+		return fmt.Sprintf("delayed event %.200q to %.200q", key.Name, key.ActorID)
+	}
+	return fmt.Sprintf("reminder %.200q of %.400q", key.Name, key.ActorType+"/"+key.ActorID)
+}
 
 // An EntriesBatch has at most MaxEntries entries. It ends with the entry that takes its JSON over MaxEntriesSize bytes.
 const (

@@ -43,6 +43,17 @@ func RowsPath(store, operation string) string {
 
 // Store describes a state store of the app.
 type Store struct {
+	Table
+
+	// Importing is true if the table has the mark of an unfinished import.
+	Importing bool `json:"importing,omitempty"`
+	// TableError says why Table and Importing are unknown.
+	TableError string `json:"tableError,omitempty"`
+	// Restores is true if the sidecar has the operations of restore.go.
+	Restores bool `json:"restores,omitempty"`
+	// Prefix begins the keys of the app's values.
+	Prefix string `json:"prefix,omitempty"`
+
 	Name string `json:"name"`
 	// Type is that of the component, such as state.sqlite.
 	Type string `json:"type"`
@@ -97,12 +108,28 @@ type RowsResult struct {
 	Expired int `json:"expired"`
 	// Refused counts the rows that the target cannot hold.
 	Refused int `json:"refused"`
+	// DifferentShared counts those Different rows that are values of a Shared store.
+	DifferentShared int `json:"differentShared,omitempty"`
+	// Leftovers counts the rows that only the target has. LeftoverValues and LeftoverWorkflows count the values and the
+	// instances among them.
+	Leftovers         int `json:"leftovers,omitempty"`
+	LeftoverValues    int `json:"leftoverValues,omitempty"`
+	LeftoverWorkflows int `json:"leftoverWorkflows,omitempty"`
+	// SharedLeftovers counts the values that only a Shared store has. They may be another app's, so they are no Leftovers.
+	SharedLeftovers int `json:"sharedLeftovers,omitempty"`
 
 	// MissingKeys and DifferentKeys are examples, in the form of Row.String.
 	MissingKeys   []string `json:"missingKeys,omitempty"`
 	DifferentKeys []string `json:"differentKeys,omitempty"`
 	// Refusals are examples too. Each names a row, the cause and the fix.
 	Refusals []string `json:"refusals,omitempty"`
+	// LeftoverKeys are examples of Leftovers.
+	LeftoverKeys []string `json:"leftoverKeys,omitempty"`
+
+	// Fingerprints has those of the rows that a check has accepted, concatenated. Add ignores it.
+	Fingerprints []byte `json:"fingerprints,omitempty"`
+	// RefusedUnits has the Row.Unit of each refused row of a batch. Add ignores it.
+	RefusedUnits [][]byte `json:"refusedUnits,omitempty"`
 }
 
 // Add adds the result of another batch.
@@ -113,6 +140,14 @@ func (r *RowsResult) Add(other RowsResult) {
 	r.Different += other.Different
 	r.Expired += other.Expired
 	r.Refused += other.Refused
+	r.DifferentShared += other.DifferentShared
+	r.Leftovers += other.Leftovers
+	r.LeftoverValues += other.LeftoverValues
+	r.LeftoverWorkflows += other.LeftoverWorkflows
+	r.SharedLeftovers += other.SharedLeftovers
+	for _, key := range other.LeftoverKeys {
+		r.AddLeftoverKey(key)
+	}
 	r.MissingKeys = addExamples(r.MissingKeys, other.MissingKeys)
 	r.DifferentKeys = addExamples(r.DifferentKeys, other.DifferentKeys)
 	r.Refusals = addExamples(r.Refusals, other.Refusals)

@@ -1,6 +1,9 @@
 package statetransfer
 
-import "github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+import (
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
 
 // The types of this file are the messages of schedulerext.EntriesService, which sidecars call.
 
@@ -26,6 +29,13 @@ type PutCall struct {
 	EntriesBatch
 	// CompareOnly stores nothing.
 	CompareOnly bool `json:"compareOnly,omitempty"`
+}
+
+// A DeleteCall is the request of schedulerext.EntriesDelete. The response is empty.
+type DeleteCall struct {
+	Owner
+	// Keys are those of at most MaxEntries entries.
+	Keys []schedulerapi.Key `json:"keys"`
 }
 
 // A BindCall is the request of schedulerext.EntriesBind, by which a sidecar says which actor store it has.
