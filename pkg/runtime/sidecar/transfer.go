@@ -34,9 +34,13 @@ func (o *Options) limitToTransfer() error {
 	return nil
 }
 
-// onlyForTransfer keeps the state stores and the secret stores, and removes what would filter or change the CLI's requests.
+// onlyForTransfer keeps the state stores, the secret stores and their policies. It removes what would filter or change the
+// CLI's requests.
 func onlyForTransfer(loaded resource.Loaded) resource.Loaded {
 	loaded.Resources = slices.DeleteFunc(slices.Clone(loaded.Resources), func(r resource.Resource) bool {
+		if _, isPolicy := r.(*resource.Resiliency); isPolicy {
+			return false
+		}
 		c, isComponent := r.(*resource.Component)
 		return !isComponent || !slices.Contains([]string{"state", "secretstores"}, specOf(c).Category())
 	})
