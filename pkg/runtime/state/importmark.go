@@ -4,32 +4,29 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 )
 
 const (
-	// importKey is beside the ID of the actor store while an import is unfinished. The version is part of the key.
-	importKey = "import-v1"
-	// receiptKey is beside that ID too, and has the time at which the last import finished.
+	// receiptKey is beside the ID of the actor store, and has the time at which the last import finished.
 	receiptKey = "imported-v1"
 	// importPoll is how often a sidecar that has found the mark reads it again.
 	importPoll = time.Second
+	// markTimeout is how long the opening of a store without actors waits for its mark.
+	markTimeout = 2 * time.Second
 )
 
-// ErrImporting is wrapped by the errors of an actor store that has only a part of an import.
+// ErrImporting is wrapped by the errors of a store that has only a part of an import.
 var ErrImporting = errors.New("an import into the state store is not finished")
 
 // BeginImport marks the actor store as incomplete.
-func (b *Block) BeginImport(ctx context.Context) error { return b.stamp(ctx, importKey) }
-
-// stampLayout begins with a word, so that no driver takes the value for JSON.
-const stampLayout = "at:" + time.RFC3339
+func (b *Block) BeginImport(ctx context.Context) error { return b.stamp(ctx, store.ImportNote) }
 
 // stamp writes the time to one of the store's own keys.
 func (b *Block) stamp(ctx context.Context, key string) error {
@@ -37,7 +34,7 @@ func (b *Block) stamp(ctx context.Context, key string) error {
 	if err != nil {
 		return err
 	}
-	write := SaveRequest{Key: key, Value: time.Now().UTC().AppendFormat(nil, stampLayout)}
+	write := SaveRequest{Key: key, Value: time.Now().UTC().AppendFormat(nil, store.StampLayout)}
 	if actors.Expires {
 		write.Metadata = map[string]string{"ttlInSeconds": "-1"}
 	}
@@ -53,7 +50,7 @@ func (b *Block) FinishImport(ctx context.Context) error {
 	if err := b.stamp(ctx, receiptKey); err != nil {
 		return err
 	}
-	return b.TransactActorKeys(ctx, store.IdentityType, store.IdentityActor, []Operation{{Type: "delete", SaveRequest: SaveRequest{Key: importKey}}})
+	return b.TransactActorKeys(ctx, store.IdentityType, store.IdentityActor, []Operation{{Type: "delete", SaveRequest: SaveRequest{Key: store.ImportNote}}})
 }
 
 // ImportFinished returns the time of the last FinishImport. It is zero without one, or after another BeginImport.
@@ -65,7 +62,7 @@ func (b *Block) ImportFinished(ctx context.Context) (finished time.Time, _ error
 		return finished, err
 	}
 	item, err := b.GetActorKey(ctx, store.IdentityType, store.IdentityActor, receiptKey)
-	finished, _ = time.Parse(stampLayout, string(item.Data)) // zero without the key
+	finished, _ = time.Parse(store.StampLayout, string(item.Data)) // zero without the key
 	return finished, err
 }
 
@@ -76,62 +73,99 @@ func (b *Block) CheckImport(ctx context.Context) error {
 		return err
 	}
 	defer open.Release()
-	item, err := open.Component.Probe(ctx, importKey)
+	item, err := open.Component.Probe(ctx, store.ImportNote)
 	if len(item.Data) > 0 {
-		return b.errImporting()
+		return open.Component.errImporting()
 	}
 	return err
 }
 
-func (b *Block) errImporting() error {
+func (s *storeComponent) errImporting() error {
 	return fmt.Errorf("%w: wait for \"dapr state import\" or, if it was interrupted, stop the app and run it again. "+
 		"To go on with a part of the data instead, delete the key %s in the database",
-		ErrImporting, strings.Join([]string{b.appID, store.IdentityType, store.IdentityActor, importKey}, store.Separator))
+		ErrImporting, s.NoteRow(store.ImportNote).Key)
 }
 
-// RefuseDuringImport makes the block look for the mark of BeginImport whenever it opens an actor store. If the store has
-// the mark, the block calls found, which must not block, and refuses all operations on the store until FollowActorStore
-// sees that the mark is gone. Call it before the stores open.
+// RefuseDuringImport makes the block look for the mark of an import whenever it opens a store. The block refuses all
+// operations on a marked store until FollowActorStore sees that the mark is gone. For the actor store, it also calls
+// found, which must not block. Call RefuseDuringImport before the stores open.
 func (b *Block) RefuseDuringImport(found func()) { b.importFound = &found }
 
 // findImport is a part of opening a store, so that no request has to read the mark.
 func (b *Block) findImport(ctx context.Context, s *storeComponent) error {
-	hasDurableActors := s.ForActors && s.FitsActors() && !s.Volatile
-	if b.importFound == nil || !hasDurableActors {
+	if b.importFound == nil || s.Volatile {
 		return nil
 	}
-	item, err := s.Probe(ctx, importKey)
-	if len(item.Data) > 0 {
-		s.importing.Store(true)
-		(*b.importFound)()
+	if s.ForActors && s.FitsActors() {
+		err := s.readMark(ctx)
+		if s.importing.Load() {
+			(*b.importFound)()
+		}
+		return err
+	}
+	// The database's user may have access only to the app's values, so this store opens even if the read fails.
+	ctx, cancel := context.WithTimeout(ctx, markTimeout)
+	defer cancel()
+	if err := s.readMark(ctx); err != nil {
+		b.log.Warn("cannot check whether an import into the state store is unfinished", "component", s.Name, "error", err)
+	} else if s.importing.Load() {
+		b.log.Warn("the state store refuses requests, because "+s.errImporting().Error(), "component", s.Name)
+	}
+	return nil
+}
+
+// readMark updates importing, unless the read fails.
+func (s *storeComponent) readMark(ctx context.Context) error {
+	item, err := s.Probe(ctx, store.ImportNote)
+	if err == nil {
+		s.importing.Store(store.IsStamp(item.Data))
 	}
 	return err
+}
+
+// awaitImport returns when the store has no mark, or when ctx ends.
+func (s *storeComponent) awaitImport(ctx context.Context) {
+	for s.importing.Load() && backoff.Sleep(ctx, importPoll) {
+		attempt, cancel := context.WithTimeout(ctx, 10*importPoll)
+		_ = s.readMark(attempt) // the next round tries again
+		cancel()
+	}
+}
+
+// unfinishedImports returns a symptom for each marked store without actors. The caller of FollowActorStore reports the other.
+func (b *Block) unfinishedImports(context.Context) (found []symptom.Symptom) {
+	for _, name := range b.stores.Names() {
+		open, err := b.stores.Get(name)
+		if err != nil {
+			continue
+		}
+		s := open.Component
+		if hasActors := s.ForActors && s.FitsActors(); s.importing.Load() && !hasActors {
+			found = append(found, symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Importing, Name: name}, Error: name + ": " + s.errImporting().Error()})
+		}
+		open.Release()
+	}
+	return found
 }
 
 // unlessImporting releases a store that it does not return.
 func (b *Block) unlessImporting(open *component.Instance[*storeComponent]) (*component.Instance[*storeComponent], error) {
 	if open.Component.importing.Load() {
 		open.Release()
-		return nil, stateerr.NotReady(open.Component.Name, b.errImporting())
+		return nil, stateerr.NotReady(open.Component.Name, open.Component.errImporting())
 	}
 	return open, nil
 }
 
 // FollowActorStore calls run, in a goroutine of its own, for the actor store and for each one that replaces it. The
 // context of run ends when its store closes. While awaitImport runs, the block watches for the end of an unfinished
-// import; it returns at once without one. FollowActorStore returns when ctx has ended.
+// import; it returns at once without one. FollowActorStore watches the other stores itself, and returns when ctx has ended.
 func (b *Block) FollowActorStore(ctx context.Context, run func(ctx context.Context, awaitImport func())) {
 	b.stores.Follow(ctx, func(ctx context.Context, _ string, s *storeComponent) {
-		if !s.ForActors || !s.FitsActors() {
-			return
+		if s.ForActors && s.FitsActors() {
+			run(ctx, func() { s.awaitImport(ctx) })
+		} else {
+			s.awaitImport(ctx)
 		}
-		run(ctx, func() {
-			for s.importing.Load() && backoff.Sleep(ctx, importPoll) {
-				attempt, cancel := context.WithTimeout(ctx, 10*importPoll)
-				item, err := s.Probe(attempt, importKey)
-				cancel()
-				s.importing.Store(err != nil || len(item.Data) > 0)
-			}
-		})
 	})
 }

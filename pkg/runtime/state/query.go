@@ -144,7 +144,7 @@ const maxSkippedPages = 100
 // appendOwn appends a result, unless it belongs to another app, an actor, a workflow or the outbox.
 func (s *storeComponent) appendOwn(items []Item, r contrib.QueryItem) []Item {
 	item := Item{Key: strings.TrimPrefix(r.Key, s.Prefix), Data: r.Data, ETag: store.Deref(r.ETag), Err: s.Target.Secrets.Text(r.Error)}
-	if scope := (jsonquery.Query{Prefix: s.Prefix}); !scope.Owns(r.Key) || store.IsMarker(item) {
+	if scope := (jsonquery.Query{Prefix: s.Prefix}); !scope.Owns(r.Key) || store.IsNote(item.Key) || store.IsMarker(item) {
 		return items
 	}
 	return append(items, item)

@@ -104,6 +104,7 @@ func New(o Options) *Block {
 	})
 	if o.Rules != nil {
 		o.Rules.Symptoms.AddSource(b.unreadableRows)
+		o.Rules.Symptoms.AddSource(b.unfinishedImports)
 		o.Rules.Symptoms.AddSettings(b.settingsWithoutEffect)
 	}
 	return b

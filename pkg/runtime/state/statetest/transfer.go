@@ -27,6 +27,7 @@ func (s *suite) transfer(t *testing.T) {
 	app.open(t, spec)
 	client := transfertest.New(t, block.TransferRoutes(nil), s.store)
 
+	app.notes(t, client)
 	rows := s.rowsToTransfer(appID)
 	if !s.has(LargeValues) {
 		if got := client.Check(transfertest.FileOf(statetransfer.Row{Key: "large", Value: make([]byte, 2<<20)})); got.Refused != 1 {
@@ -70,6 +71,7 @@ func (s *suite) transfer(t *testing.T) {
 			t.Errorf("the check of another version of an actor finds %+v, want one refusal", got)
 		}
 	}
+	wantReplacement(t, client, rows)
 }
 
 // holdsActors is also true on an emulator without transactions, which an import does not need.

@@ -69,6 +69,8 @@ func (t *Transfer) Routes() []httpapi.Route {
 		route("ReadEntries", statetransfer.ReadEntriesPath, withJSON(t.read)),
 		route("CompareEntries", statetransfer.CompareEntriesPath, put(true)),
 		route("WriteEntries", statetransfer.WriteEntriesPath, put(false)),
+		route("ReadTargetEntries", statetransfer.TargetEntriesPath, withJSON(t.readTarget)),
+		route("DeleteEntries", statetransfer.DeleteEntriesPath, withJSON(t.deleteEntries)),
 		route("BeginImport", statetransfer.BeginImportPath, onActorStore(t.begin)),
 		route("FinishImport", statetransfer.FinishImportPath, onActorStore(t.finish)),
 		route("GetImportStatus", statetransfer.ImportStatusPath, t.serveStatus),

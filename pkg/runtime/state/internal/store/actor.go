@@ -1,10 +1,6 @@
 package store
 
 import (
-	"context"
-
-	contrib "github.com/dapr/components-contrib/state"
-
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 )
 
@@ -20,15 +16,4 @@ func (s *Store) OfActor(actorType, id string) (*Store, map[string]string) {
 	view := *s
 	view.Prefix, view.Cipher, view.nested = partition+Separator, nil, true
 	return &view, map[string]string{"partitionKey": partition}
-}
-
-// Probe reads one of the store's own keys, without decrypting it. It is not a call from the app, so it bypasses the
-// store's policies, injected faults and metrics.
-func (s *Store) Probe(ctx context.Context, key string) (Item, error) {
-	view, partition := s.OfActor(IdentityType, IdentityActor)
-	target := *s.Target
-	target.Declared, target.Fault, target.Metrics = nil, nil, nil
-	target.Timeout, target.IgnoresContext = 0, true
-	view.Target = &target
-	return view.Get(ctx, GetRequest{Key: key, Consistency: contrib.Strong, Metadata: partition})
 }

@@ -50,7 +50,7 @@ func (s *Store) KeysOnDemand(ctx context.Context, r KeysRequest) (KeysPage, erro
 	page := KeysPage{Keys: make([]string, 0, len(stored.Keys)), Token: stored.Token}
 	for _, key := range stored.Keys {
 		// Without a prefix of its own, the app also finds the keys of others, which it cannot read.
-		if own := key.Name[len(s.Prefix):]; s.nested || !strings.Contains(own, component.KeySeparator) {
+		if own := key.Name[len(s.Prefix):]; s.nested || !strings.Contains(own, component.KeySeparator) && !IsNote(own) {
 			page.Keys = append(page.Keys, own)
 		}
 	}

@@ -114,3 +114,29 @@ func (s *Store) RawSet(row *rawrow.Row) contrib.SetRequest {
 	}
 	return set
 }
+
+// DeleteRaw deletes the rows that have these keys and partitions, if they exist.
+func (s *Store) DeleteRaw(ctx context.Context, rows []rawrow.Row) error {
+	deletes := make([]contrib.DeleteRequest, len(rows))
+	for i := range rows {
+		deletes[i] = contrib.DeleteRequest{Key: rows[i].Key, Metadata: partitionOf(&rows[i])}
+	}
+	_, err := WriteAll(ctx, s, OpBulkDelete, deletes, func(ctx context.Context, part []contrib.DeleteRequest) error {
+		if len(part) == 1 {
+			return s.Driver.Delete(ctx, &part[0])
+		}
+		return s.Driver.BulkDelete(ctx, part, contrib.BulkStoreOpts{Parallelism: DefaultParallelism})
+	})
+	if err != nil {
+		return stateerr.DeleteBulk(s.Name, err)
+	}
+	return nil
+}
+
+// partitionOf returns the metadata that a request for a row needs.
+func partitionOf(row *rawrow.Row) map[string]string {
+	if row.Partition == "" {
+		return nil
+	}
+	return map[string]string{"partitionKey": row.Partition}
+}

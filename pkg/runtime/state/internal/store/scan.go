@@ -181,7 +181,7 @@ func (c *RowScan) ownRows(ctx context.Context, stored []rawrow.Row) ([]AppRow, e
 	rows := make([]AppRow, 0, len(stored))
 	for _, row := range stored {
 		if name, ok := strings.CutPrefix(row.Key, c.Store.Prefix); ok && !strings.Contains(name, Separator) {
-			if name != DatabaseKey { // The outbox's ID stays with its database, in clear text.
+			if name != DatabaseKey && !IsNote(name) { // Both stay with their database, in clear text.
 				rows = append(rows, AppRow{Row: row, Name: name})
 			}
 			continue
@@ -193,7 +193,9 @@ func (c *RowScan) ownRows(ctx context.Context, stored []rawrow.Row) ([]AppRow, e
 			continue
 		}
 		if !c.Store.ForActors {
-			c.SkippedActorRows++
+			if actorType != IdentityType {
+				c.SkippedActorRows++
+			}
 			continue
 		}
 		if actorType != reservedactor.StoreType && reservedactor.IsForeign(c.Store.ActorNamespace(), c.Store.AppID, actorType) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -23,23 +24,28 @@ import (
 )
 
 // importRows executes one step of an import, such as statetransfer.CheckRows, for a batch.
-func (t *transfer) importRows(ctx context.Context, s *store.Store, step string, batch []statetransfer.Row) (result statetransfer.RowsResult, err error) {
+func (t *transfer) importRows(ctx context.Context, s *store.Store, step string, query url.Values, batch []statetransfer.Row) (result statetransfer.RowsResult, err error) {
 	rows := t.acceptedRows(s, step, batch, &result)
 	if step == statetransfer.CheckRows {
 		if rows, err = writableRows(ctx, s, rows, &result); err != nil {
 			return result, err
 		}
-		if rows, err = t.overlapOf(s).add(ctx, s.NewScan(), rows, &result); err != nil {
+		if rows, err = t.overlapOf(s).add(ctx, s.NewScan(), query.Has(statetransfer.Replacing), rows, &result); err != nil {
 			return result, err
 		}
 	}
-	missing, different, err := compareRows(ctx, s, step, rows, &result)
+	if query.Has(statetransfer.WithFingerprints) {
+		for i := range rows {
+			result.Fingerprints = appendFingerprint(result.Fingerprints, s, &rows[i].AppRow)
+		}
+	}
+	missing, different, err := t.compareRows(ctx, s, step, rows, &result)
 	switch {
 	case err != nil:
 	case step == statetransfer.WriteRows:
-		err = writeRows(ctx, s, missing, rows)
+		err = t.writeRows(ctx, s, missing, rows)
 	case step == statetransfer.OverwriteRows:
-		err = writeRows(ctx, s, append(missing, different...), rows)
+		err = t.writeRows(ctx, s, append(missing, different...), rows)
 	}
 	return result, err
 }
@@ -84,6 +90,9 @@ func (t *transfer) checkWorkflowRow(row *importedRow) error {
 
 func refuseRow(result *statetransfer.RowsResult, row *statetransfer.Row, why error) {
 	result.Refused++
+	if len(result.RefusedUnits) < statetransfer.MaxBatchRows {
+		result.RefusedUnits = append(result.RefusedUnits, []byte(row.Unit()))
+	}
 	if len(result.Refusals) < statetransfer.MaxExamples {
 		result.Refusals = append(result.Refusals, fmt.Sprintf("%s: %v", row, why))
 	}
@@ -97,12 +106,19 @@ func withExample(examples []string, row *statetransfer.Row) []string {
 }
 
 // compareRows counts how the rows relate to those of the store.
-func compareRows(ctx context.Context, s *store.Store, step string, rows []importedRow, result *statetransfer.RowsResult) (missing, different []*importedRow, err error) {
+func (t *transfer) compareRows(ctx context.Context, s *store.Store, step string, rows []importedRow, result *statetransfer.RowsResult) (missing, different []*importedRow, err error) {
 	keys := make([]rawrow.Row, len(rows))
 	for i := range rows {
 		keys[i] = rows[i].Row
 	}
-	found, err := s.ReadRaw(ctx, keys)
+	var found []*rawrow.Row
+	_, err = inParts(ctx, &t.reads, keys, func(part []rawrow.Row) error {
+		stored, err := s.ReadRaw(ctx, part)
+		if err == nil {
+			found = append(found, stored...)
+		}
+		return err
+	})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -125,6 +141,9 @@ func compareRows(ctx context.Context, s *store.Store, step string, rows []import
 			refuseRow(result, row.source, errors.New("the store has another version of this actor, and cannot list its other keys: import into an empty store"))
 		case stored != nil:
 			different = append(different, row)
+			if s.Shared && row.ActorType == "" {
+				result.DifferentShared++
+			}
 			result.DifferentKeys = withExample(result.DifferentKeys, row.source)
 		case written && expiresBy(row.source, soon): // The database's clock may be ahead.
 			result.Expired++
@@ -141,9 +160,10 @@ func compareRows(ctx context.Context, s *store.Store, step string, rows []import
 }
 
 // writeRows writes the changed rows of a batch, and has the index of instances rebuilt where no trigger does that.
-func writeRows(ctx context.Context, s *store.Store, changed []*importedRow, batch []importedRow) error {
-	if err := writeImported(ctx, s, changed); err != nil {
-		return stateerr.Save(s.Name, err)
+func (t *transfer) writeRows(ctx context.Context, s *store.Store, changed []*importedRow, batch []importedRow) error {
+	failed, err := inParts(ctx, &t.writes, changed, func(part []*importedRow) error { return writeImported(ctx, s, part) })
+	if err != nil {
+		return stateerr.Save(s.Name, fmt.Errorf("the %s: %w. If the store refuses only this row, leave it out with --skip %q", failed.source, err, failed.source.Unit()))
 	}
 	// Unchanged rows count too, because an earlier import may have been killed at this point.
 	i := slices.IndexFunc(batch, func(row importedRow) bool { return store.IsInstanceRow(row.ActorType, row.Name) })
@@ -151,7 +171,7 @@ func writeRows(ctx context.Context, s *store.Store, changed []*importedRow, batc
 	if i < 0 || keeper == nil {
 		return nil
 	}
-	err := outbound.Do(ctx, s.Target, store.OpKeys, func(ctx context.Context) error {
+	err = outbound.Do(ctx, s.Target, store.OpKeys, func(ctx context.Context) error {
 		return keeper.Outdate(ctx, s.AppID+store.Separator+batch[i].ActorType+store.Separator, instanceindex.Suffix)
 	})
 	if err != nil {
@@ -161,9 +181,6 @@ func writeRows(ctx context.Context, s *store.Store, changed []*importedRow, batc
 }
 
 func writeImported(ctx context.Context, s *store.Store, rows []*importedRow) error {
-	if len(rows) == 0 {
-		return nil
-	}
 	raw := make([]rawrow.Row, len(rows))
 	for i, row := range rows {
 		raw[i] = toWrite(s, row.Row)
@@ -182,7 +199,7 @@ func writeImported(ctx context.Context, s *store.Store, rows []*importedRow) err
 			maps.Copy(sets[i].Metadata, forQueries)
 		}
 	}
-	_, err := store.WriteAll(ctx, s, store.OpSet, sets, s.SetAll)
+	_, err := store.WriteAll(ctx, s, store.OpSet, sets, keepingExpiry(s, raw))
 	return err
 }
 

@@ -13,8 +13,7 @@ import (
 )
 
 var (
-	errExtraRow = errors.New("the store has this row of another version, and an import deletes nothing: " +
-		"purge the workflow instance or delete the actor's state first, or import into an empty store")
+	errExtraRow   = errors.New("the store has this row of another version: add --replace, which deletes it, or import into an empty store")
 	errFoldedKey  = errors.New("the store cannot tell it from another key, which differs only in case, accents or trailing spaces: give the table a binary collation")
 	errPartitions = errors.New("it is in several partitions, and the store has none: delete or rename all but one in the source")
 )
@@ -60,7 +59,7 @@ func keyFolding(s *store.Store) rawrow.KeyFolder {
 }
 
 // add notes a batch of the export. It refuses the rows that would replace another one, and returns the rest.
-func (o *overlap) add(ctx context.Context, target *store.RowScan, rows []importedRow, result *statetransfer.RowsResult) ([]importedRow, error) {
+func (o *overlap) add(ctx context.Context, target *store.RowScan, replacing bool, rows []importedRow, result *statetransfer.RowsResult) ([]importedRow, error) {
 	folding := keyFolding(target.Store)
 	if folding == nil && !slices.ContainsFunc(rows, func(row importedRow) bool { return row.Partition != "" }) {
 		return rows, nil
@@ -68,7 +67,7 @@ func (o *overlap) add(ctx context.Context, target *store.RowScan, rows []importe
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !o.listed {
-		if err := o.list(ctx, target); err != nil {
+		if err := o.list(ctx, target, replacing); err != nil {
 			return nil, err
 		}
 		o.listed = true
@@ -94,13 +93,13 @@ func (o *overlap) add(ctx context.Context, target *store.RowScan, rows []importe
 	return accepted, nil
 }
 
-// list notes the keys that the target has.
-func (o *overlap) list(ctx context.Context, target *store.RowScan) error {
+// list notes the keys that the target has, unless the import deletes those that the export lacks.
+func (o *overlap) list(ctx context.Context, target *store.RowScan, replacing bool) error {
 	o.unmatched = make(map[keyHash]struct{})
 	o.imported = make(map[keyHash]bool)
 	o.spellings = make(map[keyHash]keyHash)
 	o.partitions = make(map[keyHash]keyHash)
-	if !target.Store.CanList() {
+	if replacing || !target.Store.CanList() {
 		return nil
 	}
 	folding := keyFolding(target.Store)

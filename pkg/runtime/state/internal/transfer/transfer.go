@@ -23,6 +23,8 @@ type transfer struct {
 	overlaps sync.Map
 	// snapshots has a rawrow.Snapshot by the name of each store, until it is read.
 	snapshots sync.Map
+	// An import works on one store at a time, so all stores share these sizes.
+	reads, writes partSize
 }
 
 // Routes returns the operations for the stores of an app. state.Block.TransferRoutes says who may serve them, and
@@ -42,8 +44,15 @@ func Routes(stores store.Set, group string, checkWorkflow func(instance, key str
 		route(http.MethodPost, ofStore+statetransfer.TakeSnapshot, "ExportStateRows", t.withStore(t.takeSnapshot)),
 		route(http.MethodGet, ofStore+statetransfer.ReadSnapshot, "ExportStateRows", t.withStore(t.serveSnapshot)),
 		route(http.MethodPost, ofStore+statetransfer.CheckActors, "ImportStateRows", t.withStore(t.serveActorCheck)),
+		route(http.MethodGet, ofStore+statetransfer.ListKeys, "ImportStateRows", t.withStore(serveKeys)),
+		route(http.MethodPost, ofStore+statetransfer.Identify, "ExportStateRows", t.withStore(serveIdentify)),
+		route(http.MethodPost, ofStore+statetransfer.Mark, "ImportStateRows", t.withStore(t.serveMark)),
+		route(http.MethodPost, ofStore+statetransfer.Unmark, "ImportStateRows", t.withStore(t.serveUnmark)),
 	}
-	for _, step := range []string{statetransfer.CheckRows, statetransfer.WriteRows, statetransfer.OverwriteRows, statetransfer.CompareRows} {
+	for _, step := range []string{
+		statetransfer.CheckRows, statetransfer.WriteRows, statetransfer.OverwriteRows, statetransfer.CompareRows,
+		statetransfer.CountLeftovers, statetransfer.DeleteLeftovers,
+	} {
 		routes = append(routes, route(http.MethodPost, ofStore+step, "ImportStateRows", t.withStore(t.batchHandler(step))))
 	}
 	return routes
@@ -58,11 +67,11 @@ func (t *transfer) withStore(h openStoreHandler) httpapi.HandlerFunc {
 			return err
 		}
 		defer release()
-		return h(w, r, s)
+		return h(w, r, patient(s))
 	}
 }
 
-func (t *transfer) serveStores(w http.ResponseWriter, _ *http.Request) error {
+func (t *transfer) serveStores(w http.ResponseWriter, r *http.Request) error {
 	stores := []statetransfer.Store{}
 	for _, name := range t.stores.Names() {
 		s, release, err := t.stores.Acquire(name)
@@ -73,6 +82,7 @@ func (t *transfer) serveStores(w http.ResponseWriter, _ *http.Request) error {
 			Name: name, Type: s.Kind, Shared: !s.HasOwnPrefix(), Actors: s.ForActors && s.FitsActors(), Lists: s.CanList(), Volatile: s.Volatile, Encrypted: s.Cipher != nil,
 			Snapshots: s.Can.Snapshotter != nil,
 		})
+		describeTable(r.Context(), patient(s), &stores[len(stores)-1])
 		release()
 	}
 	return httpapi.WriteJSON(w, http.StatusOK, stores)
@@ -97,7 +107,12 @@ func (t *transfer) batchHandler(step string) openStoreHandler {
 		if err != nil {
 			return errBatch(err)
 		}
-		result, err := t.importRows(r.Context(), s, step, rows)
+		var result statetransfer.RowsResult
+		if step == statetransfer.CountLeftovers || step == statetransfer.DeleteLeftovers {
+			result, err = t.leftovers(r.Context(), s, step, rows)
+		} else {
+			result, err = t.importRows(r.Context(), s, step, r.URL.Query(), rows)
+		}
 		if err != nil {
 			return err
 		}

@@ -129,3 +129,38 @@ func (c *Client) Import(f File) statetransfer.RowsResult {
 	}
 	return result
 }
+
+// Do executes an operation that has no body.
+func (c *Client) Do(operation string) {
+	c.t.Helper()
+	c.call(http.MethodPost, statetransfer.RowsPath(c.store, operation), nil)
+}
+
+// Leftovers returns the keys that the store has and a file lacks, as the input of statetransfer.DeleteLeftovers.
+func (c *Client) Leftovers(f File) File {
+	c.t.Helper()
+	var imported, leftovers []byte
+	check := statetransfer.RowsPath(c.store, statetransfer.CheckRows) + "?" + statetransfer.WithFingerprints + "&" + statetransfer.Replacing
+	for _, batch := range f.Batches {
+		var result statetransfer.RowsResult
+		c.decode(c.call(http.MethodPost, check, batch), &result)
+		imported = append(imported, result.Fingerprints...)
+	}
+	c.Do(statetransfer.CheckActors)
+	_, err := statetransfer.ReadStream(c.call(http.MethodGet, statetransfer.RowsPath(c.store, statetransfer.ListKeys), nil), func(batch []byte, _ int) error {
+		rows, err := statetransfer.DecodeBatch(batch)
+		for i := range rows {
+			if !bytes.Contains(imported, rows[i].Value) {
+				leftovers = statetransfer.AppendRow(leftovers, &rows[i])
+			}
+		}
+		return err
+	})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	if leftovers == nil {
+		return File{}
+	}
+	return File{Batches: [][]byte{leftovers}}
+}
