@@ -308,8 +308,34 @@ func TestAnAppMovesToAnotherMachineAndStore(t *testing.T) {
 	assert.Regexp(t, `nothing was imported: .*job "report"`, exits(target.transfer(command...), 1))
 	exits(target.transfer(append(command, "--overwrite")...), 0)
 
-	shop.finish(target, "main").Stop()
-	assert.Contains(t, exits(target.transfer(command...), 1), "nothing was imported")
+	a = shop.finish(target, "main")
+	shop.restoreInPlace(a, target, "main", command)
+}
+
+// restoreInPlace adds data to an app that has finished its work, and returns it to the export.
+func (s *movingShop) restoreInPlace(a *app, p place, store string, command []string) {
+	t := s.t
+	t.Helper()
+	a.Call(http.MethodPost, "/v1.0/state/"+store, `[{"key":"coupon","value":1}]`).Is(t, http.StatusNoContent, "")
+	a.Call(http.MethodPost, "/v1.0/jobs/latecomer", `{"dueTime":"1h"}`).Is(t, http.StatusNoContent, "")
+	a.waitStatus(a.run("order", api.WithInstanceID("latecomer")), "RUNNING")
+	importWith := func(code int, flags ...string) string {
+		return exits(p.transfer(slices.Concat(command, flags)...), code)
+	}
+	assert.Regexp(t, `would delete 1 value, 1 workflow, .*"coupon"`, importWith(0, "--replace", "--dry-run"))
+	a.Stop()
+	assert.Contains(t, importWith(1), "nothing was imported")
+	assert.Contains(t, importWith(1, "--namespace", "drill", "--force"), "--allow-other-namespace")
+	assert.Regexp(t, `delete 1 value, 1 workflow, .*--yes`, importWith(1, "--replace"))
+	assert.Contains(t, importWith(0, "--replace", "--yes"), "Imported and verified")
+
+	a = p.start(s)
+	a.Call(http.MethodGet, "/v1.0/state/"+store+"/coupon", "").Is(t, http.StatusNoContent, "")
+	running := p.dapr("workflow", "list", "--app-id", "shop", "--filter-status", "RUNNING")
+	assert.Contains(t, running, "parent")
+	assert.NotContains(t, running+p.dapr("scheduler", "list"), "latecomer")
+	require.NoError(t, a.client.RaiseEvent(a.ctx(), "child", "go"))
+	assert.Equal(t, `COMPLETED "done"`, a.result("parent"))
 }
 
 func TestAnAppChangesItsStoreThroughAPipe(t *testing.T) {

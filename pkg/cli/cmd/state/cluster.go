@@ -18,7 +18,7 @@ func (opts *transferOptions) clusterSite(ctx context.Context) (statemove.Site, e
 	}
 	var stores []string
 	for _, name := range opts.stores {
-		stores = append(stores, cmp.Or(opts.rename[name], name))
+		stores = append(stores, cmp.Or(opts.importing.Rename[name], name))
 	}
 	site, err := transferpod.Open(ctx, cluster, transferpod.Options{
 		Namespace: opts.scope.Namespace, AppID: opts.scope.AppID, Stores: stores, Warn: opts.printer(cmdutil.Warning),

@@ -27,9 +27,9 @@ type transferOptions struct {
 	stores []string
 	force  bool
 	live   bool // only an export has it
-	// Only an import has these flags.
-	rename    map[string]string
-	overwrite bool
+	// importing has the flags that only an import has.
+	importing statemove.ImportOptions
+	yes       bool
 
 	// These flags describe a self-hosted app.
 	runFile, config, scheduler string

@@ -78,52 +78,6 @@ func (opts *transferOptions) export(cmd *cobra.Command) error {
 	return nil
 }
 
-func newCmdImport(parent *options) *cobra.Command {
-	opts := &transferOptions{options: parent}
-	cmd := &cobra.Command{
-		Use:   "import",
-		Short: "Read the state of an app from a file",
-		Long: `Add what "dapr state export" has written to the app's stores, which may be of other types,
-and to the scheduler. The import checks the whole file and the target before it writes,
-and compares both afterwards. It deletes nothing, and you can repeat it after an
-interruption. Until it is complete, the app runs no actors, workflows or jobs.
-
-` + aboutStoppedApp,
-		Example: `  dapr state import --app-id shop --resources-path ./postgres --input-file shop.state
-  dapr state export -a shop -o - | dapr state import -a shop -f - --kubernetes`,
-		Args: cmdutil.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return transferio.Read(opts.IOStreams, opts.path, func(in io.Reader) error { return opts.importFrom(cmd, in) })
-		},
-	}
-	opts.addFlags(cmd)
-	transferio.InputFlag(cmd, &opts.path)
-	cmd.Flags().StringToStringVar(&opts.rename, "rename-store", nil, "`OLD=NEW` imports the store OLD of the file into the store NEW; repeatable")
-	cmd.Flags().BoolVar(&opts.overwrite, "overwrite", false, "Replace what differs in the target, even if the app may then repeat work")
-	cmdutil.CommandLineOnly(cmd.Flags(), "overwrite")
-	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")
-	return cmd
-}
-
-func (opts *transferOptions) importFrom(cmd *cobra.Command, in io.Reader) error {
-	site, o, err := opts.site(cmd)
-	if err != nil {
-		return err
-	}
-	stop := transferio.ShowProgress(opts.Factory, o.Progress.String)
-	result, err := statemove.Import(cmd.Context(), site, in, statemove.ImportOptions{Options: o, Rename: opts.rename, Overwrite: opts.overwrite})
-	stop()
-	if err != nil {
-		return err
-	}
-	opts.describe(result.Summary)
-	if result.Reformatted > 0 {
-		o.Warn("The target stores the JSON of %s with other spacing, escapes or order of fields", quantity.Count(result.Reformatted, "row"))
-	}
-	return opts.Done(opts.output, result, "Imported and verified the state of the app %s: %d new, %d overwritten, %d already there, %d expired",
-		o.AppID, result.Imported-result.Overwritten, result.Overwritten, result.Existing, result.Expired)
-}
-
 // describe prints where the state is and how much of it, so that a wrong store gets noticed.
 func (opts *transferOptions) describe(summary statemove.Summary) {
 	info := opts.printer(cmdutil.Info)

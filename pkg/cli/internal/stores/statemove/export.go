@@ -47,6 +47,7 @@ func Export(ctx context.Context, site Site, to io.Writer, now time.Time, o Expor
 			return err
 		}
 		e.summary.Warnings = s.warned
+		s.recordTables(ctx, &e.summary)
 		return e.out.writeJSON(summaryFrame, e.summary)
 	})
 	return e.summary, err
@@ -89,6 +90,8 @@ func (e *exporter) chooseStores() error {
 				store.Name, store.Type)
 		case e.summary.Live && !store.Snapshots:
 			return errNoSnapshot(store)
+		case store.Importing:
+			return fmt.Errorf("an import into the store %s is not finished, so it has only a part of the data: repeat \"dapr state import\" first", store.Name)
 		case !store.Lists:
 			return fmt.Errorf("the store %s (%s) cannot list its keys: name the other stores with --store", store.Name, store.Type)
 		default:

@@ -28,17 +28,13 @@ type section struct{ start, end position }
 func withFile(ctx context.Context, in io.Reader, progress *Progress, use func(*file) error) error {
 	data, size := regularFile(in)
 	if data == nil {
-		temporary, err := os.CreateTemp("", "dapr-state-import-")
+		temporary, err := newScratch()
 		if err != nil {
-			return explainSpool(err)
+			return err
 		}
-		// A file without a name disappears even if the process is killed. Windows cannot remove an open file.
-		if err := os.Remove(temporary.Name()); err != nil {
-			defer os.Remove(temporary.Name())
-		}
-		defer temporary.Close()
+		defer temporary.discard()
 		data = temporary
-		in = io.TeeReader(in, spool{temporary})
+		in = io.TeeReader(in, temporary)
 	}
 	progress.begin("Reading the export", byteUnit, size)
 	f := &file{data: data}
@@ -64,21 +60,6 @@ func regularFile(in io.Reader) (io.ReaderAt, int64) {
 	}
 	rest := io.NewSectionReader(f, offset, info.Size()-offset)
 	return rest, rest.Size()
-}
-
-// spool is the temporary copy of a pipe.
-type spool struct{ file *os.File }
-
-func (s spool) Write(p []byte) (int, error) {
-	n, err := s.file.Write(p)
-	if err != nil {
-		return n, explainSpool(err)
-	}
-	return n, nil
-}
-
-func explainSpool(err error) error {
-	return fmt.Errorf("keep a temporary copy of the input: %w; import from a file, or set TMPDIR to a directory with room for the export", err)
 }
 
 // verify reads all frames, and sets the summary and the sections.

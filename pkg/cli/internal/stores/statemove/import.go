@@ -9,7 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
+	"sync/atomic"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -22,22 +22,45 @@ type ImportOptions struct {
 	Rename map[string]string
 	// Overwrite replaces what differs in the target, and restores what the app has removed since an earlier import.
 	Overwrite bool
+	// Replace overwrites, and deletes what only the target has.
+	Replace bool
+	// Confirm is required with Replace. It gets a phrase such as "delete 2 values", and its error stops the import.
+	Confirm func(ctx context.Context, loss string) error
+	// DryRun ends the import before its first write. The app may run meanwhile.
+	DryRun bool
+	// Skip has the keys of the values to leave out, and TYPE||ID for each such actor.
+	Skip []string
+	// SkipRefused leaves out the rows that the check refuses, each with its actor.
+	SkipRefused bool
+	// AllowOtherNamespace allows a table that the app has used in another namespace.
+	AllowOtherNamespace bool
 }
 
 // Import adds an export to the state of an app. It writes only after it has verified the whole input, and checked it
 // against the target. It closes the site if it has used it.
 func Import(ctx context.Context, site Site, from io.Reader, o ImportOptions) (Result, error) {
-	im := &importer{rename: o.Rename, overwrite: o.Overwrite}
+	im := &importer{o: o}
+	defer im.discard()
 	err := withFile(ctx, from, o.Progress, func(f *file) error {
 		im.file = f
 		if err := o.accept(f.summary); err != nil {
 			return err
 		}
-		return withSession(ctx, site, o.Options, im.run)
+		rehearsal := o.isRehearsal(&f.summary)
+		harmless := func(w Writer) bool {
+			isSource := rehearsal && w.OtherNamespace == f.summary.Namespace
+			if isSource {
+				im.sourceRuns.Store(true)
+			}
+			return isSource || o.DryRun
+		}
+		return withSession(ctx, filteredSite{site, harmless}, o.Options, im.run)
 	})
 	switch {
 	case err == nil:
 		return im.result, nil
+	case o.DryRun:
+		return Result{}, fmt.Errorf("the import would fail: %w", err)
 	case !im.begun:
 		return Result{}, fmt.Errorf("nothing was imported: %w", err)
 	}
@@ -65,15 +88,32 @@ func (o *ImportOptions) accept(export Summary) error {
 	return nil
 }
 
+// target is a store of the app, with the store of the export that goes into it.
+type target struct {
+	statetransfer.Store
+
+	source StoreSummary
+	rows   section
+	// listing has the keys that the store had, in the frames of listed. It is nil if there were none.
+	listing *scratch
+	listed  section
+	// imported has the fingerprints of the export's rows. It is nil if no leftovers are possible.
+	imported *keySet
+	// refused has the statetransfer.Row.Unit of each row that the check has refused.
+	refused [][]byte
+}
+
 type importer struct {
 	*session
-	file      *file
-	rename    map[string]string
-	overwrite bool
+	o    ImportOptions
+	file *file
+	skip skipList
 
-	// targets has the target of each store of result, and sections its rows in the file.
-	targets  []statetransfer.Store
-	sections []section
+	targets []*target
+	// entries has the fingerprints of the export's entries, once they are needed.
+	entries *keySet
+	// sourceRuns is true if the exported app runs in its own namespace meanwhile.
+	sourceRuns atomic.Bool
 	// begun is true once the target may have changed.
 	begun bool
 	// wroteOverdue is true if a batch that had entries to write has a job or a delayed event whose time has passed.
@@ -81,13 +121,27 @@ type importer struct {
 	result       Result
 }
 
+func (im *importer) discard() {
+	im.entries.discard()
+	for _, t := range im.targets {
+		t.listing.discard()
+		t.imported.discard()
+	}
+}
+
 func (im *importer) run(ctx context.Context, s *session) error {
 	im.session = s
 	if err := im.chooseTargets(); err != nil {
 		return err
 	}
-	err := s.withoutWriters(ctx, im.targets, func(ctx context.Context) error {
-		if err := im.check(ctx); err != nil {
+	var changed []statetransfer.Store
+	for _, t := range im.targets {
+		if im.changes(t) {
+			changed = append(changed, t.Store)
+		}
+	}
+	err := s.withoutWriters(ctx, changed, func(ctx context.Context) error {
+		if err := im.check(ctx); err != nil || im.o.DryRun {
 			return err
 		}
 		if err := im.write(ctx); err != nil {
@@ -95,12 +149,41 @@ func (im *importer) run(ctx context.Context, s *session) error {
 		}
 		return im.compare(ctx)
 	})
-	if err != nil || !im.movesWork() {
+	if err != nil || im.o.DryRun {
 		return err
 	}
 	// Finishing may wake the app, which must not count as a writer.
 	im.Progress.begin("Finishing the import", noUnit, 0)
-	return im.post(ctx, statetransfer.FinishImportPath, nil, nil)
+	if im.movesWork() {
+		if err := im.post(ctx, statetransfer.FinishImportPath, nil, nil); err != nil {
+			return err
+		}
+	}
+	return im.onTables(ctx, statetransfer.Unmark)
+}
+
+func (im *importer) overwrites() bool { return im.o.Overwrite || im.o.Replace }
+
+// changes reports whether the import may write to a target. The actor store gets the mark even without rows.
+func (im *importer) changes(t *target) bool {
+	return t.source.rows() > 0 || im.o.Replace || t.Actors && im.movesWork()
+}
+
+// restores reports whether the sidecar can find leftovers. An app without stores does not show that, so only a
+// replacement tries it there.
+func (im *importer) restores() bool {
+	if len(im.stores) == 0 {
+		return im.o.Replace
+	}
+	return im.stores[0].Restores
+}
+
+// target returns nil if no store of the export goes into the store with the name.
+func (im *importer) target(name string) *target {
+	if i := slices.IndexFunc(im.targets, func(t *target) bool { return t.Name == name }); i >= 0 {
+		return im.targets[i]
+	}
+	return nil
 }
 
 // movesWork reports whether the import has the scheduler's entries and the actor store, rather than only values. An
@@ -112,6 +195,7 @@ func (im *importer) movesWork() bool {
 func (im *importer) chooseTargets() error {
 	im.result.Summary = im.file.summary
 	im.result.Namespace = im.Namespace
+	im.result.DryRun = im.o.DryRun
 	im.result.Stores = []StoreSummary{}
 	for i, source := range im.file.summary.Stores {
 		if source.Actors && !im.selects(source.Name) {
@@ -121,47 +205,31 @@ func (im *importer) chooseTargets() error {
 		if !im.selects(source.Name) || source.rows() == 0 {
 			continue
 		}
-		target, err := im.store(cmp.Or(im.rename[source.Name], source.Name))
+		store, err := im.store(cmp.Or(im.o.Rename[source.Name], source.Name))
 		switch {
 		case err != nil:
 			return fmt.Errorf("%w: choose one with --rename-store %s=NAME, or name the stores to import with --store", err, source.Name)
-		case target.Volatile:
-			return fmt.Errorf("the store %s (%s) would lose the data when the import ends: use a store of another type", target.Name, target.Type)
-		case slices.Contains(im.targets, target):
-			return fmt.Errorf("two stores of the export would go into %s, where their keys may collide: import one after the other with --store", target.Name)
+		case store.Volatile:
+			return fmt.Errorf("the store %s (%s) would lose the data when the import ends: use a store of another type", store.Name, store.Type)
+		case im.target(store.Name) != nil:
+			return fmt.Errorf("two stores of the export would go into %s, where their keys may collide: import one after the other with --store", store.Name)
 		}
-		im.targets = append(im.targets, target)
-		im.sections = append(im.sections, im.file.sections[i+1])
-		source.Name, source.Type, source.Actors = target.Name, target.Type, target.Actors
+		im.targets = append(im.targets, &target{Store: store, source: source, rows: im.file.sections[i+1]})
+		source.Name, source.Type, source.Actors = store.Name, store.Type, store.Actors
+		source.TableID = ""
 		im.result.Stores = append(im.result.Stores, source)
 	}
+	// A store that was exported without rows needs no target, but one that exists can have leftovers.
+	for _, source := range im.file.summary.Stores {
+		store, err := im.store(cmp.Or(im.o.Rename[source.Name], source.Name))
+		if err == nil && im.selects(source.Name) && !store.Volatile && im.target(store.Name) == nil {
+			im.targets = append(im.targets, &target{Store: store, source: source})
+		}
+	}
+	if im.o.Replace {
+		return im.checkReplace()
+	}
 	return nil
-}
-
-// check finds all that would stop the import, and writes nothing.
-func (im *importer) check(ctx context.Context) error {
-	found, err := im.send(ctx, pass{"Checking", statetransfer.CheckRows, statetransfer.CompareEntriesPath})
-	switch {
-	case err != nil:
-		return err
-	case found.Refused > 0:
-		return refusal(found)
-	case found.Different > 0 && !im.overwrite:
-		return fmt.Errorf("the target has other content for %s. --overwrite replaces that content, and the app may then repeat work that it has done since the export",
-			examples(found.DifferentKeys, found.Different, ", "))
-	}
-	im.result.Imported, im.result.Overwritten = found.Missing+found.Different, found.Different
-	im.result.Existing, im.result.Expired = found.Equal, found.Expired
-	if found.Missing == 0 || im.overwrite || !im.movesWork() {
-		return nil
-	}
-	// A job that has fired and a workflow that was purged leave nothing behind that could differ.
-	var status statetransfer.ImportStatus
-	if err := im.post(ctx, statetransfer.ImportStatusPath, nil, &status); err != nil || status.Finished.IsZero() {
-		return err
-	}
-	return fmt.Errorf("an import into this target finished at %s, so the app may have completed or deleted what the target lacks: %s. "+
-		"--overwrite imports that anyway, and the app may then repeat work", status.Finished.UTC().Format(time.RFC3339), examples(found.MissingKeys, found.Missing, ", "))
 }
 
 func (im *importer) write(ctx context.Context) error {
@@ -170,13 +238,22 @@ func (im *importer) write(ctx context.Context) error {
 		if err := im.post(ctx, statetransfer.BeginImportPath, nil, nil); err != nil {
 			return err
 		}
-		// A sidecar sees the mark of an import only when it opens the store, so one that has just started has missed it.
-		if err := im.checkWriters(ctx, nil); err != nil {
+	}
+	if err := im.onTables(ctx, statetransfer.Mark); err != nil {
+		return err
+	}
+	// A sidecar sees the mark of an import only when it opens the store, so one that has just started has missed it.
+	if err := im.checkWriters(ctx, nil); err != nil {
+		return err
+	}
+	// Deleting comes first: it makes room, and a store that ignores case may take a leftover's key for an imported one.
+	if im.o.Replace {
+		if _, err := im.leftovers(ctx, "Deleting", statetransfer.DeleteLeftovers); err != nil {
 			return err
 		}
 	}
 	writing := pass{"Writing", statetransfer.WriteRows, statetransfer.WriteEntriesPath}
-	if im.overwrite {
+	if im.overwrites() {
 		writing.rows = statetransfer.OverwriteRows
 	}
 	_, err := im.send(ctx, writing) // compare finds what was not written
@@ -198,7 +275,16 @@ func (im *importer) compare(ctx context.Context) error {
 			": check whether something else writes to the store, or whether the store evicts keys")
 	}
 	im.result.Reformatted = found.Reformatted
-	return nil
+	if !im.o.Replace {
+		return nil
+	}
+	if err := im.listTargets(ctx); err != nil {
+		return err
+	}
+	if found, err = im.leftovers(ctx, "Looking for", statetransfer.CountLeftovers); err != nil || found.Leftovers == 0 {
+		return err
+	}
+	return errors.New("after deleting, the target still has " + describeLeftovers(found) + ": check whether something else writes to the store")
 }
 
 func refusal(found statetransfer.RowsResult) error {

@@ -74,7 +74,11 @@ func (m *Machine) Writers(ctx context.Context, sharedStores []string) ([]Writer,
 			}
 			name = fmt.Sprintf("the app %s (sidecar %d, which has the key prefix of %s)", i.AppID, i.PID, store)
 		}
-		writers = append(writers, Writer{Name: name, Stop: "dapr stop " + i.AppID})
+		w := Writer{Name: name, Stop: "dapr stop " + i.AppID}
+		if namespace := cmp.Or(i.Namespace, "default"); i.AppID == m.run.AppID && namespace != m.Namespace() {
+			w.OtherNamespace = namespace
+		}
+		writers = append(writers, w)
 	}
 	return writers, nil
 }

@@ -24,9 +24,13 @@ type pass struct {
 // send makes a pass. The result counts entries as if they were rows.
 func (im *importer) send(ctx context.Context, p pass) (statetransfer.RowsResult, error) {
 	var found statetransfer.RowsResult
-	for i, store := range im.result.Stores {
-		if err := im.sendRows(ctx, p, store, im.sections[i], &found); err != nil {
-			return found, fmt.Errorf("store %s: %w", store.Name, err)
+	im.result.Skipped = 0
+	for _, t := range im.targets {
+		if t.source.rows() == 0 {
+			continue
+		}
+		if err := im.sendRows(ctx, p, t, &found); err != nil {
+			return found, fmt.Errorf("store %s: %w", t.Name, err)
 		}
 	}
 	if !im.movesWork() {
@@ -36,44 +40,72 @@ func (im *importer) send(ctx context.Context, p pass) (statetransfer.RowsResult,
 	return found, err
 }
 
-func (im *importer) sendRows(ctx context.Context, p pass, store StoreSummary, rows section, found *statetransfer.RowsResult) error {
-	im.Progress.begin(p.verb+" "+store.Name, rowUnit, int64(store.rows()))
-	var mu sync.Mutex
-	err := im.file.each(ctx, rows, batchesInFlight, func(ctx context.Context, batch []byte) error {
-		var result statetransfer.RowsResult
-		if err := im.post(ctx, statetransfer.RowsPath(store.Name, p.rows), batch, &result); err != nil {
-			return err
+func (im *importer) sendRows(ctx context.Context, p pass, t *target, found *statetransfer.RowsResult) error {
+	im.Progress.begin(p.verb+" "+t.Name, rowUnit, int64(t.source.rows()))
+	checks := p.rows == statetransfer.CheckRows
+	path := statetransfer.RowsPath(t.Name, p.rows)
+	if checks && t.imported != nil {
+		path += "?" + statetransfer.WithFingerprints
+		if im.o.Replace {
+			path += "&" + statetransfer.Replacing
 		}
-		im.Progress.advance(result.Missing + result.Equal + result.Different + result.Expired + result.Refused)
+	}
+	var mu sync.Mutex
+	err := im.file.each(ctx, t.rows, batchesInFlight, func(ctx context.Context, batch []byte) error {
+		var result statetransfer.RowsResult
+		batch, skipped, err := im.skip.filter(t.Name, batch)
+		if err == nil && len(batch) > 0 {
+			err = im.post(ctx, path, batch, &result)
+		}
+		if err == nil && t.imported != nil {
+			err = t.imported.add(result.Fingerprints)
+		}
+		im.Progress.advance(skipped + result.Missing + result.Equal + result.Different + result.Expired + result.Refused)
 		mu.Lock()
 		defer mu.Unlock()
 		found.Add(result)
-		return nil
+		im.result.Skipped += skipped
+		if found.Refused <= maxSkipped {
+			t.refused = append(t.refused, result.RefusedUnits...)
+		}
+		return err
 	})
-	if err != nil || p.rows != statetransfer.CheckRows {
+	if err != nil || !checks {
 		return err
 	}
-	im.Progress.begin("Checking the actors and workflows that "+store.Name+" has already", noUnit, 0)
+	im.Progress.begin("Checking the actors and workflows that "+t.Name+" has already", noUnit, 0)
 	var result statetransfer.RowsResult
-	err = im.call(ctx, http.MethodPost, statetransfer.RowsPath(store.Name, statetransfer.CheckActors), nil, &result)
+	err = im.call(ctx, http.MethodPost, statetransfer.RowsPath(t.Name, statetransfer.CheckActors), nil, &result)
 	found.Add(result)
 	return err
 }
 
-// isOverdue reports whether a job or a delayed event would fire at once. No row shows whether it has fired before.
-func isOverdue(e statetransfer.Entry) bool {
-	stateless := e.Key.ActorType == "" || reservedactor.IsKind(e.Key.ActorType, reservedactor.Delayed)
-	return stateless && e.Next.Before(time.Now())
+// isStateless reports whether an entry is a job or a delayed event, which belong to no store.
+func isStateless(e *statetransfer.Entry) bool {
+	return e.Key.ActorType == "" || reservedactor.IsKind(e.Key.ActorType, reservedactor.Delayed)
 }
 
-func (im *importer) sendEntries(ctx context.Context, p pass, found *statetransfer.RowsResult) error {
-	im.Progress.begin(p.verb+" the scheduler", entryUnit, int64(im.result.Scheduler.total()))
+// isOverdue reports whether a job or a delayed event would fire at once. No row shows whether it has fired before.
+func isOverdue(e statetransfer.Entry) bool { return isStateless(&e) && e.Next.Before(time.Now()) }
+
+// eachEntries calls visit for each batch of the export's entries, without those of skipped actors.
+func (im *importer) eachEntries(ctx context.Context, visit func(ctx context.Context, batch statetransfer.EntriesBatch, skipped int) error) error {
 	return im.file.each(ctx, im.file.sections[0], 1, func(ctx context.Context, payload []byte) error {
 		var batch statetransfer.EntriesBatch
 		if err := json.Unmarshal(payload, &batch); err != nil {
 			return errDamaged
 		}
-		batch.Overwrite = im.overwrite
+		all := len(batch.Entries)
+		batch.Entries = slices.DeleteFunc(batch.Entries, func(e statetransfer.Entry) bool { return im.skip.skipsEntry(&im.file.summary, &e) })
+		return visit(ctx, batch, all-len(batch.Entries))
+	})
+}
+
+func (im *importer) sendEntries(ctx context.Context, p pass, found *statetransfer.RowsResult) error {
+	im.Progress.begin(p.verb+" the scheduler", entryUnit, int64(im.result.Scheduler.total()))
+	return im.eachEntries(ctx, func(ctx context.Context, batch statetransfer.EntriesBatch, skipped int) error {
+		im.result.Skipped += skipped
+		batch.Overwrite = im.overwrites()
 		var result statetransfer.EntriesResult
 		if err := im.postJSON(ctx, p.entries, batch, &result); err != nil {
 			return err

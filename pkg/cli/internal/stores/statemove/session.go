@@ -75,11 +75,15 @@ func withSession(ctx context.Context, site Site, o Options, use func(context.Con
 		if err := s.awaitReady(ctx); err != nil {
 			return err
 		}
-		if err := s.call(ctx, http.MethodGet, statetransfer.StoresPath, nil, &s.stores); err != nil {
+		if err := s.describeStores(ctx); err != nil {
 			return err
 		}
 		return use(ctx, s)
 	})
+}
+
+func (s *session) describeStores(ctx context.Context) error {
+	return s.call(ctx, http.MethodGet, statetransfer.StoresPath, nil, &s.stores)
 }
 
 // watched calls work, and interrupts it with the error of watch. watch must return nil when its context ends.

@@ -19,7 +19,7 @@ import (
 const (
 	// batchTimeout limits a call with one batch, which a throttled store may write row by row. A scan has no limit,
 	// because its time depends on the size of the store.
-	batchTimeout = 10 * time.Minute
+	batchTimeout = time.Hour
 	// batchesInFlight lets the CLI, the sidecar and the database work at the same time.
 	batchesInFlight = 3
 )

@@ -5,6 +5,7 @@ package statemove
 
 import (
 	"context"
+	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 )
@@ -30,4 +31,18 @@ type Writer struct {
 	Name string
 	// Stop is the command that stops the writer, or "".
 	Stop string
+	// OtherNamespace is set for the same app in another namespace, whose components only look like those of the site.
+	OtherNamespace string
+}
+
+// filteredSite is a site without the writers that cannot disturb a transfer.
+type filteredSite struct {
+	Site
+
+	harmless func(Writer) bool
+}
+
+func (s filteredSite) Writers(ctx context.Context, sharedStores []string) ([]Writer, error) {
+	writers, err := s.Site.Writers(ctx, sharedStores)
+	return slices.DeleteFunc(slices.Clone(writers), s.harmless), err
 }

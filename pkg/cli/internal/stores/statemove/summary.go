@@ -37,6 +37,8 @@ func (s Summary) warn(warn func(format string, args ...any)) {
 type StoreSummary struct {
 	Name string `json:"name"`
 	Type string `json:"type"`
+	// TableID identifies the exported table. It is empty if the export could not give it one, and in a Result.
+	TableID string `json:"tableId,omitempty"`
 	// Actors is true for the store that keeps actors and workflows.
 	Actors bool `json:"actorStateStore"`
 	Values int  `json:"values"`
@@ -92,4 +94,13 @@ type Result struct {
 	Expired  int `json:"expired"`
 	// Reformatted counts the JSON values that the target stores with other spacing, escapes or order of fields.
 	Reformatted int `json:"reformatted"`
+	// Deleted and Kept count what only the target had. Unlisted names the stores in which that was not looked for.
+	Deleted  int      `json:"deleted"`
+	Kept     int      `json:"kept"`
+	Unlisted []string `json:"unlisted,omitempty"`
+	// Skipped counts what was left out, and SkippedKeys has the keys of these values, and TYPE||ID for these actors.
+	Skipped     int      `json:"skipped"`
+	SkippedKeys []string `json:"skippedKeys,omitempty"`
+	// DryRun is true if the counts only say what an import would do.
+	DryRun bool `json:"dryRun,omitempty"`
 }

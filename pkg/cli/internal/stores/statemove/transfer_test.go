@@ -109,7 +109,7 @@ func TestAnImportThatFailsIsNotFinished(t *testing.T) {
 		"differs from the export in key cart": func(s *fakeSite) {
 			s.responses["stores/main/compare"] = statetransfer.RowsResult{Missing: 1, MissingKeys: []string{"key cart"}}
 		},
-		"has not finished a request within 10m": func(s *fakeSite) { s.responses["stores/main/write"] = http.HandlerFunc(hang) },
+		"has not finished a request within 1h": func(s *fakeSite) { s.responses["stores/main/write"] = http.HandlerFunc(hang) },
 		"has not responded for 1m": func(s *fakeSite) {
 			s.responses["stores/main/write"] = http.HandlerFunc(hang)
 			s.responses["alive"] = http.HandlerFunc(hang)

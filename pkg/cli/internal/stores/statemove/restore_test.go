@@ -1,0 +1,173 @@
+package statemove
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+func fingerprint(key any) []byte {
+	sum := sha256.Sum256(fmt.Append(nil, key))
+	return sum[:statetransfer.FingerprintBytes]
+}
+
+func TestKeySetFindsKeysInOverflowingBuckets(t *testing.T) {
+	set, err := newKeySet(200)
+	require.NoError(t, err)
+	defer set.discard()
+	for i := range 400 {
+		require.NoError(t, set.add(slices.Concat(fingerprint(i), fingerprint(i))))
+	}
+	for i := range 800 {
+		found, err := set.has(fingerprint(i))
+		require.NoError(t, err)
+		require.Equal(t, i < 400, found, i)
+	}
+}
+
+func mainStore(id, namespace string) statetransfer.Store {
+	return statetransfer.Store{Name: "main", Actors: true, Lists: true, Restores: true, Table: statetransfer.Table{TableID: id, TableNamespace: namespace}}
+}
+
+// usedSite has the value "coupon" and the job "later" besides what was exported, until they are deleted.
+func usedSite(t *testing.T) *fakeSite {
+	t.Helper()
+	s := newFakeSite(t)
+	s.responses["stores"] = []statetransfer.Store{mainStore("live", "default")}
+	s.responses["stores/main/check"] = statetransfer.RowsResult{Equal: 2, Fingerprints: fingerprint("cart")}
+	s.responses["stores/main/leftovers"] = statetransfer.RowsResult{Leftovers: 1, LeftoverValues: 1, LeftoverKeys: []string{"coupon"}}
+	remaining := func(exported, leftover string) []string {
+		if slices.Contains(s.called(), "stores/main/delete") {
+			return []string{exported}
+		}
+		return []string{exported, leftover}
+	}
+	s.responses["stores/main/keys"] = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		stream := statetransfer.StreamWriter{To: w}
+		for _, key := range remaining("cart", "coupon") {
+			assert.NoError(t, stream.Add(&statetransfer.Row{Key: key, Value: fingerprint(key)}))
+		}
+		assert.NoError(t, stream.End(statetransfer.RowCounts{}, nil))
+	})
+	entry := s.responses["entries/read"].(statetransfer.EntriesPage).Entries[0]
+	s.responses["entries/target"] = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		var page statetransfer.EntriesPage
+		for _, name := range remaining("report", "later") {
+			page.Entries = append(page.Entries, statetransfer.Entry{Key: schedulerapi.Key{Name: name}, Job: entry.Job})
+		}
+		assert.NoError(t, json.NewEncoder(w).Encode(page))
+	})
+	return s
+}
+
+func TestReplaceDeletesLeftoversUnderTheMark(t *testing.T) {
+	site := usedSite(t)
+	var asked string
+	result, err := site.importVersion1(ImportOptions{Options: site.options(), Replace: true, Confirm: func(_ context.Context, loss string) error {
+		asked = loss
+		return nil
+	}})
+	require.NoError(t, err)
+	require.Regexp(t, `^delete 1 value.*coupon, job "later"`, asked)
+	require.Equal(t, 2, result.Deleted)
+	require.Regexp(t, `main/mark .*entries/delete .*main/delete .*main/overwrite .*main/keys .*main/unmark$`, strings.Join(site.called(), " "))
+	require.Equal(t, statetransfer.AppendRow(nil, &statetransfer.Row{Key: "coupon", Value: fingerprint("coupon")}), site.bodies["stores/main/delete"])
+	require.Contains(t, string(site.bodies["entries/delete"]), "later")
+	require.NotContains(t, string(site.bodies["entries/delete"]), "report")
+}
+
+func TestReplaceWritesNothingWithoutConsent(t *testing.T) {
+	for want, prepare := range map[string]func(*fakeSite, *ImportOptions){
+		"declined": func(*fakeSite, *ImportOptions) {},
+		"too old":  func(s *fakeSite, _ *ImportOptions) { s.responses["stores"] = []statetransfer.Store{{Name: "main"}} },
+		"other apps may share": func(s *fakeSite, _ *ImportOptions) {
+			s.responses["stores/main/check"] = statetransfer.RowsResult{Different: 1, DifferentShared: 1}
+		},
+		"the values of both": func(s *fakeSite, _ *ImportOptions) {
+			twin := mainStore("live", "default")
+			twin.Name = "twin"
+			s.responses["stores"] = []statetransfer.Store{mainStore("live", "default"), twin}
+		},
+		"<nil>": func(s *fakeSite, o *ImportOptions) {
+			s.addWriter()
+			o.DryRun = true
+		},
+	} {
+		site := usedSite(t)
+		o := ImportOptions{Options: site.options(), Replace: true, Confirm: func(context.Context, string) error { return errors.New("declined") }}
+		prepare(site, &o)
+		_, err := site.importVersion1(o)
+		require.Contains(t, fmt.Sprint(err), want)
+		require.NotRegexp(t, "identify|mark|begin|write|main/delete|finish", strings.Join(site.called(), " "), want)
+		require.NotContains(t, string(site.bodies["entries/delete"]), "later", want)
+	}
+}
+
+func TestImportNamesWhatOnlyTheTargetHas(t *testing.T) {
+	site := usedSite(t)
+	o := ImportOptions{Options: site.options()}
+	var warnings string
+	o.Warn = func(format string, args ...any) { warnings += fmt.Sprintf(format, args...) }
+	result, err := site.importVersion1(o)
+	require.NoError(t, err)
+	require.Equal(t, 2, result.Kept)
+	require.Contains(t, warnings, `coupon, job "later"`)
+	require.NotContains(t, strings.Join(site.called(), " "), "delete")
+}
+
+func TestARehearsalCannotReachTheLiveTable(t *testing.T) {
+	source := usedSite(t)
+	data, err := source.export(source.options())
+	require.NoError(t, err)
+	for want, store := range map[string]statetransfer.Store{
+		"is the table that was exported": mainStore("live", "default"),
+		"uses in the namespace default":  mainStore("successor", "default"),
+		"may be its table":               mainStore("", ""),
+		"<nil>":                          mainStore("own", "drill"),
+	} {
+		site := usedSite(t)
+		site.responses["stores"] = []statetransfer.Store{store}
+		site.writers = []Writer{{Name: "the live app", OtherNamespace: "default"}}
+		o := ImportOptions{Options: site.options()}
+		o.Namespace = "drill"
+		o.Force = store.TableID == "live"
+		_, err := Import(t.Context(), site, bytes.NewReader(data), o)
+		require.Contains(t, fmt.Sprint(err), want)
+		require.Equal(t, err == nil, slices.Contains(site.called(), "stores/main/mark"), want)
+	}
+}
+
+func TestImportSkipsARowWithItsActor(t *testing.T) {
+	for _, o := range []ImportOptions{{Skip: []string{"Cart||1"}}, {SkipRefused: true}} {
+		site := newFakeSite(t)
+		site.responses["stores/main/check"] = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			var result statetransfer.RowsResult
+			if bytes.Contains(site.bodies["stores/main/check"], []byte("Cart||1")) {
+				result = statetransfer.RowsResult{Refused: 1, RefusedUnits: [][]byte{[]byte("Cart||1")}}
+			}
+			assert.NoError(t, json.NewEncoder(w).Encode(result))
+		})
+		o.Options = site.options()
+		result, err := site.importVersion1(o)
+		require.NoError(t, err)
+		require.Equal(t, []string{"Cart||1"}, result.SkippedKeys)
+		require.Equal(t, 1, result.Skipped)
+		require.Equal(t, statetransfer.AppendRow(nil, &sampleRows()[0]), site.bodies["stores/main/write"])
+	}
+	site := newFakeSite(t)
+	_, err := site.importVersion1(ImportOptions{Options: site.options(), Skip: []string{"crat"}})
+	require.ErrorContains(t, err, `no value or actor "crat"`)
+}
