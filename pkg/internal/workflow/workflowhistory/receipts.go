@@ -8,8 +8,6 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
-
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 )
 
 const (
@@ -45,22 +43,23 @@ func EventName(e *protos.HistoryEvent) string { return strings.ToUpper(e.GetEven
 // WithReceipts returns a copy of a WorkflowStarted that has the receipts of its turn. An empty list says that the turn has
 // consumed nothing.
 func WithReceipts(turn *protos.HistoryEvent, receipts []Receipt) *protos.HistoryEvent {
-	value := []byte{receiptsVersion}
+	var value []byte
 	for _, r := range receipts {
 		value = protowire.AppendVarint(protowire.AppendVarint(value, uint64(r.At)), uint64(r.Fate))
 	}
 	turn = proto.CloneOf(turn)
-	turn.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, receiptsField, protowire.BytesType), value))
+	turn.ProtoReflect().SetUnknown(nil)
+	AddField(turn, receiptsField, receiptsVersion, value)
 	return turn
 }
 
 // receiptsOf returns false unless a turn has valid receipts for the indexes below end.
 func receiptsOf(turn *protos.HistoryEvent, end int) (receipts []Receipt, ok bool) {
-	value, _ := protowire.ConsumeBytes(protofield.FindUnknown(turn, receiptsField, protowire.BytesType))
-	if len(value) == 0 || value[0] != receiptsVersion {
+	value := AddedField(turn, receiptsField, receiptsVersion)
+	if value == nil {
 		return nil, false
 	}
-	for value = value[1:]; len(value) > 0; {
+	for len(value) > 0 {
 		at, size := protowire.ConsumeVarint(value)
 		if size < 0 || size == len(value) || at >= uint64(end) || Fate(value[size]) > Consumed {
 			return nil, false

@@ -6,9 +6,6 @@ import (
 	"strings"
 
 	"github.com/dapr/durabletask-go/api/protos"
-	"google.golang.org/protobuf/encoding/protowire"
-
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 )
 
 // The kinds of records that an execution leaves under an ID of their own.
@@ -47,17 +44,12 @@ func OriginOf(id string, start *protos.HistoryEvent, kind string) string {
 
 // LastFailedRun returns the ID of the last FailedRun before a start event, or "". start may be nil.
 func LastFailedRun(start *protos.HistoryEvent) string {
-	value, _ := protowire.ConsumeBytes(protofield.FindUnknown(start, failedRunField, protowire.BytesType))
-	if len(value) == 0 || value[0] != failedRunVersion {
-		return ""
-	}
-	return string(value[1:])
+	return string(AddedField(start, failedRunField, failedRunVersion))
 }
 
 // SetLastFailedRun gives a new start event its LastFailedRun, unless that is "".
 func SetLastFailedRun(start *protos.HistoryEvent, id string) {
 	if id != "" {
-		m := start.ProtoReflect()
-		m.SetUnknown(protowire.AppendBytes(protowire.AppendTag(m.GetUnknown(), failedRunField, protowire.BytesType), append([]byte{failedRunVersion}, id...)))
+		AddField(start, failedRunField, failedRunVersion, []byte(id))
 	}
 }

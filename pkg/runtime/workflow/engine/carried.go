@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
 // restoreCarried restores what a worker loses of the events that it carries over to the next execution: their order,
@@ -29,7 +31,7 @@ func restoreCarried(start *event, carried []*event, req *protos.WorkflowRequest)
 			e.Timestamp = start.GetTimestamp()
 		}
 		if at := positions[e]; at >= 0 && isStarting(history[at]) && !isStarting(e) {
-			addField(e, startField, append([]byte{startVersion}, startBytes(history[at])...))
+			workflowhistory.AddField(e, startField, startVersion, startBytes(history[at]))
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
 // A recursive termination goes to all children, because one that has ended may have children that still run. The
@@ -31,7 +33,7 @@ func earlierChildren(parent string, start *event) (children []address) {
 		return nil
 	}
 	var texts []string
-	for value := addedField(start, earlierChildrenField, earlierChildrenVersion); len(value) > 0; {
+	for value := workflowhistory.AddedField(start, earlierChildrenField, earlierChildrenVersion); len(value) > 0; {
 		text, size := protowire.ConsumeString(value)
 		if size < 0 {
 			break
@@ -65,16 +67,16 @@ func carryChildren(start *event, t *turn) {
 	if len(children) == 0 {
 		return
 	}
-	value := []byte{earlierChildrenVersion}
+	var value []byte
 	seen := make(map[address]bool)
 	for _, child := range children {
 		longer := protowire.AppendString(protowire.AppendString(value, child.appID), child.id)
-		if !seen[child] && len(longer) <= maxEarlierChildren {
+		if !seen[child] && len(longer) < maxEarlierChildren { // The version takes one byte.
 			value = longer
 		}
 		seen[child] = true
 	}
-	addField(start, earlierChildrenField, value)
+	workflowhistory.AddField(start, earlierChildrenField, earlierChildrenVersion, value)
 }
 
 // childrenOf returns the children that an instance knows, some perhaps twice. It omits those that were refused: their

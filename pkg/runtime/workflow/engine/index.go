@@ -46,7 +46,7 @@ type signal struct {
 func signalOf(e *event) (s signal, ok bool) {
 	switch t := e.GetEventType().(type) {
 	case *protos.HistoryEvent_EventRaised:
-		s.what = t.EventRaised.GetName() + "\x00" + fingerprint(t.EventRaised.GetInput().GetValue()) + string(addedField(e, deliveryKeysField, deliveryKeysVersion))
+		s.what = t.EventRaised.GetName() + "\x00" + fingerprint(t.EventRaised.GetInput().GetValue()) + string(workflowhistory.AddedField(e, deliveryKeysField, deliveryKeysVersion))
 	case *protos.HistoryEvent_ExecutionSuspended:
 		s.what = "suspend"
 	case *protos.HistoryEvent_ExecutionResumed:

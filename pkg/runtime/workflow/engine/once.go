@@ -10,11 +10,10 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 )
@@ -43,26 +42,12 @@ func newDeliveryKey(text string) deliveryKey {
 	return deliveryKey(sum[:])
 }
 
-// addedField returns the bytes of a field that we add to events, after their version. It is nil for another version.
-func addedField(e *event, number protowire.Number, version byte) []byte { //nolint:unparam // each field has its own version
-	value, _ := protowire.ConsumeBytes(protofield.FindUnknown(e, number, protowire.BytesType))
-	if len(value) == 0 || value[0] != version {
-		return nil
-	}
-	return value[1:]
-}
-
-func addField(e *event, number protowire.Number, value []byte) {
-	m := e.ProtoReflect()
-	m.SetUnknown(protowire.AppendBytes(protowire.AppendTag(m.GetUnknown(), number, protowire.BytesType), value))
-}
-
 // deliveryKeysOf returns the keys of an event, oldest first.
 func deliveryKeysOf(e *event) (keys []deliveryKey) {
 	if e.GetEventRaised() == nil && e.GetExecutionStarted() == nil {
 		return nil
 	}
-	value := addedField(e, deliveryKeysField, deliveryKeysVersion)
+	value := workflowhistory.AddedField(e, deliveryKeysField, deliveryKeysVersion)
 	keys = slices.Grow(keys, len(value)/deliveryKeySize)
 	for ; len(value) >= deliveryKeySize; value = value[deliveryKeySize:] {
 		keys = append(keys, deliveryKey(value))
@@ -77,11 +62,11 @@ func addDeliveryKeys(e *event, keys ...deliveryKey) {
 	if len(keys) == 0 || hasDeliveryKeys(e) {
 		return
 	}
-	value := []byte{deliveryKeysVersion}
+	var value []byte
 	for _, key := range keys {
 		value = append(value, key[:]...)
 	}
-	addField(e, deliveryKeysField, value)
+	workflowhistory.AddField(e, deliveryKeysField, deliveryKeysVersion, value)
 }
 
 // deliveries has the delivery keys of a history. The zero value is empty.

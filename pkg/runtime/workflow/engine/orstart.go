@@ -28,7 +28,7 @@ func startBytes(e *event) []byte {
 	if e.GetEventRaised() == nil {
 		return nil
 	}
-	return addedField(e, startField, startVersion)
+	return workflowhistory.AddedField(e, startField, startVersion)
 }
 
 func isStarting(e *event) bool { return startBytes(e) != nil }
@@ -61,13 +61,13 @@ func (e *Engine) RaiseOrStart(ctx context.Context, req *protos.RaiseEventRequest
 	if err != nil {
 		return err
 	}
-	value, err := proto.MarshalOptions{}.MarshalAppend([]byte{startVersion}, start)
+	value, err := proto.Marshal(start)
 	if err != nil {
 		return refuse(codes.InvalidArgument, "the start of the workflow instance %q is invalid: %v", to.id, err)
 	}
 	raised := e.raisedEvent(req)
 	addDeliveryKeys(raised, newDeliveryKey(key))
-	addField(raised, startField, value)
+	workflowhistory.AddField(raised, startField, startVersion, value)
 	return e.call(ctx, to, methodRaiseOrStart, raised, nil)
 }
 
@@ -131,7 +131,7 @@ func (in *instance) startWith(events []*event) error {
 // asStarter returns a copy of a starting event that cannot start another instance.
 func asStarter(e *event) *event {
 	starter := ordinary(e)
-	addField(starter, startField, []byte{startVersion})
+	workflowhistory.AddField(starter, startField, startVersion, nil)
 	return starter
 }
 

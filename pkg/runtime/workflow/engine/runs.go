@@ -26,11 +26,11 @@ const (
 	keptField = 10007
 )
 
-func isKept(e *event) bool { return addedField(e, keptField, startVersion) != nil }
+func isKept(e *event) bool { return workflowhistory.AddedField(e, keptField, startVersion) != nil }
 
 func asKept(e *event) *event {
 	kept := ordinary(e)
-	addField(kept, keptField, append([]byte{startVersion}, startBytes(e)...))
+	workflowhistory.AddField(kept, keptField, startVersion, startBytes(e))
 	return kept
 }
 
@@ -125,7 +125,7 @@ func (e *Engine) deliverKept(ctx context.Context, id, origin string) error {
 		if !isKept(kept) {
 			continue
 		}
-		start := decodeStart(addedField(kept, keptField, startVersion))
+		start := decodeStart(workflowhistory.AddedField(kept, keptField, startVersion))
 		if start.GetName() == "" {
 			start = &protos.CreateInstanceRequest{Name: started.GetName(), Input: started.GetInput()}
 		}

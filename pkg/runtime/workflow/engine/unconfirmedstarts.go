@@ -6,6 +6,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
@@ -52,19 +53,19 @@ func withStart(stop *event, start childStart) (*event, error) {
 	if err != nil {
 		return nil, err
 	}
-	value, err := proto.MarshalOptions{}.MarshalAppend([]byte{unconfirmedStartVersion}, req)
+	value, err := proto.Marshal(req)
 	if err != nil {
 		return nil, err
 	}
 	stop = proto.CloneOf(stop)
-	addField(stop, unconfirmedStartField, value)
+	workflowhistory.AddField(stop, unconfirmedStartField, unconfirmedStartVersion, value)
 	return stop, nil
 }
 
 // takeStart removes the start from a termination, and returns its event. It returns nil if there is none, or if the
 // caller may not both start and terminate that child.
 func (e *Engine) takeStart(ctx context.Context, id string, expected expectation, stop *event) *event {
-	value := addedField(stop, unconfirmedStartField, unconfirmedStartVersion)
+	value := workflowhistory.AddedField(stop, unconfirmedStartField, unconfirmedStartVersion)
 	if value == nil {
 		return nil
 	}

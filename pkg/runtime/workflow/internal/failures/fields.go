@@ -3,9 +3,7 @@ package failures
 import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/protofield"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
@@ -22,13 +20,13 @@ const maxStackTrace = 8 << 10
 // first attempt, unchanged.
 func SetAttempt(result *protos.HistoryEvent, failed int) {
 	if failed > 0 && result.GetTaskFailed() != nil {
-		addField(result, attemptField, protowire.AppendVarint(nil, uint64(failed)))
+		workflowhistory.AddField(result, attemptField, version, protowire.AppendVarint(nil, uint64(failed)))
 	}
 }
 
 // AttemptOf returns the number of SetAttempt, or 0.
 func AttemptOf(result *protos.HistoryEvent) int {
-	failed, _ := protowire.ConsumeVarint(fieldOf(result, attemptField))
+	failed, _ := protowire.ConsumeVarint(workflowhistory.AddedField(result, attemptField, version))
 	return int(failed)
 }
 
@@ -36,25 +34,12 @@ func AttemptOf(result *protos.HistoryEvent) int {
 func Stall(failure *protos.TaskFailureDetails) *protos.ExecutionStalledEvent {
 	stall := workflowhistory.FailureStall(failure)
 	if trace := failure.GetStackTrace().GetValue(); trace != "" {
-		addField(stall, stackTraceField, []byte(shorten(trace, maxStackTrace)))
+		workflowhistory.AddField(stall, stackTraceField, version, []byte(shorten(trace, maxStackTrace)))
 	}
 	return stall
 }
 
 // StackTraceOf returns the stack trace of a Stall, or "". stall may be nil.
 func StackTraceOf(stall *protos.ExecutionStalledEvent) string {
-	return string(fieldOf(stall, stackTraceField))
-}
-
-func addField(to proto.Message, number protowire.Number, value []byte) {
-	m := to.ProtoReflect()
-	m.SetUnknown(protowire.AppendBytes(protowire.AppendTag(m.GetUnknown(), number, protowire.BytesType), append([]byte{version}, value...)))
-}
-
-func fieldOf(m proto.Message, number protowire.Number) []byte {
-	value, _ := protowire.ConsumeBytes(protofield.FindUnknown(m, number, protowire.BytesType))
-	if len(value) == 0 || value[0] != version {
-		return nil
-	}
-	return value[1:]
+	return string(workflowhistory.AddedField(stall, stackTraceField, version))
 }
