@@ -85,7 +85,7 @@ func (c Course) failedSteps() (failed []workflowapi.FailedStep) {
 func (c Course) fatal(failed []workflowapi.FailedStep) int {
 	steps := make([]workflowhistory.FailedStep, len(failed))
 	for i, s := range failed {
-		steps[i] = workflowhistory.FailedStep{ID: s.EventID, Message: s.ErrorMessage}
+		steps[i] = workflowhistory.FailedStep{ID: s.EventID, Message: s.ErrorMessage, Type: s.ErrorType}
 		if s.Kind == ChildStep {
 			steps[i].Child = s.Name
 		}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps"
 )
 
@@ -40,7 +41,7 @@ func FromFailure(source []*protos.HistoryEvent, sourceID, newID string, force bo
 		adopt(e, newID, now)
 		return e
 	}
-	cut := firstFailure(source, end.GetFailureDetails())
+	cut := failures.FirstToForget(source, end.GetFailureDetails())
 	for cut > 0 && source[cut].GetWorkflowStarted() == nil {
 		cut--
 	}
@@ -55,7 +56,7 @@ func FromFailure(source []*protos.HistoryEvent, sourceID, newID string, force bo
 	}
 	for _, e := range source[cut:] {
 		kind, id, isResult := dedup.Of(e)
-		succeeds := isResult && !isFailure(e) && begun.Awaits(kind, id)
+		succeeds := isResult && !failures.Is(e) && begun.Awaits(kind, id)
 		if succeeds || e.GetEventRaised() != nil || e.GetExecutionStarted() != nil {
 			inbox = append(inbox, copyOf(e))
 		}
@@ -70,10 +71,10 @@ func FromFailure(source []*protos.HistoryEvent, sourceID, newID string, force bo
 func firstCompleted(events []*event) string {
 	names := make(map[int32]string)
 	for _, e := range events {
-		if _, id, isResult := dedup.Of(e); isResult && !isFailure(e) && names[id] != "" {
+		if _, id, isResult := dedup.Of(e); isResult && !failures.Is(e) && names[id] != "" {
 			return names[id]
-		} else if t := taskOf(e); steps.Begins(e) {
-			names[e.GetEventId()] = cmp.Or(t.activity, t.child)
+		} else if steps.Begins(e) {
+			names[e.GetEventId()] = cmp.Or(e.GetTaskScheduled().GetName(), e.GetChildWorkflowInstanceCreated().GetName())
 		}
 	}
 	return ""
@@ -91,75 +92,4 @@ func withoutInterruptions(events []*event) (kept []*event) {
 	}
 	slices.Reverse(kept)
 	return kept
-}
-
-func isFailure(e *event) bool {
-	return e.GetTaskFailed() != nil || e.GetChildWorkflowInstanceFailed() != nil
-}
-
-// firstFailure returns the index of the earliest failure that a rerun must forget, or else that of the last event.
-//
-// The search begins at the step whose error the workflow has failed with, or at the end if the error is its own. It also
-// takes the earlier failures after which no new step has begun, because a fan-out reports only one of its failures.
-func firstFailure(history []*event, fatal *protos.TaskFailureDetails) int {
-	failures, newSteps := lastFailures(history)
-	slices.Reverse(failures)
-	suspects := make([]workflowhistory.FailedStep, len(failures))
-	for i, f := range failures {
-		suspects[i] = f.FailedStep
-	}
-	first := len(history) - 1
-	if i := workflowhistory.FatalStep(fatal, suspects); i >= 0 {
-		first, newSteps = failures[i].at, failures[i].newSteps
-	}
-	for _, f := range failures {
-		if f.newSteps == newSteps {
-			first = min(first, f.at)
-		}
-	}
-	return first
-}
-
-// failure is the last result of an activity or a child.
-type failure struct {
-	workflowhistory.FailedStep
-	// at is the index of the result, and newSteps the number of steps that have begun before it, without retries.
-	at, newSteps int
-}
-
-// task is what the attempts of an activity or a child have in common, also in a retry loop of the workflow's own.
-type task struct{ activity, child, app, input string }
-
-func taskOf(e *event) task {
-	activity, child := e.GetTaskScheduled(), e.GetChildWorkflowInstanceCreated()
-	return task{activity.GetName(), child.GetName(), e.GetRouter().GetTargetAppID(), cmp.Or(activity.GetInput(), child.GetInput()).GetValue()}
-}
-
-// lastFailures returns the failures that the workflow has not retried, the oldest first, and the number of steps that are
-// no retries.
-func lastFailures(history []*event) (failures []failure, newSteps int) {
-	tasks, failed := make(map[int32]task), make(map[task][]failure)
-	for at, e := range history {
-		switch t := taskOf(e); {
-		case isFailure(e):
-			_, id, _ := dedup.Of(e)
-			details := cmp.Or(e.GetTaskFailed().GetFailureDetails(), e.GetChildWorkflowInstanceFailed().GetFailureDetails())
-			if t, ok := tasks[id]; ok {
-				step := workflowhistory.FailedStep{ID: id, Child: t.child, Message: workflowhistory.FailureText(details)}
-				failed[t] = append(failed[t], failure{step, at, newSteps})
-			}
-		case !steps.Begins(e), workflowhistory.IsPause(e):
-		case len(failed[t]) > 0:
-			tasks[e.GetEventId()] = t
-			failed[t] = failed[t][1:]
-		default:
-			tasks[e.GetEventId()] = t
-			newSteps++
-		}
-	}
-	for _, ofTask := range failed {
-		failures = append(failures, ofTask...)
-	}
-	slices.SortFunc(failures, func(a, b failure) int { return a.at - b.at })
-	return failures, newSteps
 }

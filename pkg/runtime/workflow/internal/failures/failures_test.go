@@ -2,6 +2,7 @@ package failures_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps/stepstest"
 )
 
 type failure = protos.TaskFailureDetails
@@ -45,12 +47,34 @@ func TestAnExceptionAppliesOnlyToTheStepWhoseErrorIsPassedOn(t *testing.T) {
 	p := failures.Policy{OnFailure: []resource.FailureRule{{Action: "Stall", Except: []string{"Declined"}}, {Name: "plain", Action: "fail"}}}
 	assert.False(t, p.Stalls("plain", nil))
 	for _, message := range []string{"", "no funds"} {
-		events := []*protos.HistoryEvent{{EventType: &protos.HistoryEvent_TaskFailed{
-			TaskFailed: &protos.TaskFailedEvent{FailureDetails: &failure{ErrorType: "Declined", ErrorMessage: message}},
-		}}}
+		events := failedSteps(t, message)
 		assert.False(t, p.Stalls("w", &failure{ErrorMessage: "Activity task #1 failed: " + message}, events))
 		assert.True(t, p.Stalls("w", &failure{ErrorMessage: "division by zero"}, events))
 	}
+}
+
+// failedSteps returns a history in which one activity after the other fails. Their IDs begin with 1.
+func failedSteps(t *testing.T, messages ...string) []*protos.HistoryEvent {
+	t.Helper()
+	var events []string
+	for i, message := range messages {
+		events = append(events, fmt.Sprintf(`eventId:%d taskScheduled{name:"a%[1]d"}`, i+1),
+			fmt.Sprintf(`taskFailed{taskScheduledId:%d failureDetails{errorType:"Declined" errorMessage:%q}}`, i+1, message))
+	}
+	return stepstest.History(t, events...)
+}
+
+func TestAStallAndARerunBlameTheSameStep(t *testing.T) {
+	long := strings.Repeat("x", 2000)
+	history := failedSteps(t, "bank down", "down", "down", "", "", long, "full\n", "other")
+	for text, id := range map[string]int{"bank down": 1, "task #2 failed: down": 2, "down": 3, "task #4 failed: ": 4, "": 5, long[:1000]: 6, "full": 7} {
+		fatal, at := &failure{ErrorMessage: text}, 2*id-1
+		assert.Same(t, history[at], failures.Cause(fatal, history), id)
+		assert.Equal(t, at, failures.FirstToForget(history, fatal), id)
+	}
+	assert.Nil(t, failures.Cause(&failure{ErrorMessage: "division by zero"}, history))
+	retry := stepstest.History(t, `eventId:9 taskScheduled{name:"a8"}`)
+	assert.Nil(t, failures.Cause(&failure{ErrorMessage: "other"}, history, retry))
 }
 
 func TestTheRowOfAttempts(t *testing.T) {

@@ -4,7 +4,6 @@ package failures
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -83,24 +82,6 @@ func (p Policy) Stalls(workflow string, failure *protos.TaskFailureDetails, even
 		return false
 	}
 	return !isNamed(failure, r.Except) && !isNamed(detailsOf(Cause(failure, events...)), r.Except)
-}
-
-// Cause returns the last TaskFailed or ChildWorkflowInstanceFailed whose message a workflow's failure quotes, or nil.
-func Cause(failure *protos.TaskFailureDetails, events ...[]*protos.HistoryEvent) *protos.HistoryEvent {
-	text := strings.TrimSpace(failure.GetErrorMessage())
-	for _, e := range slices.Backward(slices.Concat(events...)) {
-		details := detailsOf(e)
-		if details == nil {
-			continue
-		}
-		message := shorten(strings.TrimSpace(details.GetErrorMessage()), maxMessage)
-		// For an error without a message, an SDK says "Activity task #1 failed: ", or nothing.
-		quotesNothing := text == "" || strings.HasSuffix(text, ":")
-		if strings.Contains(text, message) && (message != "" || quotesNothing) {
-			return e
-		}
-	}
-	return nil
 }
 
 func detailsOf(e *protos.HistoryEvent) *protos.TaskFailureDetails {
