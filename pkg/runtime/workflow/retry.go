@@ -36,7 +36,7 @@ func (b *Block) serveRetry(ctx context.Context, w http.ResponseWriter, id string
 
 // attemptsOf describes the attempts of an instance's activities that have failed before, by the IDs of their events.
 func (b *Block) attemptsOf(instance *record.Instance) map[int32]workflowapi.Attempt {
-	stored := failures.Decode(instance.Attempts)
+	stored, _ := failures.Decode(instance.Attempts) // The owner logs the damage.
 	all := make(map[int32]workflowapi.Attempt, len(stored))
 	for _, e := range instance.History {
 		a, ok := stored[e.GetEventId()]

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
@@ -83,7 +84,12 @@ func (in *instance) load() error {
 	}
 	d := in.data
 	changed := d.revision != rec.Revision()
-	d.load(rec, in.engine.Verify(rec, damage))
+	attempts, err := failures.Decode(rec.Attempts)
+	if err != nil {
+		in.engine.opts.Log.Warn("the stored attempts of a workflow instance cannot be read, so its activities begin again with their first attempts",
+			"instance", in.id, "error", err)
+	}
+	d.load(rec, attempts, in.engine.Verify(rec, damage))
 	in.guard.Distrust()
 	in.outbox.afterLoad(changed)
 	in.mustReload = false
@@ -101,7 +107,7 @@ func (in *instance) repair(damage error, changed bool) error {
 	unfinished := d.index.Ended == nil
 	if unfinished && errors.Is(d.verifyErr, signing.ErrTampered) {
 		failure := signing.Failure(d.verifyErr)
-		d.load(d.rec, nil)
+		d.load(d.rec, d.attempts, nil)
 		return in.turns.fail(failure)
 	}
 	if d.verifyErr != nil {

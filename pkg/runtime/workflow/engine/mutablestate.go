@@ -56,14 +56,14 @@ type mutableState struct {
 
 func (d *mutableState) loaded() bool { return d.rec != nil }
 
-// load takes a record that was read from the store.
-func (d *mutableState) load(rec *record.Instance, verifyErr error) {
+// load takes a record that was read from the store, and its decoded attempts.
+func (d *mutableState) load(rec *record.Instance, attempts failures.Attempts, verifyErr error) {
 	d.version++
 	d.rec = rec
 	d.revision = rec.Revision()
 	d.index = newHistoryIndex(rec.History)
 	d.verifyErr = verifyErr
-	d.attempts, d.unsavedAttempts = failures.Decode(rec.Attempts), nil
+	d.attempts, d.unsavedAttempts = attempts, nil
 	d.gate, d.gateOf = gateState{}, rec.Ticket()
 	d.setUnsaved(nil)
 }

@@ -1,6 +1,7 @@
 package failures
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -97,39 +98,41 @@ func (all Attempts) Encode() []byte {
 // entry has the varints of one attempt in a row.
 type entry [7]int64
 
-// Decode reverses Encode. It returns nil for a row that is damaged or has another version. The activities then begin
-// again with their first attempts, so no work is lost.
-func Decode(row []byte) Attempts {
-	if len(row) == 0 || row[0] != version {
-		return nil
+// Decode reverses Encode. It returns nil and an error for a row that is damaged or has another version.
+func Decode(row []byte) (all Attempts, _ error) {
+	if len(row) == 0 {
+		return all, nil
+	}
+	if row[0] != version {
+		return nil, fmt.Errorf("the row has the unknown version %d", row[0])
 	}
 	encoded, n := protowire.ConsumeBytes(row[1:])
 	if n < 0 {
-		return nil
+		return nil, protowire.ParseError(n)
 	}
 	row = row[1+n:]
 	texts := make(map[int64]string)
 	for number := int64(1); len(encoded) > 0; number++ {
 		texts[number], n = protowire.ConsumeString(encoded)
 		if n < 0 {
-			return nil
+			return nil, protowire.ParseError(n)
 		}
 		encoded = encoded[n:]
 	}
-	all := make(Attempts)
+	all = make(Attempts)
 	for len(row) > 0 {
 		var e entry
 		for i := range e {
 			value, n := protowire.ConsumeVarint(row)
 			if n < 0 {
-				return nil
+				return nil, protowire.ParseError(n)
 			}
 			e[i] = int64(value)
 			row = row[n:]
 		}
 		all[int32(e[0])] = Attempt{Failed: int(e[1]), Exempt: int(e[2]), Due: fromMillis(e[3]), FailedAt: fromMillis(e[4]), ErrorType: texts[e[5]], Error: texts[e[6]]}
 	}
-	return all
+	return all, nil
 }
 
 func toMillis(t time.Time) int64 {

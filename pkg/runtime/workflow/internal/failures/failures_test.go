@@ -8,6 +8,7 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
@@ -81,14 +82,21 @@ func TestTheRowOfAttempts(t *testing.T) {
 	const row = "\x01\x07\x01E\x04down\x03\x02\x01\x09\x05\x01\x02"
 	stored := failures.Attempts{3: {Failed: 2, Exempt: 1, Due: time.UnixMilli(9).UTC(), FailedAt: time.UnixMilli(5).UTC(), ErrorType: "E", Error: "down"}}
 	assert.Equal(t, row, string(stored.Encode()))
-	assert.Equal(t, stored, failures.Decode([]byte(row)))
+	decoded, err := failures.Decode([]byte(row))
+	require.NoError(t, err)
+	assert.Equal(t, stored, decoded)
 	for n := range len(row) {
-		assert.Empty(t, failures.Decode([]byte(row[:n])))
+		decoded, err = failures.Decode([]byte(row[:n]))
+		assert.Empty(t, decoded)
+		hasNoEntries := n == 0 || strings.HasSuffix(row[:n], "down")
+		assert.Equal(t, hasNoEntries, err == nil, n)
 	}
 
 	for id := range int32(failures.MaxActivities) {
 		stored[id] = failures.Attempt{Failed: 1000, Due: time.Now(), FailedAt: time.Now(), Error: fmt.Sprintf("%500d", id)}
 	}
 	assert.Less(t, len(stored.Encode()), 300_000)
-	assert.Len(t, failures.Decode(stored.Encode()), failures.MaxActivities)
+	decoded, err = failures.Decode(stored.Encode())
+	require.NoError(t, err)
+	assert.Len(t, decoded, failures.MaxActivities)
 }
