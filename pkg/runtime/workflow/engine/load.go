@@ -82,6 +82,10 @@ func (in *instance) load() error {
 	if rec == nil {
 		return damage
 	}
+	if rec.Unread() > 0 {
+		// Another sidecar still writes. Without the results in the unread events, this one would send their activities again.
+		return record.ErrConflict
+	}
 	d := in.data
 	changed := d.revision != rec.Revision()
 	attempts, err := failures.Decode(rec.Attempts)

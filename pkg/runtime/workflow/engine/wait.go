@@ -62,7 +62,10 @@ func summaryOf(rec *record.Instance, p workflowhistory.Progress) record.Summary 
 	s := rec.Summary()
 	s.Start = p.Start(rec.Inbox)
 	s.End = p.Ended
-	s.Status = s.Ticket.Status(p, rec.Inbox)
+	// Before the first turn, the status depends on the whole inbox.
+	if p.Started != nil || rec.Unread() == 0 {
+		s.Status = s.Ticket.Status(p, rec.Inbox)
+	}
 	s.FirstTurn = rec.FirstTurn()
 	s.CustomStatus = rec.CustomStatus
 	return s

@@ -59,6 +59,8 @@ func TestABacklogChangesAtBothEndsWithoutBeingRewritten(t *testing.T) {
 	read, err := s.Load(t.Context(), "a")
 	require.NoError(t, err, "each long read meets a commit")
 	assert.Equal(t, eventIDs(in.Inbox[:16]), eventIDs(read.Inbox))
+	assert.Equal(t, len(in.Inbox)-16, read.Unread())
+	assert.Equal(t, in.Summary(), read.Summary())
 	d.beforeBulkGet = nil
 	require.ErrorIs(t, s.Commit(t.Context(), read, record.Change{}), record.ErrConflict)
 	require.NoError(t, s.Purge(t.Context(), read))

@@ -44,7 +44,7 @@ type edit struct {
 
 func (w *writer) commit(ctx context.Context, c *Change) error {
 	in := w.in
-	if in.partial {
+	if in.unread > 0 {
 		return ErrConflict
 	}
 	waiting, err := in.inboxAfter(c)

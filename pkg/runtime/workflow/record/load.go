@@ -26,8 +26,8 @@ const (
 )
 
 // Load reads an instance as it was after one commit. Anybody may call it, also while the owner writes: then
-// the custom status and the propagated history may be those of a later commit, and a backlog may lack its end. Such an
-// instance cannot be committed.
+// the custom status and the propagated history may be those of a later commit, and a backlog may lack its end, as
+// Instance.Unread tells. Such an instance cannot be committed.
 //
 // Two errors come with an Instance that can be committed and purged. With ErrNotFound it is empty. With a
 // *DamagedError it has the rows that could be read; it stays damaged until a commit with Reset, unless the damage
@@ -144,8 +144,8 @@ func (s *Store) readInstance(ctx context.Context, l *loader, meta state.Item) er
 	}
 	spans := l.meta.spans
 	if at := &spans[inbox]; l.mayCutBacklog && at.start > 0 && at.length > partialRows {
+		l.unread = at.length - partialRows
 		at.length = partialRows
-		l.partial = true
 	}
 	var keys []string
 	for t, at := range spans {
@@ -185,6 +185,9 @@ func (s *Store) readInstance(ctx context.Context, l *loader, meta state.Item) er
 		l.addChildRows(items[2], items[3])
 	}
 	l.Generation = l.meta.generation
+	if l.unread > 0 {
+		return nil // The stored summary covers the whole inbox.
+	}
 	l.meta.bytes = l.tableBytes.total(l.CustomStatus, l.Propagated)
 	l.progress.summarize(&l.meta, l.Inbox)
 	return nil

@@ -112,7 +112,7 @@ type Instance struct {
 	History    []*protos.HistoryEvent
 	// RawHistory has the stored bytes of each event of History, if Options.KeepRaw is set.
 	RawHistory [][]byte
-	// Inbox has the events that no turn has handled.
+	// Inbox has the events that no turn has handled, except those that Unread counts.
 	Inbox []*protos.HistoryEvent
 	// CustomStatus is nil if it is empty.
 	CustomStatus *wrapperspb.StringValue
@@ -134,8 +134,8 @@ type stored struct {
 	row []byte
 	// etag is that of row. It is empty if it has yet to be read.
 	etag string
-	// partial says that Load has left out the end of the inbox.
-	partial bool
+	// unread counts the events at the end of the inbox that Load has left out.
+	unread int
 
 	hasCustomStatus, hasPropagated bool // the row exists
 	hasAttempts                    bool
@@ -150,6 +150,10 @@ func Blank(id string) *Instance { return &Instance{ID: id} }
 
 // Exists reports whether the instance has been created and not purged.
 func (in *Instance) Exists() bool { return in.meta.exists() || in.damaged }
+
+// Unread returns how many events are missing at the end of Inbox, because a backlog changed faster than Load could read
+// it. The history is always complete, and a waiting start is never missing, because it comes first.
+func (in *Instance) Unread() int { return in.unread }
 
 // BegunByDapr reports whether Dapr has written the current generation of the instance, also if others have since.
 func (in *Instance) BegunByDapr() bool { return in.meta.begunByDapr }
