@@ -49,6 +49,7 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 		facts.History, facts.Inbox, facts.FromDapr = instance.History, instance.Inbox, summary.FromDapr
 		facts.Attempts = b.attemptsOf(instance)
 		facts.HeldBack = engine.HeldBack(facts.History, facts.Inbox)
+		facts.Unread = instance.Unread()
 		if err := b.engine.Verify(instance, nil); err != nil {
 			facts.Troubles = append(facts.Troubles, explain.Trouble{Error: err.Error()})
 		}
@@ -80,6 +81,9 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 		e.Waits[0].Remedy = "the instance goes on once its rows can be decrypted. If the key is lost, purge it by force"
 	}
 	e.Unconsumed = unmatched.Explain(facts.History)
+	if facts.HasBacklog() {
+		e.Unconsumed = unmatched.NeverConsumed(e.Unconsumed, facts.History)
+	}
 	return httpapi.WriteJSON(w, http.StatusOK, e)
 }
 

@@ -172,7 +172,7 @@ func (d demand) firstNeeded(events []*event) int {
 	return -1
 }
 
-// HeldBack reports whether an inbox is a backlog of raise-or-start whose workflow is not ready for any of its events.
-func HeldBack(history, inbox []*protos.HistoryEvent) bool {
-	return isBacklog(inbox) && len(offerOf(newHistoryIndex(history), history, inbox).events()) == 0
+// HeldBack returns how many events of an inbox the next turn does not get, because they are a backlog of raise-or-start.
+func HeldBack(history, inbox []*protos.HistoryEvent) int {
+	return len(inbox) - len(offerOf(newHistoryIndex(history), history, inbox).events())
 }

@@ -113,7 +113,8 @@ func TestABacklogDoesNotKeepAnotherEventFromItsWait(t *testing.T) {
 		env.drain(30)
 		rec, err := env.engine().Load(t.Context(), "a")
 		require.NoError(t, err)
-		assert.True(t, engine.HeldBack(rec.History, rec.Inbox))
+		assert.NotEmpty(t, rec.Inbox)
+		assert.Len(t, rec.Inbox, engine.HeldBack(rec.History, rec.Inbox))
 		assert.False(t, rec.Summary().Working)
 		assert.Empty(t, env.reminders())
 

@@ -40,8 +40,9 @@ type Facts struct {
 	AppID, ID      string
 	History, Inbox []*protos.HistoryEvent
 	Now            time.Time
-	// HeldBack says that the inbox is a backlog of raise-or-start, which needs no turn yet.
-	HeldBack bool
+	// HeldBack counts the events in Inbox that are a backlog of raise-or-start, and need no turn yet. Unread counts the
+	// events of a backlog that Inbox lacks.
+	HeldBack, Unread int
 	// FromDapr says that Dapr has made the last write.
 	FromDapr bool
 	// Damage says why the record could not be read whole, or is nil.
@@ -80,8 +81,8 @@ type Trouble struct {
 	Remedy string
 }
 
-// Waits returns what holds up the whole instance, then the steps in trouble, then the others, oldest first. more is
-// the number of waits beyond MaxWaits. An instance that has ended has no waits but its troubles and InQueue. The result is not nil.
+// Waits returns what holds up the whole instance, then the steps in trouble, then the others, oldest first, and a backlog last.
+// more is the number of waits beyond MaxWaits. An instance that has ended has no waits but its troubles and InQueue. The result is not nil.
 func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 	waits = []wait{}
 	if f.Damage != nil {
@@ -151,6 +152,9 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 			Kind: "event", What: "perhaps an event whose name the SDK does not record", Since: timeOf(f.History[len(f.History)-1]),
 			Remedy: "look up the name in the workflow's code, then: " + Command("raise-event", f.ID+"/NAME"),
 		})
+	}
+	if f.HasBacklog() {
+		waits = append(waits, f.ofBacklog())
 	}
 	kept := min(len(waits), MaxWaits)
 	return waits[:kept], len(waits) - kept
@@ -248,7 +252,7 @@ func (f *Facts) ofInstance(progress workflowhistory.Progress) (waits []wait) {
 	if q, ok := f.queued(true, 0); ok {
 		return append(waits, f.ofQueued(wait{Kind: "worker", What: "a turn", Since: q.Since}, q, false))
 	}
-	if len(f.Inbox) > 0 && stalled == nil {
+	if len(f.Inbox) > f.HeldBack && stalled == nil {
 		w := f.ofInbox()
 		if suspension != nil && w.Kind == "worker" {
 			w.Remedy = "it follows the resumption"
@@ -309,20 +313,17 @@ func (f *Facts) lastTurn() string {
 
 func (f *Facts) ofInbox() wait {
 	first := f.Inbox[0]
-	if f.HeldBack {
-		return wait{
-			Kind: "backlog", What: fmt.Sprintf("its workflow to take a backlog of at least %d events", len(f.Inbox)), Since: timeOf(first),
-			Remedy: "they follow when it has consumed the earlier ones, or go to the next instance",
-		}
-	}
 	w := wait{Kind: "worker", Since: timeOf(first), Remedy: "a worker's response; check that the workflow's code does not block"}
-	switch {
+	if last := f.lastChange(); f.HasBacklog() && last.After(w.Since) {
+		w.Since = last // The event has waited for earlier ones, not for this turn.
+	}
+	switch count := len(f.Inbox) - f.HeldBack; {
 	case first.GetExecutionStarted() != nil:
 		w.What = "its first turn"
-	case len(f.Inbox) == 1:
+	case count == 1:
 		w.What = "a turn that handles 1 new event"
 	default:
-		w.What = fmt.Sprintf("a turn that handles %d new events", len(f.Inbox))
+		w.What = fmt.Sprintf("a turn that handles %d new events", count)
 	}
 	if at := first.GetExecutionStarted().GetScheduledStartTimestamp(); at != nil {
 		if unscheduled := slices.Contains(f.Unscheduled, -1); unscheduled || at.AsTime().After(f.Now) {

@@ -26,6 +26,8 @@ func TestWaits(t *testing.T) {
 	const timeout, arrived = ": the timeout of a wait for the event go", " (such an event has arrived, and has ended that wait unless another one took it) -> "
 	const turn, raised, wait = `workflowStarted{}`, `eventRaised{name:"go"}`, ` timerCreated{fireAt{seconds:3600} externalEvent{name:"go"}}`
 	const pause = ` timerCreated{fireAt{seconds:3600} activityRetry{taskExecutionId:"x"}}`
+	const backlog = "backlog since 00:00: its workflow to take a backlog of events, with "
+	const follow = " -> they follow by themselves as it consumes the earlier ones, or go to the next instance"
 	forPeople := explain.Facts{OnlyAwaited: true}
 	queued, full := slots.Task{Since: stepstest.Minute(2)}, slots.Cause{Limit: slots.Limit{Size: 100}}
 	lostRace := []string{start, `eventId:0 timerCreated{fireAt{seconds:3600} createTimer{}}`, `workflowStarted{}`, `eventId:1 timerCreated{fireAt{seconds:7200} externalEvent{name:"go"}}`}
@@ -68,6 +70,13 @@ func TestWaits(t *testing.T) {
 		},
 		"a result in the inbox": {history: []string{start, task}, inbox: []string{`taskCompleted{taskScheduledId:0}`}, want: []string{
 			"worker since 00:00: a turn that handles 1 new event -> a worker's response; check that the workflow's code does not block",
+		}},
+		"a backlog": {history: []string{start, task}, inbox: []string{raised, raised}, facts: explain.Facts{HeldBack: 2}, want: []string{
+			waitsForTask, backlog + "2 left" + follow,
+		}},
+		"a turn in a busy backlog": {history: []string{start, raised}, inbox: []string{raised, raised}, facts: explain.Facts{HeldBack: 1, Unread: 90}, want: []string{
+			"worker since 00:01: a turn that handles 1 new event -> a worker's response; check that the workflow's code does not block",
+			backlog + "91 left (it changes too fast to read the last 90, which may include results of the steps above)" + follow,
 		}},
 		"a start time": {inbox: []string{`executionStarted{scheduledStartTimestamp{seconds:3600}}`}, want: []string{
 			"start since 00:00 until 01:00: its start time -> it starts by itself",

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps/stepstest"
 )
 
 func eventIDs(list events) (ids []int32) {
@@ -65,4 +66,12 @@ func TestABacklogChangesAtBothEndsWithoutBeingRewritten(t *testing.T) {
 	require.ErrorIs(t, s.Commit(t.Context(), read, record.Change{}), record.ErrConflict)
 	require.NoError(t, s.Purge(t.Context(), read))
 	assert.Empty(t, d.keys(t))
+}
+
+func TestAnOldEventDoesNotMoveTheLastChangeBack(t *testing.T) {
+	s, _ := open(t)
+	byAge := stepstest.History(t, `eventRaised{}`, `executionStarted{}`, `workflowStarted{}`)
+	in := record.Blank("a")
+	require.NoError(t, s.Commit(t.Context(), in, record.Change{History: events{byAge[1], byAge[2], byAge[0]}}))
+	assert.WithinDuration(t, stepstest.Minute(2), in.Summary().Updated, 0)
 }

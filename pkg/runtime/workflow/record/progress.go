@@ -18,7 +18,10 @@ type progress struct {
 // add takes in the event with this position in the history, from 0.
 func (p *progress) add(position int, e *protos.HistoryEvent) {
 	p.Add(e)
-	p.updated = timeOf(e)
+	// A raised event can be much older than its turn, or than the instance, if it comes from a backlog.
+	if at := timeOf(e); at > p.updated || e.GetEventRaised() == nil {
+		p.updated = at
+	}
 	if p.first == 0 && p.Started != nil {
 		p.first = position + 1
 	}

@@ -189,6 +189,7 @@ type Summary struct {
 	// Key is that of the instance, or "". After a write of an older sidecar, it is one of the details.
 	Key string
 	// Created is the time of the event ExecutionStarted. Updated is that of the history's last event, or Created.
+	// A raised event never moves it back.
 	Created, Updated time.Time
 	// FirstCreated is Created of the first execution if the instance has continued as new, and otherwise zero. A write of
 	// Dapr or of an older sidecar clears it.

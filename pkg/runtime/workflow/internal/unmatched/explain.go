@@ -35,3 +35,13 @@ func Explain(history []*protos.HistoryEvent) (all []workflowapi.UnconsumedEvent)
 	}
 	return all
 }
+
+// NeverConsumed removes from the result of Explain the names of which the workflow has consumed other events. A backlog
+// reaches the worker a few events early, and those are no sign of a wrong name.
+func NeverConsumed(all []workflowapi.UnconsumedEvent, history []*protos.HistoryEvent) []workflowapi.UnconsumedEvent {
+	raised := make(map[string]int)
+	for _, e := range history {
+		raised[e.GetEventRaised().GetName()]++
+	}
+	return slices.DeleteFunc(all, func(u workflowapi.UnconsumedEvent) bool { return u.Count < raised[u.Name] })
+}

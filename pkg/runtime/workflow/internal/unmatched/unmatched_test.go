@@ -115,3 +115,11 @@ func TestOnlyANameThatNoWorkerWasGivenIsMisspelled(t *testing.T) {
 	names.Add("charges", false)
 	assert.Empty(t, names.Meant("charges"))
 }
+
+func TestTheNextEventsOfABacklogAreNotSuspect(t *testing.T) {
+	history := events(t, turn, start, turn, right, task, turn, right, right, other)
+	all := unmatched.Explain(history)
+	require.Len(t, all, 2)
+	want := slices.Clone(all[1:])
+	assert.Equal(t, want, unmatched.NeverConsumed(all, history))
+}
