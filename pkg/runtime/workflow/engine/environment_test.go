@@ -44,6 +44,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -133,9 +134,10 @@ type environment struct {
 	// slow is nil if the store responds at once.
 	slow atomic.Pointer[slowStore]
 
-	// load and policies apply to the sidecars that start later.
+	// load, policies and observer apply to the sidecars that start later.
 	load     *admission.Load
 	policies *access.Policies
+	observer *observe.Observer
 
 	current  atomic.Pointer[sidecar]
 	noWorker atomic.Bool
@@ -240,6 +242,7 @@ func (env *environment) start() {
 		AwaitRedeliveries: env.awaitRedeliveries,
 		MaxRunning:        env.maxRunning,
 		LacksWorker:       func(string) bool { return env.lacksWorker.Load() },
+		Observer:          env.observer,
 		Failures:          env.outage.policy,
 		Load:              env.load,
 		Retention: func(status protos.OrchestrationStatus) (time.Duration, bool) {

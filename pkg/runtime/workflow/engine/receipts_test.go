@@ -10,9 +10,11 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/task"
 	"github.com/google/uuid"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
 	"github.com/hyperdapr/dapr/test/helpers/sdkmock"
 )
 
@@ -63,6 +65,31 @@ func TestBufferedEventsAreHandledOnceAndNoReplayFails(t *testing.T) {
 		assert.Equal(t, map[string]int{"1": 1, "2": 1, "3": 1, "4": 1, "5": 1, "6": 1}, env.runsByInput())
 		assert.Empty(t, env.copies("events"))
 	})
+}
+
+func TestEventsThatAWorkflowMayHaveReadAreCountedWhenPassedOn(t *testing.T) {
+	// The first instance passes on two events, and the second one.
+	for recordsWaits, want := range map[bool]int{false: 3, true: 0} {
+		withSDK(t, goSDK, map[string]task.Workflow{"w": commands(1)}, func(t *testing.T, env *environment) {
+			metrics := prometheus.NewRegistry()
+			env.observer = observe.New(observe.Options{Metrics: metrics})
+			env.observer.SetMetrics(true, nil)
+			env.recordsWaits.Store(recordsWaits)
+			env.restart()
+			env.sendAll("w", time.Second, 1, 2, 3)
+			assert.Equal(t, map[string]int{"1": 1, "2": 1, "3": 1}, env.runsByInput())
+
+			families, err := metrics.Gather()
+			require.NoError(t, err)
+			passed := 0
+			for _, f := range families {
+				if f.GetName() == "dapr_runtime_workflow_events_passed_total" {
+					passed = int(f.GetMetric()[0].GetCounter().GetValue())
+				}
+			}
+			assert.Equal(t, want, passed)
+		})
+	}
 }
 
 func TestAnEffectIsFoundBesideRandomValues(t *testing.T) {

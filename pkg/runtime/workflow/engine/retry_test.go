@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
@@ -74,6 +75,21 @@ func TestAPausedActivityHasOnlyAnAlarm(t *testing.T) {
 		env.mu.Lock()
 		defer env.mu.Unlock()
 		assert.NotContains(t, env.rows, "i||attempts")
+	})
+}
+
+func TestDamagedAttemptsAreLoggedAndBeginAgain(t *testing.T) {
+	withSDK(t, goSDK, following("charge"), func(t *testing.T, env *environment) {
+		env.outage.begin(3, "fail")
+		require.NoError(t, env.create("w", "i"))
+		time.Sleep(20 * time.Minute)
+		env.mu.Lock()
+		env.rows["i||attempts"] = state.Item{Data: []byte{9}}
+		env.mu.Unlock()
+		env.restart()
+		assert.Equal(t, "FAILED", env.status("i", 5*time.Hour))
+		assert.Equal(t, 4, env.runsOf("charge"))
+		assert.Regexp(t, "stored attempts .* instance=i .*unknown version 9", env.log.String())
 	})
 }
 
