@@ -2,6 +2,7 @@ package workflows
 
 import (
 	"fmt"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -56,4 +57,34 @@ func TestATerminatedInstanceKeepsItsSlotAtItsNextOwner(t *testing.T) {
 	release()
 	a.waitStatus("v3", "COMPLETED")
 	assert.EqualValues(t, 3, installs.Load())
+}
+
+func TestTheTimeoutOfAnActivityFreesTheSlotOfATerminatedInstance(t *testing.T) {
+	t.Parallel()
+	config := filepath.Join(t.TempDir(), "config.yaml")
+	setTimeout := func(timeout string) {
+		replaceFile(t, config, configuration("{workflow: {workflowConcurrencyLimits: [{name: deploy, maxRunning: 1}], activityTimeout: "+timeout+"}}"))
+	}
+	setTimeout("1h")
+	a := startApp(rig.NewMachine(t), "shop", rig.Given{Args: []string{"--config", config}})
+	installs := make(chan struct{}, 10)
+	a.work(code{
+		workflows: map[string]task.Workflow{"deploy": func(ctx *task.WorkflowContext) (any, error) { return nil, ctx.CallActivity("install").Await(nil) }},
+		activities: map[string]task.Activity{"install": func(task.ActivityContext) (any, error) {
+			installs <- struct{}{}
+			<-t.Context().Done()
+			return nil, nil
+		}},
+	})
+	first := a.run("deploy")
+	rig.Next(t, installs)
+	second := a.run("deploy")
+	require.NoError(t, a.client.TerminateWorkflow(a.ctx(), first))
+	a.waitStatus(first, "TERMINATED")
+	assert.Contains(t, a.explain(first), "its running activities")
+	a.waitStatus(second, "PENDING")
+
+	setTimeout("20ms")
+	assert.Contains(t, a.result(second), "ActivityTimeout")
+	assert.NoError(t, a.client.PurgeWorkflowState(a.ctx(), first))
 }
