@@ -23,7 +23,7 @@ func TestAnUnusedConnectionToTheFormerProcessFailsNoCall(t *testing.T) {
 		post := func(ctx context.Context) (string, error) {
 			req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://app/", strings.NewReader("hello"))
 			require.NoError(t, err)
-			resp, err := transport.RoundTrip(req)
+			resp, err := send(transport.current.Load(), req) // An HTTP endpoint has such a plain transport.
 			if err != nil {
 				return "", err
 			}

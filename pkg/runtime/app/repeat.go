@@ -49,9 +49,37 @@ func DialFailed(err error) bool {
 	return errors.As(err, &op) && op.Op == "dial"
 }
 
-// transportRoundTrip sends a request. An http.Transport retries some requests by itself, if a reused
-// connection ends before the response. Here it does so only for idempotent methods, with RepeatedHeader.
+// transportRoundTrip sends a request, and repeats it once if a dead connection has failed it unsent.
 func transportRoundTrip(t *http.Transport, req *http.Request) (*http.Response, error) {
+	resp, err := markingRoundTrip(t, req)
+	if again := afterDeadConnection(req, err); again != nil {
+		return markingRoundTrip(t, again)
+	}
+	return resp, err
+}
+
+// afterDeadConnection returns the request to send again, or nil. If a server closes an HTTP/2 connection that no request
+// has used, net/http keeps it for 5 seconds, and fails the next request without sending it. That error is not exported.
+func afterDeadConnection(req *http.Request, err error) *http.Request {
+	if err == nil || err.Error() != "http2: client conn could not be established" {
+		return nil
+	}
+	if req.Body == nil || req.Body == http.NoBody {
+		return req
+	}
+	if req.GetBody == nil {
+		return nil
+	}
+	again := *req
+	if again.Body, err = req.GetBody(); err != nil {
+		return nil
+	}
+	return &again
+}
+
+// markingRoundTrip sends a request. An http.Transport retries some requests by itself, if a reused
+// connection ends before the response. Here it does so only for idempotent methods, with RepeatedHeader.
+func markingRoundTrip(t *http.Transport, req *http.Request) (*http.Response, error) {
 	if !Idempotent(req.Method) {
 		for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
 			if values, set := req.Header[name]; set { // the transport knows only this spelling

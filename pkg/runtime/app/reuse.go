@@ -37,9 +37,6 @@ func (t *renewedTransport) create() *http.Transport {
 func (t *renewedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	used := t.current.Load()
 	resp, err := transportRoundTrip(used, req)
-	if again := afterDeadConnection(req, err); again != nil {
-		resp, err = transportRoundTrip(used, again)
-	}
 	if err == nil && mayCloseSilently(resp) {
 		t.current.CompareAndSwap(used, t.create())
 		used.CloseIdleConnections() // also those that become idle later
@@ -49,22 +46,3 @@ func (t *renewedTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 
 // CloseIdleConnections closes the connections that no call uses.
 func (t *renewedTransport) CloseIdleConnections() { t.current.Load().CloseIdleConnections() }
-
-// afterDeadConnection returns the request to send again, or nil. If the app closes an HTTP/2 connection that no request
-// has used, net/http keeps it for 5 seconds, and fails the next request without sending it. That error is not exported.
-func afterDeadConnection(req *http.Request, err error) *http.Request {
-	if err == nil || err.Error() != "http2: client conn could not be established" {
-		return nil
-	}
-	if req.Body == nil || req.Body == http.NoBody {
-		return req
-	}
-	if req.GetBody == nil {
-		return nil
-	}
-	again := *req
-	if again.Body, err = req.GetBody(); err != nil {
-		return nil
-	}
-	return &again
-}
