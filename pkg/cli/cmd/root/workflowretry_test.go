@@ -44,8 +44,8 @@ func TestRetryAndRerunSelectOnlyWhatTheyCanContinue(t *testing.T) {
 		"retry busy":                 "refused",
 		"retry --give-up -s RUNNING": "use the status STALLED",
 		"rerun --from-failure --force -s COMPLETED":          "use the status FAILED",
-		"rerun --from-failure failed --event-id 1":           "event-id",
-		"rerun --from-failure failed --input 1":              "input",
+		"rerun --from-failure failed --event-id 1":           "remove --event-id or --from-failure",
+		"rerun --from-failure failed --input 1":              "remove --input",
 		"rerun failed --force":                               "--force needs --from-failure",
 		"rerun --from-failure failed --new-instance-id mine": "remove --new-instance-id",
 	} {

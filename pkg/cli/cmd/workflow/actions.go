@@ -176,6 +176,10 @@ command skips an instance that it has rerun before, until that rerun is purged.`
 			switch {
 			case fromFailure && c.change.NewID != "":
 				return cmdutil.FlagErrorf("remove --new-instance-id: --from-failure derives the ID, so that no later command reruns the instance again")
+			case fromFailure && cmd.Flags().Changed("event-id"):
+				return cmdutil.FlagErrorf("remove --event-id or --from-failure: each chooses the step at which the rerun begins")
+			case fromFailure && c.change.Data != nil:
+				return cmdutil.FlagErrorf("remove --input: --from-failure may repeat several steps. To change the input of one, use --event-id instead")
 			case fromFailure:
 				c.change.Action = workflowapi.RerunFromFailure
 			case c.change.Force:
@@ -194,8 +198,6 @@ command skips an instance that it has rerun before, until that rerun is purged.`
 	cmd.Flags().BoolVar(&c.change.Force, "force", false, "With --from-failure: also if steps have completed after the failure, such as compensations")
 	cmdutil.CommandLineOnly(cmd.Flags(), "from-failure")
 	cmdutil.CommandLineOnly(cmd.Flags(), "force")
-	cmd.MarkFlagsMutuallyExclusive("from-failure", "event-id")
-	cmd.MarkFlagsMutuallyExclusive("from-failure", "input")
 	return cmd
 }
 
