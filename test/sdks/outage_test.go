@@ -78,6 +78,7 @@ func TestOrdersGoOnAfterAnOutage(t *testing.T) {
 			require.NoError(t, os.Remove(down))
 			assert.Contains(t, s.workflow("rerun", "--from-failure", "--all"), "-rerun-")
 			assert.Contains(t, s.workflow("rerun", "--from-failure", "--all"), "it was already rerun")
+			assert.Contains(t, s.askAgent("steer_workflow", `{"app": "shop", "action": "rerun-from-failure", "id": "none"}`), "changed nothing")
 			listed := s.askAgent("workflows", `{"app": "shop", "status": "STALLED"}`)
 			group := regexp.MustCompile(`("errorGroup":"\w+"),"instances":2,.*the bank cannot`).FindStringSubmatch(listed)
 			require.NotNil(t, group, listed)

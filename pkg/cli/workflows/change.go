@@ -2,6 +2,7 @@ package workflows
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -101,16 +102,30 @@ type Result struct {
 	Err     error
 }
 
+// endedError refuses a change that is not for instances that have ended.
+type endedError struct{ error }
+
+// Refused reports whether an error, which may be nil, shows that the change has had no effect.
+func (c Change) Refused(err error) bool {
+	switch sidecarapi.ErrorCode(err) {
+	case "ERR_BAD_REQUEST", workflowapi.CodeNotFound:
+		return true
+	case workflowapi.CodeConflict:
+		return c.Action != workflowapi.Purge // A purge may have deleted some children before one refuses.
+	}
+	return errors.As(err, new(endedError))
+}
+
 // Apply changes one instance. It skips one that has ended, unless the change is for those.
 func (a *App) Apply(ctx context.Context, c Change, id string) Result {
 	if c.Action != workflowapi.Purge && !c.reruns() && c.OrStart == "" {
 		// The sidecar accepts these actions without an effect, as the SDKs expect.
 		if i, err := a.Get(ctx, id); err == nil && slices.Contains(ended, i.Status) {
 			if c.Action == workflowapi.Raise {
-				return Result{ID: id, Err: fmt.Errorf("the instance %q is %s, and takes no more events", id, i.Status)}
+				return Result{ID: id, Err: endedError{fmt.Errorf("the instance %q is %s, and takes no more events", id, i.Status)}}
 			}
 			if c.Action == workflowapi.Retry && !c.GiveUp && i.Status == "FAILED" {
-				return Result{ID: id, Err: fmt.Errorf(`the instance %q has already failed: continue it with "dapr workflow rerun --from-failure"`, id)}
+				return Result{ID: id, Err: endedError{fmt.Errorf(`the instance %q has already failed: continue it with "dapr workflow rerun --from-failure"`, id)}}
 			}
 			return Result{ID: id, Skipped: "it is " + i.Status}
 		}

@@ -72,7 +72,7 @@ func invoke(ctx context.Context, c *call, in invokeInput) (response, error) {
 	}
 	client, stop, err := c.connect(ctx, in.App)
 	if err != nil {
-		return response{}, notSentError{err}
+		return response{}, noEffectError{err}
 	}
 	defer stop()
 	stream, err := client.Invoke(ctx, sidecarapi.Call{AppID: in.App, Method: in.Method, Verb: verb, Data: []byte(in.Data)})
@@ -109,7 +109,7 @@ func publish(ctx context.Context, c *call, in publishInput) (response, error) {
 	}
 	client, stop, err := c.connect(ctx, in.App)
 	if err != nil {
-		return response{}, notSentError{err}
+		return response{}, noEffectError{err}
 	}
 	defer stop()
 	a := response{title: "The event was published.", next: `"events" shows whether it waits or became a dead letter, and "logs" what the subscribers did.`}
@@ -145,11 +145,11 @@ func replay(ctx context.Context, c *call, in replayInput) (response, error) {
 	}
 	all, err := c.Sidecars(ctx, "")
 	if err != nil {
-		return response{}, notSentError{err}
+		return response{}, noEffectError{err}
 	}
 	subscriber, err := topics.Find(ctx, all, topics.Selection{PubSub: in.PubSub, Topic: in.Topic, AppID: in.App}, true)
 	if err != nil {
-		return response{}, notSentError{err}
+		return response{}, noEffectError{err}
 	}
 	results, err := subscriber.By(topicapi.ByPosition).Replay(ctx, positions)
 	tried := len(results)
@@ -183,7 +183,7 @@ func restart(ctx context.Context, c *call, in restartInput) (response, error) {
 	if c.InCluster() {
 		a.title = "Kubernetes is replacing the app's pods."
 	} else if _, err := c.Sidecars(ctx, in.App); err != nil {
-		return a, notSentError{err}
+		return a, noEffectError{err}
 	}
 	return a, appcontrol.Restart(ctx, c.Source, in.App)
 }
@@ -243,7 +243,7 @@ func steer(ctx context.Context, c *call, in steerInput) (response, error) {
 	}
 	app, err := c.workflows(ctx, in.App)
 	if err != nil {
-		return response{}, notSentError{err}
+		return response{}, noEffectError{err}
 	}
 	defer app.Close()
 	if in.Group != "" {
@@ -254,6 +254,9 @@ func steer(ctx context.Context, c *call, in steerInput) (response, error) {
 		result.NewID, result.Err = app.Start(ctx, workflowapi.StartRequest{Name: in.Name, ID: in.ID, Input: change.Data})
 	} else {
 		result = app.Apply(ctx, change, in.ID)
+	}
+	if change.Refused(result.Err) {
+		return response{}, noEffectError{result.Err}
 	}
 	a := response{title: "Done.", about: []any{object{"id", cmp.Or(result.NewID, in.ID), "skipped", result.Skipped}}, long: true, next: `"workflows" with this id shows its status.`}
 	switch {
@@ -270,7 +273,7 @@ func steer(ctx context.Context, c *call, in steerInput) (response, error) {
 func retryGroup(ctx context.Context, app *workflows.App, change workflows.Change) (response, error) {
 	instances, err := app.Select(ctx, change, workflowapi.Query{Statuses: []string{"STALLED"}})
 	if err != nil {
-		return response{}, notSentError{err}
+		return response{}, noEffectError{err}
 	}
 	var retried int
 	var refused []object

@@ -67,7 +67,7 @@ func cancelDelayed(ctx context.Context, c *call, in cancelInput) (response, erro
 	}
 	t, err := delayedevents.Find(ctx, c.Source, topics.Selection{PubSub: in.PubSub, Topic: in.Topic, AppID: in.App}).One(in.Topic)
 	if err != nil {
-		return response{}, notSentError{err}
+		return response{}, noEffectError{err}
 	}
 	done, err := t.Cancel(ctx, []string{in.Key})
 	a := response{title: "The event was canceled.", next: `"events" with of=delayed shows those that are left.`}

@@ -52,8 +52,8 @@ type usageError struct{ error }
 
 func usage(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// notSentError is a failure before a change was sent, such as an app that does not run.
-type notSentError struct{ error }
+// noEffectError is a failure that has changed nothing, such as an app that does not run, or a sidecar's refusal.
+type noEffectError struct{ error }
 
 func failure(err error) response {
 	a := response{
@@ -62,7 +62,7 @@ func failure(err error) response {
 	}
 	if errors.As(err, new(usageError)) {
 		a.title, a.next, a.refused = "The arguments are wrong, so nothing was done.", "Correct them, and call again.", true
-	} else if errors.As(err, new(notSentError)) {
+	} else if errors.As(err, new(noEffectError)) {
 		a.title, a.refused = "The call failed, and changed nothing.", true
 	}
 	return a
