@@ -170,6 +170,7 @@ func (c *checker) checkResource(r resource.Resource) {
 		c.checkLifecycleEvents(r)
 		c.checkKeys(r)
 		c.checkRates(r)
+		c.checkFailures(r)
 	}
 }
 
