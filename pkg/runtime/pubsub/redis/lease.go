@@ -178,11 +178,7 @@ func (s *session) reclaimLater(ctx context.Context) error {
 }
 
 func (s *session) queue(all []entry) {
-	slices.SortFunc(all, func(a, b entry) int {
-		atA, numberA := splitID(a.id)
-		atB, numberB := splitID(b.id)
-		return cmp.Or(cmp.Compare(atA, atB), cmp.Compare(numberA, numberB))
-	})
+	slices.SortFunc(all, func(a, b entry) int { return compareIDs(a.id, b.id) })
 	for _, e := range all {
 		e.since = time.Now()
 		s.postponed.Add(e, 0)
@@ -297,4 +293,10 @@ func splitID(id string) (at, number uint64) {
 	at, _ = strconv.ParseUint(first, 10, 64)
 	number, _ = strconv.ParseUint(second, 10, 64)
 	return at, number
+}
+
+func compareIDs(a, b string) int {
+	atA, numberA := splitID(a)
+	atB, numberB := splitID(b)
+	return cmp.Or(cmp.Compare(atA, atB), cmp.Compare(numberA, numberB))
 }

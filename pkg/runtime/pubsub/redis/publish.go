@@ -14,14 +14,17 @@ import (
 
 var _ contrib.BulkPublisher = (*driver)(nil)
 
-// maxTrimmed is the most entries that addScript removes for one event. The script reads them, and blocks the server meanwhile.
+// maxTrimmed is the most entries that trimScript removes. The script reads them, and blocks the server meanwhile.
 const maxTrimmed = 100
 
-// addScript is XADD with MINID for servers before Redis 6.2, such as Azure Cache for Redis. It takes the newest ID to
-// remove, maxTrimmed, and the values of the entry.
-const addScript = `local expired = #redis.call("XRANGE", KEYS[1], "-", ARGV[1], "COUNT", ARGV[2])
-if expired > 0 then redis.call("XTRIM", KEYS[1], "MAXLEN", redis.call("XLEN", KEYS[1]) - expired) end
-return redis.call("XADD", KEYS[1], "*", unpack(ARGV, 3))`
+// trimScript is XTRIM with MINID, also for servers before Redis 6.2. It takes the newest ID to remove, and maxTrimmed.
+const trimScript = `local removed = #redis.call("XRANGE", KEYS[1], "-", ARGV[1], "COUNT", ARGV[2])
+if removed > 0 then redis.call("XTRIM", KEYS[1], "MAXLEN", redis.call("XLEN", KEYS[1]) - removed) end
+`
+
+// addScript is XADD with MINID for servers before Redis 6.2, such as Azure Cache for Redis. It takes the arguments of
+// trimScript, and the values of the entry.
+const addScript = trimScript + `return redis.call("XADD", KEYS[1], "*", unpack(ARGV, 3))`
 
 // Publish returns when the server has the event.
 func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error {

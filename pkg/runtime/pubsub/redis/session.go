@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/delay"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/callback"
@@ -30,6 +31,9 @@ type session struct {
 	batch              int // how many events it reads at a time
 	// reclaimWanted has a value if other consumers may have events.
 	reclaimWanted chan struct{}
+	// trimWanted has a value if the stream may have acknowledged entries. It is nil for a topic of the app.
+	trimWanted  chan struct{}
+	trimWarning sync.Once
 
 	postponed *delay.Queue[entry]
 	held      sync.Map // the IDs of the events that the session has read, and that are not settled
@@ -58,6 +62,24 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 	if err != nil {
 		return nil, nil, err
 	}
+	events, end = s.start(ctx, ordered)
+	return events, end, nil
+}
+
+// ReceiveAndTrim implements broker.Trimmer.
+func (d *driver) ReceiveAndTrim(ctx context.Context, req contrib.SubscribeRequest) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+	s, err := d.newSession(ctx, req)
+	if err != nil {
+		return nil, nil, err
+	}
+	s.trimWanted = make(chan struct{}, 1)
+	goroutine.Wake(s.trimWanted) // An earlier session may have left entries.
+	events, end = s.start(ctx, false)
+	return events, end, nil
+}
+
+// start reads the topic until ctx ends.
+func (s *session) start(ctx context.Context, ordered bool) (events iter.Seq2[*pubsub.Delivery, error], end func()) {
 	// The session must look alive as long as the app has its events, which can be longer than ctx.
 	alive, stopHeartbeat := context.WithCancel(context.WithoutCancel(ctx))
 	ctx, stop := context.WithCancel(ctx)
@@ -94,6 +116,9 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 		return deliver(ctx, all, err)
 	}
 	repeat(alive, s.heartbeat)
+	if s.trimWanted != nil {
+		repeat(ctx, s.trimLater)
+	}
 	catchUp := sync.OnceValue(func() error {
 		err := s.reclaimAtStart(ctx, ordered)
 		for ordered && err == nil && s.postponed.Len() > 0 {
@@ -117,7 +142,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 		stopHeartbeat()
 		running.Wait()
 		s.end(context.WithoutCancel(ctx))
-	}, nil
+	}
 }
 
 // newSession creates the stream and the app's group, unless they exist.
@@ -142,6 +167,7 @@ func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest) (
 
 func (s *session) acknowledge(ctx context.Context, ids ...string) error {
 	_, err := send(ctx, s.reader.commands, s.server, func(p redis.Pipeliner) *redis.IntCmd { return p.XAck(ctx, s.topic, s.group, ids...) })
+	goroutine.Wake(s.trimWanted)
 	return err
 }
 

@@ -55,6 +55,13 @@ type Delivery struct {
 	source *DriverBatch
 }
 
+// Trimmer is implemented by drivers whose broker keeps acknowledged events without a limit.
+type Trimmer interface {
+	// ReceiveAndTrim is an unordered Receiver.Receive for an internal topic, whose past no later subscriber needs. It
+	// also removes the events that all current subscribers have acknowledged.
+	ReceiveAndTrim(ctx context.Context, req contrib.SubscribeRequest) (events iter.Seq2[*Delivery, error], end func(), err error)
+}
+
 // Unsettler is implemented by drivers that can count a subscription's unacknowledged events, including those still in
 // the broker. "dapr test" uses the count to wait until the app is idle. With other drivers, "dapr test" waits only for
 // the events that have reached the sidecar.

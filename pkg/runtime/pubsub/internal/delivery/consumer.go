@@ -296,6 +296,9 @@ func openSubscription(ctx context.Context, br *broker.Broker, s *subscription.Su
 	if s.BulkSubscribe.Enabled {
 		req.BulkSubscribeConfig = contrib.BulkSubscribeConfig{MaxMessagesCount: s.BatchSize(), MaxAwaitDurationMs: int(s.BatchWait().Milliseconds())}
 	}
+	if t, ok := br.PubSub.(broker.Trimmer); ok && s.Internal {
+		return t.ReceiveAndTrim(ctx, req)
+	}
 	if r, ok := br.PubSub.(broker.Receiver); ok {
 		return r.Receive(ctx, req, s.OrderedBy != nil)
 	}
