@@ -114,6 +114,18 @@ func TestPostgreSQLBehindPgBouncer(t *testing.T) {
 			runWorkflows(t, s)
 		})
 	}
+	// From version 1.24, PgBouncer keeps a client's named statements, and loses its unnamed one after each transaction.
+	// With one session and a reset query, an older version does the same.
+	t.Run("a transfer in the default mode", func(t *testing.T) {
+		pooler := servers.PgBouncer(t, server, "default_pool_size = 1\nserver_reset_query = SELECT 1\nserver_reset_query_always = 1")
+		direct := pgVersion{version: "v1"}.spec(server)
+		source, target := newClient(t, with(direct, "tableName", "source")), newClient(t, with(direct, "tableName", "target"))
+		pooled := open(t, with(with(pgVersion{version: "v1"}.spec(pooler), "tableName", "pooled"), "maxConns", "1"))
+		require.NoError(t, source.save(bytesValue("a", "tea"), bytesValue("b", "milk")))
+		statetest.Move(t, source.Block, pooled, "statestore")
+		statetest.Move(t, pooled, target.Block, "statestore")
+		target.want("b", "milk")
+	})
 	t.Run("connection limit", func(t *testing.T) {
 		cable, url := throughCable(t, servers.PgBouncer(t, server, fmt.Sprint("max_client_conn = ", fewConnections)))
 		wantBurst(t, cable, requestOf(t, with(largePool("state.postgresql", url), "queryExecMode", "exec")))

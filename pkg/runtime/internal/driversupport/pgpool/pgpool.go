@@ -141,9 +141,11 @@ func configure(ctx context.Context, log logger.Logger, s Settings, address *url.
 // Close waits for the connections that are in use, and closes all.
 func (p *Pool) Close() { p.pool.Close() }
 
-// CachesStatements reports whether connections keep their statements prepared, as queryExecMode says.
+// CachesStatements reports whether connections keep their statements prepared, as queryExecMode says, and can
+// cache only their descriptions instead.
 func (p *Pool) CachesStatements() bool {
-	return p.config.ConnConfig.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement
+	c := p.config.ConnConfig
+	return c.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement && c.DescriptionCacheCapacity > 0
 }
 
 // Limit returns a context for one round trip, which ends after the component's timeout.

@@ -79,9 +79,10 @@ func (s *store) bulkRows(ctx context.Context, r []state.GetRequest) ([]sqlstate.
 	keys := sqlstate.Keys(r)
 	query := s.sql.selectRows + " AND key = ANY($1::text[])"
 	// A prepared statement would keep the plan for a nearly empty table, a full scan, while an import fills that table.
+	// The unnamed statement is parsed and executed in one round trip, because a pooler can change the session after each.
 	ofCommand := len(r) > 0 && r[0].Metadata[stateexpiry.AskKey] != ""
 	if ofCommand && s.pool.CachesStatements() {
-		return collectAlone(ctx, s, scanRow, query, pgx.QueryExecModeDescribeExec, keys)
+		return collectAlone(ctx, s, scanRow, query, pgx.QueryExecModeCacheDescribe, keys)
 	}
 	return s.Lookup(ctx, sqlstate.Query{SQL: query, Args: []any{keys}}, keys...)
 }
