@@ -1,6 +1,7 @@
 package stores
 
 import (
+	"fmt"
 	"net"
 	"strings"
 	"testing"
@@ -73,6 +74,26 @@ func TestCassandra(t *testing.T) {
 			want(t, c.save(r), consistency)
 			_, err := c.Get(t.Context(), "statestore", state.GetRequest{Key: "level", Consistency: consistency})
 			want(t, err, consistency)
+		}
+	})
+	t.Run("a list passes more tombstones than one query may read", func(t *testing.T) {
+		c := newClient(t, with(s, "table", "sessions"))
+		sessions := make([]state.SaveRequest, 3100)
+		for i := range sessions {
+			sessions[i] = state.SaveRequest{Key: fmt.Sprint(i), Value: []byte("1"), Condition: state.Condition{Metadata: map[string]string{"ttlInSeconds": "1"}}}
+		}
+		require.NoError(t, c.save(sessions...))
+		require.NoError(t, c.save(sessions[0], jsonValue("a", `1`), jsonValue("b", `1`)))
+		eventually.True(t, func() bool { return len(c.get("0").Data) == 0 }, "the last value expires")
+		require.ElementsMatch(t, []string{"a", "b"}, c.keys(""))
+	})
+	t.Run("a list has the component's quorum", func(t *testing.T) {
+		for consistency, want := range map[string]string{"One": "level ALL", "Quorum": "level QUORUM", "LocalQuorum": "level LOCAL_QUORUM"} {
+			c := newClient(t, with(with(with(s, "keyspace", "copies"), "replicationFactor", "3"), "consistency", consistency)) // two replicas are missing
+			_, err := c.Keys(t.Context(), "statestore", state.KeysRequest{Limit: 1})
+			require.ErrorContains(t, err, want)
+			_, err = c.Get(t.Context(), "statestore", state.GetRequest{Key: "k", Consistency: "strong", Metadata: asCommand})
+			require.ErrorContains(t, err, want)
 		}
 	})
 	t.Run("all hosts have new addresses", func(t *testing.T) {

@@ -23,6 +23,9 @@ func with(s component.Spec, name, value string) component.Spec {
 	return s
 }
 
+// asCommand is the metadata with which exports, imports and re-encryption read.
+var asCommand = map[string]string{"daprExpiry": "true"}
+
 // client calls one store, as the app "app".
 type client struct {
 	*state.Block

@@ -36,6 +36,7 @@ func writeFile(tb testing.TB, dir, name, content string) (path string) {
 }
 
 // cassandraSettings needs the port for clients and that for other members. The time-outs are for a busy machine.
+// The limit of tombstones is a hundredth of the default, so that a test reaches it quickly.
 const cassandraSettings = `
 listen_address: 127.0.0.1
 rpc_address: 127.0.0.1
@@ -52,6 +53,7 @@ range_request_timeout: 60s
 write_request_timeout: 60s
 request_timeout: 60s
 native_transport_timeout: 60s
+tombstone_failure_threshold: 1000
 `
 
 // cassandraLog replaces the default, which has every debug message.

@@ -19,6 +19,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/gocql/gocql"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/stateexpiry"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/reopen"
@@ -41,6 +42,8 @@ type store struct {
 
 	sessions *reopen.Client[*gocql.Session]
 	table    string // with its keyspace
+	// completeRead is the level for lists of keys, exports, imports and re-encryption.
+	completeRead gocql.Consistency
 }
 
 // New returns a store. Call Init before other methods.
@@ -63,6 +66,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 		return err
 	}
 	s.table = c.Keyspace + "." + c.Table
+	s.completeRead = overlapping(cluster.Consistency)
 	// The server refuses a user who may not create tables even if the table exists.
 	readOne := func(q *gocql.Query) error { return q.Consistency(gocql.One).Exec() }
 	if s.query(ctx, readOne, "SELECT key FROM "+s.table+" WHERE key = 'none'") == nil {
@@ -106,8 +110,12 @@ func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetRespons
 		seconds  int
 		now      time.Time
 	)
+	strong := gocql.All
+	if r.Metadata[stateexpiry.AskKey] != "" {
+		strong = s.completeRead
+	}
 	read := func(q *gocql.Query) error {
-		return withLevel(q, r.Options.Consistency, gocql.All, gocql.One).Scan(&response.Data, &seconds, &now)
+		return withLevel(q, r.Options.Consistency, strong, gocql.One).Scan(&response.Data, &seconds, &now)
 	}
 	err := s.query(ctx, read, "SELECT value, TTL(value), toTimestamp(now()) FROM "+s.table+" WHERE key = ?", r.Key)
 	if err != nil && !errors.Is(err, gocql.ErrNotFound) {

@@ -20,6 +20,18 @@ var levels = map[string]gocql.Consistency{
 	"quorum": gocql.Quorum, "localquorum": gocql.LocalQuorum, "eachquorum": gocql.EachQuorum, "localone": gocql.LocalOne,
 }
 
+// overlapping returns the level of a read that finds each write with the component's level. A quorum also works while a
+// node is down, and Amazon Keyspaces has nothing above LOCAL_QUORUM.
+func overlapping(write gocql.Consistency) gocql.Consistency {
+	switch write {
+	case gocql.Quorum:
+		return gocql.Quorum
+	case gocql.LocalQuorum, gocql.EachQuorum:
+		return gocql.LocalQuorum
+	}
+	return gocql.All
+}
+
 type settings struct {
 	Hosts, Username, Password, Consistency, Keyspace, Table string
 	Port, ProtoVersion, ReplicationFactor                   int
