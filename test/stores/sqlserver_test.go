@@ -109,6 +109,40 @@ func TestSQLServerListsKeys(t *testing.T) {
 	}
 }
 
+// The mock is five hours west of UTC, and its value expires at midnight.
+func TestSQLServerReportsExpiriesInUTC(t *testing.T) {
+	t.Parallel()
+	for _, version := range []string{"v1", "v2"} {
+		c := newClient(t, spec("state.sqlserver", version, map[string]string{
+			"connectionString": "sqlserver://user:password@" + serveTCP(t, new(sqlServer).serve) + "?database=state&encrypt=disable", "cleanupInterval": "0",
+		}))
+		item, err := c.Get(t.Context(), "statestore", state.GetRequest{Key: "expiring", Metadata: asCommand})
+		require.NoError(t, err)
+		require.Equal(t, "2079-06-07T05:00:00Z", item.Metadata["ttlExpireTime"], version)
+		items, err := c.BulkGet(t.Context(), "statestore", []string{"expiring", "other"}, 0, asCommand)
+		require.NoError(t, err)
+		require.Equal(t, item.Metadata, items[0].Metadata, version)
+	}
+}
+
+// expiringRow returns a result in TDS with the columns that a read of the key "expiring" selects.
+func expiringRow(query []byte) []byte {
+	texts := []string{"1", "etag"}
+	switch {
+	case bytes.Contains(query, wide("SELECT [Key]")):
+		texts = []string{"app||expiring", "1", "", "false", "etag"}
+	case bytes.Contains(query, wide("[BinaryData]")):
+		texts = []string{"1", "", "false", "etag"}
+	}
+	columns, row := []byte{0x81, byte(len(texts) + 1), 0}, []byte{0xd1}
+	for _, text := range texts {
+		columns = append(columns, textRows()[3:]...)
+		row = slices.Concat(row, []byte{byte(len(wide(text))), 0}, wide(text))
+	}
+	datetimeColumn, day65536 := []byte{0, 0, 0, 0, 0, 0, 0x3d, 0}, []byte{0, 0, 1, 0, 0, 0, 0, 0} // since 1900
+	return slices.Concat(columns, datetimeColumn, row, day65536)
+}
+
 // textRows returns a result in TDS with one column of the type NVARCHAR(4000).
 func textRows(texts ...string) []byte {
 	result := []byte{0x81, 1, 0, 0, 0, 0, 0, 0, 0, 0xe7, 0x40, 0x1f, 0, 0, 0, 0, 0, 0}
@@ -212,6 +246,10 @@ func (s *sqlServer) serve(conn net.Conn) {
 			response = slices.Concat(error3906, doneError)
 		case header[1]&lastPacket == 0:
 			continue
+		case bytes.Contains(body, wide("app||expiring")):
+			response = slices.Concat(expiringRow(body), doneOneRow)
+		case bytes.Contains(body, wide("TZOFFSET")):
+			response = slices.Concat(textRows("-300"), doneOneRow)
 		case bytes.Contains(body, wide("@after")):
 			response = slices.Concat(textRows("app||c"), doneOneRow)
 		case bytes.Contains(body, wide("@limit")):

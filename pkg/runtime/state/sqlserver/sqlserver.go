@@ -1,9 +1,10 @@
-// Package sqlserver is the state store for SQL Server. It uses the drivers of components-contrib and fixes four bugs:
+// Package sqlserver is the state store for SQL Server. It uses the drivers of components-contrib and fixes five bugs:
 //
 //   - The server cut off a long key, so that the write changed another key.
 //   - Version v1 changed binary values.
 //   - A first-write with an old etag failed with an error that was no conflict.
 //   - Two first-writes of a key at the same moment could both succeed.
+//   - An expiry was off by the offset of the server's time zone.
 //
 // It lists keys itself, because the KeysLike of v1 skips a key after each page, and v2 has none.
 package sqlserver
@@ -11,6 +12,7 @@ package sqlserver
 import (
 	"context"
 	"database/sql"
+	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -25,6 +27,7 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/textvalue"
 )
@@ -48,8 +51,9 @@ type store struct {
 	ignoresCase func() bool
 	onlyText    bool // the table has no column for binary values
 	settings    struct {
-		KeyType   string
-		KeyLength int
+		KeyType           string
+		KeyLength         int
+		IndexedProperties string
 	}
 }
 
@@ -124,10 +128,14 @@ func (s *store) BatchLimits() batch.Limits {
 
 // Get implements state.Store.
 func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
+	response, err := s.driver.Get(ctx, r)
 	if s.onlyText {
-		return textvalue.Decode(s.driver.Get(ctx, r))
+		response, err = textvalue.Decode(response, err)
 	}
-	return s.driver.Get(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return response, s.expiryCorrector(ctx, r)(response.Metadata)
 }
 
 // BulkGet implements state.BulkStore.
@@ -135,7 +143,21 @@ func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkG
 	if !s.readsInBulk() {
 		return state.DoBulkGet(ctx, r, o, s.Get)
 	}
-	return s.driver.BulkGet(ctx, r, o)
+	responses, err := s.driver.BulkGet(ctx, r, o)
+	if err != nil || len(r) == 0 {
+		return responses, err
+	}
+	correct := s.expiryCorrector(ctx, &r[0])
+	for i := range responses {
+		if err := correct(responses[i].Metadata); err != nil {
+			return nil, err
+		}
+		// The driver does not say which column has the value, and an index sees only that for JSON.
+		if s.settings.IndexedProperties != "" && json.Valid(responses[i].Data) {
+			responses[i].ContentType = new(rawrow.JSONType)
+		}
+	}
+	return responses, nil
 }
 
 // Set implements state.Store.
