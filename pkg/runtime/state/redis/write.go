@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/dapr/components-contrib/contenttype"
 	"github.com/dapr/components-contrib/state"
@@ -22,10 +21,12 @@ import (
 var (
 	//go:embed entry.lua
 	entryScript string
+	//go:embed memory.lua
+	memoryScript string
 	//go:embed write.lua
 	operationsScript string
 
-	writeScript = entryScript + operationsScript
+	writeScript = entryScript + memoryScript + operationsScript
 )
 
 var writeScriptHash = redis.NewScript(writeScript).Hash()
@@ -82,12 +83,13 @@ func (s *Store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 type write struct {
 	what, key, etag string
 	expected        string // follows the etag in the script's argument
+	first           string // the version that the key gets, after a "+"; it follows an etag that is empty or absent
 	value           []byte
 	ttl             int  // seconds
 	strong          bool // the replicas must have it before the call returns
 }
 
-// absent is the etag that a write has if the key must not exist. The key's first version may follow.
+// absent is the etag that a write has if the key must not exist.
 const absent = "-"
 
 func (s *Store) set(r *state.SetRequest, asJSON bool) (write, error) {
@@ -101,8 +103,10 @@ func (s *Store) set(r *state.SetRequest, asJSON bool) (write, error) {
 	}
 	if w.etag == "" && r.Options.Concurrency == state.FirstWrite {
 		w.etag = absent
-		if first, err := strconv.ParseUint(r.Metadata[firstVersion], 10, 53); err == nil && first > 0 {
-			w.etag += strconv.FormatUint(first, 10)
+	}
+	if text := r.Metadata[firstVersion]; text != "" && (w.etag == "" || w.etag == absent) {
+		if first, err := strconv.ParseUint(text, 10, 53); err == nil && first > 0 {
+			w.first = "+" + strconv.FormatUint(first, 10)
 		}
 	}
 	ttl, err := utils.ParseTTL(r.Metadata)
@@ -176,7 +180,7 @@ func callOf(writes ...write) call {
 	c := call{writes: writes, keys: make([]string, len(writes)), args: make([]string, 0, 4*len(writes))}
 	for i, w := range writes {
 		c.keys[i] = w.key
-		c.args = append(c.args, w.what, w.etag+w.expected, string(w.value), strconv.Itoa(w.ttl))
+		c.args = append(c.args, w.what, w.etag+w.expected+w.first, string(w.value), strconv.Itoa(w.ttl))
 		c.conditional = c.conditional || w.etag != ""
 		c.strong = c.strong || w.strong
 	}
@@ -232,7 +236,7 @@ func (s *Store) outcome(c call, failed int, err error) error {
 		return nil
 	}
 	w := c.writes[failed-1]
-	if strings.HasPrefix(w.etag, absent) {
+	if w.etag == absent {
 		return state.NewETagError(state.ETagMismatch, fmt.Errorf("key %s already has a value", w.key))
 	}
 	return state.NewETagError(state.ETagMismatch, fmt.Errorf("key %s is not at version %s", w.key, w.etag))

@@ -6,7 +6,7 @@
 --      who has no right to sets cannot have built an index. "entry" calls setEntry of
 --      entry.lua, with its key and value and those of the two "argument" that follow
 --   2  the version that the key must have, "" for any version, or "-" if the key must
---      not exist. After "-", a "set" may have the first version of the key in place of 1.
+--      not exist. After "" or "-", a save may have "+" and the version that the key gets.
 --      A version may be followed by "=" and the value that the key must have
 --   3  the value
 --   4  the time to live in seconds; below 1 means no limit
@@ -47,23 +47,28 @@ local function matches(key, have, want)
   return expected == redis.pcall("JSON.GET", key, ".data")
 end
 
--- step returns what a "set" adds to the version.
-local function step(want)
-  if #want > 1 and string.sub(want, 1, 1) == "-" then
-    return string.sub(want, 2)
+-- clearUnless deletes a key that has another type than the wanted one.
+local function clearUnless(key, wanted)
+  local k = kind(key)
+  if k ~= wanted and k ~= "none" then
+    redis.call("DEL", key)
   end
-  return 1
 end
 
 for i, key in ipairs(KEYS) do
   local want = ARGV[4 * i - 2]
-  if want ~= "" then
+  if want ~= "" and string.sub(want, 1, 1) ~= "+" then
     local have = version(key)
     local absent = string.sub(want, 1, 1) == "-"
     if absent and have or not absent and not matches(key, have, want) then
       return i
     end
   end
+end
+
+local refusal = admit()
+if refusal then
+  return refusal
 end
 
 for i, key in ipairs(KEYS) do
@@ -77,19 +82,16 @@ for i, key in ipairs(KEYS) do
   elseif what == "entry" then
     setEntry(key, KEYS[i + 1], KEYS[i + 2], value, ARGV[4 * i + 3])
   elseif what ~= "argument" then
+    local first = string.match(ARGV[4 * i - 2], "^%-?%+(%d+)")
     if what == "set" then
-      if kind(key) ~= "hash" then
-        redis.call("DEL", key)
-      end
+      clearUnless(key, "hash")
       redis.call("HSET", key, "data", value)
-      redis.call("HINCRBY", key, "version", step(ARGV[4 * i - 2]))
+      redis.call(first and "HSET" or "HINCRBY", key, "version", first or 1)
     else
       local last = tonumber(version(key)) or 0
-      if kind(key) ~= "ReJSON-RL" then
-        redis.call("DEL", key)
-      end
+      clearUnless(key, "ReJSON-RL")
       redis.call("JSON.SET", key, "$", value)
-      redis.call("JSON.SET", key, ".version", string.format("%.0f", last + 1))
+      redis.call("JSON.SET", key, ".version", first or string.format("%.0f", last + 1))
     end
     if ttl > 0 then
       redis.call("EXPIRE", key, ttl)
