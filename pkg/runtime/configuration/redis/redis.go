@@ -26,6 +26,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/redisscan"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
@@ -44,6 +45,7 @@ const (
 type driver struct {
 	log     logger.Logger
 	client  *redisclient.Client
+	scanner *redisscan.Scanner
 	channel string // of a key's changes, without the key
 }
 
@@ -57,6 +59,7 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
 		return err
 	}
 	d.client.SetLogger(d.log)
+	d.scanner = redisscan.New(d.client)
 	d.channel = fmt.Sprintf("__keyspace@%d__:", d.client.Settings.DB)
 	return d.client.Ping(ctx).Err()
 }
@@ -105,23 +108,25 @@ func (d *driver) Get(ctx context.Context, req *contrib.GetRequest) (*contrib.Get
 	if len(req.Keys) > 0 {
 		return &contrib.GetResponse{Items: items}, inBatches(req.Keys, read)
 	}
-	var mu sync.Mutex // of items
-	return &contrib.GetResponse{Items: items}, d.client.EachPrimary(ctx, func(ctx context.Context, node *redis.Client) error {
-		for cursor, first := uint64(0), true; first || cursor != 0; first = false {
-			keys, next, err := node.Scan(ctx, cursor, "*", batch).Result()
-			if err != nil {
-				return fmt.Errorf("read the names of all keys: %w", err)
-			}
-			mu.Lock()
-			err = read(keys)
-			mu.Unlock()
-			if err != nil {
-				return err
-			}
-			cursor = next
+	return &contrib.GetResponse{Items: items}, d.scan(ctx, read)
+}
+
+// scan calls visit with all keys, some at a time.
+func (d *driver) scan(ctx context.Context, visit func([]string) error) error {
+	scan, err := d.scanner.Keys(ctx, "")
+	if err != nil {
+		return fmt.Errorf("find the servers: %w", err)
+	}
+	for !scan.Done() {
+		keys, err := scan.Next(ctx, "*", batch)
+		if err != nil {
+			return fmt.Errorf("read the names of all keys: %w", err)
 		}
-		return nil
-	})
+		if err := visit(keys); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func inBatches(keys []string, f func([]string) error) error {

@@ -7,6 +7,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/redisscan"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 )
 
@@ -107,8 +108,10 @@ func (s *Store) hasIndex(ctx context.Context, prefix, suffix string) (bool, erro
 
 // scanIndex calls found with the keys that the index names, some at a time.
 func (s *Store) scanIndex(ctx context.Context, prefix, suffix string, found func(keys []string) error) error {
-	for cursor := uint64(0); ; {
-		ids, next, err := s.client.SScan(ctx, indexKey(prefix, suffix), cursor, "", scanStep).Result()
+	for c := new(redisscan.Cursor); ; {
+		ids, err := s.scanner.Step(ctx, s.client, c, func(pipe redis.Pipeliner, at uint64) *redis.ScanCmd {
+			return pipe.SScan(ctx, indexKey(prefix, suffix), at, "", scanStep)
+		})
 		if err != nil {
 			return err
 		}
@@ -118,23 +121,22 @@ func (s *Store) scanIndex(ctx context.Context, prefix, suffix string, found func
 				keys = append(keys, prefix+id+suffix)
 			}
 		}
-		if err := found(keys); err != nil || next == 0 {
+		if err := found(keys); err != nil || c.At == 0 {
 			return err
 		}
-		cursor = next
 	}
 }
 
 // scanDatabase is scanIndex without an index. It builds one, if the server has no shards and lets it write.
 func (s *Store) scanDatabase(ctx context.Context, prefix, suffix string, found func(keys []string) error) error {
-	servers, err := s.primaries(ctx)
+	scan, err := s.scanner.Keys(ctx, "")
 	if err != nil {
 		return err
 	}
 	glob := globEscaper.Replace(prefix) + "?*" + globEscaper.Replace(suffix)
 	building := !s.sharded.Load()
-	for at := (scanPosition{}); at.server < len(servers); {
-		keys, err := at.advance(ctx, servers, glob, scanStep)
+	for !scan.Done() {
+		keys, err := scan.Next(ctx, glob, scanStep)
 		if err != nil {
 			return err
 		}
@@ -142,7 +144,7 @@ func (s *Store) scanDatabase(ctx context.Context, prefix, suffix string, found f
 		for _, key := range keys {
 			members = append(members, key[len(prefix):len(key)-len(suffix)])
 		}
-		if at.server == len(servers) {
+		if scan.Done() {
 			members = append(members, whole)
 		}
 		if building && len(members) > 0 {

@@ -2,11 +2,15 @@ package redis
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"strings"
 
+	"github.com/redis/go-redis/v9"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/redisscan"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 )
 
@@ -41,8 +45,11 @@ end
 return {at, marked, differs and 1 or 0}`
 
 // advanceScript replaces the rebuild ARGV[1] with ARGV[2], unless another sidecar was faster. "" ends it.
+// ARGV[3] is the process of its cursor. That has a key of its own, because older sidecars parse the first one.
 const advanceScript = `if redis.call("GET", KEYS[1]) ~= ARGV[1] then return 0 end
-if ARGV[2] == "" then redis.call("DEL", KEYS[1]) else redis.call("SET", KEYS[1], ARGV[2]) end
+if ARGV[2] == "" then return redis.call("DEL", KEYS[1], KEYS[2]) end
+redis.call("SET", KEYS[1], ARGV[2])
+redis.call("SET", KEYS[2], ARGV[3])
 return 0`
 
 // repairScript has four values in ARGV for each instance: its id, the version of its mark, its heads, and those by key.
@@ -84,40 +91,53 @@ func (x instances) Stale(ctx context.Context) (marks []instanceindex.Mark, more 
 func (x instances) advance(ctx context.Context, at string) (next string, marked int64, err error) {
 	client := x.store.client
 	phase, digits, _ := strings.Cut(at, " ")
-	cursor, _ := strconv.ParseUint(digits, 10, 64) // a damaged one begins the phase again
+	var c redisscan.Cursor
+	c.At, _ = strconv.ParseUint(digits, 10, 64) // a damaged one begins the phase again
+	processKey := x.rebuild + "-server"
+	c.Process, err = client.Get(ctx, processKey).Result()
+	if err != nil && !errors.Is(err, redis.Nil) {
+		return "", 0, err
+	}
 	var found []string
 	var members []any
 	switch phase {
 	case findKeys:
-		found, cursor, err = x.scanIDs(ctx, cursor, scanStep)
+		found, err = x.scanIDs(ctx, &c, scanStep)
 		for _, id := range found {
 			members = append(members, id)
 		}
-		if cursor == 0 {
+		if c.At == 0 {
 			members, next = append(members, whole), findEntries+" 0"
 		}
 	case findEntries:
-		found, cursor, err = client.HScan(ctx, x.entries, cursor, "", scanStep).Result()
+		found, err = x.store.scanner.Step(ctx, client, &c, func(pipe redis.Pipeliner, at uint64) *redis.ScanCmd {
+			return pipe.HScan(ctx, x.entries, at, "", scanStep)
+		})
 		for i := 0; i < len(found); i += 2 {
 			members = append(members, found[i])
 		}
 		next = markIDs + " 0"
 	default:
 		// The server may return more than it is asked for, and one call of Stale should return them all.
-		if found, cursor, err = client.SScan(ctx, x.ids, cursor, "", instanceindex.Batch*4/5).Result(); err == nil {
+		found, err = x.store.scanner.Step(ctx, client, &c, func(pipe redis.Pipeliner, at uint64) *redis.ScanCmd {
+			return pipe.SScan(ctx, x.ids, at, "", instanceindex.Batch*4/5)
+		})
+		if err == nil {
 			marked, err = int64(len(found)), x.Mark(ctx, found)
 		}
 	}
 	if err == nil && len(members) > 0 {
 		err = client.SAdd(ctx, x.ids, members...).Err()
 	}
-	if err != nil {
+	switch {
+	case errors.Is(err, redisscan.ErrInterrupted):
+		next = phase + " 0"
+	case err != nil:
 		return "", 0, err
+	case c.At != 0:
+		next = phase + " " + strconv.FormatUint(c.At, 10)
 	}
-	if cursor != 0 {
-		next = phase + " " + strconv.FormatUint(cursor, 10)
-	}
-	return next, marked, client.Eval(ctx, advanceScript, []string{x.rebuild}, at, next).Err()
+	return next, marked, client.Eval(ctx, advanceScript, []string{x.rebuild, processKey}, at, next, c.Process).Err()
 }
 
 func (x instances) readMarks(ctx context.Context) (marks []instanceindex.Mark, more bool, err error) {

@@ -29,6 +29,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/redisscan"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
@@ -40,6 +41,7 @@ type Store struct {
 	log         logger.Logger
 	indexSetup  instanceindex.Setup
 	client      *redisclient.Client
+	scanner     *redisscan.Scanner
 	pipeline    *pipeline              // for single reads and writes; nil if client must send them
 	hasJSON     bool                   // the server supports JSON documents
 	indexes     *map[string]queryIndex // by name; a pointer, because Store is a comparable type
@@ -69,6 +71,7 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	}
 	client.SetLogger(s.log)
 	s.client = client
+	s.scanner = redisscan.New(client)
 	if err := s.Ping(ctx); err != nil {
 		return err
 	}
@@ -133,7 +136,7 @@ func (*Store) ReportsConflicts() {}
 // the error of Query names that.
 func (*Store) AnswersQueries() bool { return true }
 
-// firstVersion is the metadata with the version that a first-write gives to its key, in place of 1.
+// firstVersion is the metadata with the version that a write without an etag gives to its key, in place of the next.
 const firstVersion = "daprFirstVersion"
 
 // UniqueETags tells the building block how to create a key whose ETags do not begin again after a delete.

@@ -1,19 +1,17 @@
 package redis
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/dapr/components-contrib/state"
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/redisscan"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
 
@@ -38,77 +36,41 @@ func globOf(pattern string) string {
 	return glob.String()
 }
 
-// primaries returns the servers that have keys, in an order that stays as long as they do.
-func (s *Store) primaries(ctx context.Context) (servers []*redis.Client, err error) {
-	var mu sync.Mutex
-	err = s.client.EachPrimary(ctx, func(_ context.Context, server *redis.Client) error {
-		mu.Lock()
-		defer mu.Unlock()
-		servers = append(servers, server)
-		return nil
-	})
-	slices.SortFunc(servers, func(a, b *redis.Client) int { return strings.Compare(a.Options().Addr, b.Options().Addr) })
-	return servers, err
-}
-
-// scanPosition is how far a scan of all primaries has come.
-type scanPosition struct {
-	server int
-	cursor uint64
-}
-
-// advance returns the next keys, of which there may be none. After the last ones, p.server is len(servers).
-func (p *scanPosition) advance(ctx context.Context, servers []*redis.Client, glob string, count int) (keys []string, err error) {
-	keys, p.cursor, err = servers[p.server].Scan(ctx, p.cursor, glob, int64(count)).Result()
-	if p.cursor == 0 {
-		p.server++
-	}
-	return keys, err
-}
-
-// token returns the cursor, and the number of the server after a dot unless that is 0.
-func (p *scanPosition) token() string {
-	if p.server == 0 {
-		return strconv.FormatUint(p.cursor, 10)
-	}
-	return fmt.Sprintf("%d.%d", p.cursor, p.server)
-}
-
-func parseScanToken(token string) (scanPosition, error) {
-	cursorText, serverText, _ := strings.Cut(token, ".")
-	cursor, cursorErr := strconv.ParseUint(cursorText, 10, 64)
-	server, serverErr := strconv.ParseUint(cmp.Or(serverText, "0"), 10, 16)
-	return scanPosition{int(server), cursor}, cmp.Or(cursorErr, serverErr)
-}
-
 // KeysLike implements state.KeysLiker. The library's version reads all keys for each page, and only those of
 // one server of a cluster.
 func (s *Store) KeysLike(ctx context.Context, r *state.KeysLikeRequest) (*state.KeysLikeResponse, error) {
-	servers, err := s.primaries(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("redis: %w", err)
-	}
-	var at scanPosition
+	var token string
 	if r.ContinuationToken != nil {
-		if at, err = parseScanToken(*r.ContinuationToken); err != nil {
-			return nil, fmt.Errorf("redis: the token is not that of a page: %w", err)
-		}
+		token = *r.ContinuationToken
+	}
+	scan, err := s.scanner.Keys(ctx, token)
+	if err != nil {
+		return nil, pageError(err)
 	}
 	const steps = 100 // so that a page is soon there, even if few of many keys have the prefix
 	glob, limit := globOf(r.Pattern), int(*r.PageSize)
 	found := new(state.KeysLikeResponse)
-	for step := 0; at.server < len(servers); step++ {
+	for step := 0; !scan.Done(); step++ {
 		if step == steps || step > 0 && len(found.Keys) >= limit {
-			found.ContinuationToken = new(at.token())
+			found.ContinuationToken = new(scan.Token())
 			break
 		}
-		keys, err := at.advance(ctx, servers, glob, max(limit-len(found.Keys), 10))
+		keys, err := scan.Next(ctx, glob, max(limit-len(found.Keys), 10))
 		if err != nil {
-			return nil, fmt.Errorf("redis: %w", err)
+			return nil, pageError(err)
 		}
 		found.Keys = append(found.Keys, keys...)
 	}
 	return found, nil
+}
+
+// pageError keeps a page of an interrupted scan from being retried with the same token.
+func pageError(err error) error {
+	err = fmt.Errorf("redis: %w", err)
+	if errors.Is(err, redisscan.ErrInterrupted) {
+		return errclass.Mistake.Mark(err)
+	}
+	return err
 }
 
 // scanStep is how many keys the server looks at for one command. It serves nobody else for these few milliseconds.

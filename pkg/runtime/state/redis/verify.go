@@ -4,27 +4,33 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/redis/go-redis/v9"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/redisscan"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 )
 
 var _ instanceindex.Verifier = instances{}
 
 // Scan implements instanceindex.Verifier.
-func (x instances) Scan(ctx context.Context, cursor uint64) (ids []string, next uint64, err error) {
-	ids, next, err = x.scanIDs(ctx, cursor, instanceindex.ScanStep)
+func (x instances) Scan(ctx context.Context, at uint64) (ids []string, next uint64, err error) {
+	c := redisscan.Cursor{At: at} // What one verification misses after a failover, the next one finds.
+	ids, err = x.scanIDs(ctx, &c, instanceindex.ScanStep)
 	if err != nil {
 		return nil, 0, fmt.Errorf("redis: %w", err)
 	}
-	return ids, next, nil
+	return ids, c.At, nil
 }
 
 // scanIDs returns the instances among about count keys of the database.
-func (x instances) scanIDs(ctx context.Context, cursor uint64, count int64) (ids []string, next uint64, err error) {
-	keys, next, err := x.store.client.Scan(ctx, cursor, globEscaper.Replace(x.prefix)+"?*"+instanceindex.Suffix, count).Result()
+func (x instances) scanIDs(ctx context.Context, c *redisscan.Cursor, count int64) (ids []string, err error) {
+	keys, err := x.store.scanner.Step(ctx, x.store.client, c, func(pipe redis.Pipeliner, at uint64) *redis.ScanCmd {
+		return pipe.Scan(ctx, at, globEscaper.Replace(x.prefix)+"?*"+instanceindex.Suffix, count)
+	})
 	for _, key := range keys {
 		ids = append(ids, key[len(x.prefix):len(key)-len(instanceindex.Suffix)])
 	}
-	return ids, next, err
+	return ids, err
 }
 
 // differingScript has three values in ARGV for each instance: its id, the expected heads, and those by key. Entries by
