@@ -92,12 +92,13 @@ func TestTransferKeepsTheTypesOfValues(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []byte(text), item.Data)
 
-	// Redis records no type. Its default TTL does not apply, and the keys of other programs stay behind.
+	// Redis records no type, so its values keep their bytes. Its default TTL does not apply, and the keys of other programs stay behind.
 	untyped, last, server := open(t, with(with(redis(address), "keyPrefix", "none"), "ttlInSeconds", "600")), newPostgres("last"), redisClient(t, address)
 	require.NoError(t, server.LPush(ctx, "queue", "x").Err())
 	require.NoError(t, server.HSet(ctx, "session", "user", "x").Err())
 	statetest.Move(t, third, untyped, store)
 	require.Equal(t, time.Duration(-1), server.TTL(ctx, "json").Val())
 	statetest.Move(t, untyped, last, store)
-	require.Equal(t, 2, matches(last))
+	require.Zero(t, matches(last))
+	client{last, t}.want("bytes", text)
 }

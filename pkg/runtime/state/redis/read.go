@@ -51,6 +51,7 @@ func (s *Store) BulkGet(ctx context.Context, r []state.GetRequest, _ state.BulkG
 			continue
 		}
 		responses[i].Data, responses[i].ETag, responses[i].Metadata = read.found.Data, read.found.ETag, read.found.Metadata
+		responses[i].ContentType = read.found.ContentType
 	}
 	return responses, nil
 }
@@ -183,7 +184,7 @@ func asDocument(ctx context.Context, pipe redis.Pipeliner, key string) func() (*
 		if err := json.Unmarshal([]byte(text), &document); err != nil {
 			return nil, fmt.Errorf("redis: the document %s is not an object with data and version: %w: %w", key, errForeign, err)
 		}
-		found := &state.GetResponse{Data: document.Data}
+		found := &state.GetResponse{Data: document.Data, ContentType: new(rawrow.JSONType)}
 		if document.Version != "" {
 			found.ETag = new(document.Version.String())
 		}

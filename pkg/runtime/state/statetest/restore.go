@@ -32,12 +32,12 @@ func (s *suite) notes(t *testing.T, client *transfertest.Client) {
 }
 
 // wantReplacement checks that a store which has the rows can be reduced to all but the first few.
-func wantReplacement(t *testing.T, client *transfertest.Client, rows []statetransfer.Row) {
+func (s *suite) wantReplacement(t *testing.T, client *transfertest.Client, rows []statetransfer.Row) {
 	t.Helper()
 	kept := slices.DeleteFunc(slices.Clone(rows[3:]), func(row statetransfer.Row) bool { return row.Actor == "cart||1" })
 	got := client.Send(statetransfer.DeleteLeftovers, client.Leftovers(oneBatch(kept)))
 	if got.SharedLeftovers > 0 && got.LeftoverValues == 0 { // The driver drops the prefix that tells apps apart.
 		return
 	}
-	wantExport(t, client.Export(), kept)
+	s.wantExport(t, client.Export(), kept)
 }

@@ -32,7 +32,7 @@ func (s *suite) snapshot(t *testing.T) {
 	noError(t, block.TransactActorKeys(t.Context(), "cart", "1", []state.Operation{{Type: "delete", SaveRequest: state.SaveRequest{Key: "items"}}}))
 	file, err := client.Read(statetransfer.ReadSnapshot)
 	noError(t, err)
-	wantExport(t, file, rows)
+	s.wantExport(t, file, rows)
 	if got := file.Counts.Values + file.Counts.ActorRows; got != len(rows) {
 		t.Errorf("the snapshot has %d rows, want %d", got, len(rows))
 	}

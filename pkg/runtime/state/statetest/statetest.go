@@ -54,6 +54,7 @@ func Run(t *testing.T, spec component.Spec, lacks ...string) {
 		t.Run("etags", s.etags)
 		t.Run("first write", s.firstWrite)
 		t.Run("recreated row", s.recreatedRow)
+		t.Run("etags after an import", s.transferETags)
 	}
 	if s.has(TTL) {
 		t.Run("time to live", s.timeToLive)

@@ -64,14 +64,35 @@ func (s *suite) transfer(t *testing.T) {
 		return
 	}
 	app.save(t, "saved", `{"by":"app"}`)
-	wantExport(t, client.Export(), append(rows, statetransfer.Row{Key: "saved", Value: []byte(`{"by":"app"}`), JSON: true}))
+	s.wantExport(t, client.Export(), append(rows, statetransfer.Row{Key: "saved", Value: []byte(`{"by":"app"}`), JSON: true}))
 	if s.holdsActors() {
 		older := transfertest.FileOf(statetransfer.Row{Actor: "cart||1", Key: "coupon", Value: []byte("1")})
 		if got := client.Check(older); got.Refused != 1 {
 			t.Errorf("the check of another version of an actor finds %+v, want one refusal", got)
 		}
 	}
-	wantReplacement(t, client, rows)
+	s.wantReplacement(t, client, rows)
+}
+
+// transferETags checks that an imported value has none of the ETags of a key with a few writes, as the source has.
+func (s *suite) transferETags(t *testing.T) {
+	app := s.beside(t, "restored", "restored")
+	var outdated []string
+	for i := range 3 {
+		app.save(t, "missing", strconv.Itoa(i))
+		outdated = append(outdated, app.get(t, "missing").ETag)
+	}
+	noError(t, app.tryDelete(t, "missing", state.Condition{}))
+	app.save(t, "different", "0")
+	rows := []statetransfer.Row{{Key: "missing", Value: []byte("7")}, {Key: "different", Value: []byte("7")}}
+	transfertest.New(t, s.block.TransferRoutes(nil), app.store).Import(oneBatch(rows))
+	for _, row := range rows {
+		etag := app.get(t, row.Key).ETag
+		if slices.Contains(outdated, etag) {
+			t.Errorf("the imported %s has the outdated ETag %s", &row, etag)
+		}
+		noError(t, app.trySave(t, row.Key, "8", state.Condition{ETag: etag}))
+	}
 }
 
 // holdsActors is also true on an emulator without transactions, which an import does not need.
@@ -166,8 +187,10 @@ func wantTransferred(t *testing.T, row *statetransfer.Row, got []byte) {
 	}
 }
 
-func wantExport(t *testing.T, file transfertest.File, want []statetransfer.Row) {
+func (s *suite) wantExport(t *testing.T, file transfertest.File, want []statetransfer.Row) {
 	t.Helper()
+	queries := slices.Contains(s.block.Components().Capabilities(s.store), "QUERY_API")
+	recordsTypes := queries || s.spec.Type == "state.sqlite" || s.spec.Type == "state.mysql"
 	exported := make(map[string]statetransfer.Row)
 	for _, batch := range file.Batches {
 		rows, err := statetransfer.DecodeBatch(batch)
@@ -183,7 +206,10 @@ func wantExport(t *testing.T, file transfertest.File, want []statetransfer.Row) 
 		if got.Expires.Sub(row.Expires).Abs() > time.Minute {
 			t.Errorf("the exported %s expires at %v, want %v", &row, got.Expires, row.Expires)
 		}
-		if slices.Contains([]string{"document", "saved"}, row.Key) && !got.JSON {
+		if got.JSON && !row.JSON && !queries { // Cosmos DB stores such bytes as a document, which must stay queryable.
+			t.Errorf("the exported %s was saved as bytes, and the target may reformat it as JSON", &row)
+		}
+		if recordsTypes && slices.Contains([]string{"document", "saved"}, row.Key) && !got.JSON {
 			t.Errorf("the exported %s is not JSON, so no query would find it in the target", &row)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 type UniqueETagger interface {
 	// UniqueETags returns the metadata that a first-write needs for that, or nil. Each call may return other values.
 	// Other conditional writes may have it too, and an ETagPredictor may need that.
+	// The unconditional writes of an import have it, so that no ETag from the source matches.
 	UniqueETags() map[string]string
 }
 

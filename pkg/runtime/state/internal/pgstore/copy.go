@@ -2,6 +2,8 @@ package pgstore
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
@@ -30,13 +32,32 @@ func (s *store) WriteRows(ctx context.Context, rows []rawrow.Row) error {
 			writes[i].Value = []byte{}
 		}
 	}
-	if s.layout != &cockroachDB {
-		// The server refuses the whole COPY if one key exists, or if the table has row-level security.
-		if err := s.copyRows(ctx, rows, writes); pgpool.Code(err) == "" {
-			return err
-		}
+	if s.layout == &cockroachDB {
+		return s.saveWithRandomETags(ctx, writes)
+	}
+	// The server refuses the whole COPY if one key exists, or if the table has row-level security.
+	if err := s.copyRows(ctx, rows, writes); pgpool.Code(err) == "" {
+		return err
 	}
 	return s.SaveAll(ctx, writes)
+}
+
+// saveWithRandomETags is for a table whose etags count the writes of a key. If they began at 1 again, a client's
+// outdated etag from the source would match.
+func (s *store) saveWithRandomETags(ctx context.Context, writes []sqlstate.Write) error {
+	ctx, cancel := s.pool.Limit(ctx)
+	defer cancel()
+	random := *s.layout
+	random.firstETag = "(500000000 + floor(random() * 500000000::float8)::int8)" // A column of 32 bits has room for a billion more.
+	random.nextETag = random.firstETag
+	slices.SortStableFunc(writes, func(a, b sqlstate.Write) int { return strings.Compare(a.Key, b.Key) })
+	var p pipeline
+	for len(writes) > 0 {
+		n := max(plainSaves(writes), 1)
+		p.add(noIndex, discard, random.upsertAll(s.table), s.arrays(writes[:n])...)
+		writes = writes[n:]
+	}
+	return p.send(ctx, s.pool, wasRejected)
 }
 
 func (s *store) copyRows(ctx context.Context, rows []rawrow.Row, writes []sqlstate.Write) error {

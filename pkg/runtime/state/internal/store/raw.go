@@ -19,13 +19,6 @@ import (
 
 // This file reads and writes rows by their whole keys, without encryption.
 
-// foundRow is a row that a read has found.
-type foundRow struct {
-	rawrow.Row
-	// untyped is true if the database does not record whether the value is JSON.
-	untyped bool
-}
-
 // rawRead is the read of the row at a position of the caller's list.
 type rawRead struct {
 	contrib.GetRequest
@@ -34,18 +27,11 @@ type rawRead struct {
 
 // ReadRaw reads the rows that have these keys and partitions, with strong consistency. A missing row is nil.
 func (s *Store) ReadRaw(ctx context.Context, keys []rawrow.Row) ([]*rawrow.Row, error) {
-	found, err := s.readRawWith(ctx, keys, nil)
-	rows := make([]*rawrow.Row, len(found))
-	for i, row := range found {
-		if row != nil {
-			rows[i] = &row.Row
-		}
-	}
-	return rows, err
+	return s.readRawWith(ctx, keys, nil)
 }
 
 // readRawWith is ReadRaw with more metadata for the driver.
-func (s *Store) readRawWith(ctx context.Context, keys []rawrow.Row, metadata map[string]string) ([]*foundRow, error) {
+func (s *Store) readRawWith(ctx context.Context, keys []rawrow.Row, metadata map[string]string) ([]*rawrow.Row, error) {
 	shared := map[string]string{stateexpiry.AskKey: "true"}
 	maps.Copy(shared, metadata)
 	reads := make([]rawRead, len(keys))
@@ -57,7 +43,7 @@ func (s *Store) readRawWith(ctx context.Context, keys []rawrow.Row, metadata map
 		}
 		reads[i] = rawRead{request, i}
 	}
-	found := make([]*foundRow, len(keys))
+	found := make([]*rawrow.Row, len(keys))
 	// A response names only its key, and one key can be in several partitions.
 	for _, round := range batch.Rounds(reads) {
 		requests := make([]contrib.GetRequest, len(round))
@@ -83,11 +69,9 @@ func (s *Store) readRawWith(ctx context.Context, keys []rawrow.Row, metadata map
 	return found, nil
 }
 
-func rowOf(r *contrib.BulkGetResponse, partition string) (row *foundRow, err error) {
-	row = &foundRow{
-		Row:     rawrow.Row{Key: r.Key, Partition: partition, Value: r.Data, ETag: Deref(r.ETag), JSON: Deref(r.ContentType) == rawrow.JSONType},
-		untyped: Deref(r.ContentType) == "",
-	}
+func rowOf(r *contrib.BulkGetResponse, partition string) (row *rawrow.Row, err error) {
+	// A value of unknown type counts as bytes, because an import may reformat JSON, and an app may depend on its form.
+	row = &rawrow.Row{Key: r.Key, Partition: partition, Value: r.Data, ETag: Deref(r.ETag), JSON: Deref(r.ContentType) == rawrow.JSONType}
 	if text := r.Metadata[contrib.GetRespMetaKeyTTLExpireTime]; text != "" {
 		if row.Expires, err = time.Parse(time.RFC3339, text); err != nil {
 			return nil, fmt.Errorf("the expiry of the key %.100q: %w", r.Key, err)

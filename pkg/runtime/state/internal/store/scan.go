@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"slices"
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
@@ -151,11 +150,7 @@ func (c *RowScan) WithValues(ctx context.Context, keys []AppRow) (rows []AppRow,
 			continue
 		}
 		row := keys[i]
-		row.Row = stored.Row
-		// A value of unknown type counts as JSON only if a query could match it. No query reads the rows of actors.
-		if stored.untyped && row.ActorType == "" {
-			row.JSON = isDocument(row.Value)
-		}
+		row.Row = *stored
 		rows = append(rows, row)
 		size += len(row.Value)
 	}
@@ -168,12 +163,6 @@ func rawRows(rows []AppRow) []rawrow.Row {
 		raw[i] = rows[i].Row
 	}
 	return raw
-}
-
-// isDocument reports whether a value is an object or an array in JSON.
-func isDocument(value []byte) bool {
-	first := slices.IndexFunc(value, func(c byte) bool { return c > ' ' })
-	return first >= 0 && (value[first] == '{' || value[first] == '[') && json.Valid(value)
 }
 
 // ownRows splits the keys of the app's rows, and drops all other rows.

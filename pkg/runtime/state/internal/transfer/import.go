@@ -195,6 +195,9 @@ func writeImported(ctx context.Context, s *store.Store, rows []*importedRow) err
 	sets := make([]contrib.SetRequest, len(raw))
 	for i := range raw {
 		sets[i] = s.RawSet(&raw[i])
+		if unique := s.Can.UniqueETagger; unique != nil { // A client may still hold an ETag of the source.
+			maps.Copy(sets[i].Metadata, unique.UniqueETags())
+		}
 		if raw[i].JSON && rows[i].ActorType == "" {
 			maps.Copy(sets[i].Metadata, forQueries)
 		}
