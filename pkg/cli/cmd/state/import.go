@@ -45,11 +45,12 @@ which deletes that. --dry-run only checks, and also works while the app runs.
 	flags.BoolVar(&o.Overwrite, "overwrite", false, "Replace what differs in the target, even if the app may then repeat work")
 	flags.BoolVar(&o.Replace, "replace", false, "Make the target equal to the file: overwrite, and delete what only the target has of this app")
 	flags.BoolVarP(&opts.yes, "yes", "y", false, "With --replace: do not ask for confirmation")
+	flags.BoolVar(&o.AsJSON, "as-json", false, "Store all JSON objects and arrays so that queries find them, which may reorder their fields")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "Check the file against the target, and write nothing")
 	flags.StringArrayVar(&o.Skip, "skip", nil, "Leave out the value with this `KEY`, or the actor or workflow TYPE||ID; repeatable")
 	flags.BoolVar(&o.SkipRefused, "skip-refused", false, "Leave out the rows that the target cannot take, each with its actor or workflow")
 	flags.BoolVar(&o.AllowOtherNamespace, "allow-other-namespace", false, "Import into a table that the app has used in another namespace")
-	for _, name := range []string{"overwrite", "replace", "yes", "dry-run", "skip", "skip-refused", "allow-other-namespace"} {
+	for _, name := range []string{"overwrite", "replace", "yes", "as-json", "dry-run", "skip", "skip-refused", "allow-other-namespace"} {
 		cmdutil.CommandLineOnly(flags, name)
 	}
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")

@@ -102,6 +102,8 @@ type RowsResult struct {
 	Equal   int `json:"equal"`
 	// Reformatted counts those Equal rows whose JSON the target stores with other spacing, escapes or order of fields.
 	Reformatted int `json:"reformatted"`
+	// Unqueryable counts the documents that a target with queries stores as bytes.
+	Unqueryable int `json:"unqueryable"`
 	// Different counts the rows that have another value or expiry in the target.
 	Different int `json:"different"`
 	// Expired counts the rows that have expired since the export. They are not written.
@@ -137,6 +139,7 @@ func (r *RowsResult) Add(other RowsResult) {
 	r.Missing += other.Missing
 	r.Equal += other.Equal
 	r.Reformatted += other.Reformatted
+	r.Unqueryable += other.Unqueryable
 	r.Different += other.Different
 	r.Expired += other.Expired
 	r.Refused += other.Refused

@@ -24,6 +24,7 @@ func RunQueries(t *testing.T, spec component.Spec, lacks ...string) {
 	t.Run("model", func(t *testing.T) { s.ofApp(t, "model", "appid").queryModel(t) })
 	t.Run("field names", func(t *testing.T) { s.ofApp(t, "fields", "appid").queryFields(t) })
 	t.Run("pages", func(t *testing.T) { s.ofApp(t, "pages", "appid").queryPages(t) })
+	t.Run("imported documents", func(t *testing.T) { s.ofApp(t, "documents", "appid").transferDocuments(t) })
 }
 
 // ofApp opens the store for another app, also as that of its actors.

@@ -95,6 +95,21 @@ func (s *suite) transferETags(t *testing.T) {
 	}
 }
 
+// transferDocuments checks that an import reports a document that queries do not find, and that another converts it.
+func (s *suite) transferDocuments(t *testing.T) {
+	client := transfertest.New(t, s.block.TransferRoutes(nil), s.store)
+	found := func() int { return len(s.query(t, object{"filter": object{"EQ": object{"id": 7}}}).Items) }
+	file := oneBatch([]statetransfer.Row{{Key: "card", Value: []byte(`{"type":"card","id":7}`)}, {Key: "text", Value: []byte("{")}})
+	if hidden := client.Import(file).Unqueryable; hidden+found() != 1 {
+		t.Errorf("of one document, a query finds %d, and the import reports %d as hidden", found(), hidden)
+	}
+	marked, err := statetransfer.DocumentsAsJSON(file.Batches[0])
+	noError(t, err)
+	if hidden := client.Import(transfertest.File{Batches: [][]byte{marked}}).Unqueryable; hidden != 0 || found() != 1 {
+		t.Errorf("of one document in JSON, a query finds %d, and the import reports %d as hidden", found(), hidden)
+	}
+}
+
 // holdsActors is also true on an emulator without transactions, which an import does not need.
 func (s *suite) holdsActors() bool {
 	return slices.Contains(s.block.Components().Capabilities(s.store), "ACTOR")

@@ -26,6 +26,8 @@ type ImportOptions struct {
 	Replace bool
 	// Confirm is required with Replace. It gets a phrase such as "delete 2 values", and its error stops the import.
 	Confirm func(ctx context.Context, loss string) error
+	// AsJSON stores each value that is an object or an array in JSON as JSON, also if the export has it as bytes.
+	AsJSON bool
 	// DryRun ends the import before its first write. The app may run meanwhile.
 	DryRun bool
 	// Skip has the keys of the values to leave out, and TYPE||ID for each such actor.
@@ -275,6 +277,10 @@ func (im *importer) compare(ctx context.Context) error {
 			": check whether something else writes to the store, or whether the store evicts keys")
 	}
 	im.result.Reformatted = found.Reformatted
+	if found.Unqueryable > 0 && !im.o.AsJSON {
+		im.Warn("Queries do not find %s whose JSON is stored as bytes, to keep its exact form. If the app queries such values, "+
+			"repeat the import with --as-json --overwrite before you start it", quantity.Count(found.Unqueryable, "value"))
+	}
 	if !im.o.Replace {
 		return nil
 	}

@@ -54,6 +54,9 @@ func (im *importer) sendRows(ctx context.Context, p pass, t *target, found *stat
 	err := im.file.each(ctx, t.rows, batchesInFlight, func(ctx context.Context, batch []byte) error {
 		var result statetransfer.RowsResult
 		batch, skipped, err := im.skip.filter(t.Name, batch)
+		if err == nil && len(batch) > 0 && im.o.AsJSON {
+			batch, err = statetransfer.DocumentsAsJSON(batch)
+		}
 		if err == nil && len(batch) > 0 {
 			err = im.post(ctx, path, batch, &result)
 		}

@@ -3,6 +3,7 @@ package statemove
 import (
 	"bytes"
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -48,6 +49,19 @@ func TestImportReadsVersion1(t *testing.T) {
 	require.Regexp(t, `"report".*"count":3.*"overwrite":true`, string(site.bodies["entries/write"]))
 	require.Equal(t, []StoreSummary{{Name: "new", Type: "state.redis", Actors: true, Values: 1, ActorRows: 1}}, result.Stores)
 	require.Equal(t, []int{2, 1, 1}, []int{result.Imported, result.Overwritten, result.Existing})
+}
+
+func TestImportWarnsOfDocumentsThatQueriesMiss(t *testing.T) {
+	for _, asJSON := range []bool{false, true} {
+		site := newFakeSite(t)
+		site.responses["stores/main/compare"] = statetransfer.RowsResult{Unqueryable: 1}
+		o := ImportOptions{Options: site.options(), AsJSON: asJSON}
+		advised := false
+		o.Warn = func(format string, _ ...any) { advised = advised || strings.Contains(format, "--as-json") }
+		_, err := site.importVersion1(o)
+		require.NoError(t, err)
+		require.Equal(t, !asJSON, advised)
+	}
 }
 
 func TestImportWarnsOfJobsThatFireAtOnce(t *testing.T) {

@@ -131,6 +131,12 @@ func (t *transfer) compareRows(ctx context.Context, s *store.Store, step string,
 		if stored != nil {
 			equal, reformatted = matches(s, row, stored)
 		}
+		if equal && isHiddenFromQueries(s, row, stored) {
+			result.Unqueryable++
+			if row.JSON && !written { // An earlier import has stored it as bytes, and this one may convert it.
+				equal, reformatted = false, false
+			}
+		}
 		switch {
 		case reformatted:
 			result.Equal++
