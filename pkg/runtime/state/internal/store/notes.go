@@ -8,6 +8,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/stateexpiry"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
 )
@@ -47,7 +48,11 @@ func (s *Store) ReadNote(ctx context.Context, name string) (Item, error) {
 	row := s.NoteRow(name)
 	view := *s
 	view.Prefix, view.Cipher, view.nested = "", nil, true
-	return view.Get(ctx, GetRequest{Key: row.Key, Consistency: contrib.Strong, Metadata: partitionOf(&row)})
+	metadata := partitionOf(&row)
+	if !s.FitsActors() { // This marks a raw read, for which Cassandra does not need all replicas.
+		metadata = map[string]string{stateexpiry.AskKey: "true"}
+	}
+	return view.Get(ctx, GetRequest{Key: row.Key, Consistency: contrib.Strong, Metadata: metadata})
 }
 
 // Probe is ReadNote for a sidecar that runs the app. It is not a call from the app, so it bypasses the store's policies,
