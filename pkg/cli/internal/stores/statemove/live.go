@@ -3,7 +3,6 @@ package statemove
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"fmt"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
@@ -59,12 +58,12 @@ func (e *exporter) takeSnapshots(ctx context.Context) error {
 }
 
 // entrySet has hashes of the keys of entries, which are long enough not to collide.
-type entrySet map[[16]byte]struct{}
+type entrySet map[statetransfer.Fingerprint]struct{}
 
 // repeats adds an entry, and reports whether the set had its key.
 func (s entrySet) repeats(e statetransfer.Entry) bool {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q%q%q", e.Key.ActorType, e.Key.ActorID, e.Key.Name))
-	_, had := s[[16]byte(sum[:])]
-	s[[16]byte(sum[:])] = struct{}{}
+	key := statetransfer.Fingerprint(entryFingerprint(&e))
+	_, had := s[key]
+	s[key] = struct{}{}
 	return had
 }
