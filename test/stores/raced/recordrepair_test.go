@@ -52,6 +52,10 @@ func testDroppedIndex(t *testing.T, db *sql.DB, openStore func() *state.Block) {
 	}
 	running := start()
 	create(running)
+	_, err := db.ExecContext(ctx, fmt.Sprintf(addBacklog, "dropped_workflows_v1"))
+	require.NoError(t, err)
+	create(running)
+
 	drop("")
 	create(start())
 	create(running)
@@ -115,3 +119,8 @@ func testEvictedKey(t *testing.T, s indexedStore) { //nolint:thelper // it is th
 		require.Equal(t, due(t, scanning), due(t, records), "without its %s", key)
 	}
 }
+
+// addBacklog adds more changes than one transaction folds into the counts. Only all of them together cancel out.
+const addBacklog = `WITH RECURSIVE series (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM series WHERE i < 10100)
+	INSERT INTO %[1]s_changes SELECT app, name, status, place, CASE WHEN i < 10100 THEN 1 ELSE -10099 END
+	FROM series, (SELECT * FROM %[1]s WHERE status IS NOT NULL LIMIT 1) AS one`

@@ -231,6 +231,15 @@ func TestIndexSurvivesToolsOfPostgreSQL(t *testing.T) {
 		d.restore(backup, "--data-only")
 		requireRightIndex(t, b, workflowType, false, all, 0)
 	})
+	t.Run("a backlog of changes under a statement timeout", func(t *testing.T) {
+		d := server.createDatabase(t, "backlog")
+		b, _ := d.fill()
+		d.execute(fmt.Sprintf(addBacklog, "state_workflows_v1") + `;
+			CREATE FUNCTION timeout() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN IF count(*) > 10000 FROM gone THEN RAISE query_canceled; END IF; RETURN NULL; END';
+			CREATE TRIGGER timeout AFTER DELETE ON state_workflows_v1_changes REFERENCING OLD TABLE AS gone EXECUTE FUNCTION timeout()`)
+		requireRightIndex(t, b, workflowType, false, all, 0)
+		require.Zero(t, d.number("SELECT count(*) FROM state_workflows_v1_changes"))
+	})
 	t.Run("only the table", func(t *testing.T) {
 		d := server.createDatabase(t, "whole")
 		d.fill()

@@ -16,6 +16,9 @@ import (
 // days and 2 years long.
 var levels = [...]int{32, 40, 48, 56}
 
+// foldStep is how many changes one transaction adds to the counts, so that a backlog cannot outgrow a timeout.
+const foldStep = 10_000
+
 // span is the buckets of a level from first to last, both included. With 0 bits, each bucket is one order.
 type span struct {
 	bits        int

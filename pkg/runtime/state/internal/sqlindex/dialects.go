@@ -23,7 +23,8 @@ func SQLite(table string) *Schema {
 	s.rowID = "rowid"
 	needed := append(s.Tables(), name("_insert"))
 	s.Exists = fmt.Sprintf("SELECT count(*) = %d FROM sqlite_master WHERE name COLLATE NOCASE IN ('%s')", len(needed), strings.Join(needed, "', '"))
-	s.fold = []Statement{{SQL: s.addToCounts(s.changes)}, {SQL: "DELETE FROM " + s.changes}, {SQL: "DELETE FROM " + s.counts + " WHERE n = 0"}}
+	oldest := fmt.Sprintf("FROM %[1]s WHERE rowid < (SELECT min(rowid) FROM %[1]s) + %d", s.changes, foldStep)
+	s.fold = []Statement{{SQL: s.addToCounts("(SELECT * " + oldest + ")")}, {SQL: "DELETE " + oldest}, {SQL: "DELETE FROM " + s.counts + " WHERE n = 0"}}
 	s.recount = []Statement{{SQL: s.clearCounts()}, {SQL: "DELETE FROM " + s.changes}, {SQL: s.countEntries()}}
 	s.Strays = fmt.Sprintf("SELECT name FROM sqlite_master WHERE type = 'trigger' AND tbl_name = '%s' COLLATE NOCASE AND name GLOB '*%s_*'"+
 		" AND name COLLATE NOCASE NOT IN ('%s', '%s', '%s')", table, nameEnding, name("_insert"), name("_update"), name("_delete"))

@@ -40,7 +40,8 @@ func PostgreSQL(schema, table string, json bool) *Schema {
 	}
 	lock := Statement{SQL: "SELECT " + p.lock()}
 	takeChanges := "WITH taken AS (DELETE FROM " + s.changes + " RETURNING *) "
-	s.fold = []Statement{lock, {SQL: takeChanges + s.addToCounts("taken")}, {SQL: "DELETE FROM " + s.counts + " WHERE n = 0"}}
+	takeSome := fmt.Sprintf("WITH taken AS (DELETE FROM %[1]s WHERE ctid = ANY (ARRAY(SELECT ctid FROM %[1]s LIMIT %d)) RETURNING *) ", s.changes, foldStep)
+	s.fold = []Statement{lock, {SQL: takeSome + s.addToCounts("taken")}, {SQL: "DELETE FROM " + s.counts + " WHERE n = 0"}}
 	// One statement deletes the changes and counts the entries, so that it sees both as of the same commit.
 	s.recount = []Statement{lock, {SQL: s.clearCounts()}, {SQL: takeChanges + s.countEntries()}}
 

@@ -104,17 +104,20 @@ func (x index) Read(ctx context.Context, r instanceindex.Range, limit int) (hits
 // Stale implements instanceindex.Index. It adds the changes to the counts, and continues the first build.
 func (x index) Stale(ctx context.Context) (marks []instanceindex.Mark, more bool, err error) {
 	var (
-		changed bool
+		changes int
 		built   *string // the last key that the build has looked at; nil after its end
 	)
-	state := Statement{SQL: "SELECT EXISTS (SELECT 1 FROM " + x.changes + "), (SELECT last_key FROM " + x.build + ")"}
-	if err := x.db.Query(ctx, state, []any{&changed, &built}, func() {}); err != nil {
+	state := Statement{SQL: fmt.Sprintf("SELECT count(*), (SELECT last_key FROM %s) FROM (SELECT 1 FROM %s LIMIT %d) AS waiting", x.build, x.changes, foldStep+1)}
+	if err := x.db.Query(ctx, state, []any{&changes, &built}, func() {}); err != nil {
 		return nil, false, err
 	}
-	if changed {
+	if changes > 0 {
 		if err := x.db.Transact(ctx, x.fold...); err != nil {
 			return nil, false, err
 		}
+	}
+	if changes > foldStep {
+		return x.Stale(ctx) // if ctx ends first, the next call has less to do
 	}
 	if marks, err = x.marks(ctx); err != nil || built == nil || len(marks) == instanceindex.Batch {
 		return marks, len(marks) == instanceindex.Batch, err
