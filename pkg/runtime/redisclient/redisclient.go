@@ -23,6 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/azurelogin"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/serverrisk"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/staleconn"
 )
 
@@ -34,6 +35,13 @@ type Client struct {
 
 	connections staleconn.Group
 	gates       *gates
+	risks       *serverrisk.Watcher
+}
+
+// Close closes the connections.
+func (c *Client) Close() error {
+	c.risks.Stop()
+	return c.UniversalClient.Close()
 }
 
 // ForStore returns a client with the defaults of state and lock stores. Without a readTimeout,

@@ -99,6 +99,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	s.targets.invoke = s.actors.InvokeForEvent
 	s.symptoms.AddSource(s.cutOffSubscriptions)
 	s.symptoms.AddSource(s.lostFiles.Symptoms)
+	s.symptoms.AddSource(s.risks.Symptoms)
 	s.symptoms.AddSource(s.misspelledScopes)
 	s.symptoms.AddSettings(s.unknownActorTypes)
 	s.symptoms.AddSettings(s.misspelledWorkflowTargets)

@@ -18,6 +18,7 @@ import (
 func (s *Sidecar) openAsApp(ctx context.Context, owner component.Owner, spec component.Spec) error {
 	svids := s.identity.forDrivers()
 	obstacle := loginObstacle(svids, spec)
+	ctx = s.risks.Attach(ctx, spec.Name, s.log)
 	err := owner.Open(s.lostFiles.Attach(svids.Attach(ctx), spec.Name, s.log), spec)
 	switch {
 	case obstacle == "":

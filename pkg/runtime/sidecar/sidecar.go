@@ -26,6 +26,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/lostfiles"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/serverrisk"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
@@ -89,6 +90,7 @@ type Sidecar struct {
 	symptoms   *diagnostics.Recorder
 	admission  *admission.Load
 	lostFiles  lostfiles.List
+	risks      serverrisk.List
 	app        *app.Channel            // nil when the app takes no calls
 	sessions   *sessions.Registry      // nil unless "dapr run --join" is allowed
 	scheduler  *schedulerclient.Client // nil without a scheduler

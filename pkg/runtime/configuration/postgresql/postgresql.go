@@ -30,6 +30,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/pgpool"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/serverrisk"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
@@ -42,6 +43,9 @@ type driver struct {
 	channel string
 	// wasWritable says that a listener has had a session that may write. A read-only one then suggests a failover.
 	wasWritable atomic.Bool
+	// dropsNotifications is the result of the last probe.
+	dropsNotifications atomic.Bool
+	risks              *serverrisk.Watcher
 
 	mu        sync.Mutex
 	listeners map[string]*listener // by channel
@@ -75,6 +79,7 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
 	if d.pool, err = pgpool.Open(ctx, d.log, s.Settings, m.Properties); err != nil {
 		return err
 	}
+	d.risks = serverrisk.Watch(ctx, d.checkPooler)
 	_, err = d.read(ctx, " LIMIT 0")
 	return err
 }
@@ -90,6 +95,7 @@ func (d *driver) MaxInFlight() int { return d.pool.Size() }
 
 // Close implements io.Closer.
 func (d *driver) Close() error {
+	d.risks.Stop()
 	if d.pool != nil {
 		d.pool.Close()
 	}

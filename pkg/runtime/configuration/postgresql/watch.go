@@ -20,6 +20,8 @@ import (
 // responseLimit is how long the server may leave a ping unanswered. Its loss is then noticed within 10 seconds.
 const responseLimit = deadpeer.Limit - deadpeer.PingAfter/2
 
+var errLostListen = errors.New("the server has lost the LISTEN: connect to it directly, or through a pooler in session mode")
+
 // listener is the connection that all subscriptions to one channel share.
 type listener struct {
 	stop      context.CancelFunc
@@ -139,12 +141,21 @@ func (d *driver) listen(ctx context.Context, channel string, l *listener) error 
 	}
 	d.wasWritable.CompareAndSwap(false, writable)
 	close(l.listening)
+	probing := d.sendProbe(limited, conn)
 	for {
 		notification, err := d.wait(ctx, conn)
+		wasIdle := notification == nil && (err == nil || errors.Is(err, errLostListen))
+		if probing && wasIdle {
+			d.noteProbe(ctx, false)
+		}
 		switch {
 		case err != nil:
 			return err
 		case notification == nil:
+			continue
+		case notification.Channel == probeChannel:
+			probing = false
+			d.noteProbe(ctx, true)
 			continue
 		}
 		key, err := keyOf(notification.Payload)
@@ -208,7 +219,7 @@ func (d *driver) check(ctx context.Context, conn *pgx.Conn) error {
 	case err != nil:
 		return err
 	case !listens:
-		return errors.New("the server has lost the LISTEN: connect to it directly, or through a pooler in session mode")
+		return errLostListen
 	case writable || !d.wasWritable.Load(): // a user who may only read is always read-only
 		return nil
 	}

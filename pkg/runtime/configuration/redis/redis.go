@@ -61,7 +61,11 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
 	d.client.SetLogger(d.log)
 	d.scanner = redisscan.New(d.client)
 	d.channel = fmt.Sprintf("__keyspace@%d__:", d.client.Settings.DB)
-	return d.client.Ping(ctx).Err()
+	if err := d.client.Ping(ctx).Err(); err != nil {
+		return err
+	}
+	d.client.WarnOfEviction(ctx, redisclient.Contents{Name: "configuration items"})
+	return nil
 }
 
 // MaxInFlight tells the sidecar how many calls to admit.

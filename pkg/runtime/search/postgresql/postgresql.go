@@ -91,6 +91,7 @@ func (s *store) Init(ctx context.Context, base metadata.Base) (err error) {
 	if s.pool, err = pgpool.Open(ctx, telemetry.ForDriver(s.log), given.Settings, base.Properties); err != nil {
 		return err
 	}
+	s.pool.WarnOfLoss(ctx, "")
 	documents := pgschema.Format{Name: "search", Version: sqlsearch.Version, Oldest: sqlsearch.LegacyVersion, Schema: s.names.Replace(schema)}
 	if err := pgschema.Prepare(ctx, s.pool, prefix, documents); err != nil {
 		return err

@@ -23,6 +23,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/natsconn"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/serverrisk"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/keyscan"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
@@ -43,6 +44,7 @@ type store struct {
 	conn     *nats.Conn
 	bucket   jetstream.KeyValue
 	pager    keyscan.Pager
+	risks    *serverrisk.Watcher
 	// requests has the *context.CancelCauseFunc of each running request as a key.
 	requests sync.Map
 }
@@ -80,6 +82,9 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	})
 	if errors.Is(err, jetstream.ErrBucketNotFound) {
 		return fmt.Errorf("the server has no bucket %s: create it with `nats kv add %[1]s`", s.settings.Bucket)
+	}
+	if err == nil {
+		s.risks = serverrisk.Watch(ctx, s.storageCheck(js))
 	}
 	return err
 }
@@ -166,6 +171,7 @@ func (*store) GetComponentMetadata() (names metadata.MetadataMap) {
 
 // Close implements state.Store.
 func (s *store) Close() error {
+	s.risks.Stop()
 	if s.conn != nil {
 		s.conn.Close()
 	}
@@ -179,4 +185,19 @@ func (s *store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 		return keyrule.Errorf("a value must fit into the server's max_payload of %d bytes, and this one has %d", limit, len(value))
 	}
 	return err
+}
+
+// storageCheck looks the stream up anew, because the bucket's Status changes data that concurrent reads use.
+func (s *store) storageCheck(js jetstream.JetStream) serverrisk.Check {
+	return func(ctx context.Context) ([]serverrisk.Risk, error) {
+		stream, err := js.Stream(ctx, "KV_"+s.settings.Bucket)
+		if err != nil {
+			return nil, err
+		}
+		if config := stream.CachedInfo().Config; config.Storage != jetstream.MemoryStorage || config.Replicas > 1 {
+			return nil, nil
+		}
+		const advice = "The bucket is in the memory of one NATS server, so a restart loses all values. Use a bucket with the storage file"
+		return []serverrisk.Risk{{Setting: "storage", Advice: advice}}, nil
+	}
 }

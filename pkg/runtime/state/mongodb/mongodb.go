@@ -28,6 +28,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/serverrisk"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
@@ -51,6 +52,7 @@ type store struct {
 	transaction *options.TransactionOptions
 	listTimeout time.Duration
 	poolSize    int // 0 means unlimited
+	risks       *serverrisk.Watcher
 }
 
 // New returns a store. Call Init before other methods.
@@ -157,6 +159,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	if _, err := s.collection.Indexes().CreateOne(ctx, index); err != nil {
 		return fmt.Errorf("create the index for expiry: %w", err)
 	}
+	s.risks = serverrisk.Watch(ctx, s.checkExpiry)
 	return nil
 }
 
@@ -175,10 +178,25 @@ func (s *store) MaxInFlight() int { return s.poolSize }
 
 // Close closes the connections.
 func (s *store) Close() error {
+	s.risks.Stop()
 	if s.client == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	return s.client.Disconnect(ctx)
+}
+
+// checkExpiry is a serverrisk.Check.
+func (s *store) checkExpiry(ctx context.Context) ([]serverrisk.Risk, error) {
+	const setting = "ttlMonitorEnabled"
+	response, err := s.client.Database("admin").RunCommand(ctx, bson.D{{Key: "getParameter", Value: 1}, {Key: setting, Value: 1}}).Raw()
+	if err != nil {
+		return nil, err
+	}
+	if enabled, known := response.Lookup(setting).BooleanOK(); enabled || !known {
+		return nil, nil
+	}
+	const advice = "MongoDB has ttlMonitorEnabled false, so expired values stay in the collection, although reads skip them. Set it to true"
+	return []serverrisk.Risk{{Setting: setting, Advice: advice}}, nil
 }

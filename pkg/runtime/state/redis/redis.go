@@ -30,6 +30,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/redisscan"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/serverrisk"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
@@ -88,6 +89,13 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	}
 	if err := s.countReplicas(ctx); err != nil {
 		return err
+	}
+	isCache := settings.TTLInSeconds != nil && *settings.TTLInSeconds > 0
+	switch {
+	case serverrisk.ForActors(md.Properties):
+		client.WarnOfEviction(ctx, redisclient.Contents{Name: "the state of actors and running workflows"})
+	case !isCache:
+		client.WarnOfEviction(ctx, redisclient.Contents{Name: "saved values"})
 	}
 	_, cluster := client.UniversalClient.(*redis.ClusterClient)
 	// rueidis repeats any command whose connection has reached its age, also a write with an etag.

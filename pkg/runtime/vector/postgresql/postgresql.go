@@ -80,6 +80,7 @@ func (s *store) Init(ctx context.Context, base metadata.Base) (err error) {
 	if s.pool, err = pgpool.Open(ctx, telemetry.ForDriver(s.log), s.settings.Settings, base.Properties); err != nil {
 		return err
 	}
+	s.pool.WarnOfLoss(ctx, "")
 	if err := pgschema.Prepare(ctx, s.pool, s.settings.TablePrefix, s.format()); err != nil {
 		return err
 	}

@@ -76,6 +76,13 @@ func TestATaskThatCrashesWorkersLeadsToItsInstance(t *testing.T) {
 	assert.Contains(t, item.Command(cluster), "dapr workflow explain r1")
 }
 
+func TestAHarmfulSettingOfAServerIsAWarning(t *testing.T) {
+	item := ofSymptom("shop", symptom.Symptom{Subject: symptom.Subject{Kind: symptom.ServerSetting, Name: "carts", Reason: "fsync"}, Error: "Turn it on"})
+	assert.Equal(t, "warn", item.Tone)
+	assert.Equal(t, "shop: the server of carts has a harmful setting (fsync)", item.Title)
+	assert.Equal(t, "Turn it on", item.Text)
+}
+
 func TestAnActivityThatHangsLeadsToItsInstance(t *testing.T) {
 	item := ofSymptom("shop", symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Hang, Name: "merge"}, Count: 2, Instance: "r1"})
 	assert.Equal(t, "The activity merge of shop seems to hang, in 2 tasks", item.Title)

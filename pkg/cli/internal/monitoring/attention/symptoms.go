@@ -139,6 +139,9 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 		item.Tone, item.Title, item.Text = "warn", app+" has timers or reminders in another actor store", s.Error
 	case symptom.Setting:
 		item.Tone, item.Title, item.Text = "warn", app+": "+s.Name+" has no effect", s.Error
+	case symptom.ServerSetting:
+		item.Tone, item.Icon, item.Text = "warn", "component", s.Error
+		item.Title = app + ": the server of " + s.Name + " has a harmful setting (" + s.Reason + ")"
 	default:
 		describeWorkflowSymptom(&item, app, s)
 	}

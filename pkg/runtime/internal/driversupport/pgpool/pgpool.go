@@ -26,6 +26,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/connlimit"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/serverrisk"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/staleconn"
 )
 
@@ -44,6 +45,7 @@ type Pool struct {
 	pool   *pgxpool.Pool
 	config *pgxpool.Config
 	gate   *connlimit.Gate
+	risks  *serverrisk.Watcher
 
 	timeout     time.Duration
 	connections staleconn.Group
@@ -139,7 +141,10 @@ func configure(ctx context.Context, log logger.Logger, s Settings, address *url.
 }
 
 // Close waits for the connections that are in use, and closes all.
-func (p *Pool) Close() { p.pool.Close() }
+func (p *Pool) Close() {
+	p.risks.Stop()
+	p.pool.Close()
+}
 
 // CachesStatements reports whether connections keep their statements prepared, as queryExecMode says, and can
 // cache only their descriptions instead.
