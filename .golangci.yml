@@ -197,7 +197,7 @@ linters:
       - path: ^test/(brokers|components)/.*recovery_test\.go$
         linters: [thelper]
       # Their methods are the bodies of tests, which a table lists.
-      - path: ^test/(clock/|brokers/(outage|raced/(login|rabbitmq_.+))_test\.go$|placement/turns_test\.go$|stores/postgresql_test\.go$)
+      - path: ^test/(clock/|brokers/(outage|raced/(login|rabbitmq_.+))_test\.go$|placement/turns_test\.go$|stores/(postgresql|upkeep)_test\.go$)
         linters: [thelper]
       # These packages contain tests that other packages call.
       - path: test(/kubernetes)?/[^/]+\.go$

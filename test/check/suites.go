@@ -69,6 +69,7 @@ var suites = []suite{
 	{dir: "pkg/cli/internal/system/shellenv", needs: "installers", left: "zsh and PowerShell"},
 	{dir: "pkg/runtime/components/all", left: "the comparison of lint with the sidecar for every setting"},
 	{dir: "pkg/runtime/vector/postgresql", needs: "servers", left: "pgvector"},
+	{dir: "pkg/runtime/internal/driversupport/serverrisk", needs: "servers", left: "the servers other than Redis"},
 	{dir: "pkg/runtime/kafka", left: "the tests that wait for the periodic checks of the driver"},
 	{dir: "pkg/runtime/workflow/engine", left: "the faults at each write of a backlog"},
 	{dir: "pkg/runtime/pubsub/mqtt", needs: "servers", left: "Mosquitto"},

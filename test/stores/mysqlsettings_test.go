@@ -62,6 +62,8 @@ func TestMySQLSettings(t *testing.T) {
 	finishBinding := goSilent(t, spec("bindings.mysql", "v1", map[string]string{"url": source + "silent"}), "url")
 	t.Run("limit of a transaction's session", m.waitTimeout)
 	t.Run("tables", m.tables)
+	t.Run("cleanup in steps", m.cleanupInSteps)
+	t.Run("long rewrite", m.longRewrite)
 	wantCapacity(t, m.store("capacity"), sized(1<<20), sized(12<<20))
 	if m.value(t, "SELECT FROM_UNIXTIME(3000000000) IS NULL") == "1" {
 		wantCapacity(t, m.store("capacity"), lasting("3000000"), lasting("2000000000"))

@@ -100,6 +100,7 @@ func TestPostgreSQL(t *testing.T) {
 				"old tables": v.oldTables, "sidecars that start together": v.startTogether, "ended connections": v.endedConnections,
 				"a user without rights": v.plainUser, "other defaults": v.otherDefaults, "order of locks": v.lockOrder,
 				"shared round trips": v.sharedRoundTrips, "own results": v.ownResults,
+				"cleanup in steps": v.cleanupInSteps, "long rewrite": v.longRewrite,
 			} {
 				t.Run(name, func(t *testing.T) { test(t, newPGSchema(t, server)) })
 			}

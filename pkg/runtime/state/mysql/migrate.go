@@ -2,11 +2,13 @@ package mysql
 
 import (
 	"context"
+	"database/sql/driver"
 	"fmt"
 
 	client "github.com/go-sql-driver/mysql"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/mysqlpool"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/migration"
 )
 
 func createDatabase(ctx context.Context, config *client.Config) error {
@@ -43,12 +45,34 @@ func (s *Store) migrate(ctx context.Context, notes string) error {
 		var found bool
 		err := s.db.QueryRowContext(ctx, `SELECT count(*) > 0 FROM information_schema.columns
 			WHERE table_schema = DATABASE() AND table_name = ? AND column_name = ?`, step.table, step.column).Scan(&found)
-		if err == nil && !found {
+		switch {
+		case err != nil || found:
+		case step.column == "id": // the table is new
 			_, err = s.db.ExecContext(ctx, step.statement)
+		default:
+			err = migration.AddColumns(ctx, s.log, step.table, step.column, func(ctx context.Context) error { return s.alter(ctx, step.statement) })
 		}
-		if err != nil && !is(err, duplicateColumn, duplicateKeyName) { // another sidecar was faster
+		if err != nil {
 			return fmt.Errorf("create or update the table %s: %w", step.table, err)
 		}
 	}
 	return nil
+}
+
+// alter executes a statement that rewrites the table. Closing the pool does not interrupt it.
+func (s *Store) alter(ctx context.Context, statement string) error {
+	conn, err := s.db.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer conn.Raw(func(any) error { return driver.ErrBadConn }) //nolint:errcheck // this error keeps the changed session out of the pool
+	// All users of the table queue behind a wait for its lock. Only MariaDB reads the comment; MySQL's timeout is for queries.
+	if _, err := conn.ExecContext(ctx, "SET lock_wait_timeout = 10 /*M! , max_statement_time = 0 */"); err != nil {
+		return err
+	}
+	if _, err = conn.ExecContext(ctx, statement); is(err, duplicateColumn, duplicateKeyName) { // another sidecar was faster
+		return nil
+	}
+	return err
 }

@@ -11,7 +11,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"fmt"
 	"maps"
 	"math"
 	"regexp"
@@ -19,7 +18,6 @@ import (
 	"strings"
 	"time"
 
-	commonsql "github.com/dapr/components-contrib/common/component/sql"
 	"github.com/dapr/components-contrib/state"
 	driver "github.com/dapr/components-contrib/state/mysql"
 	"github.com/dapr/kit/logger"
@@ -29,6 +27,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/connlimit"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/dryrun"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/mysqlpool"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/serverrisk"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/cleanup"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlstate"
 )
 
@@ -46,7 +46,8 @@ type Store struct {
 	id        column
 	timeout   time.Duration
 	maxPacket int // the server's max_allowed_packet at the start, in bytes
-	collector commonsql.GarbageCollector
+	cleaner   *cleanup.Worker
+	risks     *serverrisk.Watcher
 }
 
 type settings struct {
@@ -85,8 +86,10 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	if err := s.distinguishKeys(ctx); err != nil {
 		s.log.Warnf("table %s may treat keys that differ only in case, accents or trailing spaces as the same key. To fix this, change its column id to VARBINARY(1020): %v", s.name, err)
 	}
+	s.risks = serverrisk.Watch(ctx, s.checkDurability)
 	interval, _ := md.GetProperty("cleanupInterval")
-	return s.startCleanup(quote(notes), sqlstate.CleanupInterval(interval, given.CleanupInterval))
+	s.cleaner = cleanup.Start(ctx, s.log, s.cleanupTable(quote(notes)), sqlstate.CleanupInterval(interval, given.CleanupInterval))
+	return nil
 }
 
 func (s *Store) connect(ctx context.Context, given settings) error {
@@ -144,18 +147,6 @@ func (s *Store) sessionVariables(given map[string]string) map[string]string {
 	return all
 }
 
-// startCleanup deletes expired values regularly. Of the sidecars that share the table, one does that in each interval.
-func (s *Store) startCleanup(notes string, interval time.Duration) (err error) {
-	claim := fmt.Sprintf(`INSERT INTO %s (id, value) VALUES (CONCAT('last-cleanup-', X'%x'), CURRENT_TIMESTAMP) ON DUPLICATE KEY UPDATE
-		value = IF(CURRENT_TIMESTAMP > DATE_ADD(value, INTERVAL ? * 1000 MICROSECOND), CURRENT_TIMESTAMP, value)`, notes, s.name)
-	s.collector, err = commonsql.ScheduleGarbageCollector(commonsql.GCOptions{
-		Logger: s.log, CleanupInterval: interval, DB: commonsql.AdaptDatabaseSQLConn(s.db),
-		UpdateLastCleanupQuery:   func(milliseconds any) (string, any) { return claim, milliseconds },
-		DeleteExpiredValuesQuery: "DELETE FROM " + s.table + " WHERE expiredate <= CURRENT_TIMESTAMP",
-	})
-	return err
-}
-
 // Ping returns an error unless the server responds.
 func (s *Store) Ping(ctx context.Context) error {
 	if s.forTx == nil {
@@ -170,16 +161,15 @@ func (s *Store) Ping(ctx context.Context) error {
 func (s *Store) PingWithContext(ctx context.Context) error { return s.Ping(ctx) }
 
 // Close closes the connections.
-func (s *Store) Close() (err error) {
-	if s.collector != nil {
-		err = s.collector.Close()
-	}
+func (s *Store) Close() error {
+	s.risks.Stop()
+	s.cleaner.Stop()
 	for _, db := range []*sql.DB{s.forTx, s.db} {
 		if db != nil {
 			_ = db.Close() // it fails only if an idle connection was already lost
 		}
 	}
-	return err
+	return nil
 }
 
 // ReportsConflicts tells the building block that each conflict is an ETagError.

@@ -1,5 +1,5 @@
 // Package sqlite is the state store for SQLite. The driver of components-contrib opens the
-// file, creates the table and deletes expired rows. This package reads and writes the same
+// file and creates the table. This package reads and writes the same
 // rows with prepared statements, and adds a queue for writes.
 //
 // SQLite allows only one writer at a time. Others sleep and retry, and can fail with
@@ -35,6 +35,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/system/sqliteguard"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/lostfiles"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/sqliteopen"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/cleanup"
 )
 
 // Reads need the processor, not the disk, so about one runs on each core. Each has a connection with a cache of 2 MB.
@@ -54,6 +55,7 @@ type Store struct {
 	guard      *sqliteguard.Guard // nil in memory
 	statements [statements]*sql.Stmt
 	instances  instances
+	cleaner    *cleanup.Worker
 }
 
 // New returns a store. Call Init before other methods.
@@ -88,6 +90,9 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 		}
 		if err == nil {
 			s.guard, err = sqliteguard.Start(context.WithoutCancel(ctx), s.db, sqliteguard.RestartSidecars, lostfiles.Reporter(ctx))
+		}
+		if err == nil {
+			err = s.startCleanup(ctx)
 		}
 		return err
 	}
@@ -128,6 +133,7 @@ func (*Store) MaxInFlight() int { return 2 * maxGroupOperations }
 
 // Close closes the database. It also works after a failed Init.
 func (s *Store) Close() error {
+	s.cleaner.Stop()
 	s.guard.Close()
 	return s.SQLiteStore.Close()
 }

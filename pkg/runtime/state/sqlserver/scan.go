@@ -51,8 +51,8 @@ func (s *store) selectKeys(r keyscan.Request) (query string, args []any) {
 	return query + " ORDER BY [Key]", args
 }
 
-// tableOf returns the quoted name of a driver's table. Init has checked that it has only letters, digits and underscores.
-func tableOf(d driver) string {
+// tableOf returns the quoted name of the table in a setting. Init has checked that it has only letters, digits and underscores.
+func tableOf(d driver, tableSetting string) string {
 	name := func(setting string) string { return "[" + *unexported.Field[string](d, "metadata", setting) + "]" }
-	return name("SchemaName") + "." + name("TableName")
+	return name("SchemaName") + "." + name(tableSetting)
 }

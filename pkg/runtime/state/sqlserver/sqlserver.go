@@ -27,6 +27,7 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/cleanup"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/textvalue"
@@ -47,6 +48,7 @@ type store struct {
 
 	writes      *sql.DB // the pool of the driver
 	locks       *sql.DB
+	cleaner     *cleanup.Worker
 	table       string // quoted, with its schema
 	ignoresCase func() bool
 	onlyText    bool // the table has no column for binary values
@@ -75,10 +77,12 @@ func (s *store) Init(ctx context.Context, md state.Metadata) (err error) {
 		return err
 	}
 	s.writes = poolOf(s.driver)
-	s.table = tableOf(s.driver)
+	s.table = tableOf(s.driver, "TableName")
 	s.ignoresCase = sync.OnceValue(s.readIgnoresCase)
-	s.locks, err = connect(md.Properties)
-	return err
+	if s.locks, err = connect(md.Properties); err != nil {
+		return err
+	}
+	return s.startCleanup(ctx)
 }
 
 // MaxInFlight tells the sidecar how many calls to admit.
@@ -86,6 +90,7 @@ func (*store) MaxInFlight() int { return maxInFlight }
 
 // Close closes the connections.
 func (s *store) Close() error {
+	s.cleaner.Stop()
 	err := s.driver.Close()
 	if s.locks != nil {
 		err = errors.Join(err, s.locks.Close())

@@ -2,13 +2,16 @@ package pgstore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/pgpool"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/migration"
 )
 
 // migrate creates what is missing of the tables. It looks at the table itself, because Dapr's count of migrations is
@@ -37,7 +40,8 @@ func (s *store) migrate(ctx context.Context, levelKey string) error {
 	case levelKey == "":
 		err = s.define(ctx, s.definitions(exists, hasColumn(s.layout.expires))...)
 	default:
-		err = s.defineForDapr(ctx, levelKey, exists, s.definitions(exists, hasColumn(s.layout.expires)))
+		missing := slices.DeleteFunc([]string{s.layout.expires, "row_id"}, hasColumn)
+		err = s.defineForDapr(ctx, levelKey, exists, missing)
 	}
 	if err != nil {
 		return fmt.Errorf("create or update the table %s: %w", s.table, err)
@@ -47,7 +51,9 @@ func (s *store) migrate(ctx context.Context, levelKey string) error {
 
 // columnsOf returns the names of a table's columns, or nil if there is no such table.
 func (s *store) columnsOf(ctx context.Context, table string) (names []string, err error) {
-	const undefinedTable = "42P01"
+	const undefinedTable, queryCanceled, lockUnavailable = "42P01", "57014", "55P03"
+	ctx, cancel := migration.BeforeDeadline(ctx)
+	defer cancel()
 	rows, err := s.pool.Query(ctx, "SELECT * FROM "+table+" LIMIT 0", pgx.QueryExecModeExec) // a cached statement could be outdated
 	if err == nil {
 		for _, column := range rows.FieldDescriptions() {
@@ -58,6 +64,9 @@ func (s *store) columnsOf(ctx context.Context, table string) (names []string, er
 	}
 	if pgpool.Code(err) == undefinedTable {
 		return nil, nil
+	}
+	if errors.Is(err, context.DeadlineExceeded) || slices.Contains([]string{queryCanceled, lockUnavailable}, pgpool.Code(err)) {
+		return nil, fmt.Errorf("it seems to be locked, as it is while the server adds row_id to a table of an older Dapr: see pg_stat_activity: %w", err)
 	}
 	return names, err
 }
@@ -94,9 +103,9 @@ func (s *store) define(ctx context.Context, statements ...string) error {
 	return nil
 }
 
-// defineForDapr executes the statements under Dapr's lock, and notes that its migrations are done: it would fail to
+// defineForDapr creates or completes the table under Dapr's lock, and notes that its migrations are done: it would fail to
 // repeat them. A count that belongs to another table stays, because Dapr may still have to update that table.
-func (s *store) defineForDapr(ctx context.Context, levelKey string, exists bool, statements []string) error {
+func (s *store) defineForDapr(ctx context.Context, levelKey string, exists bool, missing []string) error {
 	note := "INSERT INTO " + s.metadata + " (key, value) VALUES ($1, $2) ON CONFLICT (key) DO "
 	if _, err := s.pool.Exec(ctx, note+"NOTHING", "lock", "lock"); err != nil && !s.Aborted(err) {
 		return err
@@ -105,8 +114,11 @@ func (s *store) defineForDapr(ctx context.Context, levelKey string, exists bool,
 	var pipeline pgx.Batch
 	// With a stricter isolation, the transaction would not see what was done while it waited for the lock.
 	pipeline.Queue("BEGIN ISOLATION LEVEL READ COMMITTED")
+	if exists {
+		pipeline.Queue(rewriteSettings)
+	}
 	pipeline.Queue("SELECT value FROM " + s.metadata + " WHERE key = 'lock' FOR UPDATE")
-	for _, statement := range statements {
+	for _, statement := range s.definitions(exists, !slices.Contains(missing, s.layout.expires)) {
 		pipeline.Queue(statement)
 	}
 	onConflict := "NOTHING"
@@ -115,5 +127,22 @@ func (s *store) defineForDapr(ctx context.Context, levelKey string, exists bool,
 	}
 	pipeline.Queue(note+onConflict, levelKey, strconv.Itoa(s.layout.migrations))
 	pipeline.Queue("COMMIT")
-	return s.pool.Send(ctx, &pipeline) // the pool closes a connection whose transaction has failed
+	if !exists {
+		return s.pool.Send(ctx, &pipeline) // the pool closes a connection whose transaction has failed
+	}
+	return migration.AddColumns(ctx, s.log, s.table, strings.Join(missing, " and "), func(ctx context.Context) error {
+		conn, err := s.pool.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		defer conn.Close(ctx)
+		return conn.SendBatch(ctx, &pipeline).Close()
+	})
 }
+
+// rewriteSettings lets a transaction take as long as it needs, and commit after the sidecar has ended. The server would
+// find the connection closed when it checks that, or sends a notice. Only the wait for a lock is limited, because all
+// users of the table queue behind it. The join leaves out the settings that an older server lacks.
+const rewriteSettings = `SELECT set_config(name, wanted, true) FROM pg_catalog.pg_settings JOIN (VALUES
+	('statement_timeout', '0'), ('transaction_timeout', '0'), ('client_connection_check_interval', '0'),
+	('client_min_messages', 'error'), ('lock_timeout', '3s')) AS ours (name, wanted) USING (name)`

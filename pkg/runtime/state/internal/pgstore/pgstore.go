@@ -14,7 +14,6 @@ import (
 	"reflect"
 	"time"
 
-	commonsql "github.com/dapr/components-contrib/common/component/sql"
 	"github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/components-contrib/state"
 	"github.com/dapr/kit/logger"
@@ -23,6 +22,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/pgpool"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/cleanup"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlstate"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
@@ -39,7 +39,7 @@ type store struct {
 	table     string // the name in quotes
 	metadata  string // the table with notes about other tables, in quotes
 	sql       statements
-	collector commonsql.GarbageCollector
+	cleaner   *cleanup.Worker
 	instances instances
 }
 
@@ -129,31 +129,19 @@ func (s *store) Init(ctx context.Context, md state.Metadata) (err error) {
 	if err := s.migrate(ctx, level); err != nil {
 		return err
 	}
+	if s.layout != &cockroachDB { // it accepts these settings, and ignores them
+		s.pool.WarnOfLoss(ctx, s.table)
+	}
 	interval, _ := md.GetProperty("cleanupInterval", "cleanupIntervalInSeconds")
-	return s.startCleanup(sqlstate.CleanupInterval(interval, given.CleanupInterval))
-}
-
-// startCleanup deletes expired values regularly. Of the sidecars that share the table, one does that in each interval.
-func (s *store) startCleanup(interval time.Duration) (err error) {
-	claim := "INSERT INTO " + s.metadata + ` AS noted (key, value) VALUES (@key, now()::text) ON CONFLICT (key) DO UPDATE SET value = now()::text
-		WHERE noted.value::timestamptz < now() - @milliseconds::int8 * interval '1 millisecond'`
-	s.collector, err = commonsql.ScheduleGarbageCollector(commonsql.GCOptions{
-		Logger: s.log, CleanupInterval: interval, DB: commonsql.AdaptPgxConn(s.pool),
-		UpdateLastCleanupQuery: func(milliseconds any) (string, any) {
-			return claim, pgx.NamedArgs{"key": "last-cleanup-" + s.table, "milliseconds": milliseconds}
-		},
-		DeleteExpiredValuesQuery: "DELETE FROM " + s.table + " WHERE " + s.layout.expires + " <= now()",
-	})
-	return err
+	s.cleaner = cleanup.Start(ctx, s.log, s.cleanupTable(), sqlstate.CleanupInterval(interval, given.CleanupInterval))
+	return nil
 }
 
 // Close implements io.Closer.
-func (s *store) Close() (err error) {
-	if s.collector != nil {
-		err = s.collector.Close()
-	}
+func (s *store) Close() error {
+	s.cleaner.Stop()
 	if s.pool != nil {
 		s.pool.Close()
 	}
-	return err
+	return nil
 }
