@@ -155,3 +155,11 @@ func TestMistakesInRetriesAndFailureRulesAreRefused(t *testing.T) {
 	}
 	assert.NotRegexp(t, `(activityRetries|onFailure|readsAllEvents)\[0]`, err.Error())
 }
+
+func TestRemovingQuotesIsSuggestedOnlyIfItGivesAList(t *testing.T) {
+	_, err := LoadConfiguration(configFile(t, "  workflow: {readsAllEvents: '[a]'}\n"))
+	require.ErrorContains(t, err, "must be a list, not a string; remove the quotes")
+	_, err = LoadConfiguration(configFile(t, "  workflow: {readsAllEvents: 'a'}\n"))
+	require.ErrorContains(t, err, "must be a list, not a string")
+	require.NotContains(t, err.Error(), "quotes")
+}

@@ -263,7 +263,10 @@ func (d *decoder) want(n *yaml.Node, path, what, tag string) bool {
 		name = got
 	}
 	hint := ""
-	if got == "!!str" && n.Style&(yaml.DoubleQuotedStyle|yaml.SingleQuotedStyle) != 0 {
+	isQuoted := got == "!!str" && n.Style&(yaml.DoubleQuotedStyle|yaml.SingleQuotedStyle) != 0
+	wantsScalar := tag != "!!seq" && tag != "!!map"
+	isInline := strings.HasPrefix(n.Value, "[") || strings.HasPrefix(n.Value, "{")
+	if isQuoted && (wantsScalar || isInline) {
 		hint = "; remove the quotes"
 	}
 	d.fail(n.Line, path, "must be %s, not %s%s", what, name, hint)
