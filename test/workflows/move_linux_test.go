@@ -281,6 +281,12 @@ func TestAnAppMovesToAnotherMachineAndStore(t *testing.T) {
 	assert.NoFileExists(t, file)
 	neighbor.Stop()
 
+	// The first attempt must not make the store known to the other machine's scheduler.
+	elsewhere := place{rig.NewMachine(t), source.flags[:2]}
+	for range 2 {
+		assert.Contains(t, exits(elsewhere.transfer("export", "-o", file), 1), "the scheduler does not know")
+	}
+
 	out := exits(source.transfer("export", "-o", file), 0)
 	assert.Regexp(t, `Store statestore \(state.sqlite, .*all.yaml\): 2 values, 4 workflows`, out)
 	assert.Regexp(t, `1 job, 1 reminder, \d+ workflow timers, 1 delayed event`, out)

@@ -23,7 +23,7 @@ func (s *suite) snapshot(t *testing.T) {
 	spec.Metadata["actorStateStore"] = "true"
 	app.open(t, spec)
 	client := transfertest.New(t, block.TransferRoutes(nil), s.store)
-	rows := app.rowsToTransfer(appID)[1:]
+	rows := app.rowsToTransfer(appID)
 	client.Import(oneBatch(rows))
 
 	client.TakeSnapshot()
