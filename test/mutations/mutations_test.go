@@ -123,11 +123,13 @@ func TestTheSimulationFindsEachBug(t *testing.T) {
 		output, err := simulate(t, program, bug{})
 		require.NoError(t, err, "the simulation fails without a bug, so its failures would prove nothing:\n%s", output)
 	}
+	controlled := map[string]bool{"": true}
 	for _, b := range bugs {
 		t.Run(b.name, func(t *testing.T) {
-			if *control && b.flags != nil {
+			if flags := strings.Join(b.flags, " "); *control && !controlled[flags] {
 				output, err := simulate(t, program, bug{flags: b.flags})
 				require.NoError(t, err, "the narrowed histories fail without the bug:\n%s", output)
+				controlled[flags] = true
 			}
 			output, err := simulate(t, program, b)
 			require.Error(t, err, "the simulation has missed the bug in %d histories", *histories)
