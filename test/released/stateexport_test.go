@@ -5,6 +5,7 @@ package released
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -29,8 +30,8 @@ func (m *machine) writeStateExport() {
 	m.transferState("import", "--input-file", stateExport)
 }
 
-func (m *machine) transferState(command, flag, file string) {
-	m.output("dapr", "state", command, flag, file, "--app-id", onPostgres, "--resources-path", onPostgres, "--config", queuesConfig)
+func (m *machine) transferState(args ...string) {
+	m.output(slices.Concat([]string{"dapr", "state"}, args, []string{"--app-id", onPostgres, "--resources-path", onPostgres, "--config", queuesConfig})...)
 }
 
 // testStateExport imports the export into SQLite on another machine, which must then pass the checks of the fixture's own.
@@ -42,7 +43,7 @@ func testStateExport(t *testing.T) {
 		m.writeQueuesConfig()
 		m.writeSQLiteStore(onPostgres)
 		m.transferState("import", "--input-file", released.path(stateExport))
-		apps, _ := m.runWithQueues(after, onPostgres)
+		apps, stop := m.runWithQueues(after, onPostgres)
 		a := apps[0]
 		checkAndAdvanceQueues(a)
 		checkAndEmptyQueues(a)
@@ -56,6 +57,16 @@ func testStateExport(t *testing.T) {
 		for _, path := range []string{"/v1.0/jobs/later", a.actor() + "/reminders/later"} {
 			assert.Contains(a.t, a.call(http.MethodGet, path, "").body, "größe", path)
 		}
+		if *record != "" { // The recorded release may lack --replace.
+			return
+		}
+
+		// The same file also takes the app back, after all its work has finished.
+		m.transferState("import", "--input-file", released.path(stateExport), "--replace", "--dry-run")
+		stop()
+		m.transferState("import", "--input-file", released.path(stateExport), "--replace", "--yes")
+		apps, _ = m.runWithQueues(after, onPostgres)
+		checkAndAdvanceQueues(apps[0])
 	})
 }
 
