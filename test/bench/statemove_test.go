@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"database/sql"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -12,6 +13,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,6 +28,9 @@ var movedRows = flag.Int("moved-rows", 1_000_000, "how many values BenchmarkStat
 
 // BenchmarkStateMove moves JSON values of 1 KB from SQLite to PostgreSQL, with "dapr state export" and "import". The
 // baseline of the time is psql's \copy of the same rows into the same table. That of the memory is a tenth of the rows.
+//
+// It then backs PostgreSQL up with --live while the app reads and writes, beside pg_dump under the same load, and
+// restores that file with --replace.
 func BenchmarkStateMove(b *testing.B) {
 	for _, version := range []string{"v1", "v2"} {
 		b.Run(version, func(b *testing.B) {
@@ -38,17 +44,33 @@ func BenchmarkStateMove(b *testing.B) {
 			b.ReportMetric(all.exporting.Seconds(), "s-export")
 			b.ReportMetric(all.importing.Seconds(), "s-import")
 			b.ReportMetric(float64(all.exporting+all.importing)/float64(all.copying), "times(goal:3)")
-			for name, peak := range map[string]memory{"CLI": all.cli, "CLI-tenth": tenth.cli, "sidecar": all.sidecar, "sidecar-tenth": tenth.sidecar} {
-				b.ReportMetric(float64(peak)/(1<<20), "MiB-"+name)
-			}
+			b.ReportMetric(all.dumping.Seconds(), "s-pg_dump")
+			b.ReportMetric(all.backingUp.Seconds(), "s-live")
+			b.ReportMetric(float64(all.backingUp)/float64(all.dumping), "times-live(goal:2)")
+			b.ReportMetric(all.replacing.Seconds(), "s-replace")
+			all.move.report(b, "move", tenth.move)
+			all.live.report(b, "live", tenth.live)
+			all.replace.report(b, "replace", tenth.replace)
 		})
 	}
 }
 
-// stateMove has the times of one move, and the most memory that each program has used in it.
+// stateMove has the times and the memory for one number of rows.
 type stateMove struct {
 	copying, exporting, importing time.Duration
-	cli, sidecar                  memory
+	dumping, backingUp, replacing time.Duration
+	move, live, replace           peakMemory
+}
+
+// peakMemory is the most memory that each program of a command has used.
+type peakMemory struct{ cli, sidecar memory }
+
+func (m *peakMemory) report(b *testing.B, work string, tenth peakMemory) {
+	b.Helper()
+	for name, peak := range map[string]memory{"CLI": m.cli, "CLI-tenth": tenth.cli, "sidecar": m.sidecar, "sidecar-tenth": tenth.sidecar} {
+		require.Positive(b, peak, "the memory of %s was never sampled", name)
+		b.ReportMetric(float64(peak)/(1<<20), "MiB-"+work+"-"+name)
+	}
 }
 
 func measureMove(b *testing.B, version string, rows int) (m stateMove) {
@@ -79,26 +101,65 @@ func measureMove(b *testing.B, version string, rows int) (m stateMove) {
 
 		_, service, err := run.localService(ctx, "local")
 		require.NoError(b, err)
-		dapr := func(args ...string) time.Duration {
+		dapr := func(peak *peakMemory, args ...string) time.Duration {
 			cmd := command(ctx, run.beside("dapr"), append(args, "--app-id", "shop")...)
 			cmd.Env = append(os.Environ(), "HOME="+run.home, service)
 			cli, err := start(cmd, "")
 			require.NoError(b, err)
-			m.watchMemory(cli)
+			peak.watch(cli)
 			require.True(b, cmd.ProcessState.Success(), "%s", &cli.log)
 			return time.Since(cli.began)
 		}
 		// The first command unpacks the runtime, whose memory would hide any growth with the rows.
-		dapr("state", "export", "--resources-path", target, "--output-file", export)
-		m.cli, m.sidecar = 0, 0
-		m.exporting = dapr("state", "export", "--resources-path", source, "--output-file", export)
-		m.importing = dapr("state", "import", "--resources-path", target, "--input-file", export)
+		dapr(new(peakMemory), "state", "export", "--resources-path", target, "--output-file", export)
+		m.exporting = dapr(&m.move, "state", "export", "--resources-path", source, "--output-file", export)
+		m.importing = dapr(&m.move, "state", "import", "--resources-path", target, "--input-file", export)
 		require.Equal(b, strconv.Itoa(rows), psql("SELECT count(*) FROM state WHERE key LIKE 'shop||ticket-%'"))
-		require.Positive(b, m.sidecar, "the CLI has had no child daprd")
+
+		psql("VACUUM ANALYZE state") // Otherwise the first reader of the new rows would pay for their hint bits.
+		psql("CHECKPOINT")
+		require.NoError(b, errors.Join(os.Remove(database), os.Remove(export)))
+		app, err := run.sidecarWith(ctx, services{env: service}, "shop", "--resources-path", target)
+		require.NoError(b, err)
+		underLoad(ctx, b, app.addr, func() {
+			began := time.Now()
+			out, err := command(ctx, servers.PostgresProgram(b, "pg_dump"), "--table", "state", "--file", text, url).CombinedOutput()
+			require.NoError(b, err, "%s", out)
+			m.dumping = time.Since(began)
+			require.NoError(b, os.Remove(text))
+			m.backingUp = dapr(&m.live, "state", "export", "--live", "--resources-path", target, "--output-file", export)
+		})
+		app.stop()
+
+		// The restore must delete a tenth of the rows, and write as many.
+		psql("UPDATE state SET key = key || '-later' WHERE key LIKE 'shop||ticket-%0'")
+		m.replacing = dapr(&m.replace, "state", "import", "--replace", "--yes", "--resources-path", target, "--input-file", export)
+		require.Equal(b, fmt.Sprint(rows, "|0"), psql("SELECT count(*), count(*) FILTER (WHERE key LIKE '%-later') FROM state WHERE key LIKE 'shop||ticket-%'"))
 		psql("TRUNCATE state") // The server lasts as long as the benchmark, and must not vacuum during the next move.
 		return nil
 	}))
 	return m
+}
+
+// underLoad calls work while one connection saves a value and another one reads a value, each without a pause.
+func underLoad(ctx context.Context, b *testing.B, addr string, work func()) {
+	b.Helper()
+	const store = "/v1.0/state/statestore"
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	var done atomic.Bool
+	defer done.Store(true)
+	for _, client := range []connector{post(addr, store, "["+kilobyteRow(0)+"]", 204), get(addr, store+"/ticket-00000001")} {
+		clients.Go(func() {
+			for !done.Load() {
+				if _, err := send(ctx, client, 1, time.Second/4); err != nil {
+					b.Errorf("a request of the app has failed: %v", err)
+					return
+				}
+			}
+		})
+	}
+	work()
 }
 
 // emptyActorStore returns the directory of a component, after a sidecar has created its table.
@@ -142,8 +203,8 @@ func writeTickets(ctx context.Context, b *testing.B, rows int, database, text, l
 	require.NoError(b, tx.Commit())
 }
 
-// watchMemory samples the CLI and its sidecar until the CLI ends. A process that has just ended counts as 0.
-func (m *stateMove) watchMemory(cli *process) {
+// watch samples the CLI and its sidecar until the CLI ends. A process that has just ended counts as 0.
+func (m *peakMemory) watch(cli *process) {
 	for sidecar := 0; ; {
 		select {
 		case <-cli.ended:
