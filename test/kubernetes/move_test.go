@@ -37,7 +37,7 @@ type moving struct {
 	pilotLog string
 }
 
-// TestMovingState follows docs/guide/pilot-to-production.md with the checkout sample.
+// TestMovingState follows docs/guide/pilot-to-production.md and backups.md with the checkout sample.
 func TestMovingState(t *testing.T) {
 	c := startedCluster(t)
 	c.loadRuntime(t)
@@ -66,6 +66,7 @@ func TestMovingState(t *testing.T) {
 		{name: "the import is repeated", do: m.repeatImport},
 		{name: "the store is changed within the cluster", do: m.changeStore, optional: true},
 		{name: "all orders complete, and no activity runs twice", do: m.complete, optional: true},
+		{name: "a nightly backup is restored in place", do: m.restoreNightlyBackup, optional: true},
 		{name: "a running app is refused", do: m.refused},
 		{name: "a pipe leads to another machine", do: m.pipe, optional: true},
 		{name: "no Job or pod of a transfer stays", do: m.cleanedUp},

@@ -26,7 +26,7 @@ func NewCmdState(f *cmdutil.Factory) *cobra.Command {
 	opts := &options{Factory: f}
 	cmd := &cobra.Command{
 		Use:   "state",
-		Short: "List, read, write and delete the keys of an app",
+		Short: "Read and write the keys of an app; back up, restore or move its state",
 		Long: `List, read, write and delete the keys of a running app, on this machine or in a cluster.
 The commands call the app's sidecar, so they see what the app sees. They send the API
 token in DAPR_API_TOKEN.
@@ -34,7 +34,8 @@ token in DAPR_API_TOKEN.
 You can leave out --app-id if only one app runs, and --store if the app has only one
 state store, or one named statestore. For the state of actors, use "dapr actor state".
 
-The subcommands export and import move all state of a stopped app, with its workflows.
+The subcommands export and import back up, restore and move all state of an app, with
+its workflows.
 
 In a cluster, you need permission to forward ports to the pods of the app.`,
 		Example: `  dapr state list order-
