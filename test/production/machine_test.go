@@ -152,7 +152,9 @@ func (m *machine) await(script, pattern string) {
 // start runs a command until the test ends, and waits for a text in its output.
 func (m *machine) start(command, ready string) *rig.Process {
 	m.t.Helper()
-	p := rig.Run(m.t, m.command("exec "+command))
+	cmd := m.command("exec " + command)
+	cmd.Cancel, cmd.WaitDelay = nil, 0 // The timeout of scripts must not end an app.
+	p := rig.Run(m.t, cmd)
 	m.t.Cleanup(func() {
 		_ = p.Cmd.Process.Signal(syscall.SIGTERM) // It may have ended.
 		p.Wait()
