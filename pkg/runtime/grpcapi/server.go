@@ -197,6 +197,9 @@ func (s *Server) Serve(ctx context.Context, listeners ...net.Listener) error {
 	return g.Wait()
 }
 
+// Stop cuts off all calls, and ends the goroutines that New has started. Only a server whose Serve has not returned needs it.
+func (s *Server) Stop() { s.grpc.Stop() }
+
 func (s *Server) shutdown() error {
 	finished := make(chan struct{})
 	go func() {

@@ -299,6 +299,10 @@ func (s *Sidecar) hostAddress() string {
 // Close closes the ports and removes the sidecar from the registry.
 func (s *Sidecar) Close() error {
 	err := s.listeners.close()
+	if s.servers != nil { // A sidecar that ends during its start has never served.
+		s.servers.grpc.Stop()
+		s.servers.internal.Stop()
+	}
 	if s.leaveTest != nil {
 		err = errors.Join(err, s.leaveTest())
 	}
