@@ -26,9 +26,10 @@ type incarnation struct {
 	// ran is the time of the first turn, and ended is also that of a forced purge.
 	created, ran, ended time.Time
 	startTime           time.Time
-	// suspendedEarly says that the instance was suspended before its first turn, so it may have held a slot without running.
-	suspendedEarly bool
-	terminated     bool
+	// earlySuspensions began before the first turn, so the instance may have held a slot without running. The end of a
+	// current one is zero.
+	earlySuspensions []span
+	terminated       bool
 	// earlyCommits are the times of the commits after the start, up to the first turn. Any of them may be an admission.
 	earlyCommits []time.Time
 }
@@ -58,14 +59,26 @@ func (in *instance) followIncarnation(before *instance, at time.Time) {
 	if c.ran.IsZero() && !isCopy && (hasContinued || in.turns > before.turns && in.status() != "TERMINATED") {
 		c.ran = at
 	}
-	if c.ran.IsZero() && isSuspended(slices.Concat(in.history, in.inbox)) {
-		c.suspendedEarly = true
-	}
+	c.followSuspension(c.ran.IsZero() && isSuspended(slices.Concat(in.history, in.inbox)), at)
 	if c.ended.IsZero() && (in.end != nil || !in.exists()) {
 		c.ended = at
 		c.terminated = in.status() == "TERMINATED"
 	}
 }
+
+// followSuspension begins or ends one of the earlySuspensions.
+func (c *incarnation) followSuspension(suspended bool, at time.Time) {
+	last := len(c.earlySuspensions) - 1
+	switch was := last >= 0 && c.earlySuspensions[last].to.IsZero(); {
+	case suspended && !was:
+		c.earlySuspensions = append(slices.Clip(c.earlySuspensions), span{from: at})
+	case was && !suspended:
+		c.earlySuspensions = slices.Clone(c.earlySuspensions)
+		c.earlySuspensions[last].to = at
+	}
+}
+
+func (c *incarnation) suspendedEarly() bool { return len(c.earlySuspensions) > 0 }
 
 func (in *instance) hasRun() bool { return !in.incarnations[len(in.incarnations)-1].ran.IsZero() }
 
@@ -147,7 +160,7 @@ func (w *world) queuedBy(m *member) time.Time {
 
 // isSmooth reports whether nothing but the queues can have held a member up before some time.
 func (w *world) isSmooth(m *member, until time.Time) bool {
-	return !m.suspendedEarly && !w.settings.hasQuota() && !w.settings.has(limits) && w.isUndisturbed(m.created, until)
+	return !m.suspendedEarly() && !w.settings.hasQuota() && !w.settings.has(limits) && w.isUndisturbed(m.created, until)
 }
 
 // limitOf returns the highest limit under which a member may have got its slot.
@@ -248,7 +261,7 @@ func (w *world) checkTurnOfKey(m *member, all []*member) {
 	}
 	passed := map[string]int{}
 	for _, other := range m.rivals(all, m.sharesWorkflow) {
-		if other.ran.After(since.Add(admissionTime)) && other.ran.Before(m.ran.Add(-admissionTime)) && !other.suspendedEarly {
+		if other.ran.After(since.Add(admissionTime)) && other.ran.Before(m.ran.Add(-admissionTime)) && !other.suspendedEarly() {
 			passed[other.key]++
 		}
 		if passed[other.key] > 1 {
@@ -271,6 +284,7 @@ func (w *world) queuedSpans(id string) (spans []span) {
 			spans = append(spans, span{m.created, m.ended})
 			continue
 		}
+		spans = append(spans, m.earlySuspensions...)
 		for _, other := range m.rivals(all, m.sharesOrderingKey) {
 			if isBy(other.ended, m.ran) {
 				spans = append(spans, span{other.created, other.drained})
@@ -289,7 +303,7 @@ func (m *member) withoutSlot(all []*member, limit runningLimit, during span) (sp
 		for _, other := range m.rivals(all, matches) {
 			end := cmp.Or(other.drained, time.Now())
 			from := cmp.Or(other.ran, end).Add(-admissionTime)
-			if other.suspendedEarly {
+			if other.suspendedEarly() {
 				from = other.created
 			}
 			held = append(held, workerRun{span: span{latest(from, during.from), earliest(end.Add(admissionTime), during.to)}})
