@@ -175,7 +175,7 @@ func (c *Controller) Restore(ctx context.Context, q *record.Query) error {
 			return err
 		}
 		if n := len(page.Instances); n > 0 {
-			c.o.Log.Warn("the scheduler's data is newer than some workflow instances, so their timers and activities are restored from their histories", "instances", n)
+			c.o.Log.Warn("after an import or a loss of the scheduler's data, the timers and activities of workflow instances are restored from their histories", "instances", n)
 		}
 		for _, s := range page.Instances {
 			c.queueFull(s.ID)
