@@ -72,7 +72,7 @@ func (im *importer) checkRows(ctx context.Context) (statetransfer.RowsResult, er
 	case found.Refused > 0:
 		return found, refusal(found)
 	}
-	im.result.SkippedKeys, err = im.skip.units(im.o.Skip)
+	im.result.SkippedKeys, err = im.skip.units(&im.file.summary, im.o.Skip)
 	return found, err
 }
 

@@ -110,7 +110,7 @@ func (im *importer) leftovers(ctx context.Context, verb, operation string) (foun
 	return rows, nil
 }
 
-// withoutImported returns the rows of a listing that no store of the export puts into the table.
+// withoutImported returns the rows of a listing that no store of the export puts into the table, and that are not skipped.
 func (im *importer) withoutImported(t *target, batch []byte) (rest []byte, _ error) {
 	rows, err := statetransfer.DecodeBatch(batch)
 	if err != nil {
@@ -122,7 +122,8 @@ func (im *importer) withoutImported(t *target, batch []byte) (rest []byte, _ err
 		return t.TableID != "" && sharesValues(earlier.Store, t.Store) && !im.begun
 	})
 	for i := range rows {
-		known := valuesCounted && rows[i].Actor == ""
+		counted := valuesCounted && rows[i].Actor == ""
+		known := counted || im.skip.skips(t.Name, rows[i].Unit())
 		for _, other := range im.targets {
 			if known || other.TableID != t.TableID {
 				continue
@@ -153,7 +154,8 @@ func (im *importer) leftoverEntries(ctx context.Context, remove bool, found *sta
 			if err != nil {
 				return err
 			}
-			if imported || !hasActors && !isStateless(&e) {
+			lacksActors := !hasActors && !isStateless(&e)
+			if imported || lacksActors || im.skip.skipsEntry(&im.result.Summary, &e) {
 				continue
 			}
 			leftovers.Entries = append(leftovers.Entries, e)

@@ -171,3 +171,14 @@ func TestImportSkipsARowWithItsActor(t *testing.T) {
 	_, err := site.importVersion1(ImportOptions{Options: site.options(), Skip: []string{"crat"}})
 	require.ErrorContains(t, err, `no value or actor "crat"`)
 }
+
+func TestReplaceKeepsTheTargetsVersionOfASkippedRow(t *testing.T) {
+	site := usedSite(t)
+	site.responses["stores/main/check"] = statetransfer.RowsResult{Equal: 1}
+	_, err := site.importVersion1(ImportOptions{Options: site.options(), Replace: true, Skip: []string{"cart"}, Confirm: agree})
+	require.NoError(t, err)
+	require.Contains(t, string(site.bodies["stores/main/delete"]), "coupon")
+	require.NotContains(t, string(site.bodies["stores/main/delete"]), "cart")
+}
+
+func agree(context.Context, string) error { return nil }

@@ -13,7 +13,7 @@ import (
 // maxSkipped limits the refused rows that an import skips. More probably have one cause, such as a missing key.
 const maxSkipped = 10_000
 
-// skipList has the values and the actors that an import treats as if the export lacked them. The zero value is empty.
+// skipList has the values and the actors that an import neither writes nor deletes. The zero value is empty.
 type skipList struct {
 	mu sync.Mutex
 	// found says for each unit whether the export has had it so far.
@@ -79,12 +79,13 @@ func (l *skipList) skipsEntry(export *Summary, e *statetransfer.Entry) bool {
 }
 
 // units returns what the export has had of the list, sorted. It fails if a unit that the user has named is not among it.
-func (l *skipList) units(named []string) (units []string, _ error) {
+func (l *skipList) units(export *Summary, named []string) (units []string, _ error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, unit := range named {
 		if !l.found[skipped{"", unit}] {
-			return nil, fmt.Errorf("the export has no value or actor %.200q: give --skip the key of a value, or TYPE||ID", unit)
+			return nil, fmt.Errorf("the export has no value or actor %.200q: give --skip the key of a value, TYPE||ID for an actor, or %s||ID for a workflow",
+				unit, reservedactor.Type(export.Namespace, export.AppID, reservedactor.Workflow))
 		}
 	}
 	for key, found := range l.found {
