@@ -2,6 +2,7 @@ package statemove
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -32,6 +33,9 @@ func (im *importer) check(ctx context.Context) error {
 	found, err := im.checkRows(ctx)
 	if err != nil {
 		return err
+	}
+	if im.o.Replace && im.skippedRows == im.result.Rows() && im.targetHasRows() {
+		return errors.New("the import has no values, actors or workflows to write, so --replace would only delete: check the file and the encryption keys")
 	}
 	if err := im.checkConflicts(ctx, found); err != nil {
 		return err
@@ -129,7 +133,12 @@ func (im *importer) announce(ctx context.Context, found statetransfer.RowsResult
 	if len(losses) == 0 {
 		return nil
 	}
-	loss := strings.Join(losses, ", and ")
+	for _, t := range im.targets {
+		if t.source.TableID != "" && t.source.TableID != t.TableID {
+			im.Warn("The store %s (%s) is not the table that was exported. For a restore in place, name the app's own resources", t.Name, t.Type)
+		}
+	}
+	loss := strings.Join(losses, ", and ") + ", to return to " + im.result.Exported.Format(time.RFC3339)
 	if im.o.DryRun {
 		im.Warn("The import would %s", loss)
 		return nil

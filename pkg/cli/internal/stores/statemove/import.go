@@ -110,6 +110,8 @@ type importer struct {
 	o    ImportOptions
 	file *file
 	skip skipList
+	// skippedRows is Result.Skipped without the scheduler's entries.
+	skippedRows int
 
 	targets []*target
 	// entries has the fingerprints of the export's entries, once they are needed.
@@ -235,6 +237,10 @@ func (im *importer) chooseTargets() error {
 }
 
 func (im *importer) write(ctx context.Context) error {
+	// The app may have started while the user read the question. A mark would lock its stores at its next start.
+	if err := im.checkWriters(ctx, nil); err != nil {
+		return err
+	}
 	im.begun = true
 	if im.movesWork() {
 		if err := im.post(ctx, statetransfer.BeginImportPath, nil, nil); err != nil {

@@ -64,9 +64,13 @@ func (im *importer) list(ctx context.Context, t *target) error {
 	return err
 }
 
+func (im *importer) targetHasRows() bool {
+	return slices.ContainsFunc(im.targets, func(t *target) bool { return t.listing != nil })
+}
+
 // resetKeys prepares the sets that the check fills. An import that adds to empty stores needs none.
 func (im *importer) resetKeys() (err error) {
-	if !im.o.Replace && !slices.ContainsFunc(im.targets, func(t *target) bool { return t.listing != nil }) {
+	if !im.o.Replace && !im.targetHasRows() {
 		return nil
 	}
 	for _, t := range im.targets {

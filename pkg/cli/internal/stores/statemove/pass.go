@@ -33,6 +33,7 @@ func (im *importer) send(ctx context.Context, p pass) (statetransfer.RowsResult,
 			return found, fmt.Errorf("store %s: %w", t.Name, err)
 		}
 	}
+	im.skippedRows = im.result.Skipped
 	if !im.movesWork() {
 		return found, nil
 	}

@@ -91,8 +91,15 @@ func TestReplaceDeletesLeftoversUnderTheMark(t *testing.T) {
 
 func TestReplaceWritesNothingWithoutConsent(t *testing.T) {
 	for want, prepare := range map[string]func(*fakeSite, *ImportOptions){
-		"declined": func(*fakeSite, *ImportOptions) {},
-		"too old":  func(s *fakeSite, _ *ImportOptions) { s.responses["stores"] = []statetransfer.Store{{Name: "main"}} },
+		"declined":          func(*fakeSite, *ImportOptions) {},
+		"too old":           func(s *fakeSite, _ *ImportOptions) { s.responses["stores"] = []statetransfer.Store{{Name: "main"}} },
+		"would only delete": func(_ *fakeSite, o *ImportOptions) { o.Skip = []string{"cart", "Cart||1"} },
+		"nothing was imported: the app shop": func(s *fakeSite, o *ImportOptions) {
+			o.Confirm = func(context.Context, string) error {
+				s.addWriter()
+				return nil
+			}
+		},
 		"other apps may share": func(s *fakeSite, _ *ImportOptions) {
 			s.responses["stores/main/check"] = statetransfer.RowsResult{Different: 1, DifferentShared: 1}
 		},
@@ -182,3 +189,19 @@ func TestReplaceKeepsTheTargetsVersionOfASkippedRow(t *testing.T) {
 }
 
 func agree(context.Context, string) error { return nil }
+
+func TestReplaceWarnsOfAnotherTable(t *testing.T) {
+	source := usedSite(t)
+	data, err := source.export(source.options())
+	require.NoError(t, err)
+	for _, table := range []string{"live", "other"} {
+		site := usedSite(t)
+		site.responses["stores"] = []statetransfer.Store{mainStore(table, "default")}
+		o := ImportOptions{Options: site.options(), Replace: true, DryRun: true}
+		var warnings string
+		o.Warn = func(format string, args ...any) { warnings += fmt.Sprintf(format, args...) }
+		_, err := Import(t.Context(), site, bytes.NewReader(data), o)
+		require.NoError(t, err)
+		require.Equal(t, table == "other", strings.Contains(warnings, "is not the table that was exported"), warnings)
+	}
+}
