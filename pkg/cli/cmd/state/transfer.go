@@ -55,6 +55,11 @@ func (opts *transferOptions) export(cmd *cobra.Command) error {
 			return err
 		}
 	}
+	if opts.machine != nil && opts.live && !o.Force {
+		if err := opts.machine.CheckRunning(cmd.Context(), o.Stores); err != nil {
+			return err
+		}
+	}
 	export := statemove.ExportOptions{Options: o, Live: opts.live}
 	if opts.path != transferio.Standard {
 		export.Replaces = opts.path

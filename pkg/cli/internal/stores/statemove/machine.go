@@ -67,7 +67,7 @@ func (m *Machine) Writers(ctx context.Context, sharedStores []string) ([]Writer,
 	var writers []Writer
 	for _, i := range running {
 		name := fmt.Sprintf("the app %s (sidecar %d)", i.AppID, i.PID)
-		if i.AppID != m.run.AppID || cmp.Or(i.Namespace, "default") != m.Namespace() {
+		if !m.isApp(i) {
 			store := m.storeSharedWith(ctx, i, sharedStores)
 			if store == "" {
 				continue
@@ -81,6 +81,11 @@ func (m *Machine) Writers(ctx context.Context, sharedStores []string) ([]Writer,
 		writers = append(writers, w)
 	}
 	return writers, nil
+}
+
+// isApp reports whether a sidecar has the site's app ID and namespace.
+func (m *Machine) isApp(i instances.Instance) bool {
+	return i.AppID == m.run.AppID && cmp.Or(i.Namespace, "default") == m.Namespace()
 }
 
 // storeSharedWith returns the name of a store in which another sidecar may use the app's keys, or "". Only the types

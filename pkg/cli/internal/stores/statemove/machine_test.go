@@ -57,3 +57,20 @@ func TestMachineRefusesAStoreThatWouldBeIgnored(t *testing.T) {
 	_, err := NewMachine(t.Context(), run, t.Logf)
 	require.ErrorContains(t, err, "store.yaml")
 }
+
+func TestALiveExportNeedsTheStoresOfTheRunningApp(t *testing.T) {
+	home, own := layout.Layout{Root: t.TempDir()}, storeWithPrefix(t, "appid")
+	app, err := instances.Register(home.Instances(), instances.Instance{AppID: "shop", PID: os.Getpid(), Settings: instances.Settings{Folders: own}})
+	require.NoError(t, err)
+	defer app.Close()
+	check := func(appID string, resources []string, stores ...string) error {
+		m, err := NewMachine(t.Context(), runner.RunOptions{Layout: home, AppID: appID, ResourcesPaths: resources}, t.Logf)
+		require.NoError(t, err)
+		return m.CheckRunning(t.Context(), stores)
+	}
+	other := storeWithPrefix(t, "appid")
+	require.NoError(t, check("shop", own))
+	require.ErrorContains(t, check("shop", other), "the running app has its store main from")
+	require.NoError(t, check("shop", other, "second"))
+	require.NoError(t, check("blog", other))
+}

@@ -2,6 +2,7 @@ package statemove
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,12 +11,41 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
-// This file recognizes an export of the wrong database. Force overrides neither check, because scripts pass that flag
-// to export a running app.
+// This file recognizes an export of the wrong database. Force does not override the checks of an export without --live,
+// because scripts pass that flag to export a running app.
+
+// CheckRunning returns an error if the running app has one of the stores from another file than the export has. stores
+// is empty for all.
+func (m *Machine) CheckRunning(ctx context.Context, stores []string) error {
+	running, err := instances.List(m.run.Layout.Instances())
+	if err != nil {
+		return err
+	}
+	for _, i := range running {
+		if !m.isApp(i) {
+			continue
+		}
+		for _, c := range stateStores(load(ctx, i.Settings.Folders, i.AppID, i.Namespace)) {
+			selected := len(stores) == 0 || slices.Contains(stores, c.Name())
+			if selected && !isSameFile(c.Source.File, m.ComponentFile(c.Name())) {
+				return fmt.Errorf("the running app has its store %s from %s, which the export does not use: "+
+					"give it the app's --resources-path or --run-file, or add --force if both lead to the same data", c.Name(), c.Source.File)
+			}
+		}
+	}
+	return nil
+}
+
+func isSameFile(a, b string) bool {
+	first, firstErr := os.Stat(a)
+	second, secondErr := os.Stat(b)
+	return firstErr == nil && secondErr == nil && os.SameFile(first, second)
+}
 
 // CheckSource returns an error if the relative path of a SQLite store names no file. The sidecar would create an empty
 // database there, and export that. stores has the names of the stores to export, and is empty for all.
