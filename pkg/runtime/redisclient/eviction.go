@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/redis/go-redis/v9"
 
@@ -21,12 +23,13 @@ type Contents struct {
 	Expiring bool
 }
 
-// WarnOfEviction has the sidecar warn while a server can evict the component's keys. Call it once, with the context
-// that opens the component.
+// WarnOfEviction has the sidecar warn while a server can evict the component's keys, or is full. Call it once, with
+// the context that opens the component.
 func (c *Client) WarnOfEviction(ctx context.Context, contents Contents) {
 	c.risks = serverrisk.Watch(ctx, func(ctx context.Context) ([]serverrisk.Risk, error) {
 		var mu sync.Mutex
 		var harmful []string
+		var full atomic.Bool
 		err := c.EachPrimary(ctx, func(ctx context.Context, server *redis.Client) error {
 			info := server.InfoMap(ctx, "memory") // managed services have no CONFIG
 			policy := info.Item("Memory", "maxmemory_policy")
@@ -36,8 +39,15 @@ func (c *Client) WarnOfEviction(ctx context.Context, contents Contents) {
 				defer mu.Unlock()
 				harmful = append(harmful, policy)
 			}
+			if isFull(info) {
+				full.Store(true)
+			}
 			return info.Err()
 		})
+		if len(harmful) == 0 && full.Load() {
+			const advice = "Redis uses all or nearly all of its maxmemory, and refuses writes at that limit. Raise it, or delete data"
+			return []serverrisk.Risk{{Setting: "maxmemory", Advice: advice}}, nil
+		}
 		if len(harmful) == 0 {
 			return nil, err
 		}
@@ -52,4 +62,15 @@ func (c Contents) evictedBy(policy string) bool {
 		return c.Expiring
 	}
 	return strings.HasPrefix(policy, "allkeys-")
+}
+
+// fullShare is below 1 because a server that has just refused a write frees the buffer of that request.
+const fullShare = 0.95
+
+// isFull reports whether a server that evicts nothing is at its memory limit.
+func isFull(info *redis.InfoCmd) bool {
+	// A missing field counts as 0.
+	used, _ := strconv.ParseFloat(info.Item("Memory", "used_memory"), 64)
+	limit, _ := strconv.ParseFloat(info.Item("Memory", "maxmemory"), 64)
+	return info.Item("Memory", "maxmemory_policy") == "noeviction" && limit > 0 && used >= fullShare*limit
 }

@@ -110,6 +110,7 @@ func TestEachBlockOnRedis(t *testing.T) {
 		return names
 	}
 	require.Empty(t, warned("64mb", "noeviction"))
+	require.Len(t, warned("1", "noeviction"), len(blocks), "the server is full")
 	require.Empty(t, warned("0", "allkeys-lru"))
 	require.Equal(t, []string{"lock"}, warned("64mb", "volatile-lru"))
 	require.Len(t, warned("64mb", "allkeys-lfu"), len(blocks))
