@@ -66,7 +66,7 @@ func TestRedisScanFailsWhenTheClusterChanges(t *testing.T) {
 	for _, node := range []string{pairs[0].Primary, pairs[0].Replica, pairs[1].Primary} {
 		server := redisClient(t, node)
 		eventually.True(t, func() bool {
-			slots := server.ClusterSlots(ctx).Val()
+			slots := server.ClusterSlots(ctx).Val() //nolint:staticcheck // the client routes by this command
 			return len(slots) == 2 && slots[1].Nodes[0].Addr == pairs[1].Replica
 		}, "the node knows the new primary")
 	}

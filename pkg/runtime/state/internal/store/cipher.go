@@ -39,10 +39,11 @@ var (
 //
 // Dapr uses the same format, so that both can read the values of the other.
 type Cipher struct {
-	keys []encryptionKey // the first one encrypts, all decrypt
+	keys []EncryptionKey // the first one encrypts, all decrypt
 }
 
-type encryptionKey struct {
+// EncryptionKey is one key of a Cipher.
+type EncryptionKey struct {
 	name string // the name of the secret: Dapr finds the key by it
 	// setting says where the component has the key.
 	setting   string
@@ -71,7 +72,7 @@ func newCipher(spec component.Spec) (*Cipher, error) {
 			return nil, fmt.Errorf(`metadata %s has %d keys, and the limit is %d: remove those that "dapr doctor" finds unused`, name, len(hexKeys), MaxOldKeys)
 		}
 		for i, hexKey := range hexKeys {
-			key := encryptionKey{name: secret, setting: name}
+			key := EncryptionKey{name: secret, setting: name}
 			if name == OldKeys {
 				key.setting = fmt.Sprintf("key %d of %s", i+1, name)
 			}
@@ -98,7 +99,7 @@ func secretName(spec component.Spec, item string) string {
 	return ""
 }
 
-func (k *encryptionKey) parse(hexKey string) error {
+func (k *EncryptionKey) parse(hexKey string) error {
 	key, err := hex.DecodeString(strings.TrimSpace(hexKey))
 	if err != nil { // err can contain a part of the key
 		return errors.New("is not hexadecimal: make one with `openssl rand -hex 32`")
@@ -128,14 +129,14 @@ func (c *Cipher) Encrypt(value []byte) []byte {
 }
 
 // Decrypt returns the plaintext and the key that decrypted it.
-func (c *Cipher) Decrypt(stored []byte) ([]byte, encryptionKey, error) {
+func (c *Cipher) Decrypt(stored []byte) ([]byte, EncryptionKey, error) {
 	encoded, _, found := bytes.Cut(stored, []byte(Separator))
 	if !found {
-		return nil, encryptionKey{}, errNotEncrypted
+		return nil, EncryptionKey{}, errNotEncrypted
 	}
 	sealed, err := base64.StdEncoding.AppendDecode(nil, encoded)
 	if err != nil {
-		return nil, encryptionKey{}, errNotEncrypted
+		return nil, EncryptionKey{}, errNotEncrypted
 	}
 	// Try all keys and ignore the key's name. The secret can have another name now, and
 	// older versions of this program wrote a hash of the key instead of the name.
@@ -148,7 +149,7 @@ func (c *Cipher) Decrypt(stored []byte) ([]byte, encryptionKey, error) {
 			return value, key, nil
 		}
 	}
-	return nil, encryptionKey{}, errWrongKey
+	return nil, EncryptionKey{}, errWrongKey
 }
 
 // Describe returns the ID and the setting of each key, the primary one first.

@@ -9,7 +9,7 @@ import (
 
 // No encrypted value passes for clear text, whichever byte of it is damaged.
 func FuzzGuessForm(f *testing.F) {
-	c := Cipher{keys: []encryptionKey{{name: "key"}}}
+	c := Cipher{keys: []EncryptionKey{{name: "key"}}}
 	require.NoError(f, c.keys[0].parse(strings.Repeat("1a", 32)))
 	for _, position := range []uint{0, 20, 39, 40, 41, 44} {
 		f.Add([]byte{}, position, byte('|'))

@@ -24,7 +24,7 @@ const (
 	ScanReads = 100
 )
 
-// The reserved keys of package actor/fenced. On Redis Cluster, a hash tag can follow the first two.
+// OwnerRow and the other two are the reserved keys of package actor/fenced. On Redis Cluster, a hash tag can follow the first two.
 const OwnerRow, journalRow, prefixRow = "__dapr_owner", "__dapr_journal", "__dapr_prefix"
 
 // AppRow is a stored row, with the parts of its key.
