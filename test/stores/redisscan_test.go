@@ -87,9 +87,18 @@ func TestRedisScanForTheIndexBeginsAgain(t *testing.T) {
 	const index = "app||" + redisWorkflows + "||index-"
 	require.NoError(t, server.Del(ctx, server.Keys(ctx, index+"*").Val()...).Err())
 	require.NoError(t, server.MSet(ctx, index+"v1-sweep", "keys 1023", index+"v1-sweep-server", "another").Err()) // the last bucket
+	const logged = 10_000
+	require.NoError(t, server.Do(ctx, "config", "set", "slowlog-log-slower-than", 0, "slowlog-max-len", logged).Err())
 	eventually.True(t, func() bool {
 		_, err := records.List(ctx, record.Query{})
 		return err == nil && server.Exists(ctx, index+"v1-sweep", index+"v1-sweep-server").Val() == 0
 	}, "the rebuild ends")
 	require.ElementsMatch(t, ids, server.HKeys(ctx, index+"v1-entries").Val())
+
+	// The index's verification finds a few missed instances too, so only the commands show what the rebuild has done.
+	var commands [][]string
+	for _, command := range server.SlowLogGet(ctx, logged).Val() {
+		commands = append(commands, command.Args)
+	}
+	require.Contains(t, commands, []string{"SET", index + "v1-sweep", "keys 0"})
 }
