@@ -71,7 +71,7 @@ func TestQueries(t *testing.T) {
 
 	found, err := s.Get(t.Context(), &state.GetRequest{Key: "k", Metadata: map[string]string{"contentType": "application/json"}})
 	require.NoError(t, err)
-	require.Equal(t, &state.GetResponse{Data: []byte(`{"id":12345678901234567890}`), ETag: new("4")}, found)
+	require.Equal(t, &state.GetResponse{Data: []byte(`{"id":12345678901234567890}`), ETag: new("4"), ContentType: new("application/json")}, found)
 }
 
 func TestSearchResultsAsAMap(t *testing.T) {
