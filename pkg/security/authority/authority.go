@@ -4,6 +4,7 @@ package authority
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -79,12 +80,7 @@ type Options struct {
 	RootKey crypto.Signer
 }
 
-func (o Options) notAfter() time.Time {
-	if o.Lifetime == 0 {
-		return o.Now.Add(Lifetime)
-	}
-	return o.Now.Add(o.Lifetime)
-}
+func (o Options) lifetime() time.Duration { return cmp.Or(o.Lifetime, Lifetime) }
 
 // New creates a root and an issuer certificate.
 func New(o Options) (Bundle, error) {
@@ -95,27 +91,19 @@ func New(o Options) (Bundle, error) {
 	return encode([]*x509.Certificate{root}, []*x509.Certificate{issuer}, key)
 }
 
-// Rotate creates a new root and a new issuer, and keeps the old roots that are still valid. The
+// Rotate creates a new root and a new issuer, and keeps the old roots; see KeepRoots. The
 // old issuer cross-signs the new one, so that processes that only know an old root trust the new
-// issuer, also after several rotations in a row. When all processes have renewed their
-// certificates, use Prune.
+// issuer, also after several rotations in a row. When no process and no signed history needs the
+// old roots, use Prune.
 func Rotate(old Bundle, o Options) (Bundle, error) {
-	a, err := Parse(old, o.Now)
-	if err != nil {
-		return Bundle{}, fmt.Errorf("the current bundle: %w", err)
-	}
-	root, issuer, key, err := generate(o)
+	next, err := New(o)
 	if err != nil {
 		return Bundle{}, err
 	}
-	crossSigned, err := a.crossSign(issuer, key, o)
-	if err != nil {
-		return Bundle{}, err
-	}
-	return encode(append([]*x509.Certificate{root}, a.validRoots(o.Now)...), append([]*x509.Certificate{issuer}, crossSigned...), key)
+	return Adopt(old, next, o)
 }
 
-// maxOldRoots limits the old roots that stay trusted, and with them the length of all chains.
+// maxOldRoots limits the old roots that a new issuer has a chain to, and with them the length of all chains.
 const maxOldRoots = 4
 
 // validRoots returns the newest roots that have not expired.
@@ -148,11 +136,14 @@ func generate(o Options) (root, issuer *x509.Certificate, key crypto.Signer, err
 	if key, err = newKey(); err != nil {
 		return nil, nil, nil, err
 	}
-	root, err = sign(o.template("root"), nil, rootKey.Public(), rootKey)
+	root, err = sign(o.template(rootRole), nil, rootKey.Public(), rootKey)
 	if err != nil {
 		return nil, nil, nil, fmt.Errorf("root certificate: %w", err)
 	}
-	template := o.template("issuer")
+	template := o.template(issuerRole)
+	if o.RootKey != nil {
+		template = o.template(userIssuerRole)
+	}
 	template.URIs = []*url.URL{o.ID.URL()}
 	issuer, err = sign(template, root, key.Public(), rootKey)
 	if err != nil {
@@ -164,13 +155,25 @@ func generate(o Options) (root, issuer *x509.Certificate, key crypto.Signer, err
 // newKey uses ECDSA, because AWS IAM Roles Anywhere accepts only that and RSA.
 func newKey() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
 
+// Roles end the common names of certificates. Generated recognizes stored authorities by them.
+const (
+	rootRole   = "root"
+	issuerRole = "issuer"
+	// userIssuerRole marks the issuer of a root whose key the user has.
+	userIssuerRole = "user issuer"
+)
+
+func subject(trustDomain, role string) pkix.Name {
+	return pkix.Name{Organization: []string{trustDomain}, CommonName: trustDomain + " " + role}
+}
+
 // template returns a certificate authority. It does not limit the authorities below it, because
 // every issuer cross-signs its successor.
 func (o Options) template(role string) *x509.Certificate {
 	return &x509.Certificate{
-		Subject:               pkix.Name{Organization: []string{o.ID.TrustDomain}, CommonName: o.ID.TrustDomain + " " + role},
+		Subject:               subject(o.ID.TrustDomain, role),
 		NotBefore:             o.Now.Add(-o.ClockSkew),
-		NotAfter:              o.notAfter(),
+		NotAfter:              o.Now.Add(o.lifetime()),
 		KeyUsage:              x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		BasicConstraintsValid: true,
 		IsCA:                  true,

@@ -43,13 +43,15 @@ func leaf(t *testing.T, a *authority.Authority) []*x509.Certificate {
 }
 
 // trusts verifies the chain with these anchors.
-func trusts(anchors []byte, chain []*x509.Certificate) error {
+func trusts(anchors []byte, chain []*x509.Certificate) error { return trustsAt(anchors, chain, now) }
+
+func trustsAt(anchors []byte, chain []*x509.Certificate, at time.Time) error {
 	roots, intermediates := x509.NewCertPool(), x509.NewCertPool()
 	roots.AppendCertsFromPEM(anchors)
 	for _, c := range chain[1:] {
 		intermediates.AddCert(c)
 	}
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, CurrentTime: now})
+	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, CurrentTime: at})
 	return err
 }
 
@@ -129,11 +131,12 @@ func TestRotateAndOldRoots(t *testing.T) {
 		again, err = authority.Rotate(again, options)
 		require.NoError(t, err)
 	}
-	require.Len(t, parse(t, again).Anchors(), 5)
+	require.Len(t, parse(t, again).Anchors(), 13)
+	require.NoError(t, trusts(again.Anchors, before))
 	require.LessOrEqual(t, len(leaf(t, parse(t, again))), 10, "the chain does not grow with every rotation")
 }
 
-func TestRotateDropsExpiredRoots(t *testing.T) {
+func TestRotateKeepsExpiredRoots(t *testing.T) {
 	short := options
 	short.Lifetime = time.Hour
 	old, err := authority.New(short)
@@ -146,7 +149,15 @@ func TestRotateDropsExpiredRoots(t *testing.T) {
 	require.NoError(t, err)
 	a, err := authority.Parse(again, later.Now)
 	require.NoError(t, err)
-	require.Len(t, a.Anchors(), 2)
+	require.Len(t, a.Anchors(), 3)
+	signed := leaf(t, parse(t, old))
+	require.NoError(t, trusts(again.Anchors, signed))
+
+	fresh, err := authority.New(later)
+	require.NoError(t, err)
+	replaced, err := authority.KeepRoots(old, fresh, later.Now)
+	require.NoError(t, err)
+	require.NoError(t, trusts(replaced.Anchors, signed), "after the old authority has expired")
 }
 
 // ecdsaBundle returns a bundle of an older release: it has ECDSA keys, and its issuer may not sign other
@@ -217,7 +228,7 @@ func TestParseErrors(t *testing.T) {
 		{"another key", authority.Bundle{Anchors: good.Anchors, Issuer: good.Issuer, Key: other.Key}, now, "issuer.key is not the key of issuer.crt"},
 		{"another root", authority.Bundle{Anchors: other.Anchors, Issuer: good.Issuer, Key: good.Key}, now, "issuer.crt is not signed by a root in ca.crt"},
 		{"not an authority", authority.Bundle{Anchors: good.Anchors, Issuer: leafPEM, Key: good.Key}, now, "issuer.crt does not belong to a certificate authority"},
-		{"expired", good, now.AddDate(2, 0, 0), "issuer.crt expired at 2027-01-02T03:04:05Z: renew it with \"dapr mtls renew-certificate\""},
+		{"expired", good, now.AddDate(2, 0, 0), "issuer.crt expired at 2027-01-02T03:04:05Z"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := authority.Parse(c.b, c.at)

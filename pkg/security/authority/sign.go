@@ -24,6 +24,9 @@ type Authority struct {
 	key     crypto.Signer
 }
 
+// ErrExpired is the error of Parse for an expired issuer. The remedy depends on where the bundle is stored.
+var ErrExpired = errors.New(IssuerKey + " expired")
+
 // Parse checks that the parts of a bundle fit together and are valid now. The error names the
 // invalid part.
 func Parse(b Bundle, now time.Time) (*Authority, error) {
@@ -49,9 +52,9 @@ func Parse(b Bundle, now time.Time) (*Authority, error) {
 		return nil, fmt.Errorf("%s does not belong to a certificate authority", IssuerKey)
 	}
 	if now.After(issuer.NotAfter) {
-		return nil, fmt.Errorf("%s expired at %s: renew it with \"dapr mtls renew-certificate\"", IssuerKey, issuer.NotAfter.UTC().Format(time.RFC3339))
+		return nil, fmt.Errorf("%w at %s", ErrExpired, issuer.NotAfter.UTC().Format(time.RFC3339))
 	}
-	if _, err = a.verify(issuer, now); err != nil {
+	if _, err = a.verify(issuer, a.anchors, now); err != nil {
 		return nil, fmt.Errorf("%s is not signed by a root in %s: %w", IssuerKey, AnchorsKey, err)
 	}
 	return a, nil
@@ -84,9 +87,9 @@ func ParseKey(data []byte) (crypto.Signer, error) {
 var errNoKey = errors.New("not a private key in PEM")
 
 // verify returns the chains from a certificate to the roots.
-func (a *Authority) verify(c *x509.Certificate, now time.Time, more ...*x509.Certificate) ([][]*x509.Certificate, error) {
+func (a *Authority) verify(c *x509.Certificate, roots []*x509.Certificate, now time.Time, more ...*x509.Certificate) ([][]*x509.Certificate, error) {
 	return c.Verify(x509.VerifyOptions{
-		Roots: pool(a.anchors), Intermediates: pool(slices.Concat(a.chain, more)), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+		Roots: pool(roots), Intermediates: pool(slices.Concat(a.chain, more)), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	})
 }
 
@@ -156,18 +159,13 @@ func (a *Authority) crossSign(next *x509.Certificate, key crypto.Signer, o Optio
 	if err != nil {
 		return nil, fmt.Errorf("cross-sign the next issuer: %w", err)
 	}
-	paths, err := a.verify(probe, o.Now, cross)
+	paths, err := a.verify(probe, a.validRoots(o.Now), o.Now, cross)
 	if err != nil {
 		return nil, nil //nolint:nilerr // not allowed to sign issuers, which is not an error
 	}
-	roots := a.validRoots(o.Now)
 	var between []*x509.Certificate
 	for _, path := range paths {
-		last := len(path) - 1
-		if !slices.ContainsFunc(roots, path[last].Equal) {
-			continue
-		}
-		for _, c := range path[1:last] {
+		for _, c := range path[1 : len(path)-1] {
 			if !slices.ContainsFunc(between, c.Equal) {
 				between = append(between, c)
 			}
