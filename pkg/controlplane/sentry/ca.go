@@ -34,6 +34,9 @@ type ca struct {
 
 	current atomic.Pointer[state]
 
+	reloading sync.Mutex
+	warned    time.Time // the last warning about the expiry; guarded by reloading
+
 	mu sync.Mutex
 	// The server certificate of this process, the authority that signed it, and when to
 	// replace it.
@@ -46,6 +49,7 @@ type ca struct {
 type state struct {
 	material  material
 	authority *authority.Authority
+	expires   time.Time  // see chainExpiry
 	jwt       *jwtSigner // nil when no JWTs are issued
 	settings  settings
 }
@@ -55,6 +59,8 @@ const bundlePart = "trust bundle"
 
 // reload reads the settings and the key material. After an error the old state stays in use.
 func (c *ca) reload(ctx context.Context) error {
+	c.reloading.Lock()
+	defer c.reloading.Unlock()
 	s, err := c.settings(ctx)
 	if err != nil {
 		return err
@@ -62,7 +68,7 @@ func (c *ca) reload(ctx context.Context) error {
 	g := c.generator
 	g.options.ClockSkew = s.clockSkew
 	old := c.current.Load()
-	m, err := c.store.load(ctx, func(have material) (material, bool, error) {
+	m, err := c.loadRenewed(ctx, func(have material) (material, bool, error) {
 		// Somebody has deleted the key material. Running sidecars trust only the old one.
 		if old != nil && have.Empty() && g.now().Before(old.authority.Expires()) {
 			return old.material, true, nil
@@ -74,9 +80,12 @@ func (c *ca) reload(ctx context.Context) error {
 	}
 	next := &state{material: m, settings: s}
 	if old != nil && old.material.Bundle.Equal(m.Bundle) {
-		next.authority = old.authority
-	} else if next.authority, err = authority.Parse(m.Bundle, g.now()); err != nil {
-		return err
+		next.authority, next.expires = old.authority, old.expires
+	} else {
+		if next.authority, err = authority.Parse(m.Bundle, g.now()); err != nil {
+			return err
+		}
+		next.expires = chainExpiry(next.authority, g.now())
 	}
 	if g.jwt != nil {
 		if next.jwt, err = newJWTSigner(*g.jwt, m.JWTKey); err != nil {
@@ -85,6 +94,7 @@ func (c *ca) reload(ctx context.Context) error {
 	}
 	c.current.Store(next)
 	c.logChange(old, next)
+	c.warnOfExpiry(next)
 	return nil
 }
 
@@ -94,7 +104,7 @@ func (c *ca) logChange(old, next *state) {
 	}
 	expires := next.authority.Expires()
 	c.metrics.issuerExpiry.Set(float64(expires.Unix()))
-	c.metrics.chainExpiry.Set(float64(chainExpiry(next.authority, c.generator.now()).Unix()))
+	c.metrics.chainExpiry.Set(float64(next.expires.Unix()))
 	c.log.Info("trust bundle loaded", "roots", len(next.authority.Anchors()), "issuer_expires", expires.UTC().Format(time.RFC3339))
 	if old != nil {
 		c.metrics.issuerChanged.Inc()
@@ -110,7 +120,7 @@ func (c *ca) run(ctx context.Context) error {
 		}
 		if err == nil {
 			logged = ""
-			c.health.Set(bundlePart, c.expired())
+			c.health.Set(bundlePart, "")
 		} else {
 			if c.current.Load() == nil {
 				c.health.Set(bundlePart, err.Error())
@@ -126,16 +136,8 @@ func (c *ca) run(ctx context.Context) error {
 	}
 }
 
-// expired returns an error message if the issuer certificate has expired, else "".
-func (c *ca) expired() string {
-	if at := c.current.Load().authority.Expires(); c.generator.now().After(at) {
-		return fmt.Sprintf("the issuer certificate expired at %s: renew it with \"dapr mtls renew-certificate\"", at.UTC().Format(time.RFC3339))
-	}
-	return ""
-}
-
 // GetX509SVID implements x509svid.Source. It returns the server certificate of this process,
-// and signs a new one when the issuer has changed or half of the lifetime is over.
+// and signs a new one when the issuer has changed, half of the lifetime is over, or the clock was set back.
 func (c *ca) GetX509SVID() (*x509svid.SVID, error) {
 	s := c.current.Load()
 	if s == nil {
@@ -144,7 +146,7 @@ func (c *ca) GetX509SVID() (*x509svid.SVID, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.generator.now().Round(0) // the monotonic clock stops while the machine sleeps
-	if c.own != nil && c.ownSigner == s.authority && now.Before(c.ownRenew) {
+	if c.own != nil && c.ownSigner == s.authority && now.Before(c.ownRenew) && !now.Before(c.own.Certificates[0].NotBefore) {
 		return c.own, nil
 	}
 	svid, err := c.sign(s, now)

@@ -90,6 +90,7 @@ type part struct {
 	mode fs.FileMode
 }
 
+// parts returns the files in the order of writing. With the anchors first, an interrupted renewal leaves a valid bundle.
 func (s fileStore) parts(m *material) []part {
 	return []part{
 		{s.names.anchors, &m.Anchors, 0o644}, {s.names.issuer, &m.Issuer, 0o644}, {s.names.key, &m.Key, 0o600},

@@ -1,7 +1,9 @@
 package sentry
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -30,6 +32,7 @@ type store interface {
 type generator struct {
 	options authority.Options
 	jwt     *jwtOptions // nil when no JWTs are issued
+	renewal renewal
 	now     func() time.Time
 }
 
@@ -41,7 +44,11 @@ func (g generator) complete(have material) (want material, changed bool, err err
 	o.Now = g.now()
 	switch missing := have.Missing(); {
 	case missing == "":
-		if _, err := authority.Parse(have.Bundle, o.Now); err != nil {
+		_, err := authority.Parse(have.Bundle, o.Now)
+		if errors.Is(err, authority.ErrExpired) {
+			err = fmt.Errorf("%w; %s", err, cmp.Or(g.renewal.obstacle(have.Bundle), "its renewal cannot be stored: give sentry write access"))
+		}
+		if err != nil {
 			return have, false, err
 		}
 	case have.Empty():

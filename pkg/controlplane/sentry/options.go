@@ -28,6 +28,8 @@ type options struct {
 	configGiven      bool
 	credentials      string // directory
 	names            names
+	lifetime         time.Duration // of the root and the issuer
+	renewal          renewal
 	trustDomain      string
 	trustDomainGiven bool
 	namespace        string
@@ -67,6 +69,7 @@ func newOptions(fs *pflag.FlagSet, env service.LookupEnv) *options {
 	fs.StringVar(&o.names.anchors, "issuer-ca-filename", authority.AnchorsKey, "name of the file with the root certificates")
 	fs.StringVar(&o.names.issuer, "issuer-certificate-filename", authority.IssuerKey, "name of the file with the issuer certificate")
 	fs.StringVar(&o.names.key, "issuer-key-filename", authority.SecretKey, "name of the file with the issuer key")
+	fs.DurationVar(&o.lifetime, "issuer-ttl", authority.Lifetime, "lifetime of the root and issuer certificates that sentry creates or renews")
 	fs.StringVar(&o.trustDomain, "trust-domain", "localhost", "trust domain of the control plane")
 	o.port = service.Port(fs, "port", 50001, "port of the API")
 	fs.StringVar(&o.listenAddress, "listen-address", "", "address of the API (default: all addresses, or 127.0.0.1 without token validators)")
@@ -96,6 +99,9 @@ func (o *options) finish(fs *pflag.FlagSet) error {
 	r := &o.raw
 	if o.mode != modeStandalone && o.mode != modeKubernetes {
 		return service.Usagef("--mode %q: use standalone or kubernetes", o.mode)
+	}
+	if o.lifetime < minLifetime {
+		return service.Usagef("--issuer-ttl %s must be at least %s", o.lifetime, minLifetime)
 	}
 	for _, f := range []struct{ flag, name string }{
 		{"issuer-ca-filename", o.names.anchors}, {"issuer-certificate-filename", o.names.issuer}, {"issuer-key-filename", o.names.key},

@@ -405,6 +405,7 @@ func TestStartsThatFail(t *testing.T) {
 		{"trust domain", []string{"--trust-domain=A B"}, 2, `--trust-domain: trust domain "A B": use lower-case letters`},
 		{"file name", []string{"--issuer-key-filename=a/b"}, 2, `--issuer-key-filename "a/b" must be the name of a file`},
 		{"algorithm", []string{"--jwt-enabled", "--jwt-signing-algorithm=RS265"}, 2, `unknown --jwt-signing-algorithm "RS265"; did you mean RS256?`},
+		{"issuer lifetime", []string{"--issuer-ttl=1s"}, 2, `--issuer-ttl 1s must be at least 30s`},
 		{"jwt lifetime", []string{"--jwt-enabled", "--jwt-ttl=0s"}, 2, `--jwt-ttl 0s must be above zero`},
 		{"oidc without jwt", []string{"--oidc-enabled"}, 2, `--oidc-enabled needs --jwt-enabled`},
 		{"one file of two", []string{"--jwt-enabled", "--oidc-enabled", "--oidc-server-tls-cert-file=x"}, 2, `or neither`},

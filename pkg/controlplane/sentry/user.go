@@ -44,9 +44,13 @@ func NewUser(p *service.Process, dir string) (*User, error) {
 	if err != nil {
 		return nil, err
 	}
+	o := &options{mode: modeStandalone}
+	if o.renewal, err = newRenewal(p.Env, true); err != nil {
+		return nil, err
+	}
 	files := fileStore{dir, names{anchors: authority.AnchorsKey, issuer: authority.IssuerKey, key: authority.SecretKey, jwtKey: "jwt.key", jwks: "jwks.json"}}
 	self := security.ID{TrustDomain: "localhost", Namespace: "default", AppID: security.Sentry}
-	u.sentry = assemble(&options{mode: modeStandalone}, p, self, files, func(context.Context) (settings, error) {
+	u.sentry = assemble(o, p, self, files, func(context.Context) (settings, error) {
 		return newSettings(resource.NewConfiguration())
 	}, filesInterval)
 	u.sentry.server.validators = map[sentryv1.SignCertificateRequest_TokenValidator]validator{sentryv1.SignCertificateRequest_JWKS: shared(secret)}
@@ -60,7 +64,7 @@ func (u *User) SetValidity(span time.Duration) {
 	u.sentry.ca.settings = func(context.Context) (settings, error) { return settings{ttl: span, clockSkew: span}, nil }
 }
 
-// Anchors reads or creates the keys, and returns the root certificates as PEM.
+// Anchors reads, creates or renews the authority, and returns the root certificates as PEM.
 func (u *User) Anchors(ctx context.Context) (string, error) {
 	if err := u.sentry.ca.reload(ctx); err != nil {
 		return "", err
