@@ -39,6 +39,9 @@ type Store interface {
 	Apply(ctx context.Context, changes []Change) error
 }
 
+// leased is a Store with an election. Leads reports whether no other scheduler can lead, and does not block.
+type leased interface{ Leads() bool }
+
 // A Change sets or deletes one key. Deleting a key that does not exist is no error.
 type Change struct {
 	// Key is the String of a schedulerapi.Key.

@@ -107,6 +107,10 @@ func (e *engine) send(s *stream, call schedulerv1.Scheduler_WatchJobsServer) err
 				return status.FromContextError(call.Context().Err()).Err()
 			}
 		}
+		// After a pause of the process, jobs are due before the store has ended the term.
+		if store, ok := e.store.(leased); ok && !store.Leads() {
+			return errNotServing
+		}
 		r, err := job.record()
 		if err != nil {
 			e.log.Error("A job cannot fire", "error", err) // it stays unacknowledged, which keeps it from spinning
