@@ -23,6 +23,9 @@ type configMap struct {
 
 // promote serves schedulerext.Promote.
 func (r *replica) promote(ctx context.Context) error {
+	if r.etcd == nil {
+		return status.Error(codes.FailedPrecondition, "it keeps the jobs in PostgreSQL")
+	}
 	if !r.options.embed {
 		return status.Error(codes.FailedPrecondition, "it keeps the jobs in your own etcd")
 	}

@@ -54,6 +54,8 @@ type options struct {
 	tls                                     bool
 	trustDomain, anchorsFile, sentryAddress string
 
+	postgresql postgresqlOptions
+
 	embed   bool
 	prefix  string
 	cluster string
@@ -101,6 +103,8 @@ func defineFlags(fs *pflag.FlagSet) *options {
 	fs.StringVar(&o.sentryAddress, "sentry-address", "", "address of the certificate authority (default: dapr-sentry.NAMESPACE.svc:443)")
 	fs.StringVar(&o.member.IdentityFolder, "identity-directory-write", "", "directory for the certificate and key that the embedded etcd reads (default: that of its data)")
 	fs.Uint32("workers", 2048, "no effect: firings need no workers")
+
+	o.postgresql.defineFlags(fs)
 
 	fs.BoolVar(&o.embed, "etcd-embed", true, "run etcd in this process")
 	fs.StringVar(&o.prefix, "etcd-key-prefix", "", "what all keys begin with (default: "+embeddedPrefix+" in the embedded etcd, else "+externalPrefix+")")
@@ -161,6 +165,16 @@ func (o *options) validate(env service.LookupEnv) error {
 	var err error
 	if o.member.Peers, err = etcdmember.ParsePeers(cmp.Or(o.cluster, o.id+"=http://localhost:2380")); err != nil {
 		return service.Usagef("--etcd-initial-cluster: %v", err)
+	}
+	if err := o.postgresql.validate(o.flags, env); err != nil {
+		return err
+	}
+	return o.validateEtcd()
+}
+
+func (o *options) validateEtcd() error {
+	if o.postgresql.source != nil && !o.embed && len(o.endpoints) == 0 {
+		return nil
 	}
 	if o.embed {
 		return o.validateEmbedded()

@@ -62,6 +62,7 @@ func TestBadFlags(t *testing.T) {
 		"--etcd-backend-batch-limit=-1":       "must not be negative",
 		"--etcd-max-txn-ops=100":              "use at least 128",
 		"--scaler-wake-after-restore=30s":     "use at least 2m0s, or 0",
+		"--postgresql-installation=a":         "needs a database",
 		"--etcd-metrics=all":                  "use basic or extensive",
 
 		"--id=a --etcd-initial-cluster=a=http://h:1,b=http://h:2 --tls-enabled":            "use https with --tls-enabled",
@@ -70,4 +71,15 @@ func TestBadFlags(t *testing.T) {
 		_, err := parse(args)
 		require.ErrorContains(t, err, want, args)
 	}
+}
+
+func TestMissingConnectionStringIsRefusedAndNotQuoted(t *testing.T) {
+	for _, path := range []string{"", "postgres://shop:hunter2@db/shop"} {
+		_, err := parse("--postgresql-connection-string-file=" + path)
+		require.ErrorContains(t, err, "read the file with the connection string")
+		require.NotContains(t, err.Error(), "hunter2")
+	}
+	o := defineFlags(pflag.NewFlagSet("scheduler", pflag.ContinueOnError))
+	err := o.validate(func(name string) (string, bool) { return "", name == connectionVariable })
+	require.ErrorContains(t, err, connectionVariable+": the connection string is empty")
 }

@@ -44,7 +44,7 @@ type router struct {
 	self     etcdstore.Candidate
 	identity *security.Provider // nil without TLS
 	leads    prometheus.Gauge
-	// holdsLease is etcdstore.Store.Leads.
+	// holdsLease is store.Leads.
 	holdsLease func() bool
 
 	current  atomic.Pointer[route]

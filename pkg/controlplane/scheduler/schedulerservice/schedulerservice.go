@@ -1,7 +1,7 @@
-// Package schedulerservice is the scheduler as a service of the control plane, with its record in etcd.
+// Package schedulerservice is the scheduler as a service of the control plane, with its record in etcd or PostgreSQL.
 //
-// One replica leads: it has all jobs in memory and fires them. The others forward every call to it, and the one
-// that has waited longest takes over when the leader's lease ends.
+// One replica leads: it has all jobs in memory and fires them. The others forward every call to it, and one of
+// them takes over when the leader's lease ends.
 package schedulerservice
 
 import (
@@ -25,6 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdmember"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/internal/pgstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
@@ -59,8 +60,11 @@ type replica struct {
 	options  *options
 	identity *security.Provider // nil without TLS
 	router   *router
-	store    *etcdstore.Store
 	engine   *scheduler.Scheduler
+	// store is etcd or postgresql.
+	store      store
+	etcd       *etcdstore.Store
+	postgresql *pgstore.Store
 	// cluster is nil outside Kubernetes, and in a pod without a token.
 	cluster    *kubeapi.Client
 	promotions chan chan<- error
@@ -98,9 +102,7 @@ func run(ctx context.Context, p *service.Process, o *options) error {
 	address := net.JoinHostPort(o.host(p.Env), strconv.Itoa(freeport.Port(l)))
 	self := etcdstore.Candidate{ID: o.id, Address: address, Broadcast: cmp.Or(o.broadcast, address), Secret: rand.Text()}
 	r.router = newRouter(p, self, r.identity)
-	r.store = etcdstore.New(o.prefix, self, etcdstore.Options{
-		Log: p.Log, Follow: r.router.follow, Wait: r.router.wait, Candidates: r.router.setReplicas,
-	})
+	r.newStores(self)
 	r.router.holdsLease = r.store.Leads
 	r.engine = scheduler.New(r.store, scheduler.Options{
 		Log: p.Log, Metrics: p.Metrics, Authorize: r.router.authorize, GuardReminders: o.tls,
@@ -187,23 +189,16 @@ func (r *replica) servers() (public, admin *grpc.Server) {
 	return public, admin
 }
 
-// campaign starts or reaches etcd, and takes part in the election until ctx ends.
-func (r *replica) campaign(ctx context.Context) error {
+// campaignInEtcd starts or reaches etcd, and takes part in the election until ctx ends.
+func (r *replica) campaignInEtcd(ctx context.Context, lead func(context.Context) error) error {
 	o := r.options
-	if o.tls {
-		select {
-		case <-r.identity.Ready():
-		case <-ctx.Done():
-			return nil
-		}
-	}
 	if !o.embed {
 		client, err := r.connect(ctx)
 		if err != nil {
 			return err
 		}
 		defer client.Close()
-		return r.store.Campaign(ctx, client, nil, r.lead)
+		return r.etcd.Campaign(ctx, client, nil, lead)
 	}
 	if !freeport.IsLoopback(o.tuning.clientAddress) {
 		r.Log.Warn("flag --etcd-client-listen-address has no effect: etcd's port has no authentication, and stays on loopback")
@@ -221,14 +216,14 @@ func (r *replica) campaign(ctx context.Context) error {
 		config.Wanted = r.wantedPods
 	}
 	return etcdmember.Run(ctx, config, func(ctx context.Context, m *etcdmember.Member) error {
-		err := r.store.MarkForced(ctx, m.Client, o.tuning.forceNew)
+		err := r.etcd.MarkForced(ctx, m.Client, o.tuning.forceNew)
 		if m.Promoted {
-			err = r.store.MarkNew(ctx, m.Client)
+			err = r.etcd.MarkNew(ctx, m.Client)
 		}
 		if err != nil && (m.Promoted || o.tuning.forceNew) { // otherwise the next member that starts tries it
 			r.Log.Warn(`The sidecars cannot learn that timers may be missing: run "dapr workflow recover --all" for each app`, "error", err)
 		}
-		return r.store.Campaign(ctx, m.Client, m, r.lead)
+		return r.etcd.Campaign(ctx, m.Client, m, lead)
 	})
 }
 

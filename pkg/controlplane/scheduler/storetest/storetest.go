@@ -71,6 +71,12 @@ func put(name string, size int) scheduler.Change {
 func randomBatches(t *testing.T, subject Subject) {
 	random := rand.New(rand.NewPCG(1, 2))
 	names := []string{"a", "a|", "a||b", "a b", "ä€😀", strings.Repeat("😀", 480)}
+	// The key of a workflow's timer can be this long, and an index cannot compress it.
+	long := make([]byte, 8000)
+	for i := range long {
+		long[i] = byte(' ' + random.IntN(95))
+	}
+	names = append(names, string(long), `'"\{,}$1`)
 	for i := range 60 {
 		names = append(names, strconv.Itoa(i))
 	}
