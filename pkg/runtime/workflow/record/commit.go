@@ -42,18 +42,46 @@ type edit struct {
 	replace bool // or else append
 }
 
+// prepared has the last transaction of a commit, and the parts of the instance as they are after it.
+type prepared struct {
+	operations []state.Operation
+	meta       metadata
+	progress   progress
+	inbox      []*protos.HistoryEvent
+	child      childRows
+	attempts   []byte
+	sizes      tableBytes
+	singles    singleRows
+	edits      [tables]edit
+}
+
 func (w *writer) commit(ctx context.Context, c *Change) error {
+	p, err := w.prepare(ctx, c)
+	if err != nil {
+		return err
+	}
+	if err := w.transact(ctx, &p.meta, p.operations); err != nil {
+		return err
+	}
+	w.updateInstance(c, p)
+	_ = w.compact(ctx) // the change counts already, and the next writer tries again
+	return nil
+}
+
+// prepare encodes a change, and stages the rows that do not fit into one transaction. Its large stack frame must be
+// gone during that transaction, or PostgreSQL's driver outgrows the stack of goroutine.GrowStack in every step.
+func (w *writer) prepare(ctx context.Context, c *Change) (*prepared, error) {
 	in := w.in
 	if in.unread > 0 {
-		return ErrConflict
+		return nil, ErrConflict
 	}
 	waiting, err := in.inboxAfter(c)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	singles, after, err := w.singles(c)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	deletes, child := w.dropChildRows(c.Reset)
 	singles = append(singles, deletes...)
@@ -63,18 +91,18 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 	w.keepsBacklog = backlog != nil
 	edits, err := w.edits(c, waiting)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := w.addTags(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	if err := w.compact(ctx); err != nil { // after a writer that was interrupted
-		return err
+		return nil, err
 	}
 	sizes := in.tableBytes.after(&edits)
 	if backlog != nil {
 		if err := w.moveUp(ctx, backlog.from); err != nil {
-			return err
+			return nil, err
 		}
 		singles = append(singles, backlog.operations...)
 		sizes[inbox] += backlog.addedBytes
@@ -91,7 +119,7 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 			during.spans[t].extent = next.spans[t].extent
 		}
 		if all, err = w.stage(ctx, during, rows, singles); err != nil {
-			return err
+			return nil, err
 		}
 	} else if !in.damaged {
 		all = w.withDeletes(&next, all)
@@ -99,27 +127,30 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 	if backlog != nil {
 		next.spans[inbox] = backlog.spanAfter(in.meta.spans[inbox])
 	}
-	if err := w.transact(ctx, &next, all); err != nil {
-		return err
-	}
+	return &prepared{
+		operations: all, meta: next, progress: progress, inbox: waiting, child: child, attempts: attempts, sizes: sizes, singles: after, edits: edits,
+	}, nil
+}
 
-	in.Generation, in.Inbox, in.progress = next.generation, waiting, progress
-	in.child = child
-	in.Attempts, in.hasAttempts = attempts, next.hasAttempts
-	in.tableBytes = sizes
-	in.CustomStatus, in.Propagated, in.hasCustomStatus, in.hasPropagated = after.customStatus, after.propagated, after.hasCustomStatus, after.hasPropagated
+// updateInstance applies a committed change to the instance in memory.
+func (w *writer) updateInstance(c *Change, p *prepared) {
+	in := w.in
+	in.Generation, in.Inbox, in.progress = p.meta.generation, p.inbox, p.progress
+	in.child = p.child
+	in.Attempts, in.hasAttempts = p.attempts, p.meta.hasAttempts
+	in.tableBytes = p.sizes
+	in.CustomStatus, in.hasCustomStatus = p.singles.customStatus, p.singles.hasCustomStatus
+	in.Propagated, in.hasPropagated = p.singles.propagated, p.singles.hasPropagated
 	if c.Reset {
 		in.History, in.RawHistory, in.Signatures, in.Certificates, in.ExternalCertificates, in.damaged = nil, nil, nil, nil, nil, false
 	}
 	in.History = append(in.History, c.History...)
 	if w.keepRaw {
-		in.RawHistory = append(in.RawHistory, edits[history].rows...)
+		in.RawHistory = append(in.RawHistory, p.edits[history].rows...)
 	}
 	for t := signatures; t < tables; t++ {
-		*in.signing(t) = append(*in.signing(t), edits[t].rows...)
+		*in.signing(t) = append(*in.signing(t), p.edits[t].rows...)
 	}
-	_ = w.compact(ctx) // the change counts already, and the next writer tries again
-	return nil
 }
 
 func (in *Instance) inboxAfter(c *Change) ([]*protos.HistoryEvent, error) {
