@@ -67,6 +67,20 @@ func TestHandlersSlowDownToWhatTheStoreCarries(t *testing.T) {
 	}
 }
 
+func TestHandlersThatPileUpSlowlyArePaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(4)
+		d.duration.Store(int64(2 * time.Second)) // two saves a second, while three handlers become due
+		window := d.load.NewWindow()
+		offer(t.Context(), 200, time.Second/3, func(ctx context.Context) error {
+			return window.Run(ctx, context.Canceled, func() error {
+				assert.NoError(t, d.save(ctx))
+				return nil
+			})
+		})
+	})
+}
+
 func TestSlowHandlersWithoutAStoreAllRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, r := range newDatabase(4).fire(t.Context(), 3000, func(context.Context) error {

@@ -77,7 +77,7 @@ func (w *Window) Enter(ctx context.Context) (*Pass, error) {
 	now := time.Now()
 	if w.running == 0 {
 		if delay, _ := w.load.pressure(now); delay > targetDelay { // other work already uses a component fully
-			w.limit = min(w.limit, initialWindow/4)
+			w.dropUnusedRoom()
 		}
 	}
 	p.place = w.waiting.PushBack(p)
@@ -129,6 +129,7 @@ func (p *Pass) Leave(failed bool) {
 		w.lastHalved = now
 		w.lastShrunk = now
 	case delay > targetDelay && took > w.fastest+delay/2:
+		w.dropUnusedRoom()
 		w.limit = max(1, w.limit-step)
 		w.lastShrunk = now
 	case now.Sub(w.lastShrunk) < cautiousFor:
@@ -163,6 +164,12 @@ func (w *Window) Run(ctx context.Context, notRun error, handle func() error) err
 			return notRun
 		}
 	}
+}
+
+// dropUnusedRoom lowers the limit to the running handlers, or to a few. Otherwise, handlers that pile up slowly would
+// overload a component long before the limit has shrunk to their number. The caller holds w.mu.
+func (w *Window) dropUnusedRoom() {
+	w.limit = min(w.limit, float64(max(w.running, initialWindow/4)))
 }
 
 // grow raises the limit if it holds work back. The caller holds w.mu.
