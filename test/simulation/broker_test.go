@@ -27,6 +27,8 @@ type broker struct {
 	changed   chan struct{} // closed and replaced when a message may have become available
 	// losesAck, if set, says whether the first acknowledgement of a message is lost.
 	losesAck func() bool
+	// renewsLeases leaves a message with its consumer beyond ackWait, as the drivers for Redis and JetStream do.
+	renewsLeases bool
 }
 
 type message struct {
@@ -148,6 +150,9 @@ func (b *broker) take(s *subscription) (*queued, int) {
 	for _, q := range b.queues[s.topic][s.group] {
 		if time.Until(q.available) <= 0 {
 			q.available, q.holder = time.Now().Add(ackWait), s
+			if b.renewsLeases {
+				q.available = time.Now().AddDate(1, 0, 0)
+			}
 			return q, q.failures
 		}
 	}

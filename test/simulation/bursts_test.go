@@ -71,6 +71,7 @@ func simulateBurst(h *history, d *dice, directory string) error {
 	if err != nil {
 		return err
 	}
+	w.broker.renewsLeases = true // burst.needed counts each event once
 	b := &burst{story: &story{dice: d, world: w, app: w.apps[0], id: "burst"}, stored: map[string]func() bool{}}
 	for _, a := range w.apps {
 		a.alwaysOn = a == b.app
