@@ -193,11 +193,26 @@ func (w *world) missingChild(in *instance) string {
 		return ""
 	}
 	for _, e := range in.history {
-		if id := e.GetChildWorkflowInstanceCreated().GetInstanceId(); id != "" && w.ledger.get(id) == nil {
+		if id := e.GetChildWorkflowInstanceCreated().GetInstanceId(); id != "" && w.ledger.get(id) == nil && !w.isRememberedAsEnded(id) {
 			return id
 		}
 	}
 	return ""
+}
+
+// isRememberedAsEnded reports whether an instance has ended just before a restore under running sidecars. Its sidecar
+// then responds to the parent's repeated start with the result, and the instance does not run again.
+func (w *world) isRememberedAsEnded(id string) bool {
+	w.ledger.mu.Lock()
+	defer w.ledger.mu.Unlock()
+	for _, r := range w.ledger.restores {
+		for _, in := range r.former {
+			if in.id == id && in.end != nil && r.at.Sub(in.ended) < staleTime {
+				return w.restoredLive.Load()
+			}
+		}
+	}
+	return false
 }
 
 // checkResults compares the instances that have ended with the model.
