@@ -155,6 +155,9 @@ const checksFile = "checks.yaml"
 
 // simplify reduces an error of checks.yaml to the message written there.
 func simplify(err error) error {
+	if problems := missingKinds(err); len(problems) > 0 {
+		return &ValuesError{Problems: problems}
+	}
 	if _, said, refused := strings.Cut(err.Error(), "/"+checksFile); refused && strings.Contains(err.Error(), "execution error at") {
 		_, said, _ = strings.Cut(said, "): ")
 		return &ValuesError{Problems: []string{said}}
