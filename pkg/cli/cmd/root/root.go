@@ -78,12 +78,13 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 		// Main prints the errors.
 		SilenceErrors: true,
 		SilenceUsage:  true,
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
 			warnOfFormat(cmd, f)
 			if err := bind(cmd, f); err != nil {
 				return err
 			}
 			f.Status.SetFormat(chosenFormat(cmd))
+			followContext(cmd, args, f)
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {

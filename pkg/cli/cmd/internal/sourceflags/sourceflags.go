@@ -1,5 +1,5 @@
 // Package sourceflags opens the machine or the cluster that the flags of "dapr dashboard" and "dapr mcp" choose. Other
-// commands use it to find the scheduler.
+// commands use it to find the scheduler, and the namespace of an app.
 package sourceflags
 
 import (
@@ -53,7 +53,7 @@ func (opts *Options) cluster(ctx context.Context, s source.Source) (source.Sourc
 		s.Flags = append(s.Flags, "--context", opts.KubeContext)
 	}
 	if !opts.NamespaceGiven && client.Namespace() != s.Namespace {
-		if _, err := client.ControlPlane(ctx); tenant.Forbidden(err) {
+		if _, err := client.ControlPlane(ctx); tenant.Forbidden(err) || WhyContext(ctx, client, "") != "" {
 			s.Namespace = client.Namespace()
 		}
 	}
