@@ -84,8 +84,14 @@ func newMachine(t *testing.T) *machine {
 // newDeployment returns a machine with a PostgreSQL and a sentry of its own.
 func newDeployment(t *testing.T) *machine {
 	t.Helper()
+	return newDeploymentWith(t, "{enabled: true}")
+}
+
+// newDeploymentWith also takes the spec.mtls of sentry.
+func newDeploymentWith(t *testing.T, mtls string) *machine {
+	t.Helper()
 	database := servers.Postgres(t)
-	sentry, wait, err := authority.Start(t.Context(), t.TempDir(), "{enabled: true}")
+	sentry, wait, err := authority.Start(t.Context(), t.TempDir(), mtls)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = wait() })
 	m := newMachine(t)

@@ -158,7 +158,7 @@ func (b *Block) releaseActors() {
 // TransferRoutes returns the operations that export and import rows. They bypass the fences of actors, so only a sidecar
 // that runs nothing of the app may serve them, and only with an API token.
 //
-// checkWorkflow may be nil. Before an import, it is called concurrently with the metadata and the certificates of each
+// checkWorkflow may be nil. Before an import, it is called concurrently with the rows of each
 // workflow instance. Its error refuses the import.
 func (b *Block) TransferRoutes(checkWorkflow func(instance, key string, clearValue []byte) error) []httpapi.Route {
 	return transfer.Routes(storeSet{b}, group, checkWorkflow)

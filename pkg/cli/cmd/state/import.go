@@ -50,7 +50,8 @@ which deletes that. --dry-run only checks, and also works while the app runs.
 	flags.StringArrayVar(&o.Skip, "skip", nil, "Leave out the value with this `KEY`, or the actor or workflow TYPE||ID; repeatable")
 	flags.BoolVar(&o.SkipRefused, "skip-refused", false, "Leave out the rows that the target cannot take, each with its actor or workflow")
 	flags.BoolVar(&o.AllowOtherNamespace, "allow-other-namespace", false, "Import into a table that the app has used in another namespace")
-	for _, name := range []string{"overwrite", "replace", "yes", "as-json", "dry-run", "skip", "skip-refused", "allow-other-namespace"} {
+	flags.BoolVar(&o.SignHistories, "sign-histories", false, "Trust the file's unsigned workflow histories, and sign them with the target's certificate")
+	for _, name := range []string{"overwrite", "replace", "yes", "as-json", "dry-run", "skip", "skip-refused", "allow-other-namespace", "sign-histories"} {
 		cmdutil.CommandLineOnly(flags, name)
 	}
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")
@@ -109,6 +110,9 @@ func (opts *transferOptions) report(r *statemove.Result) error {
 	warn := opts.printer(cmdutil.Warning)
 	if r.Reformatted > 0 {
 		warn("The target stores the JSON of %s with other spacing, escapes or order of fields", quantity.Count(r.Reformatted, "row"))
+	}
+	if r.Signed > 0 {
+		warn("Signed the unsigned histories of %s. The signatures reveal only changes after this import", quantity.Count(r.Signed, "workflow"))
 	}
 	if len(r.Unlisted) > 0 {
 		warn("The import has not checked what else is in %s, whose keys it cannot list", strings.Join(r.Unlisted, ", "))

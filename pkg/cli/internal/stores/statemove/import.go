@@ -36,6 +36,8 @@ type ImportOptions struct {
 	SkipRefused bool
 	// AllowOtherNamespace allows a table that the app has used in another namespace.
 	AllowOtherNamespace bool
+	// SignHistories signs the unsigned workflow histories of the export with the target's certificate.
+	SignHistories bool
 }
 
 // Import adds an export to the state of an app. It writes only after it has verified the whole input, and checked it
@@ -138,6 +140,9 @@ func (im *importer) run(ctx context.Context, s *session) error {
 	if err := im.chooseTargets(); err != nil {
 		return err
 	}
+	if err := im.allowUnsigned(ctx); err != nil {
+		return err
+	}
 	var changed []statetransfer.Store
 	for _, t := range im.targets {
 		if im.changes(t) {
@@ -151,7 +156,10 @@ func (im *importer) run(ctx context.Context, s *session) error {
 		if err := im.write(ctx); err != nil {
 			return err
 		}
-		return im.compare(ctx)
+		if err := im.compare(ctx); err != nil {
+			return err
+		}
+		return im.sign(ctx)
 	})
 	if err != nil || im.o.DryRun {
 		return err

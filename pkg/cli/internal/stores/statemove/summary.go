@@ -101,6 +101,8 @@ type Result struct {
 	// Skipped counts what was left out, and SkippedKeys has the keys of these values, and TYPE||ID for these actors.
 	Skipped     int      `json:"skipped"`
 	SkippedKeys []string `json:"skippedKeys,omitempty"`
+	// Signed counts the workflows whose unsigned histories the import has signed.
+	Signed int `json:"signed,omitempty"`
 	// DryRun is true if the counts only say what an import would do.
 	DryRun bool `json:"dryRun,omitempty"`
 }

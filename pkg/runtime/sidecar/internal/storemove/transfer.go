@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -21,19 +22,22 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
 // Transfer has the routes of a transfer sidecar. Whoever has the API token may use them.
 type Transfer struct {
 	app    App
-	signer record.SignatureChecker
+	signer *signing.Signer
 	alive  chan struct{}
+	// signable is nil unless the import signs unsigned histories.
+	signable atomic.Pointer[record.SignableCheck]
 }
 
 var _ block.HTTP = (*Transfer)(nil)
 
 // NewTransfer returns a Transfer that refuses the histories that signer could not verify.
-func NewTransfer(app App, signer record.SignatureChecker) *Transfer {
+func NewTransfer(app App, signer *signing.Signer) *Transfer {
 	return &Transfer{app: app, signer: signer, alive: make(chan struct{}, 1)}
 }
 
@@ -60,7 +64,7 @@ func (t *Transfer) Routes() []httpapi.Route {
 			return t.put(ctx, statetransfer.PutCall{EntriesBatch: batch, CompareOnly: compareOnly})
 		})
 	}
-	rows := t.app.States.TransferRoutes(func(_, key string, row []byte) error { return record.CheckImported(t.signer, key, row) })
+	rows := t.app.States.TransferRoutes(t.checkWorkflowRow)
 	return append(rows,
 		route("KeepTransferAlive", statetransfer.AlivePath, func(w http.ResponseWriter, _ *http.Request) error {
 			goroutine.Wake(t.alive)
@@ -71,6 +75,8 @@ func (t *Transfer) Routes() []httpapi.Route {
 		route("WriteEntries", statetransfer.WriteEntriesPath, put(false)),
 		route("ReadTargetEntries", statetransfer.TargetEntriesPath, withJSON(t.readTarget)),
 		route("DeleteEntries", statetransfer.DeleteEntriesPath, withJSON(t.deleteEntries)),
+		route("AllowUnsignedHistories", statetransfer.AllowUnsignedPath, onActorStore(t.allowUnsigned)),
+		route("SignHistories", statetransfer.SignPath, withJSON(t.sign)),
 		route("BeginImport", statetransfer.BeginImportPath, onActorStore(t.begin)),
 		route("FinishImport", statetransfer.FinishImportPath, onActorStore(t.finish)),
 		route("GetImportStatus", statetransfer.ImportStatusPath, t.serveStatus),

@@ -82,9 +82,6 @@ func (t *transfer) checkWorkflowRow(row *importedRow) error {
 		return nil
 	}
 	key, _, _ := strings.Cut(row.Name, "{")
-	if key != store.InstanceRow && !strings.HasPrefix(key, "sigcert-") {
-		return nil
-	}
 	return t.checkWorkflow(row.ActorID, key, row.plain)
 }
 
