@@ -47,7 +47,7 @@ func checkClusterEncryption(ctx context.Context, s *snapshot) ([]Finding, error)
 	}
 	return askForKeys(ctx, slices.DeleteFunc(running, func(one sidecars.Sidecar) bool {
 		hasKey := slices.ContainsFunc(components, func(c *resource.Component) bool { return c.Namespace() == one.Namespace && c.Head().InScope(one.AppID) })
-		return !hasKey || !one.Pod.Running()
+		return !hasKey || !one.Pod.Running() || one.Pod.Ending()
 	})), nil
 }
 
@@ -68,8 +68,8 @@ func askForKeys(ctx context.Context, running sidecars.Set) (found []Finding) {
 		}
 	}
 	ask := func(set sidecars.Set, count bool) [][]keyusage.Store {
-		all, err := sidecars.AskAll(ctx, set, func(c sidecarapi.Client) ([]keyusage.Store, error) { return c.KeyUsage(ctx, count) })
-		for _, e := range split(err) {
+		all, errs := sidecars.AskEach(ctx, set, func(c sidecarapi.Client) ([]keyusage.Store, error) { return c.KeyUsage(ctx, count) })
+		for _, e := range slices.DeleteFunc(errs, func(err error) bool { return err == nil }) {
 			found = append(found, warn("encryption keys are not checked in the %v", e).WithEffect("it may need a key that the others do not").
 				WithFix("keep all keys. The check needs a current sidecar, its API token, and the state API"))
 		}

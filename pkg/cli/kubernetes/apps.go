@@ -130,14 +130,17 @@ func argument(args []string, flag string) string {
 }
 
 // FindApp returns the pod with the given name of an app, or the app's first pod when
-// the name is empty: one that has not ended, if there is one. The error says that the app
+// the name is empty: preferably one that runs and stays, or else one that has not ended. The error says that the app
 // is asleep, or lists the apps that exist.
 func (c *Client) FindApp(ctx context.Context, namespace, id, pod string) (App, error) {
 	apps, err := c.Apps(ctx, namespace)
 	if err != nil {
 		return App{}, err
 	}
-	running := slices.IndexFunc(apps, func(app App) bool { return app.ID == id && !app.ended })
+	running := slices.IndexFunc(apps, func(app App) bool { return app.ID == id && app.running && !app.ending })
+	if running < 0 {
+		running = slices.IndexFunc(apps, func(app App) bool { return app.ID == id && !app.ended })
+	}
 	if pod == "" && running >= 0 {
 		return apps[running], nil
 	}

@@ -150,8 +150,9 @@ func (sub Subscriber) Purge(ctx context.Context) (topicapi.Purged, error) {
 		return purged, err
 	}
 	for _, via := range sub.via[1:] {
-		_, failed := purge(via, true)
-		err = errors.Join(err, failed)
+		if _, failed := purge(via, true); !errors.Is(failed, sidecars.ErrTerminating) {
+			err = errors.Join(err, failed)
+		}
 	}
 	return purged, err
 }

@@ -107,7 +107,9 @@ func (s *inventory) addStopped(ctx context.Context, refs []brokerRef) {
 			continue
 		}
 		l, err := sidecars.Ask(ctx, a.via, func(c sidecarapi.Client) (topicapi.Listing, error) { return c.Topics(ctx, a.Name, s.Topic) })
-		s.err = errors.Join(s.err, err)
+		if len(refs) == 1 || !errors.Is(err, sidecars.ErrTerminating) {
+			s.err = errors.Join(s.err, err)
+		}
 		for _, sub := range l.Subscriptions {
 			if !slices.ContainsFunc(s.subscribers, func(known Subscriber) bool { return known.is(&sub) }) {
 				s.subscribers = append(s.subscribers, Subscriber{AppID: sub.Consumer, Subscription: sub, via: []sidecars.Sidecar{a.via}})

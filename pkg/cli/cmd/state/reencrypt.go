@@ -3,14 +3,17 @@ package state
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/transferio"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
@@ -110,15 +113,38 @@ func (opts *reencryptOptions) run(ctx context.Context) error {
 	return nil
 }
 
+// terminationTimeout limits the wait for a terminating pod that does not respond.
+const terminationTimeout = 2 * time.Minute
+
+// keyReports returns the app's replicas, and the stores of each. It waits until terminating pods respond or are gone,
+// because one that is only cut off could still write with an old key.
+func (opts *reencryptOptions) keyReports(ctx context.Context) (sidecars.Set, [][]keyusage.Store, error) {
+	deadline := time.Now().Add(terminationTimeout)
+	for first := true; ; first = false {
+		found, err := kube.Sidecars(ctx, opts.Factory, opts.kubernetes, opts.scope)
+		if err != nil {
+			return nil, nil, err
+		}
+		reports, errs := sidecars.AskEach(ctx, found.Set, func(c sidecarapi.Client) ([]keyusage.Store, error) { return c.KeyUsage(ctx, false) })
+		switch err := errors.Join(errs...); {
+		case err == nil:
+			return found.Set, reports, nil
+		case !errors.Is(err, sidecars.ErrTerminating) || time.Now().After(deadline):
+			return nil, nil, fmt.Errorf("each replica must report its encryption keys: %w", err)
+		case first:
+			opts.Status.Line(opts.IOStreams.ErrOut, cmdutil.Info, "Waiting for a terminating pod of the app")
+		}
+		if !backoff.Sleep(ctx, time.Second) {
+			return nil, nil, ctx.Err()
+		}
+	}
+}
+
 // askReplicas returns the app's encrypted stores, or only the one with a name. It fails unless all replicas agree on them.
 func (opts *reencryptOptions) askReplicas(ctx context.Context, name string) ([]keyusage.Store, error) {
-	found, err := kube.Sidecars(ctx, opts.Factory, opts.kubernetes, opts.scope)
+	replicas, reports, err := opts.keyReports(ctx)
 	if err != nil {
 		return nil, err
-	}
-	reports, err := sidecars.AskAll(ctx, found.Set, func(c sidecarapi.Client) ([]keyusage.Store, error) { return c.KeyUsage(ctx, false) })
-	if err != nil {
-		return nil, fmt.Errorf("each replica must report its encryption keys: %w", err)
 	}
 	var stores []keyusage.Store
 	for _, store := range slices.Concat(reports...) {
@@ -126,7 +152,7 @@ func (opts *reencryptOptions) askReplicas(ctx context.Context, name string) ([]k
 		if known || name != "" && store.Name != name {
 			continue
 		}
-		if err := checkAgreement(store.Name, found.Set, reports); err != nil {
+		if err := checkAgreement(store.Name, replicas, reports); err != nil {
 			return nil, err
 		}
 		stores = append(stores, store)

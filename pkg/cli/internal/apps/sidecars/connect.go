@@ -6,6 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
@@ -16,6 +20,9 @@ import (
 
 // AtOnce is how many sidecars are asked at the same time.
 const AtOnce = 16
+
+// recheckTimeout limits the request for the state of a pod whose sidecar has failed.
+const recheckTimeout = 5 * time.Second
 
 // Host names a sidecar.
 type Host struct {
@@ -118,12 +125,31 @@ func (set Set) Connect(ctx context.Context) (c sidecarapi.Client, stop func(), e
 	return c, stop, err
 }
 
-// Ask calls one sidecar. The error names it.
+// ErrTerminating is wrapped by the error of a call to a pod that is terminating or gone.
+var ErrTerminating = errors.New("the pod is terminating")
+
+// terminating asks the cluster again, because the pod may have been deleted since it was found.
+func (s Sidecar) terminating(ctx context.Context) bool {
+	if s.finder.Cluster == nil || s.Pod.Ending() {
+		return s.Pod.Ending()
+	}
+	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
+	defer cancel()
+	// The user may have the permission to list pods, but not to get them.
+	pods, err := s.finder.Cluster.Clientset.CoreV1().Pods(s.Namespace).List(ctx, metav1.SingleObject(metav1.ObjectMeta{Name: s.Name}))
+	stays := func(pod corev1.Pod) bool { return pod.Name == s.Name && pod.DeletionTimestamp == nil }
+	return err == nil && !slices.ContainsFunc(pods.Items, stays)
+}
+
+// Ask calls one sidecar. The error names it, and may wrap ErrTerminating.
 func Ask[T any](ctx context.Context, s Sidecar, call func(sidecarapi.Client) (T, error)) (response T, err error) {
 	c, stop, err := s.Connect(ctx)
 	if err == nil {
 		defer stop()
 		response, err = call(c)
+	}
+	if err != nil && s.terminating(ctx) {
+		err = fmt.Errorf("%w: %w", ErrTerminating, err)
 	}
 	if err != nil {
 		err = fmt.Errorf("app %s (%s): %w", s.AppID, s.Name, err)
@@ -131,8 +157,18 @@ func Ask[T any](ctx context.Context, s Sidecar, call func(sidecarapi.Client) (T,
 	return response, err
 }
 
-// AskAll returns a response for each sidecar, and the errors of those that have failed.
+// AskAll returns a response for each sidecar, and the errors of those that have failed. A pod can outlive its sidecar
+// while it terminates, so its failure counts only if no sidecar has responded.
 func AskAll[T any](ctx context.Context, set Set, call func(sidecarapi.Client) (T, error)) ([]T, error) {
+	responses, errs := AskEach(ctx, set, call)
+	if slices.Contains(errs, nil) {
+		errs = slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, ErrTerminating) })
+	}
+	return responses, errors.Join(errs...)
+}
+
+// AskEach returns the results of Ask for each sidecar.
+func AskEach[T any](ctx context.Context, set Set, call func(sidecarapi.Client) (T, error)) ([]T, []error) {
 	responses, errs := make([]T, len(set)), make([]error, len(set))
 	var group panics.Group
 	group.SetLimit(AtOnce)
@@ -143,5 +179,5 @@ func AskAll[T any](ctx context.Context, set Set, call func(sidecarapi.Client) (T
 		})
 	}
 	_ = group.Wait() // the errors are in errs
-	return responses, errors.Join(errs...)
+	return responses, errs
 }

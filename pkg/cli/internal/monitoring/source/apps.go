@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
@@ -62,6 +63,10 @@ func (s Source) Replicas(ctx context.Context) ([]Replica, error) {
 	}
 	var all []Replica
 	for _, sidecar := range found {
+		replaces := func(other sidecars.Sidecar) bool { return other.AppID == sidecar.AppID && !other.Pod.Ending() }
+		if sidecar.Pod.Ending() && slices.ContainsFunc(found, replaces) {
+			continue // Its sidecar may have exited, which is no fault of the app.
+		}
 		var r Replica
 		if s.InCluster() {
 			r = s.ofPod(sidecar.Pod)
