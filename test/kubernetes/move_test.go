@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// moveNamespace is also that of the pilot, because signatures name it.
+	// moveNamespace is that of the admin's context. The pilot has the namespace default.
 	moveNamespace = "checkout"
 	// fillers is a number of values that an import needs several batches for.
 	fillers = 30_000
@@ -43,6 +43,7 @@ func TestMovingState(t *testing.T) {
 	c.loadRuntime(t)
 	c.load(t, postgresImage(t))
 	c.load(t, checkoutImage(t))
+	c.loadRedis(t)
 	c.kubectl(t, "apply", "-f", "testdata/move/postgres.yaml")
 	c.createStrictNamespace(t, moveNamespace)
 	defer func() {
@@ -51,23 +52,21 @@ func TestMovingState(t *testing.T) {
 			t.Log(logs)
 		}
 		c.kubectl(t, "delete", "namespace", moveNamespace, "--timeout=120s")
-		c.kubectl(t, "delete", "-f", "testdata/move/postgres.yaml")
+		c.kubectl(t, "delete", "--ignore-not-found", "-f", "testdata/move/postgres.yaml", "-f", sample("redis"))
 		c.dapr(t, "uninstall", "-k", "--all", "--yes")
 	}()
 	m := &moving{admin: c, pilot: c}
-	m.admin.env = append(slices.Clone(c.env), "KUBECONFIG="+c.adminOf(t, moveNamespace), "DAPR_API_TOKEN="+shopToken)
-	m.pilot.env = append(slices.Clone(c.env), "NAMESPACE="+moveNamespace)
+	m.admin.env = slices.Concat(c.env, guideVariables, []string{"KUBECONFIG=" + c.adminOf(t, moveNamespace)})
 	c.runSteps(t, []step{
-		{name: "the pilot has an order at every kind of wait", do: m.runPilot},
-		{name: "the pilot is exported", do: m.exportPilot},
-		{name: "the apps are deployed", do: m.deploy},
-		{name: "the cluster trusts the pilot's signatures", do: m.trustPilot},
+		{name: "the apps are deployed with the production profile", do: m.deploy},
+		{name: "the pilot is exported with an order at every kind of wait", do: m.runPilot},
 		{name: "an import is killed", do: m.killImport, optional: true},
 		{name: "the import is repeated", do: m.repeatImport},
 		{name: "the store is changed within the cluster", do: m.changeStore, optional: true},
 		{name: "all orders complete, and no activity runs twice", do: m.complete, optional: true},
 		{name: "a nightly backup is restored in place", do: m.restoreNightlyBackup, optional: true},
 		{name: "a running app is refused", do: m.refused},
+		{name: "the cluster trusts the root of a pilot that signs", do: m.trustPilot, optional: true},
 		{name: "a pipe leads to another machine", do: m.pipe, optional: true},
 		{name: "no Job or pod of a transfer stays", do: m.cleanedUp},
 	})
@@ -78,15 +77,20 @@ func ofShop(args ...string) []string { return append(args, "-a", "shop", "-n", m
 // awaitOutput repeats a dapr command for the shop until its output matches.
 func (c cluster) awaitOutput(t *testing.T, pattern string, args ...string) {
 	t.Helper()
+	c.awaitMatch(t, pattern, ofShop(args...)...)
+}
+
+func (c cluster) awaitMatch(t *testing.T, pattern string, args ...string) {
+	t.Helper()
 	eventually.NoError(t, 3*time.Minute, func() error {
-		if out, err := c.run(t, c.cli, ofShop(args...)...); err != nil || !regexp.MustCompile(pattern).MatchString(out) {
+		if out, err := c.run(t, c.cli, args...); err != nil || !regexp.MustCompile(pattern).MatchString(out) {
 			return fmt.Errorf("no %s in:\n%s", pattern, out)
 		}
 		return nil
 	})
 }
 
-func (m *moving) runPilot(t *testing.T, _ cluster) {
+func (m *moving) runPilot(t *testing.T, c cluster) {
 	p, port := m.pilot, servers.FreePort(t)
 	require.NoError(t, os.CopyFS(p.home, os.DirFS("testdata/move")))
 	for _, name := range []string{checkoutSample + "/shop/order.mjs", checkoutSample + "/shop/sidecar.mjs", nodeModules} {
@@ -94,7 +98,7 @@ func (m *moving) runPilot(t *testing.T, _ cluster) {
 		require.NoError(t, err)
 		require.NoError(t, os.Symlink(target, filepath.Join(p.home, filepath.Base(name))))
 	}
-	shop := p.start(t, p.cli, "run", "--app-id", "shop", "--dapr-http-port", port, "--config", "config.yaml", "--", "node", "worker.mjs", "--pilot")
+	shop := p.start(t, p.cli, "run", "--app-id", "shop", "--dapr-http-port", port, "--config", "pilot.yaml", "--", "node", "worker.mjs", "--pilot")
 	shop.await(t, "up and running")
 
 	var values []string
@@ -110,19 +114,24 @@ func (m *moving) runPilot(t *testing.T, _ cluster) {
 	input := func(id string, count int) string {
 		return fmt.Sprintf(`--input={"data": {"id": %q, "item": "hat", "count": %d, "tenant": "acme"}}`, id, count)
 	}
-	workflow := func(args ...string) { p.dapr(t, ofShop(append([]string{"workflow"}, args...)...)...) }
+	workflow := func(args ...string) { p.dapr(t, append([]string{"workflow"}, args...)...) }
 	workflow("run", "order", "-i", "event", input("event", 20))
+	p.awaitMatch(t, "TimerCreated", "workflow", "history", "event")
+	require.Contains(t, m.follow(t, "Rehearse"), "Using the namespace "+moveNamespace)
+	require.Zero(t, c.storedFillers(t))
+
 	workflow("run", "order", "-i", "suspended", input("suspended", 20))
 	workflow("run", "parent", "-i", "parent", input("child", 20))
 	workflow("run", "order", "-i", "retry", input("retry", 1))
 	for _, id := range []string{"event", "suspended", "child", "retry"} {
-		p.awaitOutput(t, "TimerCreated", "workflow", "history", id)
+		p.awaitMatch(t, "TimerCreated", "workflow", "history", id)
 	}
 	workflow("suspend", "suspended")
 	workflow("raise-event", "suspended/approval", "--input", "true")
 	workflow("run", "preorder", "-i", "timer", input("timer", 1))
 	workflow("run", "order", "-i", "start", "--start-time", "90s", input("start", 1))
-	shop.interrupt(t)
+	m.follow(t, "Export the pilot")
+	require.Zero(t, shop.exitCode(t))
 	m.pilotLog = shop.text()
 	require.Len(t, completedActivities(m.pilotLog), 4, "the timer and the start time have yet to come")
 }
@@ -131,16 +140,13 @@ func completedActivities(log string) []string {
 	return regexp.MustCompile(`Completed \w+ of \w+`).FindAllString(log, -1)
 }
 
-func (m *moving) exportPilot(t *testing.T, _ cluster) {
-	m.pilot.dapr(t, ofShop("state", "export", "--config", "config.yaml", "--output-file", "shop.state")...)
-}
-
 func (m *moving) deploy(t *testing.T, c cluster) {
 	c.dapr(t, "init", "-k", "--wait", "--timeout", "240")
 	c.waitForInjector(t)
+	c.kubectl(t, "apply", "-f", sample("redis"))
 	c.waitForPod(t, "app=postgres", "1/1")
-	m.admin.kubectl(t, "apply", "-f", "testdata/move/config.yaml", "-f", "testdata/move/checkout.yaml")
-	m.admin.kubectl(t, "wait", "--for=condition=Available", "deployments", "--all", "--timeout=120s")
+	c.kubectl(t, "rollout", "status", "deployment/redis", "--timeout=90s")
+	m.deployApps(t)
 }
 
 func importShop() []string { return ofShop("state", "import", "-k", "--input-file", "shop.state") }
@@ -154,12 +160,23 @@ func (c cluster) shell(t *testing.T, script string) string {
 	return out
 }
 
+// trustPilot rehearses the move of a second pilot, which signs its histories and therefore has the cluster's namespace.
 func (m *moving) trustPilot(t *testing.T, c cluster) {
-	require.Contains(t, m.admin.daprFails(t, importShop()...), "signed under a root certificate that the target does not trust")
-	require.Zero(t, c.storedFillers(t))
+	p := m.pilot
+	p.env = slices.Concat(p.env, guideVariables, []string{"NAMESPACE=" + moveNamespace, "DATABASE_FILE=signed.db"})
+	shop := p.start(t, p.cli, "run", "--app-id", "shop", "--config", "config.yaml", "--resources-path", "encrypted", "--", "node", "worker.mjs", "--pilot")
+	shop.await(t, "up and running")
+	p.dapr(t, ofShop("workflow", "run", "preorder", "-i", "signed", `--input={"data": {"tenant": "acme"}}`)...)
+	p.awaitOutput(t, "TimerCreated", "workflow", "history", "signed")
+	shop.interrupt(t)
+	p.dapr(t, ofShop("state", "export", "--config", "config.yaml", "--resources-path", "encrypted", "--output-file", "signed.state")...)
+
+	rehearsal := ofShop("state", "import", "-k", "--input-file", "signed.state", "--sign-histories", "--overwrite", "--dry-run")
+	require.Contains(t, m.admin.daprFails(t, rehearsal...), "signed under a root certificate that the target does not trust")
 	c.shell(t, `"$dapr" mtls export --out certs
 		cat ~/.dapr/data/local/authority/ca.crt >> certs/ca.crt
 		"$dapr" mtls renew-certificate -k --ca-root-certificate certs/ca.crt --issuer-public-certificate certs/issuer.crt --issuer-private-key certs/issuer.key`)
+	m.admin.dapr(t, rehearsal...)
 }
 
 func (c cluster) sql(t *testing.T, statement string) string {
@@ -182,7 +199,7 @@ func (m *moving) killImport(t *testing.T, c cluster) {
 		c.sql(t, "CREATE OR REPLACE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END'")
 		c.sql(t, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'")
 	}()
-	importing := m.admin.start(t, c.cli, importShop()...)
+	importing := m.admin.start(t, c.cli, append(importShop(), "--sign-histories")...)
 	eventually.NoError(t, 2*time.Minute, func() error {
 		if c.sql(t, "SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == "" || c.storedFillers(t) == 0 {
 			return fmt.Errorf("the import has not reached the last value:\n%s", importing.text())
@@ -202,7 +219,7 @@ func (m *moving) killImport(t *testing.T, c cluster) {
 }
 
 func (m *moving) repeatImport(t *testing.T, c cluster) {
-	m.admin.dapr(t, importShop()...)
+	require.Contains(t, m.follow(t, "Import its state"), "Signed the unsigned histories")
 	require.Equal(t, fillers, c.storedFillers(t))
 	require.NotEmpty(t, c.sql(t, "SELECT key FROM state WHERE key LIKE '%signature-000000'"))
 }
@@ -219,13 +236,11 @@ func (m *moving) changeStore(t *testing.T, c cluster) {
 
 func (m *moving) complete(t *testing.T, _ cluster) {
 	a := m.admin
-	a.kubectl(t, "scale", "deployment/shop", "--replicas=1")
-	a.kubectl(t, "rollout", "status", "deployment/shop", "--timeout=120s")
+	m.follow(t, "Start the app")
 	a.awaitOutput(t, `(?m)^suspended$`, "workflow", "list", "-k", "--filter-status", "SUSPENDED", "-o", "ids")
 	a.dapr(t, ofShop("workflow", "resume", "-k", "suspended")...)
-	for _, id := range []string{"event", "child"} {
-		a.dapr(t, ofShop("workflow", "raise-event", "-k", id+"/approval", "--input", "true")...)
-	}
+	a.dapr(t, ofShop("workflow", "raise-event", "-k", "child/approval", "--input", "true")...)
+	a.dapr(t, ofShop("publish", "-k", "--pubsub", "pubsub", "--topic", "web-orders", "--data", `{"id": "event", "approved": true}`)...)
 	withParent := len(movedOrders) + 1
 	a.awaitOutput(t, fmt.Sprintf(`(?s)(COMPLETED.*){%d}`, withParent), "workflow", "list", "-k", "--filter-key", "acme")
 
@@ -249,12 +264,12 @@ func (m *moving) refused(t *testing.T, c cluster) {
 	}
 }
 
-// pipe lets the import's comparison check the copy. The other machine shares only the certificate authority.
+// pipe lets the import's comparison check the copy. The other machine shares only the certificate authority and the key.
 func (m *moving) pipe(t *testing.T, _ cluster) {
 	out := m.admin.shell(t, `mkdir -p other/.dapr/data/local
 		cp -r certs other/.dapr/data/local/authority
 		"$dapr" state export -k -a shop -n checkout --output-file - |
-		HOME=~/other "$dapr" state import -a shop -n checkout --config config.yaml --input-file -`)
+		HOME=~/other DATABASE_FILE=other.db "$dapr" state import -a shop -n checkout --resources-path encrypted --config config.yaml --input-file -`)
 	require.Regexp(t, `state.sqlite.*: 30,?006 values, 7 workflows`, out)
 }
 

@@ -1,4 +1,4 @@
-# The Configuration of the shop, in the pilot and in the cluster.
+# The Configuration of a self-hosted shop that signs.
 apiVersion: dapr.io/v1alpha1
 kind: Configuration
 metadata: {name: shop}

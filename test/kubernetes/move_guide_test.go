@@ -1,0 +1,55 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// guideVariables are those that docs/guide/pilot-to-production.md asks its reader to set.
+var guideVariables = []string{
+	"DATABASE_URL=host=postgres.default user=postgres sslmode=disable", "REDIS_HOST=redis-master.default:6379", "REDIS_PASSWORD=open sesame",
+	"STATE_KEY=" + strings.Repeat("5e1f0a7c", 8), "DAPR_API_TOKEN=" + shopToken,
+}
+
+// follow runs the commands that the guide has below a heading, unchanged.
+func (m *moving) follow(t *testing.T, heading string) string {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/guide/pilot-to-production.md")
+	require.NoError(t, err)
+	block := regexp.MustCompile("(?s)## " + heading + "\n.*?```sh .*?\n(.*?)```").FindStringSubmatch(string(page))
+	require.NotNil(t, block, heading)
+	return m.admin.shell(t, `PATH="`+m.admin.bin+`:$PATH"; dapr() { "$dapr" "$@"; }`+"\n"+block[1])
+}
+
+// writeManifests fills the directory deploy as the guide says: with the profile, the app's image and its subscriptions.
+func (m *moving) writeManifests(t *testing.T) {
+	t.Helper()
+	profile, err := filepath.Glob("../../samples/production/kubernetes/*.yaml")
+	require.NoError(t, err)
+	own := strings.NewReplacer(
+		"registry.example.com/team/shop:1", "localhost/checkout:1\n        command: [node, worker.mjs]",
+		"spec:\n      containers:", "spec:\n      terminationGracePeriodSeconds: 3\n      containers:",
+	)
+	directory := filepath.Join(m.admin.home, "deploy")
+	require.NoError(t, os.MkdirAll(directory, 0o700))
+	for _, file := range append(profile, "testdata/move/checkout.yaml", checkoutSample+"/shop/resources/subscription.yaml") {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(filepath.Join(directory, filepath.Base(file)), []byte(own.Replace(string(text))), 0o600))
+	}
+}
+
+// deployApps creates the Secret and the apps, of which the shop has no replica.
+func (m *moving) deployApps(t *testing.T) {
+	t.Helper()
+	m.writeManifests(t)
+	m.follow(t, "Prepare the cluster")
+	m.admin.kubectl(t, "wait", "--for=condition=Available", "deployments", "--all", "--timeout=120s")
+}
