@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 	"github.com/hyperdapr/dapr/pkg/printable"
@@ -111,7 +112,7 @@ func (m *Migration) install(ctx context.Context) error {
 		return err
 	}
 	if find(r, "ConfigMap", recovery.ConfigMap) != nil {
-		if err := m.closeScheduler(ctx); err != nil {
+		if err := installation.CloseScheduler(ctx, m.cluster.Clientset, m.Namespace, release); err != nil {
 			return err
 		}
 	}

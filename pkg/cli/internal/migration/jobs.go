@@ -12,15 +12,14 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -161,31 +160,6 @@ func (m *Migration) fence(ctx context.Context, set *appsv1.StatefulSet) error {
 	})
 }
 
-// closeScheduler makes the new scheduler turn sidecars away from its start. Helm adopts the ConfigMap, and keeps its data.
-func (m *Migration) closeScheduler(ctx context.Context) error {
-	_, err := m.cluster.Clientset.CoreV1().ConfigMaps(m.Namespace).Create(ctx, &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: recovery.ConfigMap, Labels: map[string]string{kubernetes.ManagedByLabel: "Helm"},
-			Annotations: map[string]string{releaseAnnotation: release, "meta.helm.sh/release-namespace": m.Namespace},
-		},
-		Data: map[string]string{recovery.ImportingKey: "true"},
-	}, metav1.CreateOptions{})
-	if apierrors.IsAlreadyExists(err) {
-		return m.setImporting(ctx, `"true"`)
-	}
-	return err
-}
-
-// setImporting sets the key to a JSON value.
-func (m *Migration) setImporting(ctx context.Context, value string) error {
-	patch := fmt.Appendf(nil, `{"data":{%q:%s}}`, recovery.ImportingKey, value)
-	_, err := m.cluster.Clientset.CoreV1().ConfigMaps(m.Namespace).Patch(ctx, recovery.ConfigMap, types.MergePatchType, patch, metav1.PatchOptions{})
-	if gone(err) != nil {
-		return fmt.Errorf("change the ConfigMap %s: %w", recovery.ConfigMap, err)
-	}
-	return nil
-}
-
 func (m *Migration) importJobs(ctx context.Context) error {
 	if m.record.Jobs == "" {
 		return nil
@@ -227,7 +201,7 @@ func (m *Migration) importJobs(ctx context.Context) error {
 
 // open lets the sidecars reach the scheduler, and the controllers create pods.
 func (m *Migration) open(ctx context.Context) error {
-	if err := m.setImporting(ctx, "null"); err != nil {
+	if err := installation.OpenScheduler(ctx, m.cluster.Clientset, m.Namespace); err != nil {
 		return err
 	}
 	return m.admitPods(ctx)
