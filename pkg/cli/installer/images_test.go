@@ -171,7 +171,10 @@ func (c stuckCluster) WaitReady(ctx context.Context, _, _ string, _ kubernetes.P
 func withWaitingPod(t *testing.T, f fixture, image, reason, message string) chan struct{} {
 	t.Helper()
 	cluster, listed := withNodes("amd64"), make(chan struct{}, 100)
-	cluster.PrependReactor("list", "pods", func(k8stesting.Action) (bool, runtime.Object, error) {
+	cluster.PrependReactor("list", "pods", func(a k8stesting.Action) (bool, runtime.Object, error) {
+		if a.GetNamespace() == "" { // the search for running sidecars
+			return false, nil, nil
+		}
 		listed <- struct{}{}
 		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Labels: podLabels(t, f)}}
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{

@@ -26,6 +26,9 @@ type InstallOptions struct {
 	Timeout time.Duration
 	// Dev creates sample resources for development.
 	Dev bool
+	// Prepare, unless it is nil, is called when the checks have passed and the namespace exists, before anything else is
+	// created. Its error ends the installation. hasScheduler is false if the scheduler is disabled or would get no volume.
+	Prepare func(ctx context.Context, hasScheduler bool) error
 }
 
 // Install installs the control plane. When it fails, it removes what it created, except
@@ -60,7 +63,13 @@ func (c *ControlPlane) Install(ctx context.Context, o InstallOptions, report Rep
 	if undo.createdNamespace, err = c.openNamespace(ctx, o.Namespace); err != nil {
 		return err
 	}
-	warnings := slices.Concat(rendered.Warnings(), volumes.warnings(), images.warnings)
+	if o.Prepare != nil {
+		set, _ := schedulerOf(rendered) // checkVolumes has returned its error
+		if err := o.Prepare(ctx, set != nil && volumes.lacking == ""); err != nil {
+			return undo.after(ctx, err, report)
+		}
+	}
+	warnings := slices.Concat(rendered.Warnings(), volumes.warnings(), images.warnings, c.rootWarnings(ctx, o))
 	for _, warning := range warnings {
 		report.Warning("%s", warning)
 	}
@@ -216,6 +225,18 @@ func (c *ControlPlane) install(ctx context.Context, o InstallOptions, request he
 		return c.addDev(ctx, report)
 	}
 	return nil
+}
+
+// Discard removes the release of an interrupted installation. It keeps the certificate authority, and the volumes that may hold jobs.
+func (c *ControlPlane) Discard(ctx context.Context, namespace string) error {
+	runner, err := c.Helm(namespace)
+	if err != nil {
+		return err
+	}
+	if err := remove(ctx, c.Cluster, runner, namespace, undoTimeout); err != nil {
+		return err
+	}
+	return volumes{storage: c.Storage, namespace: namespace}.deleteNew(ctx, true)
 }
 
 // cleanup removes what a failed installation created.
