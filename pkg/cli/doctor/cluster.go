@@ -69,6 +69,7 @@ var clusterChecks = []check[*snapshot]{
 	{"version-skew", checkSkew},
 	{"certificates", checkCertificates},
 	{"trust-bundle", checkTrustBundle},
+	{"backup-file", checkBackupFile},
 	{"definitions", checkDefinitions},
 	{"webhook", checkWebhook},
 	{"injection", checkInjection},

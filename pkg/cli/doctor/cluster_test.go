@@ -256,6 +256,7 @@ func (w *world) examine() []Finding {
 
 func TestASoundCluster(t *testing.T) {
 	w := sound(t)
+	w.savedAt(today)
 	seen := make(map[string]bool)
 	for _, f := range w.examine() {
 		require.Equal(t, OK, f.Level, "%+v", f)

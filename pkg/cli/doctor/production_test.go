@@ -53,6 +53,7 @@ func inProduction(t *testing.T) *world {
 	backup.Spec.Containers[0].Ports = []corev1.ContainerPort{{Name: "metrics", ContainerPort: 9090}}
 	w.objects["pod "+backupService] = backup
 	w.backedUp(today.Add(-time.Hour), today.Add(-time.Minute))
+	w.savedAt(today)
 	w.app().Spec.Containers[1].Resources.Requests = memory("64Mi")
 	w.add(`{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: prometheusrules.monitoring.coreos.com}}`)
 	w.add(`{apiVersion: monitoring.coreos.com/v1, kind: PodMonitor, metadata: {name: dapr-control-plane, namespace: dapr-system}}`)

@@ -30,6 +30,9 @@ type clusterOptions struct {
 	variant  string
 	set      []string
 	ca       cmdutil.CAFiles
+	backup   string
+	// given reports whether the user has set a flag.
+	given func(flag string) bool
 }
 
 func (o *clusterOptions) define(cmd *cobra.Command) {
@@ -44,7 +47,10 @@ func (o *clusterOptions) define(cmd *cobra.Command) {
 	cmdutil.RegistryFlag(flags, &o.registry)
 	cmdutil.VariantFlag(flags, &o.variant)
 	flags.StringArrayVar(&o.set, "set", nil, "With -k: value for the Helm chart, as name=value (repeatable)")
+	flags.StringVar(&o.backup, backupFlag, "", `With -k: file of "dapr backup" to install from, or - for standard input`)
+	cmdutil.CommandLineOnly(flags, backupFlag)
 	o.ca.Define(cmd)
+	o.given = flags.Changed
 }
 
 // check checks the flags for --kubernetes.
@@ -99,6 +105,11 @@ func (o *clusterOptions) values(now time.Time) (helm.Values, error) {
 	v := helm.Values{}
 	v.Put(o.ha, "global", "ha", "enabled")
 	v.Put(o.mtls, "global", "mtls", "enabled")
+	return o.override(v, now)
+}
+
+// override applies the flags that have no default.
+func (o *clusterOptions) override(v helm.Values, now time.Time) (helm.Values, error) {
 	if err := chartflags.Apply(v, o.registry, o.set); err != nil {
 		return nil, err
 	}

@@ -68,6 +68,8 @@ func TestWrongFlags(t *testing.T) {
 	for line, want := range map[string]string{
 		"-k --runtime-version 9.9.9":             "--runtime-version 9.9.9: this program installs its own version",
 		"-k --image-variant mariner":             `--image-variant "mariner": the image has no variants`,
+		"--from-backup file":                     "--from-backup needs --kubernetes",
+		"-k --from-backup=":                      "--from-backup must name a file",
 		"-k --timeout 0":                         "--timeout is 0, but must be 1 second or more",
 		"-k --ca-root-certificate a":             "give all three, or none",
 		"-k --issuer-private-key a":              "give all three, or none",
@@ -150,4 +152,21 @@ func TestCertificates(t *testing.T) {
 	require.NoError(t, err)
 	_, err = opts.cluster.values(now)
 	require.ErrorContains(t, err, "--ca-root-certificate: open none")
+}
+
+func TestOnlyGivenFlagsOverrideABackup(t *testing.T) {
+	saved := helm.Values{}
+	require.NoError(t, saved.Set("global.ha.enabled=true,global.mtls.enabled=false"))
+	for flags, want := range map[string]string{
+		"": `{"global":{"ha":{"enabled":true},"mtls":{"enabled":false}}}`,
+		"--enable-ha=false --enable-mtls --set a=b": `{"a":"b","global":{"ha":{"enabled":false},"mtls":{"enabled":true}}}`,
+	} {
+		opts, err := parse(t, strings.Fields("-k --from-backup file "+flags)...)
+		require.NoError(t, err)
+		values, err := opts.cluster.restoredValues(saved, now)
+		require.NoError(t, err)
+		text, err := json.Marshal(values)
+		require.NoError(t, err)
+		require.JSONEq(t, want, string(text))
+	}
 }

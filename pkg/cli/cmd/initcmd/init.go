@@ -45,7 +45,11 @@ CustomResourceDefinitions, and a Helm release named "dapr". The cluster pulls on
 REGISTRY/dapr:VERSION; a release pulls it from its own registry by digest. The command
 reports an image that is missing, or that does not match the CPU architecture of the
 nodes. If the installation fails, everything that it created is removed, except for the
-CustomResourceDefinitions.`,
+CustomResourceDefinitions.
+
+With --from-backup, the namespace, the values, the certificate authority and the jobs come
+from a file of "dapr backup". Other flags override the file, and existing Secrets are kept.
+The command waits until all pods are ready. If it fails or is killed, run it again.`,
 		Example: `  # Install or upgrade on this machine
   dapr init
 
@@ -59,9 +63,15 @@ CustomResourceDefinitions.`,
   dapr init --kubernetes --enable-ha --image-registry registry.example.com/team
 
   # Set values of the Helm chart
-  dapr init --kubernetes --set global.logAsJson=true --set dapr_sentry.logLevel=debug`,
+  dapr init --kubernetes --set global.logAsJson=true --set dapr_sentry.logLevel=debug
+
+  # Restore a lost control plane
+  dapr init --kubernetes --from-backup cluster.backup`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := opts.checkRestore(); err != nil {
+				return err
+			}
 			notUsed := onlySelfHosted
 			if !opts.kubernetes {
 				notUsed = onlyCluster
@@ -83,6 +93,9 @@ CustomResourceDefinitions.`,
 }
 
 func initRun(ctx context.Context, opts *initOptions) error {
+	if opts.cluster.backup != "" {
+		return restoreRun(ctx, opts)
+	}
 	if opts.kubernetes {
 		return clusterRun(ctx, opts)
 	}

@@ -35,7 +35,7 @@ var withoutJSON = map[string]string{
 	"init": onlyProgress, "uninstall": onlyProgress, "upgrade": onlyProgress, "migrate": onlyProgress, "dashboard": onlyProgress,
 	"mtls renew-certificate": onlyProgress, "scheduler recover": onlyProgress,
 	"mtls export": otherOutput, "scheduler export": otherOutput, "state export": otherOutput, "workflow terminate": otherOutput,
-	"search export": otherOutput, "vector export": otherOutput, "binarystore export": otherOutput, "binarystore get": ownFormat,
+	"search export": otherOutput, "vector export": otherOutput, "binarystore export": otherOutput, "backup": otherOutput, "binarystore get": ownFormat,
 	"run": ownFormat, "test init": ownFormat, "mcp": ownFormat, "annotate": ownFormat, "inject": ownFormat,
 	"completion bash": ownFormat, "completion fish": ownFormat, "completion powershell": ownFormat, "completion zsh": ownFormat,
 }

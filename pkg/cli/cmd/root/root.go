@@ -21,6 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/image"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/initcmd"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/inject"
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/backup"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/mcp"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/migrate"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/storecmd"
@@ -139,6 +140,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 		withList(resources.NewCmdConfigurations(f)),
 		mtls.NewCmdMTLS(f),
 		upgrade.NewCmdUpgrade(f),
+		backup.NewCmdBackup(f),
 		migrate.NewCmdMigrate(f),
 	)
 	addGroup(cmd, "Maintain the runtime",

@@ -18,16 +18,16 @@ import (
 )
 
 // importingVariable has the value that recovery.ImportingKey had when the container started. So only a scheduler that
-// starts during a migration depends on the API server.
+// starts during an import depends on the API server.
 const importingVariable = "DAPR_SCHEDULER_IMPORTING"
 
-// importGate turns sidecars away while "dapr migrate" imports Dapr's jobs. Otherwise the import would bring back a job
+// importGate turns sidecars away while a migration or a restore imports jobs. Otherwise the import would bring back a job
 // that an app has just deleted, and an app would be told that its job does not exist.
 type importGate struct{ closed atomic.Bool }
 
 func (g *importGate) check(method string) error {
 	if g.closed.Load() && strings.HasPrefix(method, "/"+schedulerv1.Scheduler_ServiceDesc.ServiceName+"/") {
-		return status.Error(codes.Unavailable, `the scheduler waits for the jobs that "dapr migrate" carries over`)
+		return status.Error(codes.Unavailable, `the scheduler waits for the jobs that "dapr migrate" or "dapr init --from-backup" imports`)
 	}
 	return nil
 }
@@ -48,7 +48,7 @@ func (g *importGate) stream(server any, call grpc.ServerStream, info *grpc.Strea
 
 // awaitImport opens the gate when the ConfigMap no longer has the key.
 func (r *replica) awaitImport(ctx context.Context) {
-	r.Log.Info(`Sidecars are turned away until "dapr migrate" has imported the jobs`)
+	r.Log.Info(`Sidecars are turned away until "dapr migrate" or "dapr init --from-backup" has imported the jobs`)
 	configMaps := kubeapi.Of[configMap](r.cluster, "", "v1", "configmaps")
 	pauses := backoff.Doubling{First: time.Second, Longest: time.Second}
 	for {
