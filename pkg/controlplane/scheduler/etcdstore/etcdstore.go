@@ -244,7 +244,7 @@ func (s *Store) claim(ctx context.Context, client *clientv3.Client) error {
 	}
 	found, claimed := response.Responses[0].GetResponseRange().Kvs, !response.Succeeded
 	switch {
-	case claimed && string(found[0].Value) != format:
+	case claimed && !slices.Contains([]string{format, sealedFormat}, string(found[0].Value)):
 		return fmt.Errorf("%w: %s is %.20q, and this release knows format %s; run the release that wrote it, or a later one", ErrFormat, key, found[0].Value, format)
 	case claimed:
 		return nil

@@ -331,3 +331,38 @@ func TestTheNotesOfANamespaceCanBeDeleted(t *testing.T) {
 		assert.Equal(t, want, text != "", key)
 	}
 }
+
+func TestASealLocksOutOlderReleases(t *testing.T) {
+	t.Parallel()
+	m, _ := startEtcd(t, etcdmember.Config{})
+	value := func(suffix string) (text string, created int64) {
+		all, err := m.Client.Get(t.Context(), "", clientv3.WithPrefix())
+		require.NoError(t, err)
+		for _, kv := range all.Kvs {
+			if strings.HasSuffix(string(kv.Key), suffix) {
+				return string(kv.Value), kv.CreateRevision
+			}
+		}
+		return "", 0
+	}
+	leader := stand(t, "b", dial(t, m), nil)
+	next(t, leader.leads)
+	entered := map[string]int64{}
+	for _, id := range []string{"a", "c"} {
+		follower := stand(t, id, dial(t, m), nil)
+		next(t, follower.follows)
+		require.ErrorIs(t, follower.SetSeal(t.Context(), true, "move", "left"), scheduler.ErrNotLeader)
+		_, entered[id] = value("leadership/" + id)
+	}
+
+	require.NoError(t, leader.SetSeal(t.Context(), true, "move", "left"))
+	format, _ := value("format")
+	require.Equal(t, "1, jobs moved away", format)
+	for id, before := range entered {
+		_, now := value("leadership/" + id)
+		require.NotEqual(t, before, now, "%s must read the format again", id)
+	}
+	require.NoError(t, leader.SetSeal(t.Context(), false, "move", "arrived"))
+	format, _ = value("format")
+	require.Equal(t, "1", format)
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/storekind"
 )
 
 type configMap struct {
@@ -65,23 +66,29 @@ func (r *replica) compareData(ctx context.Context) error {
 	created = cmp.Or(created, "unknown")
 	configMaps := kubeapi.Of[configMap](r.cluster, "", "v1", "configmaps")
 	known, err := configMaps.Get(ctx, r.options.namespace, recovery.ConfigMap)
-	if err != nil || known.Data[recovery.CreatedKey] == created {
+	kind := string(r.options.kind())
+	if err != nil || known.Data[recovery.CreatedKey] == created && known.Data[storekind.Key] == kind {
 		return err
 	}
-	change := configMap{Data: map[string]string{recovery.CreatedKey: created}}
+	change := map[string]string{recovery.CreatedKey: created, storekind.Key: kind}
 	if known.Data[recovery.CreatedKey] == "" {
 		if err := r.engine.MarkFresh(ctx, created); err != nil {
 			return err
 		}
-	} else {
-		change.Data[recovery.LostKey] = time.Now().UTC().Format(time.RFC3339)
+	} else if known.Data[recovery.CreatedKey] != created {
+		change[recovery.LostKey] = time.Now().UTC().Format(time.RFC3339)
 		r.Log.Error(fmt.Sprintf("The scheduler's data is new although the installation is not, so jobs and reminders from before %s may be missing. "+
-			"Sidecars recover their workflows. Restore the rest with \"dapr scheduler import -k --keep-existing\"", change.Data[recovery.LostKey]))
+			"Sidecars recover their workflows. Restore the rest with \"dapr scheduler import -k --keep-existing\"", change[recovery.LostKey]))
 	}
-	patch, err := json.Marshal(change)
+	return r.record(ctx, change)
+}
+
+// record sets keys of recovery.ConfigMap.
+func (r *replica) record(ctx context.Context, change map[string]string) error {
+	patch, err := json.Marshal(configMap{Data: change})
 	if err != nil {
 		return err
 	}
-	_, err = configMaps.Patch(ctx, r.options.namespace, recovery.ConfigMap, types.MergePatchType, patch)
+	_, err = kubeapi.Of[configMap](r.cluster, "", "v1", "configmaps").Patch(ctx, r.options.namespace, recovery.ConfigMap, types.MergePatchType, patch)
 	return err
 }

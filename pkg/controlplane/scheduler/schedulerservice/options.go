@@ -19,6 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdmember"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/storekind"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
@@ -55,6 +56,7 @@ type options struct {
 	trustDomain, anchorsFile, sentryAddress string
 
 	postgresql postgresqlOptions
+	moveTo     storekind.Kind
 
 	embed   bool
 	prefix  string
@@ -105,6 +107,7 @@ func defineFlags(fs *pflag.FlagSet) *options {
 	fs.Uint32("workers", 2048, "no effect: firings need no workers")
 
 	o.postgresql.defineFlags(fs)
+	fs.StringVar((*string)(&o.moveTo), "move-jobs-to", "", "etcd or postgresql: open both stores, move the jobs to this one unless they are there, and serve from it")
 
 	fs.BoolVar(&o.embed, "etcd-embed", true, "run etcd in this process")
 	fs.StringVar(&o.prefix, "etcd-key-prefix", "", "what all keys begin with (default: "+embeddedPrefix+" in the embedded etcd, else "+externalPrefix+")")
@@ -169,11 +172,11 @@ func (o *options) validate(env service.LookupEnv) error {
 	if err := o.postgresql.validate(o.flags, env); err != nil {
 		return err
 	}
-	return o.validateEtcd()
+	return cmp.Or(o.validateMove(), o.validateEtcd(), o.checkRecordedStore(env))
 }
 
 func (o *options) validateEtcd() error {
-	if o.postgresql.source != nil && !o.embed && len(o.endpoints) == 0 {
+	if o.postgresql.source != nil && o.moveTo == "" && !o.embed && len(o.endpoints) == 0 {
 		return nil
 	}
 	if o.embed {

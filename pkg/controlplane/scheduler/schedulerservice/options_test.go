@@ -63,6 +63,8 @@ func TestBadFlags(t *testing.T) {
 		"--etcd-max-txn-ops=100":              "use at least 128",
 		"--scaler-wake-after-restore=30s":     "use at least 2m0s, or 0",
 		"--postgresql-installation=a":         "needs a database",
+		"--move-jobs-to=redis":                "use etcd or postgresql",
+		"--move-jobs-to=etcd":                 "needs both stores",
 		"--etcd-metrics=all":                  "use basic or extensive",
 
 		"--id=a --etcd-initial-cluster=a=http://h:1,b=http://h:2 --tls-enabled":            "use https with --tls-enabled",
@@ -82,4 +84,21 @@ func TestMissingConnectionStringIsRefusedAndNotQuoted(t *testing.T) {
 	o := defineFlags(pflag.NewFlagSet("scheduler", pflag.ContinueOnError))
 	err := o.validate(func(name string) (string, bool) { return "", name == connectionVariable })
 	require.ErrorContains(t, err, connectionVariable+": the connection string is empty")
+}
+
+func TestTheOtherStoreIsRefusedWithoutAMove(t *testing.T) {
+	validate := func(env map[string]string, args ...string) error {
+		o := defineFlags(pflag.NewFlagSet("scheduler", pflag.ContinueOnError))
+		require.NoError(t, o.flags.Parse(args))
+		return o.validate(func(name string) (string, bool) { return env[name], env[name] != "" })
+	}
+	env := map[string]string{connectionVariable: "postgres://db/jobs"}
+	require.NoError(t, validate(env), "a new installation")
+	env[recordedCreatedVariable] = "then"
+	require.ErrorContains(t, validate(env), "its jobs are in etcd")
+	require.NoError(t, validate(env, "--move-jobs-to=postgresql"))
+	env[recordedStoreVariable] = "postgresql"
+	require.NoError(t, validate(env))
+	delete(env, connectionVariable)
+	require.ErrorContains(t, validate(env), "its jobs are in PostgreSQL")
 }

@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/pflag"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
@@ -28,6 +29,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/internal/pgstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/storekind"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/scaling/wakeup"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -39,6 +41,13 @@ import (
 func Main(ctx context.Context, args []string, env service.LookupEnv, stdout, stderr io.Writer) error {
 	if len(args) > 0 && args[0] == "backup" {
 		return backup.Main(ctx, args[1:], env, stdout, stderr)
+	}
+	if len(args) > 0 && args[0] == "check-postgresql" {
+		err := checkPostgreSQL(ctx, args[1:], env, stdout)
+		if err != nil {
+			fmt.Fprintln(stderr, err)
+		}
+		return err
 	}
 	return service.Run(ctx, service.Options{
 		Name: "scheduler", About: `The scheduler keeps jobs and reminders, and fires them at their times. "scheduler backup --help" describes its backup.`,
@@ -102,6 +111,9 @@ func run(ctx context.Context, p *service.Process, o *options) error {
 	address := net.JoinHostPort(o.host(p.Env), strconv.Itoa(freeport.Port(l)))
 	self := etcdstore.Candidate{ID: o.id, Address: address, Broadcast: cmp.Or(o.broadcast, address), Secret: rand.Text()}
 	r.router = newRouter(p, self, r.identity)
+	p.Metrics.MustRegister(prometheus.NewGaugeFunc(
+		prometheus.GaugeOpts{Name: "dapr_scheduler_expected_replicas", Help: "Number of replicas in --etcd-initial-cluster, also with PostgreSQL."},
+		func() float64 { return float64(len(o.member.Peers)) }))
 	r.newStores(self)
 	r.router.holdsLease = r.store.Leads
 	r.engine = scheduler.New(r.store, scheduler.Options{
@@ -189,8 +201,8 @@ func (r *replica) servers() (public, admin *grpc.Server) {
 	return public, admin
 }
 
-// campaignInEtcd starts or reaches etcd, and takes part in the election until ctx ends.
-func (r *replica) campaignInEtcd(ctx context.Context, lead func(context.Context) error) error {
+// withEtcd starts or reaches etcd, and calls use with its election. It calls use again after a restart of the embedded etcd.
+func (r *replica) withEtcd(ctx context.Context, use func(context.Context, election) error) error {
 	o := r.options
 	if !o.embed {
 		client, err := r.connect(ctx)
@@ -198,7 +210,9 @@ func (r *replica) campaignInEtcd(ctx context.Context, lead func(context.Context)
 			return err
 		}
 		defer client.Close()
-		return r.etcd.Campaign(ctx, client, nil, lead)
+		return use(ctx, func(ctx context.Context, lead func(context.Context) error) error {
+			return r.etcd.Campaign(ctx, client, nil, lead)
+		})
 	}
 	if !freeport.IsLoopback(o.tuning.clientAddress) {
 		r.Log.Warn("flag --etcd-client-listen-address has no effect: etcd's port has no authentication, and stays on loopback")
@@ -212,7 +226,8 @@ func (r *replica) campaignInEtcd(ctx context.Context, lead func(context.Context)
 	}
 	config.Identity, config.Log, config.Wait, config.Promotions = r.identity, r.Log, r.router.wait, r.promotions
 	config.Restart = restart
-	if r.cluster != nil {
+	// After a move to PostgreSQL, a member that is scaled down would wait in vain for the others to remove it.
+	if r.cluster != nil && o.kind() == storekind.Etcd {
 		config.Wanted = r.wantedPods
 	}
 	return etcdmember.Run(ctx, config, func(ctx context.Context, m *etcdmember.Member) error {
@@ -223,7 +238,9 @@ func (r *replica) campaignInEtcd(ctx context.Context, lead func(context.Context)
 		if err != nil && (m.Promoted || o.tuning.forceNew) { // otherwise the next member that starts tries it
 			r.Log.Warn(`The sidecars cannot learn that timers may be missing: run "dapr workflow recover --all" for each app`, "error", err)
 		}
-		return r.etcd.Campaign(ctx, m.Client, m, lead)
+		return use(ctx, func(ctx context.Context, lead func(context.Context) error) error {
+			return r.etcd.Campaign(ctx, m.Client, m, lead)
+		})
 	})
 }
 

@@ -5,8 +5,10 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/internal/jobmove"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/internal/pgstore"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/storekind"
 )
 
 // A store has the jobs and notes, and works while this replica leads.
@@ -18,16 +20,26 @@ type store interface {
 	Leads() bool
 }
 
-// newStores creates the store that the flags select. It does not connect.
+// newStores creates the stores that the flags select. It does not connect.
 func (r *replica) newStores(self etcdstore.Candidate) {
-	election := etcdstore.Options{Log: r.Log, Follow: r.router.follow, Wait: r.router.wait, Candidates: r.router.setReplicas}
-	if source := r.options.postgresql.source; source != nil {
-		r.postgresql = pgstore.New(source, self, election)
-		r.store = r.postgresql
-		return
+	o := r.options
+	reports := func(kind storekind.Kind) etcdstore.Options {
+		to := etcdstore.Options{Log: r.Log, Follow: r.router.follow, Wait: r.router.wait, Candidates: r.router.setReplicas}
+		if kind != o.kind() {
+			to.Candidates = func([]etcdstore.Candidate) {} // both elections run during a move, and sidecars get one list
+		}
+		return to
 	}
-	r.etcd = etcdstore.New(r.options.prefix, self, election)
-	r.store = r.etcd
+	if o.postgresql.source != nil {
+		r.postgresql = pgstore.New(o.postgresql.source, self, reports(storekind.PostgreSQL))
+		r.store = r.postgresql
+	}
+	if o.postgresql.source == nil || o.moveTo != "" {
+		r.etcd = etcdstore.New(o.prefix, self, reports(storekind.Etcd))
+	}
+	if o.kind() == storekind.Etcd {
+		r.store = r.etcd
+	}
 }
 
 // campaign takes part in the store's election until ctx ends.
@@ -39,8 +51,16 @@ func (r *replica) campaign(ctx context.Context) error {
 			return nil
 		}
 	}
-	if r.postgresql != nil {
-		return r.campaignInPostgreSQL(ctx, r.lead)
+	if r.etcd == nil {
+		return r.serve(ctx, r.campaignInPostgreSQL, jobmove.Mark{})
 	}
-	return r.campaignInEtcd(ctx, r.lead)
+	return r.withEtcd(ctx, func(ctx context.Context, inEtcd election) error {
+		switch r.options.moveTo {
+		case storekind.PostgreSQL:
+			return r.move(ctx, r.etcd, inEtcd, r.campaignInPostgreSQL)
+		case storekind.Etcd:
+			return r.move(ctx, r.postgresql, r.campaignInPostgreSQL, inEtcd)
+		}
+		return r.serve(ctx, inEtcd, jobmove.Mark{})
+	})
 }
