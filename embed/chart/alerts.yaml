@@ -83,13 +83,17 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The scheduler has no leader, so jobs, reminders and workflows have stopped.
-          description: Most of its replicas are down, or Prometheus cannot scrape them. Run "dapr doctor -k".
+          description: Its database or most of its replicas are down, or Prometheus cannot scrape them. Run "dapr doctor -k".
+      # Older releases do not say how many replicas they expect, and have one or three.
       - alert: DaprSchedulerReplicaDown
-        expr: count by (namespace) (dapr_scheduler_leader{namespace=~".+"}) == 2
+        expr: >-
+          count by (namespace) (dapr_scheduler_leader{namespace=~".+"}) == max by (namespace) (dapr_scheduler_expected_replicas{namespace=~".+"}) - 1
+          or count by (namespace) (dapr_scheduler_leader{namespace=~".+"}) == 2
+          unless on (namespace) dapr_scheduler_expected_replicas{namespace=~".+"}
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: A replica of the scheduler is down, and the next failure ends the quorum.
+          summary: A replica of the scheduler is down, and the next failure may stop it.
           description: Run "dapr doctor -k".
       - alert: DaprSchedulerMemoryFillingUp
         expr: max by (namespace) (dapr_scheduler_jobs_memory_bytes{namespace=~".+"} / dapr_scheduler_jobs_memory_limit_bytes{namespace=~".+"}) > 0.8

@@ -26,7 +26,7 @@ global:
   ha:
     enabled: false
     # The placement service needs an odd number of pods, so it gets one more pod when this
-    # number is even. The scheduler gets three.
+    # number is even. The scheduler gets three, or two with PostgreSQL.
     replicaCount: 3
     # The node label that defines the topology domains across which the pods are spread.
     topologyKey: topology.kubernetes.io/zone

@@ -114,6 +114,9 @@ var topics = [][]scenario{{
 	{"replicas stay down", series{placement + `1"}`: gone, scheduler + `1"}`: gone}, map[string]string{
 		"DaprPlacementReplicaDown": "A replica of placement is down", "DaprSchedulerReplicaDown": "A replica of the scheduler is down",
 	}},
+	{"two schedulers on PostgreSQL", series{scheduler + `2"}`: "_", "dapr_scheduler_expected_replicas" + system: "2x60"}, nil},
+	{"one of two schedulers stays down", series{scheduler + `1"}`: gone, scheduler + `2"}`: "_", "dapr_scheduler_expected_replicas" + system: "2x60"},
+		map[string]string{"DaprSchedulerReplicaDown": "A replica of the scheduler is down"}},
 	{"placement's leader is alone", series{placement + `0"}`: "1x50 0x9", placement + `1"}`: gone, placement + `2"}`: gone},
 		map[string]string{"DaprPlacementQuorumLost": "Placement has no leader"}},
 	{"placement is gone", series{placement + `0"}`: "1x50 stale", placement + `1"}`: gone, placement + `2"}`: gone},

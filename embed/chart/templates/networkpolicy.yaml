@@ -36,6 +36,7 @@
 {{- end }}
 {{- if include "dapr.scheduler.enabled" $global }}
 {{- $ports := dict "api" (concat $sidecars $scheduler $backup) }}
+{{- /* The rule stays with PostgreSQL: pods with etcd may still run, and the others have no port of this name. */}}
 {{- if .Values.dapr_scheduler.etcdEmbed }}
 {{- $_ := set $ports "etcd-peer" $scheduler }}
 {{- end }}

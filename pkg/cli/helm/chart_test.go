@@ -140,6 +140,8 @@ var changes = []string{
 		"dapr_scheduler.securityContext.fsGroup=1000",
 	"global.ha.enabled=true dapr_scheduler.cluster.inMemoryStorage=true",
 	"global.ha.enabled=true dapr_scheduler.replicaCount=1",
+	"dapr_scheduler.postgresql.secretName=db dapr_scheduler.replicaCount=2",
+	"dapr_scheduler.postgresql.secretName=db dapr_scheduler.postgresql.secretKey=uri dapr_scheduler.moveJobsTo=postgresql",
 	"dapr_scheduler.etcdEmbed=false dapr_scheduler.etcdClientEndpoints={a:2379,b:2379} dapr_scheduler.etcdClientUsername=ann dapr_scheduler.etcdClientPassword=1234",
 	"dapr_scheduler.etcdSpaceQuota=2Gi dapr_scheduler.etcdCompactionMode=periodic dapr_scheduler.etcdCompactionRetention=10m " +
 		"dapr_scheduler.etcdSnapshotCount=1 dapr_scheduler.etcdMaxSnapshots=2 dapr_scheduler.etcdMaxWals=3 dapr_scheduler.etcdBackendBatchLimit=4 " +
@@ -384,6 +386,8 @@ func TestRefusals(t *testing.T) {
 		"dapr_sentry.tls.root.certPEM=x",
 		"dapr_scheduler.replicaCount=2",
 		"dapr_scheduler.etcdEmbed=false",
+		"dapr_scheduler.moveJobsTo=etcd",
+		"dapr_scheduler.moveJobsTo=postgresql,dapr_scheduler.postgresql.secretName=db,dapr_scheduler.cluster.inMemoryStorage=true",
 		"dapr_scheduler.cluster.storageSize=16GB",
 		"global.ha.enable=true global.ha.replicaCount=0",
 	} {

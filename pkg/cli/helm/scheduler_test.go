@@ -17,6 +17,13 @@ import (
 // some objects, one on each line.
 func schedulerBeside(t *testing.T, objects string, apis common.VersionSet, expressions ...string) (set, notes string) {
 	t.Helper()
+	files, err := renderBeside(t, objects, apis, expressions...)
+	require.NoError(t, err)
+	return files["dapr/charts/dapr_scheduler/templates/statefulset.yaml"], files["dapr/templates/NOTES.txt"]
+}
+
+func renderBeside(t *testing.T, objects string, apis common.VersionSet, expressions ...string) (map[string]string, error) {
+	t.Helper()
 	var existing cluster
 	for line := range strings.Lines(objects) {
 		object := &unstructured.Unstructured{}
@@ -30,9 +37,28 @@ func schedulerBeside(t *testing.T, objects string, apis common.VersionSet, expre
 	capabilities := &common.Capabilities{APIVersions: apis, KubeVersion: common.KubeVersion{Version: recentKubernetes}}
 	all, err := util.ToRenderValues(parsed, values(t, expressions...), common.ReleaseOptions{Name: "dapr", Namespace: target.Namespace}, capabilities)
 	require.NoError(t, err)
-	files, err := engine.RenderWithClientProvider(parsed, all, existing)
-	require.NoError(t, err)
-	return files["dapr/charts/dapr_scheduler/templates/statefulset.yaml"], files["dapr/templates/NOTES.txt"]
+	return engine.RenderWithClientProvider(parsed, all, existing)
+}
+
+func TestHelmAloneLeavesNoJobsBehind(t *testing.T) {
+	const (
+		database = "dapr_scheduler.postgresql.secretName=db"
+		claim    = "{kind: PersistentVolumeClaim, metadata: {name: jobs-dapr-scheduler-server-0}, spec: {volumeName: pv}}\n"
+		inEtcd   = claim + "{kind: ConfigMap, metadata: {name: dapr-scheduler-data}, data: {created: then}}"
+		moved    = claim + "{kind: ConfigMap, metadata: {name: dapr-scheduler-data}, data: {created: then, store: postgresql}}"
+	)
+	_, err := renderBeside(t, inEtcd, nil, database)
+	require.ErrorContains(t, err, "selects postgresql, but the scheduler's jobs are in etcd")
+	_, err = renderBeside(t, moved, nil)
+	require.ErrorContains(t, err, "first roll out dapr_scheduler.moveJobsTo=etcd")
+
+	set, _ := schedulerBeside(t, inEtcd, nil, database, "dapr_scheduler.moveJobsTo=postgresql", "global.ha.enabled=true")
+	require.Contains(t, set, "\n  replicas: 3\n")
+	set, notes := schedulerBeside(t, moved, nil, database, "global.ha.enabled=true")
+	require.Contains(t, set, "\n  replicas: 2\n")
+	require.NotContains(t, notes, "WARNING")
+	_, notes = schedulerBeside(t, claim, nil, database)
+	require.Contains(t, notes, "WARNING: The scheduler uses PostgreSQL, and ignores the volume claim")
 }
 
 func TestThreeSchedulersThatCannotLeaveStayThree(t *testing.T) {

@@ -1,11 +1,21 @@
-# The number of pods: 1 or 3. 0 means 3 with global.ha.enabled, and otherwise 1. The jobs are kept when the
-# number changes.
+# The number of pods: 1 or 3, and with PostgreSQL also 2. 0 means 1 or, with global.ha.enabled, 3 on etcd and 2 on
+# PostgreSQL. The jobs are kept when the number changes.
 replicaCount: 0
 # The minimum log level.
 logLevel: info
 # The image's name in global.registry, or a full name with a slash.
 image:
   name: dapr
+
+postgresql:
+  # A Secret in the control plane's namespace with a connection string. The scheduler then keeps its jobs in that
+  # database, and needs no etcd and no volume. "dapr upgrade -k" moves the jobs when you set or clear this value.
+  secretName: ""
+  # The key of the connection string. All keys of the Secret are files in /var/run/secrets/dapr.io/postgresql.
+  secretKey: connectionString
+# Gives the scheduler both etcd and PostgreSQL, and moves its jobs to the one that you name. Set it for one rollout
+# if you change the store with Helm or GitOps.
+moveJobsTo: ""
 
 cluster:
   # The StorageClass of the volumes. Empty means the cluster's default.

@@ -1330,6 +1330,12 @@ spec:
             - name: DAPR_SCHEDULER_IMPORTING
               valueFrom:
                 configMapKeyRef: {name: dapr-scheduler-data, key: importing, optional: true}
+            - name: DAPR_SCHEDULER_RECORDED_STORE
+              valueFrom:
+                configMapKeyRef: {name: dapr-scheduler-data, key: store, optional: true}
+            - name: DAPR_SCHEDULER_RECORDED_CREATED
+              valueFrom:
+                configMapKeyRef: {name: dapr-scheduler-data, key: created, optional: true}
             - name: NAMESPACE
               valueFrom:
                 fieldRef:

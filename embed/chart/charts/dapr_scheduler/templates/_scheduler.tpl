@@ -5,9 +5,23 @@
 
 {{- /* The templates below take the context of this sub-chart. */ -}}
 
+{{- /* The etcd of the pods: "volume", "memory", "own", or empty if they have only PostgreSQL. */ -}}
+{{- define "dapr.scheduler.etcd" -}}
+{{- if or .Values.moveJobsTo (not (.Values.postgresql).secretName) -}}
+{{- if not .Values.etcdEmbed }}own{{ else if .Values.cluster.inMemoryStorage }}memory{{ else }}volume{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* The store that has the jobs, as the scheduler has recorded it: "etcd", "postgresql", or empty if that is unknown. */ -}}
+{{- define "dapr.scheduler.recordedStore" -}}
+{{- $data := (lookup "v1" "ConfigMap" .Release.Namespace "dapr-scheduler-data").data | default dict -}}
+{{- if $data.store }}{{ $data.store }}{{ else if $data.created }}etcd{{ end -}}
+{{- end -}}
+
 {{- /* The number of pods that the values ask for. */ -}}
 {{- define "dapr.scheduler.wanted" -}}
-{{ int .Values.replicaCount | default (.Values.global.ha.enabled | ternary 3 1) }}
+{{- $available := include "dapr.scheduler.etcd" . | empty | ternary 2 3 -}}
+{{ int .Values.replicaCount | default (.Values.global.ha.enabled | ternary $available 1) }}
 {{- end -}}
 
 {{- /*
@@ -17,9 +31,9 @@ majority. Their volumes then show that there may be three.
 */ -}}
 {{- define "dapr.scheduler.replicas" -}}
 {{- $replicas := include "dapr.scheduler.wanted" . -}}
-{{- if and .Values.etcdEmbed .Values.cluster.inMemoryStorage -}}
+{{- if eq (include "dapr.scheduler.etcd" .) "memory" -}}
 {{- $replicas = 1 -}}
-{{- else if .Values.etcdEmbed -}}
+{{- else if eq (include "dapr.scheduler.etcd" .) "volume" -}}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace "dapr-scheduler-server" -}}
 {{- if not (dig "spec" "template" "metadata" "annotations" "dapr.io/leaves-etcd" "" $running) -}}
 {{- range $claim := list "jobs-dapr-scheduler-server-1" "jobs-dapr-scheduler-server-2" -}}
@@ -45,7 +59,7 @@ majority. Their volumes then show that there may be three.
   "etcdSpaceQuota" "etcdCompactionMode" "etcdCompactionRetention" "etcdSnapshotCount" "etcdMaxSnapshots" "etcdMaxWals"
   "etcdBackendBatchLimit" "etcdBackendBatchInterval" "etcdMaxTxnOps" "etcdDefragThresholdMB" "etcdInitialElectionTickAdvance"
   "etcdMetrics" "extraArgs" "workers" "overrideBroadcastHostPort" "statefulsetAnnotations" "service" "ports" "securityContext" "resources"
-  "extraEnvVars" "topologySpreadConstraints" "livenessProbe" "readinessProbe" "scaler" "debug") }}
+  "extraEnvVars" "topologySpreadConstraints" "livenessProbe" "readinessProbe" "scaler" "debug" "postgresql" "moveJobsTo") }}
 {{- range keys (omit .Values.cluster "storageClassName" "storageSize" "inMemoryStorage" "etcdDataDirPath" "etcdDataDirWinPath") }}
 {{- $unknown = append $unknown (print "cluster." .) }}
 {{- end }}
@@ -56,12 +70,18 @@ WARNING: dapr_scheduler.{{ . }} has no effect: there is no such value
 {{- if include "dapr.scheduler.enabled" .Values.global }}
 {{- $wanted := include "dapr.scheduler.wanted" . }}
 {{- $replicas := include "dapr.scheduler.replicas" . }}
-{{- if and .Values.etcdEmbed .Values.cluster.inMemoryStorage }}
+{{- if eq (include "dapr.scheduler.etcd" .) "memory" }}
 
 WARNING: dapr_scheduler.cluster.inMemoryStorage=true runs one scheduler without a volume: all jobs and reminders are lost when its pod ends
 {{- else if ne $wanted $replicas }}
 
 WARNING: The scheduler keeps its three pods, because they have volumes and must run to hand over their jobs. When they are ready, upgrade once more to get one pod
+{{- end }}
+{{- if not (or (include "dapr.scheduler.etcd" .) (include "dapr.scheduler.recordedStore" .)) }}
+{{- if dig "spec" "volumeName" "" (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "jobs-dapr-scheduler-server-0") }}
+
+WARNING: The scheduler uses PostgreSQL, and ignores the volume claim jobs-dapr-scheduler-server-0 of an earlier installation. If its jobs were never moved, install without dapr_scheduler.postgresql.secretName, and then set that with "dapr upgrade -k"
+{{- end }}
 {{- end }}
 {{- else if lookup "apps/v1" "StatefulSet" .Release.Namespace "dapr-scheduler-server" }}
 

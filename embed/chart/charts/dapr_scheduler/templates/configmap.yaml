@@ -1,5 +1,5 @@
 {{- /*
-The scheduler writes here when its data was created, and so notices when that is lost.
+The scheduler writes here when its data was created and which store has it, and so notices when that is lost.
 Helm does not touch data that was never in a manifest.
 */ -}}
 {{- if include "dapr.scheduler.enabled" .Values.global }}

@@ -1,4 +1,4 @@
-{{- if and (include "dapr.scheduler.enabled" .Values.global) (not .Values.etcdEmbed) .Values.etcdClientPassword }}
+{{- if and (include "dapr.scheduler.enabled" .Values.global) (eq (include "dapr.scheduler.etcd" .) "own") .Values.etcdClientPassword }}
 apiVersion: v1
 kind: Secret
 metadata:

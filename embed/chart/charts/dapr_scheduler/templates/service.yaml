@@ -20,7 +20,7 @@ spec:
     app: dapr-scheduler-server
   ports:
     - {name: api, port: 50006, targetPort: api, protocol: {{ .Values.ports.protocol }}, appProtocol: tls}
-    {{- if .Values.etcdEmbed }}
+    {{- if and .Values.etcdEmbed (include "dapr.scheduler.etcd" .) }}
     - {name: etcd-peer, port: {{ .Values.ports.etcdGRPCPeerPort }}, targetPort: etcd-peer, protocol: {{ .Values.ports.protocol }}, appProtocol: tcp}
     {{- end }}
     {{- with include "dapr.metricsServicePort" $ctx }}

@@ -10,8 +10,11 @@
 {{- $pod := printf "dapr-scheduler-server-%d" $i }}
 {{- $members = append $members (printf "%s=%s://%s.%s:%v" $pod ($global.mtls.enabled | ternary "https" "http") $pod $domain $.Values.ports.etcdGRPCPeerPort) }}
 {{- end }}
-{{- $onDisk := and .Values.etcdEmbed (not .Values.cluster.inMemoryStorage) }}
-{{- $password := and (not .Values.etcdEmbed) .Values.etcdClientPassword }}
+{{- $etcd := include "dapr.scheduler.etcd" . }}
+{{- $onDisk := eq $etcd "volume" }}
+{{- $embedded := or $onDisk (eq $etcd "memory") }}
+{{- $database := .Values.postgresql | default dict }}
+{{- $password := and (eq $etcd "own") .Values.etcdClientPassword }}
 {{- if $onDisk }}
 {{- $_ := set $ctx "fsGroup" (int64 .Values.securityContext.fsGroup) }}
 {{- end }}
@@ -72,9 +75,17 @@ spec:
             - --sentry-address={{ include "dapr.sentryAddress" $ctx }}
             - --identity-directory-write=/var/run/dapr-identity
             - --watch-namespaces={{ not $global.rbac.namespaced }}
+            {{- if $database.secretName }}
+            - --postgresql-connection-string-file=/var/run/secrets/dapr.io/postgresql/{{ $database.secretKey | default "connectionString" }}
+            {{- end }}
+            {{- with .Values.moveJobsTo }}
+            - --move-jobs-to={{ . }}
+            {{- end }}
+            {{- if $etcd }}
             - --etcd-embed={{ .Values.etcdEmbed }}
+            {{- end }}
             - --etcd-initial-cluster={{ join "," $members }}
-            {{- if .Values.etcdEmbed }}
+            {{- if $embedded }}
             - --etcd-data-dir={{ .Values.cluster.etcdDataDirPath }}/etcd
             - --etcd-client-port={{ .Values.ports.etcdGRPCClientPort }}
             - --etcd-space-quota={{ include "dapr.scheduler.text" .Values.etcdSpaceQuota }}
@@ -89,7 +100,7 @@ spec:
             - --etcd-experimental-bootstrap-defrag-threshold-megabytes={{ int64 .Values.etcdDefragThresholdMB }}
             - --etcd-initial-election-tick-advance={{ .Values.etcdInitialElectionTickAdvance }}
             - --etcd-metrics={{ .Values.etcdMetrics }}
-            {{- else }}
+            {{- else if $etcd }}
             - --etcd-client-endpoints={{ join "," .Values.etcdClientEndpoints }}
             {{- with .Values.etcdClientUsername }}
             - {{ print "--etcd-client-username=" . | quote }}
@@ -109,6 +120,12 @@ spec:
             - name: DAPR_SCHEDULER_IMPORTING
               valueFrom:
                 configMapKeyRef: {name: dapr-scheduler-data, key: importing, optional: true}
+            - name: DAPR_SCHEDULER_RECORDED_STORE
+              valueFrom:
+                configMapKeyRef: {name: dapr-scheduler-data, key: store, optional: true}
+            - name: DAPR_SCHEDULER_RECORDED_CREATED
+              valueFrom:
+                configMapKeyRef: {name: dapr-scheduler-data, key: created, optional: true}
             {{- if $password }}
             - name: SCHEDULER_ETCD_PASSWORD
               valueFrom:
@@ -120,7 +137,7 @@ spec:
             {{- if (.Values.scaler).enabled }}
             - {name: scaler, containerPort: 50008, protocol: TCP}
             {{- end }}
-            {{- if .Values.etcdEmbed }}
+            {{- if $embedded }}
             - {name: etcd-peer, containerPort: {{ .Values.ports.etcdGRPCPeerPort }}, protocol: TCP}
             {{- end }}
             - {name: health, containerPort: 8080, protocol: TCP}
@@ -132,9 +149,14 @@ spec:
             {{- include "dapr.identityMounts" $ctx | nindent 12 }}
             - name: dapr-identity
               mountPath: /var/run/dapr-identity
-            {{- if .Values.etcdEmbed }}
+            {{- if $embedded }}
             - name: jobs
               mountPath: {{ .Values.cluster.etcdDataDirPath }}
+            {{- end }}
+            {{- if $database.secretName }}
+            - name: dapr-postgresql
+              mountPath: /var/run/secrets/dapr.io/postgresql
+              readOnly: true
             {{- end }}
             {{- with include "dapr.extraMounts" $ctx }}
             {{- . | nindent 12 }}
@@ -146,9 +168,14 @@ spec:
         {{- include "dapr.identityVolumes" $ctx | nindent 8 }}
         - name: dapr-identity
           emptyDir: {medium: Memory}
-        {{- if and .Values.etcdEmbed (not $onDisk) }}
+        {{- if eq $etcd "memory" }}
         - name: jobs
           emptyDir: {medium: Memory}
+        {{- end }}
+        {{- with $database.secretName }}
+        - name: dapr-postgresql
+          secret:
+            secretName: {{ . | quote }}
         {{- end }}
         {{- with include "dapr.extraVolumes" $ctx }}
         {{- . | nindent 8 }}
