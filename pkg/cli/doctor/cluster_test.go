@@ -439,6 +439,12 @@ func TestEveryClusterCheckFindsItsFault(t *testing.T) {
 			spec := &w.objects["scheduler"].(*appsv1.StatefulSet).Spec
 			spec.VolumeClaimTemplates, spec.Template.Spec.Volumes = nil, []corev1.Volume{{Name: "jobs"}}
 		}, Warning, "keeps its jobs in memory", "dapr scheduler export -k"},
+		{"jobs in the other store", "scheduler", func(w *world) {
+			w.objects["data"] = &corev1.ConfigMap{ObjectMeta: meta(system, "dapr-scheduler-data"), Data: map[string]string{"store": "postgresql"}}
+		}, Error, "is set up for etcd, but its jobs are in PostgreSQL", "dapr upgrade -k"},
+		{"an unfinished move", "scheduler", func(w *world) {
+			w.objects["scheduler"].(*appsv1.StatefulSet).Spec.Template.Spec.Containers = []corev1.Container{{Args: []string{"--move-jobs-to=postgresql"}}}
+		}, Warning, "jobs to PostgreSQL is not finished", "dapr upgrade -k"},
 		{"lost jobs", "scheduler", func(w *world) {
 			w.objects["data"] = &corev1.ConfigMap{ObjectMeta: meta(system, "dapr-scheduler-data"), Data: map[string]string{"lost": "2026-01-02T03:04:05Z"}}
 		}, Warning, "the scheduler's data is new although the installation is not", "dapr scheduler import -k --keep-existing"},

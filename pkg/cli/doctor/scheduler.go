@@ -9,8 +9,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/jobstore"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/storekind"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
 
@@ -27,8 +29,17 @@ func checkScheduler(ctx context.Context, s *snapshot) ([]Finding, error) {
 	if set.Spec.Replicas != nil {
 		pods = int(*set.Spec.Replicas)
 	}
+	store, moving := jobstore.Configured(set)
+	jobs, _ := jobstore.Read(ctx, s.Client.Clientset, s.namespace) // a scheduler on the wrong store also fails the check of its pods
+	needsQuorum := !kubernetes.SchedulerOnPostgreSQL(set)
 	switch loss := s.Client.SchedulerLoss(ctx, s.namespace); {
-	case pods != members:
+	case moving:
+		return []Finding{warn("the move of the scheduler's jobs to %s is not finished", store).WithEffect("the scheduler needs both etcd and PostgreSQL to start").
+			WithFix("%s", s.reinstall())}, nil
+	case jobs.Store != "" && jobs.Store != store:
+		return []Finding{problem("the scheduler is set up for %s, but its jobs are in %s", store, jobs.Store).WithEffect("the scheduler does not start, so jobs, reminders and workflows wait").
+			WithFix("undo that change, or move the jobs with: %s", s.reinstall())}, nil
+	case pods == 0, pods != members && needsQuorum:
 		return []Finding{problem("%s is scaled to %d, but needs %s", set.Name, pods, quantity.Count(members, "pod")).
 			WithEffect("jobs and reminders fire only while most of its members run, and further pods cannot join them").
 			WithFix("kubectl scale statefulset/%s -n %s --replicas=%d", set.Name, s.namespace, members)}, nil
@@ -36,6 +47,8 @@ func checkScheduler(ctx context.Context, s *snapshot) ([]Finding, error) {
 		return []Finding{warn("%s", loss).WithEffect("sidecars restore the timers of workflows, but not jobs and the reminders of actors").
 			WithFix(`dapr scheduler import -k --keep-existing -f BACKUP, or let the apps create them again; then: kubectl patch configmap %s -n %s -p '{"data":{"%s":null}}'`,
 				recovery.ConfigMap, s.namespace, recovery.LostKey)}, nil
+	case store == storekind.PostgreSQL:
+		return []Finding{okay("the scheduler keeps its jobs in your PostgreSQL")}, nil
 	case len(set.Spec.VolumeClaimTemplates) > 0:
 		return []Finding{okay("the scheduler keeps its jobs on %s", quantity.Count(members, "volume"))}, nil
 	case kubernetes.SchedulerInMemory(set):

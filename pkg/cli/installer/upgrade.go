@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/jobstore"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
@@ -71,15 +72,26 @@ type UpgradePlan struct {
 	sidecar string
 	// manifest is the manifest of the next revision.
 	manifest string
+	// jobs says where the scheduler's jobs are. store is nil unless its kind of store changes.
+	jobs  jobstore.Record
+	store *storeChange
 }
 
 // Empty reports whether there is nothing to upgrade.
 func (p *UpgradePlan) Empty() bool {
-	return !p.unfinished && !p.unsets && len(p.Objects) == 0 && !slices.ContainsFunc(p.CRDs, func(c kubernetes.CRDChange) bool { return c.Action != kubernetes.Keep })
+	return !p.unfinished && !p.unsets && p.store == nil && len(p.Objects) == 0 && !slices.ContainsFunc(p.CRDs, func(c kubernetes.CRDChange) bool { return c.Action != kubernetes.Keep })
 }
 
 // PlanUpgrade finds out what an upgrade changes, and runs the preflight checks, which do not change the cluster.
 func (c *ControlPlane) PlanUpgrade(ctx context.Context, o UpgradeOptions) (*UpgradePlan, error) {
+	p, err := c.planUpgrade(ctx, o)
+	if err != nil {
+		return p, err
+	}
+	return p, c.planMove(ctx, p, o)
+}
+
+func (c *ControlPlane) planUpgrade(ctx context.Context, o UpgradeOptions) (*UpgradePlan, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	if _, err := c.Cluster.ServerVersion(ctx); err != nil {
@@ -104,6 +116,9 @@ func (c *ControlPlane) PlanUpgrade(ctx context.Context, o UpgradeOptions) (*Upgr
 	}
 	p.unfinished = newest.Revision != p.previous.Revision
 	if p.request, err = c.request(p.previous, o); err != nil {
+		return nil, err
+	}
+	if err := c.planStore(ctx, p, newest); err != nil {
 		return nil, err
 	}
 	next, err := c.planRevision(ctx, p)
@@ -238,10 +253,14 @@ func (c *ControlPlane) request(previous *helm.Release, o UpgradeOptions) (helm.R
 		v.Remove("dapr_sentry", "tls", part)
 	}
 	v.Remove(awaitsStorage...) // the cluster may have storage by now
+	endMove(v)
 	if o.Change != nil {
 		if err := o.Change(v); err != nil {
 			return helm.Request{}, err
 		}
+	}
+	if v.Text(moveJobsTo...) != "" {
+		return helm.Request{}, errors.New("dapr_scheduler.moveJobsTo is only for Helm: this command moves the jobs when you change dapr_scheduler.postgresql.secretName")
 	}
 	return helm.Request{Name: release, Chart: chart, Values: v, Timeout: o.Timeout}, nil
 }
@@ -274,7 +293,7 @@ func (c *ControlPlane) checkPermissions(ctx context.Context, p *UpgradePlan, nex
 	}
 	permissions := permissionsFor(objects, "create", "delete", "get", "patch")
 	permissions = append(permissions, basePermissions(p.Namespace)...)
-	if len(p.Recreated) > 0 {
+	if len(p.Recreated) > 0 || p.store != nil {
 		permissions = append(permissions, kubernetes.Permission{Verb: "delete", Resource: "pods", Namespace: p.Namespace})
 	}
 	if err := c.Cluster.RequirePermissions(ctx, append(permissions, waitPermissions(p.Namespace)...)); err != nil || p.Empty() {
@@ -295,8 +314,11 @@ func older(a, b string) bool {
 
 // Upgrade makes the planned changes. If the new control plane does not become ready,
 // Upgrade rolls back and returns the error. New members of the scheduler come last, and
-// are not rolled back.
+// are not rolled back. Neither is a move of its jobs to another store.
 func (c *ControlPlane) Upgrade(ctx context.Context, p *UpgradePlan, report Reporter) error {
+	if p.store != nil {
+		return c.changeStore(ctx, p, report)
+	}
 	var started bool
 	if err := c.upgrade(ctx, p, report, &started); err != nil {
 		return c.rollBack(ctx, p, p.volumes.explain(ctx, err), started, report)
@@ -311,13 +333,8 @@ func (c *ControlPlane) Upgrade(ctx context.Context, p *UpgradePlan, report Repor
 func (c *ControlPlane) upgrade(ctx context.Context, p *UpgradePlan, report Reporter, started *bool) error {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
-	if !p.Downgrade {
-		done := report.Spin("Applying " + quantity.Count(len(p.crds), "CustomResourceDefinition"))
-		err := c.Cluster.ApplyCRDs(ctx, p.crds)
-		done(err)
-		if err != nil {
-			return err
-		}
+	if err := c.applyDefinitions(ctx, p, report); err != nil {
+		return err
 	}
 	step := fmt.Sprintf("Upgrading from version %s to %s", p.From, p.To)
 	if p.From == p.To {
@@ -338,6 +355,18 @@ func (c *ControlPlane) upgrade(ctx context.Context, p *UpgradePlan, report Repor
 		return err
 	}
 	return c.waitReady(ctx, p.Namespace, p.images, report)
+}
+
+func (c *ControlPlane) applyDefinitions(ctx context.Context, p *UpgradePlan, report Reporter) error {
+	if p.Downgrade {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, p.timeout)
+	defer cancel()
+	done := report.Spin("Applying " + quantity.Count(len(p.crds), "CustomResourceDefinition"))
+	err := c.Cluster.ApplyCRDs(ctx, p.crds)
+	done(err)
+	return err
 }
 
 // recreating runs change, which lets Helm change the release. Before that it deletes

@@ -30,6 +30,9 @@ const StorageChoices = "--set dapr_scheduler.cluster.storageClassName=NAME for a
 	"--set dapr_scheduler.etcdEmbed=false --set 'dapr_scheduler.etcdClientEndpoints={HOST:2379}' for your own etcd, " +
 	"or --set global.scheduler.enabled=false to do without"
 
+// postgreSQLChoice precedes StorageChoices.
+const postgreSQLChoice = "--set dapr_scheduler.postgresql.secretName=NAME for your PostgreSQL, "
+
 // awaitsStorage is the value that leaves the scheduler out until the next upgrade.
 var awaitsStorage = []string{"global", "scheduler", "awaitsStorage"}
 
@@ -97,7 +100,7 @@ func (v volumes) warnings() []string {
 	}
 	return []string{
 		"The scheduler is left out, so jobs and actor reminders are not available: it needs a volume, and " + v.lacking,
-		"To add the scheduler, create that StorageClass and run \"dapr upgrade -k\", or run it with " + StorageChoices,
+		"To add the scheduler, create that StorageClass and run \"dapr upgrade -k\", or run it with " + postgreSQLChoice + StorageChoices,
 	}
 }
 

@@ -57,6 +57,9 @@ control plane is not ready in time, the command restores the old one and fails.
 If the image changes, the command first tries it in short-lived pods, also with --dry-run.
 It changes nothing if the pods of the control plane or of an app would not start.
 
+If you set or clear dapr_scheduler.postgresql.secretName, the command checks the database,
+and moves the scheduler's jobs there or back to etcd. If it is interrupted, repeat it.
+
 To upgrade the runtime on this machine, use "dapr init".`,
 		Example: `  # Show the plan
   dapr upgrade --kubernetes --dry-run
@@ -79,7 +82,7 @@ To upgrade the runtime on this machine, use "dapr init".`,
 	flags := cmd.Flags()
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Upgrade the control plane of a Kubernetes cluster (required)")
 	flags.BoolVar(&opts.dryRun, "dry-run", false, "Print the plan, and change nothing")
-	flags.BoolVar(&opts.force, "force", false, "Upgrade without testing whether pods would start with the new image")
+	flags.BoolVar(&opts.force, "force", false, "Upgrade without testing the new image or the scheduler's database")
 	cmdutil.CommandLineOnly(flags, "force")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "", "Namespace of the control plane (default: found automatically)")
 	flags.IntVar(&opts.timeout, "timeout", 300, "Timeout of the upgrade in seconds; a rollback gets the same time again")
@@ -138,6 +141,11 @@ func upgradeRun(ctx context.Context, opts *upgradeOptions) error {
 	show(opts.Status, plan)
 	if len(plan.Images) > 0 && !opts.force {
 		if err := opts.try(ctx, controlPlane, plan); err != nil {
+			return err
+		}
+	}
+	if !opts.force {
+		if err := controlPlane.TryDatabase(ctx, plan, opts.Status); err != nil {
 			return err
 		}
 	}

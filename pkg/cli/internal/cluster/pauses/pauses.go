@@ -6,9 +6,14 @@ import (
 	"slices"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/jobstore"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/storekind"
 )
 
 // reconnectTime is the part of an outage that no pod's start shows. A cluster's DNS usually caches the old pod's address
@@ -91,12 +96,23 @@ func (u Upgrade) sentence(s service) string {
 		cause = "the only replica of " + s.name + " must end before the new one starts"
 	case fewest == 1:
 		cause = s.name + " restarts without a second replica"
-	case ready-1 <= running/2:
+	case ready-1 < needed(old[0], running):
 		cause = fmt.Sprintf("%s restarts while only %d of its %d replicas are ready", s.name, ready, running)
 	default:
 		return fmt.Sprintf("%s for a few seconds each time that the leader of %s is replaced", s.failover, s.name)
 	}
 	return fmt.Sprintf("%s for up to about %s, because %s%s", s.outage, About(FastestStart(pods)+reconnectTime), cause, s.detail)
+}
+
+// needed returns how many of a StatefulSet's replicas must run for it to have a leader.
+func needed(workload *unstructured.Unstructured, running int) int {
+	var set appsv1.StatefulSet
+	if runtime.DefaultUnstructuredConverter.FromUnstructured(workload.Object, &set) == nil {
+		if store, _ := jobstore.Configured(&set); store == storekind.PostgreSQL {
+			return 1
+		}
+	}
+	return running/2 + 1
 }
 
 // count returns how many replicas a workload has before the upgrade, and how many of them are ready.

@@ -145,6 +145,8 @@ func (t *trial) look(ctx context.Context, job *batchv1.Job, delayed func(kuberne
 		return false, nil
 	case problem.PullFailed():
 		return true, pullError{fmt.Errorf("%s; %s", withoutPod(problem), pullAdvice(problem, pod)), problem.PullDenied()}
+	case t.quotesLog && len(problem.Log) > 0:
+		return true, errors.New(strings.Join(strings.Fields(strings.Join(problem.Log, " ")), " "))
 	}
 	return true, errors.New(withoutPod(problem))
 }

@@ -67,6 +67,8 @@ type trial struct {
 	settings inject.Settings
 	// fromRegistry means that nodes get the image from a registry, so that a copy on one of them proves nothing.
 	fromRegistry bool
+	// quotesLog means that the output of a failed container is the error.
+	quotesLog bool
 
 	mu     sync.Mutex
 	result Result
