@@ -39,15 +39,14 @@ type authority struct {
 func (a *authority) start(w http.ResponseWriter, _ *http.Request) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.running.Address == "" {
-		if err := a.launch(); err != nil {
-			http.Error(w, err.Error(), http.StatusInternalServerError)
-			return
-		}
+	if err := a.launch(); err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
 	}
 	respond(w, a.running)
 }
 
+// launch starts the authority unless it runs. It always reads the anchors, because a renewal changes them.
 func (a *authority) launch() error {
 	if a.user == nil {
 		var err error
@@ -61,6 +60,10 @@ func (a *authority) launch() error {
 	anchors, err := a.user.Anchors(a.ctx)
 	if err != nil {
 		return err
+	}
+	if a.running.Address != "" {
+		a.running.Anchors = anchors
+		return nil
 	}
 	l, err := listenAgain(a.description.Authority)
 	if err != nil {
