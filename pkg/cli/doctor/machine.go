@@ -82,6 +82,7 @@ var machineChecks = []check[*Machine]{
 	{"services", checkServices},
 	{"encryption", checkEncryption},
 	{"local", checkLocal},
+	{"certificates", checkAuthority},
 	{"jobs", checkJobs},
 	{"logs", checkLogs},
 	{"other-installation", checkOther},

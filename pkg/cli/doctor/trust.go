@@ -14,9 +14,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/security/authority"
 )
 
-// expiresSoon is the remaining lifetime at which a certificate gets a warning.
-const expiresSoon = 30 * 24 * time.Hour
-
 const (
 	renew       = "dapr mtls renew-certificate -k --restart"
 	renewSentry = "kubectl rollout restart deployment/dapr-sentry -n %s"
@@ -53,11 +50,6 @@ func checkCertificates(ctx context.Context, s *snapshot) ([]Finding, error) {
 	}
 	// The current root is the first. Renewals keep older ones after it.
 	found = append(found, s.daysLeft("root", roots[0]), s.daysLeft("issuer", chain[0]))
-	for _, old := range roots[1:] {
-		if old.NotAfter.Before(s.Now()) {
-			found = append(found, info("an older root expired at %s", date(old.NotAfter)).WithEffect("it does no harm").WithFix("the next renewal removes it"))
-		}
-	}
 	if _, err := authority.Parse(bundle.Bundle, s.Now()); err != nil && s.Now().Before(chain[0].NotAfter) {
 		found = append(found, problem("the certificate authority cannot sign: %v", err).WithFix(renew))
 	}
@@ -74,7 +66,7 @@ func (s *snapshot) daysLeft(what string, c *x509.Certificate) Finding {
 			WithEffect("sidecars get no new certificates").WithFix("%s, and restart the apps", renew)
 	case s.Now().Before(c.NotBefore):
 		return problem("the %s certificate is not valid before %s", what, date(c.NotBefore)).WithFix("set the clocks, or: %s", renew)
-	case left < expiresSoon:
+	case left < authority.ExpiresSoon:
 		return warn("the %s certificate expires in %s, at %s", what, quantity.Count(days, "day"), date(c.NotAfter)).WithFix("dapr mtls renew-certificate -k")
 	}
 	return okay("the %s certificate has %s left, until %s", what, quantity.Count(days, "day"), date(c.NotAfter))

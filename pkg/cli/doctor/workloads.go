@@ -146,6 +146,7 @@ func (s *snapshot) distrust(ctx context.Context) []Finding {
 	}
 	var found []Finding
 	for i := range s.pods {
+		found = append(found, s.staleAnchors(&s.pods[i], bundle.Anchors)...)
 		if pod := &s.pods[i]; !trust.Trusts(pod) {
 			found = append(found, Finding{
 				Level: Error,

@@ -226,7 +226,6 @@ func (c *Client) Restart(ctx context.Context, namespace string, now time.Time, w
 // ExpiryWarning returns a warning when the root certificate expires within 30 days;
 // otherwise, or when the date cannot be read, it returns "".
 func (c *Client) ExpiryWarning(ctx context.Context, now time.Time) string {
-	const early = 30 * 24 * time.Hour
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	m, err := c.MTLS(ctx)
@@ -238,7 +237,7 @@ func (c *Client) ExpiryWarning(ctx context.Context, now time.Time) string {
 		return ""
 	}
 	expires, err := bundle.RootExpiry()
-	if err != nil || expires.Sub(now) >= early {
+	if err != nil || expires.Sub(now) >= authority.ExpiresSoon {
 		return ""
 	}
 	at := expires.UTC().Format(time.RFC3339)
