@@ -36,7 +36,8 @@ func NewCmdRenew(f *cmdutil.Factory) *cobra.Command {
 		Aliases: []string{"renew-cert", "rnc"},
 		Short:   "Replace the certificate authority of a cluster",
 		Long: `Replace the root certificate and the issuer certificate of a Kubernetes cluster with
-new ones, or with your own from three files.
+new ones, or with your own from three files. An authority that Hyperdapr created
+renews itself with the same key, and needs this command only to get a new key.
 
 Apps need no restart: sidecars trust the old root until it expires, and get the new root
 when they renew their own certificates. The old root cross-signs the new issuer, so that
@@ -178,19 +179,18 @@ func (opts *renewOptions) next(m kubernetes.MTLS, old authority.Bundle) (authori
 			return authority.Bundle{}, fmt.Errorf("--private-key: %s: %w", opts.rootKey, err)
 		}
 	}
-	if !opts.ca.Given() {
-		if unusable != nil {
-			return authority.New(o)
-		}
-		return authority.Rotate(old, o)
+	var next authority.Bundle
+	var err error
+	if opts.ca.Given() {
+		next, err = opts.ca.Read()
+	} else {
+		next, err = authority.New(o)
 	}
-	given, err := opts.ca.Read()
 	if err != nil {
 		return authority.Bundle{}, err
 	}
 	if unusable != nil {
-		_, err := authority.Parse(given, o.Now)
-		return given, err
+		return authority.KeepRoots(old, next, o.Now)
 	}
-	return authority.Adopt(old, given, o)
+	return authority.Adopt(old, next, o)
 }
