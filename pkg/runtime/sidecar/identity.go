@@ -2,7 +2,9 @@ package sidecar
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -70,6 +72,7 @@ func (s *Sidecar) newIdentity() (*identity, error) {
 		Log: telemetry.Scope(s.base, "dapr.runtime.security"),
 		Renewed: func(err error) {
 			count(err)
+			s.reportExpired(anchors)
 			if err == nil {
 				i.announceRenewal()
 			}
@@ -80,6 +83,13 @@ func (s *Sidecar) newIdentity() (*identity, error) {
 	}
 	i.svids = svid.New(i.provider)
 	return i, nil
+}
+
+// reportExpired explains why requests for a certificate fail if the sidecar has missed a renewal of the authority.
+func (s *Sidecar) reportExpired(anchors *security.Anchors) {
+	if !slices.ContainsFunc(anchors.Certificates(), func(c *x509.Certificate) bool { return time.Now().Before(c.NotAfter) }) {
+		s.log.Error("all root certificates of this sidecar have expired: delete its pod or, self-hosted, start it again with the current roots in DAPR_TRUST_ANCHORS")
+	}
 }
 
 func (i *identity) announceRenewal() {
@@ -117,6 +127,7 @@ func (s *Sidecar) controlPlane(service string) security.ID {
 // context ends.
 func (i *identity) start(ctx context.Context, s *Sidecar) error {
 	s.log.Info("waiting for a certificate from the certificate authority at " + s.o.SentryAddress)
+	s.reportExpired(i.provider.Anchors())
 	ended := make(chan error, 1)
 	go func() { ended <- i.provider.Run(ctx) }()
 	select {
