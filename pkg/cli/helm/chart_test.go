@@ -160,6 +160,7 @@ var changes = []string{
 	"dapr_sentry.oidc.enabled=true dapr_sentry.oidc.server.port=9081 dapr_sentry.oidc.server.address=127.0.0.1 dapr_sentry.oidc.jwksURI=https://j " +
 		"dapr_sentry.oidc.pathPrefix=/p dapr_sentry.oidc.allowedHosts={a,b} dapr_sentry.oidc.tls.certFile=/c dapr_sentry.oidc.tls.keyFile=/k",
 	"dapr_sentry.oidc.enabled=true dapr_sentry.oidc.tls.enabled=false",
+	"dapr_sentry.tls.autoRenew=false",
 	"dapr_sentry.ports.port=8443",
 	"dapr_sentry.ports.targetPort=50003",
 	"dapr_sidecar_injector.enabled=false",

@@ -19,6 +19,8 @@ tls:
     keyPEM: ""
   root:
     certPEM: ""
+  # Sentry renews a certificate authority that Hyperdapr created, after half of its lifetime. It never renews your own.
+  autoRenew: true
   # The trust domain of sentry's own identity. Empty means global.mtls.controlPlaneTrustDomain.
   trustDomain: ""
 jwt:

@@ -80,6 +80,10 @@ spec:
             {{- end }}
           env:
             {{- include "dapr.env" $ctx | nindent 12 }}
+            {{- if eq (toString .Values.tls.autoRenew) "false" }}
+            - name: DAPR_SENTRY_AUTO_RENEW
+              value: "false"
+            {{- end }}
           ports:
             - {name: grpc, containerPort: {{ .Values.ports.targetPort }}, protocol: TCP}
             - {name: health, containerPort: 8080, protocol: TCP}
