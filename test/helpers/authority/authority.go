@@ -28,7 +28,7 @@ var (
 
 // Start runs the authority in this process until the context ends. It keeps its files in the directory.
 // mtls is spec.mtls of its Configuration, in YAML. wait returns after its end.
-func Start(ctx context.Context, dir, mtls string) (a Authority, wait func() error, err error) {
+func Start(ctx context.Context, dir, mtls string, flags ...string) (a Authority, wait func() error, err error) {
 	config, credentials := filepath.Join(dir, "config.yaml"), filepath.Join(dir, "credentials")
 	if err := os.WriteFile(config, []byte("apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: daprsystem}\nspec: {mtls: "+mtls+"}\n"), 0o600); err != nil {
 		return a, nil, err
@@ -40,10 +40,10 @@ func Start(ctx context.Context, dir, mtls string) (a Authority, wait func() erro
 	ended := make(chan error, 1)
 	var log lockedbuffer.Buffer
 	go func() {
-		ended <- sentry.Main(ctx, []string{
+		ended <- sentry.Main(ctx, append([]string{
 			"--issuer-credentials", credentials, "--config", config, "--port", "0", "--healthz-port", "0", "--metrics-port", "0", "--listen-address", "127.0.0.1",
 			"--healthz-listen-address", "127.0.0.1", "--metrics-listen-address", "127.0.0.1",
-		}, func(string) (string, bool) { return "", false }, &log, &log)
+		}, flags...), func(string) (string, bool) { return "", false }, &log, &log)
 		cancel()
 	}()
 	for !listening.MatchString(log.String()) {
