@@ -49,8 +49,10 @@ func (p pool) inspect(ctx context.Context) error {
 	var found, complete, stored int
 	var hasLease bool
 	tx := &pgx.Batch{}
-	tx.Queue(`SELECT count(to_regclass(name)), count(indrelid), to_regclass($2) IS NOT NULL FROM unnest($1::text[]) name
-		LEFT JOIN pg_catalog.pg_index ON indrelid = to_regclass(name) AND indisprimary`, names, leaseTable).QueryRow(into(&found, &complete, &hasLease))
+	// to_regclass would see tables that are newer than the statement's snapshot of their keys.
+	tx.Queue(`SELECT count(*), count(indrelid), bool_or(relname = $2) IS TRUE
+		FROM pg_catalog.pg_class LEFT JOIN pg_catalog.pg_index ON indrelid = pg_class.oid AND indisprimary
+		WHERE relname = ANY ($1::name[]) AND pg_table_is_visible(pg_class.oid)`, names, leaseTable).QueryRow(into(&found, &complete, &hasLease))
 	err := p.run(ctx, tx)
 	if err == nil && hasLease {
 		tx = &pgx.Batch{}
