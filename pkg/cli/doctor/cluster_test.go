@@ -448,6 +448,10 @@ func TestEveryClusterCheckFindsItsFault(t *testing.T) {
 		{"lost jobs", "scheduler", func(w *world) {
 			w.objects["data"] = &corev1.ConfigMap{ObjectMeta: meta(system, "dapr-scheduler-data"), Data: map[string]string{"lost": "2026-01-02T03:04:05Z"}}
 		}, Warning, "the scheduler's data is new although the installation is not", "dapr scheduler import -k --keep-existing"},
+		{"lost writes", "scheduler", func(w *world) {
+			const at = "2026-01-02T03:04:05.678Z"
+			w.objects["data"] = &corev1.ConfigMap{ObjectMeta: meta(system, "dapr-scheduler-data"), Data: map[string]string{"lost": at, "lostWrites": at}}
+		}, Warning, "the scheduler's PostgreSQL has lost writes", "let the apps create them again"},
 		{"no volume for the scheduler", "storage", func(w *world) {
 			w.objects["jobs"] = &corev1.PersistentVolumeClaim{ObjectMeta: meta(system, "jobs-dapr-scheduler-server-0")}
 		}, Error, "the cluster has no default", "dapr_scheduler.cluster.inMemoryStorage=true"},

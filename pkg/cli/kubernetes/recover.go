@@ -69,5 +69,8 @@ func (c *Client) SchedulerLoss(ctx context.Context, namespace string) string {
 	if err != nil {
 		return ""
 	}
+	if known.Data[recovery.LostWritesKey] == known.Data[recovery.LostKey] {
+		return "the scheduler's PostgreSQL has lost writes in a restore or a failover: the last jobs and reminders from before " + at.Local().Format(time.DateTime) + " may be missing"
+	}
 	return "the scheduler's data is new although the installation is not: jobs and reminders from before " + at.Local().Format(time.DateTime) + " may be missing"
 }

@@ -48,6 +48,9 @@ func (r *replica) reportLoss(ctx context.Context) {
 	pauses := backoff.Doubling{First: time.Second, Longest: time.Minute}
 	for {
 		err := r.compareData(ctx)
+		if err == nil {
+			err = r.reportLostWrites(ctx)
+		}
 		if err == nil || ctx.Err() != nil {
 			return
 		}

@@ -3,11 +3,13 @@ package schedulerservice
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"time"
 
 	"github.com/spf13/pflag"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
@@ -106,4 +108,17 @@ func (r *replica) installation(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("the ConfigMap %s identifies this installation to PostgreSQL; let the scheduler read it, or set --postgresql-installation: %w", recovery.ConfigMap, err)
 	}
 	return cmp.Or(string(known.Metadata.UID), defaultInstallation), nil
+}
+
+// reportLostWrites moves pgstore.LostWritesNote to the ConfigMap, where "dapr doctor" finds it.
+func (r *replica) reportLostWrites(ctx context.Context) error {
+	at, err := r.store.Note(ctx, pgstore.LostWritesNote)
+	if err != nil || at == "" {
+		return err
+	}
+	patch, _ := json.Marshal(configMap{Data: map[string]string{recovery.LostKey: at, recovery.LostWritesKey: at}}) // strings cannot fail
+	if _, err := kubeapi.Of[configMap](r.cluster, "", "v1", "configmaps").Patch(ctx, r.options.namespace, recovery.ConfigMap, types.MergePatchType, patch); err != nil {
+		return err
+	}
+	return r.store.DeleteNotes(ctx, pgstore.LostWritesNote)
 }

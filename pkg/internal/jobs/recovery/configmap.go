@@ -8,6 +8,8 @@ const (
 	CreatedKey = "created"
 	// LostKey has the time at which that changed, until the operator removes it.
 	LostKey = "lost"
+	// LostWritesKey has the value of LostKey if the data is not new, but PostgreSQL has lost its latest writes.
+	LostWritesKey = "lostWrites"
 	// ImportingKey is set while "dapr migrate" carries Dapr's jobs over.
 	ImportingKey = "importing"
 )

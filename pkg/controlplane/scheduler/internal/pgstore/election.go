@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 )
 
 const (
@@ -205,7 +206,7 @@ func (s *Store) admit(session *session, l *lease, other *rival) error {
 
 // reportRestore begins a term without a leader. That outlasts any lease which the database has forgotten.
 func (s *Store) reportRestore(ctx context.Context, session *session, l *lease) error {
-	began, err := s.beginTerm(ctx, session, l, rand.Text(), true)
+	began, err := s.beginTerm(ctx, session, l, rand.Text(), recovery.RestoredNote, LostWritesNote)
 	if began {
 		s.options.Log.Error("PostgreSQL has lost acknowledged writes, as after a restore or a failover to a standby that was behind. " +
 			"The latest jobs and reminders may be missing, and others may fire again. Sidecars recover their workflows")
@@ -215,9 +216,13 @@ func (s *Store) reportRestore(ctx context.Context, session *session, l *lease) e
 
 // acquire reports whether the session has taken the vacant lease.
 func (s *Store) acquire(ctx context.Context, session *session, l *lease) (bool, error) {
+	var notes []string
 	mayBeRestored := s.seen.Load() == nil && l.mayBeBackup()
+	if mayBeRestored {
+		notes = append(notes, recovery.RestoredNote)
+	}
 	session.expires.Store(new(time.Now().Add(s.timing.lease)))
-	elected, err := s.beginTerm(ctx, session, l, session.id, mayBeRestored)
+	elected, err := s.beginTerm(ctx, session, l, session.id, notes...)
 	if elected && mayBeRestored {
 		s.options.Log.Warn("The data in PostgreSQL may be from a backup, so sidecars recover their workflows", "last_used", time.Unix(int64(l.expires), 0))
 	}

@@ -84,8 +84,8 @@ func (s *Store) heartbeat(ctx context.Context, session *session) (*lease, error)
 }
 
 // beginTerm replaces the term of l if its lease is vacant, or if the database has lost writes. It reports false if
-// another scheduler was quicker. With restored, it lets the sidecars recover the timers of their workflows.
-func (s *Store) beginTerm(ctx context.Context, session *session, l *lease, term string, restored bool) (bool, error) {
+// another scheduler was quicker. It sets the notes to the current time.
+func (s *Store) beginTerm(ctx context.Context, session *session, l *lease, term string, notes ...string) (bool, error) {
 	if err := session.election.inspect(ctx); err != nil {
 		return false, err
 	}
@@ -102,10 +102,10 @@ func (s *Store) beginTerm(ctx context.Context, session *session, l *lease, term 
 				installation = $5, retired = CASE WHEN installation IN ('', $5) THEN retired ELSE retired || installation END
 			WHERE term = $1 AND ($6 OR expires IS NULL OR expires < clock_timestamp()) RETURNING revision),
 		swept AS (DELETE FROM dapr_scheduler_replicas WHERE expires < clock_timestamp() AND EXISTS (SELECT FROM taken)),
-		noted AS (INSERT INTO dapr_scheduler_notes SELECT sha256($8::bytea), $8::bytea, $9::bytea FROM taken WHERE $7
+		noted AS (INSERT INTO dapr_scheduler_notes SELECT sha256(key), key, $8::bytea FROM taken, unnest($7::bytea[]) key
 			ON CONFLICT (id) DO UPDATE SET value = excluded.value)
 		SELECT max(revision) FROM taken`, l.term, term, s.timing.lease.Seconds(), least, session.installation, l.lacks(seen),
-		restored, []byte(recovery.RestoredNote), []byte(recovery.Now())).QueryRow(into(&revision))
+		notes, []byte(recovery.Now())).QueryRow(into(&revision))
 	if err := session.election.run(ctx, tx); err != nil || revision == nil {
 		return false, err
 	}

@@ -6,6 +6,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 )
 
+// LostWritesNote has the time at which a scheduler last found that the database lacks acknowledged writes.
+const LostWritesNote = "lost-writes-v1"
+
 // Note returns a text that SetNote has stored, or "". It works while this scheduler leads.
 func (s *Store) Note(ctx context.Context, key string) (string, error) {
 	notes, err := s.notesWhere(ctx, `id = sha256($1::bytea)`, key)
