@@ -67,6 +67,7 @@ var suites = []suite{
 	{dir: "embed/..."},
 	{dir: "pkg/..."},
 	{dir: "pkg/cli/internal/system/shellenv", needs: "installers", left: "zsh and PowerShell"},
+	{dir: "pkg/controlplane/scheduler/internal/pgstore", needs: "servers", left: "PgBouncer, TLS and the faults of the database"},
 	{dir: "pkg/runtime/components/all", left: "the comparison of lint with the sidecar for every setting"},
 	{dir: "pkg/runtime/vector/postgresql", needs: "servers", left: "pgvector"},
 	{dir: "pkg/runtime/internal/driversupport/serverrisk", needs: "servers", left: "the servers other than Redis"},

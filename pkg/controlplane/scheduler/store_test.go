@@ -187,3 +187,19 @@ func FuzzStoredValue(f *testing.F) {
 		}
 	})
 }
+
+// expiredStore has lost its lease, but its term has not ended yet.
+type expiredStore struct{ *memoryStore }
+
+func (expiredStore) Leads() bool { return false }
+
+func TestNothingFiresAfterTheLease(t *testing.T) {
+	w := start(t, expiredStore{newStore()}, scheduler.Options{})
+	s := w.connect(shop())
+	w.schedule(job("due"), in("0s"))
+	select {
+	case <-s.out:
+		t.Fatal("the job has fired")
+	case <-s.Context().Done():
+	}
+}
