@@ -130,10 +130,11 @@ test-mutations: ## plant bugs in the product, one at a time, and fail if the sim
 	$(SETTINGS) $(TEST) -timeout 0 -v ./test/mutations -run TestTheSimulationFindsEachBug -bugs '$(BUGS)' -seed $(SEED)
 
 FAULTS ?= all
+SCHEDULER ?= etcd
 ROUNDS ?= 1
-test-faults: ## cut the networks between hosts, and print when work resumes; FAULTS (all), ROUNDS (1), SEED (1) (root)
+test-faults: ## cut the networks between hosts, and print when work resumes; FAULTS (all), ROUNDS (1), SEED (1), SCHEDULER (etcd, or postgresql) (root)
 	@.ci/deps faults
-	$(SETTINGS) $(TEST) -timeout 0 -v ./test/faults -faults $(FAULTS) -rounds $(ROUNDS) -seed $(SEED)
+	$(SETTINGS) $(TEST) -timeout 0 -v ./test/faults -scheduler $(SCHEDULER) -faults $(FAULTS) -rounds $(ROUNDS) -seed $(SEED)
 
 CLUSTER_TEST := $(TEST) -tags kubernetes,$(TAG) -failfast -timeout 60m -v ./test/kubernetes
 test-walkthrough: build ## run the walkthrough and the upgrade from the previous release, in one cluster (root)
@@ -212,6 +213,7 @@ bench: build ## measure latency, throughput, CPU time and memory; PEERS=DIRECTOR
 	$(SETTINGS) $(TEST) -run '^$$' -bench Batches -benchtime 9x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench 'Overload|Backlog|Distant|LoneCaller' -benchtime 1x -timeout 3h ./test/bench $(if $(BACKLOG),-backlog $(BACKLOG))
 	$(SETTINGS) $(TEST) -run '^$$' -bench Entity -benchtime 1x ./test/bench
+	$(SETTINGS) $(TEST) -run '^$$' -bench Scheduler -benchtime 1x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Libraries -benchtime 60x -timeout 30m ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Operator -benchtime 3x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench StateMove -benchtime 1x -timeout 1h ./test/bench $(if $(ROWS),-moved-rows $(ROWS))

@@ -27,6 +27,8 @@ import (
 )
 
 const (
+	connectionString = "host=database user=postgres sslmode=disable"
+
 	configuration = `apiVersion: dapr.io/v1alpha1
 kind: Configuration
 metadata: {name: daprsystem}
@@ -68,7 +70,9 @@ func newCluster(t *testing.T) *cluster {
 	c.front = c.add("front", "")
 	for i := range 3 {
 		c.placements = append(c.placements, c.add(fmt.Sprint("placement-", i), ""))
-		c.schedulers = append(c.schedulers, c.add(fmt.Sprint("scheduler-", i), ""))
+		if i < 2 || !onPostgreSQL() {
+			c.schedulers = append(c.schedulers, c.add(fmt.Sprint("scheduler-", i), ""))
+		}
 		c.replicas = append(c.replicas, c.add(fmt.Sprint("shop-", i), "shop-dapr"))
 	}
 	c.database = newDatabase(c.network)
@@ -81,18 +85,28 @@ func newCluster(t *testing.T) *cluster {
 	for i := range 3 {
 		c.control.Placements = append(c.control.Placements, c.startService(c.placements[i], roots, "placement",
 			"--initial-cluster", "placement-0=placement-0:8201,placement-1=placement-1:8201,placement-2=placement-2:8201"))
-		c.control.Schedulers = append(c.control.Schedulers, c.startService(c.schedulers[i], roots, "scheduler", "--etcd-data-dir", t.TempDir(),
-			"--etcd-initial-cluster", "scheduler-0=https://scheduler-0:2380,scheduler-1=https://scheduler-1:2380,scheduler-2=https://scheduler-2:2380"))
+	}
+	var schedulers []string
+	for _, h := range c.schedulers {
+		schedulers = append(schedulers, h.Name+":50006")
+		// With PostgreSQL, the list only gives each replica its host name, as in the chart.
+		args := []string{"--etcd-initial-cluster", "scheduler-0=https://scheduler-0:2380,scheduler-1=https://scheduler-1:2380,scheduler-2=https://scheduler-2:2380"}
+		if onPostgreSQL() {
+			args = append(args, "--postgresql-connection-string-file", c.write("connection", connectionString))
+		} else {
+			args = append(args, "--etcd-data-dir", t.TempDir())
+		}
+		c.control.Schedulers = append(c.control.Schedulers, c.startService(h, roots, "scheduler", args...))
 	}
 	c.control.PlacementLeader()
 	c.control.SchedulerLeader()
 
 	c.startSidecar(c.front, roots, "--app-id", "front", "--config", config)
-	resources := c.write("resources.yaml", rig.ActorStore("postgresql", "connectionString", "host=database user=postgres sslmode=disable")+"---\n"+broker)
+	resources := c.write("resources.yaml", rig.ActorStore("postgresql", "connectionString", connectionString)+"---\n"+broker)
 	for _, h := range c.replicas {
 		c.startReplica(h, roots, "--app-id", "shop", "--config", config, "--resources-path", filepath.Dir(resources),
 			"--placement-host-address", "placement-0:50005,placement-1:50005,placement-2:50005",
-			"--scheduler-host-address", "scheduler-0:50006,scheduler-1:50006,scheduler-2:50006")
+			"--scheduler-host-address", strings.Join(schedulers, ","))
 	}
 	c.awaitHealth()
 	return c

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"text/tabwriter"
 	"time"
@@ -23,7 +24,10 @@ var (
 	rounds   = flag.Int("rounds", 1, "how often each fault strikes")
 	chosen   = flag.String("faults", "", `"all", or names separated by commas; the default is `+shortRound)
 	patience = flag.Duration("patience", 3*time.Minute, "how long work may take to resume")
+	jobStore = flag.String("scheduler", "etcd", "where the scheduler keeps its jobs: etcd, or postgresql for two replicas on the app's database")
 )
+
+func onPostgreSQL() bool { return *jobStore == "postgresql" }
 
 const (
 	shortRound = "scheduler-leader,sidecar-one-way"
@@ -82,9 +86,14 @@ var faults = []fault{
 	}},
 	{name: "scheduler-leader-peers", strike: func(c *cluster, _ *host) *host {
 		h := c.schedulerLeader()
-		c.cut(h, c.schedulers...)
+		c.cut(h, append([]*host{c.database.primary}, c.schedulers...)...) // sidecars reach it, but it cannot reach its store
 		return h
 	}},
+	{name: "scheduler-leader-paused", dropsNothing: true, strike: func(c *cluster, _ *host) *host {
+		h := c.schedulerLeader()
+		h.Process.Signal(syscall.SIGSTOP)
+		return h
+	}, repair: func(_ *cluster, h *host) { h.Process.Signal(syscall.SIGCONT) }},
 	{name: "scheduler-leader-one-way", strike: func(c *cluster, _ *host) *host { // it sends, but receives nothing
 		h := c.schedulerLeader()
 		c.drop(c.hosts, h)
@@ -124,6 +133,7 @@ func (c *cluster) move(h *host) *host {
 
 // TestFaults brings faults on a cluster under traffic, one after the other.
 func TestFaults(t *testing.T) {
+	require.Contains(t, []string{"etcd", "postgresql"}, *jobStore, "-scheduler")
 	list := chosenFaults(t)
 	switch {
 	case testing.Short():
