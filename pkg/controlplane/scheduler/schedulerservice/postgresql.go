@@ -3,13 +3,11 @@ package schedulerservice
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
 	"github.com/spf13/pflag"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
@@ -116,8 +114,7 @@ func (r *replica) reportLostWrites(ctx context.Context) error {
 	if err != nil || at == "" {
 		return err
 	}
-	patch, _ := json.Marshal(configMap{Data: map[string]string{recovery.LostKey: at, recovery.LostWritesKey: at}}) // strings cannot fail
-	if _, err := kubeapi.Of[configMap](r.cluster, "", "v1", "configmaps").Patch(ctx, r.options.namespace, recovery.ConfigMap, types.MergePatchType, patch); err != nil {
+	if err := r.record(ctx, map[string]string{recovery.LostKey: at, recovery.LostWritesKey: at}); err != nil {
 		return err
 	}
 	return r.store.DeleteNotes(ctx, pgstore.LostWritesNote)
