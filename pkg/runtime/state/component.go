@@ -17,7 +17,9 @@ type storeComponent struct {
 	outbox *outbox // nil if transactions publish nothing
 	// importing says that the store has the mark of an unfinished import.
 	importing atomic.Bool
-	release   func() // ends the claim to be the actors' store
+	// markUnread says that all reads of that mark have failed so far, and markOverdue that the last one has timed out.
+	markUnread, markOverdue atomic.Bool
+	release                 func() // ends the claim to be the actors' store
 }
 
 // openStore reads the sidecar's part of the component's metadata and connects the driver.

@@ -18,12 +18,16 @@ const (
 	receiptKey = "imported-v1"
 	// importPoll is how often a sidecar that has found the mark reads it again.
 	importPoll = time.Second
+	// longestMarkPause limits the backoff between reads of a mark that cannot be read.
+	longestMarkPause = time.Minute
 	// markTimeout is how long the opening of a store without actors waits for its mark.
 	markTimeout = 2 * time.Second
 )
 
 // ErrImporting is wrapped by the errors of a store that has only a part of an import.
 var ErrImporting = errors.New("an import into the state store is not finished")
+
+var errMarkOverdue = errors.New("the store responds too slowly to show whether an import into it is unfinished, and the sidecar keeps asking: check its server")
 
 // BeginImport marks the actor store as incomplete.
 func (b *Block) BeginImport(ctx context.Context) error { return b.stamp(ctx, store.ImportNote) }
@@ -104,12 +108,13 @@ func (b *Block) findImport(ctx context.Context, s *storeComponent) error {
 		return err
 	}
 	// The database's user may have access only to the app's values, so this store opens even if the read fails.
+	// awaitMark then repeats the read. After a timeout, the store refuses requests meanwhile, because an import may be
+	// what slows it down.
+	s.markUnread.Store(true)
 	ctx, cancel := context.WithTimeout(ctx, markTimeout)
 	defer cancel()
 	if err := s.readMark(ctx); err != nil {
-		b.log.Warn("cannot check whether an import into the state store is unfinished", "component", s.Name, "error", err)
-	} else if s.importing.Load() {
-		b.log.Warn("the state store refuses requests, because "+s.errImporting().Error(), "component", s.Name)
+		b.log.Warn("cannot check whether an import into the state store is unfinished; trying again", "component", s.Name, "error", err)
 	}
 	return nil
 }
@@ -119,17 +124,31 @@ func (s *storeComponent) readMark(ctx context.Context) error {
 	item, err := s.Probe(ctx, store.ImportNote)
 	if err == nil {
 		s.importing.Store(store.IsStamp(item.Data))
+		s.markUnread.Store(false)
 	}
+	s.markOverdue.Store(s.markUnread.Load() && ctx.Err() != nil)
 	return err
 }
 
 // awaitImport returns when the store has no mark, or when ctx ends.
 func (s *storeComponent) awaitImport(ctx context.Context) {
 	for s.importing.Load() && backoff.Sleep(ctx, importPoll) {
-		attempt, cancel := context.WithTimeout(ctx, 10*importPoll)
-		_ = s.readMark(attempt) // the next round tries again
-		cancel()
+		s.rereadMark(ctx)
 	}
+}
+
+// awaitMark returns when a read of the mark has succeeded, or when ctx ends.
+func (s *storeComponent) awaitMark(ctx context.Context) {
+	delays := backoff.Doubling{First: importPoll / 10, Longest: longestMarkPause}
+	for s.markUnread.Load() && delays.Wait(ctx) == nil {
+		s.rereadMark(ctx)
+	}
+}
+
+func (s *storeComponent) rereadMark(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 10*importPoll)
+	defer cancel()
+	_ = s.readMark(ctx) // the caller's next round tries again
 }
 
 // unfinishedImports returns a symptom for each marked store without actors. The caller of FollowActorStore reports the other.
@@ -150,11 +169,17 @@ func (b *Block) unfinishedImports(context.Context) (found []symptom.Symptom) {
 
 // unlessImporting releases a store that it does not return.
 func (b *Block) unlessImporting(open *component.Instance[*storeComponent]) (*component.Instance[*storeComponent], error) {
-	if open.Component.importing.Load() {
-		open.Release()
-		return nil, stateerr.NotReady(open.Component.Name, open.Component.errImporting())
+	var why error
+	switch s := open.Component; {
+	case s.markOverdue.Load():
+		why = errMarkOverdue
+	case s.importing.Load():
+		why = s.errImporting()
+	default:
+		return open, nil
 	}
-	return open, nil
+	open.Release()
+	return nil, stateerr.NotReady(open.Component.Name, why)
 }
 
 // FollowActorStore calls run, in a goroutine of its own, for the actor store and for each one that replaces it. The
@@ -164,8 +189,12 @@ func (b *Block) FollowActorStore(ctx context.Context, run func(ctx context.Conte
 	b.stores.Follow(ctx, func(ctx context.Context, _ string, s *storeComponent) {
 		if s.ForActors && s.FitsActors() {
 			run(ctx, func() { s.awaitImport(ctx) })
-		} else {
-			s.awaitImport(ctx)
+			return
 		}
+		s.awaitMark(ctx)
+		if s.importing.Load() {
+			b.log.Warn("the state store refuses requests, because "+s.errImporting().Error(), "component", s.Name)
+		}
+		s.awaitImport(ctx)
 	})
 }
