@@ -54,15 +54,11 @@ func (b *Block) followList(ctx context.Context, tried func()) {
 	if b.listing == nil {
 		return
 	}
-	query := b.listHTTP
-	if !b.o.App.Protocol().IsHTTP() {
-		query = b.listGRPC
-	}
 	var last *appList
 	b.listing.Follow(ctx, func(ctx context.Context, header http.Header) (bool, error) {
 		defer tried()
 		list, err := outbound.Call(ctx, &outbound.Target{Timeout: listTimeout}, 0, func(ctx context.Context) (appList, error) {
-			return query(ctx, header)
+			return b.queryList(ctx, header)
 		})
 		if discovery.WillRetry(err) && ctx.Err() == nil {
 			b.log.Warn("cannot get the list of subscriptions from the app; trying again", "error", err)
@@ -73,6 +69,13 @@ func (b *Block) followList(ctx context.Context, tried func()) {
 		}
 		return list.found, err
 	})
+}
+
+func (b *Block) queryList(ctx context.Context, header http.Header) (appList, error) {
+	if b.o.App.Protocol().IsHTTP() {
+		return b.listHTTP(ctx, header)
+	}
+	return b.listGRPC(ctx)
 }
 
 // applyList replaces the programmatic subscriptions.
@@ -150,7 +153,7 @@ func (b *Block) listHTTP(ctx context.Context, header http.Header) (appList, erro
 	return list, nil
 }
 
-func (b *Block) listGRPC(ctx context.Context, _ http.Header) (appList, error) {
+func (b *Block) listGRPC(ctx context.Context) (appList, error) {
 	list, err := app.Callback(ctx, b.o.App, runtimev1.AppCallbackClient.ListTopicSubscriptions, new(emptypb.Empty))
 	if status.Code(err) == codes.Unimplemented {
 		return appList{}, nil

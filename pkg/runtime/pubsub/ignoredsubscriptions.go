@@ -83,7 +83,8 @@ func (b *Block) whyIgnored(s, used *subscription.Subscription, hasBroker bool) s
 
 // idleSubscriptions returns a symptom for each subscription that cannot get events. A subscription without scopes is
 // left out, because it may be meant for other apps.
-func (b *Block) idleSubscriptions(context.Context) (found []symptom.Symptom) {
+func (b *Block) idleSubscriptions(ctx context.Context) (found []symptom.Symptom) {
+	b.askBrokerless(ctx)
 	for _, s := range b.subscriptions.Effective() {
 		if s.Unscoped || s.Internal {
 			continue

@@ -110,6 +110,7 @@ type Block struct {
 	delayed       *delayed.Publisher
 	watchers      inspect.Watchers
 	ignored       ignoredWarnings
+	brokerless    brokerless
 	// firstApply is done when the first declared subscriptions have been applied.
 	firstApply sync.Once
 	// listing asks the app for its subscriptions. The field is nil if the app is never asked.

@@ -17,7 +17,11 @@ func (b *Block) Receive(ctx context.Context) {
 	defer group.Wait()
 	listed := make(chan struct{})
 	markListed := sync.OnceFunc(func() { close(listed) })
+	b.brokerless.enable(true)
+	defer b.brokerless.enable(false)
+	group.Go(func() { b.askBrokerlessLater(ctx) })
 	list := sync.OnceFunc(func() {
+		b.brokerless.enable(false)
 		group.Go(func() { b.followList(ctx, markListed) })
 	})
 	subscribed := func() {}
@@ -29,7 +33,7 @@ func (b *Block) Receive(ctx context.Context) {
 	startup := b.newStartup(subscribed)
 	b.brokers.Follow(ctx, func(ctx context.Context, name string, br *broker.Broker) {
 		defer startup.done(name)
-		list() // only apps with a broker are queried
+		list()
 		select {
 		case <-listed:
 			b.delivery.Reconcile(ctx, br, func() { startup.done(name) })
