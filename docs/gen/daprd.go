@@ -47,6 +47,7 @@ const daprdEnvironment = `
 | ` + "`DAPR_JOIN_IDLE`" + ` | how long a holder runs without a session; 5m by default |
 | ` + "`DAPR_PRE_STOP_SOCKET`" + ` | the unix domain socket through which ` + "`--pre-stop`" + ` makes the sidecar [drain](../guide/production.md#rolling-updates); set by the injector |
 | ` + "`DAPR_ACCEPT_ACTOR_STORE`" + ` | the ID of a [new actor store](actors.md#changing-the-actor-store) that needs no data from the former one, or ` + "`any`" + ` |
+| ` + "`DAPR_ACCEPT_SCHEDULER`" + ` | the ID of a [new scheduler](actors.md#a-lost-scheduler) that needs no reminders and jobs from the former one, or ` + "`any`" + ` |
 | ` + "`DAPR_SECRET_REFRESH_INTERVAL`" + ` | default of ` + "`--secret-refresh-interval`" + ` |
 | ` + "`DAPR_SCHEDULER_HOST_ADDRESS_DNS_A`" + ` | default of ` + "`--scheduler-host-address`" + ` |
 | ` + "`DAPR_WORKFLOW_HEALTH_PING_INTERVAL`" + ` | time between the pings that keep a workflow worker's stream open through proxies; 15s by default |

@@ -104,8 +104,12 @@ func (a appEntries) seenWith(note storeNote) []string {
 	return slices.Concat([]string{a.StoreID}, note.Seen[:min(len(note.Seen), maxAcceptedStores-1)])
 }
 
-// hasReminders looks only at the first reminder of each actor type, so its cost does not grow with their number.
 func (a appEntries) hasReminders(inScope func(string) bool) bool {
+	return a.hasRemindersOf(func(t typeOwner) bool { return t.neutral != neutralDelayed && inScope(t.scope) })
+}
+
+// hasRemindersOf looks only at the first reminder of each actor type, so its cost does not grow with their number.
+func (a appEntries) hasRemindersOf(matches func(typeOwner) bool) bool {
 	prefix := schedulerapi.Prefix(schedulerapi.Reminder, a.Namespace)
 	for after := ""; ; {
 		var first *entry
@@ -115,7 +119,7 @@ func (a appEntries) hasReminders(inScope func(string) bool) bool {
 		if first == nil {
 			return false
 		}
-		if t := a.ownerOf(first.routeKey()); a.owns(t, first) && t.neutral != neutralDelayed && inScope(t.scope) {
+		if t := a.ownerOf(first.routeKey()); a.owns(t, first) && matches(t) {
 			return true
 		}
 		after = max(first.key, first.routeKey()+"\xff") // no UTF-8 has this byte

@@ -149,5 +149,8 @@ func (a admin) Import(ctx context.Context, req schedulerapi.ImportRequest) (sche
 	if err != nil {
 		return result, err
 	}
-	return result, e.markRestored(ctx)
+	if err := e.markRestored(ctx); err != nil {
+		return result, err
+	}
+	return result, e.noteImport(ctx)
 }

@@ -29,6 +29,7 @@ func (s *Scheduler) RegisterEntries(server grpc.ServiceRegistrar) {
 		schedulerext.Unary(schedulerext.EntriesPut, s.putEntries),
 		schedulerext.Unary(schedulerext.EntriesDelete, s.deleteEntries),
 		schedulerext.Unary(schedulerext.EntriesBind, s.bindStore),
+		schedulerext.Unary(schedulerext.EntriesOrigin, s.origin),
 	)
 }
 

@@ -188,7 +188,7 @@ func TestAnAppImportsOnlyItsOwnEntries(t *testing.T) {
 	foreign, renamed := shopWith(""), shopWith("")
 	foreign.Namespace = "bank"
 	renamed.Scope = "ping"
-	for _, m := range []schedulerext.Method{schedulerext.EntriesList, schedulerext.EntriesPut, schedulerext.EntriesDelete, schedulerext.EntriesBind} {
+	for _, m := range []schedulerext.Method{schedulerext.EntriesList, schedulerext.EntriesPut, schedulerext.EntriesDelete, schedulerext.EntriesBind, schedulerext.EntriesOrigin} {
 		_, err := tryEntries[any](w, m, foreign)
 		assertStatus(t, err, codes.PermissionDenied, "another certificate")
 	}

@@ -36,6 +36,9 @@ func (c *Client) Schedule(ctx context.Context, req *schedulerv1.ScheduleJobReque
 		}
 		return err
 	})
+	if err == nil {
+		c.noteUse(req)
+	}
 	if sent > 1 && status.Code(err) == codes.AlreadyExists {
 		// An earlier attempt whose response was lost may have stored the job.
 		stored, getErr := c.Get(ctx, &schedulerv1.GetJobRequest{Name: req.GetName(), Metadata: req.GetMetadata()})

@@ -69,6 +69,9 @@ type Client struct {
 	opened chan struct{}
 	// reconnected has a value after a connection has become ready.
 	reconnected chan struct{}
+	// used is the result of Used, and originStale that of OriginStale.
+	used        atomic.Bool
+	originStale chan struct{}
 	// callWaits gets a value, if a goroutine is receiving, whenever a call has found no scheduler.
 	callWaits chan struct{}
 	// started is the time of New, and reached that of the first connection, or nil.
@@ -108,7 +111,7 @@ func New(o Options) *Client {
 	c := &Client{
 		o: o, wanted: make(chan struct{}), tried: make(chan struct{}), callWaits: make(chan struct{}), trouble: errNoResponse, offerChanged: make(chan struct{}),
 		scopeWanted: make(chan struct{}), opened: make(chan struct{}, 1), reconnected: make(chan struct{}, 1), started: time.Now(),
-		scopeStale: make(chan struct{}, 1),
+		scopeStale: make(chan struct{}, 1), originStale: make(chan struct{}, 1),
 	}
 	if o.Scope != nil {
 		c.noScope = errNoScope

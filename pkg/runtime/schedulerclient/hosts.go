@@ -162,6 +162,7 @@ func (c *Client) keep(ctx context.Context, h *host) {
 			c.o.Log.Info("connected to the scheduler (" + h.address + ")")
 			c.try()
 			goroutine.Wake(c.reconnected)
+			goroutine.Wake(c.originStale)
 		case connectivity.TransientFailure:
 			c.failed(errors.New("there is no connection to " + h.address))
 		}

@@ -8,6 +8,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/nameresolution"
 
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 	"github.com/hyperdapr/dapr/pkg/runtime/binarystore"
@@ -148,8 +149,10 @@ func (s *Sidecar) newBlocks() []block.Block {
 	}
 	guard := storemove.NewGuard(s.movingApp(states), storemove.GuardOptions{
 		InCluster: s.o.Mode == ModeKubernetes, Accept: s.lookupEnv.get(storemove.AcceptVariable), Log: s.log,
+		AcceptScheduler: s.lookupEnv.get(storemove.AcceptSchedulerVariable),
 	})
 	s.symptoms.AddSource(guard.Symptoms)
+	s.symptoms.AddAlerting(s.metrics, s.o.Namespace, symptom.RemindersLost, guard.Losses)
 	return append(all, guard)
 }
 

@@ -92,6 +92,11 @@ const (
 	Importing Kind = "importing"
 	// StoreSwitched stands for timers and reminders that belong to another actor store, and has no Name.
 	StoreSwitched Kind = "store-switched"
+	// RemindersLost stands for the reminders, jobs and delayed events that the app had in a former scheduler, and has no Name.
+	RemindersLost Kind = "reminders-lost"
+	// Unverified stands for the unfinished workflow instances that are refused because of an unknown root certificate or
+	// the setting for signing. It has no Name and no Count, because several replicas can know of one instance.
+	Unverified Kind = "unverified"
 	// Setting has no effect. Its Name describes it.
 	Setting Kind = "setting"
 	// ServerSetting can lose the data of the component with the Name, or keeps one of its features from working. Its Reason

@@ -105,6 +105,7 @@ const (
 	EntriesPut     Method = EntriesService + "/Put"
 	EntriesDelete  Method = EntriesService + "/Delete"
 	EntriesBind    Method = EntriesService + "/Bind"
+	EntriesOrigin  Method = EntriesService + "/Origin"
 
 	// ReplicaService is that of one replica, on its admin port. Its calls do not go to the leader.
 	ReplicaService        = "dapr.scheduler.recovery.v1.Replica"

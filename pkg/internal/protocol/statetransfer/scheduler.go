@@ -1,6 +1,8 @@
 package statetransfer
 
 import (
+	"time"
+
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -51,4 +53,20 @@ type BindCall struct {
 type Binding struct {
 	// Switched says that the app has left timers or reminders with another store.
 	Switched bool `json:"switched"`
+}
+
+// An OriginCall is the request of schedulerext.EntriesOrigin. Its Owner needs no store and no scope.
+type OriginCall struct {
+	Owner
+	// Used says that the app has had entries, in this scheduler or another one.
+	Used bool `json:"used,omitempty"`
+}
+
+// An Origin identifies an app's entries in a scheduler. It is zero if the app has only had the reminders of workflows,
+// which sidecars restore from the histories.
+type Origin struct {
+	// Since is stored beside the entries, so it changes only when they are lost.
+	Since time.Time `json:"since,omitzero"`
+	// Imported is the time of the last import for all apps or for this one, or zero.
+	Imported time.Time `json:"imported,omitzero"`
 }

@@ -137,6 +137,8 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 		item.Title, item.Text = app+" waits for an unfinished import", s.Error
 	case symptom.StoreSwitched:
 		item.Tone, item.Title, item.Text = "warn", app+" has timers or reminders in another actor store", s.Error
+	case symptom.RemindersLost:
+		item.Tone, item.Icon, item.Title, item.Text = "warn", "clock", "Reminders and jobs of "+app+" may be missing", s.Error
 	case symptom.Setting:
 		item.Tone, item.Title, item.Text = "warn", app+": "+s.Name+" has no effect", s.Error
 	case symptom.ServerSetting:
@@ -174,6 +176,8 @@ func describeWorkflowSymptom(item *Item, app string, s symptom.Symptom) {
 		item.Place = place("workflows", "app", app, "name", s.Name)
 	case symptom.Stuck:
 		item.Icon, item.Title, item.Text = "workflows", app+" has "+quantity.Count(s.Count, "workflow")+" that cannot go on", lastError(s)
+	case symptom.Unverified:
+		item.Icon, item.Title, item.Text = "workflows", app+" refuses workflows whose histories it cannot verify", s.Error
 	case symptom.NoWorker:
 		item.Icon, item.Text = "workflows", lastError(s)
 		item.Title = "No worker of " + app + " takes " + quantity.Count(s.Count, "instance") + " of the workflow " + s.Name

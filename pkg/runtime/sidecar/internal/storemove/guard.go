@@ -32,18 +32,19 @@ const (
 // GuardOptions configure a Guard. Log is required.
 type GuardOptions struct {
 	InCluster bool
-	// Accept is the value of AcceptVariable.
-	Accept string
-	Log    *slog.Logger
+	// Accept is the value of AcceptVariable, and AcceptScheduler that of AcceptSchedulerVariable.
+	Accept, AcceptScheduler string
+	Log                     *slog.Logger
 }
 
 // A Guard leaves firings in the scheduler while the actor store has an unfinished import. It tells the user of that, and of
 // reminders that belong to another store. These still fire, because some apps have a store that is meant to lose its data.
+// It also reports a scheduler that has lost the app's entries.
 type Guard struct {
 	app App
 	o   GuardOptions
 
-	problem atomic.Pointer[symptom.Symptom]
+	problem, loss atomic.Pointer[symptom.Symptom]
 	// following is held for one store at a time, so that a replaced store does not undo the hold of its successor.
 	following sync.Mutex
 	hadStore  bool
@@ -113,6 +114,9 @@ func (g *Guard) follow(ctx context.Context, awaitImport func()) {
 	if g.app.Scheduler == nil {
 		return
 	}
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { g.watchLoss(ctx) })
 	if isReload {
 		g.app.Scheduler.RenewScope()
 	}
@@ -124,6 +128,7 @@ func (g *Guard) follow(ctx context.Context, awaitImport func()) {
 	select {
 	case <-g.app.Scheduler.RemindersWanted(): // an app without actors gets no row in its store, and starts no local service
 		g.awaitBinding(ctx)
+		g.problem.Store(nil)
 	case <-ctx.Done():
 	}
 }

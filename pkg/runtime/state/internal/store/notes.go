@@ -55,15 +55,19 @@ func (s *Store) ReadNote(ctx context.Context, name string) (Item, error) {
 	return view.Get(ctx, GetRequest{Key: row.Key, Consistency: contrib.Strong, Metadata: metadata})
 }
 
-// Probe is ReadNote for a sidecar that runs the app. It is not a call from the app, so it bypasses the store's policies,
-// injected faults and metrics.
+// Probe is ReadNote for a sidecar that runs the app.
 func (s *Store) Probe(ctx context.Context, name string) (Item, error) {
+	return s.Unobserved().ReadNote(ctx, name)
+}
+
+// Unobserved returns a view for calls that are not the app's. They bypass the store's policies, injected faults and metrics.
+func (s *Store) Unobserved() *Store {
 	target := *s.Target
 	target.Declared, target.Fault, target.Metrics = nil, nil, nil
 	target.Timeout, target.IgnoresContext = 0, true
 	view := *s
 	view.Target = &target
-	return view.ReadNote(ctx, name)
+	return &view
 }
 
 // WriteNote creates or replaces a note, which never expires.

@@ -1,0 +1,83 @@
+package scheduler
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
+)
+
+const (
+	// sinceNotes, followed by the prefix of an app's jobs, is the key of the note with statetransfer.Origin.Since. Each app
+	// has its own, because the deletion of its namespace loses its entries too.
+	sinceNotes = "since-v1/"
+	// importNote has the time of the last Admin.Import. recovery.RestoredNote would not do, because an outage changes it too.
+	importNote = "last-import-v1"
+)
+
+func (e *engine) noteImport(ctx context.Context) error {
+	if e.notes == nil {
+		return nil
+	}
+	if err := e.notes.SetNote(ctx, importNote, recovery.Now()); err != nil {
+		return status.Errorf(codes.Unavailable, "note that jobs were imported: %v", err)
+	}
+	return nil
+}
+
+// origin serves schedulerext.EntriesOrigin. Sidecars keep the response in the actor store, and so notice a loss.
+func (s *Scheduler) origin(ctx context.Context, call statetransfer.OriginCall) (statetransfer.Origin, error) {
+	a, err := s.entriesOf(ctx, call.Owner)
+	if err != nil || a.engine.notes == nil || !call.Used && !a.hasIrreplaceable() {
+		return statetransfer.Origin{}, err
+	}
+	origin, err := a.engine.originOf(ctx, appKey{a.Namespace, a.AppID})
+	if err != nil {
+		return origin, status.Errorf(codes.Unavailable, "find out since when the scheduler has the app's jobs: %v", err)
+	}
+	return origin, nil
+}
+
+// hasIrreplaceable reports whether the app has a job, a delayed event, or a reminder of one of its own actor types.
+func (a appEntries) hasIrreplaceable() bool {
+	for range a.engine.scan(appKey{a.Namespace, a.AppID}.prefix(), "") {
+		return true
+	}
+	return a.hasRemindersOf(func(t typeOwner) bool { return t.neutral == neutralDelayed || !reservedactor.Is(t.neutral) })
+}
+
+func (e *engine) originOf(ctx context.Context, app appKey) (origin statetransfer.Origin, err error) {
+	var times [3]time.Time
+	for i, key := range [...]string{sinceNotes + app.prefix(), importNote, recovery.ImportedNotes + app.prefix()} {
+		if times[i], err = e.readTime(ctx, key); err != nil {
+			return origin, err
+		}
+	}
+	origin = statetransfer.Origin{Since: times[0], Imported: slices.MaxFunc(times[1:], time.Time.Compare)}
+	if origin.Since.IsZero() {
+		origin.Since, err = e.stampOnce(ctx, sinceNotes+app.prefix())
+	}
+	return origin, err
+}
+
+// stampOnce writes the time to a note that does not exist yet. Concurrent callers get the same time.
+func (e *engine) stampOnce(ctx context.Context, key string) (time.Time, error) {
+	e.restored.marking.Lock()
+	defer e.restored.marking.Unlock()
+	if at, err := e.readTime(ctx, key); err != nil || !at.IsZero() {
+		return at, err
+	}
+	now := recovery.Now()
+	return timeOfNote(now), e.notes.SetNote(ctx, key, now)
+}
+
+func (e *engine) readTime(ctx context.Context, key string) (time.Time, error) {
+	notes, err := e.notes.Notes(ctx, key)
+	return timeOfNote(notes[key]), err
+}

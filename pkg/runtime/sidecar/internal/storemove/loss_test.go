@@ -1,0 +1,163 @@
+package storemove_test
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	contrib "github.com/dapr/components-contrib/state"
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/sidecar/internal/storemove"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/inmemory"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+)
+
+func init() {
+	state.Drivers.Register("state.durable", func(l *slog.Logger) contrib.Store { return inmemory.New(telemetry.ForDriver(l)) })
+}
+
+// site is an actor store that outlives its schedulers and sidecars. It also plays the scheduler.
+type site struct {
+	schedulerv1.UnimplementedSchedulerServer
+
+	t         *testing.T
+	states    *state.Block
+	listener  atomic.Pointer[bufconn.Listener]
+	origin    atomic.Pointer[statetransfer.Origin]
+	uninstall func()
+}
+
+func atSite(t *testing.T, test func(*testing.T, *site)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		s := &site{t: t, uninstall: func() {}, states: state.New(state.Options{AppID: "shop", Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("shop")})}
+		spec := component.Spec{Name: "s", Type: "state.durable", Version: "v1", Metadata: map[string]string{"actorStateStore": "true"}}
+		require.NoError(t, s.states.Components().Open(t.Context(), spec))
+		t.Cleanup(func() {
+			time.Sleep(time.Minute)
+			require.NoError(t, s.states.Components().Close(context.WithoutCancel(t.Context()), "s"))
+		})
+		s.install(statetransfer.Origin{Since: time.Now()})
+		test(t, s)
+	})
+}
+
+// install replaces the scheduler.
+func (s *site) install(origin statetransfer.Origin) {
+	s.uninstall()
+	ctx, cancel := context.WithCancel(s.t.Context())
+	s.uninstall = cancel
+	s.origin.Store(&origin)
+	server := grpc.NewServer()
+	schedulerv1.RegisterSchedulerServer(server, s)
+	schedulerext.Register(server, schedulerext.Unary(schedulerext.EntriesOrigin, s.serveOrigin))
+	s.listener.Store(bufconn.Listen(1 << 16))
+	go server.Serve(s.listener.Load())
+	context.AfterFunc(ctx, server.Stop)
+	time.Sleep(time.Minute)
+}
+
+func (s *site) client() *schedulerclient.Client {
+	c := schedulerclient.New(schedulerclient.Options{
+		Namespace: "default", AppID: "shop", Addresses: []string{"scheduler"},
+		Dial: func(string) (*grpc.ClientConn, error) {
+			return grpc.NewClient("passthrough:///scheduler", grpc.WithTransportCredentials(insecure.NewCredentials()),
+				grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return s.listener.Load().DialContext(ctx) }))
+		},
+	})
+	go c.Run(s.t.Context())
+	return c
+}
+
+// start runs a replica. Its result returns the text of the symptom half a minute later, or "".
+func (s *site) start(c *schedulerclient.Client, accept string) (loss func() string) {
+	app := storemove.App{Namespace: "default", ID: "shop", States: s.states, Scheduler: c}
+	guard := storemove.NewGuard(app, storemove.GuardOptions{AcceptScheduler: accept, Log: telemetry.Discard()})
+	go guard.Work(s.t.Context())
+	time.Sleep(time.Second)
+	return func() string {
+		time.Sleep(30 * time.Second)
+		if found := guard.Losses(s.t.Context()); len(found) > 0 {
+			return found[0].Error
+		}
+		return ""
+	}
+}
+
+// schedule stores a reminder, or a job if actorType is empty.
+func (s *site) schedule(c *schedulerclient.Client, actorType string) {
+	req := &schedulerv1.ScheduleJobRequest{Name: "bill", Metadata: c.JobMetadata(), Job: &schedulerv1.Job{DueTime: new("720h")}}
+	if actorType != "" {
+		req.Metadata = c.ReminderMetadata(actorType, "ann")
+	}
+	require.NoError(s.t, c.Schedule(s.t.Context(), req))
+}
+
+func (*site) ScheduleJob(context.Context, *schedulerv1.ScheduleJobRequest) (*schedulerv1.ScheduleJobResponse, error) {
+	return new(schedulerv1.ScheduleJobResponse), nil
+}
+
+func (s *site) serveOrigin(_ context.Context, call statetransfer.OriginCall) (statetransfer.Origin, error) {
+	if !call.Used {
+		return statetransfer.Origin{}, nil
+	}
+	return *s.origin.Load(), nil
+}
+
+func TestOnlyWhatNoHistoryRestoresCountsAsLost(t *testing.T) {
+	for actorType, lost := range map[string]bool{"": true, "Account": true, "dapr.internal.default.shop.delayed": true, "dapr.internal.default.shop.workflow": false} {
+		atSite(t, func(t *testing.T, s *site) {
+			c := s.client()
+			loss := s.start(c, "")
+			s.schedule(c, actorType)
+			require.Empty(t, loss())
+			s.install(statetransfer.Origin{Since: time.Now()})
+			require.Equal(t, lost, loss() != "", actorType)
+		})
+	}
+}
+
+func TestALossIsASymptomUntilItIsResolvedOrAccepted(t *testing.T) {
+	for _, accepted := range []bool{false, true} {
+		atSite(t, func(t *testing.T, s *site) {
+			c := s.client()
+			s.schedule(c, "Account")
+			loss := s.start(c, "")
+			s.install(*s.origin.Load())
+			require.Empty(t, loss(), "the data has only moved")
+			s.install(statetransfer.Origin{Since: time.Now(), Imported: time.Now().Add(-time.Second)})
+			require.Empty(t, loss(), "the data was imported before the app connected")
+
+			s.install(statetransfer.Origin{Since: time.Now()})
+			text := loss()
+			require.Less(t, len(text), 490)
+			_, id, found := strings.Cut(text, storemove.AcceptSchedulerVariable+"=")
+			require.True(t, found)
+			require.Equal(t, text, s.start(s.client(), "another")(), "a new replica reports it too")
+
+			if accepted {
+				s.start(s.client(), id)
+			} else {
+				s.origin.Store(&statetransfer.Origin{Since: s.origin.Load().Since, Imported: time.Now()})
+			}
+			require.Empty(t, loss())
+			s.install(statetransfer.Origin{Since: time.Now(), Imported: s.origin.Load().Imported})
+			require.NotEmpty(t, s.start(s.client(), id)(), "that does not excuse the next loss")
+		})
+	}
+}
