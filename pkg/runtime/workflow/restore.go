@@ -8,6 +8,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
@@ -22,6 +23,7 @@ func (b *Block) Work(ctx context.Context) {
 	defer following.Wait()
 	following.Go(func() { b.followRole(ctx) })
 	following.Go(func() { b.records.KeepIndex(ctx, b.log) })
+	following.Go(func() { b.engine.Unverified().Run(ctx) })
 	if b.o.Actors.Placement() != nil {
 		following.Go(func() { b.followApp(ctx) })
 	}
@@ -32,11 +34,18 @@ func (b *Block) Work(ctx context.Context) {
 		if placement := b.o.Actors.Placement(); placement != nil {
 			// The hosts of activities are those of the instances, except a sidecar that only stands in.
 			following.Go(func() {
-				placement.OnHostChange(ctx, activity.Type(b.o.Namespace, b.o.AppID), b.engine.Recovery().HostsChanged)
+				placement.OnHostChange(ctx, activity.Type(b.o.Namespace, b.o.AppID), b.hostsChanged)
 			})
 			following.Go(func() { placement.OnHostChange(ctx, engine.QueueType(b.o.Namespace, b.o.AppID), b.queueHostsChanged) })
 		}
 		b.o.Scheduler.AfterLoss(ctx, engine.WorkflowType(b.o.Namespace, b.o.AppID), b.restore)
+	}
+}
+
+func (b *Block) hostsChanged(change placementclient.HostChange) {
+	b.engine.Recovery().HostsChanged(change)
+	if change.Joined && b.o.Signer.On() {
+		b.engine.Unverified().Search()
 	}
 }
 

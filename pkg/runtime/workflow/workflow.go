@@ -19,6 +19,7 @@ import (
 	"golang.org/x/time/rate"
 	"k8s.io/utils/clock"
 
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
@@ -218,6 +219,7 @@ func New(o Options) *Block {
 	})
 	o.Symptoms.AddSettings(b.misspelledSettings)
 	o.Symptoms.AddSource(b.stuckInstances)
+	o.Symptoms.AddAlerting(o.Metrics, o.Namespace, symptom.Unverified, b.engine.Unverified().Symptoms)
 	o.Symptoms.AddSource(b.crashingTasks)
 	o.Symptoms.AddSource(b.hangingActivities)
 	o.Symptoms.AddSource(b.stuckQueues)

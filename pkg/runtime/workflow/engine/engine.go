@@ -34,6 +34,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reminders"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/retention"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/runqueue"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/unverified"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
@@ -168,6 +169,7 @@ type Engine struct {
 	recovery                      *recovery.Controller
 	retention                     *retention.Purger
 	queues                        *runqueue.Queues
+	unverified                    *unverified.Tracker
 	troubles                      troubleLog
 	intake                        intake
 	// loads and turns are budgets of bytes.
@@ -242,6 +244,7 @@ func New(o Options) *Engine {
 		Engine: recoveryTarget{e}, Records: o.Records, Instances: e.reminders, Shared: shared, ExpiryIsScheduled: e.retention.IsScheduled, Clock: o.Clock, Log: o.Log,
 		RunQueues: func() recovery.RunQueues { return e.queues },
 	})
+	e.unverified = unverified.New(unverified.Options{List: o.Records.List, Check: e.checkSetup, Resume: e.recovery.QueueFull})
 	e.queues = runqueue.New(runqueue.Options{
 		ActorType: e.queueType, Records: o.Records, Actors: o.Actors, Recovery: e.recovery, Limits: o.MaxRunning, LacksWorker: o.LacksWorker, Admit: e.admit,
 	})

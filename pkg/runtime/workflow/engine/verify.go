@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/unverified"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
@@ -24,6 +25,29 @@ import (
 // Verify checks a record that the store has returned together with damage, which may be nil. The error is
 // signing.ErrTampered or signing.ErrSetup.
 func (e *Engine) Verify(rec *record.Instance, damage error) error {
+	err := e.verify(rec, damage)
+	if err != nil && !hasEnded(rec.Summary().Status) {
+		e.unverified.Add(rec.ID, err)
+	}
+	return err
+}
+
+// Unverified returns the tracker of the instances that Verify has refused.
+func (e *Engine) Unverified() *unverified.Tracker { return e.unverified }
+
+// checkSetup implements unverified.Options.Check. A tampered instance passes, so that its owner fails it.
+func (e *Engine) checkSetup(ctx context.Context, id string) error {
+	rec, err := e.read(ctx, id)
+	if rec == nil {
+		return err
+	}
+	if why := e.verify(rec, err); errors.Is(why, signing.ErrSetup) && !hasEnded(rec.Summary().Status) {
+		return why
+	}
+	return nil
+}
+
+func (e *Engine) verify(rec *record.Instance, damage error) error {
 	s := e.opts.Signer
 	switch {
 	case !rec.Exists() || signing.Condemned(rec.History):

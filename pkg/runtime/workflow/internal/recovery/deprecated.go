@@ -34,7 +34,7 @@ func (c *Controller) DeleteReminder(id, name string) { (&Guard{c: c, id: id}).De
 // Enqueue makes the owner of an instance resend its unfinished work and recreate its reminders.
 //
 // Deprecated: Use Guard.ReconcileLater.
-func (c *Controller) Enqueue(id string) { c.queueFull(id) }
+func (c *Controller) Enqueue(id string) { c.QueueFull(id) }
 
 // WriteFailed handles a write that returned an error, but that the state store may still apply. It schedules a scan of
 // the store for after the write's deadline, to find and dispatch any work that the write has added.

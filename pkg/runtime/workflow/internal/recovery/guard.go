@@ -91,7 +91,7 @@ func (g *Guard) DeleteReminder(name string) {
 
 // ReconcileLater queues a task that makes the instance's owner, which may be another sidecar by then, resend the
 // unfinished work and recreate the reminders.
-func (g *Guard) ReconcileLater() { g.c.queueFull(g.id) }
+func (g *Guard) ReconcileLater() { g.c.QueueFull(g.id) }
 
 // WriteFailed handles a write to the state store whose outcome is unknown, such as one that timed out. The store may
 // still apply the write, and nobody would dispatch the activities or messages that it adds. So WriteFailed schedules a

@@ -211,7 +211,7 @@ func (q *queue) process(ctx context.Context, e *entry) {
 func isPermanent(t task, err error) bool {
 	// FailedPrecondition means that the signatures of the instance's history cannot be verified at present. That can
 	// change, so most tasks keep retrying. A reconcileFully task gives up, because Restore waits for all tasks of that
-	// kind, and one unverifiable instance would block Restore indefinitely.
+	// kind, and one unverifiable instance would block Restore indefinitely. Package unverified queues it again.
 	unverified := t.kind == reconcileFully && status.Code(err) == codes.FailedPrecondition
 	return t.id != "" && (unverified || permanent.FromInstance(err) || permanent.FromStore(err))
 }

@@ -115,8 +115,8 @@ func (c *Controller) Close() {
 	c.deleteReminderIfIdle(0)
 }
 
-// queueFull queues a task that makes an instance's owner resend the unfinished work and recreate the reminders.
-func (c *Controller) queueFull(id string) { c.add(task{kind: reconcileFully, id: id}, 0) }
+// QueueFull queues a task that makes an instance's owner resend the unfinished work and recreate the reminders.
+func (c *Controller) QueueFull(id string) { c.add(task{kind: reconcileFully, id: id}, 0) }
 
 // Resync queues another attempt for the instances that may be able to continue, such as stalled ones after a new worker
 // has connected. It does not block.

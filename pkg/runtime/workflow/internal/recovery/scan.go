@@ -129,7 +129,7 @@ func (c *Controller) queueWithoutReminder(ctx context.Context, agenda *record.Ag
 		if missing {
 			intact = 0
 			lost++
-			c.queueFull(s.ID)
+			c.QueueFull(s.ID)
 		} else if s.Alarm.Due.After(now) || s.Expires.After(now) {
 			intact++
 		}
@@ -178,7 +178,7 @@ func (c *Controller) Restore(ctx context.Context, q *record.Query) error {
 			c.o.Log.Warn("after an import or a loss of the scheduler's data, the timers and activities of workflow instances are restored from their histories", "instances", n)
 		}
 		for _, s := range page.Instances {
-			c.queueFull(s.ID)
+			c.QueueFull(s.ID)
 		}
 		// Wait until this page of instances is recovered before queueing the next, so that other recovery tasks are not
 		// starved. Instances whose recovery keeps failing must not hold up later pages, so only the last page waits for
