@@ -178,6 +178,20 @@ groups:
         annotations:
           summary: Workflow {{ $labels.workflow_name }} of {{ $labels.namespace }}/{{ $labels.app_id }} has {{ $value }} stalled instances ({{ $labels.reason }}).
           description: They go on when the cause is removed. "dapr workflow list -k -n {{ $labels.namespace }} -a {{ $labels.app_id }}" shows them.
+      - alert: DaprWorkflowsUnverified
+        expr: max by (namespace, app_id) (dapr_runtime_symptoms{kind="unverified"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The app {{ $labels.namespace }}/{{ $labels.app_id }} refuses workflows whose histories it cannot verify.
+          description: They go on when their root certificate or the setting for signing is restored. Run "dapr doctor -k".
+      - alert: DaprRemindersLost
+        expr: max by (namespace, app_id) (dapr_runtime_symptoms{kind="reminders-lost"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Reminders and jobs of {{ $labels.namespace }}/{{ $labels.app_id }} may be missing, because the scheduler has lost its data.
+          description: Import a backup of the scheduler, or accept the loss. "dapr doctor -k" says how.
       # The counter appears with the first dead letter, which increase() alone would miss.
       - alert: DaprDeadLetters
         expr: >-

@@ -61,6 +61,8 @@ const (
 	expiry       = "dapr_sentry_chain_expiry_timestamp" + system
 	renewals     = `dapr_runtime_mtls_workload_cert_rotated_fail_total{namespace="shop",app_id="orders",reason="sign"}`
 	stalled      = `dapr_runtime_workflow_stalled_instances{namespace="shop",app_id="orders",workflow_name="ship",reason="code_mismatch"}`
+	unverified   = `dapr_runtime_symptoms{namespace="shop",app_id="orders",kind="unverified"}`
+	lost         = `dapr_runtime_symptoms{namespace="shop",app_id="orders",kind="reminders-lost"}`
 	outage       = `dapr_runtime_actor_placement_outage_seconds{namespace="shop",app_id="orders"}`
 	refusedCalls = `dapr_component_calls_refused_total{namespace="shop",app_id="orders",component="store"}`
 	waitedTime   = `dapr_component_calls_waited_seconds_total{namespace="shop",app_id="orders",component="store"}`
@@ -151,6 +153,8 @@ var topics = [][]scenario{{
 }, {
 	{"workflows stall during a rollout", series{stalled: "_x55 2x5"}, nil},
 	{"workflows stay stalled", series{stalled: "_x30 2x30"}, map[string]string{"DaprWorkflowsStalled": "ship of shop/orders has 2 stalled instances (code_mismatch)"}},
+	{"a root is lost", series{unverified: "0x30 1x30", lost: "0x60"}, map[string]string{"DaprWorkflowsUnverified": "shop/orders refuses workflows"}},
+	{"reminders are lost", series{unverified: "0x60", lost: "0x30 1x30"}, map[string]string{"DaprRemindersLost": "of shop/orders may be missing"}},
 }, {
 	{"the first dead letter", series{deadLetters: "_x55 1x5"}, map[string]string{"DaprDeadLetters": "shop/orders has given up events of the topic paid in events"}},
 	{"a further dead letter", series{deadLetters: "1x55 2x4"}, map[string]string{"DaprDeadLetters": "paid"}},

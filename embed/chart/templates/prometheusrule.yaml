@@ -50,7 +50,7 @@ spec:
 {{- range $namespace := $namespaces }}
 {{- $rules := deepCopy $ofSidecars }}
 {{- range $rules }}
-{{- $_ := set . "expr" (regexReplaceAll "\\bdapr_\\w+" .expr (printf "${0}{namespace=%q}" $namespace)) }}
+{{- $_ := set . "expr" (regexReplaceAll "\\bdapr_\\w+" .expr (printf "${0}{namespace=%q}" $namespace) | replace "}{" ",") }}
 {{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1

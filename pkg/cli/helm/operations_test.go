@@ -173,7 +173,7 @@ func TestEachListedNamespaceMonitorsItsSidecars(t *testing.T) {
 			metrics := regexp.MustCompile(`dapr_\w+(\{.*?\})*`).FindAllStringSubmatch(doc, -1)
 			require.NotEmpty(t, metrics)
 			for _, metric := range metrics {
-				require.Equal(t, `{namespace="`+o.Namespace+`"}`, metric[1], metric[0])
+				require.Regexp(t, `^\{namespace="`+o.Namespace+`"(,kind="[a-z-]+")?\}$`, metric[1], metric[0])
 			}
 		}
 	}
@@ -239,7 +239,7 @@ func TestThePrometheusRuleHasTheRulesOfTheFile(t *testing.T) {
 		}
 		return names
 	}
-	require.Equal(t, []any{"DaprOperatorDown", "DaprOperatorHasNoLeader", "DaprSentryDown", "DaprCertificateExpiresThisWeek", "DaprCertificateRenewalFailing", "DaprSidecarWithoutPlacement", "DaprWorkflowsStalled", "DaprComponentSaturated"},
+	require.Equal(t, []any{"DaprOperatorDown", "DaprOperatorHasNoLeader", "DaprSentryDown", "DaprCertificateExpiresThisWeek", "DaprCertificateRenewalFailing", "DaprSidecarWithoutPlacement", "DaprWorkflowsStalled", "DaprWorkflowsUnverified", "DaprRemindersLost", "DaprComponentSaturated"},
 		left("global.scheduler.awaitsStorage=true", "dapr_placement.scaleZero=true", "dapr_sidecar_injector.enabled=false",
 			"alerts.disabled={DaprDeadLetters,DaprCertificateExpiresSoon}"))
 	for chart, alert := range map[string]string{
