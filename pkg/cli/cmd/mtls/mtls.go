@@ -34,7 +34,7 @@ func NewCmdMTLS(f *cmdutil.Factory) *cobra.Command {
 	opts := newOptions(f)
 	cmd := &cobra.Command{
 		Use:   "mtls",
-		Short: "Show and renew the certificates of a cluster",
+		Short: "Show, export and replace the certificates of a cluster",
 		Long: `Show whether the sidecars in a Kubernetes cluster use mutual TLS: they authenticate
 each other with certificates from the control plane, and encrypt their calls.`,
 		Example: `  dapr mtls --kubernetes

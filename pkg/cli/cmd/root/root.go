@@ -60,7 +60,8 @@ const banner = `
   '---'  '---'  |---'  |
                 |
 
-Run apps with a sidecar for state, secrets, calls between apps and more.`
+Hyperdapr is an independent implementation of Dapr. It runs apps with a sidecar for durable
+workflows, actors, state, publish and subscribe, calls between apps and more.`
 
 // NewCmdRoot returns the command "dapr" with its subcommands.
 func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
@@ -68,7 +69,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 	versionCmd := version.NewCmdVersion(f)
 	cmd := &cobra.Command{
 		Use:   "dapr",
-		Short: "Run apps with a sidecar",
+		Short: "Run apps with the Hyperdapr sidecar",
 		Long:  banner,
 		Example: `  # Install the runtime on this machine, without network or containers
   dapr init

@@ -58,7 +58,7 @@ func newCmd(f *cmdutil.Factory, run func(context.Context, *runOptions) error) *c
 	opts := &runOptions{Factory: f}
 	cmd := &cobra.Command{
 		Use:   "run [flags] [-- COMMAND [ARG]...]",
-		Short: "Run an app with its sidecar",
+		Short: "Run an app with its sidecar, or all apps of a run file",
 		Long: `Run an app with its sidecar until one of them ends or you press Ctrl-C. Without a
 COMMAND, only the sidecar runs. The exit code is the exit code of the app.
 

@@ -44,7 +44,7 @@ func NewCmdScheduler(f *cmdutil.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "scheduler",
 		Aliases: []string{"sched"},
-		Short:   "List, delete, export and import jobs and reminders",
+		Short:   "List, delete, export and import jobs and reminders; recover the scheduler",
 		Long: `List, delete, export and import the jobs and reminders that the scheduler keeps, on this
 machine or in a cluster. Their apps need not run. They have these names:
 

@@ -19,7 +19,7 @@ func newCmdImport(parent *options) *cobra.Command {
 	opts := &transferOptions{options: parent}
 	cmd := &cobra.Command{
 		Use:   "import",
-		Short: "Read the state of an app from a file",
+		Short: "Restore an app's state, workflows and jobs from a file",
 		Long: `Add what "dapr state export" has written to the app's stores, which may be of other types,
 and to the scheduler. The import checks the whole file and the target before it writes,
 and compares both afterwards. You can repeat it after an interruption. Until it is

@@ -19,7 +19,7 @@ func newCmdExport(parent *options) *cobra.Command {
 	opts := &transferOptions{options: parent}
 	cmd := &cobra.Command{
 		Use:   "export",
-		Short: "Write all state of an app to a file",
+		Short: "Back up an app's state, workflows and jobs to a file",
 		Long: `Write an app's values, actor state, workflows, timers, reminders, jobs and delayed events
 to a file, as a backup or for another store. Only you can read the file, and encrypted
 rows stay encrypted. If the export fails, an earlier file stays as it is.

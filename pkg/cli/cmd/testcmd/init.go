@@ -18,7 +18,7 @@ func newCmdInit(f *cmdutil.Factory) *cobra.Command {
 	var onlyPrint bool
 	cmd := &cobra.Command{
 		Use:   "init RUNNER [DIR]",
-		Short: "Write the set-up for a test runner: pytest, node, go or junit",
+		Short: "Write the setup for a test runner: pytest, node, go or junit",
 		Long: `Write one file into the directory of your tests, by default the current one. It gives each
 test file its own environment, and has helpers for the clock, mocks and faults. It needs
 no library, and works under "dapr test" and from an IDE.

@@ -65,7 +65,7 @@ func newCmdPurge(opts *options) *cobra.Command {
 	var by string
 	cmd := &cobra.Command{
 		Use:   "purge TOPIC [ID...]",
-		Short: "Remove the waiting events of one subscriber",
+		Short: "Remove the waiting events or the dead letters of one subscriber",
 		Long: `Remove all events that wait for one subscriber, including those that it repeatedly fails
 to process. Other subscribers keep theirs. With --dead-letters, discard its dead letters
 instead: all, or those with the IDs or positions. The command asks for confirmation.`,

@@ -45,7 +45,7 @@ func NewCmdUpgrade(f *cmdutil.Factory) *cobra.Command {
 	var ha bool
 	cmd := &cobra.Command{
 		Use:   "upgrade",
-		Short: "Upgrade the control plane of a Kubernetes cluster",
+		Short: "Upgrade or reconfigure the control plane of a Kubernetes cluster",
 		Long: `Upgrade the control plane of a Kubernetes cluster to the version of this program.
 
 The command first prints a plan: the images, CustomResourceDefinitions and objects

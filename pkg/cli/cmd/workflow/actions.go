@@ -205,11 +205,11 @@ func newCmdRecover(opts *options) *cobra.Command {
 	c := opts.changer(workflowapi.Recover, "Recovering", withID("Workflow '%s' recovered successfully"))
 	return c.command(&cobra.Command{
 		Use:   "recover [ID...]",
-		Short: "Recover workflow instances migrated from Dapr",
+		Short: "Recreate the timers and resend the pending work of workflow instances",
 		Long: `Recreate the timers of unfinished workflow instances from their histories, and resend
 their pending activities and children. Run it once for each app after a migration from
-Dapr, or after the scheduler has lost its data. It is safe for other instances, and a
-suspended one stays suspended.`,
+Dapr, after a rollback, or after the scheduler has lost its data. It is safe for other
+instances, and a suspended one stays suspended.`,
 		Example: `  dapr workflow recover --all --dry-run
   dapr workflow recover --all --kubernetes --app-id shop`,
 	})

@@ -25,7 +25,7 @@ func NewCmdWorkflow(f *cmdutil.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "workflow",
 		Aliases: []string{"wf"},
-		Short:   "Start, list, explain and change workflows",
+		Short:   "Start, inspect, retry and manage workflows, and check new code against them",
 		Long: `Start, list, explain and change the workflow instances of an app, on this machine or in a
 cluster. The commands call a running sidecar of the app, so they need no access to its
 database. They send the API token in DAPR_API_TOKEN.

@@ -39,8 +39,8 @@ func NewCmdMigrate(f *cmdutil.Factory) *cobra.Command {
 	opts := &options{Factory: f}
 	cmd := &cobra.Command{
 		Use:   "migrate",
-		Short: "Move a Kubernetes cluster from Dapr to this implementation",
-		Long: `Move a running Kubernetes cluster from Dapr to this implementation.
+		Short: "Move a Kubernetes cluster from Dapr to Hyperdapr",
+		Long: `Move a running Kubernetes cluster from Dapr to Hyperdapr.
 
 The command first checks resources, chart values and annotations, and uses short-lived
 pods to test whether each app would start with the new sidecar. It prints a plan with each
