@@ -21,7 +21,7 @@ with_ticks() {
 report() {
 	local line packages=0 announced=
 	while IFS= read -r line || [ -n "$line" ]; do
-		[ -n "$announced" ] || echo "Building dapr, daprd and controlplane. The first build can take 15 minutes on a slow machine."
+		[ -n "$announced" ] || echo "Building dapr, daprd and controlplane. The first build takes 5 to 18 minutes on 2 cores."
 		announced=yes
 		case $line in
 		"$tick") printf '  still building after %d:%02d, packages compiled: %d\n' $((SECONDS / 60)) $((SECONDS % 60)) $packages ;;

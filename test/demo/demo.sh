@@ -2,8 +2,9 @@
 # The whole story in one go, in a home folder of its own: init, two apps in two
 # languages that share state and call each other through their sidecars, stop,
 # and nothing left. Then again with the apps' legacy routes, and with the state
-# in a real Redis. Last, an app is killed in the middle of a workflow, which still
-# finishes. Needs no network. The exit code is not 0 when a step failed.
+# in Redis: a real one if it is installed, or else the embedded one. Last, an app
+# is killed in the middle of a workflow, which still finishes. The demo needs no
+# network and no root. The exit code is not 0 when a step failed.
 # The argument is the folder of the programs (default: bin).
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -151,6 +152,29 @@ nothing_left() { # PORTS
 	ok "no registry entry is left"
 }
 
+real_redis() { # PORT
+	local value
+	mkdir "$home/redis"
+	redis-server --port "$1" --bind 127.0.0.1 --save '' --appendonly no --dir "$home/redis" >"$home/redis.log" 2>&1 </dev/null &
+	redis=$!
+	until_ok 10 listens "$1" || fail "redis-server does not listen on port $1"
+	round "The same with the state in a real Redis" -- --resources-path "$home/resources"
+	value=$(redis-cli -p "$1" hget "nodeapp||order" data)
+	echo "$ redis-cli hget 'nodeapp||order' data"
+	echo "$value"
+	[ "$value" = "{\"orderId\":$latest}" ] || fail "Redis does not hold order $latest"
+	ok "the order is in Redis"
+	kill "$redis"
+	wait "$redis" || true
+}
+
+# dapr run starts the embedded Redis, because nothing listens on the component's port.
+embedded_redis() { # PORT
+	round "The same with the state in the embedded Redis, because redis-server is not installed" -- --resources-path "$home/resources"
+	grep -rqF "{\"orderId\":$latest}" "$home/.dapr/data/local/redis/$1" || fail "the embedded Redis does not hold order $latest"
+	ok "the order is in the files of the embedded Redis"
+}
+
 shows() { # TEXT COMMAND...
 	"${@:2}" 2>&1 | grep -F "$1" >/dev/null
 }
@@ -204,20 +228,14 @@ round "Two apps share state (SQLite) and call each other"
 round "The same with the apps' legacy routes" LEGACY_ROUTES=1
 
 port=$(free_port)
-mkdir "$home/redis" "$home/resources"
-redis-server --port "$port" --bind 127.0.0.1 --save '' --appendonly no --dir "$home/redis" >"$home/redis.log" 2>&1 </dev/null &
-redis=$!
-until_ok 10 listens "$port" || fail "redis-server does not listen on port $port"
+mkdir "$home/resources"
 sed "s/localhost:6379/127.0.0.1:$port/" "$sample/resources-redis/statestore.yaml" >"$home/resources/statestore.yaml"
 latest=
-round "The same with the state in a real Redis" -- --resources-path "$home/resources"
-value=$(redis-cli -p "$port" hget "nodeapp||order" data)
-echo "$ redis-cli hget 'nodeapp||order' data"
-echo "$value"
-[ "$value" = "{\"orderId\":$latest}" ] || fail "Redis does not hold order $latest"
-ok "the order is in Redis"
-kill "$redis"
-wait "$redis" || true
+if command -v redis-server >/dev/null; then
+	real_redis "$port"
+else
+	embedded_redis "$port"
+fi
 
 killed_workflow
 
