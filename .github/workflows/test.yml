@@ -39,6 +39,7 @@ jobs:
     env:
       CGO_ENABLED: "0"
       GOFLAGS: -trimpath -tags=grpcnotrace,disable_grpc_modules -gcflags=all=-dwarf=false
+      TEST_TIER: first # the second tier needs servers that these runners lack
     steps:
       - run: git config --global core.autocrlf false
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -51,7 +52,8 @@ jobs:
       - name: Prepare macOS
         if: runner.os == 'macOS'
         run: |
-          brew install mosquitto redis zstd
+          brew install postgresql@17 redis zstd
+          echo "$(brew --prefix postgresql@17)/bin" >>"$GITHUB_PATH"
           # In the default folder, the paths of unix domain sockets would be too long.
           echo TMPDIR=/private/tmp >>"$GITHUB_ENV"
       - name: Run an app's test with the built programs
