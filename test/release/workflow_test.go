@@ -21,6 +21,7 @@ type job struct {
 		Uses, Run, If   string
 		ContinueOnError any `json:"continue-on-error"`
 		Env             map[string]string
+		With            map[string]any
 	}
 }
 
@@ -79,6 +80,20 @@ func TestOnlyTheTestsAndTheBuildBlockARelease(t *testing.T) {
 	assert.Contains(t, read(t, filepath.Join(root, w.Jobs["test"].Uses)), "inputs.command || 'make test-all'")
 	assert.True(t, strings.HasPrefix(w.Jobs[build].RunsOn, "ubuntu-"))
 	assert.NotContains(t, w.Jobs[build].Permissions, "id-token", "the build tools could sign as the workflow")
+}
+
+// The Go of a runner, or that of go.mod, can be too old for the scan.
+func TestNewestGoBuildsAndTheScanPrecedesPublishing(t *testing.T) {
+	w := releaseWorkflow(t)
+	build, _ := w.find(t, "make release-files")
+	name, step := w.find(t, "actions/setup-go")
+	require.Equal(t, build, name)
+	inputs := w.Jobs[name].Steps[step].With
+	assert.Subset(t, inputs, map[string]any{"check-latest": true})
+	assert.Regexp(t, `^~1\.\d+\.\d+$`, inputs["go-version"], "give the oldest patch release that passes the scan, and allow later ones")
+
+	recipe := regexp.MustCompile(`(?m)^release-files:\n(\t.*\n)+`).FindString(read(t, filepath.Join(root, "install", "release.mk")))
+	assert.Regexp(t, `(?s) release-snapshot\n.* vulncheck\n.* release-push\n.* goreleaser\n`, recipe)
 }
 
 func TestPublicReleaseHasItsSignatures(t *testing.T) {
