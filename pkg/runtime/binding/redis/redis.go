@@ -54,7 +54,7 @@ func (d *driver) Init(ctx context.Context, m bindings.Metadata) (err error) {
 	if err := d.client.Ping(ctx).Err(); err != nil {
 		return fmt.Errorf("connect to Redis at %s: %w", d.client.Settings.Host, err)
 	}
-	d.client.WarnOfEviction(ctx, redisclient.Contents{Name: "values and counters"})
+	d.client.WatchMemory(ctx, redisclient.Contents{Name: "values and counters"})
 	return nil
 }
 

@@ -64,7 +64,7 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
 	if err := d.client.Ping(ctx).Err(); err != nil {
 		return err
 	}
-	d.client.WarnOfEviction(ctx, redisclient.Contents{Name: "configuration items"})
+	d.client.WatchMemory(ctx, redisclient.Contents{Name: "configuration items"})
 	return nil
 }
 

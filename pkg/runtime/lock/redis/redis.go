@@ -67,7 +67,7 @@ func (s *store) InitLockStore(ctx context.Context, md lock.Metadata) (err error)
 	if err := s.client.Ping(ctx).Err(); err != nil {
 		return fmt.Errorf("connect to Redis: %w", err)
 	}
-	s.client.WarnOfEviction(ctx, redisclient.Contents{Name: "locks that are held", Expiring: true})
+	s.client.WatchMemory(ctx, redisclient.Contents{Name: "locks that are held", Expiring: true})
 	if allowsReplicas || s.client.Settings.Failover {
 		return nil
 	}

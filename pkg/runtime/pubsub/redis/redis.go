@@ -62,7 +62,7 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 	if err := d.client.Ping(ctx).Err(); err != nil {
 		return fmt.Errorf("connect to Redis at %s: %w", d.client.Settings.Host, err)
 	}
-	d.client.WarnOfEviction(ctx, redisclient.Contents{Name: "topics with their undelivered events"})
+	d.client.WatchMemory(ctx, redisclient.Contents{Name: "topics with their undelivered events"})
 	d.reader, err = newReader(ctx, d.log, connection)
 	return err
 }

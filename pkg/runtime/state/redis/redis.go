@@ -93,9 +93,9 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	isCache := settings.TTLInSeconds != nil && *settings.TTLInSeconds > 0
 	switch {
 	case serverrisk.ForActors(md.Properties):
-		client.WarnOfEviction(ctx, redisclient.Contents{Name: "the state of actors and running workflows"})
+		client.WatchMemory(ctx, redisclient.Contents{Name: "the state of actors and running workflows"})
 	case !isCache:
-		client.WarnOfEviction(ctx, redisclient.Contents{Name: "saved values"})
+		client.WatchMemory(ctx, redisclient.Contents{Name: "saved values"})
 	}
 	_, cluster := client.UniversalClient.(*redis.ClusterClient)
 	// rueidis repeats any command whose connection has reached its age, also a write with an etag.

@@ -23,9 +23,9 @@ type Contents struct {
 	Expiring bool
 }
 
-// WarnOfEviction has the sidecar warn while a server can evict the component's keys, or is full. Call it once, with
+// WatchMemory has the sidecar warn while a server can evict the component's keys, or is full. Call it once, with
 // the context that opens the component.
-func (c *Client) WarnOfEviction(ctx context.Context, contents Contents) {
+func (c *Client) WatchMemory(ctx context.Context, contents Contents) {
 	c.risks = serverrisk.Watch(ctx, func(ctx context.Context) ([]serverrisk.Risk, error) {
 		var mu sync.Mutex
 		var harmful []string
