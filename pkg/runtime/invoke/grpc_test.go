@@ -247,6 +247,21 @@ func TestProxy(t *testing.T) {
 	}
 }
 
+func TestAdviceForUnknownMethods(t *testing.T) {
+	caller := grpcStacks(t)
+	const useJob = `for scheduled workflows, schedule a job with the data {"dapr.io/startWorkflow"`
+	for method, advice := range map[string]string{
+		"/TaskHubSidecarService/CreateWorkflowSchedule": useJob,
+		"/TaskHubSidecarService/ListWorkflowSchedules":  useJob,
+		"/TaskHubSidecarService/Other":                  "upgrade the sidecar",
+		"/shop.Planner/CreateWorkflowSchedule":          "name the app in the metadata dapr-app-id",
+	} {
+		err := caller.api.Invoke(t.Context(), method, &testgrpc.Empty{}, &testgrpc.Empty{})
+		require.Equal(t, codes.Unimplemented, status.Code(err), method)
+		require.ErrorContains(t, err, advice, method)
+	}
+}
+
 func TestProxyErrors(t *testing.T) {
 	caller := grpcStacks(t)
 	client := testgrpc.NewTestServiceClient(caller.api)

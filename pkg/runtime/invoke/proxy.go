@@ -45,7 +45,7 @@ func (b *Block) ProxyFromApp(_ any, in grpc.ServerStream) error {
 	}
 	ids := md.Get(appIDHeader)
 	if len(ids) == 0 {
-		return status.Errorf(codes.Unimplemented, "unknown method %s: to call it in another app, name the app in the metadata %s", method, appIDHeader)
+		return status.Errorf(codes.Unimplemented, "unknown method %s: %s", method, adviceFor(method))
 	}
 	c, err := b.parse(ids[0])
 	if err != nil {
@@ -206,4 +206,18 @@ func methodAndMetadata(in grpc.ServerStream) (method string, md metadata.MD, err
 		md = metadata.MD{}
 	}
 	return method, md, nil
+}
+
+// adviceFor says what to do about an unknown method whose call names no app. gRPC also passes the unknown methods of
+// the sidecar's own services to the proxy.
+func adviceFor(method string) string {
+	name, ofWorkflows := strings.CutPrefix(method, "/TaskHubSidecarService/")
+	switch {
+	case !ofWorkflows:
+		return "to call it in another app, name the app in the metadata " + appIDHeader
+	case strings.Contains(name, "WorkflowSchedule"):
+		return `the workflow schedules of Dapr 1.20 are not supported; for scheduled workflows, ` +
+			`schedule a job with the data {"dapr.io/startWorkflow": {"name": "WORKFLOW"}}`
+	}
+	return "this sidecar's workflow API does not have it; upgrade the sidecar, or use an SDK for its version of Dapr"
 }
