@@ -18,6 +18,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
+var resolverDBField = unexported.Declare[*sql.DB]("db", unexported.MadeBy(sqlite.NewResolver))
+
 type sqliteResolver struct {
 	contrib.Resolver
 	log   kitlogger.Logger
@@ -45,7 +47,7 @@ func (r *sqliteResolver) Init(ctx context.Context, md contrib.Metadata) error {
 	if err != nil {
 		return err
 	}
-	db := *unexported.Field[*sql.DB](opened, "db")
+	db := *resolverDBField.Of(opened)
 	if r.guard, err = sqliteguard.Start(context.WithoutCancel(ctx), db, sqliteguard.RestartSidecars, lostfiles.Reporter(ctx)); err != nil {
 		return errors.Join(err, opened.Close())
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dapr/kit/logger"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
@@ -20,6 +21,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
+)
+
+var (
+	httpExporterType = unexported.MadeBy(func(logger.Logger) otlptrace.Client { return otlptracehttp.NewClient() })
+	httpClientField  = unexported.Declare[*http.Client]("client", httpExporterType)
 )
 
 // batches returns one batch for each place to which the settings send spans. An exporter that
@@ -89,7 +95,7 @@ func (t *Tracer) collector(ctx context.Context, o resource.Otel) (*otlptrace.Exp
 // turn off the environment variables for certificates.
 func newHTTPClient(options []otlptracehttp.Option) otlptrace.Client {
 	exporter := otlptracehttp.NewClient(options...)
-	client := *unexported.Field[*http.Client](exporter, "client")
+	client := *httpClientField.Of(exporter)
 	transport := client.Transport.(*http.Transport).Clone() // all exporters share it
 	transport.DialContext = deadpeer.Dial
 	client.Transport = transport

@@ -17,6 +17,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
+var (
+	s3ClientField   = unexported.Declare[*awss3.Client]("s3Client", unexported.MadeBy(s3.NewAWSS3))
+	s3UploaderField = unexported.Declare[*transfermanager.Client]("tmClient", unexported.MadeBy(s3.NewAWSS3))
+)
+
 // NewS3 returns the driver of bindings.aws.s3. The library's driver rounds data that looks like a
 // number, and removes the white space around it. Its uploads need the corrections of s3upload.
 func NewS3(l logger.Logger) bindings.OutputBinding {
@@ -38,8 +43,8 @@ func (b s3Binding) Init(ctx context.Context, md bindings.Metadata) error {
 	if err := b.output.Init(ctx, md); err != nil {
 		return err
 	}
-	client := *unexported.Field[*awss3.Client](b.OutputBinding, "s3Client")
-	*unexported.Field[*transfermanager.Client](b.OutputBinding, "tmClient") = s3upload.New(client, b.log)
+	client := *s3ClientField.Of(b.OutputBinding)
+	*s3UploaderField.Of(b.OutputBinding) = s3upload.New(client, b.log)
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/dapr/components-contrib/bindings"
 	"github.com/dapr/components-contrib/bindings/azure/servicebusqueues"
 	"github.com/dapr/components-contrib/bindings/azure/storagequeues"
@@ -16,7 +17,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/azurelogin"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receivelog"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
+
+var serviceBusCredentialField = unexported.Declare[azcore.TokenCredential](azurelogin.ServiceBusPath,
+	unexported.MadeBy(servicebusqueues.NewAzureServiceBusQueues))
 
 // NewStorageQueues returns the driver of bindings.azure.storagequeues. It also acknowledges the
 // events that the app finishes while the sidecar stops, and pauses after an error of the server.
@@ -41,7 +46,7 @@ func (q *serviceBusQueue) Init(ctx context.Context, m bindings.Metadata) error {
 	if err := q.queue.Init(ctx, m); err != nil {
 		return err
 	}
-	azurelogin.BindServiceBus(ctx, q.ofLibrary)
+	azurelogin.BindServiceBus(ctx, q.ofLibrary, serviceBusCredentialField)
 	return nil
 }
 

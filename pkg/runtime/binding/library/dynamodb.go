@@ -16,6 +16,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
+var (
+	dynamoClientField = unexported.Declare[awscommon.DynamoDBClient]("dynamodbClient", unexported.MadeBy(dynamodb.NewDynamoDB))
+	dynamoTableField  = unexported.Declare[string]("table", unexported.MadeBy(dynamodb.NewDynamoDB))
+)
+
 // NewDynamoDB returns the driver of bindings.aws.dynamodb. The library's driver rounds numbers to
 // 16 digits, although DynamoDB keeps 38.
 func NewDynamoDB(l logger.Logger) bindings.OutputBinding {
@@ -30,8 +35,8 @@ func NewDynamoDB(l logger.Logger) bindings.OutputBinding {
 		if err != nil {
 			return nil, err
 		}
-		client := *unexported.Field[awscommon.DynamoDBClient](driver, "dynamodbClient")
-		_, err = client.PutItem(ctx, &awsdynamodb.PutItemInput{TableName: unexported.Field[string](driver, "table"), Item: item})
+		client := *dynamoClientField.Of(driver)
+		_, err = client.PutItem(ctx, &awsdynamodb.PutItemInput{TableName: dynamoTableField.Of(driver), Item: item})
 		return nil, err
 	}}
 }

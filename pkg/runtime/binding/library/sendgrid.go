@@ -14,12 +14,17 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
+var (
+	templateTextField = unexported.Declare[string]("metadata.DynamicTemplateData", unexported.MadeBy(sendgrid.NewSendGrid))
+	templateDataField = unexported.Declare[map[string]any]("metadata.dynamicTemplateDataCache", unexported.MadeBy(sendgrid.NewSendGrid))
+)
+
 // NewSendGrid returns the driver of bindings.twilio.sendgrid. The library's driver rounds large numbers in
 // dynamicTemplateData.
 func NewSendGrid(l logger.Logger) bindings.OutputBinding {
 	return output{sendgrid.NewSendGrid(l), func(ctx context.Context, driver bindings.OutputBinding, req *bindings.InvokeRequest) (*bindings.InvokeResponse, error) {
 		const key = "dynamicTemplateData"
-		text := cmp.Or(req.Metadata[key], *unexported.Field[string](driver, "metadata", "DynamicTemplateData"))
+		text := cmp.Or(req.Metadata[key], *templateTextField.Of(driver))
 		decoder := json.NewDecoder(strings.NewReader(text))
 		decoder.UseNumber()
 		var exact map[string]any
@@ -28,7 +33,7 @@ func NewSendGrid(l logger.Logger) bindings.OutputBinding {
 		}
 		// A copy of the driver gets the data as its default, which it does not decode again.
 		once := *driver.(*sendgrid.SendGrid)
-		*unexported.Field[map[string]any](&once, "metadata", "dynamicTemplateDataCache") = exact
+		*templateDataField.Of(&once) = exact
 		without := *req
 		without.Metadata = maps.Clone(req.Metadata)
 		delete(without.Metadata, key)

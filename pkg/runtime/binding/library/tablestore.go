@@ -17,6 +17,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
+var (
+	otsTableField  = unexported.Declare[string]("metadata.TableName", unexported.MadeBy(tablestore.NewAliCloudTableStore))
+	otsClientField = unexported.Declare[*ots.TableStoreClient]("client", unexported.MadeBy(tablestore.NewAliCloudTableStore))
+)
+
 // NewTableStore returns the driver of bindings.alicloud.tablestore. The library's driver stores every number as a
 // DOUBLE. This one stores an integer beyond ±2^53, which that could round, as an INTEGER.
 func NewTableStore(l logger.Logger) bindings.OutputBinding {
@@ -29,7 +34,7 @@ func NewTableStore(l logger.Logger) bindings.OutputBinding {
 			return nil, err
 		}
 		change := &ots.PutRowChange{
-			TableName:  cmp.Or(req.Metadata["tableName"], *unexported.Field[string](driver, "metadata", "TableName")),
+			TableName:  cmp.Or(req.Metadata["tableName"], *otsTableField.Of(driver)),
 			PrimaryKey: new(ots.PrimaryKey),
 		}
 		change.SetCondition(ots.RowExistenceExpectation_IGNORE)
@@ -44,7 +49,7 @@ func NewTableStore(l logger.Logger) bindings.OutputBinding {
 			}
 		}
 		start := time.Now()
-		client := *unexported.Field[*ots.TableStoreClient](driver, "client")
+		client := *otsClientField.Of(driver)
 		if _, err := client.PutRow(&ots.PutRowRequest{PutRowChange: change}); err != nil {
 			return nil, err
 		}

@@ -21,6 +21,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
+var (
+	zeebeClientField     = unexported.Declare[zbc.Client]("client", unexported.MadeBy(command.NewZeebeCommand), unexported.MadeBy(jobworker.NewZeebeJobWorker))
+	zeebeGatewayField    = unexported.Declare[pb.GatewayClient]("gateway", unexported.Type[zbc.ClientImpl]())
+	zeebeConnectionField = unexported.Declare[*grpc.ClientConn]("connection", unexported.Type[zbc.ClientImpl]())
+)
+
 // NewZeebeCommand returns the driver of bindings.zeebe.command. The library's driver rounds large numbers in
 // variables.
 func NewZeebeCommand(l logger.Logger) bindings.OutputBinding {
@@ -109,8 +115,8 @@ func isObject(data []byte) bool { return bytes.HasPrefix(bytes.TrimSpace(data), 
 // keepVariables makes an open driver send the variables that the app has written. original returns them as a
 // string, or else nil.
 func keepVariables(driver any, original func(ctx context.Context, request any) any) {
-	client := *unexported.Field[zbc.Client](driver, "client")
-	*unexported.Field[pb.GatewayClient](client, "gateway") = pb.NewGatewayClient(exactVariables{*unexported.Field[*grpc.ClientConn](client, "connection"), original})
+	client := *zeebeClientField.Of(driver)
+	*zeebeGatewayField.Of(client) = pb.NewGatewayClient(exactVariables{*zeebeConnectionField.Of(client), original})
 }
 
 type exactVariables struct {

@@ -28,6 +28,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
+var clientField = unexported.Declare[*http.Client]("client", unexported.Type[library.HTTPSource]())
+
 // defaultMaxResponse is the size limit of a response, in bytes.
 const defaultMaxResponse = 100 << 20
 
@@ -73,7 +75,7 @@ func (d *driver) Init(ctx context.Context, m bindings.Metadata) error {
 	if err := d.HTTPSource.Init(ctx, m); err != nil {
 		return err
 	}
-	client := *unexported.Field[*http.Client](d.HTTPSource, "client")
+	client := *clientField.Of(d.HTTPSource)
 	transport := client.Transport.(*http.Transport)
 	transport.DialContext, transport.IdleConnTimeout = deadpeer.Dial, deadpeer.IdleHTTP
 	d.transport.next = client.Transport

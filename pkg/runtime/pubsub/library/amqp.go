@@ -19,6 +19,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
+var amqpSessionField = unexported.Declare[*amqp.Session]("session", unexported.MadeBy(solace.NewAMQPPubsub))
+
 // NewAMQP returns the driver of pubsub.amqp, for any broker that speaks AMQP 1.0. The library has that protocol only with
 // the addresses of Solace, so its driver makes the connection, and this one sends and receives.
 func NewAMQP(l logger.Logger) contrib.PubSub {
@@ -127,7 +129,7 @@ func (d *amqpDriver) session(ctx context.Context) (*amqp.Session, error) {
 }
 
 func sessionOf(driver contrib.PubSub) *amqp.Session {
-	return *unexported.Field[*amqp.Session](driver, "session")
+	return *amqpSessionField.Of(driver)
 }
 
 // forget lets the next call connect again, unless another one has done so.

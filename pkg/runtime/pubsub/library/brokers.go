@@ -2,6 +2,7 @@ package library
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -9,10 +10,14 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/dapr/components-contrib/pubsub/azure/servicebus/queues"
+	"github.com/dapr/components-contrib/pubsub/azure/servicebus/topics"
 	kitstrings "github.com/dapr/kit/strings"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/azurelogin"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
@@ -82,7 +87,7 @@ var EventHubs = Description{LosesFailed: true, sameInBatch: []string{"partitionK
 // ServiceBus describes pubsub.azure.servicebus.topics and .queues. The broker sends a refused event again at once,
 // and gives up after ten deliveries. So the sidecar keeps a failed event, and the driver renews its lock. A path
 // can name a part of another topic.
-var ServiceBus = Description{sameInBatch: []string{"SessionId", "PartitionKey"}, refusesBatch: hasInvalidTime, afterInit: azurelogin.BindServiceBus, Behaviour: func(settings map[string]string) pubsub.Behaviour {
+var ServiceBus = Description{sameInBatch: []string{"SessionId", "PartitionKey"}, refusesBatch: hasInvalidTime, afterInit: bindServiceBus, Behaviour: func(settings map[string]string) pubsub.Behaviour {
 	setDefaults(settings, map[string]string{"handlerTimeoutInSec": "86400"})
 	b := limited(settings, "maxActiveMessages", 1000)
 	b.Matches = strings.EqualFold
@@ -90,6 +95,13 @@ var ServiceBus = Description{sameInBatch: []string{"SessionId", "PartitionKey"},
 		"a topic in Service Bus has at most 260 of the characters a-z, A-Z, 0-9, _, -, / and dot, begins and ends with a letter or digit, and has no empty part and no part subscriptions")
 	return b
 }}
+
+var serviceBusCredentialField = unexported.Declare[azcore.TokenCredential](azurelogin.ServiceBusPath,
+	unexported.MadeBy(queues.NewAzureServiceBusQueues), unexported.MadeBy(topics.NewAzureServiceBusTopics))
+
+func bindServiceBus(ctx context.Context, driver any) {
+	azurelogin.BindServiceBus(ctx, driver, serviceBusCredentialField)
+}
 
 // GCP describes pubsub.gcp.pubsub. The broker sends a refused event again at once, so the sidecar keeps a failed
 // event, unless the broker counts deliveries for a dead-letter topic of its own. A driver that has published to a

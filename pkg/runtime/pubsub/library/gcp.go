@@ -8,8 +8,15 @@ import (
 
 	gcp "cloud.google.com/go/pubsub" //nolint:staticcheck // the library's driver has a client of this version
 	contrib "github.com/dapr/components-contrib/pubsub"
+	gcpdriver "github.com/dapr/components-contrib/pubsub/gcp/pubsub"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
+)
+
+var (
+	gcpClientField      = unexported.Declare[*gcp.Client]("client", unexported.MadeBy(gcpdriver.NewGCPPubSub))
+	gcpOrderedField     = unexported.Declare[bool]("metadata.EnableMessageOrdering", unexported.MadeBy(gcpdriver.NewGCPPubSub))
+	gcpOrderingKeyField = unexported.Declare[string]("metadata.OrderingKey", unexported.MadeBy(gcpdriver.NewGCPPubSub))
 )
 
 // gcpParallel is how many requests go to Google at once. Each ordering key needs its own.
@@ -26,9 +33,9 @@ type gcpBatcher struct {
 func newGCPBatcher(driver contrib.PubSub) batcher {
 	return &gcpBatcher{
 		driver:     driver,
-		client:     *unexported.Field[*gcp.Client](driver, "client"),
-		ordered:    *unexported.Field[bool](driver, "metadata", "EnableMessageOrdering"),
-		defaultKey: *unexported.Field[string](driver, "metadata", "OrderingKey"),
+		client:     *gcpClientField.Of(driver),
+		ordered:    *gcpOrderedField.Of(driver),
+		defaultKey: *gcpOrderingKeyField.Of(driver),
 	}
 }
 

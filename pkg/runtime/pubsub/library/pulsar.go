@@ -6,12 +6,15 @@ import (
 
 	"github.com/apache/pulsar-client-go/pulsar"
 	contrib "github.com/dapr/components-contrib/pubsub"
+	pulsardriver "github.com/dapr/components-contrib/pubsub/pulsar"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
+
+var pulsarClientField = unexported.Declare[pulsar.Client]("client", unexported.MadeBy(pulsardriver.NewPulsar))
 
 // pulsarDelays reports whether the driver reads all metadata about the delay. It knows only these names, in this case,
 // and only the durations of Go.
@@ -38,7 +41,7 @@ func pulsarDelays(metadata map[string]string) bool {
 type pulsarBatcher struct{ driver contrib.PubSub }
 
 func newPulsarBatcher(driver contrib.PubSub) batcher {
-	client := unexported.Field[pulsar.Client](driver, "client")
+	client := pulsarClientField.Of(driver)
 	*client = pulsarClient{*client}
 	return pulsarBatcher{driver}
 }

@@ -12,9 +12,18 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sns/types"
 	"github.com/aws/smithy-go/middleware"
 	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/dapr/components-contrib/pubsub/aws/snssqs"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
+)
+
+var (
+	snsType               = unexported.MadeBy(snssqs.NewSnsSqs)
+	snsClientField        = unexported.Declare[*sns.Client]("snsClient", snsType)
+	snsFIFOField          = unexported.Declare[bool]("metadata.Fifo", snsType)
+	snsSubscriptionsField = unexported.Declare[map[string]string]("subscriptions", snsType)
+	sqsQueuesField        = unexported.DeclareMap("queues", snsType)
 )
 
 const (
@@ -33,12 +42,12 @@ type snsBatcher struct {
 }
 
 func newSNSBatcher(driver contrib.PubSub) batcher {
-	client := unexported.Field[*sns.Client](driver, "snsClient")
+	client := snsClientField.Of(driver)
 	*client = sns.New((*client).Options(), sns.WithAPIOptions(func(stack *middleware.Stack) error {
 		return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("dryRun", snsDryRun), middleware.Before)
 	}))
 	b := &snsBatcher{driver: driver, client: *client, parallel: snsParallel}
-	if *unexported.Field[bool](driver, "metadata", "Fifo") {
+	if *snsFIFOField.Of(driver) {
 		b.parallel = 1
 	}
 	return b
@@ -135,7 +144,7 @@ func (b *snsBatcher) send(ctx context.Context, target *sns.PublishInput, entries
 
 // subscribeSQS makes the driver forget which queues and subscriptions it has created, because they may be gone.
 func subscribeSQS(ctx context.Context, driver contrib.PubSub, req contrib.SubscribeRequest, handler contrib.Handler) error {
-	unexported.Clear(driver, "queues")
-	unexported.Clear(driver, "subscriptions")
+	sqsQueuesField.Clear(driver)
+	clear(*snsSubscriptionsField.Of(driver))
 	return driver.Subscribe(ctx, req, handler)
 }

@@ -10,14 +10,12 @@ import (
 	solace "github.com/dapr/components-contrib/pubsub/solace/amqp"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
 // subscribeSolace receives as the driver does, but subscribes again when its link or connection has ended. The driver
 // then repeats its read for ever, without a pause or a line in the log.
 func subscribeSolace(ctx context.Context, driver contrib.PubSub, req contrib.SubscribeRequest, handler contrib.Handler) error {
-	session := *unexported.Field[*amqp.Session](driver, "session")
-	return receiveAMQP(ctx, session, solace.AddPrefixToAddress(req.Topic), handler)
+	return receiveAMQP(ctx, sessionOf(driver), solace.AddPrefixToAddress(req.Topic), handler)
 }
 
 // receiveAMQP passes the messages of an address to the handler, one at a time, until ctx or the link ends.
@@ -54,7 +52,7 @@ func receiveAMQP(ctx context.Context, session *amqp.Session, address string, han
 type solaceBatcher struct{ session *amqp.Session }
 
 func newSolaceBatcher(driver contrib.PubSub) batcher {
-	return solaceBatcher{*unexported.Field[*amqp.Session](driver, "session")}
+	return solaceBatcher{sessionOf(driver)}
 }
 
 func (solaceBatcher) batchLen(entries []contrib.BulkMessageEntry) int { return len(entries) }

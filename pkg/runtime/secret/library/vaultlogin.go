@@ -16,11 +16,17 @@ import (
 
 	"github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/components-contrib/secretstores"
+	"github.com/dapr/components-contrib/secretstores/hashicorp/vault"
 	kitmetadata "github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/watchhttp"
 	"github.com/hyperdapr/dapr/pkg/textfile"
+)
+
+var (
+	vaultClientField  = unexported.Declare[*http.Client]("client", unexported.MadeBy(vault.NewHashiCorpVaultSecretStore))
+	vaultAddressField = unexported.Declare[string]("vaultAddress", unexported.MadeBy(vault.NewHashiCorpVaultSecretStore))
 )
 
 const (
@@ -74,8 +80,8 @@ func (v vaultStore) Init(ctx context.Context, m secretstores.Metadata) error {
 	if err := v.SecretStore.Init(ctx, m); err != nil {
 		return err
 	}
-	client := *unexported.Field[*http.Client](v.SecretStore, "client")
-	address := strings.TrimSuffix(*unexported.Field[string](v.SecretStore, "vaultAddress"), "/")
+	client := *vaultClientField.Of(v.SecretStore)
+	address := strings.TrimSuffix(*vaultAddressField.Of(v.SecretStore), "/")
 	login := &vaultLogin{
 		next: client.Transport, turn: make(chan struct{}, 1), role: s.Role, tokenPath: cmp.Or(s.TokenPath, serviceAccountToken),
 		url: address + "/v1/auth/" + cmp.Or(strings.Trim(s.MountPath, "/"), "kubernetes") + "/login",

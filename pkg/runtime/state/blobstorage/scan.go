@@ -5,11 +5,16 @@ import (
 	"strings"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
+	v1 "github.com/dapr/components-contrib/state/azure/blobstorage/v1"
+	v2 "github.com/dapr/components-contrib/state/azure/blobstorage/v2"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/watchhttp"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/keyscan"
 )
+
+var clientField = unexported.Declare[*container.Client]("containerClient",
+	unexported.MadeBy(v1.NewAzureBlobStorageStore), unexported.MadeBy(v2.NewAzureBlobStorageStore))
 
 // ScanKeys implements keyscan.Scanner. In version v1, every blob belongs to every app.
 func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.Page, _ error) {
@@ -21,7 +26,7 @@ func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.P
 	if r.Token != "" {
 		options.Marker = &r.Token
 	}
-	client := *unexported.Field[*container.Client](s.driver, "containerClient")
+	client := *clientField.Of(s.driver)
 	response, err := client.NewListBlobsFlatPager(options).NextPage(watchhttp.Context(ctx))
 	if err != nil {
 		return keyscan.Page{}, err

@@ -33,6 +33,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
+var clientField = unexported.Declare[*azcosmos.ContainerClient]("client", unexported.Type[driver.StateStore]())
+
 type store struct {
 	*driver.StateStore
 
@@ -71,7 +73,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	if s.container, err = client.NewContainer(c.Database, c.Collection); err != nil {
 		return err
 	}
-	*unexported.Field[*azcosmos.ContainerClient](s.StateStore, "client") = s.container
+	*clientField.Of(s.StateStore) = s.container
 	return s.readContainer(ctx)
 }
 

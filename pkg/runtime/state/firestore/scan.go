@@ -5,14 +5,20 @@ import (
 	"strings"
 
 	"cloud.google.com/go/datastore"
+	driver "github.com/dapr/components-contrib/state/gcp/firestore"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/keyscan"
 )
 
+var (
+	kindField   = unexported.Declare[string]("entityKind", unexported.Type[driver.Firestore]())
+	clientField = unexported.Declare[*datastore.Client]("client", unexported.Type[driver.Firestore]())
+)
+
 // ScanKeys implements keyscan.Scanner. A token is the last key of its page.
 func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.Page, _ error) {
-	kind := *unexported.Field[string](s.Firestore, "entityKind")
+	kind := *kindField.Of(s.Firestore)
 	query := datastore.NewQuery(kind).KeysOnly().Order("__key__").Limit(r.Limit)
 	if r.Token != "" {
 		query = query.FilterField("__key__", ">", datastore.NameKey(kind, r.Token, nil))
@@ -20,7 +26,7 @@ func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.P
 		// A name must not be empty. The filter also skips entities with numeric IDs, which sort before all names.
 		query = query.FilterField("__key__", ">=", datastore.NameKey(kind, max(r.Prefix, "\x00"), nil))
 	}
-	keys, err := (*unexported.Field[*datastore.Client](s.Firestore, "client")).GetAll(ctx, query, nil)
+	keys, err := (*clientField.Of(s.Firestore)).GetAll(ctx, query, nil)
 	if err != nil {
 		return keyscan.Page{}, err
 	}

@@ -9,11 +9,14 @@ import (
 
 	"github.com/bradfitz/gomemcache/memcache"
 	"github.com/dapr/components-contrib/state"
+	driver "github.com/dapr/components-contrib/state/memcached"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 )
+
+var selectorField = unexported.Declare[memcache.ServerSelector]("client.selector", unexported.MadeBy(driver.NewMemCacheStateStore))
 
 // servers is the connected driver, with connections for the commands that its client lacks.
 type servers struct {
@@ -24,8 +27,8 @@ type servers struct {
 }
 
 // serversOf wraps a driver after its Init.
-func serversOf(driver state.Store) (*servers, error) {
-	s := &servers{Store: driver, selector: *unexported.Field[memcache.ServerSelector](driver, "client", "selector"), idle: map[string]chan net.Conn{}}
+func serversOf(d state.Store) (*servers, error) {
+	s := &servers{Store: d, selector: *selectorField.Of(d), idle: map[string]chan net.Conn{}}
 	return s, s.selector.Each(func(server net.Addr) error {
 		s.idle[server.String()] = make(chan net.Conn, batch.OneByOne{}.BatchLimits().Parallel)
 		return nil

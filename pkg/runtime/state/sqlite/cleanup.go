@@ -3,23 +3,31 @@ package sqlite
 import (
 	"context"
 	"fmt"
-	"time"
 
 	commonsql "github.com/dapr/components-contrib/common/component/sql"
+	driver "github.com/dapr/components-contrib/state/sqlite"
+	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/cleanup"
 )
 
+var (
+	accessType = unexported.MadeBy(func(log logger.Logger) any {
+		return driver.NewSQLiteStateStore(log).(*driver.SQLiteStore).GetDBAccess()
+	})
+	collectorField     = unexported.Declare[commonsql.GarbageCollector]("gc", accessType)
+	metadataTableField = unexported.Declare[string]("metadata.MetadataTableName", accessType)
+)
+
 // startCleanup replaces the driver's collector of expired rows, with the settings that the driver has read and checked.
 func (s *Store) startCleanup(ctx context.Context) error {
 	access := s.GetDBAccess()
-	if err := (*unexported.Field[commonsql.GarbageCollector](access, "gc")).Close(); err != nil {
+	if err := (*collectorField.Of(access)).Close(); err != nil {
 		return err
 	}
-	notes := *unexported.Field[string](access, "metadata", "MetadataTableName")
-	interval := *unexported.Field[time.Duration](access, "metadata", "CleanupInterval")
-	s.cleaner = cleanup.Start(ctx, s.log, s.cleanupTable(notes), interval)
+	notes := *metadataTableField.Of(access)
+	s.cleaner = cleanup.Start(ctx, s.log, s.cleanupTable(notes), access.GetCleanupInterval())
 	return nil
 }
 

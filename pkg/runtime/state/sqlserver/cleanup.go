@@ -3,26 +3,25 @@ package sqlserver
 import (
 	"context"
 	"fmt"
-	"time"
 
 	commonsql "github.com/dapr/components-contrib/common/component/sql"
-	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/cleanup"
 )
 
+var collectorField = unexported.Declare[commonsql.GarbageCollector]("gc", versions...)
+
 // startCleanup replaces the driver's collector of expired rows, with the settings that the driver has read and checked.
 func (s *store) startCleanup(ctx context.Context) error {
-	interval := *unexported.Field[*time.Duration](s.driver, "metadata", "CleanupInterval")
+	interval := s.GetCleanupInterval()
 	if interval == nil { // the driver has no collector either
 		return nil
 	}
-	if err := (*unexported.Field[commonsql.GarbageCollector](s.driver, "gc")).Close(); err != nil {
+	if err := (*collectorField.Of(s.driver)).Close(); err != nil {
 		return err
 	}
-	log := *unexported.Field[logger.Logger](s.driver, "logger")
-	s.cleaner = cleanup.Start(ctx, log, s.cleanupTable(tableOf(s.driver, "MetadataTableName")), *interval)
+	s.cleaner = cleanup.Start(ctx, s.log, s.cleanupTable(tableOf(s.driver, metadataTableField)), *interval)
 	return nil
 }
 

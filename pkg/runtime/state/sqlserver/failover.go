@@ -11,6 +11,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
+var poolField = unexported.Declare[*sql.DB]("db", versions...)
+
 // notPrimary has the errors of a database that is read-only (3906), or is a secondary of an availability group.
 var notPrimary = []int32{976, 978, 983, 3906}
 
@@ -24,4 +26,4 @@ func (s *store) leaveReplica(err error) error {
 }
 
 // poolOf returns the connections of a driver after its Init.
-func poolOf(d driver) *sql.DB { return *unexported.Field[*sql.DB](d, "db") }
+func poolOf(d driver) *sql.DB { return *poolField.Of(d) }

@@ -11,6 +11,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/keyscan"
 )
 
+var (
+	schemaField        = unexported.Declare[string]("metadata.SchemaName", versions...)
+	tableField         = unexported.Declare[string]("metadata.TableName", versions...)
+	metadataTableField = unexported.Declare[string]("metadata.MetadataTableName", versions...)
+)
+
 // ScanKeys implements keyscan.Scanner. A token is the last key of its page.
 func (s *store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.Page, _ error) {
 	query, args := s.selectKeys(r)
@@ -52,7 +58,6 @@ func (s *store) selectKeys(r keyscan.Request) (query string, args []any) {
 }
 
 // tableOf returns the quoted name of the table in a setting. Init has checked that it has only letters, digits and underscores.
-func tableOf(d driver, tableSetting string) string {
-	name := func(setting string) string { return "[" + *unexported.Field[string](d, "metadata", setting) + "]" }
-	return name("SchemaName") + "." + name(tableSetting)
+func tableOf(d driver, setting unexported.Field[string]) string {
+	return "[" + *schemaField.Of(d) + "].[" + *setting.Of(d) + "]"
 }

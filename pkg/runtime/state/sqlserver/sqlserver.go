@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 	"unicode/utf16"
 
 	"github.com/dapr/components-contrib/metadata"
@@ -26,6 +27,7 @@ import (
 	"github.com/dapr/kit/logger"
 	kitmetadata "github.com/dapr/kit/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/cleanup"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
@@ -41,11 +43,15 @@ type driver interface {
 	state.Store
 	state.TransactionalStore
 	GetComponentMetadata() metadata.MetadataMap
+	GetCleanupInterval() *time.Duration
 }
+
+var versions = []unexported.Owner{unexported.MadeBy(v1.New), unexported.MadeBy(v2.New)}
 
 type store struct {
 	driver
 
+	log         logger.Logger
 	writes      *sql.DB // the pool of the driver
 	locks       *sql.DB
 	cleaner     *cleanup.Worker
@@ -61,11 +67,11 @@ type store struct {
 
 // NewV1 returns a store for components of version v1. Call Init before other methods.
 func NewV1(log logger.Logger) state.Store {
-	return &store{driver: v1.New(log).(driver), onlyText: true}
+	return &store{driver: v1.New(log).(driver), log: log, onlyText: true}
 }
 
 // NewV2 returns a store for components of version v2. Call Init before other methods.
-func NewV2(log logger.Logger) state.Store { return &store{driver: v2.New(log).(driver)} }
+func NewV2(log logger.Logger) state.Store { return &store{driver: v2.New(log).(driver), log: log} }
 
 // Init implements state.Store.
 func (s *store) Init(ctx context.Context, md state.Metadata) (err error) {
@@ -77,7 +83,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) (err error) {
 		return err
 	}
 	s.writes = poolOf(s.driver)
-	s.table = tableOf(s.driver, "TableName")
+	s.table = tableOf(s.driver, tableField)
 	s.ignoresCase = sync.OnceValue(s.readIgnoresCase)
 	if s.locks, err = connect(md.Properties); err != nil {
 		return err

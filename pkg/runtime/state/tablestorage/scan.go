@@ -7,7 +7,6 @@ import (
 
 	"github.com/Azure/azure-sdk-for-go/sdk/data/aztables"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/watchhttp"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/keyscan"
 )
@@ -32,7 +31,7 @@ func (s store) ScanKeys(ctx context.Context, r keyscan.Request) (page keyscan.Pa
 		}
 		options.NextPartitionKey, options.NextRowKey = next[0], next[1]
 	}
-	pages := (*unexported.Field[*aztables.Client](s.StateStore, "client")).NewListEntitiesPager(options)
+	pages := (*clientField.Of(s.StateStore)).NewListEntitiesPager(options)
 	response, err := pages.NextPage(watchhttp.Context(ctx))
 	if err != nil {
 		return keyscan.Page{}, err

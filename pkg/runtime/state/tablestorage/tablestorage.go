@@ -17,6 +17,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
+	"github.com/Azure/azure-sdk-for-go/sdk/data/aztables"
 	"github.com/dapr/components-contrib/state"
 	driver "github.com/dapr/components-contrib/state/azure/tablestorage"
 	"github.com/dapr/kit/logger"
@@ -27,6 +28,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/textvalue"
+)
+
+var (
+	clientField     = unexported.Declare[*aztables.Client]("client", unexported.Type[driver.StateStore]())
+	cosmosModeField = unexported.Declare[bool]("cosmosDBMode", unexported.Type[driver.StateStore]())
 )
 
 // The limits of Table Storage for a text in UTF-16, and of Cosmos DB for an entity, in bytes.
@@ -117,7 +123,7 @@ func (s store) CheckWrite(_ context.Context, r *state.SetRequest) error {
 	limit := maxProperty
 	text := string(textvalue.Encode(*r).Value.([]byte))
 	size := 2 * len(utf16.Encode([]rune(text)))
-	if *unexported.Field[bool](s.StateStore, "cosmosDBMode") {
+	if *cosmosModeField.Of(s.StateStore) {
 		limit, size = maxCosmosEntity, len(r.Key)+len(text)
 	}
 	if size > limit {

@@ -7,9 +7,15 @@ import (
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
+	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/svid"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
+)
+
+var (
+	methodsField = unexported.Declare[[]azcore.TokenCredential]("sources", unexported.Type[azidentity.ChainedTokenCredential]())
+	chosenField  = unexported.Declare[azcore.TokenCredential]("successfulCredential", unexported.Type[azidentity.ChainedTokenCredential]())
 )
 
 // Bind returns a credential that has the identity of ctx in every call. ctx is the context of Init, and may end.
@@ -27,21 +33,25 @@ func (b bound) GetToken(ctx context.Context, o policy.TokenRequestOptions) (azco
 	return b.credential.GetToken(b.identity.Attach(ctx), o)
 }
 
+// ServiceBusPath leads from a Service Bus driver of the library to its credential. The callers of BindServiceBus declare
+// that field, because daprd links this package, but not those drivers.
+const ServiceBusPath = "client.client.creds.credential"
+
 // BindServiceBus is Bind for a Service Bus driver of the library. Call it between Init and the first use.
-func BindServiceBus(ctx context.Context, driver any) {
+func BindServiceBus(ctx context.Context, driver any, credential unexported.Field[azcore.TokenCredential]) {
 	if svid.From(ctx) == nil {
 		return
 	}
-	chain := *unexported.Field[azcore.TokenCredential](driver, "client", "client", "creds", "credential")
+	chain := *credential.Of(driver)
 	if chain == nil { // the driver has a connection string
 		return
 	}
 	// The client has copied the pointer to the chain, so the chain itself must change.
-	methods := *unexported.Field[[]azcore.TokenCredential](chain, "sources")
+	methods := *methodsField.Of(chain)
 	for i, method := range methods {
 		methods[i] = Bind(ctx, method)
 	}
-	if chosen := unexported.Field[azcore.TokenCredential](chain, "successfulCredential"); *chosen != nil {
+	if chosen := chosenField.Of(chain); *chosen != nil {
 		*chosen = Bind(ctx, *chosen)
 	}
 }
