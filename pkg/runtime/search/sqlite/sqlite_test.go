@@ -143,6 +143,9 @@ func TestInMemoryBehavesAsDaprs(t *testing.T) {
 		put("red iPhone 14 of 5551234567", storeapi.Write{Wait: time.Minute})
 		require.Equal(t, 1, count("iphone14, red, 555-123-4567"), "a code stands for its words")
 		require.Zero(t, count("iphone 14 boots"), "but does not count them twice")
+		put("John Johnson", storeapi.Write{Wait: time.Minute})
+		put("red Johnson", storeapi.Write{Wait: time.Minute})
+		require.Equal(t, 1, count("red johns"), "a stem and a completion count as one word")
 	})
 }
 

@@ -3,6 +3,7 @@ package searchtest
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/retrieval/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/search"
 )
 
@@ -22,6 +24,7 @@ func RunOwn(t *testing.T, d search.Driver) {
 	t.Run("codes", func(t *testing.T) { exactCodes(t, d) })
 	t.Run("long numbers", func(t *testing.T) { longNumbers(t, d) })
 	t.Run("prefixes", func(t *testing.T) { prefixes(t, d) })
+	t.Run("typing", func(t *testing.T) { typing(t, d) })
 	t.Run("fields", func(t *testing.T) { fields(t, d) })
 	t.Run("filters", func(t *testing.T) { filters(t, d) })
 
@@ -67,6 +70,32 @@ func RunOwn(t *testing.T, d search.Driver) {
 	require.Equal(t, []string{odd}, find(t, d, index, widest), "the most words in the most fields")
 	_, err = d.Search(ctx, index, search.Query{Native: object{}, Limit: 1})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
+}
+
+// typing checks that a prefix finds its word unless the query can find that prefix itself as a word.
+func typing(t *testing.T, d search.Driver) {
+	const index = "typing"
+	words := []string{"john", "johnson", "robin", "robinson", "wash", "washington", "new", "newsletter", "иван", "иванович"}
+	fill(t, d, index, nil, words...)
+	for _, word := range words {
+		letters := []rune(word)
+		for n := 2; n < len(letters); n++ {
+			if prefix := string(letters[:n]); !slices.Contains(words, prefix) {
+				require.Contains(t, find(t, d, index, search.Query{Text: prefix}), word, prefix)
+			}
+		}
+	}
+	require.Contains(t, find(t, d, index, search.Query{Text: "the last letter from johns"}), "johnson")
+
+	put(t, d, index, document(t, "other", object{"tenant": "red", "place": "St Johns"}))
+	require.ElementsMatch(t, []string{"john", "other"}, find(t, d, index, search.Query{Text: "johns"}))
+	notRed, err := filter.Parse(object{"tenant": object{"$ne": "red"}})
+	require.NoError(t, err)
+	both := []string{"john", "johnson"}
+	require.Equal(t, both, find(t, d, index, search.Query{Text: "johns", Filter: notRed}), "only another tenant has the word")
+	require.Equal(t, both, find(t, d, index, search.Query{Text: "johns", SearchFields: [][]string{{"text"}}}), "only another field has it")
+	put(t, d, index, document(t, "other", object{}))
+	require.Equal(t, both, find(t, d, index, search.Query{Text: "johns"}), "only a replaced document had it")
 }
 
 func prefixes(t *testing.T, d search.Driver) {

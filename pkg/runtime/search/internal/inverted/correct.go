@@ -53,9 +53,11 @@ func (b *builder) vocabulary() map[string][]string {
 }
 
 // correct scores the replacements of words: the index's words that begin with one, or else those within one edit, or
-// else those within two.
+// else those within two. A word whose stem has matches is no typo, so it is only completed.
 func (s *scorer) correct(ctx context.Context, words []word) error {
 	words = slices.DeleteFunc(slices.Clone(words), func(w word) bool { return !analysis.IsWord(w.form) })
+	// The limit drops the words that have found the most already.
+	slices.SortStableFunc(words, func(a, b word) int { return a.stemMatches - b.stemMatches })
 	s.Incomplete = len(words) > maxCorrected
 	words = words[:min(len(words), maxCorrected)]
 	var keys []string
@@ -69,16 +71,12 @@ func (s *scorer) correct(ctx context.Context, words []word) error {
 		return err
 	}
 	for _, w := range words {
-		for _, replacements := range similar(analysis.Fold(w.form), vocabulary) {
+		for _, replacements := range similar(analysis.Fold(w.form), w.stemMatches == 0, vocabulary) {
 			if len(replacements) > maxReplacements {
 				replacements = replacements[:maxReplacements]
 				s.Incomplete = true
 			}
-			replaced := word{weight: w.weight * replacedWeight, selects: true, covered: w.covered}
-			for _, text := range replacements {
-				replaced.stems = append(replaced.stems, s.analyzer.Stems(text)...)
-			}
-			unknown, err := s.score(ctx, []word{replaced})
+			unknown, err := s.score(ctx, []word{s.replace(w, replacements)})
 			if err != nil {
 				return err
 			}
@@ -90,9 +88,19 @@ func (s *scorer) correct(ctx context.Context, words []word) error {
 	return nil
 }
 
-// similar returns the words that begin with a folded word, those within one edit, and those within two. Each group
-// begins with its shortest words.
-func similar(word string, vocabulary map[string][]list) (groups [3][]string) {
+// replace returns the replacements of a word as one word. It leaves out the word's own stems, which are scored already.
+func (s *scorer) replace(w word, replacements []string) word {
+	replaced := word{weight: w.weight * replacedWeight, selects: true, covered: w.covered, stemMatches: w.stemMatches}
+	for _, text := range replacements {
+		replaced.stems = append(replaced.stems, s.analyzer.Stems(text)...)
+	}
+	replaced.stems = slices.DeleteFunc(replaced.stems, func(stem string) bool { return slices.Contains(w.stems, stem) })
+	return replaced
+}
+
+// similar returns the words that begin with a folded word and, if it may be a typo, those within one edit and those
+// within two. Each group begins with its shortest words.
+func similar(word string, mayBeTypo bool, vocabulary map[string][]list) (groups [3][]string) {
 	letters := utf8.RuneCountInString(word)
 	edits := 0
 	switch {
@@ -112,7 +120,7 @@ func similar(word string, vocabulary map[string][]list) (groups [3][]string) {
 				difference := utf8.RuneCountInString(other) - letters
 				if strings.HasPrefix(other, word) {
 					groups[0] = append(groups[0], other)
-				} else if max(difference, -difference) <= edits {
+				} else if mayBeTypo && max(difference, -difference) <= edits {
 					if n := nearest.Distance(word, other); n <= edits {
 						groups[n] = append(groups[n], other)
 					}

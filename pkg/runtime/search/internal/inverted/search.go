@@ -43,8 +43,12 @@ type word struct {
 	weight float32
 	// selects says that the word finds documents. Otherwise it only adds to the scores of those that are found.
 	selects bool
-	// covered has the documents that match the word as a part of a code. It is empty unless all words must match.
+	// covered has the documents that match the word already, as a part of a code or by its stem. It is empty unless all
+	// words must match.
 	covered map[int32]bool
+	// stemMatches counts the documents that an unknown word finds by its stem, as "johns" finds "John". Its replacements
+	// count as at least that common, so that a rare "carpet" does not outrank "cars" in a search for "car".
+	stemMatches int
 }
 
 // scorer adds up the scores of a query, one word at a time.
@@ -166,7 +170,7 @@ func (s *scorer) parse(text string) (words, extras []word) {
 	return words, append(joined, extras...)
 }
 
-// score adds the scores of words, and returns those that no document has.
+// score adds the scores of words, and returns the unknown ones, which documents have only in other inflections or not at all.
 func (s *scorer) score(ctx context.Context, words []word) (unknown []word, _ error) {
 	for words := range slices.Chunk(words, wordsAtOnce) {
 		var keys []string
@@ -182,13 +186,27 @@ func (s *scorer) score(ctx context.Context, words []word) (unknown []word, _ err
 			if err != nil {
 				return nil, err
 			}
-			if !slices.ContainsFunc(s.touched, s.counts) {
-				unknown = append(unknown, w)
-			}
 			s.add(w, found)
+			if !found.known {
+				unknown = append(unknown, s.withStemMatches(w))
+			}
 		}
 	}
 	return unknown, nil
+}
+
+// withStemMatches records the touched documents in an unknown word.
+func (s *scorer) withStemMatches(w word) word {
+	if !slices.ContainsFunc(s.touched, s.counts) {
+		return w
+	}
+	w.stemMatches = len(s.touched)
+	if s.matched != nil {
+		for _, document := range s.touched {
+			w.covered[document] = true
+		}
+	}
+	return w
 }
 
 // counts reports whether a document that has a word makes it known.
@@ -210,6 +228,8 @@ func (s *scorer) rarity(documents int) float32 {
 type forms struct {
 	written      int // the documents that have it as the query writes it
 	otherAccents bool
+	// known says that a document has the word itself, with any accents. For replacements, any inflection is enough.
+	known bool
 }
 
 // count fills frequencies and touched.
@@ -232,7 +252,11 @@ func (s *scorer) count(w word, lists map[string][]list) (found forms, _ error) {
 				return found, err
 			}
 			asWritten := at.form == w.form
-			found.otherAccents = found.otherAccents || !asWritten && analysis.Fold(at.form) == analysis.Fold(w.form)
+			sameLetters := asWritten || analysis.Fold(at.form) == analysis.Fold(w.form)
+			found.otherAccents = found.otherAccents || sameLetters && !asWritten
+			if !found.known && (sameLetters || w.form == "") {
+				found.known = slices.ContainsFunc(postings, func(p posting) bool { return codes[base+p.ordinal] != deleted && s.counts(base+p.ordinal) })
+			}
 			for _, p := range postings {
 				document := base + p.ordinal
 				if codes[document] == deleted {
@@ -263,7 +287,7 @@ func (s *scorer) add(w word, found forms) {
 	if found.otherAccents && found.written > 0 {
 		share = accentShare
 	}
-	ofStem, ofForm := (1-share)*weightOf(len(s.touched)), share*weightOf(found.written)
+	ofStem, ofForm := (1-share)*weightOf(max(len(s.touched), w.stemMatches)), share*weightOf(found.written)
 	s.ceiling += ofStem + ofForm
 	frequencies, codes, scores, passing := s.frequencies, s.lengthCodes, s.scores, s.passing
 	for _, document := range s.touched {
