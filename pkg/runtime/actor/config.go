@@ -18,12 +18,8 @@ import (
 // maxTypes is how many actor types one app may host.
 const maxTypes = 1000
 
-// Dapr's defaults for the settings of an actor type.
-const (
-	defaultIdle  = time.Hour
-	defaultDrain = time.Minute
-	defaultDepth = 32
-)
+// defaultDrain is Dapr's default for drainOngoingCallTimeout.
+const defaultDrain = time.Minute
 
 // defaultStopDrain replaces defaultDrain on a replica that is being stopped, whose grace period is the real limit.
 const defaultStopDrain = time.Hour
@@ -197,14 +193,14 @@ func (r *resolver) warn(format string, args ...any) {
 // settings returns those of an item, which inherits only the drain.
 func (r *resolver) settings(e entityConfig, where string, parent settings) settings {
 	s := settings{
-		idle:  cmp.Or(r.duration(where+"actorIdleTimeout", e.ActorIdleTimeout, defaultIdle), defaultIdle),
+		idle:  cmp.Or(r.duration(where+"actorIdleTimeout", e.ActorIdleTimeout, host.DefaultIdleTimeout), host.DefaultIdleTimeout),
 		drain: parent.drain, drainIsDefault: parent.drainIsDefault,
 	}
 	if text := e.DrainOngoingCallTimeout; text != nil && *text != "" {
 		s.drain, s.drainIsDefault = r.duration(where+"drainOngoingCallTimeout", *text, parent.drain), false
 	}
 	if e.Reentrancy.Enabled {
-		s.depth = cmp.Or(max(e.Reentrancy.MaxStackDepth, 0), defaultDepth)
+		s.depth = cmp.Or(max(e.Reentrancy.MaxStackDepth, 0), host.DefaultMaxDepth)
 	}
 	return s
 }

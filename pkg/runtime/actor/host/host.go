@@ -29,12 +29,16 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
-// Defaults of Options and Settings.
+// Defaults of Settings, which are those of Dapr.
 const (
-	maxActive   = 1_000_000
-	maxWaiting  = 10_000
-	maxDepth    = 32
-	idleTimeout = 60 * time.Minute
+	DefaultIdleTimeout = time.Hour
+	DefaultMaxDepth    = 32
+)
+
+// Defaults of Options.
+const (
+	maxActive  = 1_000_000
+	maxWaiting = 10_000
 )
 
 // Actor names an actor.
@@ -81,7 +85,7 @@ type Handler interface {
 
 // Settings are those of an actor type.
 type Settings struct {
-	// IdleTimeout is the time after an actor's last turn at which it is deactivated. 0 means 60 minutes.
+	// IdleTimeout is the time after an actor's last turn at which it is deactivated. 0 means DefaultIdleTimeout.
 	IdleTimeout time.Duration
 	// DrainTimeout is how long the running turn of an actor that must leave may go on. 0 cancels it at once.
 	DrainTimeout time.Duration
@@ -90,7 +94,7 @@ type Settings struct {
 	RoundTimeout time.Duration
 	// Reentrant lets a call enter at once if it has the ReentrancyHeader of the running turn.
 	Reentrant bool
-	// MaxDepth limits the reentrant turns of one actor. 0 means 32.
+	// MaxDepth limits the reentrant turns of one actor. 0 means DefaultMaxDepth.
 	MaxDepth int
 	// Concurrent gives the type no mailboxes, and the other settings no meaning. Handler.Turn runs at once, beside
 	// other calls of the actor, with the context of its caller, and its response must have no Body. It is never cut
@@ -217,10 +221,10 @@ func New(o Options) *Host {
 // After Close it has no effect.
 func (h *Host) Register(name string, s Settings, handler Handler) {
 	if s.IdleTimeout <= 0 {
-		s.IdleTimeout = idleTimeout
+		s.IdleTimeout = DefaultIdleTimeout
 	}
 	if s.MaxDepth <= 0 {
-		s.MaxDepth = maxDepth
+		s.MaxDepth = DefaultMaxDepth
 	}
 	if s.RoundTimeout <= 0 {
 		s.RoundTimeout = s.DrainTimeout + stallTimeout
