@@ -144,6 +144,7 @@ func (c *checker) add(path string, err error) {
 
 func (c *checker) checkResource(r resource.Resource) {
 	h := r.Head()
+	markMisplacedScopes(h)
 	c.result.Mistakes = append(c.result.Mistakes, h.Warnings...)
 	for _, other := range c.byName[h.Name()] {
 		if other == r || h.Kind == resource.KindConfiguration { // an app names its Configuration by the file
@@ -171,6 +172,20 @@ func (c *checker) checkResource(r resource.Resource) {
 		c.checkKeys(r)
 		c.checkRates(r)
 		c.checkFailures(r)
+	}
+}
+
+// markMisplacedScopes makes indented scopes count as a misspelled field, on which "dapr lint" fails. The mistake stays
+// harmless, because sidecars load such a resource.
+func markMisplacedScopes(h *resource.Header) {
+	if h.Kind == resource.KindConfiguration || len(h.Scopes) > 0 {
+		return
+	}
+	for _, w := range h.Warnings {
+		if _, inSection, _ := strings.Cut(w.Field, "."); inSection == "scopes" {
+			w.Meant = "scopes"
+			w.Message = "is ignored here, so every app loads the resource: move scopes to the top level, beside spec"
+		}
 	}
 }
 

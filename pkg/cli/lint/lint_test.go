@@ -57,6 +57,24 @@ func TestComponents(t *testing.T) {
 	}
 }
 
+func TestMisplacedScopes(t *testing.T) {
+	for text, meant := range map[string]string{
+		component("s", "state.in-memory", "[]", "  scopes: [a]\n"):                                           "scopes",
+		component("s", "state.in-memory", "[]", "auth: {scopes: [a]}\n"):                                     "scopes",
+		document("Subscription", "s", "spec: {pubsubname: p, topic: t, routes: {default: /e}, scopes: [a]}"): "scopes",
+		component("s", "state.in-memory", "[]", "  scopes: [a]\nscopes: [a]\n"):                              "",
+		document("Configuration", "c", "spec: {scopes: [a]}"):                                                "",
+	} {
+		file := filepath.Join(t.TempDir(), "c.yaml")
+		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
+		result, err := lint.Check([]string{file}, "")
+		require.NoError(t, err)
+		require.Len(t, result.Mistakes, 1, text)
+		require.Equal(t, meant, result.Mistakes[0].Meant, text)
+		require.True(t, result.Mistakes[0].Harmless, "a sidecar loads the resource")
+	}
+}
+
 func TestSecrets(t *testing.T) {
 	password := func(secret string) string {
 		return component("s", "state.redis", "[{name: redisHost, value: h}, {name: redisPassword, secretKeyRef: {name: "+secret+"}}]", "auth: {secretStore: file}\n")
