@@ -220,7 +220,7 @@ func load[T resource.Resource](ctx context.Context, s *snapshot, plural string) 
 		}
 		for _, r := range loaded {
 			for _, w := range r.Head().Warnings {
-				found = append(found, warn("%v", w).WithEffect("it has no effect").
+				found = append(found, warn("%v", w).
 					WithFix("kubectl edit %s.%s %s -n %s", plural, resource.Group, item.GetName(), item.GetNamespace()))
 			}
 		}

@@ -80,6 +80,16 @@ func of(t *testing.T, m *Machine, name string) []Finding {
 	return bad
 }
 
+func TestAWarningAboutAResourceStatesOnlyItsOwnEffect(t *testing.T) {
+	m := healthy(t)
+	write(t, filepath.Join(m.Layout.Components(), "orders.yaml"), "apiVersion: dapr.io/v2alpha1\nkind: Subscription\nmetadata: {name: orders}\n"+
+		"spec: {pubsubname: pubsub, topic: orders, routes: {rules: [{startWorkflow: {name: order, id: event.data.id}}]}}\n")
+	found := of(t, m, "resources")
+	require.Len(t, found, 1)
+	require.Contains(t, found[0].Found, "is retried without end: add a deadLetterTopic")
+	require.Empty(t, found[0].Why)
+}
+
 func TestAHealthyMachine(t *testing.T) {
 	m := healthy(t)
 	findings := m.Examine(t.Context())
