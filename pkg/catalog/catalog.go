@@ -85,6 +85,9 @@ func Unknown(typ, version string, more ...string) *UnknownError {
 	if slices.Contains(withoutDriver, Canonical(typ)) {
 		return &UnknownError{text: fmt.Sprintf("no driver for type %s: Dapr has this type, but this sidecar does not; use another type or a pluggable component", typ)}
 	}
+	if len(names) == 0 {
+		return &UnknownError{text: fmt.Sprintf("no driver for type %s: %s", typ, insteadOf(category))}
+	}
 	if likely := nearest.Name(typ, names); likely != "" {
 		unknown := &UnknownError{text: fmt.Sprintf("no driver for type %s; did you mean %s?", typ, likely)}
 		if nearest.Distance(own, strings.TrimPrefix(likely, category+".")) <= max(len(own)/4, 1) {
@@ -93,6 +96,17 @@ func Unknown(typ, version string, more ...string) *UnknownError {
 		return unknown
 	}
 	return &UnknownError{text: fmt.Sprintf("no driver for type %s; known types: %s", typ, strings.Join(names, ", "))}
+}
+
+// insteadOf says what to use in place of a category that has no types.
+func insteadOf(category string) string {
+	switch category {
+	case "workflow":
+		return "workflows are built into the sidecar, so remove this component"
+	case "nameresolution":
+		return "choose the name resolution in spec.nameResolution of the Configuration"
+	}
+	return fmt.Sprintf("unknown category %q; known are %s", category, strings.Join(resource.Categories(), ", "))
 }
 
 // unlisted are names that are accepted for every type: old names, the names for

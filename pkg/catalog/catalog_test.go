@@ -103,6 +103,14 @@ func TestUnknown(t *testing.T) {
 	}
 }
 
+func TestACategoryWithoutTypes(t *testing.T) {
+	for typ, want := range map[string]string{
+		"workflow.dapr": "remove this component", "nameresolution.consul": "spec.nameResolution", "http.ratelimit": `unknown category "http"; known are binarystore, `,
+	} {
+		require.ErrorContains(t, catalog.Unknown(typ, ""), want)
+	}
+}
+
 func TestAliases(t *testing.T) {
 	for alias, typ := range map[string]string{
 		"State.SQLite3": "state.sqlite", "pubsub.mqtt": "pubsub.mqtt3", "bindings.mqtt": "bindings.mqtt3", "pubsub.snssqs": "pubsub.aws.snssqs",
