@@ -18,6 +18,8 @@ type reader struct {
 	// id is empty if no run file has such an app. The app then counts as loading every resource.
 	id    string
 	loads func(*resource.Header) bool
+	// hasPaths says that a run file gives the app resources paths, which replace the default components.
+	hasPaths bool
 }
 
 var anyApp = reader{loads: func(*resource.Header) bool { return true }}
@@ -38,12 +40,12 @@ func (c *checker) readersOf(h *resource.Header) []reader {
 			uses = u.config == realPath(h.Source.File)
 		}
 		if uses {
-			apps = append(apps, reader{u.app, func(other *resource.Header) bool { return c.loads(u, other) }})
+			apps = append(apps, reader{id: u.app, loads: func(other *resource.Header) bool { return c.loads(u, other) }, hasPaths: len(u.dirs) > 0})
 		}
 	}
 	if len(apps) == 0 {
 		for _, id := range h.Scopes {
-			apps = append(apps, reader{id, func(other *resource.Header) bool { return other.InScope(id) }})
+			apps = append(apps, reader{id: id, loads: func(other *resource.Header) bool { return other.InScope(id) }})
 		}
 	}
 	if len(apps) == 0 {
@@ -72,11 +74,10 @@ func (c *checker) checkComponentName(h *resource.Header, field, category, name, 
 		return
 	}
 	apps := c.readersOf(h)
+	isDefault := name == "pubsub" || name == "statestore" // "dapr init" creates these
 	lacking := slices.DeleteFunc(slices.Clone(apps), func(app reader) bool {
-		known := c.componentsOf(app, category)
-		// "dapr init" creates these, for apps without resources of their own.
-		isDefault := len(c.componentsOf(app, "")) == 0 && (name == "pubsub" || name == "statestore")
-		return known[name] != nil || isDefault
+		loadsDefaults := !app.hasPaths && len(c.componentsOf(app, "")) == 0
+		return c.componentsOf(app, category)[name] != nil || isDefault && loadsDefaults
 	})
 	if len(lacking) == 0 || len(h.Scopes) == 0 && len(lacking) < len(apps) {
 		return
@@ -86,8 +87,11 @@ func (c *checker) checkComponentName(h *resource.Header, field, category, name, 
 		c.warning(h, field, "%s does not load the %s %q, at %s, so %s: check its scopes and the app's resources paths", app.name(), kind, name, other.At("metadata.name"), consequence)
 		return
 	}
-	known := slices.Sorted(maps.Keys(c.componentsOf(app, category)))
-	c.warning(h, field, "no file gives %s a %s %q, so %s%s", app.name(), kind, name, consequence, nearest.Hint(name, known))
+	hint := nearest.Hint(name, slices.Sorted(maps.Keys(c.componentsOf(app, category))))
+	if hint == "" && isDefault && app.hasPaths {
+		hint = "; to use the default component, add ~/.dapr/components to the app's resourcesPaths"
+	}
+	c.warning(h, field, "no file gives %s a %s %q, so %s%s", app.name(), kind, name, consequence, hint)
 }
 
 // checkAppID checks a field that names an app, or one of the other names.

@@ -67,6 +67,29 @@ func TestReferences(t *testing.T) {
 	assert.Empty(t, check(t, map[string]string{"s.yaml": subscribe("bus", "orders", "", "shop")}), "a single file")
 }
 
+func TestOwnResourcesHideTheBroker(t *testing.T) {
+	with := func(common, own string) string {
+		return check(t, map[string]string{
+			"shared/b.yaml": component("pubsub", "pubsub.in-memory", "[]", ""),
+			"events/s.yaml": document("Subscription", "s", "spec: {pubsubname: pubsub, topic: t, routes: {default: /e}}"),
+			"store/s.yaml":  component("store", "state.in-memory", "[]", ""),
+			"dapr.yaml":     "version: 1\ncommon: {resourcesPaths: [" + common + "]}\napps: [{appID: shop, appDirPath: ., resourcesPaths: [" + own + "]}]\n",
+		})
+	}
+	assert.Contains(t, with("shared", "events"), `the app shop does not load the pubsub component "pubsub"`)
+	assert.Regexp(t, `^warning: dapr.yaml: common: no app loads the resources in .*shared, because`, with("shared", "store"))
+	assert.Empty(t, with("shared", "events, shared"))
+	assert.Empty(t, with("shared, events", ""))
+
+	got := check(t, map[string]string{
+		"c.yaml":        document("Configuration", "c", "spec: {workflow: {lifecycleEvents: {pubsubname: pubsub, topic: flows}}}"),
+		"events/s.yaml": document("Subscription", "s", "spec: {pubsubname: pubsub, topic: t, routes: {default: /e}}"),
+		"dapr.yaml":     "version: 1\napps: [{appID: shop, appDirPath: ., resourcesPath: events, configFilePath: c.yaml}]\n",
+	})
+	assert.Contains(t, got, "so it would get no events; to use the default component, add ~/.dapr/components")
+	assert.Contains(t, got, "so the events would wait")
+}
+
 func TestLifecycleEventsInALoopOfTwoApps(t *testing.T) {
 	files := map[string]string{
 		"r/b.yaml":  component("bus", "pubsub.in-memory", "[]", "---\n") + component("s", "state.in-memory", `[{name: actorStateStore, value: "true"}]`, ""),

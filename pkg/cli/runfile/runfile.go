@@ -132,9 +132,22 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 	}
 	r.distinct(file.Apps, check != nil)
 	r.oneTerminal(file.Apps)
+	r.unusedResources(name, content.Common.ResourcesPaths, file.Apps)
 	file.Apps = r.order(file.Apps)
 	file.Warnings = slices.Concat(r.Warnings(), r.warnings)
 	return file, r.Err()
+}
+
+// unusedResources warns of the common resources paths that no app loads. Their author has probably expected an app's own
+// paths to add to them.
+func (r *reader) unusedResources(file string, common []string, all []App) {
+	for _, path := range common {
+		loaded := slices.ContainsFunc(all, func(app App) bool { return slices.Contains(app.ResourcesPaths, path) })
+		if !loaded && len(all) > 0 {
+			r.warnings = append(r.warnings, &resource.Error{File: file, Field: "common", Harmless: true, Message: fmt.Sprintf(
+				"no app loads the resources in %s, because an app's own resources replace the common ones: add the directory to the resourcesPaths of the apps that need it", path)})
+		}
+	}
 }
 
 // open returns the absolute path and the text of a run file.
