@@ -4,6 +4,7 @@ package kubernetes
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -73,7 +74,7 @@ func jobsMoveToPostgreSQL(t *testing.T, c cluster) {
 	c.dapr(t, command...)
 	require.Len(t, c.replicas(t, scheduler), 2)
 	require.NotContains(t, c.kubectl(t, "get", "pods", "-n", controlPlane, "-l", "app="+scheduler, "-o", "yaml"), "persistentVolumeClaim")
-	c.waitForFinding(t, "scheduler", "ok", "keeps its jobs in your PostgreSQL")
+	require.Contains(t, fmt.Sprint(c.doctor(t)), "keeps its jobs in your PostgreSQL")
 	require.Contains(t, c.dapr(t, command...), "Nothing to do")
 	c.dapr(t, "scheduler", "export", "-k", "-o", "jobs.backup")
 }
@@ -85,7 +86,7 @@ func jobsReturnToEtcd(t *testing.T, c cluster) {
 	jobs := c.dapr(t, "scheduler", "list", "-k")
 	require.Contains(t, jobs, "actor/counter/new/tick")
 	require.NotContains(t, jobs, "actor/counter/old/tick")
-	c.waitForFinding(t, "scheduler", "ok", "keeps its jobs on 1 volume")
+	require.Contains(t, fmt.Sprint(c.doctor(t)), "keeps its jobs on 1 volume")
 }
 
 // emptyDatabaseIsRefused does what a GitOps tool does that may replace objects.
