@@ -58,6 +58,25 @@ func endMove(v helm.Values) {
 	v.Remove(moveJobsTo...)
 }
 
+// chosenValues returns a copy of the deployed values. An unfinished move to PostgreSQL has fixed the number of replicas
+// for etcd, so that number comes from the revision before it.
+func (p *UpgradePlan) chosenValues(ctx context.Context) (helm.Values, error) {
+	v := p.previous.Values.Clone()
+	if storekind.Kind(v.Text(moveJobsTo...)) != storekind.PostgreSQL {
+		return v, nil
+	}
+	history, err := p.runner.History(ctx, release)
+	if err != nil {
+		return nil, fmt.Errorf("read the history of the release: %w", err)
+	}
+	for _, r := range history {
+		if r.Status == helm.Superseded && r.Values.Text(moveJobsTo...) == "" {
+			copyValues(v, r.Values, "replicaCount")
+		}
+	}
+	return v, nil
+}
+
 // storeOf returns the store for values that move no jobs.
 func storeOf(v helm.Values) storekind.Kind {
 	if v.Text(postgreSQLSecret...) != "" {
@@ -153,7 +172,9 @@ func (c *ControlPlane) planMove(ctx context.Context, p *UpgradePlan, o UpgradeOp
 	o.Change = func(v helm.Values) error {
 		clear(v)
 		maps.Copy(v, p.request.Values.Clone())
-		copyValues(v, p.previous.Values, "moveJobsTo", "postgresql")
+		copyValues(v, p.previous.Values, "moveJobsTo", "postgresql", "replicaCount")
+		ha, _ := p.previous.Values.Lookup("global", "ha", "enabled")
+		v.Put(ha == true, "global", "ha", "enabled") // the old store keeps its number of replicas
 		return nil
 	}
 	p.store.first, err = c.planUpgrade(ctx, o)

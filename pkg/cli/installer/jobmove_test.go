@@ -87,6 +87,8 @@ func TestAFailedMoveEndsInEitherDirection(t *testing.T) {
 			require.Equal(t, []string{"Upgrade"}, f.helm.Calls)
 			f.images.cluster = fake.NewClientset(jobsIn(tt.jobsIn))
 			require.Equal(t, tt.want, f.revisions(t, tt.next...))
+			_, fixed := f.helm.Releases[len(f.helm.Releases)-1].Values.Lookup(schedulerChart, "replicaCount")
+			require.False(t, fixed, "global.ha.enabled must still add replicas")
 		})
 	}
 }

@@ -115,7 +115,7 @@ func (c *ControlPlane) planUpgrade(ctx context.Context, o UpgradeOptions) (*Upgr
 		return nil, err
 	}
 	p.unfinished = newest.Revision != p.previous.Revision
-	if p.request, err = c.request(p.previous, o); err != nil {
+	if p.request, err = c.request(ctx, p, o); err != nil {
 		return nil, err
 	}
 	if err := c.planStore(ctx, p, newest); err != nil {
@@ -235,12 +235,15 @@ func lastDeployed(ctx context.Context, runner helm.Runner) (*helm.Release, error
 	return nil, fmt.Errorf("the installation in the namespace %s was never completed; run \"dapr uninstall -k -n %s\" and \"dapr init -k\"", last.Namespace, last.Namespace)
 }
 
-func (c *ControlPlane) request(previous *helm.Release, o UpgradeOptions) (helm.Request, error) {
+func (c *ControlPlane) request(ctx context.Context, p *UpgradePlan, o UpgradeOptions) (helm.Request, error) {
 	chart, err := c.chart()
 	if err != nil {
 		return helm.Request{}, err
 	}
-	v := previous.Values.Clone()
+	v, err := p.chosenValues(ctx)
+	if err != nil {
+		return helm.Request{}, err
+	}
 	for _, name := range o.Unset {
 		if err := unset(v, name); err != nil {
 			return helm.Request{}, err
