@@ -31,7 +31,6 @@ func checkScheduler(ctx context.Context, s *snapshot) ([]Finding, error) {
 	}
 	store, moving := jobstore.Configured(set)
 	jobs, _ := jobstore.Read(ctx, s.Client.Clientset, s.namespace) // a scheduler on the wrong store also fails the check of its pods
-	needsQuorum := !kubernetes.SchedulerOnPostgreSQL(set)
 	switch loss := s.Client.SchedulerLoss(ctx, s.namespace); {
 	case moving:
 		return []Finding{warn("the move of the scheduler's jobs to %s is not finished", store).WithEffect("the scheduler needs both etcd and PostgreSQL to start").
@@ -39,7 +38,7 @@ func checkScheduler(ctx context.Context, s *snapshot) ([]Finding, error) {
 	case jobs.Store != "" && jobs.Store != store:
 		return []Finding{problem("the scheduler is set up for %s, but its jobs are in %s", store, jobs.Store).WithEffect("the scheduler does not start, so jobs, reminders and workflows wait").
 			WithFix("undo that change, or move the jobs with: %s", s.reinstall())}, nil
-	case pods == 0, pods != members && needsQuorum:
+	case pods == 0, pods != members && store == storekind.Etcd:
 		return []Finding{problem("%s is scaled to %d, but needs %s", set.Name, pods, quantity.Count(members, "pod")).
 			WithEffect("jobs and reminders fire only while most of its members run, and further pods cannot join them").
 			WithFix("kubectl scale statefulset/%s -n %s --replicas=%d", set.Name, s.namespace, members)}, nil

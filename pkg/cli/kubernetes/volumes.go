@@ -10,9 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/jobstore"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/storekind"
 )
 
 const (
@@ -37,12 +34,6 @@ func SchedulerMembers(set *appsv1.StatefulSet) int {
 // pod ends.
 func SchedulerInMemory(set *appsv1.StatefulSet) bool {
 	return slices.ContainsFunc(set.Spec.Template.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == "jobs" })
-}
-
-// SchedulerOnPostgreSQL reports whether the scheduler of a StatefulSet has no store but PostgreSQL.
-func SchedulerOnPostgreSQL(set *appsv1.StatefulSet) bool {
-	kind, moving := jobstore.Configured(set)
-	return kind == storekind.PostgreSQL && !moving
 }
 
 func (c *Client) keepsJobsInMemory(ctx context.Context, namespace string) bool {
