@@ -37,7 +37,7 @@ func checkScheduler(ctx context.Context, s *snapshot) ([]Finding, error) {
 			WithFix("%s", s.reinstall())}, nil
 	case jobs.Store != "" && jobs.Store != store:
 		return []Finding{problem("the scheduler is set up for %s, but its jobs are in %s", store, jobs.Store).WithEffect("the scheduler does not start, so jobs, reminders and workflows wait").
-			WithFix("undo that change, or move the jobs with: %s", s.reinstall())}, nil
+			WithFix("undo that change, or move the jobs: with GitOps, roll out dapr_scheduler.moveJobsTo=%s; otherwise: %s", string(store), s.reinstall())}, nil
 	case pods == 0, pods != members && store == storekind.Etcd:
 		return []Finding{problem("%s is scaled to %d, but needs %s", set.Name, pods, quantity.Count(members, "pod")).
 			WithEffect("jobs and reminders fire only while most of its members run, and further pods cannot join them").

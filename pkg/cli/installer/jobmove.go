@@ -165,6 +165,9 @@ func (c *ControlPlane) planMove(ctx context.Context, p *UpgradePlan, o UpgradeOp
 	}
 	from := p.store.to.Other()
 	p.Pauses = append(p.Pauses, fmt.Sprintf("The scheduler restarts twice to move its jobs from %s to %s, and also pauses while it copies them", from, p.store.to))
+	if slices.Contains(p.Recreated, kubernetes.Scheduler) {
+		p.Pauses = append(p.Pauses, "All pods of the scheduler restart together to get their volumes, so it pauses until they are ready")
+	}
 	recreatesOthers := slices.ContainsFunc(p.Recreated, func(name string) bool { return name != kubernetes.Scheduler })
 	if risky := len(p.Images) > 0 || recreatesOthers; !risky || !usesOnly(p.previous, from) {
 		return nil
