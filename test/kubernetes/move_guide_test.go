@@ -21,11 +21,16 @@ var guideVariables = []string{
 // follow runs the commands that the guide has below a heading, unchanged.
 func (m *moving) follow(t *testing.T, heading string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/guide/pilot-to-production.md")
+	return m.admin.followPage(t, "pilot-to-production.md", heading)
+}
+
+func (c cluster) followPage(t *testing.T, name, heading string) string {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/guide/" + name)
 	require.NoError(t, err)
 	block := regexp.MustCompile("(?s)## " + heading + "\n.*?```sh .*?\n(.*?)```").FindStringSubmatch(string(page))
 	require.NotNil(t, block, heading)
-	return m.admin.shell(t, `PATH="`+m.admin.bin+`:$PATH"; dapr() { "$dapr" "$@"; }`+"\n"+block[1])
+	return c.shell(t, `PATH="`+c.bin+`:$PATH"; dapr() { "$dapr" "$@"; }`+"\n"+block[1])
 }
 
 // writeManifests fills the directory deploy as the guide says: with the profile, the app's image and its subscriptions.

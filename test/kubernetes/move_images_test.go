@@ -32,7 +32,9 @@ func checkoutImage(t *testing.T) string {
 	f.add(checkoutSample+"/payment/app.py", "/app/payment.py")
 	f.addNode()
 	f.directory(checkoutSample+"/shop", "/app")
-	f.add("testdata/move/worker.mjs", "/app/worker.mjs")
+	for _, name := range []string{"worker.mjs", "receiver.mjs", "schedule.mjs"} {
+		f.add("testdata/move/"+name, "/app/"+name)
+	}
 	f.directory(find(t, nodeModules), "/app/node_modules")
 	return f.save("localhost/checkout:1")
 }

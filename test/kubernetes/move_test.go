@@ -24,6 +24,8 @@ const (
 	moveNamespace = "checkout"
 	// fillers is a number of values that an import needs several batches for.
 	fillers = 30_000
+	// secondDatabase holds the state once the store has been changed.
+	secondDatabase = "host=postgres.default user=postgres sslmode=disable dbname=bigger"
 )
 
 // movedOrders are named for what they wait for when the pilot stops.
@@ -37,7 +39,7 @@ type moving struct {
 	pilotLog string
 }
 
-// TestMovingState follows docs/guide/pilot-to-production.md and backups.md with the checkout sample.
+// TestMovingState follows docs/guide/pilot-to-production.md, backups.md and disaster-recovery.md with the checkout sample.
 func TestMovingState(t *testing.T) {
 	c := startedCluster(t)
 	c.loadRuntime(t)
@@ -51,7 +53,7 @@ func TestMovingState(t *testing.T) {
 			logs, _ := c.tryKubectl(t, "logs", "-n", moveNamespace, "-l", "dapr.io/sidecar-injected", "--all-containers", "--tail=30", "--prefix")
 			t.Log(logs)
 		}
-		c.kubectl(t, "delete", "namespace", moveNamespace, "--timeout=120s")
+		c.kubectl(t, "delete", "namespace", moveNamespace, "--ignore-not-found", "--timeout=120s")
 		c.kubectl(t, "delete", "--ignore-not-found", "-f", "testdata/move/postgres.yaml", "-f", sample("redis"))
 		c.dapr(t, "uninstall", "-k", "--all", "--yes")
 	}()
@@ -69,6 +71,8 @@ func TestMovingState(t *testing.T) {
 		{name: "the cluster trusts the root of a pilot that signs", do: m.trustPilot, optional: true},
 		{name: "a pipe leads to another machine", do: m.pipe, optional: true},
 		{name: "no Job or pod of a transfer stays", do: m.cleanedUp},
+		{name: "a lost cluster is restored with the jobs of the file", do: m.recoverWithEtcd},
+		{name: "a lost cluster is restored with the jobs of the database", do: m.recoverWithPostgreSQL},
 	})
 }
 
@@ -227,7 +231,7 @@ func (m *moving) repeatImport(t *testing.T, c cluster) {
 // changeStore keeps the scheduler, whose timers belong to the first database.
 func (m *moving) changeStore(t *testing.T, c cluster) {
 	m.admin.dapr(t, ofShop("state", "export", "-k", "--output-file", "shop.state")...)
-	m.admin.kubectl(t, "patch", "secret/shop", "-p", `{"stringData": {"database": "host=postgres.default user=postgres sslmode=disable dbname=bigger"}}`)
+	m.admin.kubectl(t, "patch", "secret/shop", "-p", `{"stringData": {"database": "`+secondDatabase+`"}}`)
 	failure := m.admin.daprFails(t, importShop()...)
 	c.sql(t, "CREATE DATABASE bigger")
 	require.Regexp(t, `30\d{3} new`, m.admin.dapr(t, importShop()...))

@@ -1,0 +1,150 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
+)
+
+const (
+	recoveryGuide = "disaster-recovery.md"
+	backupFile    = "cluster.backup"
+)
+
+// recoverWithEtcd loses all that a cluster has of Dapr and the apps, and takes the jobs from the file.
+func (m *moving) recoverWithEtcd(t *testing.T, c cluster) {
+	m.startReceiver(t)
+	m.leaveWork(t, "etcd")
+	require.Contains(t, c.followPage(t, recoveryGuide, "Back up"), "holds private keys, so only its owner can read it")
+	file, err := os.Stat(filepath.Join(c.home, backupFile))
+	require.NoError(t, err)
+	require.Equal(t, os.FileMode(0o600), file.Mode())
+
+	c.kubectl(t, "delete", "namespace", moveNamespace, "--timeout=180s")
+	c.dapr(t, "uninstall", "-k", "--all", "--yes")
+	c.loseNamespaces(t)
+
+	killed := c.start(t, c.cli, "init", "-k", "--from-backup", backupFile)
+	killed.await(t, "Waiting for")
+	require.NoError(t, killed.cmd.Process.Kill())
+	require.Equal(t, -1, killed.exitCode(t))
+	require.Contains(t, c.daprFails(t, "backup", "-k", "-n", controlPlane, "-o", backupFile), "a restore is not finished")
+	require.Regexp(t, `Jobs and reminders: [1-9]\d* imported`, c.followPage(t, recoveryGuide, "Restore"))
+	m.requireWorkGoesOn(t, c, "etcd")
+}
+
+// recoverWithPostgreSQL takes the jobs from the database, including those that are newer than the file. Its user first
+// installs without the file by mistake.
+func (m *moving) recoverWithPostgreSQL(t *testing.T, c cluster) {
+	c.kubectl(t, "create", "secret", "generic", "jobs", "-n", controlPlane, "--from-literal=connectionString=host=postgres.default user=postgres sslmode=disable")
+	c.dapr(t, "upgrade", "-k", "--set", "dapr_scheduler.postgresql.secretName=jobs")
+	c.waitForFinding(t, "backup-file", "warning", "is out of date")
+	require.Regexp(t, `(?s)the Secret jobs.*has no jobs`, c.followPage(t, recoveryGuide, "Back up"))
+	m.leaveWork(t, "postgresql")
+
+	c.kubectl(t, "delete", "namespace", controlPlane, "--timeout=180s")
+	require.Contains(t, c.dapr(t, "init", "-k", "-n", controlPlane), "lacks the root certificate of 2 running sidecars")
+	require.Contains(t, c.daprFails(t, "init", "-k", "--from-backup", backupFile), "already installed")
+	c.loseNamespaces(t)
+
+	require.Contains(t, c.followPage(t, recoveryGuide, "Restore"), "Restored the Secret jobs")
+	m.requireWorkGoesOn(t, c, "postgresql")
+	m.awaitReceived(t, "remind/etcd-often ", "job/etcd-often ")
+	require.NotContains(t, m.shopLog(t), "etcd-once")
+}
+
+// loseNamespaces deletes the control plane and the apps with all their volumes. The database and the broker survive.
+func (c cluster) loseNamespaces(t *testing.T) {
+	t.Helper()
+	c.kubectl(t, "delete", "namespace", moveNamespace, controlPlane, "--ignore-not-found", "--timeout=180s")
+	eventually.NoError(t, time.Minute, func() error {
+		owners := c.kubectl(t, "get", "persistentvolumes", "-o", "jsonpath={.items[*].spec.claimRef.namespace}")
+		if strings.Contains(owners, moveNamespace) || strings.Contains(owners, controlPlane) {
+			return fmt.Errorf("there are volumes of %s", owners)
+		}
+		return nil
+	})
+}
+
+// startReceiver starts the shop with an actor type, a handler for jobs, and a subscription.
+func (m *moving) startReceiver(t *testing.T) {
+	t.Helper()
+	m.admin.kubectl(t, "patch", "deployment/shop", "-p", `{"spec": {"replicas": 1, "template": {
+		"metadata": {"annotations": {"dapr.io/app-port": "3000"}},
+		"spec": {"containers": [{"name": "app", "command": ["node", "receiver.mjs"]}]}}}}`)
+	m.admin.kubectl(t, "rollout", "status", "deployment/shop", "--timeout=180s")
+}
+
+// leaveWork creates reminders, jobs, a delayed event and two workflows, and stops the shop before they are due.
+func (m *moving) leaveWork(t *testing.T, name string) {
+	t.Helper()
+	a := m.admin
+	run := func(workflow string, count int) {
+		id := name + workflow
+		a.dapr(t, ofShop("workflow", "run", "-k", workflow, "-i", id, fmt.Sprintf(`--input={"data": {"id": %q, "item": "hat", "count": %d}}`, id, count))...)
+		a.awaitOutput(t, "TimerCreated", "workflow", "history", "-k", id)
+	}
+	run("order", 20)
+	run("preorder", 1)
+	a.kubectl(t, "exec", "deployment/shop", "-c", "app", "--", "node", "schedule.mjs", name)
+	a.kubectl(t, "scale", "deployment/shop", "--replicas=0")
+	a.kubectl(t, "wait", "--for=delete", "pod", "-l", "app=shop", "--timeout=60s")
+}
+
+// requireWorkGoesOn deploys the apps into a new namespace, and awaits all that leaveWork has created.
+func (m *moving) requireWorkGoesOn(t *testing.T, c cluster, name string) {
+	t.Helper()
+	c.waitForInjector(t)
+	c.createStrictNamespace(t, moveNamespace)
+	config := filepath.Join(c.home, "admin.kubeconfig") // It must outlast this step's temporary directory.
+	require.NoError(t, os.Rename(c.adminOf(t, moveNamespace), config))
+	m.admin.env = append(m.admin.env, "KUBECONFIG="+config, "DATABASE_URL="+secondDatabase)
+	m.deployApps(t)
+	m.startReceiver(t)
+
+	m.admin.awaitOutput(t, name+"order", "workflow", "list", "-k", "--filter-status", "RUNNING")
+	m.admin.dapr(t, ofShop("workflow", "raise-event", "-k", name+"order/approval", "--input", "true")...)
+	for _, route := range []string{"remind/NAME-once", "remind/NAME-often", "job/NAME-once", "job/NAME-often", "/later"} {
+		m.awaitReceived(t, strings.ReplaceAll(route+` .*"NAME"`, "NAME", name))
+	}
+	for _, id := range []string{name + "order", name + "preorder", "event"} {
+		m.admin.awaitOutput(t, "(?m)^"+id+"$", "workflow", "list", "-k", "--filter-status", "COMPLETED", "-o", "ids")
+		signatures := c.kubectl(t, "exec", "postgres", "--", "psql", "-h", "127.0.0.1", "-d", "bigger", "-Atc", "SELECT key FROM state WHERE key LIKE '%||"+id+"||signature-%'")
+		require.NotEmpty(t, signatures, id)
+	}
+	once := []string{"Completed charge of " + name + "order", "Completed reserve of " + name + "preorder", "Completed charge of " + name + "preorder"}
+	require.ElementsMatch(t, once, completedActivities(m.shopLog(t)))
+
+	c.env = slices.Concat(c.env, guideVariables)
+	c.waitForFinding(t, "backup-file", "ok", "has the current values")
+	c.waitForFinding(t, "attention", "ok", "")
+}
+
+func (m *moving) shopLog(t *testing.T) string {
+	t.Helper()
+	return m.admin.kubectl(t, "logs", "deployment/shop", "-c", "app")
+}
+
+func (m *moving) awaitReceived(t *testing.T, patterns ...string) {
+	t.Helper()
+	eventually.NoError(t, 3*time.Minute, func() error {
+		log := m.shopLog(t)
+		for _, pattern := range patterns {
+			if !regexp.MustCompile(pattern).MatchString(log) {
+				return fmt.Errorf("no %s in:\n%s", pattern, log)
+			}
+		}
+		return nil
+	})
+}
