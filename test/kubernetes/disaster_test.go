@@ -31,9 +31,9 @@ func (m *moving) recoverWithEtcd(t *testing.T, c cluster) {
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o600), file.Mode())
 
-	c.kubectl(t, "delete", "namespace", moveNamespace, "--timeout=180s")
+	c.lose(t, moveNamespace)
 	c.dapr(t, "uninstall", "-k", "--all", "--yes")
-	c.loseNamespaces(t)
+	c.lose(t, controlPlane)
 
 	killed := c.start(t, c.cli, "init", "-k", "--from-backup", backupFile)
 	killed.await(t, "Waiting for")
@@ -53,10 +53,10 @@ func (m *moving) recoverWithPostgreSQL(t *testing.T, c cluster) {
 	require.Regexp(t, `(?s)the Secret jobs.*has no jobs`, c.followPage(t, recoveryGuide, "Back up"))
 	m.leaveWork(t, "postgresql")
 
-	c.kubectl(t, "delete", "namespace", controlPlane, "--timeout=180s")
+	c.lose(t, controlPlane)
 	require.Contains(t, c.dapr(t, "init", "-k", "-n", controlPlane), "lacks the root certificate of 2 running sidecars")
 	require.Contains(t, c.daprFails(t, "init", "-k", "--from-backup", backupFile), "already installed")
-	c.loseNamespaces(t)
+	c.lose(t, moveNamespace, controlPlane)
 
 	require.Contains(t, c.followPage(t, recoveryGuide, "Restore"), "Restored the Secret jobs")
 	m.requireWorkGoesOn(t, c, "postgresql")
@@ -64,14 +64,20 @@ func (m *moving) recoverWithPostgreSQL(t *testing.T, c cluster) {
 	require.NotContains(t, m.shopLog(t), "etcd-once")
 }
 
-// loseNamespaces deletes the control plane and the apps with all their volumes. The database and the broker survive.
-func (c cluster) loseNamespaces(t *testing.T) {
+// lose deletes namespaces with all their volumes.
+func (c cluster) lose(t *testing.T, namespaces ...string) {
 	t.Helper()
-	c.kubectl(t, "delete", "namespace", moveNamespace, controlPlane, "--ignore-not-found", "--timeout=180s")
+	// The pods go first, because the namespace controller would pause for half of their longest grace period.
+	for _, namespace := range namespaces {
+		c.kubectl(t, "delete", "deployments,replicasets,statefulsets", "--all", "-n", namespace)
+		c.kubectl(t, "delete", "pods", "--all", "-n", namespace, "--now", "--timeout=120s")
+	}
+	c.kubectl(t, append([]string{"delete", "namespace", "--ignore-not-found", "--timeout=180s"}, namespaces...)...)
 	eventually.NoError(t, time.Minute, func() error {
-		owners := c.kubectl(t, "get", "persistentvolumes", "-o", "jsonpath={.items[*].spec.claimRef.namespace}")
-		if strings.Contains(owners, moveNamespace) || strings.Contains(owners, controlPlane) {
-			return fmt.Errorf("there are volumes of %s", owners)
+		for owner := range strings.FieldsSeq(c.kubectl(t, "get", "persistentvolumes", "-o", "jsonpath={.items[*].spec.claimRef.namespace}")) {
+			if slices.Contains(namespaces, owner) {
+				return fmt.Errorf("a volume of %s is left", owner)
+			}
 		}
 		return nil
 	})
@@ -128,7 +134,14 @@ func (m *moving) requireWorkGoesOn(t *testing.T, c cluster, name string) {
 
 	c.env = slices.Concat(c.env, guideVariables)
 	c.waitForFinding(t, "backup-file", "ok", "has the current values")
-	c.waitForFinding(t, "attention", "ok", "")
+	// The test's database has fsync off, and that warning shows that the doctor has read the shop's symptoms.
+	eventually.NoError(t, time.Minute, func() error {
+		symptoms := slices.DeleteFunc(c.doctor(t, "-n", moveNamespace), func(f finding) bool { return f.Check != "attention" || f.Level != "warning" })
+		if len(symptoms) != 1 || !strings.Contains(symptoms[0].Found, "fsync") {
+			return fmt.Errorf("the symptoms are %+v", symptoms)
+		}
+		return nil
+	})
 }
 
 func (m *moving) shopLog(t *testing.T) string {

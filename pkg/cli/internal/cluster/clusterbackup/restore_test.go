@@ -225,3 +225,13 @@ func TestRestore(t *testing.T) {
 		require.ErrorContains(t, s.restore(file).Run(t.Context()), "the backup has 1 job, but the scheduler")
 	})
 }
+
+func TestJobsInPostgreSQLStayThere(t *testing.T) {
+	file, release := backUp(t, "dapr_scheduler.postgresql.secretName=database")
+	require.False(t, file.HasJobs)
+	require.Contains(t, file.Parts(), "Secret database")
+	s := newSite(t)
+	require.NoError(t, s.restore(file).Run(t.Context()))
+	require.Empty(t, s.imported(), "even an empty import would hide a lost database from the sidecars")
+	require.Empty(t, s.outdated(t, release))
+}
