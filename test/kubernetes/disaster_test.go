@@ -133,7 +133,7 @@ func (m *moving) requireWorkGoesOn(t *testing.T, c cluster, name string) {
 	require.ElementsMatch(t, once, completedActivities(m.shopLog(t)))
 
 	c.env = slices.Concat(c.env, guideVariables)
-	c.waitForFinding(t, "backup-file", "ok", "has the current values")
+	require.Contains(t, c.dapr(t, "doctor", "-k"), "has the current values, Secrets and certificate authority")
 	// The test's database has fsync off, and that warning shows that the doctor has read the shop's symptoms.
 	eventually.NoError(t, time.Minute, func() error {
 		symptoms := slices.DeleteFunc(c.doctor(t, "-n", moveNamespace), func(f finding) bool { return f.Check != "attention" || f.Level != "warning" })
