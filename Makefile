@@ -51,7 +51,7 @@ HUGO := .cache/bin/hugo
 LICENSES := bin/THIRD_PARTY_LICENSES
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build payload image check test-quick test test-all test-both-tiers compile-test compile-test-both-tiers fuzz test-simulation test-mutations test-faults test-walkthrough test-kubernetes test-first-cluster test-second-cluster lint lint-samples bench soak demo cross docs clean daprd daprd-all controlplane test-windows test-archives site test-site screenshot
+.PHONY: help deps build payload image check test-quick test test-all test-both-tiers compile-test compile-test-both-tiers coverage fuzz test-simulation test-mutations test-faults test-walkthrough test-kubernetes test-first-cluster test-second-cluster lint lint-samples bench soak demo cross docs clean daprd daprd-all controlplane test-windows test-archives site test-site screenshot
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -115,6 +115,9 @@ compile-test:
 
 compile-test-both-tiers:
 	@$(CHECK) -tier both -compile
+
+coverage: ## show what the tests of both tiers and their processes reach together; FIRST=1 runs only the first tier
+	@$(CHECK) -coverage -tier $(if $(FIRST),first,both)
 
 fuzz: ## run every fuzz test for FUZZTIME (1m)
 	@.ci/fuzz
@@ -249,6 +252,6 @@ test-site: site ## test the website in a browser
 	$(SETTINGS) $(TEST) -tags site,$(TAG) ./test/site
 
 clean: ## remove all built files, but not the tools
-	rm -rf bin dist site .cache/demo .cache/programs embed/payload/*_*
+	rm -rf bin dist site .cache/coverage .cache/demo .cache/programs embed/payload/*_*
 
 include install/release.mk

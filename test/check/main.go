@@ -18,6 +18,7 @@ import (
 func main() {
 	tiers := flag.String("tier", "", `run the "core" of the first tier, the "first" tier or "both" tiers, whatever has changed`)
 	compileOnly := flag.Bool("compile", false, "with -tier first or both, only compile the tests")
+	coverage := flag.Bool("coverage", false, "with -tier first or both, report the coverage in place of data races")
 	base := flag.String("base", "main", "compare the files with the merge base of HEAD and this commit")
 	slow := flag.Bool("slow", false, "also run the slow tests that depend on the changes")
 	linter := flag.String("linter", "golangci-lint", "path of golangci-lint")
@@ -32,10 +33,12 @@ func main() {
 		err = checkChanges(tree, *base, *slow, *linter)
 	case *tiers == "core":
 		err = runCore(tree)
-	case *tiers == "first" || *tiers == "both":
-		err = runTiers(tree, *tiers == "first", *compileOnly)
-	default:
+	case *tiers != "first" && *tiers != "both":
 		err = fmt.Errorf(`-tier is %q: use "core", "first" or "both"`, *tiers)
+	case *coverage:
+		err = runCoverage(tree, *tiers == "first")
+	default:
+		err = runTiers(tree, *tiers == "first", *compileOnly)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "check:", err)

@@ -75,13 +75,18 @@ func runCore(t *tree) error {
 	return errors.Join(err, printFull(os.Stdout, others))
 }
 
+// selectTiers returns the packages of the first tier or of both, their variables, and their groups of .ci/deps.
+func (t *tree) selectTiers(firstOnly bool) (dirs, env, needs []string) {
+	dirs = t.testsOf(firstOnly)
+	if firstOnly {
+		return dirs, []string{prebuilt(plainPrograms), tier.FirstOnly}, needsOf(nil)
+	}
+	return dirs, []string{prebuilt(plainPrograms)}, needsOf(dirs)
+}
+
 // runTiers runs the whole first tier, or both tiers, with the race detector.
 func runTiers(t *tree, firstOnly, compileOnly bool) error {
-	dirs := t.testsOf(firstOnly)
-	env, needs := []string{prebuilt(plainPrograms)}, needsOf(dirs)
-	if firstOnly {
-		env, needs = append(env, tier.FirstOnly), needsOf(nil)
-	}
+	dirs, env, needs := t.selectTiers(firstOnly)
 	imported, err := listImports(".", t.module, dirs)
 	if err != nil {
 		return err
@@ -133,19 +138,23 @@ type variant struct {
 	kind            string
 	env, flags      []string
 	programs, tests []string
+	// testArgs follow the packages of "go test".
+	testArgs []string
 }
+
+func (v variant) directory() string { return ".cache/programs/" + v.kind + "/" }
 
 func (v variant) compile() error {
 	// With -export, "go list" compiles and does not link. The empty template prints nothing.
 	if err := v.goCommand("list", relative(v.tests), "-export", "-test", "-f={{/**/}}"); err != nil {
 		return err
 	}
-	return v.goCommand("build", v.programs, "-o", ".cache/programs/"+v.kind+"/")
+	return v.goCommand("build", v.programs, "-o", v.directory())
 }
 
 func (v variant) test() error {
 	// Many tests wait for timers and servers, so one more package runs at once than there are cores. "make lint" runs vet.
-	return v.goCommand("test", relative(v.tests), "-vet=off", "-timeout=25m", "-p", strconv.Itoa(runtime.NumCPU()+1))
+	return v.goCommand("test", append(relative(v.tests), v.testArgs...), "-vet=off", "-timeout=25m", "-p", strconv.Itoa(runtime.NumCPU()+1))
 }
 
 func (v variant) goCommand(verb string, packages []string, flags ...string) error {

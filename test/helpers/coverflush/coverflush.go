@@ -1,0 +1,46 @@
+// Package coverflush saves the coverage of a program that tests start with an empty environment, and often kill. Go
+// alone needs GOCOVERDIR, and saves only at a regular exit. Programs import it only under the build tag "coverage".
+package coverflush
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"runtime/coverage"
+	"time"
+)
+
+// interval is the end of a killed process that is not counted, at most.
+const interval = 500 * time.Millisecond
+
+// directory is set by the linker.
+var directory string
+
+func init() {
+	_ = os.Setenv("GOCOVERDIR", directory) //nolint:forbidigo // The main package reads it when it is initialized.
+	go func() {
+		var name string
+		for range time.Tick(interval) {
+			name = save(name)
+		}
+	}()
+}
+
+// save replaces the file of counters with a name, or creates one for "", and returns the name. It ignores errors,
+// because tests compare the program's output, and the next call saves the same counters.
+func save(name string) string {
+	scratch, err := os.MkdirTemp(directory, "")
+	if err != nil {
+		return name
+	}
+	defer func() { _ = os.RemoveAll(scratch) }()
+	if coverage.WriteCountersDir(scratch) != nil {
+		return name
+	}
+	written, _ := os.ReadDir(scratch)
+	for _, file := range written {
+		name = cmp.Or(name, file.Name())
+		_ = os.Rename(filepath.Join(scratch, file.Name()), filepath.Join(directory, name))
+	}
+	return name
+}
