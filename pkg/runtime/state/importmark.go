@@ -142,6 +142,9 @@ func (s *storeComponent) awaitMark(ctx context.Context) {
 	delays := backoff.Doubling{First: importPoll / 10, Longest: longestMarkPause}
 	for s.markUnread.Load() && delays.Wait(ctx) == nil {
 		s.rereadMark(ctx)
+		if s.markOverdue.Load() { // The store refuses requests during the pause.
+			delays.Reset()
+		}
 	}
 }
 

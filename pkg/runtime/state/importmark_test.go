@@ -26,7 +26,7 @@ func init() {
 	}
 }
 
-// hiddenMark is a driver that has the mark of an import for ten minutes, but cannot read it in the first one.
+// hiddenMark is a driver that has the mark of an import for ten minutes, but cannot read it in the first three.
 type hiddenMark struct {
 	contrib.Store
 
@@ -38,7 +38,7 @@ func (s hiddenMark) Get(ctx context.Context, r *contrib.GetRequest) (*contrib.Ge
 	switch age := time.Since(s.opened); {
 	case !strings.HasSuffix(r.Key, "import-v1"), age > 10*time.Minute:
 		return s.Store.Get(ctx, r)
-	case age > time.Minute:
+	case age > 3*time.Minute:
 		return &contrib.GetResponse{Data: []byte("at:2026-01-01T00:00:00Z")}, nil
 	case s.hangs:
 		<-ctx.Done()
@@ -61,10 +61,11 @@ func TestAMarkThatCannotBeReadIsReadAgain(t *testing.T) {
 			}
 			if driver == "state.slowmark" {
 				require.ErrorContains(t, getAfter(0), "responds too slowly")
+				require.ErrorIs(t, getAfter(3*time.Minute+11*time.Second), state.ErrImporting)
 			} else {
 				require.NoError(t, getAfter(0))
 			}
-			require.ErrorIs(t, getAfter(3*time.Minute), state.ErrImporting)
+			require.ErrorIs(t, getAfter(5*time.Minute), state.ErrImporting)
 			require.NoError(t, getAfter(8*time.Minute))
 		})
 	}
