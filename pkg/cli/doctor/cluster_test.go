@@ -387,7 +387,7 @@ func TestEveryClusterCheckFindsItsFault(t *testing.T) {
 		{"some of the roots in the webhook", "webhook", func(w *world) {
 			hook := w.webhook()
 			hook.ClientConfig.CABundle = append(append([]byte{}, hook.ClientConfig.CABundle...), bundle(w.t, 0).Anchors...)
-		}, Warning, "lacks some root certificates", "kubectl rollout restart deployment/dapr-sidecar-injector"},
+		}, Warning, "differ in some root certificates", "kubectl rollout restart deployment/dapr-sidecar-injector"},
 		{"no endpoint", "webhook", func(w *world) {
 			no := false
 			w.objects["endpoints"].(*discoveryv1.EndpointSlice).Endpoints[0].Conditions.Ready = &no

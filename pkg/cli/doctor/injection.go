@@ -84,8 +84,8 @@ func (s *snapshot) trusted(ctx context.Context, bundle []byte) []Finding {
 	case same:
 		return []Finding{okay("the webhook configuration has the root certificates of the trust bundle")}
 	case some:
-		return []Finding{warn("the caBundle of the webhook configuration %s lacks some root certificates of the trust bundle", injector).
-			WithEffect("a renewal is under way, or the injector has not learned of it").WithFix("%s", restart)}
+		return []Finding{warn("the caBundle of the webhook configuration %s and the trust bundle differ in some root certificates", injector).
+			WithEffect("that is normal for 10 minutes after a renewal or a restore").WithFix("if it lasts: %s", restart)}
 	}
 	return []Finding{problem("the caBundle of the webhook configuration %s has none of the root certificates of the trust bundle", injector).
 		WithEffect("the API server does not trust the injector").WithFix("%s", restart)}
