@@ -40,6 +40,7 @@ func (m *moving) writeManifests(t *testing.T) {
 	require.NoError(t, err)
 	own := strings.NewReplacer(
 		"registry.example.com/team/shop:1", "localhost/checkout:1\n        command: [node, worker.mjs]",
+		"brokerPassword}\nscopes: [shop]", "brokerPassword}\nscopes: [shop, payment]",
 		"spec:\n      containers:", "spec:\n      terminationGracePeriodSeconds: 3\n      containers:",
 	)
 	directory := filepath.Join(m.admin.home, "deploy")

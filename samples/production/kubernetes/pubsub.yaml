@@ -1,4 +1,5 @@
 # A cluster has no default broker. Any other type works too, under the name that the app uses.
+# Add each app that publishes or subscribes to the scopes.
 apiVersion: dapr.io/v1alpha1
 kind: Component
 metadata:
