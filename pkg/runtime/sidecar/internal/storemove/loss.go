@@ -25,6 +25,8 @@ const (
 	originPoll = time.Hour
 	// warnAfter is the number of failed checks in a row at which the sidecar warns.
 	warnAfter = 10
+	// splitMark ends the copy if the app may have entries in two schedulers. A return to the former one then resolves nothing.
+	splitMark = " split"
 )
 
 // Losses returns a symptom if the scheduler lacks what the app has stored in a former one. It does not block.
@@ -79,7 +81,8 @@ func (g *Guard) checkLoss(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	former := parseOrigin(note)
+	times, isSplit := strings.CutSuffix(note, splitMark)
+	former := parseOrigin(times)
 	call := statetransfer.OriginCall{
 		Owner: statetransfer.Owner{ScopedApp: schedulerext.ScopedApp{Namespace: g.app.Namespace, AppID: g.app.ID}, Scoped: g.app.Scope != nil},
 		Used:  !former.Since.IsZero() || g.app.Scheduler.Used(),
@@ -94,8 +97,13 @@ func (g *Guard) checkLoss(ctx context.Context) error {
 	}
 	id := strconv.FormatInt(current.Since.UnixMilli(), 36)
 	accepted := g.o.AcceptScheduler == acceptAny || g.o.AcceptScheduler == id
-	if isLost(former, current) && !accepted {
-		g.reportLoss(id, current.Since)
+	isOther := !former.Since.IsZero() && !current.Since.Equal(former.Since)
+	restored := current.Imported.After(former.Since) && current.Imported.After(former.Imported)
+	if lost := (isOther || isSplit) && !restored; lost && !accepted {
+		g.reportLoss(id, current.Since, isOther)
+		if !isSplit && g.app.Scheduler.Used() {
+			return g.app.States.SetSchedulerNote(ctx, note+splitMark)
+		}
 		return nil
 	}
 	g.loss.Store(nil)
@@ -105,21 +113,18 @@ func (g *Guard) checkLoss(ctx context.Context) error {
 	return nil
 }
 
-// isLost reports whether the app's entries are other ones than before, without a later import that has restored them.
-func isLost(former, current statetransfer.Origin) bool {
-	restored := current.Imported.After(former.Since) && current.Imported.After(former.Imported)
-	return !former.Since.IsZero() && !current.Since.Equal(former.Since) && !restored
-}
-
 // reportLoss logs each loss once. The text must fit into a symptom, which is cut at 500 characters.
-func (g *Guard) reportLoss(id string, since time.Time) {
-	flags := "--keep-existing"
-	if g.o.InCluster {
-		flags = "-k " + flags
+func (g *Guard) reportLoss(id string, since time.Time, isOther bool) {
+	cause := "the app has used another scheduler meanwhile, so reminders, jobs and delayed events from that time"
+	if isOther {
+		cause = "the scheduler has lost the app's data, or is another one, so reminders, jobs and delayed events from before " + since.Format(time.RFC3339)
 	}
-	text := fmt.Sprintf("the scheduler has lost the app's data, or is another one, so reminders, jobs and delayed events from before %s "+
-		"may be missing. Workflows restore their own timers. Restore the rest with \"dapr scheduler import %s\" or \"dapr state import\". "+
-		"Without a backup, create them again, and start one sidecar with %s=%s", since.Format(time.RFC3339), flags, AcceptSchedulerVariable, id)
+	flags := "--keep-existing [--admin-port PORT]"
+	if g.o.InCluster {
+		flags = "-k --keep-existing"
+	}
+	text := fmt.Sprintf("%s may be missing. Workflows restore their own timers. Restore the rest with \"dapr scheduler import %s\" or \"dapr state import\". "+
+		"Without a backup, create them again, and start one sidecar with %s=%s", cause, flags, AcceptSchedulerVariable, id)
 	old := g.loss.Swap(&symptom.Symptom{Subject: symptom.Subject{Kind: symptom.RemindersLost}, Error: text, Since: since})
 	if old == nil || old.Error != text {
 		g.o.Log.Warn(text)

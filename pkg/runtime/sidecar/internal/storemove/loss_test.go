@@ -161,3 +161,25 @@ func TestALossIsASymptomUntilItIsResolvedOrAccepted(t *testing.T) {
 		})
 	}
 }
+
+func TestAReturnResolvesALossUnlessTheOtherSchedulerWasUsed(t *testing.T) {
+	for _, used := range []bool{false, true} {
+		atSite(t, func(t *testing.T, s *site) {
+			first := *s.origin.Load()
+			require.NoError(t, s.states.SetSchedulerNote(t.Context(), "at:"+first.Since.Format(time.RFC3339Nano)+" at:0001-01-01T00:00:00Z"))
+			s.install(statetransfer.Origin{Since: time.Now()})
+			c := s.client()
+			loss := s.start(c, "")
+			if used {
+				s.schedule(c, "Account")
+			}
+			require.NotEmpty(t, loss())
+			s.install(first)
+			if used {
+				require.Contains(t, loss(), "has used another scheduler meanwhile")
+				s.origin.Store(&statetransfer.Origin{Since: first.Since, Imported: time.Now()})
+			}
+			require.Empty(t, loss())
+		})
+	}
+}
