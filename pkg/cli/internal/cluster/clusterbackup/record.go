@@ -26,6 +26,8 @@ type Record struct {
 	Digests map[string]string `json:"digests,omitempty"`
 	// Restoring means that a restore has begun, and is not finished.
 	Restoring bool `json:"restoring,omitempty"`
+	// RestoredInto identifies the scheduler's data that has received the file's jobs, or is "".
+	RestoredInto string `json:"restoredInto,omitempty"`
 }
 
 func digest(content any) string {

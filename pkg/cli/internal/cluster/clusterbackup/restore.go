@@ -42,6 +42,8 @@ type Restore struct {
 
 	// imports means that the scheduler turns sidecars away until it has the jobs.
 	imports bool
+	// restoredInto is Record.RestoredInto for this file.
+	restoredInto string
 }
 
 // Run installs the control plane, waits until it is ready, and imports the jobs. It replaces no Secret, no job, and no
@@ -87,6 +89,9 @@ func (r *Restore) check(ctx context.Context) (unfinished bool, _ error) {
 	} else if err != nil {
 		return false, err
 	}
+	if last := recordIn(kept); last.Created.Equal(r.File.Created) {
+		r.restoredInto = last.RestoredInto
+	}
 	installed, err := r.Installer.Release(ctx, r.Namespace)
 	switch {
 	case err != nil:
@@ -121,7 +126,7 @@ func (r *Restore) prepare(ctx context.Context, hasScheduler bool) error {
 			return err
 		}
 	}
-	if err := r.SetRecord(ctx, Record{Created: r.File.Created, Restoring: true}); err != nil {
+	if err := r.SetRecord(ctx, Record{Created: r.File.Created, Restoring: true, RestoredInto: r.restoredInto}); err != nil {
 		return err
 	}
 	r.imports = r.File.HasJobs && hasScheduler
@@ -158,16 +163,21 @@ func (r *Restore) finish(ctx context.Context) (refused []error, err error) {
 	if err := installation.OpenScheduler(ctx, r.API, r.Namespace); err != nil {
 		return nil, err
 	}
-	return refused, r.SetRecord(ctx, r.File.Record())
+	record := r.File.Record()
+	if len(refused) == 0 { // Otherwise the user may repeat the restore with a larger quota.
+		record.RestoredInto = r.restoredInto
+	}
+	return refused, r.SetRecord(ctx, record)
 }
 
 func (r *Restore) importJobs(ctx context.Context) (refused []error, _ error) {
-	switch data, err := r.schedulerData(ctx); {
+	data, err := r.schedulerData(ctx)
+	switch {
 	case err != nil:
 		return nil, err
 	case data == "":
 		return nil, errors.New(`the scheduler has no leader; see "dapr doctor -k"`)
-	case data == r.File.SchedulerData:
+	case data == r.File.SchedulerData, data == r.restoredInto:
 		// An import would bring back the jobs that have ended or were deleted since the backup.
 		r.Report.Info("The scheduler's data has survived, so the backup's jobs are not imported")
 		return nil, nil
@@ -179,6 +189,7 @@ func (r *Restore) importJobs(ctx context.Context) (refused []error, _ error) {
 	defer stop()
 	done, err := schedules.New(conn).Import(ctx, r.File.Jobs, false)
 	if err == nil {
+		r.restoredInto = data
 		r.Report.Info("Jobs and reminders: %d imported, %d existed, %d had no firing left", done.Imported, done.Existing, done.Finished)
 	}
 	return done.Refused, err

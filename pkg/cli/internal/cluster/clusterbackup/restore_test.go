@@ -206,6 +206,14 @@ func TestRestore(t *testing.T) {
 			require.ErrorContains(t, s.restore(file).Run(t.Context()), "nothing was changed: a control plane is already installed")
 		}
 	})
+	t.Run("imports into the same volumes only once", func(t *testing.T) {
+		s := newSite(t)
+		for _, s.data = range []string{"new", "new", "new", "newer"} {
+			s.release = nil // "dapr uninstall" keeps the volumes and the authority.
+			require.NoError(t, s.restore(file).Run(t.Context()))
+		}
+		require.Len(t, s.imported(), 2)
+	})
 	t.Run("keeps what has survived", func(t *testing.T) {
 		renewed := secretOf(newBundle(t, nil))
 		renewed.Data["ca.crt"] = append(renewed.Data["ca.crt"], file.Authority.Data["ca.crt"]...)
