@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/sourceflags"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
@@ -30,6 +31,7 @@ type options struct {
 	kubernetes         bool
 	namespace          string
 	schedulerNamespace string
+	adminPort          uint16
 
 	namespaceGiven func() bool
 	// jobs is set in "dapr jobs", whose output no script for Dapr's CLI reads.
@@ -53,6 +55,9 @@ machine or in a cluster. Their apps need not run. They have these names:
   event/APP/PUBSUB/TOPIC/KEY        a delayed event
   workflow/APP/INSTANCE/REMINDER    a timer or an event of a workflow
   activity/APP/ID                   an activity of a workflow
+
+On this machine, the commands use the built-in scheduler. For apps that run with
+--scheduler-host-address, add --admin-port on the machine of one of its replicas.
 
 In a cluster, you need permission to forward ports to the pods of the scheduler. Without
 that permission, the subcommands list, get, delete and delete-all call the sidecars of
@@ -92,6 +97,8 @@ func (opts *options) complete(cmd *cobra.Command, subcommands ...*cobra.Command)
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Use the scheduler of the current Kubernetes cluster")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the apps")
 	sourceflags.SchedulerFlag(flags, &opts.schedulerNamespace)
+	flags.Uint16Var(&opts.adminPort, "admin-port", 0, `Admin port of your own "controlplane scheduler" on this machine, usually 50007 (default: use the built-in scheduler)`)
+	cmdutil.CommandLineOnly(flags, "admin-port")
 	opts.namespaceGiven = func() bool { return flags.Changed("namespace") }
 	for _, sub := range subcommands {
 		cmdutil.ClusterFlags(sub, opts.Factory)
@@ -119,7 +126,12 @@ func (opts *options) useOr(ctx context.Context, apps string, do func(schedules.S
 		return cmdutil.FlagErrorf("--namespace is empty; leave it out for the namespace default")
 	}
 	connect := opts.onMachine
-	if opts.kubernetes {
+	switch {
+	case opts.adminPort != 0 && opts.kubernetes:
+		return cmdutil.FlagErrorf("--admin-port is for a scheduler on this machine, and does not work with --kubernetes")
+	case opts.adminPort != 0:
+		connect = opts.atAdminPort
+	case opts.kubernetes:
 		connect = func(ctx context.Context) (*grpc.ClientConn, func(), error) { return opts.inCluster(ctx, apps) }
 	}
 	conn, stop, err := connect(ctx)
@@ -167,6 +179,15 @@ func (opts *options) findScheduler(ctx context.Context, apps string) (*kubernete
 	}
 	opts.schedulerNamespace, err = sourceflags.SchedulerNamespace(ctx, cluster, opts.schedulerNamespace, apps)
 	return cluster, err
+}
+
+// atAdminPort needs no TLS, because that port listens only on loopback.
+func (opts *options) atAdminPort(context.Context) (*grpc.ClientConn, func(), error) {
+	conn, err := grpc.NewClient(fmt.Sprintf("127.0.0.1:%d", opts.adminPort), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		return nil, nil, err
+	}
+	return conn, func() { conn.Close() }, nil
 }
 
 func (opts *options) onMachine(ctx context.Context) (*grpc.ClientConn, func(), error) {

@@ -50,7 +50,7 @@ which deletes that. --dry-run only checks, and also works while the app runs.
 	flags.StringArrayVar(&o.Skip, "skip", nil, "Leave out the value with this `KEY`, or the actor or workflow TYPE||ID; repeatable")
 	flags.BoolVar(&o.SkipRefused, "skip-refused", false, "Leave out the rows that the target cannot take, each with its actor or workflow")
 	flags.BoolVar(&o.AllowOtherNamespace, "allow-other-namespace", false, "Import into a table that the app has used in another namespace")
-	flags.BoolVar(&o.SignHistories, "sign-histories", false, "Trust the file's unsigned workflow histories, and sign them with the target's certificate")
+	flags.BoolVar(&o.SignHistories, "sign-histories", false, "Trust the file's unsigned workflow histories, and sign them with the target's certificate; a repetition needs --replace")
 	for _, name := range []string{"overwrite", "replace", "yes", "as-json", "dry-run", "skip", "skip-refused", "allow-other-namespace", "sign-histories"} {
 		cmdutil.CommandLineOnly(flags, name)
 	}
