@@ -7,14 +7,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
 
 // An app without any broker is not asked for its subscriptions when it starts. But its user may have forgotten
-// the component, so the sidecar asks later. Most such apps have no route for that, so only a list is worth a warning.
+// the component, so the sidecar asks when a tool wants the symptoms. Most such apps have no route for that, so
+// only a list is worth a warning.
 
 // probeTimeout is short, because a report of the symptoms waits for the response.
 const probeTimeout = time.Second
@@ -43,13 +42,6 @@ func (l *brokerless) enable(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.enabled = on
-}
-
-// askBrokerlessLater puts the warning into the log even if nobody asks for the symptoms.
-func (b *Block) askBrokerlessLater(ctx context.Context) {
-	if backoff.Sleep(ctx, symptom.Patience) {
-		b.askBrokerless(ctx)
-	}
 }
 
 // askBrokerless asks an app without a broker for its subscriptions, once after each restart.

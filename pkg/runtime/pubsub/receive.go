@@ -19,7 +19,6 @@ func (b *Block) Receive(ctx context.Context) {
 	markListed := sync.OnceFunc(func() { close(listed) })
 	b.brokerless.enable(true)
 	defer b.brokerless.enable(false)
-	group.Go(func() { b.askBrokerlessLater(ctx) })
 	list := sync.OnceFunc(func() {
 		b.brokerless.enable(false)
 		group.Go(func() { b.followList(ctx, markListed) })
