@@ -25,6 +25,7 @@ var flagGroups = []flagGroup{
 	{"Output format without a variable", "stop", []string{"output"}},
 	{"Output format of jobs", "jobs list", []string{"output"}},
 	{"Error format", "test advance", []string{"output"}},
+	{"Output file", "backup", []string{"output-file"}},
 	{"Resource lists", "components", []string{"name", "namespace", "all-namespaces", "output"}},
 	{"Workflow instance selection", "workflow purge", []string{
 		"filter-name", "filter-status", "filter-key", "filter-id-prefix", "filter-min-age", "filter-max-age", "all", "dry-run",
