@@ -67,6 +67,7 @@ func TestAMarkThatCannotBeReadIsReadAgain(t *testing.T) {
 			}
 			require.ErrorIs(t, getAfter(5*time.Minute), state.ErrImporting)
 			require.NoError(t, getAfter(8*time.Minute))
+			synctest.Wait() // The library's Close deadlocks with a cleanup that is due at the same instant.
 		})
 	}
 }

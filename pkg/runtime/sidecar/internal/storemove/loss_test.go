@@ -50,6 +50,7 @@ func atSite(t *testing.T, test func(*testing.T, *site)) {
 		require.NoError(t, s.states.Components().Open(t.Context(), spec))
 		t.Cleanup(func() {
 			time.Sleep(time.Minute)
+			synctest.Wait() // The library's Close deadlocks with a cleanup that is due at the same instant.
 			require.NoError(t, s.states.Components().Close(context.WithoutCancel(t.Context()), "s"))
 		})
 		s.install(statetransfer.Origin{Since: time.Now()})
