@@ -133,12 +133,8 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 		item.Title, item.Text = "The port of "+app+" does not speak "+s.Name, s.Error
 	case symptom.Cardinality:
 		item.Tone, item.Title, item.Text = "warn", "The metrics of "+app+" have many different paths", s.Error
-	case symptom.Importing:
-		item.Title, item.Text = app+" waits for an unfinished import", s.Error
-	case symptom.StoreSwitched:
-		item.Tone, item.Title, item.Text = "warn", app+" has timers or reminders in another actor store", s.Error
-	case symptom.RemindersLost:
-		item.Tone, item.Icon, item.Title, item.Text = "warn", "clock", "Reminders and jobs of "+app+" may be missing", s.Error
+	case symptom.Importing, symptom.StoreSwitched, symptom.RemindersLost:
+		describeMissingData(&item, app, s)
 	case symptom.Setting:
 		item.Tone, item.Title, item.Text = "warn", app+": "+s.Name+" has no effect", s.Error
 	case symptom.ServerSetting:
@@ -151,6 +147,19 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 		item.Place = place("workflow", "app", app, "id", s.Instance)
 	}
 	return item
+}
+
+// describeMissingData completes the item for an app whose store or scheduler lacks some of its data.
+func describeMissingData(item *Item, app string, s symptom.Symptom) {
+	item.Text = s.Error
+	switch s.Kind {
+	case symptom.StoreSwitched:
+		item.Tone, item.Title = "warn", app+" has timers or reminders in another actor store"
+	case symptom.RemindersLost:
+		item.Tone, item.Icon, item.Title = "warn", "clock", "Reminders and jobs of "+app+" may be missing"
+	default:
+		item.Title = app + " waits for an unfinished import"
+	}
 }
 
 // describeSaturation completes the item for a saturated component. It is only a warning while no call is refused.
