@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"runtime/coverage"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
 // interval is the end of a killed process that is not counted, at most.
@@ -40,7 +42,7 @@ func save(name string) string {
 	written, _ := os.ReadDir(scratch)
 	for _, file := range written {
 		name = cmp.Or(name, file.Name())
-		_ = os.Rename(filepath.Join(scratch, file.Name()), filepath.Join(directory, name))
+		_ = atomicfile.Rename(filepath.Join(scratch, file.Name()), filepath.Join(directory, name))
 	}
 	return name
 }
