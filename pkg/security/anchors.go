@@ -196,3 +196,18 @@ func (a *Anchors) GetX509BundleForTrustDomain(td spiffeid.TrustDomain) (*x509bun
 	}
 	return x509bundle.FromX509Authorities(td, certs), nil
 }
+
+// checkExpiry returns an error if all roots have expired. A handshake would only report an unknown authority.
+func (a *Anchors) checkExpiry() error {
+	var last time.Time
+	for _, root := range a.Certificates() {
+		if root.NotAfter.After(last) {
+			last = root.NotAfter
+		}
+	}
+	if last.IsZero() || time.Now().Before(last) {
+		return nil
+	}
+	return fmt.Errorf("the root certificates of this process expired at %s: start it with the authority's current ones; in Kubernetes, delete its pod",
+		last.UTC().Format(time.RFC3339))
+}

@@ -38,6 +38,9 @@ const (
 
 // request creates a key and requests a certificate for it.
 func (p *Provider) request(ctx context.Context) (*identity, error) {
+	if err := p.o.Anchors.checkExpiry(); err != nil {
+		return nil, err
+	}
 	conn, err := grpc.NewClient(p.o.SentryAddress,
 		grpc.WithTransportCredentials(credentials.NewTLS(anonymousConfig(p.o.Anchors, Exactly(p.o.Sentry)))),
 		grpc.WithConnectParams(grpc.ConnectParams{

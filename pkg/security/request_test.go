@@ -2,6 +2,7 @@ package security
 
 import (
 	"context"
+	"crypto/x509"
 	"log/slog"
 	"net"
 	"testing"
@@ -57,4 +58,14 @@ func TestTimeoutGrowsOnlyForASlowAuthority(t *testing.T) {
 			require.Less(t, time.Since(start), c.within, name)
 		})
 	}
+}
+
+func TestExpiredRootsAreNamed(t *testing.T) {
+	expired := &x509.Certificate{NotAfter: time.Date(2020, 1, 2, 0, 0, 0, 0, time.UTC)}
+	p := &Provider{o: Options{Anchors: &Anchors{current: []*x509.Certificate{expired}}, Log: slog.New(slog.DiscardHandler)}}
+	_, err := p.request(t.Context())
+	require.ErrorContains(t, err, "the root certificates of this process expired at 2020-01-02T00:00:00Z")
+
+	renewed := &Anchors{current: []*x509.Certificate{{NotAfter: time.Now().Add(time.Hour)}, expired}}
+	require.NoError(t, renewed.checkExpiry())
 }
