@@ -19,6 +19,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/version"
 )
 
+const usage = `Usage: controlplane ROLE [flags]
+
+The roles are %s.
+"controlplane ROLE --help" lists the flags of one.
+`
+
 // roles lists the services of the control plane.
 var roles = []struct {
 	name string
@@ -57,6 +63,9 @@ func run(ctx context.Context, args []string, env service.LookupEnv, stdout, stde
 	switch {
 	case name == "--version":
 		_, err := fmt.Fprintln(stdout, version.Version())
+		return err
+	case name == "--help" || name == "-h":
+		_, err := fmt.Fprintf(stdout, usage, strings.Join(names, ", "))
 		return err
 	case i >= 0:
 		return roles[i].main(ctx, rest, env, stdout, stderr)

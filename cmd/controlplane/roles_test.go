@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"regexp"
 	"testing"
 
@@ -20,6 +21,7 @@ func TestRun(t *testing.T) {
 	}{
 		{"no role", []string{"/bin/controlplane"}, "", "no role given: use one of operator, injector, sentry, placement, scheduler, local"},
 		{"version", []string{"controlplane", "--version"}, version.Version() + "\n", ""},
+		{"help", []string{"controlplane", "--help"}, fmt.Sprintf(usage, "operator, injector, sentry, placement, scheduler, local"), ""},
 		{"version of a role by name", []string{"/x/placement", "--version"}, version.Version() + "\n", ""},
 		{"version of a service", []string{"controlplane", "injector", "--version"}, version.Version() + "\n", ""},
 		{"flag of a service", []string{"/x/injector", "--prot=1"}, "", "unknown flag --prot; did you mean --port?"},
