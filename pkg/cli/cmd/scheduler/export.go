@@ -46,14 +46,21 @@ also omits delayed events and jobs that start workflows, and the command lists t
 }
 
 func (opts *options) export(ctx context.Context, export func(context.Context, io.Writer) (int, error), path string) error {
-	if path == "-" {
-		_, err := export(ctx, opts.IOStreams.Out)
-		return err
-	}
 	var content bytes.Buffer
-	n, err := export(ctx, &content)
+	out := io.Writer(&content)
+	if path == "-" {
+		out = opts.IOStreams.Out
+	}
+	n, err := export(ctx, out)
 	if err != nil {
 		return err
+	}
+	if n == 0 && !opts.kubernetes && opts.adminPort == 0 {
+		opts.Status.Line(opts.IOStreams.ErrOut, cmdutil.Warning,
+			"The export of the built-in scheduler is empty. For apps that run with --scheduler-host-address, add --admin-port.")
+	}
+	if path == "-" {
+		return nil
 	}
 	write := atomicfile.WriteFile
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() { // a link or a device must stay one
