@@ -139,10 +139,10 @@ test-faults: ## cut the networks between hosts, and print when work resumes; FAU
 	@.ci/deps faults
 	$(SETTINGS) $(TEST) -timeout 0 -v ./test/faults -scheduler $(SCHEDULER) -faults $(FAULTS) -rounds $(ROUNDS) -seed $(SEED)
 
-CLUSTER_TEST := $(TEST) -tags kubernetes,$(TAG) -failfast -timeout 60m -v ./test/kubernetes
+CLUSTER_TEST := $(TEST) -tags kubernetes,$(TAG) -timeout 80m -v ./test/kubernetes
 test-walkthrough: build ## run the walkthrough and the upgrade from the previous release, in one cluster (root)
 	@.ci/deps cluster apps previous
-	TEST_TIER=first $(SETTINGS) test/cluster/run.sh $(CLUSTER_TEST) -run '^Test(Walkthrough|HighAvailability)$$'
+	TEST_TIER=first $(SETTINGS) test/cluster/run.sh $(CLUSTER_TEST) -failfast -run '^Test(Walkthrough|HighAvailability)$$'
 
 # These tests mostly wait, so two clusters each run one half of them. Keep the halves equally long.
 CLUSTERS   ?= 2
