@@ -128,4 +128,6 @@ for (const end of ["connection_close", "disconnected"]) rhea.on(end, ({ connecti
 
 rhea.sasl_server_mechanisms.enable_anonymous();
 rhea.sasl_server_mechanisms.enable_plain(() => true);
-rhea.listen({ host: "127.0.0.1", port: process.argv[2], tcp_no_delay: true, sender_options: { autosettle: false } });
+// rhea keeps all deliveries since the oldest unsettled one, and throws if they exceed its buffer of 2,048.
+const session_buffer_size = 1 << 24;
+rhea.listen({ host: "127.0.0.1", port: process.argv[2], tcp_no_delay: true, session_buffer_size, sender_options: { autosettle: false } });
