@@ -231,12 +231,26 @@ func start(tb testing.TB, account string, command func(dir, port string) *exec.C
 		address := net.JoinHostPort("127.0.0.1", port)
 		err := waitUntilReady(func() error { return ready(address) }, exited)
 		if err == nil {
+			tb.Cleanup(func() { logEarlyEnd(tb, cmd, exited, &output) })
 			return address
 		}
 		stop(cmd.Process, exited)
 		if attempt == attempts || !errors.Is(err, errEnded) {
 			tb.Fatalf("%s: %v\n%s", cmd.Path, err, output.String())
 		}
+	}
+}
+
+// logEarlyEnd shows the last output of a server that has ended before its failed test.
+func logEarlyEnd(tb testing.TB, cmd *exec.Cmd, exited <-chan struct{}, output *bytes.Buffer) {
+	tb.Helper()
+	const shown = 4096 // bytes
+	select {
+	case <-exited:
+		if tb.Failed() {
+			tb.Logf("%s ended during the test (%s):\n%s", cmd.Path, cmd.ProcessState, output.Bytes()[max(output.Len()-shown, 0):])
+		}
+	default:
 	}
 }
 
