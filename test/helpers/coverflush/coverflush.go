@@ -12,8 +12,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
-// interval is the end of a killed process that is not counted, at most.
-const interval = 500 * time.Millisecond
+// interval returns the time until the next save, which is lost if the process is killed. It grows, because 50 sidecars
+// that save twice a second take a large part of a core.
+func interval(age time.Duration) time.Duration { return max(500*time.Millisecond, age/10) }
 
 // directory is set by the linker.
 var directory string
@@ -22,7 +23,8 @@ func init() {
 	_ = os.Setenv("GOCOVERDIR", directory) //nolint:forbidigo // The main package reads it when it is initialized.
 	go func() {
 		var name string
-		for range time.Tick(interval) {
+		for started := time.Now(); ; {
+			time.Sleep(interval(time.Since(started)))
 			name = save(name)
 		}
 	}()
