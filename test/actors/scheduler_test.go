@@ -84,6 +84,8 @@ func TestSchedulersOutliveTheirLeader(t *testing.T) {
 	leader.waitHosts(all...)
 
 	leader.Kill()
+	_, err := others[1].admin.List(t.Context(), schedulerapi.ListRequest{})
+	require.NoError(t, err, "a command waits for the next leader")
 	require.NoError(t, others[0].schedule(shopJob("b"), "1h", 0))
 	_, followers := leaderAndOthers(t, others...)
 	followers[0].receive("first")

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -152,6 +153,24 @@ func (r *router) find(ctx context.Context) (*route, error) {
 			return nil, errStopping
 		case <-ctx.Done():
 			return nil, status.FromContextError(ctx.Err()).Err()
+		}
+	}
+}
+
+// awaitLeader waits, at most for leaderTimeout, while this replica follows a leader that it cannot reach. A leader that
+// has died stays elected until its lease ends.
+func (r *router) awaitLeader(ctx context.Context) {
+	conn := r.current.Load().conn
+	if conn == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
+	defer cancel()
+	for { // the next route shuts the connection down
+		conn.Connect()
+		state := conn.GetState()
+		if state == connectivity.Ready || state == connectivity.Shutdown || !conn.WaitForStateChange(ctx, state) {
+			return
 		}
 	}
 }

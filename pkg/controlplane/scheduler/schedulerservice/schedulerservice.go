@@ -192,6 +192,7 @@ func (r *replica) servers() (public, admin *grpc.Server) {
 		if schedulerext.ServiceOf(info.FullMethod) == schedulerext.ReplicaService {
 			return handler(ctx, req)
 		}
+		r.router.awaitLeader(ctx) // unlike a sidecar, a command does not repeat its call
 		return r.router.unary(ctx, req, info, handler)
 	}
 	admin = grpc.NewServer(append(scheduler.ServerOptions(), grpc.UnaryInterceptor(toLeader))...)
