@@ -71,6 +71,9 @@ func TestThreeSchedulersThatCannotLeaveStayThree(t *testing.T) {
 	_, notes = schedulerBeside(t, claim, nil, "global.ha.enabled=true")
 	require.NotContains(t, notes, "WARNING")
 
+	_, notes = schedulerBeside(t, claim, nil, "dapr_scheduler.postgresql.secretName=db", "dapr_scheduler.moveJobsTo=etcd")
+	require.NotContains(t, notes, "WARNING", "the revision that ends the move removes the pods")
+
 	set, _ = schedulerBeside(t, strings.Replace(claim, "volumeName: pv", "", 1), nil)
 	require.Contains(t, set, "\n  replicas: 1\n", "a pod without a volume has never joined")
 

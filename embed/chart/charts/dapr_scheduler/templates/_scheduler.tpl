@@ -73,7 +73,7 @@ WARNING: dapr_scheduler.{{ . }} has no effect: there is no such value
 {{- if eq (include "dapr.scheduler.etcd" .) "memory" }}
 
 WARNING: dapr_scheduler.cluster.inMemoryStorage=true runs one scheduler without a volume: all jobs and reminders are lost when its pod ends
-{{- else if ne $wanted $replicas }}
+{{- else if and (ne $wanted $replicas) (not .Values.moveJobsTo) }}
 
 WARNING: The scheduler keeps its three pods, because they have volumes and must run to hand over their jobs. When they are ready, upgrade once more to get one pod
 {{- end }}
