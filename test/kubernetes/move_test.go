@@ -56,6 +56,8 @@ func TestMovingState(t *testing.T) {
 		c.kubectl(t, "delete", "namespace", moveNamespace, "--ignore-not-found", "--timeout=120s")
 		c.kubectl(t, "delete", "--ignore-not-found", "-f", "testdata/move/postgres.yaml", "-f", sample("redis"))
 		c.dapr(t, "uninstall", "-k", "--all", "--yes")
+		// A local service that still runs would write its authority back into the deleted home.
+		c.shell(t, `"$dapr" uninstall --all && HOME=~/other "$dapr" uninstall --all`)
 	}()
 	m := &moving{admin: c, pilot: c}
 	m.admin.env = slices.Concat(c.env, guideVariables, []string{"KUBECONFIG=" + c.adminOf(t, moveNamespace)})
