@@ -98,6 +98,7 @@ func emptyDatabaseIsRefused(t *testing.T, c cluster) {
 	file := filepath.Join(t.TempDir(), "scheduler.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(manifest), 0o600))
 	c.kubectl(t, "replace", "--force", "-f", file)
+	defer c.kubectl(t, "delete", "--cascade=foreground", "-f", file) // Helm no longer owns it
 	eventually.NoError(t, 2*time.Minute, func() error {
 		if log, _ := c.tryKubectl(t, "logs", "-n", controlPlane, scheduler+"-0"); !strings.Contains(log, "says that its jobs are in etcd") {
 			return errors.New(log)
