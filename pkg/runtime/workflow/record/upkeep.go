@@ -66,12 +66,14 @@ func (s *Store) KeepIndex(ctx context.Context, log *slog.Logger) {
 	var recheck, compare <-chan time.Time
 	for failing := false; ; {
 		work := s.catchUpWholly
+		rechecking := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.upkeep.wanted:
 		case <-recheck:
 			work, recheck = s.recheck, nil
+			rechecking = true
 		case <-compare:
 			work, compare = s.compareAll, nil
 		}
@@ -91,7 +93,9 @@ func (s *Store) KeepIndex(ctx context.Context, log *slog.Logger) {
 		if n := s.upkeep.wrong.Swap(0); n > 0 {
 			log.Warn("the index of workflow instances disagreed with the state store, as it does after a restore or beside older sidecars, and is repaired from the stored instances", "instances", n)
 		}
-		if s.upkeep.foreign.Swap(false) && s.missesWrites() {
+		mayMissWrites := s.upkeep.foreign.Swap(false) && s.missesWrites()
+		recheckFailed := rechecking && failing // The retry repairs only the entries that are marked already.
+		if mayMissWrites || recheckFailed {
 			recheck = time.After(recheckAfter)
 		}
 		if s.upkeep.keysDropped.Swap(false) {
