@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -88,7 +89,12 @@ func zipkinAt(address, namespace string) (z service, ok bool) {
 		return z, false
 	}
 	labels := strings.Split(u.Hostname(), ".")
-	z = service{scheme: u.Scheme, name: labels[0], namespace: namespace, port: u.Port()}
+	// Without a port, the API server's proxy would look for one that has no name.
+	defaultPort := "80"
+	if u.Scheme == "https" {
+		defaultPort = "443"
+	}
+	z = service{scheme: u.Scheme, name: labels[0], namespace: namespace, port: cmp.Or(u.Port(), defaultPort)}
 	if len(labels) > 1 {
 		z.namespace = labels[1]
 	}
