@@ -56,7 +56,7 @@ func (opts *options) recoverCluster(ctx context.Context) error {
 	})
 	done(err)
 	if err != nil {
-		return fmt.Errorf("%s has founded a new cluster, but its replicas are %w", survivor, err)
+		return fmt.Errorf("%s has founded a new cluster, but the wait for its replicas has failed: %w", survivor, err)
 	}
 	opts.Status.Success("The scheduler runs again, with the jobs and reminders of %s", survivor)
 	return nil
