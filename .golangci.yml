@@ -191,7 +191,7 @@ linters:
         linters: [staticcheck]
         text: This package stays for programs that import it
       # Their function literals are the bodies of tests.
-      - path: (workflow/(engine|activity)/[^/]+|scheduler/demand|scheduler/internal/pgstore/[^/]+|storemove/loss|workload/workload)_test\.go$
+      - path: (workflow/(engine|activity)/[^/]+|scheduler/demand|scheduler/internal/pgstore/[^/]+|storemove/(loss|sign)|workload/workload)_test\.go$
         linters: [thelper]
       # Their functions are the bodies of tests, and the faults that those cause.
       - path: ^test/(brokers|components)/.*recovery_test\.go$
