@@ -74,6 +74,7 @@ var suites = []suite{
 	{dir: "pkg/runtime/kafka", left: "the tests that wait for the periodic checks of the driver"},
 	{dir: "pkg/runtime/workflow/engine", left: "the faults at each write of a backlog"},
 	{dir: "pkg/runtime/pubsub/mqtt", needs: "servers", left: "Mosquitto"},
+	{dir: "pkg/runtime/state/cassandra", needs: "servers", left: "Cassandra"},
 	{dir: "pkg/system/socket", race: never}, // with the detector, the package does nothing
 
 	{dir: "test/bench", full: "tests a tool"},
