@@ -66,16 +66,15 @@ func (s *Store) KeepIndex(ctx context.Context, log *slog.Logger) {
 	var recheck, compare <-chan time.Time
 	for failing := false; ; {
 		work := s.catchUpWholly
-		rechecking := false
+		var fired *<-chan time.Time // the timer of the work, if it has one
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.upkeep.wanted:
 		case <-recheck:
-			work, recheck = s.recheck, nil
-			rechecking = true
+			work, fired = s.recheck, &recheck
 		case <-compare:
-			work, compare = s.compareAll, nil
+			work, fired = s.compareAll, &compare
 		}
 		index, err := s.index(ctx)
 		if index != nil {
@@ -90,12 +89,13 @@ func (s *Store) KeepIndex(ctx context.Context, log *slog.Logger) {
 			s.upkeep.request()
 		}
 		failing = err != nil
+		if failing && fired != nil { // The request repairs only the entries that are marked already.
+			*fired = time.After(recheckAfter)
+		}
 		if n := s.upkeep.wrong.Swap(0); n > 0 {
 			log.Warn("the index of workflow instances disagreed with the state store, as it does after a restore or beside older sidecars, and is repaired from the stored instances", "instances", n)
 		}
-		mayMissWrites := s.upkeep.foreign.Swap(false) && s.missesWrites()
-		recheckFailed := rechecking && failing // The retry repairs only the entries that are marked already.
-		if mayMissWrites || recheckFailed {
+		if s.upkeep.foreign.Swap(false) && s.missesWrites() {
 			recheck = time.After(recheckAfter)
 		}
 		if s.upkeep.keysDropped.Swap(false) {
