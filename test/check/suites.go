@@ -75,6 +75,9 @@ var suites = []suite{
 	{dir: "pkg/runtime/workflow/engine", left: "the faults at each write of a backlog"},
 	{dir: "pkg/runtime/pubsub/mqtt", needs: "servers", left: "Mosquitto"},
 	{dir: "pkg/runtime/state/cassandra", needs: "servers", left: "Cassandra"},
+	{dir: "pkg/runtime/secret/library", needs: "servers", left: "Vault"},
+	{dir: "pkg/runtime/binarystore/s3", needs: "servers", left: "the emulator of S3"},
+	{dir: "pkg/runtime/binarystore/blobstorage", needs: "servers", left: "Azurite"},
 	{dir: "pkg/system/socket", race: never}, // with the detector, the package does nothing
 
 	{dir: "test/bench", full: "tests a tool"},
