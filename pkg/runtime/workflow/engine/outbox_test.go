@@ -15,7 +15,7 @@ import (
 
 func TestSendingLastsUntilACallHasArrived(t *testing.T) {
 	withSDK(t, goSDK, simple, func(t *testing.T, env *environment) {
-		sending := env.engine().Sending //nolint:staticcheck // it is released
+		sending := env.engine().Sending
 		env.intercept = func(ctx context.Context, c host.Call, deliver func(context.Context) (*app.Response, error)) (*app.Response, error) {
 			if c.ID == "kid" {
 				time.Sleep(2 * time.Second)
