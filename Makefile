@@ -139,10 +139,10 @@ test-faults: ## cut the networks between hosts, and print when work resumes; FAU
 	@.ci/deps faults
 	$(SETTINGS) $(TEST) -timeout 0 -v ./test/faults -scheduler $(SCHEDULER) -faults $(FAULTS) -rounds $(ROUNDS) -seed $(SEED)
 
-CLUSTER_TEST := $(TEST) -tags kubernetes,$(TAG) -timeout 80m -v ./test/kubernetes
+CLUSTER_TEST := $(TEST) -tags kubernetes,$(TAG) -v ./test/kubernetes
 test-walkthrough: build ## run the walkthrough and the upgrade from the previous release, in one cluster (root)
 	@.ci/deps cluster apps previous
-	TEST_TIER=first $(SETTINGS) test/cluster/run.sh $(CLUSTER_TEST) -failfast -run '^Test(Walkthrough|HighAvailability)$$'
+	TEST_TIER=first $(SETTINGS) test/cluster/run.sh $(CLUSTER_TEST) -failfast -timeout 60m -run '^Test(Walkthrough|HighAvailability)$$'
 
 # These tests mostly wait, so two clusters each run one half of them. Keep the halves equally long.
 CLUSTERS   ?= 2
@@ -152,10 +152,10 @@ test-kubernetes: build ## run all tests that need a cluster, in two clusters (ro
 	@$(MAKE) --no-print-directory --keep-going --output-sync -j$(CLUSTERS) test-first-cluster test-second-cluster
 
 test-first-cluster:
-	$(SETTINGS) test/cluster/run.sh $(CLUSTER_TEST) -run '$(FIRST_HALF)'
+	$(SETTINGS) test/cluster/run.sh $(CLUSTER_TEST) -timeout 80m -run '$(FIRST_HALF)'
 
 test-second-cluster:
-	$(SETTINGS) test/cluster/run.sh sh -c 'test/cluster/smoke.sh && "$$@"' sh $(CLUSTER_TEST) -skip '$(FIRST_HALF)'
+	$(SETTINGS) test/cluster/run.sh sh -c 'test/cluster/smoke.sh && "$$@"' sh $(CLUSTER_TEST) -timeout 80m -skip '$(FIRST_HALF)'
 
 EMULATED_TEST := $(TEST) -tags emulated,$(TAG) -timeout 30m -v ./test/portable
 
