@@ -15,8 +15,11 @@ import (
 )
 
 const (
-	// greetingTimeout limits the probe of one protocol. A server that stays silent may only be busy.
+	// greetingTimeout limits the probe of the configured protocol. A server that stays silent may only be busy.
 	greetingTimeout = 2 * time.Second
+	// guessTimeout limits the probe of another protocol. That may be the first request which reaches the app, and
+	// frameworks such as ASP.NET Core compile their routes then.
+	guessTimeout = 6 * time.Second
 	// maxComplaint is how many bytes of a response are searched for protocolComplaint.
 	maxComplaint = 1 << 10
 )
@@ -33,7 +36,7 @@ var (
 // configured one only if the port rejects that, because a server may speak several.
 func (c *Channel) identify(ctx context.Context) Protocol {
 	configured := c.options.Protocol
-	switch err := c.greet(ctx, configured); {
+	switch err := c.greet(ctx, configured, greetingTimeout); {
 	case err == nil:
 		return configured
 	case !errors.Is(err, errRejected):
@@ -44,11 +47,11 @@ func (c *Channel) identify(ctx context.Context) Protocol {
 		candidates = slices.Insert(candidates, 0, last.spoken)
 	}
 	for _, other := range candidates {
-		if other == configured || c.greet(ctx, other) != nil {
+		if other == configured || c.greet(ctx, other, guessTimeout) != nil {
 			continue
 		}
 		// The first rejection may have come from a proxy whose app has started since then.
-		if errors.Is(c.greet(ctx, configured), errRejected) {
+		if errors.Is(c.greet(ctx, configured, greetingTimeout), errRejected) {
 			return other
 		}
 		break
@@ -58,8 +61,8 @@ func (c *Channel) identify(ctx context.Context) Protocol {
 
 // greet sends a request that has no effect. It returns nil if the port speaks the protocol, errRejected if it does not,
 // and another error if that remains unknown.
-func (c *Channel) greet(ctx context.Context, p Protocol) error {
-	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
+func (c *Channel) greet(ctx context.Context, p Protocol, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	req, err := greeting(ctx, p, c.address)
 	if err != nil {

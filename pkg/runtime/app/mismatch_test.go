@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/stretchr/testify/assert"
@@ -89,6 +90,16 @@ func TestEachWrongProtocolIsNamedAndNotSent(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestTheProtocolOfAnAppThatRespondsSlowlyIsNamed(t *testing.T) {
+	t.Parallel()
+	slow := grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error {
+		time.Sleep(greetingTimeout + 100*time.Millisecond)
+		return status.Error(codes.Unimplemented, "no subscriptions")
+	})
+	c := channelTo(t, serveGRPC(t, func(*grpc.Server) {}, slow), Options{Protocol: HTTP})
+	require.ErrorContains(t, errorOf(t, c, "/x"), "use --app-protocol grpc ")
 }
 
 func TestAServerThatSpeaksTheProtocolHasNoMismatch(t *testing.T) {
