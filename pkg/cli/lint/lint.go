@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/settings/pathsetting"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/valuecheck"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
 
 // Result is what Check has found.
@@ -175,6 +177,9 @@ func (c *checker) checkResource(r resource.Resource) {
 	}
 }
 
+// sectionOfField matches the start of a field's path: an item of spec.metadata, or a top-level section.
+var sectionOfField = regexp.MustCompile(`^(spec\.metadata\[\d+]|\w+)\.`)
+
 // markMisplacedScopes makes indented scopes count as a misspelled field, on which "dapr lint" fails. The mistake stays
 // harmless, because sidecars load such a resource.
 func markMisplacedScopes(h *resource.Header) {
@@ -182,7 +187,8 @@ func markMisplacedScopes(h *resource.Header) {
 		return
 	}
 	for _, w := range h.Warnings {
-		if _, inSection, _ := strings.Cut(w.Field, "."); inSection == "scopes" {
+		section := sectionOfField.FindString(w.Field)
+		if _, nearMiss := yamlfile.Likely(w.Field[len(section):], []string{"scopes"}); nearMiss && section != "" {
 			w.Meant = "scopes"
 			w.Message = "is ignored here, so every app loads the resource: move scopes to the top level, beside spec"
 		}

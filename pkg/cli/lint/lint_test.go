@@ -60,6 +60,10 @@ func TestComponents(t *testing.T) {
 func TestMisplacedScopes(t *testing.T) {
 	for text, meant := range map[string]string{
 		component("s", "state.in-memory", "[]", "  scopes: [a]\n"):                                           "scopes",
+		component("s", "state.in-memory", "[]", "  scope: [a]\n"):                                            "scopes",
+		component("s", "state.in-memory", "[]", "  Scopes: [a]\n"):                                           "scopes",
+		component("s", "state.in-memory", "[{name: keyPrefix, value: none, scopes: [a]}]", ""):               "scopes",
+		component("s", "state.in-memory", "[]", "  color: red\n"):                                            "",
 		component("s", "state.in-memory", "[]", "auth: {scopes: [a]}\n"):                                     "scopes",
 		document("Subscription", "s", "spec: {pubsubname: p, topic: t, routes: {default: /e}, scopes: [a]}"): "scopes",
 		component("s", "state.in-memory", "[]", "  scopes: [a]\nscopes: [a]\n"):                              "",
