@@ -88,8 +88,8 @@ func (c *checker) checkComponentName(h *resource.Header, field, category, name, 
 		return
 	}
 	hint := nearest.Hint(name, slices.Sorted(maps.Keys(c.componentsOf(app, category))))
-	if hint == "" && isDefault && app.hasPaths {
-		hint = "; to use the default component, add ~/.dapr/components to the app's resourcesPaths"
+	if hint == "" && isDefault {
+		hint = "; to use the default component, add ~/.dapr/components to the app's resources paths"
 	}
 	c.warning(h, field, "no file gives %s a %s %q, so %s%s", app.name(), kind, name, consequence, hint)
 }

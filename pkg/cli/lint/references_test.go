@@ -67,6 +67,26 @@ func TestReferences(t *testing.T) {
 	assert.Empty(t, check(t, map[string]string{"s.yaml": subscribe("bus", "orders", "", "shop")}), "a single file")
 }
 
+func TestOwnResourcesHideThoseInTheAppsDirectory(t *testing.T) {
+	with := func(own string) string {
+		return check(t, map[string]string{
+			".dapr/resources/b.yaml": component("pubsub", "pubsub.in-memory", "[]", ""),
+			"store/s.yaml":           component("store", "state.in-memory", "[]", ""),
+			"dapr.yaml":              "version: 1\napps: [{appID: shop, appDirPath: ., resourcesPaths: [" + own + "]}]\n",
+		})
+	}
+	assert.Regexp(t, `^warning: dapr.yaml: apps\[0]: no app loads the resources in .*resources, because`, with("store"))
+	assert.Empty(t, with("store, .dapr/resources"))
+	assert.Empty(t, with(""))
+}
+
+func TestTheDefaultBrokerIsNamedWithoutARunFile(t *testing.T) {
+	assert.Contains(t, check(t, map[string]string{
+		"b.yaml": component("events", "pubsub.in-memory", "[]", ""),
+		"s.yaml": document("Subscription", "s", "spec: {pubsubname: pubsub, topic: t, routes: {default: /e}}"),
+	}), "to use the default component, add ~/.dapr/components")
+}
+
 func TestOwnResourcesHideTheBroker(t *testing.T) {
 	with := func(common, own string) string {
 		return check(t, map[string]string{

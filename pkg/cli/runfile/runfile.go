@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/textfile"
@@ -138,14 +139,28 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 	return file, r.Err()
 }
 
-// unusedResources warns of the common resources paths that no app loads. Their author has probably expected an app's own
-// paths to add to them.
+// unusedResources warns of the common resources paths, and the .dapr/resources of apps, that no app loads. Their author
+// has probably expected an app's own paths to add to them.
 func (r *reader) unusedResources(file string, common []string, all []App) {
+	settled := make(map[string]bool)
+	for _, app := range all {
+		for _, path := range app.ResourcesPaths {
+			settled[path] = true
+		}
+	}
+	check := func(field, path string) {
+		if !settled[path] && len(all) > 0 {
+			settled[path] = true
+			r.warnings = append(r.warnings, &resource.Error{File: file, Field: field, Harmless: true, Message: fmt.Sprintf(
+				"no app loads the resources in %s, because an app's own resources replace them: add the directory to the resourcesPaths of the apps that need it", path)})
+		}
+	}
 	for _, path := range common {
-		loaded := slices.ContainsFunc(all, func(app App) bool { return slices.Contains(app.ResourcesPaths, path) })
-		if !loaded && len(all) > 0 {
-			r.warnings = append(r.warnings, &resource.Error{File: file, Field: "common", Harmless: true, Message: fmt.Sprintf(
-				"no app loads the resources in %s, because an app's own resources replace the common ones: add the directory to the resourcesPaths of the apps that need it", path)})
+		check("common", path)
+	}
+	for i, app := range all {
+		if path := filepath.Join(app.Dir, layout.FolderName, "resources"); app.Dir != "" && exists(path) {
+			check(fmt.Sprintf("apps[%d]", i), path)
 		}
 	}
 }
