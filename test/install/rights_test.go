@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/helpers/smalldisk"
 )
 
 // newUnprivilegedUser returns a user who may not write to the directory to install to.
@@ -137,24 +139,22 @@ func TestFullDisk(t *testing.T) {
 		t.Skip("run this as root")
 	}
 	// Random data cannot be compressed.
-	large := make([]byte, 1<<20)
+	large := make([]byte, 1500<<10)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(large)
 	packed := archive(t, fakeDapr("1.2.4", large))
-	for _, tt := range []struct{ name, size string }{
-		{"for the archive", "size=400k"},
-		{"for the program", "size=1500k"},
+	for _, tt := range []struct {
+		name      string
+		mebibytes int
+	}{
+		{"for the archive", 1},
+		{"for the program", 2},
 	} {
 		for _, name := range downloaders {
 			t.Run(tt.name+" with "+name, func(t *testing.T) {
 				m := newMirror(t)
 				publish(t, m.directory, "1.2.4", map[string][]byte{archiveName: packed})
 				p := newUserWith(t, m, name)
-				disk := t.TempDir()
-				if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, tt.size); err != nil {
-					t.Skipf("cannot mount a disk: %v", err)
-				}
-				t.Cleanup(func() { assert.NoError(t, syscall.Unmount(disk, 0)) })
-				p.dir = filepath.Join(disk, "bin")
+				p.dir = filepath.Join(smalldisk.New(t, tt.mebibytes), "bin")
 				out := p.installFails(t)
 				assert.Regexp(t, `ERROR: the disk is full: `+p.dir+` has [01] MB free, but the installation needs about 150 MB
        free some space, or set DAPR_INSTALL_DIR to a directory on another disk
