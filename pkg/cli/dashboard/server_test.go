@@ -151,7 +151,7 @@ func register(tb testing.TB, s *Server, apps int, sidecar http.HandlerFunc) {
 	require.NoError(tb, err)
 	for i := range apps {
 		entry, err := instances.Register(s.source.Layout.Instances(), instances.Instance{
-			AppID: fmt.Sprintf("app-%02d", i), PID: 1000 + i, Started: time.Now(), HTTPPort: port, MetricsPort: port, MetricsEnabled: true,
+			AppID: fmt.Sprintf("app-%02d", i), PID: 1000 + i, Started: time.Now().Add(-time.Minute), HTTPPort: port, MetricsPort: port, MetricsEnabled: true,
 			Secret: "swordfish", Extended: map[string]string{instances.KeyAppCommand: "app --password swordfish"},
 			Components: []instances.Component{{Name: "db", Problem: "cannot reach postgres://me:swordfish@db"}},
 		})

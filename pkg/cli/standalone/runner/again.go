@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
 )
@@ -31,7 +32,8 @@ func (t *together) announceAbsence(ctx context.Context, o *RunOptions, a inactiv
 
 // announceWait tells other commands that an app is waiting for its dependencies, until withdraw is called.
 func (t *together) announceWait(m *member) (withdraw func()) {
-	_, withdraw = t.announceAbsence(m.stopCtx, &m.options, inactiveapps.App{WaitsFor: slices.Sorted(maps.Keys(m.options.DependsOn))})
+	wait := inactiveapps.App{WaitsFor: slices.Sorted(maps.Keys(m.options.DependsOn)), WaitsSince: time.Now()}
+	_, withdraw = t.announceAbsence(m.stopCtx, &m.options, wait)
 	return withdraw
 }
 

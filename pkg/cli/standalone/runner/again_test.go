@@ -40,7 +40,9 @@ func TestAbsentAppsAreListedAndStartAgain(t *testing.T) {
 		}, "%s is announced:\n%s", id, screen)
 		return found
 	}
-	require.Equal(t, []string{"keeper"}, announced("late", inactiveapps.App{}).WaitsFor)
+	waiting := announced("late", inactiveapps.App{})
+	require.Equal(t, []string{"keeper"}, waiting.WaitsFor)
+	require.NotZero(t, waiting.WaitsSince)
 
 	crashed := announced("crasher", inactiveapps.App{})
 	require.Equal(t, 7, crashed.ExitCode)

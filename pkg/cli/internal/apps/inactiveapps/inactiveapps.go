@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
@@ -34,6 +35,8 @@ type App struct {
 	RunFile   string `json:"runFile"`
 	// WaitsFor names the apps that it depends on, if it has not started yet. Otherwise, it has ended.
 	WaitsFor []string `json:"waitsFor,omitempty"`
+	// WaitsSince is when that wait began. The runs of older releases do not set it.
+	WaitsSince time.Time `json:"waitsSince,omitzero"`
 	// Stopped means that it was asked to end.
 	Stopped  bool `json:"stopped,omitempty"`
 	ExitCode int  `json:"exitCode,omitempty"`

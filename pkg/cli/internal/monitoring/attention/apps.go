@@ -29,7 +29,7 @@ const onlyCalled = "Other apps call it."
 
 // HealthOf returns the state of one sidecar.
 func HealthOf(s traffic.Sidecar) Health {
-	young := time.Since(s.Started) < symptom.Patience
+	young := isRecent(s.Started)
 	switch {
 	case young && s.Down == source.PodNotRunning:
 		return Health{"", starting, ""}
@@ -61,7 +61,18 @@ type App struct {
 	// Asleep means that it is scaled to zero. Demand then describes the work that waits for it.
 	Asleep bool
 	Demand string
+
+	waitsSince time.Time
 }
+
+// isStarting reports whether the app is still within the time that a start may take. Its health alone does not say
+// that: "dapr run" notices it a moment later, and the next app has no row until its sidecar has registered.
+func (a App) isStarting() bool {
+	return a.Health.Tone == "" || isRecent(a.waitsSince) ||
+		slices.ContainsFunc(a.Sidecars, func(s traffic.Sidecar) bool { return isRecent(s.Started) })
+}
+
+func isRecent(t time.Time) bool { return time.Since(t) < symptom.Patience }
 
 // NewApp gives the app the health of its worst replica.
 func NewApp(a traffic.App, now time.Time) App {
@@ -138,7 +149,7 @@ func WithMissing(rows []App, announced []inactiveapps.App, seen map[string]strin
 		missing[id] = App{Health: Health{cmp.Or(missing[id].Health.Tone, "warn"), "Not running", "It was last seen " + ago + "."}}
 	}
 	for _, a := range announced {
-		missing[a.ID] = App{Health: HealthOfAbsent(a), Startable: len(a.WaitsFor) == 0}
+		missing[a.ID] = App{Health: HealthOfAbsent(a), Startable: len(a.WaitsFor) == 0, waitsSince: a.WaitsSince}
 	}
 	for _, row := range rows {
 		delete(missing, row.ID)

@@ -59,12 +59,13 @@ func Sort(items []Item) {
 	slices.SortStableFunc(items, func(a, b Item) int { return cmp.Compare(a.Tone, b.Tone) })
 }
 
-// OfApps returns the apps that are not healthy, or whose figures are missing. pending means that a sidecar has not
-// responded yet.
+// OfApps returns the apps that are not healthy, or whose figures are missing. pending means that an app is still
+// starting, or has not responded yet.
 func OfApps(rows []App) (found []Item, pending bool) {
-	anyStarts := slices.ContainsFunc(rows, func(row App) bool { return row.Health.Tone == "" })
+	anyStarts := slices.ContainsFunc(rows, App.isStarting)
 	for _, row := range rows {
 		if anyStarts && row.Health.Label == waiting {
+			pending = true
 			continue
 		}
 		c := Item{Tone: row.Health.Tone, Icon: "app", Title: row.ID + ": " + strings.ToLower(row.Health.Label), Text: row.Health.Why, Place: place("app", "id", row.ID)}

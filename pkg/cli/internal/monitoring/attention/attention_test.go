@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
@@ -140,6 +141,30 @@ func TestAnAppMayTakeTimeToStart(t *testing.T) {
 		items, pending := OfApps([]App{NewApp(traffic.App{ID: "db", Sidecars: []traffic.Sidecar{sidecar}}, time.Now()), {Health: Health{"warn", waiting, ""}}})
 		assert.Len(t, items, entries)
 		assert.Equal(t, entries == 0, pending)
+	}
+}
+
+func TestAWaitNeedsAttentionOnlyWhenTheStartStandsStill(t *testing.T) {
+	healthy := func(id string, started time.Time) []App {
+		sidecar := traffic.Sidecar{Replica: source.Replica{Started: started}, Asked: true}
+		return []App{NewApp(traffic.App{ID: id, Sidecars: []traffic.Sidecar{sidecar}}, time.Now())}
+	}
+	for name, c := range map[string]struct {
+		running []App
+		since   time.Time
+		entries int
+	}{
+		"no sidecar has registered yet":          {nil, time.Now(), 0},
+		"the dependency has just become healthy": {healthy("payment", time.Now()), longAgo, 0},
+		"the dependency is about to register":    {healthy("prices", time.Now()), longAgo, 0},
+		"the dependency does not complete":       {healthy("payment", longAgo), longAgo, 1},
+		"the dependency does not register":       {nil, longAgo, 1},
+		"the run of an older release":            {nil, time.Time{}, 1},
+	} {
+		wait := inactiveapps.App{ID: "shop", WaitsFor: []string{"payment"}, WaitsSince: c.since}
+		items, pending := OfApps(WithMissing(c.running, []inactiveapps.App{wait}, nil, nil))
+		assert.Len(t, items, c.entries, name)
+		assert.Equal(t, c.entries == 0, pending, name)
 	}
 }
 
