@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 )
@@ -63,6 +64,8 @@ func (u *upkeep) noteWrong(entries int) {
 // KeepIndex brings the instances that other programs have written into the index, until ctx ends. It works only after
 // commits and lists. Without it, lists do that work in small parts, and scan until it is done.
 func (s *Store) KeepIndex(ctx context.Context, log *slog.Logger) {
+	// This work is not the app's traffic: a list of the dashboard is enough to cause it.
+	ctx = introspection.Mark(ctx)
 	var recheck, compare <-chan time.Time
 	for failing := false; ; {
 		work := s.catchUpWholly

@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
@@ -27,13 +30,15 @@ import (
 // blindStore has an index that misses the writes of other programs, as that of Redis does. It lists one actor per page.
 type blindStore struct {
 	*state.Block
-	down  atomic.Bool
-	lists atomic.Int32
+	metrics *telemetry.Metrics
+	down    atomic.Bool
+	lists   atomic.Int32
 }
 
 func openBlind(t *testing.T) *blindStore {
 	t.Helper()
-	s := &blindStore{Block: state.New(state.Options{AppID: "shop", Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("shop")})}
+	s := &blindStore{metrics: telemetry.NewMetrics("shop")}
+	s.Block = state.New(state.Options{AppID: "shop", Log: telemetry.Discard(), Metrics: s.metrics})
 	spec := component.Spec{Name: "store", Type: "state.test" + strings.ToLower(rand.Text()), Version: "v1", Metadata: map[string]string{"actorStateStore": "true"}}
 	state.Drivers.Register(spec.Type, func(*slog.Logger) contrib.Store {
 		return statetest.NewDriver(true, func(map[string]string) (*statetest.Model, statetest.Link) {
@@ -104,4 +109,30 @@ func TestTheIndexGetsTheLastWritesOfAnOlderSidecar(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTheUpkeepAfterAListOfAToolIsNoTraffic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := openBlind(t)
+		metrics := func() string {
+			response := httptest.NewRecorder()
+			store.metrics.Handler().ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/", nil))
+			return response.Body.String()
+		}
+		older := record.New(struct{ record.Backend }{store}, "flow", record.Options{})
+		require.NoError(t, older.Commit(t.Context(), record.Blank("a"), record.Change{History: events{started()}}))
+		records := record.New(store, "flow", record.Options{})
+		go records.KeepIndex(t.Context(), telemetry.Discard())
+
+		_, err := records.List(introspection.Mark(t.Context()), record.Query{})
+		require.NoError(t, err)
+		store.lists.Store(0)
+		time.Sleep(time.Hour)
+		require.NotZero(t, store.lists.Load(), "the list has caused an upkeep")
+		assert.NotContains(t, metrics(), `operation="keys"`)
+
+		_, err = records.List(t.Context(), record.Query{})
+		require.NoError(t, err)
+		assert.Contains(t, metrics(), `operation="keys"`, "a list of the app counts")
+	})
 }
