@@ -8,7 +8,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/lifecycletype"
-	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -27,7 +26,7 @@ func (c *checker) checkLifecycleEvents(config *resource.Configuration) {
 		isDefault := !app.hasPaths && len(names) == 0 && events.PubsubName == "pubsub"
 		if !isDefault && !slices.Contains(names, events.PubsubName) {
 			c.warning(config.Head(), lifecycleField+".pubsubname", "no file gives %s a pubsub component %q, so the events would wait%s",
-				app.name(), events.PubsubName, nearest.Hint(events.PubsubName, names))
+				app.name(), events.PubsubName, c.componentHint(app, "pubsub", events.PubsubName))
 		}
 		c.checkLifecycleLoops(config, app)
 	}

@@ -19,6 +19,7 @@ func TestLifecycleEvents(t *testing.T) {
 	}{
 		{name: "good", events: usual},
 		{name: "no component", events: "pubsubname: buss, topic: flows", want: `no file gives the app shop a pubsub component "buss", so the events would wait; did you mean bus?`},
+		{name: "hidden default", events: "pubsubname: pubsub, topic: flows", want: "would wait; to use the default component, add ~/.dapr/components"},
 		{name: "not allowed", events: usual, settings: "{name: allowedTopics, value: a}", noRunFile: true, want: `does not let the app publish to "flows"`},
 		{name: "not in the scope", events: usual, settings: "{name: publishingScopes, value: shop=a}", want: `c.yaml:4: spec.workflow.lifecycleEvents.topic: the pubsub bus, at r/b.yaml:6, does not let the app shop`},
 		{name: "protected", events: usual, settings: "{name: protectedTopics, value: flows}", want: "does not let"},

@@ -74,10 +74,9 @@ func (c *checker) checkComponentName(h *resource.Header, field, category, name, 
 		return
 	}
 	apps := c.readersOf(h)
-	isDefault := name == "pubsub" || name == "statestore" // "dapr init" creates these
 	lacking := slices.DeleteFunc(slices.Clone(apps), func(app reader) bool {
 		loadsDefaults := !app.hasPaths && len(c.componentsOf(app, "")) == 0
-		return c.componentsOf(app, category)[name] != nil || isDefault && loadsDefaults
+		return c.componentsOf(app, category)[name] != nil || isDefaultComponent(name) && loadsDefaults
 	})
 	if len(lacking) == 0 || len(h.Scopes) == 0 && len(lacking) < len(apps) {
 		return
@@ -87,11 +86,19 @@ func (c *checker) checkComponentName(h *resource.Header, field, category, name, 
 		c.warning(h, field, "%s does not load the %s %q, at %s, so %s: check its scopes and the app's resources paths", app.name(), kind, name, other.At("metadata.name"), consequence)
 		return
 	}
+	c.warning(h, field, "no file gives %s a %s %q, so %s%s", app.name(), kind, name, consequence, c.componentHint(app, category, name))
+}
+
+// isDefaultComponent reports whether "dapr init" creates a component with this name.
+func isDefaultComponent(name string) bool { return name == "pubsub" || name == "statestore" }
+
+// componentHint returns the end of a message about a component that an app lacks, or "".
+func (c *checker) componentHint(app reader, category, name string) string {
 	hint := nearest.Hint(name, slices.Sorted(maps.Keys(c.componentsOf(app, category))))
-	if hint == "" && isDefault {
-		hint = "; to use the default component, add ~/.dapr/components to the app's resources paths"
+	if hint == "" && isDefaultComponent(name) {
+		return "; to use the default component, add ~/.dapr/components to the app's resources paths"
 	}
-	c.warning(h, field, "no file gives %s a %s %q, so %s%s", app.name(), kind, name, consequence, hint)
+	return hint
 }
 
 // checkAppID checks a field that names an app, or one of the other names.
