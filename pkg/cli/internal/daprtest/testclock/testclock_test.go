@@ -27,7 +27,9 @@ func (p *script) Probe(_ context.Context, probe testapi.Probe, s *testapi.Status
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.probes++
-	p.respond(p.probes, probe, p.mode.Now(), s)
+	// The clock steps by wall time. The monotonic reading is ahead of that if the thread was preempted between the two
+	// readings, and a timer would then take several steps to fire.
+	p.respond(p.probes, probe, p.mode.Now().Round(0), s)
 }
 
 func start(t *testing.T, p *script) *testclock.Clock {
