@@ -66,5 +66,8 @@ spec: {type: secretstores.local.file, version: v1, metadata: [{name: secretsFile
 	assert.Contains(t, a.result(api.InstanceID(run)), "planned")
 	post(workflowapi.InstancePath(run, workflowapi.Rerun))
 	post(workflowapi.InstancePath(run, workflowapi.Purge))
-	assert.Empty(t, failures())
+	a.Await("the rerun gets the same events, and fails too", func() bool { return len(failures()) > 0 })
+	for _, left := range failures() {
+		assert.NotEqual(t, run, left.ID)
+	}
 }
