@@ -2,7 +2,7 @@
 version: "2"
 
 run:
-  timeout: 80m # .ci/run gives the linters only the CPU time that the tests leave
+  timeout: 3h # .ci/run gives the linters only the CPU time that the tests leave
   build-tags: [grpcnotrace, disable_grpc_modules, kubernetes, release, emulated, site]
   modules-download-mode: readonly
 
