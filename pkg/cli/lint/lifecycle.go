@@ -22,8 +22,7 @@ func (c *checker) checkLifecycleEvents(config *resource.Configuration) {
 	for _, app := range c.readersOf(config.Head()) {
 		c.checkTopic(config.Head(), lifecycleField+".topic", app, events.PubsubName, events.Topic, publishing, false)
 		names := slices.Sorted(maps.Keys(c.componentsOf(app, "pubsub")))
-		// "dapr init" creates a component with the name pubsub.
-		isDefault := !app.hasPaths && len(names) == 0 && events.PubsubName == "pubsub"
+		isDefault := !app.hasPaths && len(names) == 0 && isDefaultComponent("pubsub", events.PubsubName)
 		if !isDefault && !slices.Contains(names, events.PubsubName) {
 			c.warning(config.Head(), lifecycleField+".pubsubname", "no file gives %s a pubsub component %q, so the events would wait%s",
 				app.name(), events.PubsubName, c.componentHint(app, "pubsub", events.PubsubName))

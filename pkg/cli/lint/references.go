@@ -76,7 +76,7 @@ func (c *checker) checkComponentName(h *resource.Header, field, category, name, 
 	apps := c.readersOf(h)
 	lacking := slices.DeleteFunc(slices.Clone(apps), func(app reader) bool {
 		loadsDefaults := !app.hasPaths && len(c.componentsOf(app, "")) == 0
-		return c.componentsOf(app, category)[name] != nil || isDefaultComponent(name) && loadsDefaults
+		return c.componentsOf(app, category)[name] != nil || isDefaultComponent(category, name) && loadsDefaults
 	})
 	if len(lacking) == 0 || len(h.Scopes) == 0 && len(lacking) < len(apps) {
 		return
@@ -89,13 +89,16 @@ func (c *checker) checkComponentName(h *resource.Header, field, category, name, 
 	c.warning(h, field, "no file gives %s a %s %q, so %s%s", app.name(), kind, name, consequence, c.componentHint(app, category, name))
 }
 
-// isDefaultComponent reports whether "dapr init" creates a component with this name.
-func isDefaultComponent(name string) bool { return name == "pubsub" || name == "statestore" }
+// isDefaultComponent reports whether "dapr init" creates a component with this name. An empty category means any.
+func isDefaultComponent(category, name string) bool {
+	own, found := map[string]string{"pubsub": "pubsub", "statestore": "state"}[name]
+	return found && (category == "" || category == own)
+}
 
 // componentHint returns the end of a message about a component that an app lacks, or "".
 func (c *checker) componentHint(app reader, category, name string) string {
 	hint := nearest.Hint(name, slices.Sorted(maps.Keys(c.componentsOf(app, category))))
-	if hint == "" && isDefaultComponent(name) {
+	if hint == "" && isDefaultComponent(category, name) {
 		return "; to use the default component, add ~/.dapr/components to the app's resources paths"
 	}
 	return hint

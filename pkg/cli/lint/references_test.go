@@ -87,6 +87,15 @@ func TestTheDefaultBrokerIsNamedWithoutARunFile(t *testing.T) {
 	}), "to use the default component, add ~/.dapr/components")
 }
 
+func TestTheDefaultStateStoreIsNotOfferedAsABroker(t *testing.T) {
+	got := check(t, map[string]string{
+		"b.yaml": component("events", "pubsub.in-memory", "[]", ""),
+		"s.yaml": document("Subscription", "s", "spec: {pubsubname: statestore, topic: t, routes: {default: /e}}"),
+	})
+	assert.Contains(t, got, `a pubsub component "statestore", so it would get no events`)
+	assert.NotContains(t, got, "default component")
+}
+
 func TestOwnResourcesHideTheBroker(t *testing.T) {
 	with := func(common, own string) string {
 		return check(t, map[string]string{
