@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
@@ -90,7 +89,7 @@ func firstReason(ctx context.Context, all actors.Sidecars, sub topics.Subscriber
 func (s System) whyStopped(src source.Source, sub topics.Subscriber) string {
 	w, row := sub.Waiting, s.row(sub.AppID)
 	switch {
-	case w == nil, w.Events == 0, w.Oldest.IsZero(), time.Since(w.Oldest) < symptom.Patience:
+	case w == nil, w.Events == 0, w.Oldest.IsZero(), isRecent(w.Oldest):
 		return ""
 	case row.Asleep, row.Health.Label == waiting, len(row.Sidecars) > 0 && !row.reports():
 		return ""
@@ -107,7 +106,7 @@ func (s System) whyStopped(src source.Source, sub topics.Subscriber) string {
 	}
 	why := "no sidecar of " + sub.AppID + " reads this topic"
 	for _, sidecar := range row.Sidecars {
-		if sidecar.Report == nil || time.Since(sidecar.Started) < symptom.Patience {
+		if sidecar.Report == nil || isRecent(sidecar.Started) {
 			return ""
 		}
 		for _, own := range sidecar.Report.Subscriptions {
