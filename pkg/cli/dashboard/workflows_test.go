@@ -106,6 +106,23 @@ func TestBulkActionReachesContinuedInstances(t *testing.T) {
 	assert.ElementsMatch(t, []string{"a/terminate", "b/terminate"}, sidecar.changed)
 }
 
+func TestBulkTerminationEndsAParentBeforeItsChild(t *testing.T) {
+	s, sidecar := newTestServer(t, Options{}), new(olderSidecar)
+	register(t, s, 1, func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/parent/terminate") {
+			time.Sleep(100 * time.Millisecond) // A request for the child would overtake this one.
+		}
+		sidecar.serve(w, r)
+	})
+	sidecar.add("parent", "RUNNING", 10)
+	sidecar.add("child", "RUNNING", 11)
+	sidecar.instances[1].Parent = "parent"
+	page := html.UnescapeString(call(s, "/workflows?app=app-00&_wait=1", nil).Body.String())
+
+	call(s, "/"+regexp.MustCompile(`workflows-terminate[^"]+`).FindString(page), url.Values{"_confirmed": {""}})
+	assert.Equal(t, []string{"parent/terminate", "child/terminate"}, sidecar.changed)
+}
+
 func TestAFanOutIsOneRow(t *testing.T) {
 	at := func(second int) time.Time { return time.Unix(int64(second), 0) }
 	var steps []*workflows.Step

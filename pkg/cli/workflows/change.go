@@ -170,6 +170,41 @@ func (a *App) firstTask(ctx context.Context, id string) (uint32, error) {
 // other. It goes on if the sidecar refuses an instance. After an error that all others would get too, such as a lost
 // connection or an app without a worker, it stops and returns that error.
 func (a *App) ApplyAll(ctx context.Context, c Change, instances []workflowapi.Instance, report func(Result)) error {
+	for len(instances) > 0 {
+		now, later := c.parentsFirst(instances)
+		if err := a.applyTogether(ctx, c, now, report); err != nil {
+			return err
+		}
+		instances = later
+	}
+	return nil
+}
+
+// parentsFirst holds back the instances whose parent is among them, if the change ends running instances. A parent that
+// outlived its child would get a failure, and run the code that handles it.
+func (c Change) parentsFirst(instances []workflowapi.Instance) (now, later []workflowapi.Instance) {
+	ends := c.Action == workflowapi.Terminate || c.Action == workflowapi.Purge && c.Force
+	if !ends {
+		return instances, nil
+	}
+	selected := make(map[string]bool, len(instances))
+	for _, i := range instances {
+		selected[i.ID] = true
+	}
+	for _, i := range instances {
+		if selected[i.Parent] && i.Parent != i.ID { // A parent in another app can have the same ID.
+			later = append(later, i)
+		} else {
+			now = append(now, i)
+		}
+	}
+	if len(now) == 0 { // Reused IDs can form a cycle. The oldest instance goes first then.
+		return later[:1], later[1:]
+	}
+	return now, later
+}
+
+func (a *App) applyTogether(ctx context.Context, c Change, instances []workflowapi.Instance, report func(Result)) error {
 	var reporting sync.Mutex
 	group, going := panics.WithContext(ctx)
 	group.SetLimit(atOnce)
