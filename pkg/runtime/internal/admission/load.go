@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 )
 
 // Load joins the queues and the windows of one sidecar. It is safe for concurrent use. A nil *Load has no memory limit,
@@ -38,6 +40,14 @@ func (l *Load) Budget(divisor, fallback int64) int64 {
 		return fallback
 	}
 	return l.memoryLimit / divisor
+}
+
+// Share returns how many bytes one kind of work may keep in memory.
+func (l *Load) Share(s memory.Share) int64 {
+	if l == nil {
+		return s.Of(0)
+	}
+	return s.Of(l.memoryLimit)
 }
 
 // Queue returns the queue of a component. A component keeps its queue when it is opened again, because the old and the
