@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/utils/lru"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
 )
 
@@ -26,7 +27,7 @@ type executor struct {
 }
 
 func newExecutor(env *environment) *executor {
-	runBytes := env.o.Load.Budget(runsDivisor, defaultRuns)
+	runBytes := env.o.Load.Share(memory.ActivityRuns)
 	return &executor{
 		environment: env, runBytes: budget.New(runBytes, runBytes/nameShares),
 		runs: make(map[key]*run), reserved: make(map[ticket]*reservation), paces: lru.New(maxPaces),

@@ -33,7 +33,7 @@ func (c *cluster) alone(code func(*protos.ActivityRequest) *protos.ActivityRespo
 	r := replica{c, "a"}
 	return activity.Options{
 		AppID: "shop", Workers: codeWorker{r, code}, Placement: r, Peers: r, Deliver: c.deliver, Reserve: r.reserve,
-		Load: admission.NewLoad(32<<20, slog.New(slog.DiscardHandler)),
+		Load: admission.NewLoad(50<<20, slog.New(slog.DiscardHandler)),
 	}
 }
 

@@ -17,11 +17,8 @@ const (
 	// maxPaces limits the activities whose paces are remembered, because other apps can send any name.
 	maxPaces = 1000
 	// The sidecar cannot make a worker hold back a result. So a run reserves the usual size of its input and result before
-	// it begins, if that exceeds largePayloads bytes. The budget is the sidecar's memory limit divided by runsDivisor, or
-	// defaultRuns without a limit.
+	// it begins, if that exceeds largePayloads bytes.
 	largePayloads = 16 << 10
-	runsDivisor   = 16
-	defaultRuns   = 32 << 20
 	// An average follows about the last averagedRuns runs.
 	averagedRuns = 8
 )

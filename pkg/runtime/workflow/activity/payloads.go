@@ -17,9 +17,6 @@ import (
 // While transfers wait, no task with their name is sent, so activities run no faster than the store takes their results.
 
 const (
-	// Each budget is the sidecar's memory limit divided by payloadsDivisor, or defaultPayloads without a limit.
-	payloadsDivisor = 32
-	defaultPayloads = 16 << 20
 	// nameShares gives each activity 1/32 of the budgets of transfers and runs, even if other activities fill them.
 	nameShares = 32
 	// transferOverhead is added to the size of a transfer, in bytes.

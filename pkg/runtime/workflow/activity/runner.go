@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 )
@@ -53,11 +54,11 @@ func New(o Options) *Runner {
 		o.Reports = func(context.Context, string) []slots.Report { return nil }
 	}
 	o.Hooks = testhooks.Or(o.Hooks, o.Test)
-	payloadBytes := o.Load.Budget(payloadsDivisor, defaultPayloads)
+	transferBytes := o.Load.Share(memory.ActivityResults)
 	life, stop := context.WithCancel(context.Background())
-	env := &environment{o: o, life: life, transfers: budget.New(payloadBytes, payloadBytes/nameShares)}
+	env := &environment{o: o, life: life, transfers: budget.New(transferBytes, transferBytes/nameShares)}
 	local := newExecutor(env)
-	return &Runner{environment: env, dispatcher: newDispatcher(env, local, payloadBytes), executor: local, stop: stop}
+	return &Runner{environment: env, dispatcher: newDispatcher(env, local, o.Load.Share(memory.ActivityInputs)), executor: local, stop: stop}
 }
 
 // Close gives up all tasks and results. It waits for the activities that workers have, so end their streams first.

@@ -24,6 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
@@ -226,10 +227,10 @@ func New(o Options) *Engine {
 		reminders: remindersOf(reservedactor.Workflow), retentionReminders: remindersOf(reservedactor.Retentioner), queueType: QueueType(o.Namespace, o.AppID),
 	}
 	e.intake = intake{permits: budget.New(maxAtStore, atStorePerSource-1), maxBytes: o.Load.Budget(requestsDivisor, defaultRequests)}
-	e.loads = budget.New(o.Load.Budget(loadsDivisor, defaultLoads), 0)
-	turnBytes := o.Load.Budget(turnsDivisor, defaultTurns)
+	e.loads = budget.New(o.Load.Share(memory.HistoryLoads), 0)
+	turnBytes := o.Load.Share(memory.Turns)
 	e.turns = budget.New(turnBytes, turnBytes/turnShares)
-	e.cache.limit = o.Load.Budget(cacheDivisor, defaultCache)
+	e.cache.limit = o.Load.Share(memory.HistoryCache)
 	e.checkActivities.Interval = lostActivitiesEvery
 	e.warnUnverified.Interval = warnEvery
 	e.warnReminder.Interval = warnEvery

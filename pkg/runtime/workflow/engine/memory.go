@@ -11,12 +11,6 @@ import (
 
 const (
 	// Each budget is the sidecar's memory limit divided by its divisor, or its default without a limit.
-	loadsDivisor    = 32
-	defaultLoads    = 16 << 20
-	turnsDivisor    = 16
-	defaultTurns    = 32 << 20
-	cacheDivisor    = 8
-	defaultCache    = 64 << 20
 	requestsDivisor = 16
 	defaultRequests = 64 << 20
 	// turnShares gives each workflow 1/32 of the budget of turns, even if other workflows fill it.
