@@ -131,7 +131,7 @@ func TestActivitiesWaitWhileTheirResultsDo(t *testing.T) {
 }
 
 func TestRunsReserveMemoryForLargeResults(t *testing.T) {
-	for size, atOnce := range map[int]int{10_000: 300, 200_000: 10} {
+	for size, atOnce := range map[int]int{10_000: 300, 300_000: 10} {
 		withCluster(t, func(t *testing.T, c *cluster) {
 			const earlier = 40
 			var runs atomic.Int64
