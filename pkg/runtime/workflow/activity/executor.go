@@ -7,7 +7,7 @@ import (
 	"k8s.io/utils/lru"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
 )
 
 // executor runs activities on the workers of this sidecar, for the dispatcher of any sidecar. It also keeps each result

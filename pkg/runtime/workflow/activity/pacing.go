@@ -10,7 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
 )
 
 // Two budgets bound the payloads at an owner. Waiting tasks keep their inputs while these fit into the first, and

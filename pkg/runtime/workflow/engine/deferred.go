@@ -1,6 +1,6 @@
 package engine
 
-import "github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
+import "github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
 
 // A turn keeps its history in memory while it waits for its limits, its worker and its commit, so it needs a permit of the
 // budget of turns. Without one, the turn is deferred: its events go to the inbox, and only its ID waits in memory.

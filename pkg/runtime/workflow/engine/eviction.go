@@ -3,7 +3,7 @@ package engine
 import (
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
 )
 
 const (

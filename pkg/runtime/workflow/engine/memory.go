@@ -3,7 +3,7 @@ package engine
 import (
 	"container/list"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
 )
 
 // A history in memory counts for one of three budgets: that of loads, that of turns, or the cache. Loads and turns end

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/propagation"

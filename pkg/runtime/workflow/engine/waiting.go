@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/budget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
 )
 
 const (
