@@ -79,10 +79,13 @@ func (zeros) Read(p []byte) (int, error) {
 }
 
 // peakMemory returns the largest size that the process had, in bytes.
-func (s *sidecar) peakMemory() int {
+func (s *sidecar) peakMemory() int { return s.statusBytes("VmHWM") }
+
+// statusBytes returns a figure from the status of the process, in bytes.
+func (s *sidecar) statusBytes(figure string) int {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.Cmd.Process.Pid))
 	require.NoError(s.T, err)
-	_, rest, found := strings.Cut(string(status), "\nVmHWM:")
+	_, rest, found := strings.Cut(string(status), "\n"+figure+":")
 	require.True(s.T, found)
 	var kilobytes int
 	_, err = fmt.Sscanf(rest, "%d kB", &kilobytes)

@@ -8,9 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"regexp"
-	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -64,21 +61,10 @@ func checkLargeBody(body io.Reader) error {
 	}
 }
 
-var residentMemory = regexp.MustCompile(`Vm(HWM|RSS):\s+(\d+) kB`)
-
 // memory returns the resident memory of the process in MiB, and the most that it had.
 func (s *sidecar) memory() (now, peak int) {
 	s.T.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.Cmd.Process.Pid))
-	require.NoError(s.T, err)
-	found := residentMemory.FindAllStringSubmatch(string(status), -1)
-	require.Len(s.T, found, 2)
-	var values [2]int
-	for i, m := range found {
-		values[i], err = strconv.Atoi(m[2])
-		require.NoError(s.T, err)
-	}
-	return values[1] >> 10, values[0] >> 10
+	return s.statusBytes("VmRSS") >> 20, s.peakMemory() >> 20
 }
 
 // Both sidecars pass on large bodies in both directions at the same time, and need little memory for that.

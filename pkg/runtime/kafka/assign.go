@@ -26,6 +26,7 @@ func (m *member) assign(ctx context.Context, offsets map[string]map[int32]kgo.Of
 	for _, p := range all {
 		offsets[p.id.topic][p.id.number] = p.firstFetch()
 	}
+	m.limitFetches(all)
 	m.start(all)
 	limited, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()

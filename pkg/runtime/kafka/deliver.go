@@ -40,6 +40,7 @@ func (p *partition) run(ctx context.Context) {
 		}
 		p.skipRemoved(min(logStart, first.Offset))
 		p.deliver(ctx, p.collect(ctx, first))
+		p.finishTaken()
 	}
 }
 
@@ -69,6 +70,9 @@ func (p *partition) collect(ctx context.Context, first *kgo.Record) []*kgo.Recor
 	defer cancel()
 	for events, size := 1, len(first.Value); events < p.subscription.batchSize && size < maxBatchBytes; {
 		r, logStart := p.peek()
+		if r == nil && p.isPaused() {
+			break // no record can come before this batch has freed its memory
+		}
 		if r == nil {
 			select {
 			case <-p.arrived:

@@ -211,6 +211,7 @@ func (m *member) poll(ctx context.Context) {
 		fetches := m.client.PollFetches(ctx)
 		if ctx.Err() == nil {
 			fetches.EachPartition(m.dispatch)
+			m.pauseExhausted(fetches)
 		}
 		m.client.AllowRebalance()
 	}

@@ -52,6 +52,11 @@ type partition struct {
 	queue []*kgo.Record
 	bytes int
 	pace  pace
+	// takenBytes is the size of the records that are being delivered, and counted what countQueue has last reported.
+	takenBytes, counted int
+	// endWait is set, and memoryCheck runs, while it has neither records nor memory.
+	endWait     func()
+	memoryCheck *time.Timer
 	// logStart is the offset of the oldest record that the broker has, as last seen.
 	logStart        int64
 	paused, stopped bool
@@ -71,6 +76,8 @@ func (p *partition) stop() {
 	defer p.mu.Unlock()
 	p.stopped = true
 	p.queue = nil
+	p.bytes = 0
+	p.countQueue()
 	p.updatePause() // a pause would outlast the assignment
 }
 
@@ -92,7 +99,11 @@ func (p *partition) receive(fetch kgo.FetchPartition) {
 		p.queue = append(p.queue, fetch.Records...)
 		for _, r := range fetch.Records {
 			p.bytes += recordSize(r)
+			if p.subscription.memory != nil {
+				detach(r)
+			}
 		}
+		p.countQueue()
 		p.logStart = fetch.LogStartOffset
 		p.fetchErr = nil
 		goroutine.Wake(p.arrived)
@@ -111,11 +122,14 @@ func (p *partition) fail(err error) {
 	}
 	p.fetchErr = err
 	p.failedAt = time.Now()
-	time.AfterFunc(errorPause, func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.updatePause()
-	})
+	time.AfterFunc(errorPause, p.reviewPause)
+}
+
+// reviewPause is updatePause for a caller without the lock.
+func (p *partition) reviewPause() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.updatePause()
 }
 
 // failure returns why the partition cannot be read although its leader responds, or nil.
@@ -166,6 +180,7 @@ func (p *partition) take() (r *kgo.Record, logStart int64) {
 	p.queue[0] = nil
 	p.queue = p.queue[1:]
 	p.bytes -= recordSize(r)
+	p.takenBytes += recordSize(r)
 	p.pace.count()
 	if p.paused {
 		p.updatePause()
@@ -179,7 +194,7 @@ func (p *partition) take() (r *kgo.Record, logStart int64) {
 func (p *partition) updatePause() {
 	s := p.member.settings
 	enough := len(p.queue) > max(s.ChannelBufferSize, p.pace.perSecond()) && p.bytes > int(s.FetchDefault)
-	full := enough || p.bytes > maxQueueBytes
+	full := p.lacksMemory() || enough || p.bytes > maxQueueBytes
 	pause := !p.stopped && (full || time.Since(p.failedAt) < errorPause)
 	if pause == p.paused {
 		return

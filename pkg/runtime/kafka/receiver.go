@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
 )
 
 const (
@@ -88,6 +89,7 @@ func (r *receiver) subscribe(ctx context.Context, s *subscription, topics ...str
 		return errors.New("the component cannot receive events without the setting consumerGroup")
 	}
 	s.ctx = ctx
+	s.memory = eventmemory.Of(ctx)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, name := range topics {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/dapr/components-contrib/pubsub"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
 )
 
 // subscription passes the events of one or more topics to the building block.
@@ -18,6 +20,8 @@ type subscription struct {
 	batchWait time.Duration
 	// ctx ends with the subscription, and carries the block's receivers of symptoms and dropped events.
 	ctx context.Context //nolint:containedctx // see above
+	// memory counts the fetched records. It is nil without a memory limit, and for a binding.
+	memory *eventmemory.Account
 }
 
 // handler processes consecutive events of a partition. It returns how many of the first ones are done, and with fewer

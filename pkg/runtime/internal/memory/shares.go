@@ -12,7 +12,8 @@ const (
 	Responses
 	// Calls are the bodies of the requests that wait for an actor, an app or a workflow instance.
 	Calls
-	// Events are the events of all topics, from their arrival until they are settled.
+	// Events are the events of all topics, from their arrival until they are settled. Package eventmemory
+	// overdraws this share before it lets topics wait for those that hang.
 	Events
 	// HistoryLoads are the histories that are being loaded.
 	HistoryLoads
@@ -35,13 +36,13 @@ var shares = [shareCount]struct {
 	percent int64
 	// copies is how many times the sidecar has each counted byte in memory, for example encoded and decoded.
 	copies int64
-	// unlimited is how many bytes may be counted if the sidecar has no memory limit.
+	// unlimited is how many bytes may be counted if the sidecar has no memory limit. 0 means any number.
 	unlimited int64
 }{
 	Requests:        {15, 3, 256 << 20},
 	Responses:       {10, 2, 256 << 20},
 	Calls:           {5, 1, 256 << 20},
-	Events:          {15, 2, 1 << 30},
+	Events:          {16, 2, 0},
 	HistoryLoads:    {3, 1, 16 << 20},
 	Turns:           {6, 1, 32 << 20},
 	HistoryCache:    {6, 1, 64 << 20},

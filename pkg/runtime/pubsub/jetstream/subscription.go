@@ -18,6 +18,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventmetadata"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
@@ -32,6 +33,8 @@ const (
 	standardAckWait = 10 * time.Second
 	// sharedAckWait is for a consumer that a sidecar of the first release may use, which responds to every 10 s.
 	sharedAckWait = 15 * time.Second
+	// reservedWait is how long a read keeps the memory for events that do not come, as when another replica has taken them.
+	reservedWait = time.Second
 	// maxSorted is how many unacknowledged events an ordered subscription puts in order when it begins.
 	maxSorted = 2000
 	// watchInterval is how often a session looks whether the server's limit blocks its topic, or whether its push consumer exists.
@@ -47,6 +50,10 @@ type session struct {
 	stop     context.CancelFunc
 	running  sync.WaitGroup
 	batch    int
+	// memory counts the fetched events. It is nil without a memory limit.
+	memory *eventmemory.Account
+	// backlog is how many more events the server had when it last said so.
+	backlog atomic.Uint64
 	// bandwidth has a token for each byte that rateLimit allows. It is nil without that setting.
 	bandwidth *rate.Limiter
 	// delivered says that an event has arrived since watch last looked.
@@ -77,6 +84,8 @@ func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest) (
 		return nil, err
 	}
 	s = &session{driver: d, topic: topic, consumer: consumer, info: consumer.CachedInfo(), held: make(map[uint64]jetstream.Msg), postponed: make(map[uint64]string)}
+	s.memory = eventmemory.Of(ctx)
+	s.backlog.Store(s.info.NumPending + uint64(s.info.NumAckPending))
 	s.batch = min(max(req.BulkSubscribeConfig.MaxMessagesCount, batch), maxBatch)
 	if s.info.Config.MaxDeliver > 0 { // the server would count the events that are read ahead
 		s.batch = min(max(req.BulkSubscribeConfig.MaxMessagesCount, 1), maxBatch)
@@ -128,11 +137,11 @@ func (s *session) events(ctx context.Context, ordered bool) iter.Seq2[*pubsub.De
 		}
 		for err == nil && connected.Err() == nil {
 			var fetched jetstream.MessageBatch
-			fetched, err = s.consumer.Fetch(s.batch, options...)
+			var events iter.Seq[*held]
+			fetched, events, err = s.fetch(connected, options)
 			if err != nil {
 				break
 			}
-			events := s.hold(fetched)
 			more := send(events)
 			if !more {
 				return
@@ -143,6 +152,29 @@ func (s *session) events(ctx context.Context, ordered bool) iter.Seq2[*pubsub.De
 			yield(nil, cmp.Or(context.Cause(connected), err))
 		}
 	}
+}
+
+// fetch waits until further events fit into memory, and requests them.
+func (s *session) fetch(ctx context.Context, options []jetstream.FetchOpt) (jetstream.MessageBatch, iter.Seq[*held], error) {
+	// The request stays at the server until it is filled, so only events that are already there can have a reservation.
+	stored := int(min(s.backlog.Swap(0), maxBatch))
+	count, done, err := s.memory.Reserve(ctx, min(max(stored, s.memory.Window(s.batch)), s.batch))
+	if err != nil {
+		return nil, nil, err
+	}
+	fetched, err := s.consumer.Fetch(count, options...)
+	if err != nil {
+		done()
+		return nil, nil, err
+	}
+	if stored < count {
+		done()
+	}
+	expiry := time.AfterFunc(reservedWait, done)
+	return fetched, s.hold(fetched, func() {
+		expiry.Stop()
+		done()
+	}), nil
 }
 
 // throttle waits until rateLimit allows an event of the size, or until ctx ends.
@@ -164,7 +196,7 @@ func (s *session) unacknowledged(ctx context.Context) (all []*held, err error) {
 		if err != nil {
 			return err
 		}
-		events := s.hold(fetched)
+		events := s.hold(fetched, func() {})
 		all = slices.AppendSeq(all, events)
 		return fetched.Error()
 	}
@@ -192,12 +224,13 @@ type held struct {
 	number uint64
 }
 
-// hold takes over events as they arrive, also while the caller is busy with an earlier one.
-func (s *session) hold(fetched jetstream.MessageBatch) iter.Seq[*held] {
+// hold takes over events as they arrive, also while the caller is busy with an earlier one. It calls arrived after the last.
+func (s *session) hold(fetched jetstream.MessageBatch, arrived func()) iter.Seq[*held] {
 	messages := fetched.Messages()
 	events := make(chan *held, cap(messages))
 	s.running.Go(func() {
 		defer close(events)
+		defer arrived()
 		for m := range messages {
 			event := s.take(m)
 			if event != nil {
@@ -228,6 +261,8 @@ func (s *session) take(m jetstream.Msg) *held {
 		return nil
 	}
 	s.held[number] = m
+	s.backlog.Store(about.NumPending)
+	s.memory.Arrived(len(m.Data()))
 	delete(s.postponed, number)
 	settle := func(respond func() error) error {
 		s.mu.Lock()

@@ -192,7 +192,7 @@ func (b *binding) consume(ctx context.Context, c channel) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	messages, err := c.consume(b.settings.QueueName, b.settings.PrefetchCount)
+	started, err := c.consume(b.settings.QueueName, b.settings.PrefetchCount)
 	if err != nil {
 		return err
 	}
@@ -202,7 +202,7 @@ func (b *binding) consume(ctx context.Context, c channel) error {
 	defer running.Wait()
 	consuming, lost := context.WithCancel(ctx) // the server delivers the prefetched events again
 	defer lost()
-	others := b.renewer.filter(consuming, &running, b.settings.QueueName, b.settings.PrefetchCount, messages, lost)
+	others := b.renewer.filter(consuming, &running, b.settings.QueueName, b.settings.PrefetchCount, started.messages, lost)
 	forEach(consuming, others, func(m *amqp.Delivery) { b.handle(ctx, m) })
 	return cause()
 }

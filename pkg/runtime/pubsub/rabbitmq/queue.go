@@ -177,6 +177,8 @@ func (s *session) keepBound(ctx context.Context, req contrib.SubscribeRequest) {
 }
 
 func (s *session) bind(req contrib.SubscribeRequest) error {
+	s.requesting.Lock()
+	defer s.requesting.Unlock()
 	for key := range strings.SplitSeq(req.Metadata["routingKey"], ",") {
 		key = strings.TrimSpace(key)
 		if len(key) > maxName {

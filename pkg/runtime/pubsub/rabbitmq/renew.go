@@ -11,6 +11,8 @@ import (
 	"github.com/dapr/kit/logger"
 	amqp "github.com/rabbitmq/amqp091-go"
 	"golang.org/x/time/rate"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
 )
 
 // Since RabbitMQ 4, a quorum queue drops a message that has come back 20 times. It also counts the messages that a
@@ -42,6 +44,7 @@ func (r *renewer) filter(ctx context.Context, running *sync.WaitGroup, queue str
 		defer close(others)
 		forEach(ctx, messages, func(m amqp.Delivery) {
 			if r.renew(ctx, queue, &incoming{Delivery: m}) {
+				eventmemory.Of(ctx).Discard(len(m.Body))
 				return
 			}
 			select {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventmetadata"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/delay"
@@ -29,7 +30,11 @@ type session struct {
 	topic, queue, retryQueue string
 	channel                  channel
 	// fresh has the messages of the queue, and failed those of the retry queue. That is nil if it cannot be read.
-	fresh, failed <-chan amqp.Delivery
+	fresh, failed *feed
+	// memory counts the messages that have arrived. It is nil without a memory limit.
+	memory *eventmemory.Account
+	// requesting is held for a request on the channel, because the client cannot tell concurrent responses apart.
+	requesting sync.Mutex
 	// noRetries says why failed events cannot move to the retry queue. It is nil if they can.
 	noRetries error
 	// queueDiffers says that the queue has other arguments than the settings ask for, so it may lack the dead-letter exchange.
@@ -45,7 +50,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 		return nil, nil, ctx.Err()
 	}
 	queue := d.queueName(req)
-	s := &session{driver: d, topic: req.Topic, queue: queue, retryQueue: derive(queue, ".retry-")}
+	s := &session{driver: d, topic: req.Topic, queue: queue, retryQueue: derive(queue, ".retry-"), memory: eventmemory.Of(ctx)}
 	// The client cannot interrupt a request, and other topics need the connection. So the response may come after Receive has returned.
 	opened := make(chan error)
 	go func(ctx context.Context) {
@@ -109,7 +114,7 @@ func (s *session) subscribe(ctx context.Context, req contrib.SubscribeRequest) e
 	difference, err := s.declareOwn(ctx, s.retryQueue, amqp.Table{amqp.QueueTypeArg: kind})
 	if err == nil {
 		warnOfQueue(s.log, s.retryQueue, difference)
-		s.failed, err = s.channel.consume(s.retryQueue, retryPrefetch)
+		s.failed, err = s.openFeed(s.retryQueue, retryPrefetch, true)
 	}
 	if err != nil {
 		refusal, ok := errors.AsType[*amqp.Error](err)
@@ -128,7 +133,9 @@ func (s *session) subscribe(ctx context.Context, req contrib.SubscribeRequest) e
 	if ctx.Err() != nil { // it would hold back events from a later session
 		return ctx.Err()
 	}
-	s.fresh, err = s.channel.consume(s.queue, s.prefetch(req))
+	// Replacing a single active consumer would move the queue to another replica, while this one still has its events.
+	mayBeSingle := singleConsumer(req) || s.QueueDeclareMode == passiveMode || s.queueDiffers
+	s.fresh, err = s.openFeed(s.queue, s.prefetch(req), !s.prefetchChosen && !mayBeSingle)
 	return err
 }
 
@@ -141,14 +148,6 @@ func (s *session) reopen(ctx context.Context) error {
 	s.channel.release()
 	s.channel = c
 	return nil
-}
-
-// consume returns the messages of a queue. The limit is for this consumer alone.
-func (c channel) consume(queue string, prefetch int) (<-chan amqp.Delivery, error) {
-	if err := c.Qos(prefetch, 0, false); err != nil {
-		return nil, err
-	}
-	return c.Consume(queue, uuid.NewString(), false, false, false, false, nil)
 }
 
 // watchLoss returns a function that says why the channel's consumers have ended.
@@ -206,16 +205,16 @@ func (s *session) read(ctx context.Context, running *sync.WaitGroup, req contrib
 		lost <- cause()
 		receiving.Restart(ctx, cause())
 	}
-	each := func(queue string, prefetch int, messages <-chan amqp.Delivery, f func(*amqp.Delivery)) {
-		others := s.renewer.filter(ctx, running, queue, prefetch, messages, restart)
+	each := func(from *feed, f func(*amqp.Delivery)) {
+		others := s.renewer.filter(ctx, running, from.queue, from.most, from.messages(ctx, running), restart)
 		running.Go(func() { forEach(ctx, others, f) })
 	}
-	each(s.queue, s.prefetch(req), s.fresh, func(m *amqp.Delivery) { send(&incoming{Delivery: *m, acknowledged: s.AutoAck}) })
+	each(s.fresh, func(m *amqp.Delivery) { send(&incoming{Delivery: *m, acknowledged: s.AutoAck}) })
 	if s.failed == nil {
 		return pubsub.Channel(ctx, deliveries, lost)
 	}
 	waiting := delay.New[*incoming]()
-	each(s.retryQueue, retryPrefetch, s.failed, func(m *amqp.Delivery) {
+	each(s.failed, func(m *amqp.Delivery) {
 		due, _ := m.Headers[dueHeader].(int64)
 		waiting.Add(&incoming{Delivery: *m, retried: true}, time.Until(time.UnixMilli(due)))
 	})
@@ -224,6 +223,7 @@ func (s *session) read(ctx context.Context, running *sync.WaitGroup, req contrib
 			if at, expires := m.expires(); expires && time.Now().After(at) {
 				err := s.reject(ctx, m)
 				if err == nil {
+					s.memory.Discard(len(m.Body))
 					continue
 				}
 			}

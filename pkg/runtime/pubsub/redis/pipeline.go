@@ -62,6 +62,7 @@ func (p *pipelines) enqueue(server *redis.Client, r request) error {
 		p.running.Go(func() {
 			for next := p.take(server); len(next) > 0; next = p.take(server) {
 				p.exchange(server, next)
+				clear(next) // The queue's array would keep the responses in memory.
 			}
 		})
 	}

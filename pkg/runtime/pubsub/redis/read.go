@@ -18,6 +18,8 @@ const (
 	readWait = 250 * time.Millisecond
 	// shortestPause is the first pause of a session that gets no connection for a blocking read. It then doubles.
 	shortestPause = 5 * time.Millisecond
+	// reservedWait is how long a blocking read keeps the memory that it has reserved.
+	reservedWait = 50 * time.Millisecond
 	// longestSleep is how soon an idle session notices a change of its group that adds no event, such as XGROUP SETID.
 	longestSleep = time.Minute
 )
@@ -47,9 +49,14 @@ func (s *session) readNew(ctx context.Context) ([]*pubsub.Delivery, error) {
 // sleep leaves the topic to the watcher until it grows. It returns the events that come before the watcher takes over.
 func (s *session) sleep(ctx context.Context) ([]*pubsub.Delivery, error) {
 	w := s.reader.watcher
+	_, done, err := s.memory.Reserve(ctx, 1) // Redis sends the whole event with its ID.
+	if err != nil {
+		return nil, err
+	}
 	last, err := send(ctx, s.reader.reads, s.server, func(p redis.Pipeliner) *redis.XMessageSliceCmd {
 		return p.XRevRangeN(ctx, s.topic, "+", "-", 1)
 	})
+	done()
 	if err != nil {
 		w.stopIfForbidden(err)
 		return nil, nil // the next read shows whether the session can go on
@@ -84,23 +91,39 @@ func (s *session) read(ctx context.Context, pause time.Duration) ([]*pubsub.Deli
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
+	count, done, err := s.memory.Reserve(ctx, s.batch)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	acquired := s.reader.blocking.TryAcquire(1)
 	if !acquired {
+		done()
 		return s.poll(ctx, pause)
 	}
 	defer s.reader.blocking.Release(1)
+	if s.memory != nil {
+		// A read that waits at the server must not keep memory from busy topics. There are only maxBlocking such reads.
+		idle := time.AfterFunc(reservedWait, done)
+		defer idle.Stop()
+	}
 	// The read must be over before end looks for the events of the session.
-	streams, err := s.server.XReadGroup(context.WithoutCancel(ctx), s.readArgs(readWait)).Result()
+	streams, err := s.server.XReadGroup(context.WithoutCancel(ctx), s.readArgs(count, readWait)).Result()
 	return s.holdNew(ctx, streams, err)
 }
 
 // poll returns the new events that there are. If there are none, it returns after the pause.
 func (s *session) poll(ctx context.Context, pause time.Duration) ([]*pubsub.Delivery, error) {
 	const noBlock = -1
+	count, done, err := s.memory.Reserve(ctx, s.batch)
+	if err != nil {
+		return nil, err
+	}
 	streams, err := send(context.WithoutCancel(ctx), s.reader.reads, s.server, func(p redis.Pipeliner) *redis.XStreamSliceCmd {
-		return p.XReadGroup(ctx, s.readArgs(noBlock))
+		return p.XReadGroup(ctx, s.readArgs(count, noBlock))
 	})
 	all, err := s.holdNew(ctx, streams, err)
+	done()
 	if len(all) > 0 || err != nil {
 		return all, err
 	}
@@ -108,8 +131,8 @@ func (s *session) poll(ctx context.Context, pause time.Duration) ([]*pubsub.Deli
 	return nil, ctx.Err()
 }
 
-func (s *session) readArgs(block time.Duration) *redis.XReadGroupArgs {
-	return &redis.XReadGroupArgs{Group: s.group, Consumer: s.name, Streams: []string{s.topic, ">"}, Count: int64(s.batch), Block: block}
+func (s *session) readArgs(count int, block time.Duration) *redis.XReadGroupArgs {
+	return &redis.XReadGroupArgs{Group: s.group, Consumer: s.name, Streams: []string{s.topic, ">"}, Count: int64(count), Block: block}
 }
 
 // holdNew converts the result of XREADGROUP.
@@ -130,9 +153,20 @@ func (s *session) holdNew(ctx context.Context, streams []redis.XStream, err erro
 // readPostponed waits until events are due, and returns a batch of them. It leaves out those that were deleted from the
 // stream, or that it offers to all instances.
 func (s *session) readPostponed(ctx context.Context) (all []*pubsub.Delivery, err error) {
+	first, ok := s.postponed.Next(ctx)
+	if !ok {
+		return nil, ctx.Err()
+	}
+	s.held.Store(first.id, true) // The heartbeat keeps the event while it waits for memory.
+	count, done, err := s.memory.Reserve(ctx, s.batch)
+	s.held.Delete(first.id)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	var kept []entry
 	offered := make(map[int][]string) // by failures
-	for _, e := range s.nextDue(ctx) {
+	for _, e := range s.dueWith(ctx, first, count) {
 		if e.failures > 0 && time.Since(e.since) > s.lease(s.name) { // the app of another instance may not fail
 			offered[e.failures] = append(offered[e.failures], e.id)
 		} else {
@@ -165,18 +199,18 @@ func (s *session) readPostponed(ctx context.Context) (all []*pubsub.Delivery, er
 	return all, err
 }
 
-// nextDue waits for a postponed event, and returns it with those that are also due. It returns none if ctx ends.
-func (s *session) nextDue(ctx context.Context) (due []entry) {
-	for len(due) < s.batch {
+// dueWith returns the first event with the postponed ones that are also due, up to count. It returns none if ctx ends.
+func (s *session) dueWith(ctx context.Context, first entry, count int) []entry {
+	due := []entry{first}
+	for len(due) < count {
+		if next, ok := s.postponed.Peek(); !ok || time.Until(next.due) > 0 {
+			break
+		}
 		e, ok := s.postponed.Next(ctx)
 		if !ok {
 			return nil
 		}
 		due = append(due, e)
-		next, ok := s.postponed.Peek()
-		if !ok || time.Until(next.due) > 0 {
-			break
-		}
 	}
 	return due
 }

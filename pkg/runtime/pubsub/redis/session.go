@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/delay"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/callback"
@@ -28,7 +29,8 @@ type session struct {
 	// server has the stream. The client of a whole cluster would repeat commands with any setting.
 	server             *redis.Client
 	topic, group, name string
-	batch              int // how many events it reads at a time
+	batch              int // how many events it reads at a time, if they fit into memory
+	memory             *eventmemory.Account
 	// reclaimWanted has a value if other consumers may have events.
 	reclaimWanted chan struct{}
 	// trimWanted has a value if the stream may have acknowledged entries. It is nil for a topic of the app.
@@ -102,7 +104,8 @@ func (s *session) start(ctx context.Context, ordered bool) (events iter.Seq2[*pu
 		})
 	}
 	deliver := func(ctx context.Context, all []*pubsub.Delivery, err error) error {
-		for _, event := range all {
+		for i, event := range all {
+			all[i] = nil // A settled event must not stay in memory for the rest of its batch.
 			select {
 			case deliveries <- event:
 			case <-ctx.Done():
@@ -161,7 +164,7 @@ func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest) (
 	return &session{
 		driver: d, server: server, topic: req.Topic, group: d.consumerID, name: d.consumerID + "-" + uuid.NewString(),
 		batch:         cmp.Or(d.queueDepth, max(standardQueueDepth, min(req.BulkSubscribeConfig.MaxMessagesCount, page))),
-		reclaimWanted: make(chan struct{}, 1), postponed: delay.New[entry](),
+		reclaimWanted: make(chan struct{}, 1), postponed: delay.New[entry](), memory: eventmemory.Of(ctx),
 	}, nil
 }
 
@@ -176,6 +179,7 @@ func (s *session) hold(ctx context.Context, m redis.XMessage, e entry) *pubsub.D
 	failures := e.failures
 	s.held.Store(id, true)
 	converted := message(s.topic, m)
+	s.memory.Arrived(len(converted.Data))
 	delete(converted.Metadata, pubsub.OriginKey) // it is not for the subscribers of a dead-letter topic
 	postpone := func(pause time.Duration) {
 		s.held.Delete(id)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
@@ -18,6 +19,9 @@ import (
 // orderedWait is how long a batch of an ordered subscription waits for more events. The wait is short, because the next
 // event with the same key comes only after the app's response.
 const orderedWait = 5 * time.Millisecond
+
+// memoryCheck is how often a batch checks whether the events that it awaits lack memory.
+const memoryCheck = 50 * time.Millisecond
 
 // batcher collects the events of a bulk subscription, and passes several to the app in one request.
 type batcher struct {
@@ -95,11 +99,7 @@ func (q *batcher) send(ctx context.Context, s *subscription.Subscription, path s
 			return ctx.Err()
 		}
 	}
-	select {
-	case <-b.full:
-	case <-time.After(b.wait):
-	case <-ctx.Done():
-	}
+	b.awaitEntries(ctx)
 	if b.after != nil {
 		select {
 		case <-b.after:
@@ -119,6 +119,28 @@ func (q *batcher) send(ctx context.Context, s *subscription.Subscription, path s
 		}
 	}
 	return item.result
+}
+
+// awaitEntries returns when the batch is full or has waited long enough, or when further events have no room in memory.
+func (b *batch) awaitEntries(ctx context.Context) {
+	account := eventmemory.Of(ctx)
+	var check <-chan time.Time
+	if account != nil {
+		check = time.Tick(memoryCheck)
+	}
+	timeout := time.After(b.wait)
+	for {
+		select {
+		case <-check:
+			if !account.IsWaiting() {
+				continue
+			}
+		case <-b.full:
+		case <-timeout:
+		case <-ctx.Done():
+		}
+		return
+	}
 }
 
 // add puts the event into the pending batch with the key. first says that the event has

@@ -157,6 +157,7 @@ func (c *Consumer) Run(ctx context.Context, tried func(error)) {
 func (c *Consumer) consume(ctx context.Context, status *receiving.Status, tried func(error)) {
 	subscriptionCtx, cancel := status.Begin(ctx)
 	c.unsubscribe.Store(&cancel)
+	subscriptionCtx, account := c.manager.memory.Open(subscriptionCtx, c.logOutOfMemory)
 	var events iter.Seq2[*broker.Delivery, error]
 	var end func()
 	err := outbound.Do(subscriptionCtx, &outbound.Target{Retry: resiliency.Persistent}, 0, func(context.Context) (err error) {
@@ -175,6 +176,7 @@ func (c *Consumer) consume(ctx context.Context, status *receiving.Status, tried 
 		c.tracker.setSubscribed(false)
 		end()
 	}
+	account.Close()
 	cancel(nil)
 	cause := context.Cause(subscriptionCtx)
 	if ctx.Err() != nil || errors.Is(cause, errPurged) {
@@ -208,15 +210,16 @@ func (c *Consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc,
 		if err != nil {
 			return err
 		}
-		e, err := c.newEvent(d)
-		if err != nil {
-			return err
-		}
-		e.unsubscribe = cancel
 		release := c.reserveMemory(ctx, d)
 		if release == nil {
 			break
 		}
+		e, err := c.newEvent(d)
+		if err != nil {
+			release()
+			return err
+		}
+		e.unsubscribe = cancel
 		c.tracker.add(e)
 		process := func() {
 			defer c.tracker.remove(e)

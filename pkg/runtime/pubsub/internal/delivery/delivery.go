@@ -18,8 +18,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/receiving"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
@@ -69,6 +71,8 @@ type Manager struct {
 	running  runningConsumers
 	statuses receiving.List
 	trackers trackers
+	// memory is shared by the events of all consumers. It is nil without a memory limit.
+	memory *eventmemory.Pool
 	// spelling warns of misspelled names in the metadata of a subscription.
 	spelling *nearmiss.Checker
 }
@@ -78,7 +82,10 @@ func NewManager(o Options) *Manager {
 	if o.AfterGrace == nil {
 		o.AfterGrace = func(grace time.Duration, cut func()) { time.AfterFunc(grace, cut) }
 	}
-	return &Manager{o: o, caller: newAppCaller(o.App, o.Report.Log), spelling: nearmiss.New(o.Report.Log, subscription.MetadataNames)}
+	return &Manager{
+		o: o, caller: newAppCaller(o.App, o.Report.Log), spelling: nearmiss.New(o.Report.Log, subscription.MetadataNames),
+		memory: eventmemory.NewPool(o.Load.Share(memory.Events)),
+	}
 }
 
 // Describe adds to the sidecar's metadata why subscriptions cannot receive events.

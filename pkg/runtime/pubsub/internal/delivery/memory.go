@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
 )
@@ -21,7 +22,7 @@ const (
 
 // reserveMemory waits until the consumer has memory for an event. It returns the function that frees the memory, or nil
 // if ctx ends first. A topic may hold 64 MiB and usually 1000 events. A small event counts as a thousandth of that memory
-// (limitSet.minSize), so one semaphore enforces both limits.
+// (limitSet.minSize), so one semaphore enforces both limits. The event must also fit into the memory that all topics share.
 //
 // reserveMemory also warns that the topic is blocked when the events held for longer than blockedAfter reach the
 // broker's limit of unacknowledged events.
@@ -39,8 +40,15 @@ func (c *Consumer) reserveMemory(ctx context.Context, d *broker.Delivery) (relea
 			return nil
 		}
 	}
+	account := eventmemory.Of(ctx)
+	size := len(d.Data)
+	if err := account.Hold(ctx, size); err != nil {
+		c.memory.Release(weight)
+		return nil
+	}
 	c.reserved.Add(weight)
 	free := func() {
+		account.Release(size)
 		c.reserved.Add(-weight)
 		c.memory.Release(weight)
 	}
@@ -84,6 +92,10 @@ func windowOf(br *broker.Broker, s *subscription.Subscription) int {
 		return max(br.Window, 2*s.BatchSize())
 	}
 	return br.Window
+}
+
+func (c *Consumer) logOutOfMemory() {
+	c.logBlocked("slow or failing events of this topic or of others fill the sidecar's memory for events; raise the sidecar's memory limit to deliver more at once")
 }
 
 func (c *Consumer) logBlocked(reason string) {

@@ -39,5 +39,7 @@ func (q *keyedQueues) next(key string) func() {
 		return nil
 	}
 	q.waiting[key] = waiting[1:]
-	return waiting[0]
+	first := waiting[0]
+	waiting[0] = nil // The array would keep the event in memory.
+	return first
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
@@ -181,7 +182,7 @@ func (e *event) awaitTarget(ctx context.Context) bool {
 	if c.batcher != nil {
 		c.batcher.stopWaitingFor(e.Arrival)
 	}
-	for !e.makeRoom() {
+	for !e.makeRoom(ctx) {
 		select {
 		case <-e.ticket.ready:
 			return true
@@ -200,14 +201,14 @@ func (e *event) awaitTarget(ctx context.Context) bool {
 //
 // For example, if the broker allows 20 unacknowledged events, 20 events for one hanging actor would stop the events for
 // all other actors. So events are returned while more than 10 are queued.
-func (e *event) makeRoom() bool {
+func (e *event) makeRoom(ctx context.Context) bool {
 	c := e.consumer
 	// An event is returned only to a broker that counts deliveries for the sidecar, because other brokers may give up
 	// on an event that is returned often. An event of an ordered subscription is never returned, because later events
 	// would overtake it.
 	returnable := c.broker.Redelivery == broker.Counted && c.current.Load().OrderedBy == nil
 	allWait := c.slots.waitingForApp.Load() > 0
-	if !returnable || allWait || c.queues.stoppedFor(e.ticket) < blockedAfter || !c.isHalfFull() {
+	if !returnable || allWait || c.queues.stoppedFor(e.ticket) < blockedAfter || !c.isHalfFull(ctx) {
 		return false
 	}
 	delay := c.slots.retries.reserve(retryID{}, max(blockedAfter, resiliency.Persistent.Wait(e.delivery.Failures+1)), 0)
@@ -215,10 +216,10 @@ func (e *event) makeRoom() bool {
 }
 
 // isHalfFull reports whether events take more than half of the broker's limit of unacknowledged events, or of the
-// topic's memory limit.
-func (c *Consumer) isHalfFull() bool {
+// topic's memory limit. ctx is that of the subscription.
+func (c *Consumer) isHalfFull(ctx context.Context) bool {
 	if window := windowOf(c.broker, c.current.Load()); window > 0 && c.queues.size.Load() > int64(window/2) {
 		return true
 	}
-	return c.reserved.Load() > maxHeldBytes/2
+	return c.reserved.Load() > maxHeldBytes/2 || eventmemory.Of(ctx).IsHalfFull()
 }

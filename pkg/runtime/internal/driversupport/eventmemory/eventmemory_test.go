@@ -1,0 +1,127 @@
+package eventmemory_test
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
+)
+
+const share, large, small = 20 << 20, 1_000_000, 100
+
+// topic is a subscription with an endless backlog.
+type topic struct {
+	*eventmemory.Account
+	read, handled, warnings atomic.Int64
+}
+
+// subscribe reads events of a size, 20 at a time, and handles each in a second unless the topic hangs.
+func subscribe(ctx context.Context, pool *eventmemory.Pool, size int, hangs bool) *topic {
+	s := new(topic)
+	_, s.Account = pool.Open(ctx, func() { s.warnings.Add(1) })
+	go func() {
+		for ctx.Err() == nil {
+			count, done, err := s.Reserve(ctx, 20)
+			if err != nil {
+				return
+			}
+			for range count {
+				s.Arrived(size)
+				s.read.Add(1)
+			}
+			done()
+			for range count {
+				if err := s.Hold(ctx, size); err == nil && !hangs {
+					time.AfterFunc(time.Second, func() {
+						s.handled.Add(1)
+						s.Release(size)
+					})
+				}
+			}
+		}
+	}()
+	synctest.Wait()
+	return s
+}
+
+func TestAnyNumberOfTopicsTakeTurnsWithinTheOverdraft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pool := eventmemory.NewPool(share)
+		var topics []*topic
+		for range 300 {
+			topics = append(topics, subscribe(t.Context(), pool, large, false))
+		}
+		time.Sleep(20 * time.Second)
+		synctest.Wait()
+		var inMemory int64
+		for _, s := range topics {
+			require.Positive(t, s.handled.Load())
+			inMemory += (s.read.Load() - s.handled.Load()) * large
+		}
+		assert.LessOrEqual(t, inMemory, int64(3*share+large))
+	})
+}
+
+func TestHangingTopicsStarveNoOther(t *testing.T) {
+	for name, c := range map[string]struct{ hanging, theirSize, size, perSecond int }{
+		"alone":                          {0, 0, large, 13},
+		"beside one":                     {1, large, large, 5},
+		"large events beside many":       {30, large, large, 1},
+		"small events beside many":       {30, large, small, 30},
+		"beside an event above the pool": {1, 10 * share, large, 1},
+		"events above the pool":          {3, large, 10 * share, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			pool := eventmemory.NewPool(share)
+			for range c.hanging {
+				subscribe(t.Context(), pool, c.theirSize, true)
+			}
+			healthy := subscribe(t.Context(), pool, c.size, false)
+			time.Sleep(10 * time.Second)
+			synctest.Wait()
+			assert.EqualValues(t, 10*c.perSecond, healthy.handled.Load(), name)
+			assert.Zero(t, healthy.warnings.Load(), name)
+		})
+	}
+}
+
+func TestAWaitIsReportedAndEndsWithAnotherSubscription(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pool := eventmemory.NewPool(share)
+		ctx, unsubscribe := context.WithCancel(t.Context())
+		first := subscribe(ctx, pool, share, true)
+		subscribe(ctx, pool, share, true)
+		subscribe(ctx, pool, share, true)
+		late := subscribe(t.Context(), pool, large, true)
+		time.Sleep(time.Minute)
+		require.Zero(t, late.read.Load())
+		require.EqualValues(t, 1, late.warnings.Load())
+		unsubscribe()
+		synctest.Wait()
+		first.Close()
+		synctest.Wait()
+		require.EqualValues(t, 1, late.read.Load())
+	})
+}
+
+func TestWindowFollowsTheSizesOfEvents(t *testing.T) {
+	pool := eventmemory.NewPool(share)
+	var account *eventmemory.Account
+	for range 10 {
+		_, account = pool.Open(t.Context(), nil)
+	}
+	after := func(events, size int) int {
+		for range events {
+			account.Arrived(size)
+			account.Discard(size)
+		}
+		return account.Window(100)
+	}
+	assert.Equal(t, []int{1, 5, 100, 4, 4, 100}, []int{after(0, 0), after(1, small), after(30, small), after(1, large), after(1, small), after(120, small)})
+}

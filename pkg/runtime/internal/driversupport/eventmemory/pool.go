@@ -1,0 +1,119 @@
+// Package eventmemory divides the memory for events among all subscriptions of a sidecar. Each subscription has an
+// Account, which counts the events that its driver has read ahead, and those that are being delivered.
+//
+// An account may use two thirds of what the others leave of the share, so one that hangs never takes it all. When the
+// share is used up, each account still gets a small part or one event, until all together have three times the share.
+// After that, only small events go on.
+package eventmemory
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// overdraft is how many times the share the accounts may use together, so that each can have one event.
+	overdraft = 3
+	// Each account may use 1/guaranteedParts of the share, unless the last share of the overdraft has begun.
+	guaranteedParts = 32
+	// leastAllowance is how many bytes an account may always use.
+	leastAllowance = 64 << 10
+	// eventOverhead is added to the size of each event, in bytes.
+	eventOverhead = 2 << 10
+	// blockedAfter is how long a subscription waits for memory before that is reported.
+	blockedAfter = 5 * time.Second
+)
+
+// Pool has the memory of all accounts. It is safe for concurrent use. A nil *Pool has no limit.
+type Pool struct {
+	share int64
+
+	mu       sync.Mutex // also protects the accounts
+	used     int64
+	accounts int64
+	waiting  []*waiter // in the order of arrival
+}
+
+type waiter struct {
+	try     func() bool
+	granted chan struct{}
+}
+
+// NewPool returns a pool for a share in bytes, or nil if that is 0.
+func NewPool(share int64) *Pool {
+	if share == 0 {
+		return nil
+	}
+	return &Pool{share: share}
+}
+
+// update calls change with the lock held, and then gives the free memory to those who wait.
+func (p *Pool) update(change func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	change()
+	p.waiting = slices.DeleteFunc(p.waiting, func(w *waiter) bool {
+		granted := w.try()
+		if granted {
+			close(w.granted)
+		}
+		return granted
+	})
+}
+
+// await calls try with the lock held, at once and after each update, until it succeeds. The only error is that of ctx.
+func (a *Account) await(ctx context.Context, try func() bool) error {
+	p := a.pool
+	p.mu.Lock()
+	if done := try(); done {
+		p.mu.Unlock()
+		return nil
+	}
+	w := &waiter{try, make(chan struct{})}
+	p.waiting = append(p.waiting, w)
+	p.mu.Unlock()
+
+	end := a.BeginWait()
+	defer end()
+	select {
+	case <-w.granted:
+		return nil
+	case <-ctx.Done():
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i := slices.Index(p.waiting, w)
+	if i < 0 {
+		return nil // try has succeeded meanwhile
+	}
+	p.waiting = slices.Delete(p.waiting, i, i+1)
+	return ctx.Err()
+}
+
+// allowance returns how many bytes the account may use at present. The caller holds the lock.
+func (a *Account) allowance() int64 {
+	p := a.pool
+	others := p.used - a.counted
+	allowed := max((p.share-others)*2/3, leastAllowance)
+	if others < (overdraft-1)*p.share {
+		return max(allowed, p.share/guaranteedParts)
+	}
+	return allowed
+}
+
+// overdraftLeft returns how many more bytes the accounts may use for single events. The caller holds the lock.
+func (p *Pool) overdraftLeft() int64 { return overdraft*p.share - p.used }
+
+// add changes the bytes that the account uses. The caller holds the lock.
+func (a *Account) add(bytes int64) {
+	if a.closed {
+		return
+	}
+	a.used += bytes
+	// A huge event, or a driver that cannot stop its broker, must not use up the overdraft of all others.
+	counted := min(a.used, a.pool.share)
+	a.pool.used += counted - a.counted
+	a.counted = counted
+}
