@@ -22,7 +22,7 @@ func (b *Block) Services() []grpcapi.Service {
 	return []grpcapi.Service{{
 		TooLarge: b.pool.Refused,
 		Check:    b.checkKnown,
-		Desc:     responses.Tolerant(&protos.TaskHubSidecarService_ServiceDesc, b.o.MaxBodySize), Server: taskHub{block: b}, Group: group,
+		Desc:     responses.Tolerant(&protos.TaskHubSidecarService_ServiceDesc, b.o.MaxBodySize, b.activities.AdmitResult), Server: taskHub{block: b}, Group: group,
 		// Each call of a worker would begin a trace of its own.
 		Untraced: []string{"Hello", "GetWorkItems", "CompleteActivityTask", "CompleteWorkflowTask", "CompleteOrchestratorTask"},
 	}}

@@ -27,6 +27,8 @@ const (
 	ActivityResults
 	// ActivityRuns are the expected inputs and results of running activities.
 	ActivityRuns
+	// ActivityArrivals are the large results that have been read from workers, and are not stored yet.
+	ActivityArrivals
 	shareCount
 )
 
@@ -39,16 +41,17 @@ var shares = [shareCount]struct {
 	// unlimited is how many bytes may be counted if the sidecar has no memory limit. 0 means any number.
 	unlimited int64
 }{
-	Requests:        {15, 3, 256 << 20},
-	Responses:       {10, 2, 256 << 20},
-	Calls:           {5, 1, 256 << 20},
-	Events:          {16, 2, 0},
-	HistoryLoads:    {3, 1, 16 << 20},
-	Turns:           {6, 1, 32 << 20},
-	HistoryCache:    {6, 1, 64 << 20},
-	ActivityInputs:  {2, 1, 16 << 20},
-	ActivityResults: {2, 1, 16 << 20},
-	ActivityRuns:    {6, 1, 32 << 20},
+	Requests:         {15, 3, 256 << 20},
+	Responses:        {10, 2, 256 << 20},
+	Calls:            {5, 1, 256 << 20},
+	Events:           {16, 2, 0},
+	HistoryLoads:     {3, 1, 16 << 20},
+	Turns:            {6, 1, 32 << 20},
+	HistoryCache:     {6, 1, 64 << 20},
+	ActivityInputs:   {2, 1, 16 << 20},
+	ActivityResults:  {2, 1, 16 << 20},
+	ActivityRuns:     {6, 1, 32 << 20},
+	ActivityArrivals: {3, 1, 0},
 }
 
 // Of returns how many bytes the work may count in a sidecar with a memory limit in bytes. 0 means no limit.

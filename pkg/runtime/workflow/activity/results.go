@@ -53,6 +53,8 @@ func (e *executor) resultOf(t *Task, res *protos.ActivityResponse, reason error)
 // deliver passes the result of a run to its instance, and leaves the run. Until then, a new owner of the instance finds
 // the result here, and does not repeat the task.
 func (e *executor) deliver(ctx context.Context, k key, name string, finished *run) {
+	done := e.countResult(proto.Size(finished.result))
+	defer done()
 	pauses := newPauses()
 	began, failed := time.Now(), 0
 	for ctx.Err() == nil {

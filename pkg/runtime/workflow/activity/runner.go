@@ -41,6 +41,8 @@ type environment struct {
 	working sync.WaitGroup
 	// transfers limits the bytes of the inputs that the dispatcher rereads, and of the results that the executor delivers.
 	transfers *budget.Budget
+	// arrivals limits the bytes of large results, from their worker to their instance. It is nil without a memory limit.
+	arrivals *budget.Budget
 }
 
 // New returns a Runner. End it with Close.
@@ -57,6 +59,9 @@ func New(o Options) *Runner {
 	transferBytes := o.Load.Share(memory.ActivityResults)
 	life, stop := context.WithCancel(context.Background())
 	env := &environment{o: o, life: life, transfers: budget.New(transferBytes, transferBytes/nameShares)}
+	if bytes := o.Load.Share(memory.ActivityArrivals); bytes > 0 {
+		env.arrivals = budget.New(bytes, 0)
+	}
 	local := newExecutor(env)
 	return &Runner{environment: env, dispatcher: newDispatcher(env, local, o.Load.Share(memory.ActivityInputs)), executor: local, stop: stop}
 }

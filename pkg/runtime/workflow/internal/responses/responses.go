@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
@@ -27,14 +28,18 @@ const (
 	Malformed = "AnswerMalformed"
 )
 
+// Admit waits until an activity's result of size bytes may be read, or fails when ctx ends. done is called when the
+// service has handled the result.
+type Admit func(ctx context.Context, size int) (done func(), err error)
+
 // Tolerant returns a description of TaskHubSidecarService whose methods for responses read them with this package. limit
 // is the size of the largest response, in bytes.
-func Tolerant(service *grpc.ServiceDesc, limit int) *grpc.ServiceDesc {
+func Tolerant(service *grpc.ServiceDesc, limit int, admit Admit) *grpc.ServiceDesc {
 	tolerant := *service
 	tolerant.Methods = slices.Clone(service.Methods)
 	for i, m := range tolerant.Methods {
 		if slices.Contains([]string{"CompleteActivityTask", "CompleteWorkflowTask", "CompleteOrchestratorTask"}, m.MethodName) {
-			tolerant.Methods[i].Handler = tolerate(m.Handler, limit)
+			tolerant.Methods[i].Handler = tolerate(m.Handler, limit, admit)
 		}
 	}
 	return &tolerant
@@ -42,14 +47,25 @@ func Tolerant(service *grpc.ServiceDesc, limit int) *grpc.ServiceDesc {
 
 // tolerate changes only how a handler decodes. So a replacement passes the same checks as any response, such as that of
 // the API token.
-func tolerate(handler grpc.MethodHandler, limit int) grpc.MethodHandler {
+func tolerate(handler grpc.MethodHandler, limit int, admit Admit) grpc.MethodHandler {
 	return func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
 		var refusal error
+		release := func() {}
+		defer func() { release() }()
 		res, err := handler(server, ctx, func(response any) error {
 			body, size, err := receive(ctx, decode)
-			if err == nil {
-				refusal, err = read(body, size, limit, response.(proto.Message))
+			if err != nil {
+				return err
 			}
+			// The response to a turn never waits, because storing the earlier results may need it.
+			if _, isResult := response.(*protos.ActivityResponse); isResult && size <= limit {
+				done, err := admit(ctx, size)
+				if err != nil {
+					return status.FromContextError(err).Err()
+				}
+				release = done
+			}
+			refusal, err = read(body, size, limit, response.(proto.Message))
 			return err
 		}, intercept)
 		if refusal != nil && status.Code(err) != codes.Unauthenticated {
@@ -73,10 +89,12 @@ func read(body io.Reader, size, limit int, response proto.Message) (refusal, err
 		return status.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d vs. %d): the limit is %s; raise it with --max-body-size",
 			size, limit, quantity.Exact(int64(limit))), nil
 	}
-	data, err := io.ReadAll(body)
-	if err != nil {
+	// One large read lets gRPC open the stream's window for the whole response.
+	buffer := bytes.NewBuffer(make([]byte, 0, min(size, defaults.MaxBodySize)+bytes.MinRead))
+	if _, err := buffer.ReadFrom(body); err != nil {
 		return nil, err
 	}
+	data := buffer.Bytes()
 	malformed := proto.Unmarshal(data, response)
 	if malformed == nil || proto.Unmarshal(repair(data, response.ProtoReflect().Descriptor(), maxDepth), response) == nil {
 		return nil, nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -50,7 +51,17 @@ func (h hub) CompleteActivityTask(_ context.Context, res *protos.ActivityRespons
 func TestEveryAnswerReachesTheServer(t *testing.T) {
 	const limit = 1000
 	h, server := hub{results: make(chan *protos.ActivityResponse, 1)}, grpc.NewServer(grpc.MaxRecvMsgSize(4*limit))
-	server.RegisterService(Tolerant(&protos.TaskHubSidecarService_ServiceDesc, limit), h)
+	var admitted, handled atomic.Int64
+	admit := func(_ context.Context, size int) (func(), error) {
+		assert.LessOrEqual(t, size, limit)
+		admitted.Add(1)
+		return func() { handled.Add(1) }, nil
+	}
+	defer func() {
+		assert.Positive(t, admitted.Load())
+		assert.Equal(t, admitted.Load(), handled.Load())
+	}()
+	server.RegisterService(Tolerant(&protos.TaskHubSidecarService_ServiceDesc, limit, admit), h)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	go func() { _ = server.Serve(listener) }()

@@ -1,0 +1,48 @@
+package activity
+
+import (
+	"context"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
+)
+
+// Nobody knows the size of an activity's results before the first one arrives, and by then a whole fan-out may run. So
+// in a sidecar with a memory limit, large results wait at their workers while earlier ones are being stored.
+
+const (
+	// largeResult is the size in bytes from which a result can wait. gRPC receives a smaller one without being asked.
+	largeResult = 64 << 10
+	// resultPatience is how long one result can hold up others, as when its worker hangs or its instance does not take it.
+	resultPatience = 30 * time.Second
+)
+
+// AdmitResult waits until a worker's result of size bytes may be read. The only error is the cause of ctx. Otherwise the
+// caller calls done after CompleteActivity.
+func (r *Runner) AdmitResult(ctx context.Context, size int) (done func(), err error) {
+	if r.arrivals == nil || size < largeResult {
+		return func() {}, nil
+	}
+	permit, err := r.arrivals.Acquire(ctx, budget.Class{}, "", int64(size))
+	if err != nil {
+		return nil, err
+	}
+	return releaseInTime(permit), nil
+}
+
+// countResult makes further results wait for one that is in memory, until done is called.
+func (e *environment) countResult(size int) (done func()) {
+	if e.arrivals == nil || size < largeResult {
+		return func() {}
+	}
+	return releaseInTime(e.arrivals.Take(budget.Class{}, int64(size)))
+}
+
+// releaseInTime returns a function that releases the permit. After resultPatience, it is released anyway.
+func releaseInTime(permit *budget.Permit) (release func()) {
+	expiry := time.AfterFunc(resultPatience, permit.Release)
+	return func() {
+		expiry.Stop()
+		permit.Release()
+	}
+}
