@@ -35,23 +35,29 @@ func collectAlone[T any](ctx context.Context, s *store, scan pgx.RowToFunc[T], s
 }
 
 // Read implements sqlstate.Server.
-func (s server) Read(ctx context.Context, queries []sqlstate.Query) ([][]sqlstate.Row, error) {
+func (s server) Read(ctx context.Context, queries []sqlstate.Query, found func([]sqlstate.Row)) error {
 	if len(queries) == 1 { // a pipeline takes more CPU time
 		rows, err := collect(ctx, s.store, scanRow, queries[0].SQL, queries[0].Args...)
-		return [][]sqlstate.Row{rows}, err
+		if err == nil {
+			found(rows)
+		}
+		return err
 	}
 	var p pipeline
-	all := make([][]sqlstate.Row, len(queries))
 	for i, q := range queries {
 		p.add(i, func(results pgx.BatchResults) error {
 			rows, err := results.Query()
+			if err != nil {
+				return err
+			}
+			collected, err := pgx.CollectRows(rows, scanRow)
 			if err == nil {
-				all[i], err = pgx.CollectRows(rows, scanRow)
+				found(collected)
 			}
 			return err
 		}, q.SQL, q.Args...)
 	}
-	return all, p.send(ctx, s.pool, func(error) bool { return true })
+	return p.send(ctx, s.pool, func(error) bool { return true })
 }
 
 // Get implements state.Store.

@@ -20,8 +20,15 @@ type flight struct {
 
 	// Sharer.mu protects these fields.
 	cancel   context.CancelFunc // nil for a single call, which runs with its own context
-	left     int                // callers
+	finished int                // so many first calls already have their rows
 	gathered *time.Timer        // ends Sharer.gathering; may be nil
+}
+
+// cancelIfAbandoned ends a batch of several calls for which no caller waits. The caller holds Sharer.mu.
+func (f *flight) cancelIfAbandoned() {
+	if !slices.ContainsFunc(f.calls[f.finished:], func(c *call) bool { return !c.left }) {
+		f.cancel()
+	}
 }
 
 // send executes a batch, and frees its connection. Afterwards each call has its result, or waits again.
@@ -40,9 +47,9 @@ func (s *Sharer) send(ctx context.Context, f *flight) {
 	if rolledBack, ok := errors.AsType[*RolledBack](err); ok {
 		s.retry(f, rolledBack)
 	} else {
-		for i, c := range f.calls {
+		for i := f.finished; i < len(f.calls); i++ {
 			results[i].err = err
-			s.finish(c, results[i])
+			s.finish(f.calls[i], results[i])
 		}
 	}
 	size := &s.lanes[f.calls[0].kind].size
@@ -70,19 +77,30 @@ func (s *Sharer) exchange(ctx context.Context, f *flight, results []result) (err
 	}
 }
 
+// read ends calls early once their rows are large, so that a batch does not keep all its rows in memory.
 func (s *Sharer) read(ctx context.Context, f *flight, results []result) error {
 	queries := make([]Query, len(f.calls))
 	for i, c := range f.calls {
 		queries[i] = c.query
 	}
-	rows, err := s.Server.Read(ctx, queries)
-	if err != nil {
-		return err
-	}
-	for i := range rows {
-		results[i].rows = rows[i]
-	}
-	return nil
+	arrived, bytes := 0, 0
+	return s.Server.Read(ctx, queries, func(rows []Row) {
+		results[arrived].rows = rows
+		arrived++
+		for i := range rows {
+			bytes += len(rows[i].Value)
+		}
+		if bytes < maxBatchBytes || arrived == len(f.calls) {
+			return
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for ; f.finished < arrived; f.finished++ {
+			s.finish(f.calls[f.finished], results[f.finished])
+			results[f.finished] = result{}
+		}
+		f.cancelIfAbandoned()
+	})
 }
 
 func (s *Sharer) commit(ctx context.Context, f *flight, results []result) error {
@@ -110,7 +128,7 @@ func (s *Sharer) commit(ctx context.Context, f *flight, results []result) error 
 func (s *Sharer) retry(f *flight, failure *RolledBack) {
 	culprit, key := f.blame(failure.Index)
 	var again []*call
-	for _, c := range f.calls {
+	for _, c := range f.calls[f.finished:] {
 		c.flight = nil
 		// Other errors may be due to the batch, such as the violation of a constraint by two calls together.
 		final := c == culprit && !failure.Locked && (len(f.calls) == 1 || errors.Is(failure.Err, ErrConflict))

@@ -20,8 +20,9 @@ type Server interface {
 	// not met, unless they are guarded. With limitLockWait, it gives up soon on a locked row. The error is a
 	// *RolledBack if it is certain that nothing was applied.
 	Commit(ctx context.Context, writes []Write, limitLockWait bool) (conflicts []int, err error)
-	// Read returns the rows of each query. The error is a *RolledBack if the other queries may succeed without one.
-	Read(ctx context.Context, queries []Query) ([][]Row, error)
+	// Read passes the rows of each query to found, in their order and as soon as they have arrived. The error is a
+	// *RolledBack if the other queries may succeed without one.
+	Read(ctx context.Context, queries []Query, found func([]Row)) error
 }
 
 // Query is a statement that selects rows.
@@ -83,6 +84,7 @@ type call struct {
 	maxBatch  int
 	lockedKey string  // the key that the call has found locked, or ""
 	flight    *flight // nil while the call waits
+	left      bool    // the caller has left during the flight
 	result    result
 }
 
@@ -169,7 +171,9 @@ func (s *Sharer) do(ctx context.Context, c *call) result {
 			own = <-c.turn
 		}
 		if own == nil {
-			return c.result
+			r := c.result
+			c.result = result{} // a batch that is still reading refers to the call
+			return r
 		}
 		s.send(ctx, own)
 	}
@@ -192,10 +196,8 @@ func (s *Sharer) leave(c *call) bool {
 		return false
 	}
 	if f := c.flight; f != nil {
-		f.left++
-		if f.left == len(f.calls) {
-			f.cancel()
-		}
+		c.left = true
+		f.cancelIfAbandoned()
 		return true
 	}
 	l := &s.lanes[c.kind]
@@ -215,6 +217,8 @@ func (s *Sharer) finish(c *call, r result) {
 			s.passOnLock(c)
 		}
 	}
-	c.result = r
+	if !c.left {
+		c.result = r
+	}
 	c.turn <- nil
 }

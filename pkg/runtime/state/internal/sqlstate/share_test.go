@@ -56,13 +56,23 @@ func (h *heldServer) Commit(ctx context.Context, writes []Write, limitLockWait b
 	return conflicts, h.hold(ctx, keys, !limitLockWait)
 }
 
-func (h *heldServer) Read(ctx context.Context, queries []Query) (rows [][]Row, _ error) {
+// Read sends the rows of the first queries at once if their key is "large".
+func (h *heldServer) Read(ctx context.Context, queries []Query, found func([]Row)) error {
 	var keys []string
 	for _, q := range queries {
+		if q.SQL == "large" && keys == nil {
+			found([]Row{{Key: q.SQL, Value: make([]byte, maxBatchBytes)}})
+			continue
+		}
 		keys = append(keys, q.SQL)
-		rows = append(rows, []Row{{Key: q.SQL}})
 	}
-	return rows, h.hold(ctx, keys, false)
+	if err := h.hold(ctx, keys, false); err != nil {
+		return err
+	}
+	for _, key := range keys {
+		found([]Row{{Key: key}})
+	}
+	return nil
 }
 
 func (h *heldServer) hold(ctx context.Context, keys []string, patient bool) error {
@@ -309,5 +319,20 @@ func TestBatchesFollowTheServersSpeed(t *testing.T) {
 		require.Equal(t, 1, lastBatch(0, time.Second))
 		require.Equal(t, maxBatchCalls, lastBatch(100*time.Millisecond, 0))
 		require.Equal(t, 2*maxBatchCalls, h.MaxInFlight())
+	})
+}
+
+func TestLargeRowsDoNotWaitForTheirBatch(t *testing.T) {
+	withServer(t, "only the others are sent again", 1, func(t *testing.T, h *heldServer, release func()) {
+		t.Helper()
+		large, a, b := h.get("large"), h.get("a"), h.get("b")
+		release()
+		rest := h.next("a b")
+		require.Len(t, large, 1)
+		require.NoError(t, <-large)
+		rest.result <- &RolledBack{Index: 1, Err: errRefused}
+		h.respond("a", nil)
+		h.respond("b", nil)
+		require.NoError(t, errors.Join(<-a, <-b))
 	})
 }
