@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -77,28 +79,33 @@ func TestRefusedRequestsLoseNoStoredWork(t *testing.T) {
 		case r.URL.Path == "/dapr/subscribe":
 			io.WriteString(w, `[]`)
 		case r.Method == "POST" || r.Method == "PUT":
-			code := send(300_000).Status
+			code := send(60_000).Status
 			statuses.Store(r.URL.Path, code)
 			if code != http.StatusOK && code != http.StatusNoContent {
 				w.WriteHeader(http.StatusInternalServerError)
 			}
 		}
 	}))
-	// The requests of one component may then take 8 MiB.
-	s := rig.NewMachine(t).Start("shop", rig.Given{AppPort: app, Resources: fmt.Sprintf(overloadResources, archive), Env: []string{"GOMEMLIMIT=128MiB"}})
+	s := rig.NewMachine(t).Start("shop", rig.Given{Program: rig.PlainDaprd, AppPort: app, Resources: fmt.Sprintf(overloadResources, archive), Env: []string{"GOMEMLIMIT=128MiB"}})
 	sidecar.Store(s)
 	s.WaitFor("/v1.0/healthz")
-	held := make(chan rig.Answer, 2)
-	for range cap(held) {
-		go func() { held <- send(4_100_000) }()
+	for i := range 80 { // Nothing is refused while most of the memory is free.
+		_, err := s.SaveState(t.Context(), &runtimev1.SaveStateRequest{StoreName: "store", States: []*commonv1.StateItem{{Key: strconv.Itoa(i), Value: make([]byte, 1<<20)}}})
+		require.NoError(t, err)
 	}
-	s.Await("the archive holds two requests", func() bool { return archived.Load() == 2 })
+	held := make(chan rig.Answer, 1000)
+	for sent := int64(1); len(held) == 0; sent++ {
+		require.Less(t, sent, int64(cap(held)))
+		go func() { held <- send(40_000) }()
+		s.Await("the archive holds the request, or it is refused", func() bool { return archived.Load() == sent || len(held) > 0 })
+	}
+	admitted := archived.Load()
 
-	refusal := send(300_000)
+	refusal := <-held
 	require.Equal(t, http.StatusTooManyRequests, refusal.Status)
 	assert.Contains(t, refusal.Body, `"errorCode":"ERR_OVERLOADED"`)
 	assert.Equal(t, "1", refusal.Header.Get("Retry-After"))
-	_, err := s.InvokeBinding(t.Context(), &runtimev1.InvokeBindingRequest{Name: "archive", Operation: "post", Data: make([]byte, 300_000)})
+	_, err := s.InvokeBinding(t.Context(), &runtimev1.InvokeBindingRequest{Name: "archive", Operation: "post", Data: make([]byte, 60_000)})
 	require.Equal(t, codes.ResourceExhausted, status.Code(err))
 	assert.Equal(t, time.Second, status.Convert(err).Details()[0].(*errdetails.RetryInfo).GetRetryDelay().AsDuration())
 	s.WaitMetric(`dapr_component_calls_refused_total{app_id="shop",component="archive"} 2`)
@@ -117,10 +124,10 @@ func TestRefusedRequestsLoseNoStoredWork(t *testing.T) {
 		}
 	}
 	awaitHandlers(http.StatusTooManyRequests)
-	require.EqualValues(t, 2, archived.Load(), "a refused request has no effect")
+	require.Equal(t, admitted, archived.Load(), "a refused request has no effect")
 	close(release)
 	accepted := rig.Next(t, held).Status
 	require.Less(t, accepted, 300)
 	awaitHandlers(accepted)
-	assert.EqualValues(t, 6, archived.Load())
+	assert.Equal(t, admitted+4, archived.Load())
 }

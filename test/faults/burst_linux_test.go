@@ -62,7 +62,7 @@ func (c *cluster) overloadStore(h *host) *host {
 	return c.database.primary
 }
 
-// saveAtOnce returns the keys whose saves were acknowledged. All others must be refused, with a time to wait.
+// saveAtOnce returns the saved keys. The store needs less than a minute, so no save may be refused.
 func (c *cluster) saveAtOnce(h *host, prefix string) (saved []string) {
 	c.t.Helper()
 	key := func(n int) string { return fmt.Sprint(prefix, "-save-", n) }
@@ -74,17 +74,15 @@ func (c *cluster) saveAtOnce(h *host, prefix string) (saved []string) {
 	clients.Wait()
 	var failed []rig.Answer
 	for n, r := range responses {
-		switch {
-		case r.Status == http.StatusNoContent:
+		if r.Status == http.StatusNoContent {
 			saved = append(saved, key(n))
-		case r.Status != http.StatusTooManyRequests || r.Header.Get("Retry-After") == "":
+		} else {
 			failed = append(failed, r)
 		}
 	}
 	if len(failed) > 0 {
-		c.t.Errorf("%d saves were neither stored nor refused with a time to wait, such as: %v", len(failed), failed[0])
+		c.t.Errorf("%d saves have failed, such as: %v", len(failed), failed[0])
 	}
-	assert.Less(c.t, len(saved), burstSize, "the burst has not overloaded the store")
 	return saved
 }
 

@@ -22,16 +22,16 @@ var overloadBugs = []bug{
 		old: "		return *new(R), err\n", new: "if BUG && time.Since(start) > time.Second {\ngo f(context.WithoutCancel(ctx))\n}\nreturn *new(R), err\n",
 	},
 	{
-		name: "overload: a queue uses half of the pool", file: admissionQueueFile, flags: onlyBursts,
-		old: "return min(limit, declared)", new: "if BUG {\ndeclared /= 2\n}\nreturn min(limit, declared)",
+		name: "overload: a queue uses half of the pool", file: "runtime/internal/admission/limit.go", flags: onlyBursts,
+		old: "		return declared\n", new: "if BUG {\ndeclared /= 2\n}\nreturn declared\n",
 	},
 	{
-		name: "overload: a queue never stops shedding", file: admissionQueueFile, flags: onlyBursts,
-		old: "shedding := now.Before(q.sheddingUntil)", new: "shedding := now.Before(q.sheddingUntil) || BUG && !q.sheddingUntil.IsZero()",
+		name: "overload: a queue refuses after a timeout", file: admissionQueueFile, flags: onlyBursts,
+		old: "untilRefusal > 0 && !call.IncludesWait", new: "untilRefusal > 0 && !call.IncludesWait && !BUG",
 	},
 	{
 		name: "overload: handlers are not paced", file: "runtime/internal/admission/window.go", flags: onlyBursts,
-		old: "w.counted.Len() < int(w.limit)", new: "(BUG || w.counted.Len() < int(w.limit))",
+		old: "w.running < int(w.limit)", new: "(BUG || w.running < int(w.limit))",
 	},
 	{
 		name: "overload: a job uses up a retry", file: "runtime/jobs/receive.go", flags: onlyBursts,
@@ -46,7 +46,7 @@ var overloadBugs = []bug{
 		old: "return overload.Excuse(err)", new: "if BUG {\nreturn err\n}\nreturn overload.Excuse(err)",
 	},
 	{
-		name: "overload: a refused save fails an activity", file: "runtime/internal/admission/busy.go", flags: onlyBursts,
-		old: "refusalText.MatchString(text)", new: "!BUG && refusalText.MatchString(text)",
+		name: "overload: a refused save fails an activity", file: "runtime/workflow/activity/pacing.go", flags: onlyBursts,
+		old: "excuses.Cover(err)", new: "!BUG && excuses.Cover(err)",
 	},
 }

@@ -25,16 +25,18 @@ const (
 
 	// preparation is the time in which a history stores the work of its burst.
 	preparation = 30 * time.Second
-	// loadTime is how long clients offer more saves than the store can do, and normalAfter when they succeed again.
+	// loadTime is how long clients offer more saves than the store can do, and normalAfter is a pause after their end.
 	loadTime, normalAfter = 20 * time.Second, 5 * time.Second
+	// maxWait is how long a request waits for a busy store before it may be refused.
+	maxWait = time.Minute
 	// leastShare is the percentage of its capacity that an overloaded store must turn into results.
 	leastShare = 90
 	// callsPerWorkflow are two loads of three reads each, two commits, and the activity's save.
 	callsPerWorkflow = 9
-	// pacingTime is how long a source of stored work may cause refusals. On each replica, it begins with a few dozen
+	// pacingTime is how long a source of stored work may hold up other requests. On each replica, it begins with a few dozen
 	// handlers, which is already too much for this store.
 	pacingTime = 20 * time.Second
-	// learningTime is how long calls may time out if the driver does not declare its pool. Only slow calls reveal its size.
+	// learningTime is how long calls may time out if the driver does not declare its pool. Only timeouts reveal its size.
 	learningTime = 10 * time.Second
 	// probeEvery is the pause between the reads of another client.
 	probeEvery = 2 * time.Second
@@ -176,6 +178,7 @@ func (b *burst) offerSaves(multiple int) {
 	if 100*done < leastShare*possible {
 		w.violate(capacityWasted, "it has completed %d of %d possible calls under the load", done, possible)
 	}
+	w.clients.Wait()
 	time.Sleep(normalAfter)
 }
 
@@ -184,8 +187,8 @@ func (b *burst) saveWithinCapacity() {
 	p := b.app.readyPod(b.dice)
 	for n := range int(3 * time.Second / timePerCall) {
 		b.world.clients.Go(func() {
-			if o := b.save(p, fmt.Sprint("after", n)); o.refused() {
-				b.world.violate(refusedNeedless, "at %s: %s", b.world.clock(o.responded), o.body)
+			if o := b.save(p, fmt.Sprint("after", n)); o.responded.Sub(o.sent) > promptBound {
+				b.world.violate(requestStarved, "a save after the burst has ended only at %s: %s", b.world.clock(o.responded), o.body)
 			}
 		})
 	}
@@ -193,7 +196,7 @@ func (b *burst) saveWithinCapacity() {
 
 func saveOf(key string) string { return toJSON([]any{map[string]any{"key": key, "value": 1}}) }
 
-// save requires that a request is either stored or refused without an effect, and that its client soon knows which.
+// save requires that a request is either stored or refused without an effect, and that its client learns which.
 func (b *burst) save(p *pod, key string) outcome {
 	w := b.world
 	o := b.sendTo(p, http.MethodPost, statePath, saveOf(key))
@@ -222,7 +225,11 @@ func (b *burst) sendTo(p *pod, method, path, body string) outcome {
 	if o.acknowledged() {
 		b.needed.Add(1)
 	}
-	if took := o.responded.Sub(o.sent); took > promptBound {
+	took := o.responded.Sub(o.sent)
+	if o.refused() && took < maxWait {
+		b.world.violate(refusedNeedless, "after %s, at %s: %s", took, b.world.clock(o.responded), o.body)
+	}
+	if took > maxWait+promptBound {
 		b.world.violate(requestStarved, "%s %s to %s has taken %s", method, path, p.name, took)
 	}
 	return o
@@ -268,8 +275,8 @@ func (b *burst) probe() {
 	if runs := b.world.findRuns(func(r *workerRun) bool { return r.kind == activityRun && r.pod == p }); len(runs) > 0 {
 		lastSourceBegan = runs[0].from
 	}
-	if o.refused() && o.sent.Sub(lastSourceBegan) > pacingTime {
-		b.world.violate(requestStarved, "a read was refused at %s: %s", b.world.clock(o.responded), o.body)
+	if took := o.responded.Sub(o.sent); took > 5*time.Second && o.sent.Sub(lastSourceBegan) > pacingTime {
+		b.world.violate(requestStarved, "a read has taken %s, until %s", took, b.world.clock(o.responded))
 	}
 	time.Sleep(probeEvery)
 }

@@ -58,7 +58,11 @@ func (a *app) startPod() *pod {
 	ip := netip.AddrFrom4([4]byte{10, 1, byte(number >> 8), byte(number)})
 	p := &pod{host: w.net.add(fmt.Sprint(a.name(), "-", number), ip), app: a, started: time.Now(), sidecarEnded: make(chan struct{})}
 	p.reload = make(chan struct{}, 2)
-	p.client = &http.Client{Timeout: requestTimeout, Transport: &http.Transport{
+	patience := requestTimeout
+	if hasSlowStore := w.settings.connections > 0; hasSlowStore {
+		patience += maxWait
+	}
+	p.client = &http.Client{Timeout: patience, Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return p.Dial(ctx, address) },
 	}}
 	w.note(p.name, "starts at %s", ip)

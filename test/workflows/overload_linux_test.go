@@ -26,7 +26,7 @@ func TestABusyOwnerRefusesStartsThroughAnotherReplica(t *testing.T) {
 	var slow atomic.Bool
 	limitedStore(t, &g, 100, func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 		if slow.Load() {
-			time.Sleep(2 * time.Second)
+			time.Sleep(4 * time.Second)
 		}
 		return handle(ctx, req)
 	})
@@ -36,10 +36,12 @@ func TestABusyOwnerRefusesStartsThroughAnotherReplica(t *testing.T) {
 	require.Equal(t, "COMPLETED", other.result(other.run("empty")))
 
 	slow.Store(true)
-	ctx := other.ctx()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	other.Client.Timeout = 0
 	var ids atomic.Int64
 	var clients sync.WaitGroup
-	for range 600 {
+	for range 1500 { // more than the store starts in a minute
 		clients.Go(func() {
 			for slow.Load() {
 				id := fmt.Sprint(ids.Add(1))

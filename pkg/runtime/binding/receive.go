@@ -190,24 +190,32 @@ func (r *receiver) deliver(ctx, eventCtx context.Context, event *contrib.ReadRes
 // again, because brokers count each failure, and some give an event up after ten. The events of a timer would only pile
 // up.
 func (r *receiver) callApp(ctx, eventCtx context.Context, send func(context.Context) ([]byte, error)) ([]byte, error) {
+	load := r.block.o.Rules.Admission()
+	var excuses admission.Excuses
 	for attempt := 1; ; attempt++ {
 		pass, err := r.window.Enter(ctx)
 		if err != nil {
 			return nil, err
 		}
+		allAttempts := load.Watch()
 		response, err := outbound.Call(eventCtx, r.in.events, 0, func(ctx context.Context) ([]byte, error) {
-			overload := r.block.o.Rules.Admission().Watch()
+			overload := load.Watch()
 			response, err := send(ctx)
 			return response, overload.Excuse(err)
 		})
 		pass.Leave(err != nil)
 		unseen := app.NotSent(err) || errors.Is(err, resiliency.ErrRefused)
-		overloaded := err != nil && pass.Overloaded() // during any of the declared attempts
+		overloaded := !unseen && excuses.Cover(allAttempts.Excuse(err))
 		if !unseen && !overloaded || r.in.spec.Type == cronType {
 			return response, err
 		}
 		r.waitingLog.Do(func() { r.block.log.Warn("events wait for the app", "component", r.name, "error", err) })
-		if !backoff.Sleep(ctx, resiliency.Persistent.Wait(attempt)) {
+		if overloaded {
+			excuses.Pause(ctx, load)
+		} else {
+			backoff.Sleep(ctx, resiliency.Persistent.Wait(attempt))
+		}
+		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 	}

@@ -28,7 +28,7 @@ func (a *api) fail(w *recorder, r *http.Request, route *Route, err error) {
 	e := apierror.From(err)
 	status := a.report(r, route, e, err)
 	if e.Code == admission.Code {
-		w.Header().Set("Retry-After", strconv.Itoa(int(admission.RetryAfter(err).Seconds())))
+		w.Header().Set("Retry-After", strconv.Itoa(int(admission.RetryAfter.Seconds())))
 	}
 	body, err := json.Marshal(e)
 	if err != nil { // a detail cannot be encoded

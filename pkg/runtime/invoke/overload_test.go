@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
@@ -27,7 +28,8 @@ func TestCallsThatWaitForABusyAppAreLimitedByBytes(t *testing.T) {
 	dir := t.TempDir()
 	shop := start(t, dir, "shop", withRules(t, "{}"), func(o *Options) {
 		o.App = channel
-		o.Rules.Load = admission.NewLoad(1<<20, nil) // two of the calls can wait
+		o.Rules.Load = admission.NewLoad(2<<20, nil) // two of the calls can wait
+		o.Rules.Load.Memory().Measure = func() memory.Usage { return memory.Usage{Live: 2 << 20} }
 	})
 
 	for _, from := range []*stack{shop, start(t, dir, "caller")} {

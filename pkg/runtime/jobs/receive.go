@@ -135,7 +135,7 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 		return nil
 	case err != nil && overload.Overloaded():
 		b.warnWaiting.Do(func() {
-			b.log.Warn(fmt.Sprintf("the job %q has failed during an overload, so it runs again: %v", name, err))
+			b.log.Warn(fmt.Sprintf("the job %q has failed during an overload, so it runs again a few times before its failure policy applies: %v", name, err))
 		})
 		err = admission.Excused(err)
 	case err != nil:

@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
-
-// maxPatience limits how far declared retries extend the wait of a request in a component's queue.
-const maxPatience = time.Minute
 
 // WithDriver tells the queue of a component's target about the open driver, which may limit its calls in flight. It
 // returns t.
@@ -20,14 +19,18 @@ func (t *Target) WithDriver(driver any) *Target {
 	return t
 }
 
-// CheckRoom returns an error if the component would refuse the request of ctx at once. A request that first calls
-// another component asks beforehand, because no queue refuses a request that has had an effect.
+// CheckRoom waits until it would be the turn of the request of ctx at the component, and returns an error if the request is
+// refused. A request that first calls another component does that beforehand, because no queue refuses a request that
+// has had an effect.
 func (t *Target) CheckRoom(ctx context.Context) error {
 	target := t.under(t.Declared())
-	return t.queue.Check(ctx, target.limits())
+	if err := t.queue.Reserve(ctx, target.limits()); t.hasRefused(err) {
+		return err
+	}
+	return nil // an outage is left to the real call, which policies retry
 }
 
-// under returns the target with the timeout and the patience of declared policies, which may be nil.
+// under returns the target with the timeout of declared policies, which may be nil.
 func (t *Target) under(p *resiliency.Policies) Target {
 	target := *t
 	if p == nil {
@@ -36,27 +39,12 @@ func (t *Target) under(p *resiliency.Policies) Target {
 	if p.Timeout > 0 {
 		target.Timeout = p.Timeout
 	}
-	if p.Retry != nil {
-		target.retries = p.Retry.MaxRetries
-	}
-	target.timeoutIncludesWait = p.Timeout > 0 && target.retries == 0
+	target.timeoutIncludesWait = p.Timeout > 0 && (p.Retry == nil || p.Retry.MaxRetries == 0)
 	return target
 }
 
-// limits returns the time limits of an attempt that begins now. A refusal is not retried. Instead, a request waits for as
-// long as all its declared attempts could have waited.
 func (t *Target) limits() admission.Call {
-	call := admission.Call{Timeout: t.Timeout, Patience: t.Timeout}
-	switch {
-	case t.timeoutIncludesWait:
-		call.Deadline = time.Now().Add(t.Timeout)
-	case t.Timeout == 0 || t.Timeout >= maxPatience:
-	case t.retries < 0 || time.Duration(t.retries) >= maxPatience/t.Timeout:
-		call.Patience = maxPatience
-	default:
-		call.Patience *= time.Duration(t.retries + 1)
-	}
-	return call
+	return admission.Call{Timeout: t.Timeout, IncludesWait: t.timeoutIncludesWait}
 }
 
 // hasRefused reports whether err is a refusal by the target's own queue.
@@ -83,11 +71,20 @@ func queued[R any](ctx context.Context, start time.Time, t *Target, f func(conte
 		f = outliving(slot, f)
 	}
 	result, err := limit(ctx, start, t, f)
-	responded := err == nil || ctx.Err() == nil && !errors.Is(err, ErrTimeout)
-	if crowdedOut := slot.Release(responded); crowdedOut {
+	if crowdedOut := slot.Release(t.outcomeOf(ctx, err)); crowdedOut {
 		err = fmt.Errorf("%w, while %w", err, admission.ErrOverloaded)
 	}
 	return result, err
+}
+
+func (t *Target) outcomeOf(ctx context.Context, err error) admission.Outcome {
+	switch class := errclass.Of(err); {
+	case err == nil, class.BlamesCaller(), t.isMistake(err):
+		return admission.Served
+	case ctx.Err() != nil, class == errclass.Timeout, errors.Is(err, os.ErrDeadlineExceeded):
+		return admission.Unanswered
+	}
+	return admission.Failed
 }
 
 // outliving returns f for a driver that ignores its context, and so keeps the request in memory after a timeout.

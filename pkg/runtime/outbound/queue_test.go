@@ -1,6 +1,7 @@
 package outbound_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,10 +17,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 func TestOverloadDoesNotLowerThroughput(t *testing.T) {
@@ -36,6 +40,8 @@ func TestOverloadDoesNotLowerThroughput(t *testing.T) {
 		{name: "callers have deadlines", declared: 4, deadline: time.Second},
 		{name: "callers have short deadlines", declared: 4, deadline: 400 * time.Millisecond},
 		{name: "callers leave without notice", declared: 4, leavesAfter: 2 * time.Second},
+		{name: "callers leave a driver without a limit", leavesAfter: 4900 * time.Millisecond},
+		{name: "callers leave a wide pool", declared: 100, leavesAfter: 4900 * time.Millisecond},
 		{name: "callers leave soon", declared: 4, leavesAfter: 500 * time.Millisecond},
 	} {
 		for _, factor := range []int{2, 10} {
@@ -48,8 +54,12 @@ func TestOverloadDoesNotLowerThroughput(t *testing.T) {
 							r.Spec.Policies.CircuitBreakers = map[string]resource.CircuitBreaker{"DefaultCircuitBreakerPolicy": {}}
 						})
 					}
-					start := time.Now()
-					results := offer(t.Context(), 40*40*factor, time.Second/time.Duration(40*factor), func(ctx context.Context) error {
+					const seconds = 120
+					capacity := 40
+					if c.declared == 4 { // one connection keeps the test cheap
+						d.declared, capacity = 1, 10
+					}
+					results := offer(t.Context(), capacity*seconds*factor, time.Second/time.Duration(capacity*factor), func(ctx context.Context) error {
 						ctx, cancel := context.WithCancel(ctx)
 						defer cancel()
 						if c.leavesAfter > 0 {
@@ -61,20 +71,18 @@ func TestOverloadDoesNotLowerThroughput(t *testing.T) {
 						}
 						return d.save(ctx)
 					})
-					assert.GreaterOrEqual(t, successes(results), 40*40*9/10, "90 % of the capacity")
-					assert.Less(t, time.Since(start), 45*time.Second, "no backlog is left")
+					inTime := 0
 					for _, r := range results {
-						// A declared timeout includes the wait, and the first requests arrive before a call's duration is known.
-						if c.policy == 0 || r.sent > time.Second {
-							require.NotErrorIs(t, r.err, outbound.ErrTimeout, "an admitted request succeeds: %+v", r)
+						if r.err == nil && r.sent+r.took <= seconds*time.Second {
+							inTime++
 						}
-					}
-					for _, r := range results[len(results)/2:] {
-						if r.err != nil {
-							require.Equal(t, http.StatusTooManyRequests, apierror.From(r.err).HTTP, "%+v", r)
-							require.Less(t, r.took, 500*time.Millisecond, "a refusal is quick: %+v", r)
+						if errors.Is(r.err, admission.ErrBusy) {
+							require.Equal(t, http.StatusTooManyRequests, apierror.From(r.err).HTTP)
+							require.Equal(t, cmp.Or(c.policy, admission.MaxWait), r.took, "no request is refused early")
 						}
+						require.NotErrorIs(t, r.err, resiliency.ErrRefused, "no circuit breaker opens")
 					}
+					assert.GreaterOrEqual(t, inTime, capacity*seconds*9/10, "90 % of the capacity")
 					found := d.load.Symptoms(t.Context())
 					require.Len(t, found, 1)
 					assert.Equal(t, symptom.Subject{Kind: symptom.Saturated, Name: "orders"}, found[0].Subject)
@@ -86,14 +94,44 @@ func TestOverloadDoesNotLowerThroughput(t *testing.T) {
 	}
 }
 
-func TestBurstsThatFitTheTimeoutSucceed(t *testing.T) {
+// The server has a pipeline of 11 s, and executes also the calls that have timed out.
+func TestServerThatFinishesAbandonedCallsRecovers(t *testing.T) {
+	for _, patience := range []time.Duration{4900 * time.Millisecond, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDatabase(110)
+			var mu sync.Mutex
+			free := time.Now()
+			late := 0
+			for _, r := range offer(t.Context(), 12000, 10*time.Millisecond, func(ctx context.Context) error {
+				ctx, cancel := context.WithTimeout(ctx, patience)
+				defer cancel()
+				request := d.load.NewRequest(ctx)
+				return request.End(outbound.Do(request, d.target, 0, func(ctx context.Context) error {
+					mu.Lock()
+					duration := max(0, time.Until(free)) + 100*time.Millisecond
+					free = time.Now().Add(duration)
+					mu.Unlock()
+					backoff.Sleep(ctx, duration)
+					return ctx.Err()
+				}))
+			}) {
+				if end := r.sent + r.took; r.err == nil && end > 30*time.Second && end <= 2*time.Minute {
+					late++
+				}
+			}
+			assert.GreaterOrEqual(t, late, 900*9/10, "with a patience of %s", patience)
+		})
+	}
+}
+
+func TestBurstsThatFitAMinuteSucceed(t *testing.T) {
 	for name, c := range map[string]struct {
 		count    int
 		interval time.Duration
 		prepare  func(*testing.T, *database)
 	}{
-		"all at once":            {count: 196},
-		"twice the rate for 4 s": {count: 320, interval: time.Second / 80},
+		"all at once":             {count: 2390},
+		"twice the rate for 30 s": {count: 2400, interval: time.Second / 80},
 		"during a pause of the server": {count: 4000, interval: time.Millisecond, prepare: func(_ *testing.T, d *database) {
 			d.duration.Store(int64(3 * time.Second))
 			time.AfterFunc(time.Second, func() { d.duration.Store(int64(time.Millisecond)) })
@@ -130,6 +168,7 @@ func TestRequestIsRefusedWholeOrNotAtAll(t *testing.T) {
 	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {
 			d := newDatabase(4)
+			d.duration.Store(int64(time.Second))
 			var number, acknowledged atomic.Int64
 			results := offer(t.Context(), 500, 30*time.Millisecond, func(ctx context.Context) error {
 				random := rand.New(rand.NewPCG(seed, uint64(number.Add(1))))
@@ -183,12 +222,85 @@ func TestSuddenSlowdownOpensNoBreaker(t *testing.T) {
 	})
 }
 
-func TestSheddingEndsOnAVerySlowServer(t *testing.T) {
+func TestRequestsWithoutATimeoutWaitAsLongAsItTakes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDatabase(1)
-		d.duration.Store(int64(500 * time.Millisecond))
-		require.Less(t, successes(offer(t.Context(), 50, 0, d.save)), 50)
-		assert.Equal(t, 4, successes(offer(t.Context(), 4, 0, d.save)))
+		assert.Equal(t, 4000, successes(offer(t.Context(), 4000, 0, newComponent("bindings.postgresql", 4).save)))
+	})
+}
+
+func TestImpatientCallersCostPatientOnesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(4)
+		offer(t.Context(), 2000, 2*time.Millisecond, func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, time.Second)
+			defer cancel()
+			return d.save(ctx)
+		})
+		stop := d.keepBusy(t.Context(), 100)
+		time.Sleep(3 * time.Minute)
+		assert.Zero(t, stop())
+	})
+}
+
+func TestRetriesBridgeAnOutage(t *testing.T) {
+	for name, failsAfter := range map[string]time.Duration{"silence": time.Hour, "slow errors": 900 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDatabase(4)
+			d.declare(t, func(r *resource.Resiliency) {
+				r.Spec.Policies.Timeouts = map[string]resource.Duration{"DefaultTimeoutPolicy": resource.Duration(time.Second)}
+				r.Spec.Policies.Retries = map[string]resource.Retry{"DefaultRetryPolicy": {MaxRetries: new(25)}}
+			})
+			back := time.Now().Add(2 * time.Minute)
+			assert.Equal(t, 1200, successes(offer(t.Context(), 1200, 50*time.Millisecond, func(ctx context.Context) error {
+				request := d.load.NewRequest(ctx)
+				return request.End(outbound.Do(request, d.target, 0, func(ctx context.Context) error {
+					if time.Now().After(back) {
+						return nil
+					}
+					backoff.Sleep(ctx, failsAfter)
+					return errors.New("no route to host")
+				}))
+			})), name)
+		})
+	}
+}
+
+// The service takes any number of calls. They last up to 6 s, so every sixth times out for a reason of its own.
+func TestTimeoutPolicyThrottlesNoHealthyService(t *testing.T) {
+	for _, interval := range []time.Duration{0, 10 * time.Millisecond, 200 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newComponent("bindings.http", 0)
+			d.declareTimeout(t, 5*time.Second)
+			var number, harmed atomic.Uint64
+			for range 2 {
+				offer(t.Context(), 5000, interval, func(ctx context.Context) error {
+					duration := time.Duration(rand.New(rand.NewPCG(1, number.Add(1))).Int64N(int64(6 * time.Second)))
+					if d.takes(ctx, duration) != nil && duration < 5*time.Second {
+						harmed.Add(1)
+					}
+					return nil
+				})
+			}
+			assert.Zero(t, harmed.Load(), "a call every %s", interval)
+		})
+	}
+}
+
+// The outbox publishes before it saves, and gives the transaction up if that save is late.
+func TestACallAfterCheckRoomDoesNotWaitAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(4)
+		var longest atomic.Int64
+		assert.Equal(t, 2000, successes(offer(t.Context(), 2000, 2*time.Millisecond, func(ctx context.Context) error {
+			request := d.load.NewRequest(ctx)
+			err := d.target.CheckRoom(request)
+			time.Sleep(time.Millisecond)
+			published := time.Now()
+			err = request.End(cmp.Or(err, d.call(request)))
+			longest.Store(max(longest.Load(), int64(time.Since(published))))
+			return err
+		})))
+		assert.Less(t, time.Duration(longest.Load()), time.Second)
 	})
 }
 
@@ -204,14 +316,14 @@ func TestFrozenServer(t *testing.T) {
 		held := 0
 		for _, r := range offer(t.Context(), 200, 20*time.Millisecond, func(ctx context.Context) error {
 			request := d.load.NewRequest(ctx)
-			admission.AddBody(request, 1<<20)
+			admission.AddBody(request, int(memory.Calls.Of(0)/32))
 			return request.End(d.call(request))
 		}) {
 			if r.took > 0 {
 				held++
 			}
 		}
-		assert.Equal(t, 31, held, "the bodies stay within 32 MiB")
+		assert.Equal(t, 31, held, "the bodies stay within their share")
 	})
 }
 
@@ -223,7 +335,7 @@ func TestFrozenDriverThatIgnoresItsContextKeepsFewBodies(t *testing.T) {
 		thaw := make(chan struct{})
 		upload := func(ctx context.Context) error {
 			request := d.load.NewRequest(ctx)
-			admission.AddBody(request, 1<<20)
+			admission.AddBody(request, int(memory.Calls.Of(0)/32))
 			return request.End(outbound.Do(request, d.target, 0, func(context.Context) error {
 				held.Add(1)
 				<-thaw
@@ -232,10 +344,10 @@ func TestFrozenDriverThatIgnoresItsContextKeepsFewBodies(t *testing.T) {
 			}))
 		}
 		offer(t.Context(), 600, 100*time.Millisecond, upload)
-		assert.LessOrEqual(t, held.Load(), int64(32+12), "32 MiB, and one request in each timeout that tries the server")
+		assert.LessOrEqual(t, held.Load(), int64(32+12), "the share, and one request in each timeout that tries the server")
 		close(thaw)
 		time.Sleep(2 * time.Second)
-		assert.Equal(t, 250, successes(offer(t.Context(), 250, 0, upload)))
+		assert.Equal(t, 31, successes(offer(t.Context(), 31, 0, upload)))
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -30,12 +31,14 @@ type database struct {
 }
 
 // newDatabase returns a state store that carries 40 calls a second. Its driver declares the given limit.
-func newDatabase(declared int) *database {
+func newDatabase(declared int) *database { return newComponent("state.postgresql", declared) }
+
+func newComponent(typ string, declared int) *database {
 	d := &database{load: admission.NewLoad(0, telemetry.Discard()), workers: make(chan struct{}, 4), declared: declared}
 	d.duration.Store(int64(100 * time.Millisecond))
 	d.rules = resiliency.NewRules("", telemetry.NewMetrics("shop"), telemetry.Discard())
 	d.rules.Load = d.load
-	d.target = outbound.ToComponent(d.rules, resource.ResolvedComponent{Name: "orders", Type: "state.postgresql"}, true, nil).WithDriver(d)
+	d.target = outbound.ToComponent(d.rules, resource.ResolvedComponent{Name: "orders", Type: typ}, true, nil).WithDriver(d)
 	return d
 }
 
@@ -47,6 +50,44 @@ func (d *database) declare(t *testing.T, edit func(*resource.Resiliency)) {
 	policies := new(resource.Resiliency)
 	edit(policies)
 	require.NoError(t, d.rules.Apply(t.Context(), &resource.Settings{Resources: []resource.Resource{policies}}))
+}
+
+// declareTimeout applies a timeout policy to all targets.
+func (d *database) declareTimeout(t *testing.T, timeout time.Duration) {
+	t.Helper()
+	d.declare(t, func(r *resource.Resiliency) {
+		r.Spec.Policies.Timeouts = map[string]resource.Duration{"DefaultTimeoutPolicy": resource.Duration(timeout)}
+	})
+}
+
+// takes is a request whose call needs some time, however many others there are.
+func (d *database) takes(ctx context.Context, duration time.Duration) error {
+	request := d.load.NewRequest(ctx)
+	return request.End(outbound.Do(request, d.target, 0, func(ctx context.Context) error {
+		backoff.Sleep(ctx, duration)
+		return ctx.Err()
+	}))
+}
+
+// keepBusy lets each caller save again and again until stop is called, which returns the number of failures.
+func (d *database) keepBusy(ctx context.Context, callers int) (stop func() int64) {
+	var stopped atomic.Bool
+	var failures atomic.Int64
+	var group sync.WaitGroup
+	for range callers {
+		group.Go(func() {
+			for !stopped.Load() {
+				if d.save(ctx) != nil {
+					failures.Add(1)
+				}
+			}
+		})
+	}
+	return func() int64 {
+		stopped.Store(true)
+		group.Wait()
+		return failures.Load()
+	}
 }
 
 // call makes one call. Unless ctx is that of a request, the call is stored work.

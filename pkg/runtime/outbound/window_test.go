@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 )
 
 // fire runs count handlers that are due together in one window, as the sidecar does with reminders.
@@ -44,6 +46,8 @@ func TestHandlersSlowDownToWhatTheStoreCarries(t *testing.T) {
 				defer group.Wait()
 				group.Go(func() {
 					if c.thinks > 0 { // the window learns only from the first saves that these handlers need the store
+						time.Sleep(20 * time.Second)
+						assert.NoError(t, d.save(t.Context()), "this one waits behind the first saves")
 						time.Sleep(20 * time.Second)
 					}
 					for _, r := range offer(t.Context(), 50, time.Second, d.save) {
@@ -81,38 +85,98 @@ func TestHandlersThatPileUpSlowlyArePaced(t *testing.T) {
 	})
 }
 
+func TestTimeoutPolicyThrottlesNoHandlers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newComponent("bindings.http", 0)
+		d.declareTimeout(t, 5*time.Second)
+		var number atomic.Int64
+		start := time.Now()
+		assert.Equal(t, 1000, successes(d.fire(t.Context(), 1000, func(ctx context.Context) error {
+			return d.takes(ctx, time.Duration(1+number.Add(1)%4)*time.Second)
+		})))
+		assert.Less(t, time.Since(start), 20*time.Second, "32 at a time would take 78 s")
+	})
+}
+
 func TestSlowHandlersWithoutAStoreAllRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, r := range newDatabase(4).fire(t.Context(), 3000, func(context.Context) error {
 			time.Sleep(time.Minute)
 			return nil
 		}) {
-			require.Less(t, r.took, time.Minute+time.Second)
+			require.Less(t, r.took, time.Minute+6*time.Second, "512 more begin each second")
 		}
 	})
 }
 
-func TestHandlersBesideAnOverloadOfTheAPI(t *testing.T) {
+func TestHandlersOutlastAnOverloadOfTheAPI(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDatabase(4)
 		var group sync.WaitGroup
 		defer group.Wait()
-		group.Go(func() { offer(t.Context(), 12000, 5*time.Millisecond, d.save) })
-		time.Sleep(10 * time.Second)
+		group.Go(func() { offer(t.Context(), 12000, 10*time.Millisecond, d.save) })
+		time.Sleep(50 * time.Second)
+		var attempts atomic.Int64
+		assert.Equal(t, 200, successes(d.fire(t.Context(), 200, func(ctx context.Context) error {
+			attempts.Add(1)
+			return d.save(ctx)
+		})), "a refused save uses up no retry")
+		assert.Greater(t, attempts.Load(), int64(200))
+	})
+}
+
+func TestBusyComponentNeitherSlowsNorRepeatsUnrelatedHandlers(t *testing.T) {
+	for _, typ := range []string{"state.postgresql", "bindings.postgresql"} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newComponent(typ, 4)
+			defer d.keepBusy(t.Context(), 400)()
+			time.Sleep(20 * time.Second)
+			for _, r := range d.fire(t.Context(), 500, func(context.Context) error {
+				time.Sleep(time.Minute)
+				return errors.New("no such customer")
+			}) {
+				require.LessOrEqual(t, r.took, time.Minute+2*time.Second, typ)
+			}
+		})
+	}
+}
+
+func TestUnrelatedHandlersKeepTheirPaceWhenAComponentGetsBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(4)
+		var group sync.WaitGroup
+		defer group.Wait()
 		group.Go(func() {
-			var attempts atomic.Int64
-			assert.Equal(t, 200, successes(d.fire(t.Context(), 200, func(ctx context.Context) error {
-				attempts.Add(1)
-				return d.save(ctx)
-			})), "a refused save uses up no retry")
-			assert.Greater(t, attempts.Load(), int64(200))
+			time.Sleep(30 * time.Second)
+			defer d.keepBusy(t.Context(), 80)()
+			time.Sleep(2 * time.Minute)
 		})
-		start := time.Now()
-		d.fire(t.Context(), 2000, func(context.Context) error {
-			time.Sleep(time.Second)
-			return nil
-		})
-		assert.Less(t, time.Since(start), 25*time.Second, "at the pace of the store, these handlers would take 50 s")
+		window := d.load.NewWindow()
+		var number atomic.Int64
+		for _, r := range offer(t.Context(), 3000, 50*time.Millisecond, func(ctx context.Context) error {
+			return window.Run(ctx, context.Canceled, func() error {
+				time.Sleep(time.Duration(1+number.Add(1)%9) * time.Second)
+				return nil
+			})
+		}) {
+			require.Less(t, r.took, 11*time.Second)
+		}
+	})
+}
+
+func TestHandlerThatCausesItsOwnRefusalIsNotRepeatedWithoutEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(4)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		runs := 0
+		err := d.fire(ctx, 1, func(ctx context.Context) error {
+			runs++
+			return d.load.NewRequest(ctx).End(new(admission.BusyError))
+		})[0].err
+		require.EqualError(t, err, "the app responds with 500")
+		require.NotErrorIs(t, err, admission.ErrOverloaded, "the failure policy applies")
+		assert.Equal(t, 6, runs)
 	})
 }
 

@@ -7,12 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 )
 
 func TestRequestsThatWaitForPlacementAreLimitedByBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := New(Options{})
-		load := admission.NewLoad(64<<20, nil)
+		load := admission.NewLoad(80<<20, nil)
+		load.Memory().Measure = func() memory.Usage { return memory.Usage{Live: 50 << 20} }
 		results := make(chan error, 5)
 		for range cap(results) {
 			request := load.NewRequest(t.Context())

@@ -12,10 +12,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
-// limitedHost is a host in a container of 64 MiB, so that waiting calls may take 8 MiB.
+// limitedHost is a host whose memory is scarce, and whose share has room for four waiting calls.
 type limitedHost struct {
 	*sidecar
 	load *admission.Load
@@ -24,7 +25,8 @@ type limitedHost struct {
 func newLimitedHost(t *testing.T) limitedHost {
 	t.Helper()
 	r := rules(t, "{}")
-	r.Load = admission.NewLoad(64<<20, telemetry.Discard())
+	r.Load = admission.NewLoad(80<<20, telemetry.Discard())
+	r.Load.Memory().Measure = func() memory.Usage { return memory.Usage{Live: 50 << 20} }
 	return limitedHost{newCluster(t).add(host.Settings{}, host.Options{Rules: r}), r.Load}
 }
 
@@ -56,7 +58,7 @@ func (s limitedHost) fill(ctx context.Context, call largeCall, a host.Actor) (wa
 	return waiting, nil
 }
 
-func TestAHangingActorTakesHalfOfTheMemoryForWaitingCalls(t *testing.T) {
+func TestAHangingActorLeavesMemoryForOtherWaitingCalls(t *testing.T) {
 	for name, call := range map[string]largeCall{"API": limitedHost.fromAPI, "peer": limitedHost.fromPeer} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newLimitedHost(t)

@@ -11,7 +11,7 @@ import (
 
 // runFiring runs the turn of a reminder or a timer when the components have room for its work. The actor's host does
 // that, and not the sidecar that got the firing, because the turn uses the host's queues. A firing that fails during an
-// overload runs again here, so its failure policy does not see that failure.
+// overload runs again here a few times, before its failure policy sees a failure.
 func (h *Host) runFiring(ctx context.Context, c *Call) (resp *app.Response, err error) {
 	err = h.windowOf(c.Type).Run(ctx, ErrNotRun, func() (err error) {
 		resp, err = h.runTurn(ctx, c.clone())

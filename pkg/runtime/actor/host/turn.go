@@ -33,7 +33,9 @@ func (h *Host) run(ctx context.Context, c *Call) (*app.Response, error) {
 		return h.runFiring(ctx, c)
 	}
 	if c.Caller.Remote && c.Reminder == nil { // its body counts like that of a request to this sidecar's API
-		ctx = h.o.Rules.Admission().NewRequest(ctx)
+		request := h.o.Rules.Admission().NewRequest(ctx)
+		defer request.Close()
+		ctx = request
 		admission.AddBody(ctx, len(c.Request.Data))
 	}
 	return h.runTurn(ctx, c)

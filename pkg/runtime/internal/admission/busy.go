@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"time"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
@@ -18,6 +17,9 @@ import (
 // Code is the API's error code for a request that is refused because of overload.
 const Code = "ERR_OVERLOADED"
 
+// RetryAfter is how long a refused caller should pause.
+const RetryAfter = time.Second
+
 // ErrBusy matches each BusyError in errors.Is.
 var ErrBusy = errors.New("the sidecar is overloaded")
 
@@ -25,8 +27,6 @@ var ErrBusy = errors.New("the sidecar is overloaded")
 type BusyError struct {
 	// Reason says what is full, and what the user can change.
 	Reason string
-	// Wait is how long the caller should pause. It is rounded up to whole seconds, and 0 means one second.
-	Wait time.Duration
 }
 
 // Error implements error.
@@ -35,30 +35,15 @@ func (e *BusyError) Error() string { return fmt.Sprintf("%v: %s", ErrBusy, e.Rea
 // Is reports whether target is ErrBusy.
 func (e *BusyError) Is(target error) bool { return target == ErrBusy }
 
-// RetryAfter returns how long the caller should pause, in whole seconds.
-func (e *BusyError) RetryAfter() time.Duration {
-	return max(time.Second, (e.Wait + time.Second - 1).Truncate(time.Second))
-}
-
 // GRPCStatus returns a status that IsBusy recognizes in another sidecar.
-func (e *BusyError) GRPCStatus() *status.Status { return forAPI(e).GRPCStatus() }
+func (e *BusyError) GRPCStatus() *status.Status { return Relay(e).GRPCStatus() }
 
-// RetryAfter returns how long the caller should pause after an error for which IsBusy is true, in whole seconds.
-func RetryAfter(err error) time.Duration {
-	if busy, ok := errors.AsType[*BusyError](err); ok {
-		return busy.RetryAfter()
-	}
-	return time.Second
-}
-
-func forAPI(err error) *apierror.Error {
+// Relay returns the error for the client of a request that this sidecar or another has refused.
+func Relay(err error) *apierror.Error {
 	e := apierror.New(Code, http.StatusTooManyRequests, codes.ResourceExhausted, "%w", err)
-	e.Details = append(e.Details, &errdetails.RetryInfo{RetryDelay: durationpb.New(RetryAfter(err))})
+	e.Details = append(e.Details, &errdetails.RetryInfo{RetryDelay: durationpb.New(RetryAfter)})
 	return e
 }
-
-// Relay returns the error for the client of a request that another sidecar has refused.
-func Relay(err error) *apierror.Error { return forAPI(err) }
 
 // IsBusy reports whether err wraps ErrBusy, or the gRPC status of another sidecar's BusyError.
 func IsBusy(err error) bool {
@@ -72,9 +57,3 @@ func IsBusy(err error) bool {
 	}
 	return false
 }
-
-var refusalText = regexp.MustCompile(`(?i)` + Code + `|` + ErrBusy.Error() + `|` + ErrOverloaded.Error() + `|resource_?exhausted|too ?many ?requests|\b429\b`)
-
-// QuotesRefusal reports whether the text of an app's failure mentions a refusal, in the way in which SDKs and HTTP
-// clients word one. Another server may have refused the app too, so the result counts only together with Pass.Overloaded.
-func QuotesRefusal(text string) bool { return refusalText.MatchString(text) }

@@ -1,12 +1,15 @@
 package admission
 
 import (
+	"context"
 	"errors"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
-// harmLasts is how long after a refusal a handler may fail because of it. A job that fails an hour later has another cause.
-const harmLasts = 30 * time.Second
+// maxExcuses is how often a handler runs again because of an overload, before its failure counts.
+const maxExcuses = 5
 
 // ErrOverloaded matches, in errors.Is, a failure that an overload of the sidecar may have caused. Unlike a refused call,
 // the work may have had an effect. Such a failure uses up no retry of stored work, and opens no circuit breaker.
@@ -20,6 +23,14 @@ type excused struct{ error }
 func (e excused) Unwrap() error { return e.error }
 
 func (excused) Is(target error) bool { return target == ErrOverloaded }
+
+// unexcused reverses Excused.
+func unexcused(err error) error {
+	if e, ok := errors.AsType[excused](err); ok {
+		return e.error
+	}
+	return err
+}
 
 // Watch notices whether overload harms a request while one of the app's handlers runs. The sidecar cannot tell which
 // handler has sent a request, so every request counts. The zero value notices nothing.
@@ -36,13 +47,14 @@ func (l *Load) Watch() Watch {
 	return Watch{l, l.lastHarm.Load()}
 }
 
-// Overloaded reports whether a request was refused, crowded out or delayed for long lately, and since the watch began.
+// Overloaded reports whether a request was refused, or has timed out behind others, since the watch began. That must
+// be recent: a job that fails an hour later has another cause.
 func (w Watch) Overloaded() bool {
 	if w.load == nil {
 		return false
 	}
 	last := w.load.lastHarm.Load()
-	return last != w.before && time.Since(*last) < harmLasts
+	return last != w.before && time.Since(*last) < MaxWait
 }
 
 // Excuse passes the error of a handler through Excused if the overload may have caused it. err may be nil.
@@ -51,4 +63,34 @@ func (w Watch) Excuse(err error) error {
 		return Excused(err)
 	}
 	return err
+}
+
+// Excuses counts how often an overload has excused one piece of stored work, such as an event.
+type Excuses struct{ used int }
+
+// Cover reports whether the work runs again after an error, which may be nil, without using up a retry. Work that the
+// sidecar itself has refused has not reached its handler, so it needs no excuse.
+func (e *Excuses) Cover(err error) bool {
+	if errors.Is(err, ErrBusy) {
+		return true
+	}
+	if e.used == maxExcuses || !errors.Is(err, ErrOverloaded) {
+		return false
+	}
+	e.used++
+	return true
+}
+
+// Pause waits until the overload has passed, or for about MaxWait, so that a few excuses outlast a long overload. It
+// reports false if ctx ends first.
+func (e *Excuses) Pause(ctx context.Context, l *Load) bool {
+	for end := time.Now().Add(MaxWait); ; {
+		watch := l.Watch()
+		if !backoff.Sleep(ctx, backoff.Jitter(RetryAfter<<e.used)) {
+			return false
+		}
+		if !watch.Overloaded() || time.Now().After(end) {
+			return true
+		}
+	}
 }

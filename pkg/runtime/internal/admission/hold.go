@@ -3,64 +3,102 @@ package admission
 import (
 	"context"
 	"fmt"
-	"sync"
 
-	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 )
 
-// The requests that wait for anything but a component may take the sidecar's memory limit divided by heldDivisor, or
-// maxHeld without a limit.
-const (
-	heldDivisor = 8
-	maxHeld     = 256 << 20
-)
-
-// held counts the bytes of the requests that have called Hold.
-type held struct {
-	mu       sync.Mutex
-	total    int64
-	byTarget map[string]int64
-}
-
-// Hold reserves memory for the request of ctx while it waits for a target, such as "the actor Cart/1". It does not block.
+// Hold counts the memory of the request of ctx while it waits for a target, such as "the actor Cart/1". It does not block.
 // The caller calls release once, when the wait has ended. The only error is a *BusyError, which ends with the advice.
 // Stored work is never refused, because its source limits it.
-//
-// A target may take only as much as is still free. So one that hangs gets about half of the budget, and leaves the rest
-// to the others.
 func Hold(ctx context.Context, target, advice string) (release func(), err error) {
 	r := requestOf(ctx)
-	if r == nil || r.load == nil {
+	if r == nil {
 		return func() {}, nil
 	}
-	budget := r.load.Budget(heldDivisor, maxHeld)
 	r.mu.Lock()
-	size := min(r.size, budget/4) // even the largest body can wait, and does not displace all others
-	begun := r.begun
+	size, begun := r.size, r.begun
 	r.mu.Unlock()
-
-	h := &r.load.held
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if fits := h.byTarget[target]+size <= budget-h.total; !fits && !begun {
-		return nil, &BusyError{Reason: fmt.Sprintf("waiting requests take %s, of which %s wait for %s: %s",
-			quantity.Format(h.total), quantity.Format(h.byTarget[target]), target, advice)}
+	pool := r.load.Memory()
+	release = func() { pool.Count(target, -size) }
+	if fits := pool.Count(target, size); !fits && !begun {
+		release()
+		return nil, errMemory(target, advice)
 	}
-	h.add(target, size)
-	return func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		h.add(target, -size)
-	}, nil
+	return release, nil
 }
 
-func (h *held) add(target string, size int64) {
-	if h.byTarget == nil {
-		h.byTarget = make(map[string]int64)
+func errMemory(target, advice string) *BusyError {
+	return &BusyError{Reason: fmt.Sprintf("its memory is full of requests that wait for %s: %s", target, advice)}
+}
+
+// Outlive is for a call whose driver may go on after ctx has ended. The request's body then counts until returned is
+// called, although the request has ended.
+func (s Slot) Outlive(ctx context.Context) (returned func()) {
+	s.request.mu.Lock()
+	size := s.request.size + s.request.reserved
+	s.request.mu.Unlock()
+	pool, target := s.queue.load.Memory(), s.queue.target
+	stop := context.AfterFunc(ctx, func() { pool.Count(target, size) })
+	return func() {
+		if wasAdded := !stop(); wasAdded {
+			pool.Count(target, -size)
+		}
 	}
-	h.total += size
-	h.byTarget[target] += size
-	if h.byTarget[target] == 0 {
-		delete(h.byTarget, target)
+}
+
+// Receive waits until the request of ctx may have so many more bytes in memory, and then calls read, which returns how
+// many it has got. share is memory.Requests or memory.Responses, and kind names requests that wait in order. The only
+// error is a *BusyError after MaxWait or the end of ctx, and then read has not run.
+func Receive(ctx context.Context, share memory.Share, kind string, bytes int64, read func() int64) error {
+	r := requestOf(ctx)
+	if r == nil {
+		read()
+		return nil
 	}
+	r.TakeResponse().Release() // an earlier attempt's, for which the request would wait in vain
+	const advice = "retry later, or raise the memory limit"
+	endWait, err := Hold(ctx, kind, advice)
+	if err != nil {
+		return err
+	}
+	waiting, cancel := context.WithTimeout(ctx, MaxWait)
+	defer cancel()
+	reservation := r.load.Memory().Reserve(waiting, share, kind, bytes)
+	endWait()
+	if reservation == nil {
+		return errMemory(kind, advice)
+	}
+	bytes = read()
+	r.keep(share, reservation.Settle(bytes), bytes)
+	return nil
+}
+
+// Read calls read, which must have no side effect, and counts its result until the app has received the response. The
+// size is unknown in advance. So a result for which there is no memory is dropped, and read again once there is.
+func Read[R any](ctx context.Context, size func(R) int, read func() (R, error)) (R, error) {
+	const kind = "the app to receive large responses"
+	result, err := read()
+	if err != nil {
+		return result, err
+	}
+	bytes := int64(size(result))
+	if bytes < memory.LargeBody {
+		return result, nil
+	}
+	r := requestOf(ctx)
+	if r == nil {
+		return result, nil
+	}
+	if reservation := r.load.Memory().TryReserve(memory.Responses, kind, bytes); reservation != nil {
+		r.keep(memory.Responses, reservation.Settle(bytes), bytes)
+		return result, nil
+	}
+	result = *new(R)
+	if refusal := Receive(ctx, memory.Responses, kind, bytes, func() int64 {
+		result, err = read()
+		return bytes
+	}); refusal != nil {
+		return result, refusal
+	}
+	return result, err
 }

@@ -3,23 +3,63 @@ package admission_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 )
 
 func TestHoldRefusesOnlyRequestsWithoutAnEffect(t *testing.T) {
-	request := admission.NewLoad(8<<20, nil).NewRequest(t.Context())
-	admission.AddBody(request, 4<<20)
+	load := admission.NewLoad(256<<20, nil)
+	var usage memory.Usage
+	load.Memory().Measure = func() memory.Usage { return usage }
+	request := load.NewRequest(t.Context())
+	admission.AddBody(request, int(2*load.Share(memory.Calls)))
 	hold := func(ctx context.Context) error {
 		_, err := admission.Hold(ctx, "the app", "add replicas")
 		return err
 	}
-	require.NoError(t, hold(request), "a body that exceeds the budget can wait")
-	require.NoError(t, hold(request))
+	require.NoError(t, hold(request), "most of the memory is free")
+	usage.Live = 128 << 20
 	require.ErrorContains(t, hold(request), "wait for the app: add replicas")
 	require.NoError(t, hold(t.Context()), "stored work")
 	admission.Begin(request)
 	require.NoError(t, hold(request))
+}
+
+func TestLargeResultsWaitOnlyWhileMemoryIsInUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		load := admission.NewLoad(256<<20, nil)
+		var usage memory.Usage
+		load.Memory().Measure = func() memory.Usage { return usage }
+		read := func() (_ *admission.Request, reads int, err error) {
+			request := load.NewRequest(t.Context())
+			_, err = admission.Read(request, func(int) int { return 20 << 20 }, func() (int, error) {
+				reads++
+				return 0, nil
+			})
+			return request, reads, err
+		}
+		for range 3 {
+			_, reads, err := read()
+			require.NoError(t, err)
+			require.Equal(t, 1, reads)
+		}
+
+		usage.Allocated = 100 << 20
+		first, _, err := read()
+		require.NoError(t, err, "a result may exceed the share")
+		time.AfterFunc(time.Second, first.Close)
+		_, reads, err := read()
+		require.NoError(t, err)
+		require.Equal(t, 2, reads, "the result was not kept during the wait")
+
+		began := time.Now()
+		_, _, err = read()
+		require.ErrorIs(t, err, admission.ErrBusy)
+		require.Equal(t, admission.MaxWait, time.Since(began))
+	})
 }

@@ -1,11 +1,12 @@
 // Package admission keeps a burst from lowering the amount of work that a sidecar gets done. Each component has a
-// Queue, which lets only as many calls reach the driver as it can carry, and refuses the API's requests that cannot
-// begin in time. Each source of stored work, such as a subscription, has a Window, which sends the app only as much
+// Queue, which lets only as many calls reach the driver as it can carry, while the others wait.
+// Each source of stored work, such as a subscription, has a Window, which sends the app only as much
 // work as those queues carry.
 package admission
 
 import (
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,13 +17,11 @@ import (
 // Load joins the queues and the windows of one sidecar. It is safe for concurrent use. A nil *Load has no memory limit,
 // its queues report nothing, and its windows never wait.
 type Load struct {
-	memoryLimit int64
-	log         *slog.Logger
+	memory *memory.Pool
+	log    *slog.Logger
 
-	// lastHarm is when overload has last refused a request, made one time out, or delayed one for long. It may be nil.
+	// lastHarm is when overload has last refused a request, or made one time out. It may be nil.
 	lastHarm atomic.Pointer[time.Time]
-
-	held held
 
 	mu     sync.RWMutex
 	queues map[string]*Queue // by the name of the component
@@ -30,36 +29,31 @@ type Load struct {
 
 // NewLoad returns the Load of a sidecar that may use memoryLimit bytes. 0 means that it has no limit.
 func NewLoad(memoryLimit int64, log *slog.Logger) *Load {
-	return &Load{memoryLimit: memoryLimit, log: log, queues: make(map[string]*Queue)}
+	return &Load{memory: memory.NewPool(memoryLimit), log: log, queues: make(map[string]*Queue)}
 }
 
-// Budget returns how many bytes one kind of waiting work may keep in memory: the sidecar's memory limit divided by
-// divisor, or fallback if the sidecar has no limit.
-func (l *Load) Budget(divisor, fallback int64) int64 {
-	if l == nil || l.memoryLimit == 0 {
-		return fallback
+// Memory returns the pool of the API's requests and responses, which is nil for a nil Load.
+func (l *Load) Memory() *memory.Pool {
+	if l == nil {
+		return nil
 	}
-	return l.memoryLimit / divisor
+	return l.memory
 }
 
 // Share returns how many bytes one kind of work may keep in memory.
-func (l *Load) Share(s memory.Share) int64 {
-	if l == nil {
-		return s.Of(0)
-	}
-	return s.Of(l.memoryLimit)
-}
+func (l *Load) Share(s memory.Share) int64 { return s.Of(l.Memory().Limit()) }
 
 // Queue returns the queue of a component. A component keeps its queue when it is opened again, because the old and the
 // new driver usually call the same server.
 func (l *Load) Queue(component string) *Queue {
+	q := &Queue{load: l, component: component, target: "the component " + component}
 	if l == nil {
-		return newQueue(nil, component)
+		return q
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.queues[component] == nil {
-		l.queues[component] = newQueue(l, component)
+		l.queues[component] = q
 	}
 	return l.queues[component]
 }
@@ -75,16 +69,29 @@ func (l *Load) eachQueue(f func(*Queue)) {
 	}
 }
 
-// pressure returns the longest delay that a component currently adds to the API's requests, and when the last request
-// has called a component.
-func (l *Load) pressure(now time.Time) (delay time.Duration, lastRequest time.Time) {
+// pressure describes the API's requests at the components with a timeout. Other requests cannot run out of time.
+type pressure struct {
+	requests    int
+	lastRequest time.Time
+	// inQueue is the longest current wait. inServer is how long even the quickest recent call of a component has taken.
+	inQueue, inServer time.Duration
+}
+
+func (l *Load) pressure(now time.Time) (p pressure) {
 	l.eachQueue(func(q *Queue) {
-		delay = max(delay, q.delay(now))
-		if q.lastRequest.After(lastRequest) {
-			lastRequest = q.lastRequest
+		if q.lastRequest.After(p.lastRequest) {
+			p.lastRequest = q.lastRequest
 		}
+		if q.timedRequests == 0 {
+			return
+		}
+		p.requests += q.timedRequests
+		if oldest := q.oldestRequest(); oldest != nil {
+			p.inQueue = max(p.inQueue, now.Sub(oldest.Value.(*waiter).arrived))
+		}
+		p.inServer = max(p.inServer, slices.Min(q.durations[:]))
 	})
-	return delay, lastRequest
+	return p
 }
 
 func (l *Load) noteHarm() {

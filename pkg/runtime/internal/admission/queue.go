@@ -1,33 +1,24 @@
 package admission
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"sync"
 	"time"
-
-	"github.com/hyperdapr/dapr/pkg/quantity"
 )
 
 const (
-	// The bodies of one component's requests may take the sidecar's memory limit divided by bodiesDivisor, or maxBodies
-	// without a limit. The divisor is high because a request keeps several copies of its body.
-	bodiesDivisor = 16
-	maxBodies     = 256 << 20
-	// maxStalledBodies is the limit while the component sends no responses or is overloaded. Such requests will probably
-	// fail anyway.
-	maxStalledBodies = 32 << 20
-	// longWait is the wait in a queue that may explain why the app's handler has timed out.
-	longWait = time.Second
-	// forever is the patience of a call without a timeout.
-	forever = time.Duration(math.MaxInt64)
+	// MaxWait is how long a request waits for a busy component before it is refused.
+	MaxWait = time.Minute
+	// fewCalls is how many calls in a row must end without a response to show an overload. No limit is lowered below it.
+	fewCalls = 4
 )
 
-// ErrSilent ends the wait of a call that cannot be refused, if the component has responded to no call for a whole
-// timeout. That is a failure of the component, and not of the queue.
+// ErrSilent ends the wait of a call if the component has served no call for a whole timeout. That is a failure of the
+// component, and not of the queue.
 var ErrSilent = errors.New("the call was not sent, because earlier calls still wait for the server")
 
 // class decides which waiting call is next. Stored work takes turns with the API, whose continued calls come first.
@@ -36,79 +27,85 @@ type class int
 const (
 	continued class = iota // a further call of a request that has begun
 	fresh                  // the first call of a request
+	overtaken              // a first call that newer ones pass during an overload
 	stored                 // the sidecar's own work, such as the commit of a workflow
 	classes
 )
 
-// Queue admits the calls of one component. It is safe for concurrent use.
+// Queue admits the calls of one component in the order of their arrival. It is safe for concurrent use.
 //
-// A burst may wait for as long as its requests allow. Once a request cannot begin in time, the queue sheds load: it
-// keeps only one period's worth of requests, and refuses the others at once. So the server always has work, the
-// admitted requests are quick, and no backlog is left when the overload ends.
+// In a lasting overload, that order would begin each request just before its caller leaves. Once that has happened, or
+// a request has waited for MaxWait, new requests overtake the old ones for a while. The old ones keep waiting, so a
+// burst loses nothing by that.
 type Queue struct {
 	load      *Load
 	component string
-	maxBytes  int64
+	target    string // the component's name in Load.Hold
 
 	mu       sync.Mutex
 	driver   Limited // may be nil
+	lowered  loweredLimit
 	inFlight int
-	bytes    int64              // of the requests that wait or are in flight
 	waiting  [classes]list.List // of *waiter
 	lastTurn class
+	// timedRequests counts the API's calls with a timeout that wait or are in flight. lastRequest is when one last arrived.
+	timedRequests int
+	lastRequest   time.Time
 
-	latency    latency
-	throughput throughput
-	// lastProgress is when the component last responded, or got a call while it had none.
-	lastProgress time.Time
-	lastRequest  time.Time
-	// Calls have been waiting from fullSince until lastFull, without a break as long as a period.
-	fullSince, lastFull time.Time
-	// Until sheddingUntil, which moves on with each refusal, a request is refused if it would wait for sheddingWait.
-	sheddingUntil time.Time
-	sheddingWait  time.Duration
-	// wasted counts the requests in a row whose callers have left soon after the wait.
-	wasted int
+	// lastProgress is when the component last served a call, or got one while it had none. newestServed is the latest start
+	// of a served call.
+	lastProgress, newestServed time.Time
+	served, unansweredInARow   int
+	// durations has those of the last served calls, by their number.
+	durations [initialWindow / 2]time.Duration
+	// Until overtakingUntil, a request is overtaken once it has waited for overtakeAfter.
+	overtakingUntil time.Time
+	overtakeAfter   time.Duration
 
 	stats stats
 }
 
-// Call has the time limits of a call. A zero value means no limit.
+// Call has the time limits of a call.
 type Call struct {
-	// Timeout is how long the call may take once it has left the queue.
+	// Timeout is how long the call may take once it has left the queue. With 0, neither that nor the wait has a limit.
 	Timeout time.Duration
-	// Patience is how long a request may wait in the queue.
-	Patience time.Duration
-	// Deadline is when a request must have ended, in addition to the deadline of its context.
-	Deadline time.Time
+	// IncludesWait says that the first call of a request has only Timeout for its wait and its work together.
+	IncludesWait bool
 }
+
+// Outcome says what a call shows about its server.
+type Outcome int
+
+const (
+	// Served is a success, or a response that blames the request.
+	Served Outcome = iota
+	// Failed shows nothing about the server's load, as with a refused connection.
+	Failed
+	// Unanswered means that the call has timed out, or that its caller has left.
+	Unanswered
+)
 
 // Slot is the permission for one call to be in flight. Its holder calls Release once.
 type Slot struct {
 	// Start is when the call has left the queue.
 	Start time.Time
-	// Fresh says that this is the first call of a request, to which Call.Deadline applies.
+	// Fresh says that this is the first call of a request.
 	Fresh bool
 
-	queue           *Queue
-	size            int64
-	inFlight        int
-	timeout, waited time.Duration
+	queue                  *Queue
+	request                *Request
+	inFlight, servedBefore int
+	timeout, waited        time.Duration
 }
+
+func (s Slot) isTimedRequest() bool { return s.request != nil && s.timeout > 0 }
 
 type waiter struct {
 	slot    Slot
-	request *Request
 	class   class
 	arrived time.Time
 	place   *list.Element // nil once the wait has ended
 	result  chan error
-}
-
-func newQueue(load *Load, component string) *Queue {
-	return &Queue{
-		load: load, component: component, maxBytes: load.Budget(bodiesDivisor, maxBodies), throughput: throughput{began: time.Now()},
-	}
 }
 
 // SetDriver makes the queue follow the limit of an open driver, if the driver implements Limited.
@@ -116,7 +113,6 @@ func (q *Queue) SetDriver(driver any) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.driver, _ = driver.(Limited)
-	q.latency = latency{}
 	q.admit(time.Now())
 }
 
@@ -124,106 +120,114 @@ func (q *Queue) SetDriver(driver any) {
 // ErrSilent or the error of ctx.
 func (q *Queue) Acquire(ctx context.Context, call Call) (Slot, error) {
 	now, request := time.Now(), requestOf(ctx)
-	class, size := request.describe(q)
-	slot := Slot{queue: q, size: size, timeout: call.Timeout, Fresh: class == fresh}
+	class := request.classIn(q)
+	if class == continued {
+		if reserved := request.slot.Swap(nil); reserved != nil {
+			reserved.Start = now
+			return *reserved, nil
+		}
+	}
+	slot := Slot{queue: q, request: request, timeout: call.Timeout, Fresh: class == fresh}
 
 	q.mu.Lock()
-	if err := q.check(ctx, request, size, call, now); err != nil {
+	if err := q.check(request, now); err != nil {
 		q.mu.Unlock()
 		return Slot{}, err
 	}
-	q.bytes += size
+	if slot.isTimedRequest() {
+		q.timedRequests++
+		q.lastRequest = now
+	}
 	q.admit(now) // the driver's limit may have grown
-	if q.length() == 0 && q.inFlight < q.limit(now) {
+	if q.length() == 0 && q.fits(q.inFlight+1) {
 		defer q.mu.Unlock()
-		if wasIdle := q.inFlight == 0 && q.bytes == size; wasIdle {
+		if q.inFlight == 0 {
 			q.lastProgress = now
 		}
-		err := q.start(&slot, request, now)
+		err := q.start(&slot, now)
 		return slot, err
 	}
 	if !q.isFull(now) {
-		q.fullSince = now
+		q.stats.fullSince = now
 	}
-	w := &waiter{slot: slot, request: request, class: class, arrived: now, result: make(chan error, 1)}
+	w := &waiter{slot: slot, class: class, arrived: now, result: make(chan error, 1)}
 	w.place = q.waiting[class].PushBack(w)
-	patience := q.patience(ctx, call, now)
 	q.mu.Unlock()
 
-	timer := time.NewTimer(patience)
-	defer timer.Stop()
+	var expiry <-chan time.Time
+	if call.Timeout > 0 {
+		expiry = time.After(call.Timeout)
+	}
 	for {
 		select {
 		case err := <-w.result:
 			return w.slot, err
 		case <-ctx.Done():
 			q.abandon(w, ctx.Err())
-		case <-timer.C:
-			q.expire(w)
-			timer.Reset(period)
+		case <-expiry:
+			expiry = time.After(q.expire(w, call))
 		}
 	}
 }
 
-// Check returns the refusal that Acquire would return at once, or nil. It is for a request that is about to call another
-// component first, and can no longer be refused afterwards.
-func (q *Queue) Check(ctx context.Context, call Call) error {
-	request := requestOf(ctx)
-	_, size := request.describe(q)
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.check(ctx, request, size, call, time.Now())
+// Reserve waits like Acquire, and keeps the slot for the next call of a request that has not begun. If that call is late,
+// it loses the slot, but still precedes new requests.
+func (q *Queue) Reserve(ctx context.Context, call Call) error {
+	slot, err := q.Acquire(ctx, call)
+	if err != nil {
+		return err
+	}
+	if slot.waited == 0 || slot.request.classIn(q) != continued || !slot.request.slot.CompareAndSwap(nil, &slot) {
+		slot.Release(Failed)
+		return nil
+	}
+	time.AfterFunc(targetDelay, func() {
+		if slot.request.slot.CompareAndSwap(&slot, nil) {
+			slot.Release(Failed)
+		}
+	})
+	return nil
 }
 
-// Release frees the slot. responded is false if the call has timed out or was canceled. The result says that such a
-// call was probably the victim of an overload, and not of an outage: the server has responded to other calls, and this
-// one has lost much of its time behind them.
-func (s Slot) Release(responded bool) (crowdedOut bool) {
+// Release frees the slot. The result says that an unanswered call was the victim of an overload, and not of an outage:
+// the server has served other calls, and this one has lost much of its time behind them.
+func (s Slot) Release(outcome Outcome) (crowdedOut bool) {
 	q, now := s.queue, time.Now()
+	took := now.Sub(s.Start)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	took := now.Sub(s.Start)
-	q.latency.observe(s, took, responded)
-	q.throughput.advance(now)
-	beganTooLate := s.waited > took && took < s.timeout
-	switch {
-	case responded:
+	switch outcome {
+	case Served:
+		q.served++
+		q.unansweredInARow = 0
+		q.durations[q.served%len(q.durations)] = took
 		q.lastProgress = now
-		q.throughput.counts[0]++
-		q.wasted = 0
-	case s.Fresh && s.waited > took:
-		// An HTTP client does not tell its timeout. If the queue stayed this long, each request would begin just before
-		// its client leaves.
-		q.wasted++
-		if q.wasted >= fewCalls {
-			q.shed(now, s.waited/2)
+		if s.Start.After(q.newestServed) {
+			q.newestServed = s.Start
 		}
+		q.lowered.raise(took)
+	case Unanswered:
+		works := q.lastProgress.After(s.Start.Add(-s.waited - s.timeout))
+		beganTooLate := s.waited > 0 && (s.timeout == 0 || took < s.timeout)
+		q.unansweredInARow++
+		if q.unansweredInARow >= fewCalls {
+			q.lowerLimit(s, now)
+			if works && beganTooLate && s.Fresh {
+				q.overtake(s.waited/2, now)
+			}
+		}
+		crowdedOut = works && s.timeout > 0 && (beganTooLate && s.waited > took || !q.fits(s.inFlight))
 	}
-	workedLately := q.lastProgress.After(s.Start.Add(-s.waited - s.timeout))
-	crowdedOut = !responded && workedLately && (beganTooLate || s.inFlight > q.limit(now))
-	if crowdedOut {
+	if crowdedOut && s.request != nil {
 		q.load.noteHarm()
 	}
 	q.inFlight--
-	q.bytes -= s.size
+	q.end(s)
 	q.admit(now)
+	if q.inFlight < int(q.lowered.calls)/2 && q.length() == 0 { // the overload has passed
+		q.lowered.calls = 0
+	}
 	return crowdedOut
-}
-
-// Outlive is for a call whose driver may go on after ctx has ended. The request's body then counts against the queue's
-// bytes until returned is called, although the slot is free.
-func (s Slot) Outlive(ctx context.Context) (returned func()) {
-	add := func(bytes int64) {
-		s.queue.mu.Lock()
-		defer s.queue.mu.Unlock()
-		s.queue.bytes += bytes
-	}
-	stop := context.AfterFunc(ctx, func() { add(s.size) })
-	return func() {
-		if wasAdded := !stop(); wasAdded {
-			add(-s.size)
-		}
-	}
 }
 
 // abandon ends the wait of a call whose caller has left.
@@ -235,75 +239,55 @@ func (q *Queue) abandon(w *waiter, cause error) {
 	}
 }
 
-// expire ends the wait of a call that has run out of patience, unless the call cannot be refused and the component works.
-func (q *Queue) expire(w *waiter) {
+// expire ends the wait of a call if its server is silent or its time is up. It returns when to look again.
+func (q *Queue) expire(w *waiter, call Call) time.Duration {
 	now := time.Now()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if w.place == nil {
-		return
-	}
-	waited := now.Sub(w.arrived)
-	if err := q.refuse(w.request, q.describeQueue(now), now); err != nil {
-		if waited > period { // one caller's short deadline is no sign of an overload
-			q.shed(now, period)
+	untilSilent, untilRefusal := call.Timeout-now.Sub(q.lastProgress), MaxWait-now.Sub(w.arrived)
+	switch {
+	case w.place == nil:
+	case untilSilent <= 0:
+		q.fail(w, ErrSilent, now)
+	case untilRefusal > 0 && !call.IncludesWait:
+		return min(untilSilent, untilRefusal)
+	default:
+		err := q.refuse(w.slot.request, q.describeQueue(now), now)
+		if err == nil {
+			return untilSilent
+		}
+		if untilRefusal <= 0 {
+			q.overtake(targetDelay, now)
 		}
 		q.fail(w, err, now)
-	} else if timeout := w.slot.timeout; timeout > 0 && min(waited, now.Sub(q.lastProgress)) >= timeout {
-		q.fail(w, ErrSilent, now)
 	}
+	return MaxWait
 }
 
 // The caller of each method below holds q.mu.
 
-// check refuses a request for which the queue has no room.
-func (q *Queue) check(ctx context.Context, request *Request, size int64, call Call, now time.Time) error {
-	if request == nil {
+// check refuses a request for which the sidecar has no memory. One request may always try the server.
+func (q *Queue) check(request *Request, now time.Time) error {
+	if request.holdFor(q.target) || q.inFlight == 0 {
 		return nil
 	}
-	q.lastRequest = now
-	shedding := now.Before(q.sheddingUntil)
-	maxBytes := q.maxBytes
-	if stalled := call.Timeout > 0 && now.Sub(q.lastProgress) > period; stalled || shedding {
-		maxBytes = min(maxBytes, maxStalledBodies)
-	}
-	if q.inFlight > 0 && q.bytes > 0 && q.bytes+size > maxBytes {
-		return q.refuse(request, fmt.Sprintf("has requests of %s waiting for its server, which is its share of the sidecar's memory limit", quantity.Exact(maxBytes)), now)
-	}
-	if q.waiting[fresh].Len() == 0 {
-		return nil
-	}
-	wait := q.expectedWait(now)
-	// Throughput shows the capacity only if the component has been fully used in the measured periods.
-	measured := now.Sub(q.fullSince) >= 2*period && q.throughput.steady()
-	tooLate := measured && wait > q.patience(ctx, call, now)
-	// A few requests may always wait, or even the smallest windows would keep a very slow component shedding.
-	isExcess := shedding && wait >= q.sheddingWait && q.waiting[fresh].Len() >= fewCalls
-	if !tooLate && !isExcess {
-		return nil
-	}
-	if isExcess || wait >= period {
-		q.shed(now, period)
-	}
-	return q.refuse(request, q.describeQueue(now), now)
+	return q.refuse(request, "has so many requests waiting for its server that they fill the sidecar's memory", now)
 }
 
-// shed makes the queue refuse, for a while, each request that would wait for longer than maxWait or a period.
-func (q *Queue) shed(now time.Time, maxWait time.Duration) {
-	if now.After(q.sheddingUntil) {
-		q.sheddingWait = period
+// overtake lets new requests pass those that have waited for some time. That ends after half of MaxWait even if the
+// overload lasts, because the overtaken requests may be the only reason why it seems to last.
+func (q *Queue) overtake(after time.Duration, now time.Time) {
+	if now.After(q.overtakingUntil) {
+		q.overtakingUntil = now.Add(MaxWait / 2)
+		q.overtakeAfter = after
 	}
-	q.sheddingWait = min(q.sheddingWait, maxWait)
-	q.sheddingUntil = now.Add(4 * period)
+	q.overtakeAfter = min(q.overtakeAfter, after)
 }
 
 // refuse returns the error for a request, or nil if the request can no longer be refused. state is a predicate of the
 // component.
 func (q *Queue) refuse(request *Request, state string, now time.Time) error {
-	refusal := &BusyError{
-		Reason: fmt.Sprintf("the component %s %s, so this request was not sent: retry later", q.component, state),
-		Wait:   min(q.expectedWait(now), 5*time.Second),
-	}
+	refusal := &BusyError{Reason: fmt.Sprintf("%s %s, so this request was not sent: retry later", q.target, state)}
 	if !request.refuse(refusal) {
 		return nil
 	}
@@ -311,99 +295,70 @@ func (q *Queue) refuse(request *Request, state string, now time.Time) error {
 	return refusal
 }
 
-// patience returns how long a request may wait. A call that begins just before its deadline wastes the server's time,
-// and its cancellation may destroy a connection. So the wait ends early enough to leave time for a usual call.
-func (q *Queue) patience(ctx context.Context, call Call, now time.Time) time.Duration {
-	patience := forever
-	if call.Patience > 0 {
-		patience = call.Patience
+func (q *Queue) length() (n int) {
+	for class := range classes {
+		n += q.waiting[class].Len()
 	}
-	own, _ := ctx.Deadline()
-	for _, deadline := range []time.Time{own, call.Deadline} {
-		if left := deadline.Sub(now); !deadline.IsZero() {
-			patience = min(patience, left-min(left/2, left/20+2*q.latency.usual))
-		}
-	}
-	return patience
-}
-
-// expectedWait returns how long a new request would wait at least.
-func (q *Queue) expectedWait(now time.Time) time.Duration {
-	q.throughput.advance(now)
-	requests := q.waiting[fresh].Len()
-	ahead := q.waiting[continued].Len() + requests + min(requests, q.waiting[stored].Len())
-	return time.Duration(ahead) * period / time.Duration(q.throughput.best())
-}
-
-// delay returns how long requests are currently held up, in this queue or in one of the driver or the server.
-func (q *Queue) delay(now time.Time) (delay time.Duration) {
-	if q.inFlight > fewCalls && q.latency.share > congestedShare {
-		delay = max(0, q.latency.usual-2*q.latency.unloaded)
-	}
-	if first := q.waiting[fresh].Front(); first != nil {
-		delay = max(delay, now.Sub(first.Value.(*waiter).arrived))
-	}
-	return delay
-}
-
-func (q *Queue) length() int {
-	return q.waiting[continued].Len() + q.waiting[fresh].Len() + q.waiting[stored].Len()
-}
-
-func (q *Queue) isFull(now time.Time) bool { return q.length() > 0 || now.Sub(q.lastFull) < period }
-
-func (q *Queue) limit(now time.Time) int {
-	if driver, ok := q.driver.(Adaptive); ok {
-		return driver.MaxInFlight()
-	}
-	limit := q.latency.limit(&q.throughput, now)
-	if q.driver == nil {
-		return limit
-	}
-	if declared := q.driver.MaxInFlight(); declared > 0 {
-		return min(limit, declared)
-	}
-	return limit
+	return n
 }
 
 // admit starts waiting calls while the component has room.
 func (q *Queue) admit(now time.Time) {
-	for q.length() > 0 && q.inFlight < q.limit(now) {
-		w := q.next()
+	for q.length() > 0 && q.fits(q.inFlight+1) {
+		w := q.next(now)
 		q.remove(w, now)
-		w.result <- q.start(&w.slot, w.request, now)
+		w.result <- q.start(&w.slot, now)
 	}
 }
 
-func (q *Queue) next() *waiter {
-	order := [...]class{continued, fresh, stored}
-	if q.lastTurn != stored {
-		order = [...]class{stored, continued, fresh}
-	}
-	for _, class := range order {
-		if first := q.waiting[class].Front(); first != nil {
-			q.lastTurn = class
-			return first.Value.(*waiter)
+func (q *Queue) next(now time.Time) *waiter {
+	request := q.oldestRequest()
+	if now.Before(q.overtakingUntil) {
+		for e := q.waiting[fresh].Front(); e != nil && now.Sub(e.Value.(*waiter).arrived) > q.overtakeAfter; e = q.waiting[fresh].Front() {
+			w := q.waiting[fresh].Remove(e).(*waiter)
+			w.class = overtaken
+			w.place = q.waiting[overtaken].PushBack(w)
 		}
+		request = cmp.Or(q.waiting[fresh].Front(), q.waiting[overtaken].Back())
 	}
-	return nil
+	next := cmp.Or(q.waiting[continued].Front(), request, q.waiting[stored].Front())
+	if q.lastTurn != stored {
+		next = cmp.Or(q.waiting[stored].Front(), next)
+	}
+	q.lastTurn = next.Value.(*waiter).class
+	return next.Value.(*waiter)
+}
+
+// oldestRequest returns the first call that has waited longest, or nil.
+func (q *Queue) oldestRequest() *list.Element {
+	return cmp.Or(q.waiting[overtaken].Front(), q.waiting[fresh].Front())
 }
 
 // start puts a call in flight, unless another call of its request was refused.
-func (q *Queue) start(slot *Slot, request *Request, now time.Time) error {
-	if err := request.begin(q); err != nil {
-		q.bytes -= slot.size
+func (q *Queue) start(slot *Slot, now time.Time) error {
+	if err := slot.request.begin(q); err != nil {
+		q.end(*slot)
 		return err
 	}
 	q.inFlight++
 	slot.Start = now
 	slot.inFlight = q.inFlight
+	slot.servedBefore = q.served
 	return nil
+}
+
+func (q *Queue) end(s Slot) {
+	if s.isTimedRequest() {
+		q.timedRequests--
+	}
 }
 
 func (q *Queue) fail(w *waiter, err error, now time.Time) {
 	q.remove(w, now)
-	q.bytes -= w.slot.size
+	q.end(w.slot)
+	if w.slot.isTimedRequest() && w.slot.waited > targetDelay {
+		q.load.noteHarm()
+	}
 	w.result <- err
 }
 
@@ -411,9 +366,6 @@ func (q *Queue) remove(w *waiter, now time.Time) {
 	q.waiting[w.class].Remove(w.place)
 	w.place = nil
 	w.slot.waited = now.Sub(w.arrived)
-	q.lastFull = now
+	q.stats.lastFull = now
 	q.stats.waited += w.slot.waited
-	if w.request != nil && w.slot.waited > longWait {
-		q.load.noteHarm()
-	}
 }

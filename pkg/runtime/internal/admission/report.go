@@ -19,12 +19,19 @@ type stats struct {
 	refused int
 	// recent describes the refusals since the last pause of keepRefusals.
 	recent symptom.Symptom
+	// Calls have been waiting from fullSince until lastFull, without a break of a second.
+	fullSince, lastFull time.Time
+}
+
+// isFull reports whether calls wait, or have just waited. The caller holds q.mu.
+func (q *Queue) isFull(now time.Time) bool {
+	return q.length() > 0 || now.Sub(q.stats.lastFull) < time.Second
 }
 
 // describeQueue returns a predicate of the component for messages. The caller holds q.mu.
 func (q *Queue) describeQueue(now time.Time) string {
 	state := fmt.Sprintf("has %d calls in flight and %d waiting", q.inFlight, q.length())
-	if silence := now.Sub(q.lastProgress); silence > 2*period && q.inFlight > 0 {
+	if silence := now.Sub(q.lastProgress); silence > time.Second && q.inFlight > 0 {
 		state += fmt.Sprintf(", and its server has not responded for %s", silence.Round(time.Second))
 	}
 	return state
@@ -54,8 +61,8 @@ func (l *Load) Symptoms(context.Context) (found []symptom.Symptom) {
 		switch {
 		case now.Sub(s.Last) <= keepRefusals:
 			s.Error = "requests are refused when it " + s.Error
-		case q.isFull(now) && now.Sub(q.fullSince) >= symptom.Patience:
-			s = symptom.Symptom{Since: q.fullSince, Last: now, Error: "work is late, because it " + q.describeQueue(now)}
+		case q.isFull(now) && now.Sub(q.stats.fullSince) >= symptom.Patience:
+			s = symptom.Symptom{Since: q.stats.fullSince, Last: now, Error: "work is late, because it " + q.describeQueue(now)}
 		default:
 			return
 		}

@@ -4,10 +4,15 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
 )
 
-// requestOverhead is added to the size of each request's body, so that a limit in bytes also limits their number.
-const requestOverhead = 8 << 10
+// RequestOverhead is about how many bytes a request takes without its body, so that a limit in bytes also limits the
+// number of requests.
+const RequestOverhead = 16 << 10
 
 // Request is the context of one request to the API. Either all its calls of components are refused or none is, so a
 // refused request has had no effect, even if it consists of many calls.
@@ -15,20 +20,27 @@ type Request struct {
 	context.Context //nolint:containedctx // it is a context
 
 	load *Load
+	// slot is what Queue.Reserve keeps for the next call of the first queue, or nil.
+	slot atomic.Pointer[Slot]
 
-	mu      sync.Mutex
-	size    int64
-	begun   bool
-	first   *Queue // the queue that has admitted the request's first call
-	refusal *BusyError
-	ended   bool
+	mu sync.Mutex
+	// size is the request's bytes for the share memory.Calls. reserved are those that have waited for memory.Requests.
+	size, reserved int64
+	// held bytes count for the target heldFor until the request ends.
+	held           int64
+	heldFor        string
+	body, response *budget.Permit // each may be nil
+	begun          bool
+	first          *Queue // the queue that has admitted the request's first call
+	refusal        *BusyError
+	ended          bool
 }
 
 type requestKey struct{}
 
-// NewRequest returns the context for the handler of a request. The server calls End when the handler has returned.
+// NewRequest returns the context for the handler of a request. The server calls End or Close when the handler has returned.
 func (l *Load) NewRequest(ctx context.Context) *Request {
-	return &Request{Context: ctx, load: l, size: requestOverhead}
+	return &Request{Context: ctx, load: l, size: RequestOverhead}
 }
 
 // Value implements context.Context.
@@ -39,12 +51,25 @@ func (r *Request) Value(key any) any {
 	return r.Context.Value(key)
 }
 
-// End returns the error for the client. If the handler has failed because of a refusal, that is the status 429 or
-// ResourceExhausted, however the handler has worded it. Afterwards, calls with this context count as stored work.
-func (r *Request) End(err error) error {
+// Close frees the request's memory. Afterwards, calls with this context count as stored work. Close is idempotent.
+func (r *Request) Close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.ended = true
+	r.body.Release()
+	r.response.Release()
+	if r.held > 0 {
+		r.load.Memory().Count(r.heldFor, -r.held)
+		r.held = 0
+	}
+}
+
+// End closes the request, and returns the error for the client. If the handler has failed because of a refusal, that is
+// the status 429 or ResourceExhausted, however the handler has worded it.
+func (r *Request) End(err error) error {
+	r.Close()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	switch {
 	case err == nil:
 		return nil
@@ -54,7 +79,7 @@ func (r *Request) End(err error) error {
 		return err
 	}
 	r.load.noteHarm()
-	return forAPI(err)
+	return Relay(err)
 }
 
 // requestOf returns the running request of a context, or nil.
@@ -71,9 +96,6 @@ func requestOf(ctx context.Context) *Request {
 	return r
 }
 
-// IsRequest reports whether ctx belongs to a running request of the API.
-func IsRequest(ctx context.Context) bool { return requestOf(ctx) != nil }
-
 // AddBody records that the request of ctx, if there is one, keeps so many more bytes in memory.
 func AddBody(ctx context.Context, bytes int) {
 	if r := requestOf(ctx); r != nil {
@@ -87,18 +109,58 @@ func AddBody(ctx context.Context, bytes int) {
 // its calls from then on.
 func Begin(ctx context.Context) { _ = requestOf(ctx).begin(nil) }
 
-// describe returns the class of the request's next call in q, and the bytes that the call counts for. The calls of one
-// request share its body, so only the first one counts. A nil request is stored work.
-func (r *Request) describe(q *Queue) (class, int64) {
+// keep takes over the permit, which may be nil, for so many bytes of the request's body or response.
+func (r *Request) keep(share memory.Share, permit *budget.Permit, bytes int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.ended:
+		permit.Release()
+	case share == memory.Requests:
+		r.body = permit
+		r.reserved = bytes
+	default:
+		r.response.Release()
+		r.response = permit
+	}
+}
+
+// TakeResponse returns the permit for the memory of the response, or nil. The caller must release it.
+func (r *Request) TakeResponse() *budget.Permit {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	permit := r.response
+	r.response = nil
+	return permit
+}
+
+// holdFor counts the request's bytes for a target until the request ends, unless it is nil or they count already. It
+// reports whether they fit.
+func (r *Request) holdFor(target string) bool {
 	if r == nil {
-		return stored, 0
+		return true
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.held > 0 || r.ended {
+		return true
+	}
+	r.held = r.size
+	r.heldFor = target
+	return r.load.Memory().Count(target, r.held)
+}
+
+// classIn returns the class of the request's next call in q. A nil request is stored work.
+func (r *Request) classIn(q *Queue) class {
+	if r == nil {
+		return stored
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.first == q {
-		return continued, 0
+		return continued
 	}
-	return fresh, r.size
+	return fresh
 }
 
 // begin records that q admits a call, unless another call of the request was refused. Then it returns that refusal.

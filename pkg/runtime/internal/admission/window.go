@@ -3,36 +3,27 @@ package admission
 import (
 	"container/list"
 	"context"
-	"errors"
 	"sync"
 	"time"
-
-	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 const (
-	// A burst begins with initialWindow handlers, and a window never grows beyond maxWindow.
+	// A burst begins with initialWindow handlers. At most maxWindow quick ones run, and at most so many slow ones are
+	// added in one step.
 	initialWindow, maxWindow = 32, 256
-	// targetDelay is how long requests may wait for a component before the windows shrink. Some wait is necessary to keep
-	// the component busy.
+	// A handler is slow if it takes slowHandler.
+	slowHandler = 500 * time.Millisecond
+	// targetDelay is how long requests may wait for a component before windows shrink. Some wait keeps the component busy.
 	targetDelay = 100 * time.Millisecond
 	// cautiousFor is how long a window grows slowly after it has shrunk, because it is then near the right size.
 	cautiousFor = 10 * time.Second
-
-	// A handler stops counting for its window after slowHandler, plus the time that callsPerHandler calls currently wait.
-	// The components do not explain such a duration.
-	slowHandler     = 500 * time.Millisecond
-	callsPerHandler = 20
-	// If no request has called a component for unusedAfter, a handler stops counting after checkEvery, which is how often
-	// a full window looks for slow handlers.
-	unusedAfter = 10 * time.Second
-	checkEvery  = 50 * time.Millisecond
 )
 
 // Window limits how many handlers the app runs for one source of stored work, such as a subscription or the reminders
-// of an actor type. The handlers' own saves look like any other request, so the limit follows all queues: it shrinks
-// while requests wait and the handlers get slower, and grows otherwise. Slow handlers do not count, so that any number
-// of them can run.
+// of an actor type, so that their requests do not run out of time. It only ever delays work.
+//
+// The sidecar cannot tell which handler has sent a request. So a window shrinks only if the waiting requests have
+// increased with its handlers, and if those handlers have become slower. Otherwise it grows.
 //
 // A Window is safe for concurrent use. A nil *Window never waits.
 type Window struct {
@@ -41,21 +32,23 @@ type Window struct {
 	mu      sync.Mutex
 	limit   float64
 	running int
-	counted list.List // of the running *Pass that are not slow, the oldest first
 	waiting list.List // of *Pass
-	// fastest is the shortest duration of a successful handler since the window was last empty, or 0.
-	fastest                time.Duration
-	lastShrunk, lastHalved time.Time
-	checking               bool // a call of check is scheduled
+	// foreign is the number of requests at the components that do not come from these handlers.
+	foreign int
+	// usual is how long a handler takes that no component delays, or 0.
+	usual time.Duration
+	// ended counts the handlers since the last call of check.
+	ended                int
+	lastShrunk, lastLeft time.Time
+	checking             bool // a call of check is scheduled
 }
 
 // Pass is the place of one handler in a Window. A nil *Pass belongs to a nil Window.
 type Pass struct {
 	window  *Window
-	place   *list.Element // in waiting or counted
 	granted chan struct{}
 	start   time.Time
-	watch   Watch
+	among   int // the running handlers at the start
 }
 
 // NewWindow returns the window for one source of work. It needs no cleanup.
@@ -63,7 +56,7 @@ func (l *Load) NewWindow() *Window {
 	if l == nil {
 		return nil
 	}
-	return &Window{load: l, limit: initialWindow}
+	return &Window{load: l}
 }
 
 // Enter waits until the app may run another handler, in the order of arrival. The only error is that of ctx. Otherwise
@@ -72,40 +65,34 @@ func (w *Window) Enter(ctx context.Context) (*Pass, error) {
 	if w == nil {
 		return nil, nil
 	}
-	p := &Pass{window: w, granted: make(chan struct{})}
-	w.mu.Lock()
-	now := time.Now()
-	if w.running == 0 {
-		if delay, _ := w.load.pressure(now); delay > targetDelay { // other work already uses a component fully
-			w.dropUnusedRoom()
-		}
-	}
-	p.place = w.waiting.PushBack(p)
-	w.admit(now)
-	isAdmitted := !p.start.IsZero()
-	w.mu.Unlock()
-	if isAdmitted {
-		return p, nil
-	}
-	select {
-	case <-p.granted:
-		return p, nil
-	case <-ctx.Done():
-	}
+	p, now := &Pass{window: w, granted: make(chan struct{})}, time.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if p.start.IsZero() {
-		w.waiting.Remove(p.place)
-	} else {
-		w.running--
-		w.counted.Remove(p.place)
+	if w.running == 0 {
+		w.limit = initialWindow
+		w.foreign = 0
+		w.usual = 0
+		w.lastLeft = now
 	}
-	w.admit(time.Now())
-	return nil, ctx.Err()
+	if w.waiting.Len() == 0 && w.running < initialWindow {
+		w.foreign = max(w.foreign, w.load.pressure(now).requests-w.running)
+	}
+	place := w.waiting.PushBack(p)
+	w.admit(now)
+	if p.start.IsZero() {
+		w.mu.Unlock()
+		select {
+		case <-p.granted:
+		case <-ctx.Done():
+		}
+		w.mu.Lock()
+	}
+	if p.start.IsZero() {
+		w.waiting.Remove(place)
+		return nil, ctx.Err()
+	}
+	return p, nil
 }
-
-// Overloaded is Watch.Overloaded for the time since the handler began.
-func (p *Pass) Overloaded() bool { return p != nil && p.watch.Overloaded() }
 
 // Leave ends the handler. failed says that it has not done its work.
 func (p *Pass) Leave(failed bool) {
@@ -114,42 +101,42 @@ func (p *Pass) Leave(failed bool) {
 	}
 	w, now := p.window, time.Now()
 	took := now.Sub(p.start)
-	delay, _ := w.load.pressure(now)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !failed && (w.fastest == 0 || took < w.fastest) {
-		w.fastest = max(took, 1)
-	}
-	// For each place in the window, a round has several slow handlers, which share that place's step.
-	step := 0.5 * min(1, float64(slowHandler)/float64(max(took, 1)))
+	load := w.load.pressure(now)
+	involved, delay := w.involvement(load)
 	switch {
-	case p.start.Before(w.lastHalved): // it shows the effect of an earlier limit
-	case failed && p.Overloaded():
-		w.limit = max(1, min(w.limit, initialWindow)/2)
-		w.lastHalved = now
+	case failed:
+	case w.usual == 0 && (took-load.inQueue).Abs() < took/2: // the wait in the queue explains this duration
+		w.usual = max(took-load.inQueue, 1)
+	case w.usual == 0:
+		w.usual = took
+	case load.inQueue > targetDelay:
+	case !involved && delay <= targetDelay, max(p.among, w.running) <= fewCalls: // a server that is slow for a few is not busy
+		w.usual += (took - w.usual) / fewCalls
+	}
+	// While each handler runs once, the window loses the part of their time that they wait too long, or grows by half.
+	switch {
+	case involved && delay > targetDelay && took > w.usual+delay/2:
+		excess := max(0, took-w.usual-targetDelay).Seconds() / took.Seconds()
+		w.limit = max(fewCalls, min(w.limit, float64(w.running+1))-excess)
 		w.lastShrunk = now
-	case delay > targetDelay && took > w.fastest+delay/2:
-		w.dropUnusedRoom()
-		w.limit = max(1, w.limit-step)
-		w.lastShrunk = now
-	case now.Sub(w.lastShrunk) < cautiousFor:
-		w.grow(step / 4)
+	case w.waiting.Len() == 0, w.limit >= maxWindow && took < slowHandler:
+	case now.Sub(w.lastShrunk) < cautiousFor && (delay <= targetDelay || took > w.usual):
+		w.limit += 0.5 / fewCalls
 	default:
-		w.grow(step)
+		w.limit += 0.5
 	}
 	w.running--
-	w.counted.Remove(p.place) // a list ignores an element that it no longer has
+	w.ended++
+	w.lastLeft = now
 	w.admit(now)
-	if w.running == 0 {
-		w.limit = min(w.limit, initialWindow)
-		w.fastest = 0
-	}
 }
 
-// Run calls handle within the window. If handle returns an error that matches ErrOverloaded, Run calls it again after a
-// pause. If ctx ends while Run waits, the result is notRun.
+// Run calls handle within the window, and again as long as Excuses allow. If ctx ends while Run waits, the result is
+// notRun. A handler's last failure is returned without its excuse.
 func (w *Window) Run(ctx context.Context, notRun error, handle func() error) error {
-	pauses := backoff.Doubling{First: time.Second, Longest: 10 * time.Second, Jitter: true}
+	var excuses Excuses
 	for {
 		p, err := w.Enter(ctx)
 		if err != nil {
@@ -157,60 +144,62 @@ func (w *Window) Run(ctx context.Context, notRun error, handle func() error) err
 		}
 		err = handle()
 		p.Leave(err != nil)
-		if !errors.Is(err, ErrOverloaded) {
-			return err
+		if w == nil || !excuses.Cover(err) {
+			return unexcused(err)
 		}
-		if pauses.Wait(ctx) != nil {
+		if !excuses.Pause(ctx, w.load) {
 			return notRun
 		}
 	}
 }
 
-// dropUnusedRoom lowers the limit to the running handlers, or to a few. Otherwise, handlers that pile up slowly would
-// overload a component long before the limit has shrunk to their number. The caller holds w.mu.
-func (w *Window) dropUnusedRoom() {
-	w.limit = min(w.limit, float64(max(w.running, initialWindow/4)))
-}
-
-// grow raises the limit if it holds work back. The caller holds w.mu.
-func (w *Window) grow(step float64) {
-	if w.waiting.Len() > 0 {
-		w.limit = min(w.limit+step, maxWindow)
+// involvement reports whether an eighth of the handlers may be waiting for components, and by how much those
+// delay a request. The caller holds w.mu.
+func (w *Window) involvement(p pressure) (involved bool, delay time.Duration) {
+	w.foreign = min(w.foreign, p.requests)
+	involved = p.requests-w.foreign > w.running/8
+	if w.usual > 0 && p.inServer > w.usual+slowHandler/2 { // a driver without a limit lets its calls wait in the server
+		return involved, max(p.inQueue, p.inServer)
 	}
+	return involved, p.inQueue
 }
 
 // admit starts waiting handlers while the window has room. The caller holds w.mu.
 func (w *Window) admit(now time.Time) {
-	for w.waiting.Len() > 0 && w.counted.Len() < int(w.limit) {
+	for w.waiting.Len() > 0 && w.running < int(w.limit) {
 		p := w.waiting.Remove(w.waiting.Front()).(*Pass)
-		p.place = w.counted.PushBack(p)
 		w.running++
 		p.start = now
-		p.watch = w.load.Watch()
+		p.among = w.running
 		close(p.granted)
 	}
 	if w.waiting.Len() > 0 && !w.checking {
 		w.checking = true
-		time.AfterFunc(checkEvery, w.check)
+		w.ended = 0
+		interval := slowHandler
+		if unused := now.Sub(w.load.pressure(now).lastRequest) > cautiousFor; unused && w.limit < maxWindow {
+			interval = targetDelay / 2
+		}
+		time.AfterFunc(interval, w.check)
 	}
 }
 
-// check stops counting the slow handlers.
+// check widens a window whose handlers are slow for their own reasons, so that any number of those can run.
 func (w *Window) check() {
 	now := time.Now()
-	delay, lastRequest := w.load.pressure(now)
-	slow := slowHandler + callsPerHandler*delay
-	if delay == 0 && now.Sub(lastRequest) > unusedAfter {
-		slow = checkEvery
-	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.checking = false
-	for first := w.counted.Front(); first != nil && now.Sub(first.Value.(*Pass).start) >= slow; first = w.counted.Front() {
-		w.counted.Remove(first)
-		if delay <= targetDelay && now.Sub(w.lastShrunk) >= cautiousFor {
-			w.grow(1)
-		}
+	involved, delay := w.involvement(w.load.pressure(now))
+	switch {
+	case w.ended >= w.running/2 || w.waiting.Len() == 0:
+	case !involved && now.Sub(w.lastShrunk) > MaxWait:
+		w.limit += min(w.limit, maxWindow)
+	case !involved, delay <= targetDelay:
+		w.limit += fewCalls
+	case now.Sub(w.lastLeft) > cautiousFor+2*delay: // handlers that hang must not stop the others
+		w.limit = max(w.limit, float64(w.running)) + fewCalls
+		w.lastLeft = now
 	}
 	w.admit(now)
 }

@@ -6,11 +6,11 @@ package memory
 type Share int
 
 const (
-	// Requests are the bodies of the API's requests for components.
+	// Requests are the large bodies of the API's requests, which wait in their connections until they have room.
 	Requests Share = iota
 	// Responses are the values that components have returned, until the app has received them.
 	Responses
-	// Calls are the bodies of the requests that wait for an actor, an app or a workflow instance.
+	// Calls are the waiting requests that are already in memory, apart from the bodies that count as Requests.
 	Calls
 	// Events are the events of all topics, from their arrival until they are settled. Package eventmemory
 	// overdraws this share before it lets topics wait for those that hang.
@@ -43,7 +43,7 @@ var shares = [shareCount]struct {
 }{
 	Requests:         {15, 3, 256 << 20},
 	Responses:        {10, 2, 256 << 20},
-	Calls:            {5, 1, 256 << 20},
+	Calls:            {5, 1, 512 << 20},
 	Events:           {16, 2, 0},
 	HistoryLoads:     {3, 1, 16 << 20},
 	Turns:            {6, 1, 32 << 20},

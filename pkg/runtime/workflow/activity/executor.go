@@ -19,6 +19,8 @@ type executor struct {
 	// admitting counts the runs that wait for a slot, and executing those that have one. Runs that wait under a limit for
 	// all replicas count as throttled instead.
 	admitting, throttled, executing atomic.Int64
+	// excused has the admission.Excuses of each taskRef whose last run has failed during an overload.
+	excused *lru.Cache
 
 	mu       sync.Mutex // also protects all runs and reservations
 	runs     map[key]*run
@@ -30,7 +32,7 @@ func newExecutor(env *environment) *executor {
 	runBytes := env.o.Load.Share(memory.ActivityRuns)
 	return &executor{
 		environment: env, runBytes: budget.New(runBytes, runBytes/nameShares),
-		runs: make(map[key]*run), reserved: make(map[ticket]*reservation), paces: lru.New(maxPaces),
+		runs: make(map[key]*run), reserved: make(map[ticket]*reservation), paces: lru.New(maxPaces), excused: lru.New(maxExcused),
 	}
 }
 

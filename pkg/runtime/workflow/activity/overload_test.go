@@ -37,21 +37,23 @@ func (c *cluster) alone(code func(*protos.ActivityRequest) *protos.ActivityRespo
 	}
 }
 
-func TestOnlyAFailureThatTheSidecarHasCausedIsRepeated(t *testing.T) {
+func TestOnlyAFailureAfterARefusalIsRepeated(t *testing.T) {
 	for _, given := range []struct {
 		refuses         bool
+		failures        int64
 		failure, result string
 	}{
-		{true, "save: status 429", "saved"},
-		{true, "the card is declined", "the card is declined"},
-		{false, "bank: status 429", "bank: status 429"},
+		{true, 1, "save: status 429", "saved"},
+		{true, 5, "State operation failed. See InnerException for details.", "saved"},
+		{true, 6, "too many uploads", "too many uploads"},
+		{false, 1, "bank: status 429", "bank: status 429"},
 	} {
 		withCluster(t, func(t *testing.T, c *cluster) {
 			var o activity.Options
 			var runs atomic.Int64
 			began := time.Now()
 			o = c.alone(func(*protos.ActivityRequest) *protos.ActivityResponse {
-				if runs.Add(1) > 1 {
+				if runs.Add(1) > given.failures {
 					assert.Positive(t, time.Since(began))
 					return &protos.ActivityResponse{Result: wrapperspb.String("saved")}
 				}
@@ -78,12 +80,14 @@ func TestActivitiesThatSaveFollowTheStore(t *testing.T) {
 		var o activity.Options
 		var refused atomic.Int64
 		o = c.alone(func(*protos.ActivityRequest) *protos.ActivityResponse {
-			slot, err := o.Load.Queue("store").Acquire(o.Load.NewRequest(t.Context()), admission.Call{Timeout: 5 * time.Second, Patience: 5 * time.Second})
+			request := o.Load.NewRequest(t.Context())
+			defer request.Close()
+			slot, err := o.Load.Queue("store").Acquire(request, admission.Call{Timeout: 5 * time.Second, IncludesWait: true})
 			if err != nil {
 				refused.Add(1)
 			} else {
 				time.Sleep(50 * time.Millisecond)
-				slot.Release(true)
+				slot.Release(admission.Served)
 			}
 			return new(protos.ActivityResponse)
 		})

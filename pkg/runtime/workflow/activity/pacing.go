@@ -16,6 +16,8 @@ import (
 const (
 	// maxPaces limits the activities whose paces are remembered, because other apps can send any name.
 	maxPaces = 1000
+	// maxExcused limits the tasks whose excuses are remembered.
+	maxExcused = 10_000
 	// The sidecar cannot make a worker hold back a result. So a run reserves the usual size of its input and result before
 	// it begins, if that exceeds largePayloads bytes.
 	largePayloads = 16 << 10
@@ -71,7 +73,7 @@ func (e *executor) awaitPace(ctx context.Context, name string) (leave func(succe
 }
 
 // runObserved runs an activity on a worker, and records the sizes of its input and result in its pace. A failure that this
-// sidecar's overload has caused becomes a temporary error.
+// sidecar's overload may have caused becomes a temporary error.
 func (e *executor) runObserved(ctx context.Context, appID string, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
 	p := e.paceOf(req.GetName())
 	p.input.observe(len(req.GetInput().GetValue()) + proto.Size(req.GetPropagatedHistory()))
@@ -81,19 +83,29 @@ func (e *executor) runObserved(ctx context.Context, appID string, req *protos.Ac
 		return nil, err
 	}
 	p.result.observe(len(res.GetResult().GetValue()))
-	return res, checkRefused(run, res.GetFailureDetails())
+	return res, e.excuse(ctx, taskRef{appID, req.GetWorkflowInstance().GetInstanceId(), req.GetTaskId()}, run, res.GetFailureDetails())
 }
 
-// checkRefused returns a temporary error in place of a failure, which may be nil, that this sidecar has caused by
-// refusing a request during the run. The owner then repeats the activity, and the workflow sees nothing.
-func checkRefused(run admission.Watch, failure *protos.TaskFailureDetails) error {
-	if !run.Overloaded() {
-		return nil
-	}
-	for f := failure; f != nil; f = f.GetInnerFailure() {
-		if admission.QuotesRefusal(f.GetErrorType() + " " + f.GetErrorMessage()) {
-			return fmt.Errorf("the activity has failed with %.300q; %w", workflowhistory.FailureText(f), admission.ErrOverloaded)
+// taskRef names a task for its excuses.
+type taskRef struct {
+	appID, instanceID string
+	id                int32
+}
+
+// excuse returns a temporary error in place of a failure, which may be nil, if this sidecar has refused a request during
+// the run. The owner then repeats the activity, and the workflow sees nothing. The failure's text does not matter,
+// because SDKs replace it. The task keeps its slot until the overload has passed, so that no other begins in vain.
+func (e *executor) excuse(ctx context.Context, task taskRef, run admission.Watch, failure *protos.TaskFailureDetails) error {
+	if failure != nil && run.Overloaded() {
+		known, _ := e.excused.Get(task)
+		excuses, _ := known.(admission.Excuses)
+		err := fmt.Errorf("the activity has failed with %.300q; %w", workflowhistory.FailureText(failure), admission.ErrOverloaded)
+		if excuses.Cover(err) {
+			e.excused.Add(task, excuses)
+			excuses.Pause(ctx, e.o.Load)
+			return err
 		}
 	}
+	e.excused.Remove(task)
 	return nil
 }

@@ -226,7 +226,7 @@ func New(o Options) *Engine {
 		opts: o, workflowType: WorkflowType(o.Namespace, o.AppID), instances: make(map[string]*instance), dormant: make(map[string]dormant),
 		reminders: remindersOf(reservedactor.Workflow), retentionReminders: remindersOf(reservedactor.Retentioner), queueType: QueueType(o.Namespace, o.AppID),
 	}
-	e.intake = intake{permits: budget.New(maxAtStore, atStorePerSource-1), maxBytes: o.Load.Budget(requestsDivisor, defaultRequests)}
+	e.intake = intake{permits: budget.New(maxAtStore, atStorePerSource-1), load: o.Load}
 	e.loads = budget.New(o.Load.Share(memory.HistoryLoads), 0)
 	turnBytes := o.Load.Share(memory.Turns)
 	e.turns = budget.New(turnBytes, turnBytes/turnShares)

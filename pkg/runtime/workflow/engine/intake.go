@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -20,12 +18,6 @@ const (
 	// atStorePerSource. So the engine's calls wait in the store's queue for much less than recovery.CommitTimeout.
 	maxAtStore       = 128
 	atStorePerSource = 16
-	// intakePatience is how long a request that can be refused waits for the load of its instance to begin.
-	intakePatience = 5 * time.Second
-	// During an overload, only the requests that can begin within overloadPatience may wait.
-	overloadPatience = time.Second
-	// requestOverhead is added to the size of a waiting request, in bytes.
-	requestOverhead = 4 << 10
 )
 
 // source says where a request comes from, which decides when its instance is loaded.
@@ -59,18 +51,8 @@ func (x expectation) source() source {
 // intake slows the loads of instances down to what the store carries. An instance holds a permit only while its
 // goroutine works, and not while it waits for a worker or another instance. It is safe for concurrent use.
 type intake struct {
-	permits  *budget.Budget
-	maxBytes int64
-
-	// The remaining fields describe the requests that can be refused.
-
-	mu       sync.Mutex
-	bytes    int64
-	waiting  int
-	admitted int
-	// Until overloadedUntil, at most maxWaiting may wait.
-	maxWaiting      int
-	overloadedUntil time.Time
+	permits *budget.Budget
+	load    *admission.Load
 }
 
 var errBusy = &admission.BusyError{
@@ -82,46 +64,15 @@ func (i *intake) enter(ctx context.Context, id string, r *request) (*budget.Perm
 	if r.source != fromClient && r.source != fromDelivery {
 		return i.permits.Acquire(ctx, r.source.class(), id, 1)
 	}
-	size := int64(r.size) + requestOverhead
-	admittedBefore, ok := i.beginWait(size)
-	if !ok {
+	const target = "workflow instances"
+	size := int64(r.size) + admission.RequestOverhead
+	defer i.load.Memory().Count(target, -size)
+	if fits := i.load.Memory().Count(target, size); !fits {
 		return nil, errBusy
 	}
-	limited, cancel := context.WithTimeoutCause(ctx, intakePatience, errBusy)
+	limited, cancel := context.WithTimeoutCause(ctx, admission.MaxWait, errBusy)
 	defer cancel()
-	permit, err := i.permits.Acquire(limited, r.source.class(), id, 1)
-	i.endWait(size, admittedBefore, err)
-	return permit, err
-}
-
-func (i *intake) beginWait(size int64) (admitted int, ok bool) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if now := time.Now(); i.waiting >= i.maxWaiting && now.Before(i.overloadedUntil) {
-		i.overloadedUntil = now.Add(overloadPatience)
-		return 0, false
-	}
-	if i.bytes > i.maxBytes {
-		return 0, false
-	}
-	i.bytes += size
-	i.waiting++
-	return i.admitted, true
-}
-
-func (i *intake) endWait(size int64, admittedBefore int, err error) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	i.bytes -= size
-	i.waiting--
-	if err == nil {
-		i.admitted++
-	}
-	if admission.IsBusy(err) {
-		// If 1,000 requests began while this one waited for 5 seconds, 200 may wait from now on.
-		i.maxWaiting = max(atStorePerSource, (i.admitted-admittedBefore)/int(intakePatience/overloadPatience))
-		i.overloadedUntil = time.Now().Add(overloadPatience)
-	}
+	return i.permits.Acquire(limited, r.source.class(), id, 1)
 }
 
 // errOfResponse returns the error for an owner's refusal, which has only a code and a message on the wire.

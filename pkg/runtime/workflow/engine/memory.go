@@ -10,9 +10,6 @@ import (
 // without the help of a waiting instance, and the cache makes nobody wait, so a full budget cannot cause a deadlock.
 
 const (
-	// Each budget is the sidecar's memory limit divided by its divisor, or its default without a limit.
-	requestsDivisor = 16
-	defaultRequests = 64 << 20
 	// turnShares gives each workflow 1/32 of the budget of turns, even if other workflows fill it.
 	turnShares = 32
 

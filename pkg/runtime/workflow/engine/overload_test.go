@@ -138,7 +138,7 @@ func TestExcessStartsAreRefusedAndTheOthersFinish(t *testing.T) {
 			env.slowDown()
 			var clients sync.WaitGroup
 			errs := make([]error, factor*capacity*seconds)
-			var quickRefusals atomic.Int64
+			var refusals atomic.Int64
 			for i := range errs {
 				if i == len(errs)/3 {
 					finished.Store(0)
@@ -150,15 +150,16 @@ func TestExcessStartsAreRefusedAndTheOthersFinish(t *testing.T) {
 					} else {
 						errs[i] = env.engine().StartOnce(t.Context(), req)
 					}
-					if errs[i] != nil && time.Since(began) == 0 {
-						quickRefusals.Add(1)
+					if errs[i] != nil {
+						assert.GreaterOrEqual(t, time.Since(began), admission.MaxWait)
+						refusals.Add(1)
 					}
 				})
 				time.Sleep(time.Second / time.Duration(factor*capacity))
 			}
 			assert.GreaterOrEqual(t, finished.Load(), int64(0.9*capacity*seconds*2/3))
 			clients.Wait()
-			assert.Greater(t, quickRefusals.Load(), int64((factor-1)*capacity*seconds/3))
+			assert.Equal(t, factor > 2, refusals.Load() > 0, "only starts that the store cannot reach in a minute are refused")
 			require.NoError(t, env.create("two", "afterwards"))
 			env.slow.Store(nil)
 			time.Sleep(time.Minute)

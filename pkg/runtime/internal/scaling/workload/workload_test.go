@@ -20,6 +20,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
 )
@@ -272,7 +273,8 @@ func TestMissedStepsAreReportedWhileTheyAreRepeated(t *testing.T) {
 
 func TestHeldCallsAreLimitedByBytes(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
-		load := admission.NewLoad(64<<20, nil)
+		load := admission.NewLoad(80<<20, nil)
+		load.Memory().Measure = func() memory.Usage { return memory.Usage{Live: 50 << 20} }
 		results := make(chan error, 5)
 		for range cap(results) {
 			request := load.NewRequest(t.Context())

@@ -50,6 +50,8 @@ type event struct {
 	lastTraceParent string
 	// outage counts the attempts in a row that have not reached the app.
 	outage appOutage
+	// excuses counts the failures during an overload, which have used up no retry.
+	excuses admission.Excuses
 	// routed says that an attempt has evaluated the routing rules for this event, so that retries do not report the
 	// same failing rule again.
 	routed bool
@@ -153,6 +155,7 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) out
 		f := newFailure(c.broker, s, err, failures+1)
 		f.rejectable = e.delivery.Reject != nil
 		f.fromDeadLetterTopic = e.Topic == s.DeadLetterTopic
+		f.excused = !AppUnavailable(err) && e.excuses.Cover(err)
 		next, declared := decide(f)
 		if next != waitForApp {
 			e.leaveQueue()
@@ -258,7 +261,7 @@ func (e *event) attempt(ctx context.Context, s *subscription.Subscription) (err 
 func (e *event) waitForApp(ctx context.Context, err error) {
 	if !AppUnavailable(err) {
 		e.releaseSlot(true)
-		e.recipient.waitInOutage(ctx, e, err)
+		e.excuses.Pause(ctx, e.consumer.manager.o.Load)
 		return
 	}
 	if errors.Is(err, eventtarget.ErrUnavailable) {
@@ -351,7 +354,7 @@ func (e *event) logRetry(f failure) {
 		e.warn("event is sent again, but will fail until the Subscription changes: correct its rule, or give it a deadLetterTopic", "error", err)
 	case errors.Is(err, eventtarget.ErrUnavailable):
 		e.warn("event waits for its target", "error", err)
-	case errors.Is(err, admission.ErrOverloaded):
+	case f.excused:
 		e.warn("event has failed during an overload, so it is sent again without using up a retry", "error", err)
 	case errors.Is(err, outbound.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
 		e.warn("event is sent again, because the app has not responded in time: raise the declared timeout, or the limit of the component, such as processingTimeout for Redis")

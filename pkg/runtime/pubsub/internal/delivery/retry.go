@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
@@ -30,6 +29,8 @@ type failure struct {
 	fromDeadLetterTopic bool
 	// rejectable says that the driver has set Delivery.Reject, so that the broker can dead-letter or drop the event.
 	rejectable bool
+	// excused says that an overload may have caused the failure, and that the event has an excuse left.
+	excused bool
 }
 
 // newFailure describes an attempt that has failed with err. count is how often the event has failed, including this
@@ -75,7 +76,7 @@ const (
 func decide(f failure) (next action, declared bool) {
 	unwanted := eventdrop.ReasonOf(f.err) != ""
 	switch {
-	case AppUnavailable(f.err), errors.Is(f.err, admission.ErrOverloaded):
+	case AppUnavailable(f.err), f.excused:
 		return waitForApp, false
 	case unwanted && f.fromDeadLetterTopic, errors.Is(f.err, eventtarget.ErrRunning):
 		// An unwanted event from the dead-letter topic is dropped, because as a dead letter it would come back without

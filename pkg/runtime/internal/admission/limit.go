@@ -1,0 +1,70 @@
+package admission
+
+import "time"
+
+// Limited is implemented by a driver that knows how many calls it can have in flight, such as the size of its pool.
+type Limited interface {
+	// MaxInFlight is called for each call of the component, so it must be cheap and must not block. Its result may
+	// change at any time. 0 means that the number is unknown.
+	MaxInFlight() int
+}
+
+// Adaptive is a Limited driver whose limit follows the speed of its server, so the queue never lowers that limit.
+type Adaptive interface {
+	Limited
+	// AdaptsToServer is a marker, which nobody calls.
+	AdaptsToServer()
+}
+
+// leastGrowth is how much even a slow response raises a lowered limit, so that a mistaken limit cannot last.
+const leastGrowth = 1.0 / 64
+
+// loweredLimit limits the calls in flight after some have timed out behind others in the driver or the server. The zero
+// value limits nothing.
+type loweredLimit struct {
+	calls float64
+	since time.Time
+	// timeout is how long the call that has caused the limit could wait for its response.
+	timeout time.Duration
+}
+
+// raise notes a response, and moves the limit towards calls that take a third of their timeout.
+func (l *loweredLimit) raise(took time.Duration) {
+	switch {
+	case l.calls == 0:
+	case took > 2*l.timeout: // the server was not overloaded, but some callers were impatient
+		l.calls = 0
+	default:
+		l.calls += max(leastGrowth, 1.0/3-float64(took)/float64(l.timeout))
+	}
+}
+
+// limit returns how many calls may be in flight, or 0 for any number. The caller holds q.mu.
+func (q *Queue) limit() int {
+	lowered := int(q.lowered.calls)
+	if q.driver == nil {
+		return lowered
+	}
+	declared := q.driver.MaxInFlight()
+	if _, adapts := q.driver.(Adaptive); adapts || lowered == 0 || declared > 0 && declared < lowered {
+		return declared
+	}
+	return lowered
+}
+
+// fits reports whether so many calls may be in flight. The caller holds q.mu.
+func (q *Queue) fits(calls int) bool {
+	limit := q.limit()
+	return limit == 0 || calls <= limit
+}
+
+// lowerLimit is for a call without a response. If the server is still serving calls, but none that is much newer, this one
+// has waited behind them. Otherwise the cause is an outage, or the call's own, such as a locked row. The caller holds q.mu.
+func (q *Queue) lowerLimit(s Slot, now time.Time) {
+	took := now.Sub(s.Start)
+	crowded := now.Sub(q.lastProgress) < took/4 && q.newestServed.Sub(s.Start) < took/4 && took > s.waited
+	if crowded && s.Start.After(q.lowered.since) {
+		// A server that has served 200 calls during this one's 5 s gets 66 at a time.
+		q.lowered = loweredLimit{calls: float64(max(fewCalls, (q.served-s.servedBefore)/3)), since: now, timeout: took}
+	}
+}
