@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
 )
 
@@ -33,10 +34,18 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	start, set := time.Now(), s.current.Load()
 	received := size(req) // the handler may pass the request on to a goroutine that changes it
 	admitted, end, err := s.admit(ctx, set, info.FullMethod)
+	var responseMemory *budget.Permit
 	if err == nil {
-		request := s.load.NewRequest(admitted)
-		admission.AddBody(request, received)
-		resp, err = s.callUnary(request, req, info.FullMethod, handler)
+		request, paced := ctx.(*admission.Request)
+		if !paced {
+			request = s.load.NewRequest(admitted)
+			admission.AddBody(request, received)
+			admitted = request
+		}
+		resp, err = s.callUnary(admitted, req, info.FullMethod, handler)
+		if paced && err == nil {
+			responseMemory = request.TakeResponse()
+		}
 		err = request.End(err)
 		returnTrace(admitted)
 	}
@@ -47,6 +56,9 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 		set.Metrics.observe(s.label(info.FullMethod), err, start, received, size(resp))
 	}
 	logCall(ctx, set.APILog, info.FullMethod, err, start)
+	if responseMemory != nil {
+		resp = releasedWhenSent(resp, responseMemory)
+	}
 	return resp, err
 }
 

@@ -75,7 +75,7 @@ type method struct {
 // register registers one Dapr service that passes each method to its building
 // block. It returns all methods by their full names. It panics if a name is
 // unknown or two blocks implement it, because that is a mistake in the program.
-func register(s *grpc.Server, blocks []Methods) map[string]method {
+func register(s grpc.ServiceRegistrar, blocks []Methods) map[string]method {
 	methods := make(map[string]method)
 	servers := make(map[string]runtimev1.DaprServer)
 	desc := grpc.ServiceDesc{ServiceName: service, HandlerType: (*any)(nil), Metadata: runtimev1.Dapr_ServiceDesc.Metadata}

@@ -3,6 +3,7 @@
 package grpcapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
@@ -61,7 +63,8 @@ type Options struct {
 	Log *slog.Logger
 	// Symptoms records the calls that are refused. It may be nil.
 	Symptoms *diagnostics.Recorder
-	// Load learns of the requests that are refused because of overload. It may be nil.
+	// Load limits the memory of requests, and learns of their refusals. It may be nil. If it has a memory limit, Extra must
+	// force the codec of package peer, which sends encoded responses.
 	Load *admission.Load
 	// Settings are in use until Apply replaces them.
 	Settings
@@ -133,13 +136,13 @@ func New(o Options) *Server {
 		// Reusing goroutines saves the time to grow their stacks. If all are
 		// busy, a call gets a new one.
 		grpc.NumStreamWorkers(streamWorkers),
-		grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connWindow),
+		grpc.StaticStreamWindowSize(int32(streamWindowFor(o.Load.Memory().Limit()))), grpc.StaticConnWindowSize(connWindow),
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: idleTimeout}),
 		// Apps and SDKs send pings often, even without a running call.
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
 	}
+	received := cmp.Or(o.MaxMessage, defaults.MaxBodySize)
 	if o.MaxMessage > 0 {
-		received := o.MaxMessage
 		if o.ExplainLimit {
 			s.limit = messageLimit(o.MaxMessage)
 			received = s.limit.transport()
@@ -156,12 +159,16 @@ func New(o Options) *Server {
 		options = append(options, grpc.UnknownServiceHandler(o.Unknown))
 	}
 	s.grpc = grpc.NewServer(append(options, o.Extra...)...)
+	var registrar grpc.ServiceRegistrar = s.grpc
+	if o.Load.Memory().Limit() > 0 {
+		registrar = pacingRegistrar{s, received}
+	}
 	if len(o.Methods) > 0 {
-		s.methods = register(s.grpc, o.Methods)
+		s.methods = register(registrar, o.Methods)
 		s.registerReflection(o.Unknown)
 	}
 	for _, own := range o.Services {
-		own.register(s.grpc, s.methods)
+		own.register(registrar, s.methods)
 	}
 	s.Apply(o.Settings)
 	return s

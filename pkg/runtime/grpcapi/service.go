@@ -34,7 +34,7 @@ func (s Service) Operation() apifilter.Operation {
 }
 
 // register registers the service, and adds its methods to methods by their full names.
-func (s Service) register(server *grpc.Server, methods map[string]method) {
+func (s Service) register(server grpc.ServiceRegistrar, methods map[string]method) {
 	server.RegisterService(s.Desc, s.Server)
 	prefix, each := "/"+s.Desc.ServiceName+"/", method{operation: s.Operation(), errorCategory: s.Group, tooLarge: s.TooLarge, check: s.Check}
 	for _, m := range s.Desc.Methods {

@@ -9,6 +9,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/urlquery"
 )
 
@@ -130,7 +131,11 @@ func (a *api) handle(route *Route, rec *recorder, r *http.Request) error {
 			return apierror.New("ERR_MALFORMED_REQUEST", http.StatusBadRequest, codes.InvalidArgument, "%w", err)
 		}
 	}
-	request := a.o.Load.NewRequest(r.Context())
+	request := a.o.Load.NewRequest(paced(r, route))
+	defer request.Close()  // a handler aborts a response with a panic
+	if r.ProtoMajor == 1 { // the request has a connection of its own
+		admission.AddBody(request, admission.RequestOverhead)
+	}
 	return request.End(route.Handler(rec, r.WithContext(request)))
 }
 

@@ -16,7 +16,6 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 )
 
@@ -110,20 +109,8 @@ func describeMismatch(err error) error {
 	return fmt.Errorf("at byte %d%s: want %s, got %s", wrong.Offset, where, want, wrong.Value)
 }
 
-func readInto(buf *bytes.Buffer, r *http.Request) error {
-	if r.Body == nil {
-		return nil
-	}
-	if n := r.ContentLength; n > 0 && n <= maxPooledBuffer {
-		buf.Grow(int(n) + bytes.MinRead) // room for the read that returns io.EOF
-	}
-	n, err := buf.ReadFrom(r.Body)
-	admission.AddBody(r.Context(), int(n))
-	return err
-}
-
 // maxPooledBuffer is the largest buffer, in bytes, that is kept for another
-// request. A Content-Length header alone never allocates more.
+// request.
 const maxPooledBuffer = 64 << 10
 
 // buffers holds empty buffers for reuse.

@@ -58,7 +58,7 @@ type Options struct {
 	Log *slog.Logger
 	// Symptoms records the requests that are refused. It may be nil.
 	Symptoms *diagnostics.Recorder
-	// Load learns of the requests that are refused because of overload. It may be nil.
+	// Load limits the memory of requests, and learns of their refusals. It may be nil.
 	Load *admission.Load
 	// Settings are in use until Apply replaces them.
 	Settings

@@ -28,6 +28,9 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	if m, ok := v.(message); ok {
 		return m.encode(), nil
 	}
+	if encoded, ok := v.(mem.BufferSlice); ok {
+		return encoded, nil
+	}
 	return c.CodecV2.Marshal(v)
 }
 

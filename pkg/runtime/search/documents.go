@@ -88,7 +88,7 @@ func (s *store) getDocuments(ctx context.Context, in *proto119.GetDocumentsReque
 	if err := s.checkIDs(in.GetIds()); err != nil || len(in.GetIds()) == 0 {
 		return out, err
 	}
-	documents, err := outbound.Call(ctx, s.target, opGetDocuments, func(ctx context.Context) ([]Document, error) {
+	documents, err := outbound.Read(ctx, s.target, opGetDocuments, outbound.Sum(Document.size), func(ctx context.Context) ([]Document, error) {
 		return s.Get(ctx, in.GetIndex(), in.GetIds())
 	})
 	if err != nil {
@@ -146,3 +146,5 @@ func (s *store) deleteDocuments(ctx context.Context, in *proto119.DeleteDocument
 	}
 	return &proto119.DeleteDocumentsResponseAlpha1{Ack: storeapi.Ack(queued)}, err
 }
+
+func (d Document) size() int { return len(d.Content) }

@@ -36,7 +36,7 @@ func (s *store) search(ctx context.Context, in *proto119.SearchRequestAlpha1) (*
 		}
 		q.Offset = int(offset)
 	}
-	page, err := outbound.Call(ctx, s.target, opSearch, func(ctx context.Context) (Page, error) { return s.Search(ctx, in.GetIndex(), q) })
+	page, err := outbound.Read(ctx, s.target, opSearch, Page.size, func(ctx context.Context) (Page, error) { return s.Search(ctx, in.GetIndex(), q) })
 	if err != nil {
 		return nil, storeapi.FromDriver(err)
 	}
@@ -168,3 +168,5 @@ func prune(value any, paths [][]string) (_ any, found bool) {
 	}
 	return nil, false
 }
+
+func (p Page) size() int { return outbound.Sum(Hit.size)(p.Hits) }

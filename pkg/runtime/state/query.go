@@ -8,6 +8,7 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 	contribquery "github.com/dapr/components-contrib/state/query"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/jsonquery"
@@ -46,11 +47,15 @@ func (b *Block) Query(ctx context.Context, storeName string, query []byte, metad
 	if err := b.checkFields(query); err != nil {
 		return Answer{}, stateerr.MalformedQuery(err)
 	}
-	if finder != nil {
-		return s.find(ctx, finder, query, metadata)
-	}
-	return s.queryAllApps(ctx, query, metadata)
+	return admission.Read(ctx, Answer.size, func() (Answer, error) {
+		if finder != nil {
+			return s.find(ctx, finder, query, metadata)
+		}
+		return s.queryAllApps(ctx, query, metadata)
+	})
 }
+
+func (a Answer) size() int { return outbound.Sum(func(i Item) int { return len(i.Data) })(a.Items) }
 
 var queryForm = jsonbody.New(jsonbody.Rules{
 	Conditions: []string{"filter", "sort", "page", "page.limit", "page.token"}, Needed: []string{"filter"},

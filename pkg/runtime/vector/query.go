@@ -79,7 +79,7 @@ func failedSlot(err error) *pb.BatchQueryResultAlpha1 {
 }
 
 func (s *store) query(ctx context.Context, op int, collection string, queries []Query) ([]Result, error) {
-	results, err := outbound.Call(ctx, s.target, op, func(ctx context.Context) ([]Result, error) { return s.Query(ctx, collection, queries) })
+	results, err := outbound.Read(ctx, s.target, op, outbound.Sum(Result.size), func(ctx context.Context) ([]Result, error) { return s.Query(ctx, collection, queries) })
 	return results, storeapi.FromDriver(err)
 }
 
@@ -131,3 +131,5 @@ func (r Result) message(q *pb.VectorQuery, size *ResponseSize) (*pb.QueryVectors
 	}
 	return res, nil
 }
+
+func (r Result) size() int { return outbound.Sum(Match.size)(r.Matches) }

@@ -94,7 +94,7 @@ func (b *Block) Get(ctx context.Context, in *pb.GetVectorsRequestAlpha1) (*pb.Ge
 		if m != nil {
 			return nil, s.invalid(m)
 		}
-		found, err := outbound.Call(ctx, s.target, opGet, func(ctx context.Context) ([]Record, error) {
+		found, err := outbound.Read(ctx, s.target, opGet, outbound.Sum(Record.size), func(ctx context.Context) ([]Record, error) {
 			return s.Get(ctx, in.GetCollection(), ids, in.GetIncludeValues())
 		})
 		if err != nil {
@@ -163,3 +163,5 @@ func (r Record) message(withValues, withPayload bool, size *ResponseSize) (m *pb
 	}
 	return m, size.Add(proto.Size(m))
 }
+
+func (r Record) size() int { return len(r.Payload) + 4*len(r.Values) }

@@ -7,9 +7,11 @@
 package webservice
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -24,8 +26,10 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 )
 
 var clientField = unexported.Declare[*http.Client]("client", unexported.Type[library.HTTPSource]())
@@ -144,7 +148,25 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err == nil && t.maxResponse > 0 {
 		resp.Body = http.MaxBytesReader(nil, resp.Body, t.maxResponse)
 	}
+	if err == nil && req.Method != http.MethodHead && resp.ContentLength >= memory.LargeBody {
+		bufferWhenRoom(req.Context(), resp)
+	}
 	return resp, err
+}
+
+// bufferWhenRoom leaves a large response in its connection until the sidecar has memory for it. The call has had its
+// effect, so it goes on if the wait fails.
+func bufferWhenRoom(ctx context.Context, resp *http.Response) {
+	size := min(resp.ContentLength, defaultMaxResponse)
+	_ = admission.Receive(ctx, memory.Responses, "the responses of bindings", size, func() int64 {
+		buffered := bufio.NewReaderSize(resp.Body, int(size))
+		arrived, _ := buffered.Peek(int(size)) // the body repeats its error for the driver
+		resp.Body = struct {
+			io.Reader
+			io.Closer
+		}{buffered, resp.Body}
+		return int64(len(arrived))
+	})
 }
 
 func isValid(header http.Header) bool {

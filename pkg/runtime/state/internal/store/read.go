@@ -34,6 +34,13 @@ type Item struct {
 	Err string
 }
 
+func valueSize(r *contrib.GetResponse) int {
+	if r == nil {
+		return 0
+	}
+	return len(r.Data)
+}
+
 // Get reads and decrypts one key. If the key has no value, the item's Data is empty.
 func (s *Store) Get(ctx context.Context, r GetRequest) (Item, error) {
 	key, err := s.KeyToRead(r.Key)
@@ -41,7 +48,7 @@ func (s *Store) Get(ctx context.Context, r GetRequest) (Item, error) {
 		return Item{}, err
 	}
 
-	got, err := outbound.Call(ctx, s.Target, OpGet, func(ctx context.Context) (*contrib.GetResponse, error) {
+	got, err := outbound.Read(ctx, s.Target, OpGet, valueSize, func(ctx context.Context) (*contrib.GetResponse, error) {
 		return s.Driver.Get(ctx, &contrib.GetRequest{
 			Key:      key,
 			Metadata: r.Metadata,

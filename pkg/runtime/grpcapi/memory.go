@@ -1,0 +1,118 @@
+package grpcapi
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/grpcmessage"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
+)
+
+// streamWindowFor returns the window of a stream for a memory limit, which may be 0. Each request that waits for memory
+// fills its window, so a thousand of them take a quarter of the limit.
+func streamWindowFor(limit int64) int64 {
+	if limit == 0 {
+		return streamWindow
+	}
+	return min(max(limit/4096, memory.LargeBody), streamWindow)
+}
+
+// pacingRegistrar registers services whose large requests wait for memory before they are read.
+type pacingRegistrar struct {
+	*Server
+	// maxReceived is the size of the largest request that is read, in bytes.
+	maxReceived int
+}
+
+// RegisterService implements grpc.ServiceRegistrar.
+func (p pacingRegistrar) RegisterService(desc *grpc.ServiceDesc, impl any) {
+	paced := *desc
+	paced.Methods = slices.Clone(desc.Methods)
+	for i, m := range desc.Methods {
+		if m.MethodName == "InvokeActor" || m.MethodName == "InvokeService" { // a nested call would wait for its caller
+			continue
+		}
+		kind := "the method " + m.MethodName
+		paced.Methods[i].Handler = func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
+			request := p.load.NewRequest(ctx)
+			defer request.Close()
+			return m.Handler(server, request, func(message any) error { return p.receive(request, kind, decode, message) }, intercept)
+		}
+	}
+	p.grpc.RegisterService(&paced, impl)
+}
+
+// receive decodes a request into message, with the errors of the library's function decode.
+func (p pacingRegistrar) receive(request *admission.Request, kind string, decode func(any) error, message any) error {
+	body, err := grpcmessage.Open(request)
+	switch {
+	case err != nil:
+		return err
+	case body == nil:
+		err = decode(message)
+		admission.AddBody(request, size(message))
+		return err
+	case body.Len() > p.maxReceived:
+		return status.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d vs. %d)", body.Len(), p.maxReceived)
+	}
+	length := int64(body.Len())
+	admission.AddBody(request, int(min(length, streamWindowFor(p.load.Memory().Limit()))))
+	if length < memory.LargeBody {
+		return unmarshal(body, message)
+	}
+	if _, err := p.takeToken(request); err != nil { // the interceptor refuses the call, which must reserve nothing
+		return unmarshal(body, message)
+	}
+	refusal := admission.Receive(request, memory.Requests, kind, length, func() int64 {
+		err = unmarshal(body, message)
+		return length
+	})
+	if refusal != nil {
+		return request.End(refusal)
+	}
+	return err
+}
+
+func unmarshal(body *grpcmessage.Body, message any) error {
+	data, err := body.Next(body.Len())
+	if err != nil {
+		return err
+	}
+	defer data.Free()
+	if err := encoding.GetCodecV2("proto").Unmarshal(data, message); err != nil {
+		return status.Errorf(codes.Internal, "grpc: failed to unmarshal the received message: %v", err)
+	}
+	return nil
+}
+
+// releasedWhenSent returns an encoded response that keeps its permit until the transport has sent it. grpc-go queues a
+// response of any size, and ends the call at once.
+func releasedWhenSent(response any, permit *budget.Permit) any {
+	message, _ := response.(proto.Message)
+	data, err := proto.Marshal(message)
+	if err != nil || mem.IsBelowBufferPoolingThreshold(cap(data)) {
+		permit.Release()
+		return response
+	}
+	// The transport does not free all buffers of a broken connection.
+	return mem.BufferSlice{mem.NewBuffer(&data, releasingPool{release: time.AfterFunc(admission.MaxWait, permit.Release)})}
+}
+
+// releasingPool fires a timer when its only buffer is freed.
+type releasingPool struct {
+	mem.NopBufferPool
+	release *time.Timer
+}
+
+// Put implements mem.BufferPool.
+func (p releasingPool) Put(*[]byte) { p.release.Reset(0) }
