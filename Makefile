@@ -214,7 +214,7 @@ bench: build ## measure latency, throughput, CPU time and memory; PEERS=DIRECTOR
 	@.ci/deps test servers bench baseline
 	$(SETTINGS) $(TEST) -run '^$$' -bench Files -benchtime 5x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Batches -benchtime 9x ./test/bench
-	$(SETTINGS) $(TEST) -run '^$$' -bench 'Overload|Backlog|Distant|LoneCaller' -benchtime 1x -timeout 3h ./test/bench $(if $(BACKLOG),-backlog $(BACKLOG))
+	$(SETTINGS) $(TEST) -run '^$$' -bench 'Overload|Backlog|Distant|LoneCaller|CPUTime' -benchtime 1x -timeout 3h ./test/bench $(if $(BACKLOG),-backlog $(BACKLOG))
 	$(SETTINGS) $(TEST) -run '^$$' -bench Entity -benchtime 1x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Scheduler -benchtime 1x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Libraries -benchtime 60x -timeout 30m ./test/bench

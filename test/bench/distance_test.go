@@ -135,6 +135,34 @@ func BenchmarkLoneCaller(b *testing.B) {
 	}
 }
 
+// BenchmarkCPUTime compares the sidecar's CPU time with that of the baseline, for 16 callers on loopback.
+func BenchmarkCPUTime(b *testing.B) {
+	withBothBuilds(b, func(ctx context.Context, runs [2]*bench) {
+		var steps, calls [2]subject
+		for i, run := range runs {
+			run.turn = 500 * time.Millisecond
+			h, err := run.workflowHost(ctx, "steps", postgresStore)
+			require.NoError(b, err)
+			steps[i] = subject{title: "step", connect: h.chain(shortChain), steps: shortChain, measured: []*process{h.sidecar}}
+			store, err := run.component("actors", "state.in-memory", map[string]string{"actorStateStore": "true"})
+			require.NoError(b, err)
+			host, err := run.actorHost(ctx, h.services, store)
+			require.NoError(b, err)
+			calls[i] = subject{title: "actor", connect: host.callActor, measured: []*process{host}}
+		}
+		for _, pair := range [][2]subject{steps, calls} {
+			b.Run(pair[0].title, func(b *testing.B) {
+				cpu, _, err := runs[0].inTurns(ctx, pair, 16)
+				require.NoError(b, err)
+				b.ReportMetric(0, "ns/op")
+				b.ReportMetric(cpu[0], "µs-CPU")
+				b.ReportMetric(cpu[1], "µs-CPU-previous")
+				b.ReportMetric(cpu[0]/cpu[1], "times(goal:≤1)")
+			})
+		}
+	})
+}
+
 // saveUnrelated saves a key that no other work touches, checks its value, and returns the path for reading it.
 func (p *process) saveUnrelated(ctx context.Context, b *testing.B) string {
 	b.Helper()
