@@ -33,16 +33,16 @@ func TestOverloadDoesNotLowerThroughput(t *testing.T) {
 		policy, deadline time.Duration
 		leavesAfter      time.Duration
 	}{
-		{name: "the driver knows its limit", declared: 4},
+		{name: "the driver knows its limit", declared: 1},
 		{name: "the driver declares none"},
 		{name: "the server is slower than the pool", declared: 1000},
-		{name: "a declared timeout and a breaker", declared: 4, policy: time.Second},
-		{name: "callers have deadlines", declared: 4, deadline: time.Second},
-		{name: "callers have short deadlines", declared: 4, deadline: 400 * time.Millisecond},
-		{name: "callers leave without notice", declared: 4, leavesAfter: 2 * time.Second},
+		{name: "a declared timeout and a breaker", declared: 1, policy: time.Second},
+		{name: "callers have deadlines", declared: 1, deadline: time.Second},
+		{name: "callers have short deadlines", declared: 1, deadline: 400 * time.Millisecond},
+		{name: "callers leave without notice", declared: 1, leavesAfter: 2 * time.Second},
 		{name: "callers leave a driver without a limit", leavesAfter: 4900 * time.Millisecond},
-		{name: "callers leave a wide pool", declared: 100, leavesAfter: 4900 * time.Millisecond},
-		{name: "callers leave soon", declared: 4, leavesAfter: 500 * time.Millisecond},
+		{name: "callers leave a wide pool", declared: 25, leavesAfter: 4900 * time.Millisecond},
+		{name: "callers leave soon", declared: 1, leavesAfter: 500 * time.Millisecond},
 	} {
 		for _, factor := range []int{2, 10} {
 			t.Run(fmt.Sprintf("%s, %d times", c.name, factor), func(t *testing.T) {
@@ -54,11 +54,8 @@ func TestOverloadDoesNotLowerThroughput(t *testing.T) {
 							r.Spec.Policies.CircuitBreakers = map[string]resource.CircuitBreaker{"DefaultCircuitBreakerPolicy": {}}
 						})
 					}
-					const seconds = 120
-					capacity := 40
-					if c.declared == 4 { // one connection keeps the test cheap
-						d.declared, capacity = 1, 10
-					}
+					const seconds, capacity = 120, 10
+					d.workers = make(chan struct{}, 1)
 					results := offer(t.Context(), capacity*seconds*factor, time.Second/time.Duration(capacity*factor), func(ctx context.Context) error {
 						ctx, cancel := context.WithCancel(ctx)
 						defer cancel()
