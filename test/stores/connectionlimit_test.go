@@ -134,28 +134,80 @@ func TestConnectionLimitOfRedis(t *testing.T) {
 			return command.Err()
 		},
 		"a connection of its own": func(ctx context.Context, c *redisclient.Client) error {
-			return c.WithConn(ctx, c.UniversalClient.(*goredis.Client), func(ctx context.Context, conn *goredis.Conn) error { return conn.Incr(ctx, "n").Err() })
+			primary, err := c.Primary(ctx, "n")
+			if err != nil {
+				return err
+			}
+			return c.WithConn(ctx, primary, func(ctx context.Context, conn *goredis.Conn) error { return conn.Incr(ctx, "n").Err() })
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			server := servers.Redis(t)
-			admin := redisClient(t, server)
-			require.NoError(t, admin.ConfigSet(t.Context(), "maxclients", fmt.Sprint(fewConnections+1)).Err())
-			cable := servers.NewCable(t, server)
-			c, err := redisclient.ForStore(t.Context(), map[string]string{"redisHost": cable.Address, "redisDB": "1", "redisMaxRetries": "-1", "poolSize": "1000"})
-			require.NoError(t, err)
-			defer c.Close()
-			require.Equal(t, 1000, c.MaxInFlight())
+		for _, setup := range []string{"defaults", "no retries", "TLS", "cluster"} {
+			t.Run(name+", "+setup, func(t *testing.T) {
+				t.Parallel()
+				cable, settings := limitedRedis(t, setup)
+				c, err := redisclient.ForStore(t.Context(), settings)
+				require.NoError(t, err)
+				defer c.Close()
+				require.NoError(t, increment(t.Context(), c))
+				require.Equal(t, 1000, c.MaxInFlight())
 
-			increments := 0
-			eventually.True(t, func() bool {
-				wantBurst(t, cable, func(ctx context.Context) error { return increment(ctx, c) })
-				increments += 2 * burstCallers
-				return t.Failed() || c.MaxInFlight() < burstCallers
-			}, "the client follows the server's limit")
-			require.Equal(t, fmt.Sprint(increments), c.Get(t.Context(), "n").Val())
-		})
+				increments := 1
+				eventually.True(t, func() bool {
+					wantBurst(t, cable, func(ctx context.Context) error { return increment(ctx, c) })
+					increments += 2 * burstCallers
+					return t.Failed() || c.MaxInFlight() < burstCallers
+				}, "the client follows the server's limit")
+				require.Equal(t, fmt.Sprint(increments), c.Get(t.Context(), "n").Val())
+			})
+		}
 	}
+}
+
+// limitedRedis starts a server that allows fewConnections, and returns the settings for a larger pool.
+func limitedRedis(t *testing.T, setup string) (*servers.Cable, map[string]string) {
+	t.Helper()
+	start := servers.Redis
+	if setup == "cluster" {
+		start = servers.RedisBehindProxy
+	}
+	server := start(t)
+	admin := redisClient(t, server)
+	if setup == "TLS" {
+		server, _ = serveRedisTLS(t, server)
+	}
+	cable := servers.NewCable(t, server)
+	settings := map[string]string{"redisHost": cable.Address, "redisDB": "1", "poolSize": "1000"}
+	switch setup {
+	case "no retries":
+		settings["redisMaxRetries"] = "-1"
+	case "TLS":
+		settings["enableTLS"] = "true"
+		settings["insecureSkipTLSVerify"] = "true"
+	case "cluster":
+		settings["redisType"] = "cluster"
+		settings["redisMinRetryInterval"] = "1ms" // so that the client's own attempts do not outlast the burst
+		host, port, _ := strings.Cut(cable.Address, ":")
+		require.NoError(t, admin.Do(t.Context(), "config", "set", "cluster-announce-ip", host, "cluster-announce-port", port).Err())
+	}
+	require.NoError(t, admin.ConfigSet(t.Context(), "maxclients", fmt.Sprint(fewConnections+1)).Err())
+	return cable, settings
+}
+
+// A proxy whose server is down closes each new connection, as a full server with TLS does.
+func TestOutageOfRedisIsNoConnectionLimit(t *testing.T) {
+	t.Parallel()
+	_, settings := limitedRedis(t, "TLS")
+	settings["redisMaxRetries"] = "-1"
+	c, err := redisclient.ForStore(t.Context(), settings)
+	require.NoError(t, err)
+	defer c.Close()
+	require.NoError(t, c.Ping(t.Context()).Err())
+	c.ShutdownNoSave(t.Context())
+
+	err = c.Incr(t.Context(), "n").Err()
+	require.Error(t, err)
+	require.NotContains(t, err.Error(), "number of clients")
+	require.Equal(t, 1000, c.MaxInFlight())
 }
 
 // The sidecar finds the method by a type assertion, so a wrapper that hides it would go unnoticed.

@@ -1,6 +1,7 @@
 package redisclient
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -94,7 +95,7 @@ func configuredName(err error, addresses []string) string {
 }
 
 // readTickets makes one round trip on a connection that may enter the pool unused. A server sends session tickets
-// after the handshake, and the pool would discard a connection with unread bytes. The response may be a refusal.
+// after the handshake, and the pool would discard a connection with unread bytes. The response may ask for a password.
 func readTickets(conn net.Conn, timeout time.Duration) error {
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return err
@@ -102,10 +103,12 @@ func readTickets(conn net.Conn, timeout time.Duration) error {
 	if _, err := io.WriteString(conn, "*1\r\n$4\r\nPING\r\n"); err != nil {
 		return err
 	}
-	for last := []byte{0}; last[0] != '\n'; {
-		if _, err := io.ReadFull(conn, last); err != nil {
-			return err
-		}
+	response, err := bufio.NewReader(conn).ReadString('\n') // nothing follows it
+	if err != nil {
+		return err
+	}
+	if strings.Contains(response, fullMessage) { // from a server behind a proxy that terminates TLS
+		return errFull
 	}
 	return conn.SetDeadline(time.Time{})
 }

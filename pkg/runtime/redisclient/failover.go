@@ -30,8 +30,9 @@ func (c *Client) newClient(o *redis.UniversalOptions) redis.UniversalClient {
 	case *redis.Client:
 		prepare(client)
 		client.AddHook(observer(c.observeServer))
-		c.gates.add(client, false)
+		c.gates.add(client)
 	case *redis.ClusterClient:
+		client.AddHook(clusterHook{})
 		client.OnNewNode(func(node *redis.Client) {
 			prepare(node)
 			node.AddHook(slotsLimit{func(ctx context.Context, err error) error {
@@ -40,7 +41,7 @@ func (c *Client) newClient(o *redis.UniversalOptions) redis.UniversalClient {
 				}
 				return err
 			}})
-			c.gates.add(node, true)
+			c.gates.add(node)
 		})
 	}
 	return client

@@ -3,6 +3,9 @@ package redisclient
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
+	"net"
 	"sync"
 
 	"github.com/dapr/kit/logger"
@@ -14,6 +17,9 @@ import (
 // errFull replaces the server's refusal of a connection. go-redis takes any error of the server in response to HELLO
 // for the sign of an old version, goes on, and then reports only that the connection is closed.
 var errFull = errors.New("the server refuses the connection: max number of clients reached")
+
+// fullMessage begins the error with which a server refuses a connection. A cluster's text ends differently.
+const fullMessage = "max number of clients"
 
 // gates has a gate for each data server that the client has used.
 type gates struct {
@@ -38,13 +44,14 @@ func (c *Client) MaxInFlight() (commands int) {
 }
 
 // add makes the commands for a server wait for its open connections while it refuses new ones.
-func (g *gates) add(server *redis.Client, inCluster bool) {
+func (g *gates) add(server *redis.Client) {
+	open := func() int { return int(server.PoolStats().TotalConns) }
 	gate := connlimit.New(connlimit.Pool{
 		Refused: func(err error) bool { return errors.Is(err, errFull) },
-		Open:    func() int { return int(server.PoolStats().TotalConns) },
+		Open:    open,
 		Warnf:   g.warnf, Remedy: "lower poolSize in the component, or raise the server's maxclients",
 	})
-	server.AddHook(gateHook{gate, inCluster})
+	server.AddHook(gateHook{gate, open})
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.byAddress == nil {
@@ -78,8 +85,9 @@ func (c *Client) WithConn(ctx context.Context, server *redis.Client, use func(co
 
 // gateHook is a hook of go-redis that passes commands through a gate.
 type gateHook struct {
-	gate      *connlimit.Gate
-	inCluster bool
+	gate *connlimit.Gate
+	// open returns the number of the pool's connections. With TLS, they have completed their handshakes.
+	open func() int
 }
 
 // hasConnection reports whether a command needs no connection of the pool. go-redis calls the hooks also for the
@@ -92,8 +100,26 @@ func hasConnection(ctx context.Context, command redis.Cmder) bool {
 	return ctx.Value(admitted{}) != nil
 }
 
-// DialHook implements redis.Hook.
-func (gateHook) DialHook(next redis.DialHook) redis.DialHook { return next }
+// DialHook implements redis.Hook. With TLS, a full server closes a new connection without a message. So does a proxy
+// whose server is down, but then the pool loses its other connections too.
+func (h gateHook) DialHook(next redis.DialHook) redis.DialHook {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := next(ctx, network, address)
+		if closedByServer(err) && h.open() > 0 {
+			// The cause is not wrapped, because go-redis would use up its retries on it.
+			return nil, fmt.Errorf("%w, as it seems from the end of the TLS handshake: %s", errFull, err.Error())
+		}
+		return conn, err
+	}
+}
+
+// closedByServer reports whether a dial has failed because the server has accepted the connection, and then closed or reset it.
+func closedByServer(err error) bool {
+	if failed, ok := errors.AsType[*net.OpError](err); ok {
+		return !failed.Timeout() && (failed.Op == "read" || failed.Op == "write")
+	}
+	return errors.Is(err, io.EOF)
+}
 
 // ProcessHook implements redis.Hook.
 func (h gateHook) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
@@ -101,8 +127,11 @@ func (h gateHook) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 		if !hasConnection(ctx, command) {
 			return h.gate.Do(ctx, func() error { return next(ctx, command) })
 		}
+		if command.Name() == "hello" { // a retry would use the closed connection, and its error would hide the refusal
+			command = unrepeatable{command}
+		}
 		err := next(ctx, command)
-		if err != nil && redis.HasErrorPrefix(err, "max number of clients") { // a cluster's text ends differently
+		if err != nil && redis.HasErrorPrefix(err, fullMessage) {
 			return errFull
 		}
 		return err
@@ -111,19 +140,22 @@ func (h gateHook) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 
 // ProcessPipelineHook implements redis.Hook.
 func (h gateHook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	if h.inCluster { // its client repeats a pipeline that got no connection, so a retry here would execute that twice
-		return next
-	}
 	return func(ctx context.Context, commands []redis.Cmder) error {
 		if len(commands) == 0 || hasConnection(ctx, commands[0]) {
 			return next(ctx, commands)
 		}
 		attempted := false
-		err := h.gate.Do(ctx, func() error {
+		send := func() error {
 			attempted = true
 			setErr(commands, nil) // an earlier attempt has left its refusal
 			return next(ctx, commands)
-		})
+		}
+		var err error
+		if ctx.Value(splitByCluster{}) != nil {
+			err = h.sendPart(ctx, commands, send)
+		} else {
+			err = h.gate.Do(ctx, send)
+		}
 		if !attempted {
 			setErr(commands, err)
 		}

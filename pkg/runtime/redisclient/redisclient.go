@@ -11,7 +11,6 @@ import (
 	"maps"
 	"net"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -191,7 +190,7 @@ type Sender interface {
 
 // unrepeatable is a command that go-redis does not send again after a time-out or a lost connection. No
 // setting does that: the client of a cluster repeats commands also with MaxRetries -1.
-type unrepeatable struct{ *redis.Cmd }
+type unrepeatable struct{ redis.Cmder }
 
 // NoRetry implements redis.Cmder.
 func (unrepeatable) NoRetry() bool { return true }
@@ -216,7 +215,7 @@ func (c *Client) Once(ctx context.Context, args ...any) (command *redis.Cmd) {
 // without either if the server refuses the connection, as for a wrong password.
 func Exec(ctx context.Context, pipe redis.Pipeliner) {
 	commands, err := pipe.Exec(ctx)
-	if err == nil || slices.ContainsFunc(commands, func(c redis.Cmder) bool { return c.Err() != nil }) {
+	if err == nil || firstErr(commands) != nil {
 		return
 	}
 	setErr(commands, err)

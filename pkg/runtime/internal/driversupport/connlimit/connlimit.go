@@ -76,6 +76,19 @@ func (g *Gate) Do(ctx context.Context, call func() error) error {
 	return err
 }
 
+// Try is Do without the repetition, for a call that only its caller can repeat. mayWait says that the server has
+// refused the connection, and that the pool has others to wait for.
+func (g *Gate) Try(ctx context.Context, call func() error) (mayWait bool, err error) {
+	if err := g.enter(ctx); err != nil {
+		return false, err
+	}
+	open, refused, err := g.attempt(call)
+	if err == nil {
+		g.Release()
+	}
+	return refused && open > 0, err
+}
+
 // Hold is Do for a call whose result keeps the connection. Unless Hold fails, call Release when the connection is free.
 func (g *Gate) Hold(ctx context.Context, call func() error) error {
 	for empty := 0; ; {
