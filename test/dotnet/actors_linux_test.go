@@ -111,6 +111,15 @@ func TestActors(t *testing.T) {
 		assert.Equal(c.t, `["milk"]`, c.stored())
 	})
 
+	story("an aborted method saves while the next call waits for its lock", "locked", func(c cart) {
+		c.abandon("AddSlowly", "tea")
+		next := make(chan rig.Answer, 1)
+		go func() { next <- c.call("Add", "milk") }()
+		shop.awaitLine(c.t, "a deactivation needs the lock of locked")
+		c.open("tea")
+		(<-next).Is(c.t, http.StatusOK, `["tea","milk"]`)
+	})
+
 	story("an exception is shown as text", "fay", func(c cart) {
 		// The serializer chooses its record by the length and the script of a text.
 		for _, message := range []string{strings.Repeat("long ", 99) + "end", "在庫がありません", "out of stock"} {

@@ -92,8 +92,8 @@ func (s *State) Transact(ctx context.Context, operations []state.Operation) erro
 }
 
 // TransactIf is Transact for a writer that may be outdated. If current returns nil, each Get and Transact that
-// begins later comes after this transaction. Otherwise the activation is lost, because it shares its memory with
-// the writer.
+// begins later comes after this transaction, however long that waits for the store. An error of current that wraps
+// ErrLost rejects only the writer. After any other, the activation is lost, because it shares its memory with the writer.
 func (s *State) TransactIf(ctx context.Context, operations []state.Operation, current func() error) error {
 	if err := s.store.check(operations); err != nil || len(operations) == 0 {
 		return err
@@ -107,7 +107,11 @@ func (s *State) TransactIf(ctx context.Context, operations []state.Operation, cu
 		if err := s.own(ctx); err != nil {
 			return err
 		}
-		if err := errors.Join(current(), s.checkRead(operations)); err != nil {
+		outdated := current()
+		if errors.Is(outdated, ErrLost) {
+			return outdated
+		}
+		if err := errors.Join(outdated, s.checkRead(operations)); err != nil {
 			s.phase = lost
 			return fmt.Errorf("%w: %w", s.errLost(), err)
 		}

@@ -378,13 +378,14 @@ func (h *Host) nextDue() *mailbox {
 // deactivate ends the activation of an actor. It releases the lock while it waits for the app's response.
 func (h *Host) deactivate(m *mailbox) {
 	e, handler, wasActive := m.ending, m.of.handler, m.active
-	m.instance.latest = 0
+	m.instance.deactivating = true
 	if m.known || m.remembered && e.why == Idle {
 		h.mu.Unlock()
 		forgotten := h.makeForget(h.background, handler, m.actor(), e.why)
 		h.mu.Lock()
 		m.remembered = wasActive && !forgotten // after another idle timeout, one more attempt is the last
 	}
+	m.instance.latest = 0
 	if wasActive {
 		m.active, m.known = false, false
 		m.of.active--

@@ -41,7 +41,10 @@ type mailbox struct {
 	// remembered says that the app may have an instance in memory that the next turn must not use: the actor is not
 	// active, or an aborted turn may still be changing that instance.
 	remembered bool
-	state      *fenced.State // nil until the activation uses it
+	// outrunsCancel says that a cancelled method has gone on beside a later turn, and lost its save. The actor's next
+	// aborted turns are therefore awaited. Otherwise each repetition of a slow call would make the one before it fail.
+	outrunsCancel bool
+	state         *fenced.State // nil until the activation uses it
 
 	// An idle mailbox is in the idleList of its type.
 	idleSince  time.Time
@@ -67,6 +70,8 @@ type turn struct {
 	handler Handler
 	nested  bool // it has entered reentrantly, beside a running turn
 
+	// previous is the value of instance.latest that the turn has replaced.
+	previous uint64
 	// sent is set before leave, if the turn may have reached the app.
 	sent bool
 }
@@ -217,6 +222,9 @@ func (h *Host) leave(t *turn) {
 	defer h.mu.Unlock()
 	m := t.in
 	m.known = m.known || t.sent
+	if !t.sent && m.instance.latest == t.number {
+		m.instance.latest = t.previous
+	}
 	delete(h.turns, t.name)
 	m.of.pending--
 	if m.running = slices.DeleteFunc(m.running, func(other *turn) bool { return other == t }); len(m.running) == 0 {

@@ -72,13 +72,15 @@ func CancelOrOutlast[R any](ctx context.Context, h *Host, a Actor, cancellable b
 	o.began = time.Now()
 	o.over = make(chan struct{})
 	h.mu.Lock()
-	o.cancelled = cancellable && h.naming == namesTurns
+	isSafe := h.naming == namesTurns
+	o.cancelled = cancellable && isSafe
 	h.overruns[a] = append(h.overruns[a], o)
 	if m := h.find(a); m != nil {
 		m.instance.overrun = o
+		o.cancelled = o.cancelled && !m.outrunsCancel
 	}
 	h.mu.Unlock()
-	if cancellable && !o.cancelled {
+	if cancellable && !isSafe {
 		h.o.Log.Warn("an aborted method is not canceled, so its actor waits for it: since the app's start, no actor has used its state with the header tracestate, or one has saved without it",
 			"actor", a.String())
 	}
@@ -107,11 +109,23 @@ func (h *Host) limit(a Actor, o *overrun) {
 	defer h.mu.Unlock()
 	if m := h.find(a); mayRun && m != nil && m.active {
 		m.remembered = true
+		if !o.cancelled { // the wait was in vain, perhaps because this method ends only when it is cancelled
+			m.outrunsCancel = false
+		}
 	}
 	if h.overruns[a] = slices.DeleteFunc(h.overruns[a], func(other *overrun) bool { return other == o }); len(h.overruns[a]) == 0 {
 		delete(h.overruns, a)
 	}
 	close(o.over)
+}
+
+// noteLostSave records that a write of an actor's former instance was rejected.
+func (h *Host) noteLostSave(a Actor) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if m := h.find(a); m != nil && m.instance.formerOverrun.mayRun() {
+		m.outrunsCancel = true
+	}
 }
 
 // awaitOverruns returns nil when the app has ended the earlier turns of an actor. turn ends if the actor must leave.

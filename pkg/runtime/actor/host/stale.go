@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
 )
 
@@ -18,16 +19,19 @@ const maxUnconfirmed = 1000
 var (
 	errStale = errors.New("the write comes from a turn that was aborted or lost its connection, and another turn has run since")
 	// errFormerInstance is for a writer that shares no memory with the current instance, which can therefore stay.
-	errFormerInstance = errors.New("the write comes from a turn whose actor has been activated again, so it could overwrite later state")
+	errFormerInstance = marked{errors.New("the write comes from a turn whose actor has been activated again, so it could overwrite later state"), fenced.ErrLost}
 	errUnnamed        = fmt.Errorf("%w; that is assumed, because the write names no turn while a canceled method may still run: forward the header tracestate or %s", errFormerInstance, TurnHeader)
 )
 
 // instance describes the turns of the object that the app has in memory for an actor. Turns are given by their numbers.
 type instance struct {
 	first uint64
-	// latest is the last turn that has begun, other than reentrant ones. It is 0 once the app is told to deactivate
-	// the actor, because an SDK then discards the changes that the turn has not saved.
+	// latest is the last turn that may have reached the app, other than reentrant ones. It stays during a deactivation,
+	// which an SDK with a lock for each actor runs only after that turn and its save. Afterwards it is 0, because an SDK
+	// without a lock has discarded the turn's unsaved changes, so a save would have only a part of them.
 	latest uint64
+	// deactivating says that the app has been told to deactivate the actor.
+	deactivating bool
 	// unconfirmed has the turns that have ended without a response, and that the app may therefore still run.
 	unconfirmed []uint64
 	// overrun belongs to the last turn of this instance that was cut off, and formerOverrun to the last one of the
@@ -90,8 +94,8 @@ func (h *Host) checkCurrent(a Actor, name string) error {
 	m := h.find(a)
 	switch {
 	case name == "":
-		// A method can lose its trace context. A deactivation, during which latest is 0, never has a name.
-		if m != nil && m.instance.latest != 0 && m.instance.formerOverrun.mayRun() {
+		// A method can lose its trace context. A deactivation never has a name.
+		if m != nil && !m.instance.deactivating && m.instance.formerOverrun.mayRun() {
 			return errUnnamed
 		}
 	case !isOwn: // the app has outlived its sidecar, with the instance in memory
@@ -121,7 +125,7 @@ func (h *Host) noteNaming(a Actor, name string, isWrite bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	m := h.find(a)
-	duringTurn := m != nil && m.instance.latest != 0 && (len(m.running) > 0 || m.instance.hasOverrun())
+	duringTurn := m != nil && !m.instance.deactivating && (len(m.running) > 0 || m.instance.hasOverrun())
 	switch {
 	case name != "":
 		h.naming = max(h.naming, namesTurns)

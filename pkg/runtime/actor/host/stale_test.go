@@ -100,7 +100,7 @@ func TestTheTurnAfterACancelledOneHasItsOwnInstance(t *testing.T) {
 		require.Equal(t, time.Second, time.Since(aborted))
 		require.NotEqual(t, s.headers["slow"][host.ActivationHeader], s.headers["next"][host.ActivationHeader])
 
-		require.ErrorIs(t, duringDeactivation, fenced.ErrLost)
+		require.NoError(t, duringDeactivation, "no later turn has reached the app")
 		require.ErrorIs(t, s.write("1", "slow"), fenced.ErrLost)
 		require.NoError(t, s.write("1", "next"), "the stale write does not harm the later turn")
 		require.NoError(t, s.call(t.Context(), "1", "last"))

@@ -38,11 +38,16 @@ func (h *Host) TransactState(ctx context.Context, a Actor, operations []state.Op
 	name := turnIn(ctx, a)
 	h.noteNaming(a, name, true)
 	current := func() error { return h.checkCurrent(a, name) }
-	if err := current(); errors.Is(err, errFormerInstance) { // TransactIf would also end the current activation
-		h.o.Log.Warn("a transaction of an actor is rejected", "actor", a.String(), "error", err)
-		return marked{err, fenced.ErrLost}
+	err := current()
+	if !errors.Is(err, errFormerInstance) { // a later turn can still begin while the transaction waits for the store
+		err = s.TransactIf(ctx, operations, current)
 	}
-	return h.checkLoss(a, s, s.TransactIf(ctx, operations, current))
+	if errors.Is(err, errFormerInstance) {
+		h.noteLostSave(a)
+		h.o.Log.Warn("a transaction of an actor is rejected", "actor", a.String(), "error", err)
+		return err
+	}
+	return h.checkLoss(a, s, err)
 }
 
 // stateOf returns the state of an actor's activation, or nil if it has none.

@@ -146,25 +146,42 @@ func (h *Host) activate(caller, ctx context.Context, a Actor, t *turn) error {
 		return ErrMoved
 	}
 	h.mu.Lock()
-	remembered := m.remembered
-	if remembered || !m.active {
-		m.instance = m.instance.successor(t.number)
-	}
-	h.mu.Unlock()
-	if remembered && !h.makeForget(ctx, t.handler, a, Stopped) {
-		return fmt.Errorf("%w: the app has not responded to the deactivation of the last instance of %s", ErrNotRun, a)
-	}
-	h.mu.Lock()
 	defer h.mu.Unlock()
+	if m.remembered || !m.active {
+		if err := h.replaceInstance(ctx, t); err != nil {
+			return err
+		}
+	}
+	if err := caller.Err(); err != nil {
+		return err
+	}
 	if ctx.Err() != nil { // with the lock, because evict cancels the turn of an actor that is not active
 		return ErrMoved
 	}
-	m.remembered = false
+	t.previous = m.instance.latest
 	m.instance.latest = t.number
 	if !m.active {
 		m.active = true
 		m.of.active++
 	}
+	return nil
+}
+
+// replaceInstance gives the actor of a turn a new instance. If the app may have the former one, it releases the lock
+// until the app has deactivated that. An aborted turn can save meanwhile.
+func (h *Host) replaceInstance(ctx context.Context, t *turn) error {
+	m := t.in
+	if m.remembered {
+		m.instance.deactivating = true
+		h.mu.Unlock()
+		forgotten := h.makeForget(ctx, t.handler, m.actor(), Stopped)
+		h.mu.Lock()
+		if !forgotten {
+			return fmt.Errorf("%w: the app has not responded to the deactivation of the last instance of %s, which may still run an aborted method", ErrNotRun, m.actor())
+		}
+		m.known, m.remembered = false, false
+	}
+	m.instance = m.instance.successor(t.number)
 	return nil
 }
 
