@@ -51,7 +51,7 @@ HUGO := .cache/bin/hugo
 LICENSES := bin/THIRD_PARTY_LICENSES
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build payload image check test-quick test test-all test-both-tiers compile-test compile-test-both-tiers coverage fuzz test-simulation test-mutations test-faults test-walkthrough test-kubernetes test-first-cluster test-second-cluster lint lint-samples bench soak demo cross docs clean daprd daprd-all controlplane test-windows test-archives site test-site screenshot
+.PHONY: help deps build payload image check test-quick test test-all test-both-tiers compile-test compile-test-both-tiers coverage fuzz test-simulation test-mutations test-regressions test-faults test-walkthrough test-kubernetes test-first-cluster test-second-cluster lint lint-samples bench soak demo cross docs clean daprd daprd-all controlplane test-windows test-archives site test-site screenshot
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -103,7 +103,7 @@ test-quick: ## test the main packages of all programs, and the main job with rea
 test: ## run the unit tests and the main stories with the build of the demo; FULL=1 adds the race detector and daprd-all
 	@$(CHECK) -tier $(if $(FULL),first,core)
 
-test-all: ## run both tiers, the linters, the clusters, and the tests of the release and the website (root)
+test-all: ## run both tiers, the linters, the clusters, the comparison with the previous release, and the tests of the release and the website (root)
 	@.ci/run all
 
 test-both-tiers:
@@ -124,13 +124,18 @@ fuzz: ## run every fuzz test for FUZZTIME (1m)
 
 SEED      ?= 1
 HISTORIES ?= 1000
-DURATION  ?= 0
 test-simulation: ## run seeded workloads and faults in virtual time, on all cores; HISTORIES (1000), DURATION (0: no limit), SEED (1)
-	$(SETTINGS) $(TEST) -timeout 0 -v ./test/simulation -run TestSimulation -histories $(HISTORIES) -duration $(DURATION) -seed $(SEED)
+	$(SETTINGS) $(TEST) -timeout 0 -v ./test/simulation -run TestSimulation -histories $(HISTORIES) -duration $(or $(DURATION),0) -seed $(SEED)
 
 BUGS ?= .
 test-mutations: ## plant bugs in the product, one at a time, and fail if the simulation misses one; BUGS (a regular expression), SEED (1)
 	$(SETTINGS) $(TEST) -timeout 0 -v ./test/mutations -run TestTheSimulationFindsEachBug -bugs '$(BUGS)' -seed $(SEED)
+
+# Without a package as its argument, "go test" prints each line at once.
+test-regressions: $(if $(NEW),,daprd daprd-all controlplane) ## compare seeded apps on two builds, each a commit or a directory; OLD (the previous release), NEW (the checkout), SEED (1), DURATION (10m)
+	@OLD='$(OLD)' NEW='$(NEW)' .ci/deps regressions
+	cd test/regressions && $(SETTINGS) $(TEST) -timeout 0 $(if $(LOGS),-v) -seed $(SEED) -duration $(or $(DURATION),10m) \
+		-release ../../.cache/regressions/release -candidate ../../.cache/regressions/candidate
 
 FAULTS ?= all
 SCHEDULER ?= etcd
@@ -187,7 +192,7 @@ lint: lint-samples ## run golangci-lint, shellcheck, actionlint, ESLint, tsc, ru
 
 # The checkout sample has the files of "dapr test init". test/docs compiles the one for Java with all warnings.
 SETUPS       := samples/checkout/tests
-TYPED_PYTHON := $(SETUPS) samples/agent samples/patterns
+TYPED_PYTHON := $(SETUPS) samples/agent samples/patterns test/regressions
 TY_CHECK     := $(TY) check --error-on-warning --python-version 3.11 --extra-search-path .cache/python/pytest/lib/*/site-packages
 lint-samples:
 	@.ci/deps lint
@@ -195,11 +200,11 @@ lint-samples:
 	$(RUFF) format --no-cache --config test/sdks/python/ruff.toml --diff $(TYPED_PYTHON)
 	$(TY_CHECK) --python .cache/python/agents --extra-search-path $(SETUPS) $(SETUPS)
 	$(TY_CHECK) --python .cache/python/agents --extra-search-path samples/agent/tests samples/agent
-	$(TY_CHECK) --python .cache/python/1.19 --extra-search-path samples/patterns/tests samples/patterns
-	test/dashboard/node_modules/.bin/eslint --config test/dashboard/eslint.config.js $(SETUPS) samples/patterns/typescript/*.ts
+	$(TY_CHECK) --python .cache/python/1.19 --extra-search-path samples/patterns/tests samples/patterns test/regressions
+	test/dashboard/node_modules/.bin/eslint --config test/dashboard/eslint.config.js $(SETUPS) samples/patterns/typescript/*.ts test/regressions
 	test/dashboard/node_modules/.bin/tsc --project test/docs
 	test/dashboard/node_modules/.bin/tsc --noEmit --checkJs --strict --skipLibCheck --module nodenext \
-		--typeRoots test/docs/node_modules/@types --types node $(SETUPS)/*.mjs
+		--typeRoots test/docs/node_modules/@types --types node $(SETUPS)/*.mjs test/regressions/*.mjs
 	$(SETTINGS) go vet -C $(SETUPS)
 	! gofmt -l $(SETUPS) | grep .
 

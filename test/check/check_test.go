@@ -78,6 +78,7 @@ func TestAffectedTargets(t *testing.T) {
 	for changed, want := range map[string][]string{
 		"pkg/inject/inject.go":            {"test-kubernetes", "test-release"},
 		"pkg/inject/inject_test.go":       nil,
+		"pkg/runtime/state/block.go":      {"test-kubernetes", "test-regressions", "test-release"},
 		"test/kubernetes/testdata/a.yaml": {"test-kubernetes"},
 		"install/install.sh":              {"test-release"},
 		"docs/guide/state.md":             {"test-site"},

@@ -18,7 +18,7 @@ type suite struct {
 	left string
 	// needs are the groups of .ci/deps, besides "test", without which the tests of the second tier fail.
 	needs string
-	// target is the target of make that runs the tests with a build tag.
+	// target is the target of make that runs the tests with a build tag, or with the flags that they need.
 	target string
 	race   raceRule
 }
@@ -58,6 +58,7 @@ var suites = []suite{
 	{dir: "test/alerts", second: true, needs: "alerts", left: "the alert rules and the Grafana dashboards"},
 	{dir: "test/kubernetes", second: true, target: "test-kubernetes", left: "everything in a cluster"},
 	{dir: "test/site", second: true, target: "test-site", left: "the website"},
+	{dir: "test/regressions", second: true, target: "test-regressions", race: never, left: "the comparison with the previous release"},
 	{dir: "test/placement", full: "has many hosts"},
 	{dir: "test/portable"},
 	{dir: "test/rediscompat"},
