@@ -191,14 +191,14 @@ func (f *feed) adapt() (fits bool, err error) {
 	if old.pending < old.prefetch {
 		return false, nil
 	}
+	old.limitedBy = nil
+	old.reportWait()
 	s.requesting.Lock()
 	defer s.requesting.Unlock()
 	// The new consumer comes first, because the server deletes an auto-delete queue with its last consumer.
 	if err := f.consume(prefetch); err != nil {
 		return false, err
 	}
-	old.limitedBy = nil
-	old.reportWait()
 	return true, s.channel.Cancel(old.tag, false)
 }
 
