@@ -219,11 +219,11 @@ func (o *outbox) hasSentActivities() bool {
 	return !slices.ContainsFunc(o.openActivities(), func(key workKey) bool { return !o.activities[key] })
 }
 
-// followSuspension holds back the activities of a suspended instance that no worker has yet, or releases them. Those of
-// a terminated instance stay held until sendEnd cancels them.
+// followSuspension holds back the activities of a suspended or oversized instance that no worker has yet, or releases
+// them. Those of a terminated instance stay held until sendEnd cancels them.
 func (o *outbox) followSuspension() {
 	if queues, ok := o.engine.opts.Activities.(activityQueues); ok && o.data.index.Terminated == nil {
-		queues.SetSuspended(o.id, o.data.suspendedInHistory())
+		queues.SetSuspended(o.id, o.data.holdsActivities())
 	}
 }
 
@@ -382,7 +382,7 @@ func (o *outbox) sendActivity(step *event, history []*event, recovered bool) {
 	}
 	o.engine.opts.Activities.Start(activity.Task{
 		InstanceID: o.id, ExecutionID: key.execution, Generation: o.data.rec.Generation, Event: step, PropagatedHistory: propagated, Recovered: recovered,
-		Suspended: o.data.suspendedInHistory() || o.data.isDraining(), Key: workflowkey.Of(o.data.start), Attempt: int32(o.data.attempts[key.id].Failed),
+		Suspended: o.data.holdsActivities() || o.data.isDraining(), Key: workflowkey.Of(o.data.start), Attempt: int32(o.data.attempts[key.id].Failed),
 	})
 }
 
