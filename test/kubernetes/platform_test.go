@@ -37,7 +37,7 @@ func (c cluster) requireRulesApplied(t *testing.T, namespace, app string) {
 }
 
 // upgradeAfterEnforcer needs a release that Helm 4 has installed. It leaves the webhook as AKS's admissions enforcer
-// leaves that of the previous release, and upgrades. The upgrade also moves the operator to the node's network, as on EKS.
+// leaves that of an older release, and upgrades. The upgrade also moves the operator to the node's network, as on EKS.
 func (c cluster) upgradeAfterEnforcer(t *testing.T) {
 	t.Helper()
 	const selector = `{"matchExpressions":[{"key":"kubernetes.io/metadata.name","operator":"NotIn","values":["` + controlPlane + `"]},

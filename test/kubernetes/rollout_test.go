@@ -95,13 +95,7 @@ func TestRollouts(t *testing.T) {
 // startOnOneNode returns a step that installs a control plane, and starts the apps.
 func (tr *traffic) startOnOneNode(install func(*testing.T, cluster)) func(*testing.T, cluster) {
 	return func(t *testing.T, c cluster) {
-		c.loadRuntime(t)
-		c.loadRedis(t)
-		c.loadProbe(t)
-		c.kubectl(t, "apply", "-f", sample("redis"))
-		install(t, c)
-		c.waitForInjector(t)
-		c.kubectl(t, "rollout", "status", "deployment/redis", "--timeout=90s")
+		c.installWithRedis(t, install)
 		c.kubectl(t, "label", "namespace", "default", "imitate/istio=true")
 		hosts, err := os.ReadFile("testdata/hosts.yaml")
 		require.NoError(t, err)
@@ -117,7 +111,25 @@ func (tr *traffic) startOnOneNode(install func(*testing.T, cluster)) func(*testi
 
 func (*traffic) endOnOneNode(t *testing.T, c cluster) {
 	c.kubectl(t, "label", "namespace", "default", "imitate/istio-")
-	c.kubectl(t, "delete", "-f", "testdata/traffic.yaml", "-f", "testdata/hosts.yaml", "-f", sample("redis"))
+	c.removeWithRedis(t, "testdata/traffic.yaml", "testdata/hosts.yaml")
+}
+
+// installWithRedis loads the images, and starts Redis and the control plane.
+func (c cluster) installWithRedis(t *testing.T, install func(*testing.T, cluster)) {
+	t.Helper()
+	c.loadRuntime(t)
+	c.loadRedis(t)
+	c.loadProbe(t)
+	c.kubectl(t, "apply", "-f", sample("redis"))
+	install(t, c)
+	c.waitForInjector(t)
+	c.kubectl(t, "rollout", "status", "deployment/redis", "--timeout=90s")
+}
+
+// removeWithRedis deletes the resources in the files, Redis and the control plane.
+func (c cluster) removeWithRedis(t *testing.T, files ...string) {
+	t.Helper()
+	c.kubectl(t, "delete", "-f", strings.Join(files, ","), "-f", sample("redis"))
 	c.kubectl(t, "wait", "--for=delete", "pods", "--all", "--timeout=60s")
 	c.dapr(t, "uninstall", "-k", "--all", "--yes")
 	c.nothingLeft(t)

@@ -17,6 +17,7 @@
 //	probe worker ADDRESS NAME TOPIC URL
 //	                                   reports its calls and events to URL
 //	probe sleeper ADDRESS ACTOR-TYPE   takes every kind of work that wakes an app, and prints jobs and calls
+//	probe backlog ADDRESS              publishes large events on request, and counts those that it gets
 //	probe registry ADDRESS             serves a container registry, and prints the requests
 //	probe private ADDRESS PASSWORD     serves one that needs a password
 //	probe certificate ID NAMESPACE TOKEN-FILE
@@ -81,6 +82,7 @@ func run(ctx context.Context, args []string, env func(string) string, out io.Wri
 			return shop(ctx, env("APP_PROTOCOL"), args[0], args[1])
 		}},
 		"worker":  {4, func(ctx context.Context, args []string) error { return worker(ctx, args[0], args[1], args[2], args[3]) }},
+		"backlog": {1, func(ctx context.Context, args []string) error { return backlog(ctx, args[0]) }},
 		"sleeper": {2, func(ctx context.Context, args []string) error { return sleeper(ctx, args[0], args[1], out) }},
 		"certificate": {3, func(ctx context.Context, args []string) error {
 			return certificate(ctx, args[0], args[1], args[2], out)
