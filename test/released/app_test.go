@@ -5,6 +5,7 @@ package released
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -102,7 +103,10 @@ func dataOf(r *http.Request) string {
 	return string(body.Data)
 }
 
-// orders returns the workflow "order" and its activities.
+// outage is the error of the activities "invoice" and "deliver" in the version before.
+const outage = "außer Betrieb"
+
+// orders returns the workflow "order", and the activities of all workflows.
 func (a *durableApp) orders() *task.TaskRegistry {
 	registry := task.NewTaskRegistry()
 	require.NoError(a.t, registry.AddWorkflowN("order", order))
@@ -113,6 +117,14 @@ func (a *durableApp) orders() *task.TaskRegistry {
 		}
 		return a.version, nil
 	}))
+	for _, name := range []string{"invoice", "deliver"} {
+		require.NoError(a.t, registry.AddActivityN(name, func(task.ActivityContext) (any, error) {
+			if a.version == before {
+				return nil, errors.New(outage)
+			}
+			return a.version, nil
+		}))
+	}
 	return registry
 }
 

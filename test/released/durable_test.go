@@ -25,14 +25,22 @@ const durableFixture = "durable.tar.gz"
 // dueCalls are the jobs and reminders that have become due since the recording.
 var dueCalls = []string{`job once {"order":7}`, `job repeated 2`, `job retried 3`, `reminder 1/once "tea"`}
 
+// startScheduler starts a scheduler beside that of the local service.
+func (m *machine) startScheduler(flags ...string) (port string, stop func()) {
+	port, health := servers.FreePort(m.t), servers.FreePort(m.t)
+	line := []string{
+		"controlplane", "scheduler", "--listen-address", "127.0.0.1", "--port", port,
+		"--healthz-listen-address", "127.0.0.1", "--healthz-port", health, "--enable-metrics=false", "--admin-port", "0",
+	}
+	return port, m.start("http://127.0.0.1:"+health+"/healthz", append(line, flags...)...)
+}
+
 // runBoth starts two apps. The app shop has its jobs in bbolt, its actors in SQLite and its events in NATS. The app
 // depot has its jobs in etcd, and the rest in the embedded Redis.
 //
 // It calls beforeApp when an app's scheduler runs and its sidecar does not, so the scheduler has only what was stored.
 func (m *machine) runBoth(version string, beforeApp func(appID string, scheduler *grpc.ClientConn)) (apps []*durableApp, stop func()) {
-	port, health := servers.FreePort(m.t), servers.FreePort(m.t)
-	stopScheduler := m.start("http://127.0.0.1:"+health+"/healthz", "controlplane", "scheduler", "--listen-address", "127.0.0.1", "--port", port,
-		"--healthz-listen-address", "127.0.0.1", "--healthz-port", health, "--enable-metrics=false", "--admin-port", "0", "--etcd-client-port", "0",
+	port, stopScheduler := m.startScheduler("--etcd-client-port", "0",
 		"--etcd-data-dir", "etcd", "--etcd-initial-cluster", "dapr-scheduler-server-0=http://127.0.0.1:"+servers.FreePort(m.t))
 	beforeApp("depot", m.dialScheduler(port))
 	depot := m.runDurable("depot", version, "--resources-path", "depot", "--scheduler-host-address", "127.0.0.1:"+port)

@@ -7,7 +7,7 @@
 # It replaces testdata/COMMIT, and adds to the lists in testdata. For the newest release, it replaces the stub in goapi/testdata.
 # Run it for a new release or to record more, never to make a failing test pass.
 set -eu
-commit=${1:?name a released commit, such as 74165404}
+commit=${1:?name a released commit, such as cb4fee02}
 shift
 here=$(cd "$(dirname "$0")" && pwd)
 source=$(mktemp -d)
@@ -23,4 +23,4 @@ mkdir -p "testdata/$commit"
 if git merge-base --is-ancestor "$(basename goapi/testdata/*.txt .txt)" "$commit"; then
 	go test -vet=off -count=1 ./goapi -run TestReleasedCodeCompiles -record "$commit" -source "$source"
 fi
-go test -vet=off -count=1 . -record "$commit" -programs "$programs" -source "$source"
+go test -vet=off -count=1 -timeout 30m . -record "$commit" -programs "$programs" -source "$source"

@@ -50,6 +50,8 @@ const (
 	fifthRelease = "cf984108"
 	// sixthRelease has no exports or re-encryption of state, queues of instances, or failed runs.
 	sixthRelease = "9aea5319"
+	// seventhRelease has no attempts of activities, backlogs, IDs of tables, live exports, or scheduler on PostgreSQL.
+	seventhRelease = "74165404"
 )
 
 // afterSecondRelease reports whether the programs under test are newer than secondRelease.
@@ -66,6 +68,9 @@ func afterFifthRelease() bool { return afterFourthRelease() && *record != fifthR
 
 // afterSixthRelease reports whether the programs under test are newer than sixthRelease.
 func afterSixthRelease() bool { return afterFifthRelease() && *record != sixthRelease }
+
+// afterSeventhRelease reports whether the programs under test are newer than seventhRelease.
+func afterSeventhRelease() bool { return afterSixthRelease() && *record != seventhRelease }
 
 var programDir = sync.OnceValues(func() (string, error) {
 	if *given != "" {

@@ -54,6 +54,9 @@ func TestEverythingIsStillServed(t *testing.T) {
 	if afterSixthRelease() {
 		lists["queue-output"], lists["state-output"] = queueOutput, stateOutput
 	}
+	if afterSeventhRelease() {
+		lists["attempt-output"] = attemptOutput
+	}
 	for name, list := range lists {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -161,6 +164,7 @@ const paths = `/v1.0/healthz /v1.0/healthz/outbound /v1.0/metadata /v1.0/metadat
 	/v1.0/workflows/dapr/ID/raiseEvent/NAME/orStart/NAME /v1.0-beta1/workflows/dapr/ID/raiseEvent/NAME/orStart/NAME
 	/v1.0-alpha1/workflows/dapr/ID/raiseEvent/NAME/orStart/NAME
 	/v1.0-alpha1/encryption-keys /v1.0-alpha1/encryption-keys/reencrypt
+	/v1.0-alpha1/workflow-instances/ID/retry /v1.0-alpha1/workflow-instances/ID/rerun-from-failure
 	/v1.0-alpha1/pause /v1.0/shutdown`
 
 // bare starts a sidecar without components, whose log names the operation of each request.

@@ -57,7 +57,7 @@ func testStateExport(t *testing.T) {
 		for _, path := range []string{"/v1.0/jobs/later", a.actor() + "/reminders/later"} {
 			assert.Contains(a.t, a.call(http.MethodGet, path, "").body, "größe", path)
 		}
-		if *record != "" { // The recorded release may lack --replace.
+		if !afterSeventhRelease() {
 			return
 		}
 
@@ -87,5 +87,9 @@ func stateOutput(m *machine) []string {
 	all = append(all, m.outputsOf("state reencrypt --app-id vault")...)
 	a.stop()
 	m.output("dapr", "state", "export", "--app-id", "vault", "--resources-path", "vault", "--output-file", stateExport)
-	return append(all, m.outputsOf("state import --app-id vault --resources-path vault --input-file "+stateExport)...)
+	const importFile = "state import --app-id vault --resources-path vault --input-file " + stateExport
+	if afterSeventhRelease() {
+		all = append(all, m.outputsOf(importFile+" --replace --dry-run --skip basket")...)
+	}
+	return append(all, m.outputsOf(importFile)...)
 }

@@ -2,12 +2,9 @@
 
 package released
 
-import (
-	"net/http"
-	"strings"
+import "net/http"
 
-	"github.com/hyperdapr/dapr/test/helpers/eventually"
-)
+const symptoms = "/v1.0-alpha1/symptoms"
 
 // symptomOutput is output for what needs attention: a dropped event, and an event that no workflow step takes.
 func symptomOutput(m *machine) (all []string) {
@@ -20,14 +17,8 @@ func symptomOutput(m *machine) (all []string) {
 	a.awaitInstance("a", "RUNNING", "")
 	a.call(http.MethodPost, "/v1.0/workflows/dapr/a/raiseEvent/gone", "1")
 
-	const symptoms = "/v1.0-alpha1/symptoms"
 	for path, awaited := range map[string]string{symptoms: `"dropped"`, instances + "/a/explain": `"unconsumedEvents"`} {
-		var body string
-		eventually.True(m.t, func() bool {
-			body = a.call(http.MethodGet, path, "").body
-			return strings.Contains(body, awaited)
-		}, "%s has %s", path, awaited)
-		all = append(all, m.fieldsOf("GET "+path, body)...)
+		all = append(all, m.fieldsOf("GET "+path, a.awaitBody(path, awaited))...)
 	}
 	return append(all, m.fieldsOf("dapr workflow explain a", m.output("dapr", "workflow", "explain", "a", "--output", "json"))...)
 }

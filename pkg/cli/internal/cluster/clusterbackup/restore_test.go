@@ -137,16 +137,32 @@ func secretOf(b authority.Bundle) *corev1.Secret {
 	return &corev1.Secret{ObjectMeta: named(trustBundle), Data: map[string][]byte{"ca.crt": b.Anchors, "issuer.crt": b.Issuer, "issuer.key": b.Key, "jwt.key": {1}}}
 }
 
-// backUp returns the file of an installation of the real chart, and its release.
-func backUp(t *testing.T, set string) (*clusterbackup.File, *helm.Release) {
+// render returns a deployed release of the real chart.
+func render(t *testing.T, v helm.Values) *helm.Release {
 	t.Helper()
-	v := helm.Values{}
-	require.NoError(t, v.Set("global.tag=old,global.imagePullSecrets={pull,absent},global.extraVolumes.scheduler[0].name=ca,global.extraVolumes.scheduler[0].configMap.name=ca,"+set))
 	chart, err := helm.Load(embed.Chart(), "1.2.3")
 	require.NoError(t, err)
 	release, err := chart.Template(t.Context(), helm.Target{Release: "dapr", Namespace: namespace}, v)
 	require.NoError(t, err)
 	release.Status = helm.Deployed
+	return release
+}
+
+// backUp returns the file of an installation of the real chart, and its release.
+func backUp(t *testing.T, set string) (*clusterbackup.File, *helm.Release) {
+	t.Helper()
+	data, release := saveSite(t, set)
+	file, err := clusterbackup.Read(data)
+	require.NoError(t, err)
+	return file, release
+}
+
+// saveSite is backUp for the bytes of the file.
+func saveSite(t *testing.T, set string) (*bytes.Buffer, *helm.Release) {
+	t.Helper()
+	v := helm.Values{}
+	require.NoError(t, v.Set("global.tag=old,global.imagePullSecrets={pull,absent},global.extraVolumes.scheduler[0].name=ca,global.extraVolumes.scheduler[0].configMap.name=ca,"+set))
+	release := render(t, v)
 	s := newSite(t, secretOf(newBundle(t, nil)),
 		&corev1.Secret{ObjectMeta: named("pull"), Type: corev1.SecretTypeDockerConfigJson, Data: map[string][]byte{"k": {2}}},
 		&corev1.Secret{ObjectMeta: named("database")},
@@ -158,9 +174,7 @@ func backUp(t *testing.T, set string) (*clusterbackup.File, *helm.Release) {
 	var data bytes.Buffer
 	_, err = s.Save(t.Context(), header, &data)
 	require.NoError(t, err)
-	file, err := clusterbackup.Read(&data)
-	require.NoError(t, err)
-	return file, release
+	return &data, release
 }
 
 // outdated returns where a restored site differs from its file.
