@@ -56,6 +56,8 @@ func TestOverloadDoesNotLowerThroughput(t *testing.T) {
 					}
 					const seconds, capacity = 120, 10
 					d.workers = make(chan struct{}, 1)
+					symptoms := make(chan []symptom.Symptom, 1)
+					time.AfterFunc(seconds*time.Second, func() { symptoms <- d.load.Symptoms(t.Context()) })
 					results := offer(t.Context(), capacity*seconds*factor, time.Second/time.Duration(capacity*factor), func(ctx context.Context) error {
 						ctx, cancel := context.WithCancel(ctx)
 						defer cancel()
@@ -80,7 +82,7 @@ func TestOverloadDoesNotLowerThroughput(t *testing.T) {
 						require.NotErrorIs(t, r.err, resiliency.ErrRefused, "no circuit breaker opens")
 					}
 					assert.GreaterOrEqual(t, inTime, capacity*seconds*9/10, "90 % of the capacity")
-					found := d.load.Symptoms(t.Context())
+					found := <-symptoms
 					require.Len(t, found, 1)
 					assert.Equal(t, symptom.Subject{Kind: symptom.Saturated, Name: "orders"}, found[0].Subject)
 					time.Sleep(2 * time.Minute)
