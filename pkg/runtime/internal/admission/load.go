@@ -71,17 +71,16 @@ func (l *Load) eachQueue(f func(*Queue)) {
 
 // pressure describes the API's requests at the components with a timeout. Other requests cannot run out of time.
 type pressure struct {
-	requests    int
-	lastRequest time.Time
+	requests                  int
+	lastRequest, lastLongWait time.Time
 	// inQueue is the longest current wait. inServer is how long even the quickest recent call of a component has taken.
 	inQueue, inServer time.Duration
 }
 
 func (l *Load) pressure(now time.Time) (p pressure) {
 	l.eachQueue(func(q *Queue) {
-		if q.lastRequest.After(p.lastRequest) {
-			p.lastRequest = q.lastRequest
-		}
+		p.lastRequest = later(p.lastRequest, q.lastRequest)
+		p.lastLongWait = later(p.lastLongWait, q.lastLongWait)
 		if q.timedRequests == 0 {
 			return
 		}
@@ -98,4 +97,11 @@ func (l *Load) noteHarm() {
 	if l != nil {
 		l.lastHarm.Store(new(time.Now()))
 	}
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }

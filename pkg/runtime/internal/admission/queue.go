@@ -48,9 +48,10 @@ type Queue struct {
 	inFlight int
 	waiting  [classes]list.List // of *waiter
 	lastTurn class
-	// timedRequests counts the API's calls with a timeout that wait or are in flight. lastRequest is when one last arrived.
-	timedRequests int
-	lastRequest   time.Time
+	// timedRequests counts the API's calls with a timeout that wait or are in flight. lastRequest is when one last arrived,
+	// and lastLongWait when one last ended a wait beyond targetDelay.
+	timedRequests             int
+	lastRequest, lastLongWait time.Time
 
 	// lastProgress is when the component last served a call, or got one while it had none. newestServed is the latest start
 	// of a served call.
@@ -99,6 +100,8 @@ type Slot struct {
 }
 
 func (s Slot) isTimedRequest() bool { return s.request != nil && s.timeout > 0 }
+
+func (s Slot) hasWaitedLong() bool { return s.isTimedRequest() && s.waited > targetDelay }
 
 type waiter struct {
 	slot    Slot
@@ -202,9 +205,7 @@ func (s Slot) Release(outcome Outcome) (crowdedOut bool) {
 		q.unansweredInARow = 0
 		q.durations[q.served%len(q.durations)] = took
 		q.lastProgress = now
-		if s.Start.After(q.newestServed) {
-			q.newestServed = s.Start
-		}
+		q.newestServed = later(q.newestServed, s.Start)
 		q.lowered.raise(took)
 	case Unanswered:
 		works := q.lastProgress.After(s.Start.Add(-s.waited - s.timeout))
@@ -356,7 +357,7 @@ func (q *Queue) end(s Slot) {
 func (q *Queue) fail(w *waiter, err error, now time.Time) {
 	q.remove(w, now)
 	q.end(w.slot)
-	if w.slot.isTimedRequest() && w.slot.waited > targetDelay {
+	if w.slot.hasWaitedLong() {
 		q.load.noteHarm()
 	}
 	w.result <- err
@@ -366,6 +367,9 @@ func (q *Queue) remove(w *waiter, now time.Time) {
 	q.waiting[w.class].Remove(w.place)
 	w.place = nil
 	w.slot.waited = now.Sub(w.arrived)
+	if w.slot.hasWaitedLong() {
+		q.lastLongWait = now
+	}
 	q.stats.lastFull = now
 	q.stats.waited += w.slot.waited
 }

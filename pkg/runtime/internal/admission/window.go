@@ -111,7 +111,7 @@ func (p *Pass) Leave(failed bool) {
 		w.usual = max(took-load.inQueue, 1)
 	case w.usual == 0:
 		w.usual = took
-	case load.inQueue > targetDelay:
+	case load.lastLongWait.After(p.start):
 	case !involved && delay <= targetDelay, max(p.among, w.running) <= fewCalls: // a server that is slow for a few is not busy
 		w.usual += (took - w.usual) / fewCalls
 	}
