@@ -44,7 +44,7 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 		}
 		resp, err = s.callUnary(admitted, req, info.FullMethod, handler)
 		if paced && err == nil {
-			responseMemory = request.TakeResponse()
+			responseMemory = request.Memory.TakeResponse()
 		}
 		err = request.End(err)
 		returnTrace(admitted)

@@ -15,12 +15,10 @@ func Hold(ctx context.Context, target, advice string) (release func(), err error
 	if r == nil {
 		return func() {}, nil
 	}
+	release, fits := r.Memory.Hold(target)
 	r.mu.Lock()
-	size, begun := r.size, r.begun
-	r.mu.Unlock()
-	pool := r.load.Memory()
-	release = func() { pool.Count(target, -size) }
-	if fits := pool.Count(target, size); !fits && !begun {
+	defer r.mu.Unlock()
+	if !fits && !r.begun {
 		release()
 		return nil, errMemory(target, advice)
 	}
@@ -34,16 +32,7 @@ func errMemory(target, advice string) *BusyError {
 // Outlive is for a call whose driver may go on after ctx has ended. The request's body then counts until returned is
 // called, although the request has ended.
 func (s Slot) Outlive(ctx context.Context) (returned func()) {
-	s.request.mu.Lock()
-	size := s.request.size + s.request.reserved
-	s.request.mu.Unlock()
-	pool, target := s.queue.load.Memory(), s.queue.target
-	stop := context.AfterFunc(ctx, func() { pool.Count(target, size) })
-	return func() {
-		if wasAdded := !stop(); wasAdded {
-			pool.Count(target, -size)
-		}
-	}
+	return s.request.Memory.HoldAfter(ctx, s.queue.target)
 }
 
 // Receive waits until the request of ctx may have so many more bytes in memory, and then calls read, which returns how
@@ -55,21 +44,17 @@ func Receive(ctx context.Context, share memory.Share, kind string, bytes int64, 
 		read()
 		return nil
 	}
-	r.TakeResponse().Release() // an earlier attempt's, for which the request would wait in vain
 	const advice = "retry later, or raise the memory limit"
 	endWait, err := Hold(ctx, kind, advice)
 	if err != nil {
 		return err
 	}
+	defer endWait()
 	waiting, cancel := context.WithTimeout(ctx, MaxWait)
 	defer cancel()
-	reservation := r.load.Memory().Reserve(waiting, share, kind, bytes)
-	endWait()
-	if reservation == nil {
+	if received := r.Memory.Receive(waiting, share, kind, bytes, read); !received {
 		return errMemory(kind, advice)
 	}
-	bytes = read()
-	r.keep(share, reservation.Settle(bytes), bytes)
 	return nil
 }
 
@@ -85,12 +70,9 @@ func Read[R any](ctx context.Context, size func(R) int, read func() (R, error)) 
 	if bytes < memory.LargeBody {
 		return result, nil
 	}
-	r := requestOf(ctx)
-	if r == nil {
-		return result, nil
-	}
-	if reservation := r.load.Memory().TryReserve(memory.Responses, kind, bytes); reservation != nil {
-		r.keep(memory.Responses, reservation.Settle(bytes), bytes)
+	atOnce, cancel := context.WithCancel(ctx)
+	cancel()
+	if Receive(atOnce, memory.Responses, kind, bytes, func() int64 { return bytes }) == nil {
 		return result, nil
 	}
 	result = *new(R)

@@ -269,7 +269,7 @@ func (q *Queue) expire(w *waiter, call Call) time.Duration {
 
 // check refuses a request for which the sidecar has no memory. One request may always try the server.
 func (q *Queue) check(request *Request, now time.Time) error {
-	if request.holdFor(q.target) || q.inFlight == 0 {
+	if request == nil || request.Memory.HoldUntilClose(q.target) || q.inFlight == 0 {
 		return nil
 	}
 	return q.refuse(request, "has so many requests waiting for its server that they fill the sidecar's memory", now)

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
 )
 
 // RequestOverhead is about how many bytes a request takes without its body, so that a limit in bytes also limits the
@@ -19,28 +18,27 @@ const RequestOverhead = 16 << 10
 type Request struct {
 	context.Context //nolint:containedctx // it is a context
 
+	// Memory counts the request's bytes.
+	Memory memory.Claim
+
 	load *Load
 	// slot is what Queue.Reserve keeps for the next call of the first queue, or nil.
 	slot atomic.Pointer[Slot]
 
-	mu sync.Mutex
-	// size is the request's bytes for the share memory.Calls. reserved are those that have waited for memory.Requests.
-	size, reserved int64
-	// held bytes count for the target heldFor until the request ends.
-	held           int64
-	heldFor        string
-	body, response *budget.Permit // each may be nil
-	begun          bool
-	first          *Queue // the queue that has admitted the request's first call
-	refusal        *BusyError
-	ended          bool
+	mu      sync.Mutex
+	begun   bool
+	first   *Queue // the queue that has admitted the request's first call
+	refusal *BusyError
+	ended   bool
 }
 
 type requestKey struct{}
 
 // NewRequest returns the context for the handler of a request. The server calls End or Close when the handler has returned.
 func (l *Load) NewRequest(ctx context.Context) *Request {
-	return &Request{Context: ctx, load: l, size: RequestOverhead}
+	r := &Request{Context: ctx, load: l, Memory: memory.Claim{Pool: l.Memory()}}
+	r.Memory.Add(RequestOverhead)
+	return r
 }
 
 // Value implements context.Context.
@@ -56,12 +54,7 @@ func (r *Request) Close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.ended = true
-	r.body.Release()
-	r.response.Release()
-	if r.held > 0 {
-		r.load.Memory().Count(r.heldFor, -r.held)
-		r.held = 0
-	}
+	r.Memory.Close()
 }
 
 // End closes the request, and returns the error for the client. If the handler has failed because of a refusal, that is
@@ -99,56 +92,13 @@ func requestOf(ctx context.Context) *Request {
 // AddBody records that the request of ctx, if there is one, keeps so many more bytes in memory.
 func AddBody(ctx context.Context, bytes int) {
 	if r := requestOf(ctx); r != nil {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.size += int64(bytes)
+		r.Memory.Add(int64(bytes))
 	}
 }
 
 // Begin records that the request of ctx, if there is one, has had an effect outside the components. No queue refuses
 // its calls from then on.
 func Begin(ctx context.Context) { _ = requestOf(ctx).begin(nil) }
-
-// keep takes over the permit, which may be nil, for so many bytes of the request's body or response.
-func (r *Request) keep(share memory.Share, permit *budget.Permit, bytes int64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	switch {
-	case r.ended:
-		permit.Release()
-	case share == memory.Requests:
-		r.body = permit
-		r.reserved = bytes
-	default:
-		r.response.Release()
-		r.response = permit
-	}
-}
-
-// TakeResponse returns the permit for the memory of the response, or nil. The caller must release it.
-func (r *Request) TakeResponse() *budget.Permit {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	permit := r.response
-	r.response = nil
-	return permit
-}
-
-// holdFor counts the request's bytes for a target until the request ends, unless it is nil or they count already. It
-// reports whether they fit.
-func (r *Request) holdFor(target string) bool {
-	if r == nil {
-		return true
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.held > 0 || r.ended {
-		return true
-	}
-	r.held = r.size
-	r.heldFor = target
-	return r.load.Memory().Count(target, r.held)
-}
 
 // classIn returns the class of the request's next call in q. A nil request is stored work.
 func (r *Request) classIn(q *Queue) class {

@@ -1,7 +1,6 @@
 package memory
 
 import (
-	"context"
 	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
@@ -60,42 +59,4 @@ func (p *Pool) Count(target string, bytes int64) (fits bool) {
 	p.byTarget[target] = own
 	share := Calls.Of(p.limit)
 	return bytes < 0 || p.total <= share || own <= share/int64(len(p.byTarget)) || !p.Measure().Scarce(p.limit)
-}
-
-// Reservation is room for bytes that are about to arrive. Its holder calls Settle once.
-type Reservation struct {
-	pool   *Pool
-	budget *budget.Budget
-	class  budget.Class
-	permit *budget.Permit
-}
-
-// Reserve waits for room in the share Requests or Responses, and returns nil if ctx ends first. Each kind of work may
-// always have one reservation, whatever its size.
-func (p *Pool) Reserve(ctx context.Context, share Share, kind string, bytes int64) *Reservation {
-	if p == nil {
-		return new(Reservation)
-	}
-	r := &Reservation{pool: p, budget: p.budgets[share], class: budget.Class{Name: kind}}
-	if r.permit, _ = r.budget.Acquire(ctx, r.class, "", bytes); r.permit == nil {
-		return nil
-	}
-	return r
-}
-
-// TryReserve is Reserve without a wait.
-func (p *Pool) TryReserve(share Share, kind string, bytes int64) *Reservation {
-	ended, cancel := context.WithCancel(context.Background())
-	cancel()
-	return p.Reserve(ended, share, kind, bytes)
-}
-
-// Settle says how many bytes have arrived, and returns the permit to release when they are gone. While memory is ample,
-// that is nil and the share is free again, because the next measurement includes those bytes.
-func (r *Reservation) Settle(bytes int64) *budget.Permit {
-	defer r.permit.Release()
-	if r.pool == nil || bytes == 0 || r.pool.Measure().Ample(r.pool.limit) {
-		return nil
-	}
-	return r.budget.Take(r.class, bytes)
 }
