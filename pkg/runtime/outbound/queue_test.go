@@ -285,6 +285,22 @@ func TestTimeoutPolicyThrottlesNoHealthyService(t *testing.T) {
 	}
 }
 
+func TestCanceledCallsThrottleNoHealthyService(t *testing.T) {
+	for leaveAfter := 500 * time.Millisecond; leaveAfter < 6*time.Second; leaveAfter += 250 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			d := newComponent("bindings.http", 0)
+			time.AfterFunc(10*time.Second, func() {
+				ctx, cancel := context.WithTimeout(t.Context(), leaveAfter)
+				defer cancel()
+				offer(ctx, 8, 0, func(ctx context.Context) error { return d.takes(ctx, time.Hour) })
+			})
+			for _, r := range offer(t.Context(), 100, 200*time.Millisecond, func(ctx context.Context) error { return d.takes(ctx, 4*time.Second) }) {
+				require.Equal(t, 4*time.Second, r.took, "others have left after %s", leaveAfter)
+			}
+		})
+	}
+}
+
 // The outbox publishes before it saves, and gives the transaction up if that save is late.
 func TestACallAfterCheckRoomDoesNotWaitAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

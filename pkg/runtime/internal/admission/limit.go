@@ -1,6 +1,9 @@
 package admission
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Limited is implemented by a driver that knows how many calls it can have in flight, such as the size of its pool.
 type Limited interface {
@@ -58,11 +61,15 @@ func (q *Queue) fits(calls int) bool {
 	return limit == 0 || calls <= limit
 }
 
-// lowerLimit is for a call without a response. If the server is still serving calls, but none that is much newer, this one
+// lowerLimit is for a call without a response. If the server has just served calls, but none that is much newer, this one
 // has waited behind them. Otherwise the cause is an outage, or the call's own, such as a locked row. The caller holds q.mu.
 func (q *Queue) lowerLimit(s Slot, now time.Time) {
-	took := now.Sub(s.Start)
-	crowded := now.Sub(q.lastProgress) < took/4 && q.newestServed.Sub(s.Start) < took/4 && took > s.waited
+	took, silence := now.Sub(s.Start), now.Sub(q.lastProgress)
+	crowded := silence < took/4 && q.newestServed.Sub(s.Start) < took/8 && took > s.waited
+	if hasLeft := s.timeout == 0 || s.waited+took < s.timeout; hasLeft {
+		// Callers leave for many reasons. In an overload, they stay as long as calls take, and still none gets a response.
+		crowded = crowded && silence > took/8 && slices.Max(q.durations[:]) < s.waited+took+took/8
+	}
 	if crowded && s.Start.After(q.lowered.since) {
 		// A server that has served 200 calls during this one's 5 s gets 66 at a time.
 		q.lowered = loweredLimit{calls: float64(max(fewCalls, (q.served-s.servedBefore)/3)), since: now, timeout: took}
