@@ -275,7 +275,11 @@ func (b *burst) probe() {
 	if runs := b.world.findRuns(func(r *workerRun) bool { return r.kind == activityRun && r.pod == p }); len(runs) > 0 {
 		lastSourceBegan = runs[0].from
 	}
-	if took := o.responded.Sub(o.sent); took > 5*time.Second && o.sent.Sub(lastSourceBegan) > pacingTime {
+	longest := promptBound / 2
+	if !b.world.settings.declaresPool { // the first handlers wait in the driver, which a window takes for their usual duration
+		longest = pacingTime
+	}
+	if took := o.responded.Sub(o.sent); took > longest && o.sent.Sub(lastSourceBegan) > pacingTime {
 		b.world.violate(requestStarved, "a read has taken %s, until %s", took, b.world.clock(o.responded))
 	}
 	time.Sleep(probeEvery)
