@@ -2,6 +2,7 @@ package grpcapi
 
 import (
 	"context"
+	"io"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
@@ -42,18 +44,17 @@ func (p pacingRegistrar) RegisterService(desc *grpc.ServiceDesc, impl any) {
 		if m.MethodName == "InvokeActor" || m.MethodName == "InvokeService" { // a nested call would wait for its caller
 			continue
 		}
-		kind := "the method " + m.MethodName
 		paced.Methods[i].Handler = func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
 			request := p.load.NewRequest(ctx)
 			defer request.Close()
-			return m.Handler(server, request, func(message any) error { return p.receive(request, kind, decode, message) }, intercept)
+			return m.Handler(server, request, func(message any) error { return p.receive(request, m.MethodName, decode, message) }, intercept)
 		}
 	}
 	p.grpc.RegisterService(&paced, impl)
 }
 
 // receive decodes a request into message, with the errors of the library's function decode.
-func (p pacingRegistrar) receive(request *admission.Request, kind string, decode func(any) error, message any) error {
+func (p pacingRegistrar) receive(request *admission.Request, method string, decode func(any) error, message any) error {
 	body, err := grpcmessage.Open(request)
 	switch {
 	case err != nil:
@@ -68,13 +69,18 @@ func (p pacingRegistrar) receive(request *admission.Request, kind string, decode
 	length := int64(body.Len())
 	admission.AddBody(request, int(min(length, streamWindowFor(p.load.Memory().Limit()))))
 	if length < memory.LargeBody {
-		return unmarshal(body, message)
+		return unmarshal(nil, body, message)
 	}
 	if _, err := p.takeToken(request); err != nil { // the interceptor refuses the call, which must reserve nothing
-		return unmarshal(body, message)
+		return unmarshal(nil, body, message)
 	}
-	refusal := admission.Receive(request, memory.Requests, kind, length, func() int64 {
-		err = unmarshal(body, message)
+	head := make([]byte, 256) // the first field names the component, if the request has one
+	if _, err := io.ReadFull(body, head); err != nil {
+		return err
+	}
+	name, _ := protowire.ConsumeString(head[1:])
+	refusal := admission.Receive(request, memory.Requests, p.load.KindOf(method, name), length, func() int64 {
+		err = unmarshal(head, body, message)
 		return length
 	})
 	if refusal != nil {
@@ -83,13 +89,18 @@ func (p pacingRegistrar) receive(request *admission.Request, kind string, decode
 	return err
 }
 
-func unmarshal(body *grpcmessage.Body, message any) error {
+// unmarshal decodes a request of which head has been read.
+func unmarshal(head []byte, body *grpcmessage.Body, message any) error {
 	data, err := body.Next(body.Len())
 	if err != nil {
 		return err
 	}
 	defer data.Free()
-	if err := encoding.GetCodecV2("proto").Unmarshal(data, message); err != nil {
+	whole := data
+	if head != nil {
+		whole = append(mem.BufferSlice{mem.SliceBuffer(head)}, data...)
+	}
+	if err := encoding.GetCodecV2("proto").Unmarshal(whole, message); err != nil {
 		return status.Errorf(codes.Internal, "grpc: failed to unmarshal the received message: %v", err)
 	}
 	return nil

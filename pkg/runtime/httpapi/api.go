@@ -131,7 +131,7 @@ func (a *api) handle(route *Route, rec *recorder, r *http.Request) error {
 			return apierror.New("ERR_MALFORMED_REQUEST", http.StatusBadRequest, codes.InvalidArgument, "%w", err)
 		}
 	}
-	request := a.o.Load.NewRequest(paced(r, route))
+	request := a.o.Load.NewRequest(a.paced(r, route))
 	defer request.Close()  // a handler aborts a response with a panic
 	if r.ProtoMajor == 1 { // the request has a connection of its own
 		admission.AddBody(request, admission.RequestOverhead)

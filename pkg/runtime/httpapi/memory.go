@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
@@ -16,12 +17,13 @@ type pacedKey struct{}
 
 // paced returns the context for a request whose body may wait for memory. A call of an actor must not wait, because its
 // caller may be another turn that holds the memory. Over HTTP/2, a waiting body would stop all others of its connection.
-func paced(r *http.Request, route *Route) context.Context {
+func (a *api) paced(r *http.Request, route *Route) context.Context {
 	isSmall := r.ContentLength >= 0 && r.ContentLength < memory.LargeBody
 	if isSmall || r.ProtoMajor > 1 || route.ForwardsQuery {
 		return r.Context()
 	}
-	return context.WithValue(r.Context(), pacedKey{}, "the operation "+route.Name)
+	segments := strings.Split(r.URL.Path+"///", "/") // as in /v1.0/state/NAME
+	return context.WithValue(r.Context(), pacedKey{}, a.o.Load.KindOf(route.Name, segments[3]))
 }
 
 // readInto reads the body into an empty buffer, and counts it for the sidecar's memory.

@@ -37,7 +37,7 @@ func (s Slot) Outlive(ctx context.Context) (returned func()) {
 
 // Receive waits until the request of ctx may have so many more bytes in memory, and then calls read, which returns how
 // many it has got. share is memory.Requests or memory.Responses, and kind names requests that wait in order. The only
-// error is a *BusyError after MaxWait or the end of ctx, and then read has not run.
+// error is a *BusyError, if ctx ends or the memory is still full after MaxWait, and then read has not run.
 func Receive(ctx context.Context, share memory.Share, kind string, bytes int64, read func() int64) error {
 	r := requestOf(ctx)
 	if r == nil {
@@ -50,9 +50,7 @@ func Receive(ctx context.Context, share memory.Share, kind string, bytes int64, 
 		return err
 	}
 	defer endWait()
-	waiting, cancel := context.WithTimeout(ctx, MaxWait)
-	defer cancel()
-	if received := r.Memory.Receive(waiting, share, kind, bytes, read); !received {
+	if received := r.Memory.Receive(ctx, share, kind, bytes, MaxWait, read); !received {
 		return errMemory(kind, advice)
 	}
 	return nil

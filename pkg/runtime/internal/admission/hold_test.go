@@ -44,12 +44,13 @@ func TestLargeResultsWaitOnlyWhileMemoryIsInUse(t *testing.T) {
 			return request, reads, err
 		}
 		for range 3 {
-			_, reads, err := read()
+			request, reads, err := read()
+			defer request.Close()
 			require.NoError(t, err)
 			require.Equal(t, 1, reads)
 		}
 
-		usage.Allocated = 100 << 20
+		usage = memory.Usage{Allocated: 130 << 20, Live: 130 << 20}
 		first, _, err := read()
 		require.NoError(t, err, "a result may exceed the share")
 		time.AfterFunc(time.Second, first.Close)
@@ -61,5 +62,26 @@ func TestLargeResultsWaitOnlyWhileMemoryIsInUse(t *testing.T) {
 		_, _, err = read()
 		require.ErrorIs(t, err, admission.ErrBusy)
 		require.Equal(t, admission.MaxWait, time.Since(began))
+	})
+}
+
+func TestWaitingBodyGoesOnWhenMemoryIsFree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		load, began := admission.NewLoad(256<<20, nil), time.Now()
+		load.Memory().Measure = func() (usage memory.Usage) {
+			if time.Since(began) < 62*time.Second {
+				usage.Allocated = 120 << 20
+			}
+			return usage
+		}
+		receive := func(component string) time.Duration {
+			load.Queue(component)
+			kind := load.KindOf("InvokeBinding", component)
+			require.NoError(t, admission.Receive(load.NewRequest(t.Context()), memory.Requests, kind, 20<<20, func() int64 { return 20 << 20 }))
+			return time.Since(began)
+		}
+		require.Zero(t, receive("hanging"))
+		require.Zero(t, receive("mail"), "each component has its own line")
+		require.Equal(t, 62*time.Second, receive("hanging"), "most of the memory was free, so it was not refused")
 	})
 }

@@ -58,6 +58,19 @@ func (l *Load) Queue(component string) *Queue {
 	return l.queues[component]
 }
 
+// KindOf returns the kind for Receive of a request whose first argument is name. Each component has its own.
+func (l *Load) KindOf(operation, name string) string {
+	kind := "the operation " + operation
+	if l != nil {
+		l.mu.RLock()
+		defer l.mu.RUnlock()
+		if q := l.queues[name]; q != nil {
+			kind += " of " + q.target
+		}
+	}
+	return kind
+}
+
 // eachQueue calls f for each queue, with the queue's lock held.
 func (l *Load) eachQueue(f func(*Queue)) {
 	l.mu.RLock()

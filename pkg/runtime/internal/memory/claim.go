@@ -3,6 +3,7 @@ package memory
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
 )
@@ -19,7 +20,9 @@ type Claim struct {
 	held           int64
 	heldFor        string
 	body, response *budget.Permit // each may be nil
-	closed         bool
+	// expected are the bytes that the request has passed to Pool.expect.
+	expected int64
+	closed   bool
 }
 
 // Add records that the request keeps so many more bytes in memory, without a reservation.
@@ -37,13 +40,14 @@ func (c *Claim) Hold(target string) (release func(), fits bool) {
 	return func() { c.Pool.Count(target, -size) }, c.Pool.Count(target, size)
 }
 
-// HoldUntilClose is Hold for the rest of the request. Only its first call counts.
+// HoldUntilClose is Hold for the rest of the request. Only its first call counts. The body must be decoded by then.
 func (c *Claim) HoldUntilClose(target string) (fits bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.held > 0 || c.closed {
 		return true
 	}
+	c.endExpectation()
 	c.held = c.size
 	c.heldFor = target
 	return c.Pool.Count(target, c.held)
@@ -63,20 +67,21 @@ func (c *Claim) HoldAfter(ctx context.Context, target string) (release func()) {
 }
 
 // Receive waits for so many bytes of the share Requests or Responses, and then calls read, which returns how many have
-// arrived. It reports false if it would have to wait beyond the end of ctx. Each kind of request may always have one body
-// or response, whatever its size.
-func (c *Claim) Receive(ctx context.Context, share Share, kind string, bytes int64, read func() int64) bool {
+// arrived. It reports false if ctx ends first, or if memory is scarce after the patience. Each kind of request may always
+// have one body or response, whatever its size.
+func (c *Claim) Receive(ctx context.Context, share Share, kind string, bytes int64, patience time.Duration, read func() int64) bool {
 	if c.Pool == nil {
 		read()
 		return true
 	}
 	c.TakeResponse().Release() // an earlier attempt's, for which the request would wait in vain
-	room, class := c.Pool.budgets[share], budget.Class{Name: kind}
-	reservation, err := room.Acquire(ctx, class, "", bytes)
-	if err != nil {
+	class := budget.Class{Name: kind}
+	reservation, expected := c.Pool.await(ctx, share, class, bytes, patience)
+	if reservation == nil && expected == 0 {
 		return false
 	}
 	defer reservation.Release()
+	defer func() { c.Pool.expect(-expected) }()
 	bytes = read()
 
 	c.mu.Lock()
@@ -86,12 +91,25 @@ func (c *Claim) Receive(ctx context.Context, share Share, kind string, bytes int
 		permit = &c.body
 		c.reserved = bytes
 	}
-	// While memory is ample, the share is free again at once, because the next measurement includes these bytes.
-	if !c.closed && bytes > 0 && !c.Pool.Measure().Ample(c.Pool.limit) {
+	switch {
+	case c.closed || bytes == 0:
+	case reservation == nil:
+		furtherCopies := min(expected, bytes*(shares[share].copies-1))
+		c.expected += furtherCopies
+		expected -= furtherCopies
+	default:
 		(*permit).Release()
-		*permit = room.Take(class, bytes)
+		*permit = c.Pool.budgets[share].Take(class, bytes)
 	}
 	return true
+}
+
+// endExpectation leaves the request's copies to the measurements. The caller holds c.mu.
+func (c *Claim) endExpectation() {
+	if c.expected > 0 {
+		c.Pool.expect(-c.expected)
+		c.expected = 0
+	}
 }
 
 // TakeResponse returns the permit for the memory of the response, or nil. The caller must release it.
@@ -111,6 +129,7 @@ func (c *Claim) Close() {
 		c.Pool.Count(c.heldFor, -c.held)
 	}
 	c.closed = true
+	c.endExpectation()
 	c.body.Release()
 	c.response.Release()
 }

@@ -20,10 +20,6 @@ func Measure() Usage {
 	return Usage{Allocated: int64(stacks + samples[1].Value.Uint64()), Live: int64(stacks + samples[2].Value.Uint64())}
 }
 
-// Ample reports whether so little of a limit is used that work need not wait for its share. The margin is for the
-// copies that such work has yet to make. Without a limit, which is 0, only the shares bound the memory.
-func (u Usage) Ample(limit int64) bool { return u.Allocated < limit/3 }
-
 // Scarce reports whether most of a limit is used, so that work beyond its share must be refused. It is true without a
 // limit.
 func (u Usage) Scarce(limit int64) bool { return u.Live >= limit/2 }

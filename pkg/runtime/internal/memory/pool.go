@@ -1,7 +1,11 @@
 package memory
 
 import (
+	"context"
+	"runtime"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
 )
@@ -9,6 +13,13 @@ import (
 // LargeBody is the size in bytes from which a request or a response waits for its share. A smaller one takes about as
 // much memory as its wait would.
 const LargeBody = 64 << 10
+
+const (
+	// While the process uses less than amplePercent of its limit, a body needs no room in its share.
+	amplePercent = 45
+	// recheckEvery is how often a waiting body looks whether memory has become ample.
+	recheckEvery = 250 * time.Millisecond
+)
 
 // Pool has the shares of the API: Requests, Responses and Calls. They bind only while the memory is really in use, so
 // that a sidecar with free memory behaves like one without a limit. A Pool is safe for concurrent use, and a nil *Pool
@@ -19,9 +30,13 @@ type Pool struct {
 
 	limit   int64
 	budgets map[Share]*budget.Budget
+	// collected is the second of the last forced collection.
+	collected atomic.Int64
 
-	mu       sync.Mutex
-	total    int64
+	mu    sync.Mutex
+	total int64
+	// expected are the bytes that requests will soon allocate outside their shares.
+	expected int64
 	byTarget map[string]int64
 }
 
@@ -59,4 +74,51 @@ func (p *Pool) Count(target string, bytes int64) (fits bool) {
 	p.byTarget[target] = own
 	share := Calls.Of(p.limit)
 	return bytes < 0 || p.total <= share || own <= share/int64(len(p.byTarget)) || !p.Measure().Scarce(p.limit)
+}
+
+// expect announces bytes that no measurement shows yet, if memory is ample even with them. Negative bytes reverse that.
+func (p *Pool) expect(bytes int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if bytes > 0 && p.Measure().Allocated+p.expected+bytes > p.limit/100*amplePercent {
+		return false
+	}
+	p.expected += bytes
+	return true
+}
+
+// await waits until a body fits. It returns either a permit of the share or the bytes that it has passed to expect. It
+// returns neither if ctx ends, or if memory is scarce after the patience.
+func (p *Pool) await(ctx context.Context, share Share, class budget.Class, bytes int64, patience time.Duration) (*budget.Permit, int64) {
+	withCopies := min(bytes, p.limit+1) * shares[share].copies
+	if p.expect(withCopies) {
+		return nil, withCopies
+	}
+	granted := make(chan struct{})
+	permit := p.budgets[share].Request(class, "", bytes, func() { close(granted) })
+	for began := time.Now(); !permit.Granted(); {
+		if ctx.Err() != nil || time.Since(began) >= patience && p.Measure().Scarce(p.limit) {
+			permit.Release()
+			return nil, 0
+		}
+		select {
+		case <-granted:
+		case <-ctx.Done():
+		case <-time.After(recheckEvery):
+			p.collectGarbage()
+			if p.expect(withCopies) {
+				permit.Release()
+				return nil, withCopies
+			}
+		}
+	}
+	return permit, 0
+}
+
+// collectGarbage keeps bodies from waiting for garbage, which a process that only waits would not collect for minutes.
+func (p *Pool) collectGarbage() {
+	now, last := time.Now().Unix(), p.collected.Load()
+	if p.limit > 0 && now != last && p.collected.CompareAndSwap(last, now) {
+		runtime.GC()
+	}
 }
