@@ -27,7 +27,7 @@ var overloadBugs = []bug{
 	},
 	{
 		name: "overload: a queue refuses after a timeout", file: admissionQueueFile, flags: onlyBursts,
-		old: "untilRefusal > 0 && !call.IncludesWait", new: "untilRefusal > 0 && !call.IncludesWait && !BUG",
+		old: "untilRefusal > 0", new: "untilRefusal > 0 && !BUG",
 	},
 	{
 		name: "overload: handlers are not paced", file: "runtime/internal/admission/window.go", flags: onlyBursts,

@@ -197,7 +197,6 @@ func (r *receiver) callApp(ctx, eventCtx context.Context, send func(context.Cont
 		if err != nil {
 			return nil, err
 		}
-		allAttempts := load.Watch()
 		response, err := outbound.Call(eventCtx, r.in.events, 0, func(ctx context.Context) ([]byte, error) {
 			overload := load.Watch()
 			response, err := send(ctx)
@@ -205,7 +204,7 @@ func (r *receiver) callApp(ctx, eventCtx context.Context, send func(context.Cont
 		})
 		pass.Leave(err != nil)
 		unseen := app.NotSent(err) || errors.Is(err, resiliency.ErrRefused)
-		overloaded := !unseen && excuses.Cover(allAttempts.Excuse(err))
+		overloaded := err != nil && !unseen && pass.Overloaded() && excuses.Cover(admission.ErrOverloaded) // in any declared attempt
 		if !unseen && !overloaded || r.in.spec.Type == cronType {
 			return response, err
 		}

@@ -24,7 +24,7 @@ func (t *Target) WithDriver(driver any) *Target {
 // has had an effect.
 func (t *Target) CheckRoom(ctx context.Context) error {
 	target := t.under(t.Declared())
-	if err := t.queue.Reserve(ctx, target.limits()); t.hasRefused(err) {
+	if err := t.queue.Check(ctx, target.limits()); t.hasRefused(err) {
 		return err
 	}
 	return nil // an outage is left to the real call, which policies retry
@@ -44,7 +44,10 @@ func (t *Target) under(p *resiliency.Policies) Target {
 }
 
 func (t *Target) limits() admission.Call {
-	return admission.Call{Timeout: t.Timeout, IncludesWait: t.timeoutIncludesWait}
+	if t.timeoutIncludesWait {
+		return admission.Call{Timeout: t.Timeout}
+	}
+	return admission.Call{Timeout: t.Timeout, Patience: admission.MaxWait}
 }
 
 // hasRefused reports whether err is a refusal by the target's own queue.
@@ -71,20 +74,17 @@ func queued[R any](ctx context.Context, start time.Time, t *Target, f func(conte
 		f = outliving(slot, f)
 	}
 	result, err := limit(ctx, start, t, f)
-	if crowdedOut := slot.Release(t.outcomeOf(ctx, err)); crowdedOut {
-		err = fmt.Errorf("%w, while %w", err, admission.ErrOverloaded)
-	}
-	return result, err
-}
-
-func (t *Target) outcomeOf(ctx context.Context, err error) admission.Outcome {
 	switch class := errclass.Of(err); {
 	case err == nil, class.BlamesCaller(), t.isMistake(err):
-		return admission.Served
+		slot.Release(true)
 	case ctx.Err() != nil, class == errclass.Timeout, errors.Is(err, os.ErrDeadlineExceeded):
-		return admission.Unanswered
+		if crowdedOut := slot.Release(false); crowdedOut {
+			err = fmt.Errorf("%w, while %w", err, admission.ErrOverloaded)
+		}
+	default:
+		slot.Discard()
 	}
-	return admission.Failed
+	return result, err
 }
 
 // outliving returns f for a driver that ignores its context, and so keeps the request in memory after a timeout.

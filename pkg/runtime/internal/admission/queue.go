@@ -70,23 +70,13 @@ type Queue struct {
 type Call struct {
 	// Timeout is how long the call may take once it has left the queue. With 0, neither that nor the wait has a limit.
 	Timeout time.Duration
-	// IncludesWait says that the first call of a request has only Timeout for its wait and its work together.
-	IncludesWait bool
+	// Patience is how long a request may wait, if that is longer than Timeout.
+	Patience time.Duration
+	// Deprecated: Deadline has no effect. Give the context a deadline.
+	Deadline time.Time
 }
 
-// Outcome says what a call shows about its server.
-type Outcome int
-
-const (
-	// Served is a success, or a response that blames the request.
-	Served Outcome = iota
-	// Failed shows nothing about the server's load, as with a refused connection.
-	Failed
-	// Unanswered means that the call has timed out, or that its caller has left.
-	Unanswered
-)
-
-// Slot is the permission for one call to be in flight. Its holder calls Release once.
+// Slot is the permission for one call to be in flight. Its holder calls Release or Discard once.
 type Slot struct {
 	// Start is when the call has left the queue.
 	Start time.Time
@@ -173,41 +163,41 @@ func (q *Queue) Acquire(ctx context.Context, call Call) (Slot, error) {
 	}
 }
 
-// Reserve waits like Acquire, and keeps the slot for the next call of a request that has not begun. If that call is late,
+// Check waits like Acquire, and keeps the slot for the next call of a request that has not begun. If that call is late,
 // it loses the slot, but still precedes new requests.
-func (q *Queue) Reserve(ctx context.Context, call Call) error {
+func (q *Queue) Check(ctx context.Context, call Call) error {
 	slot, err := q.Acquire(ctx, call)
 	if err != nil {
 		return err
 	}
 	if slot.waited == 0 || slot.request.classIn(q) != continued || !slot.request.slot.CompareAndSwap(nil, &slot) {
-		slot.Release(Failed)
+		slot.Discard()
 		return nil
 	}
 	time.AfterFunc(targetDelay, func() {
 		if slot.request.slot.CompareAndSwap(&slot, nil) {
-			slot.Release(Failed)
+			slot.Discard()
 		}
 	})
 	return nil
 }
 
-// Release frees the slot. The result says that an unanswered call was the victim of an overload, and not of an outage:
-// the server has served other calls, and this one has lost much of its time behind them.
-func (s Slot) Release(outcome Outcome) (crowdedOut bool) {
+// Release frees the slot. responded is false if the call has timed out or was canceled. The result says that such a
+// call was the victim of an overload, and not of an outage: the server has served other calls, and this one has lost
+// much of its time behind them.
+func (s Slot) Release(responded bool) (crowdedOut bool) {
 	q, now := s.queue, time.Now()
 	took := now.Sub(s.Start)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	switch outcome {
-	case Served:
+	if responded {
 		q.served++
 		q.unansweredInARow = 0
 		q.durations[q.served%len(q.durations)] = took
 		q.lastProgress = now
 		q.newestServed = later(q.newestServed, s.Start)
 		q.lowered.raise(took)
-	case Unanswered:
+	} else {
 		works := q.lastProgress.After(s.Start.Add(-s.waited - s.timeout))
 		beganTooLate := s.waited > 0 && (s.timeout == 0 || took < s.timeout)
 		q.unansweredInARow++
@@ -222,13 +212,15 @@ func (s Slot) Release(outcome Outcome) (crowdedOut bool) {
 	if crowdedOut && s.request != nil {
 		q.load.noteHarm()
 	}
-	q.inFlight--
-	q.end(s)
-	q.admit(now)
-	if q.inFlight < int(q.lowered.calls)/2 && q.length() == 0 { // the overload has passed
-		q.lowered.calls = 0
-	}
+	q.free(s, now)
 	return crowdedOut
+}
+
+// Discard frees the slot of a call that shows nothing about the server's load, as after a refused connection.
+func (s Slot) Discard() {
+	s.queue.mu.Lock()
+	defer s.queue.mu.Unlock()
+	s.queue.free(s, time.Now())
 }
 
 // abandon ends the wait of a call whose caller has left.
@@ -245,19 +237,19 @@ func (q *Queue) expire(w *waiter, call Call) time.Duration {
 	now := time.Now()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	untilSilent, untilRefusal := call.Timeout-now.Sub(q.lastProgress), MaxWait-now.Sub(w.arrived)
+	untilSilent, untilRefusal := call.Timeout-now.Sub(q.lastProgress), call.Patience-now.Sub(w.arrived)
 	switch {
 	case w.place == nil:
 	case untilSilent <= 0:
 		q.fail(w, ErrSilent, now)
-	case untilRefusal > 0 && !call.IncludesWait:
+	case untilRefusal > 0:
 		return min(untilSilent, untilRefusal)
 	default:
 		err := q.refuse(w.slot.request, q.describeQueue(now), now)
 		if err == nil {
 			return untilSilent
 		}
-		if untilRefusal <= 0 {
+		if call.Patience >= MaxWait {
 			q.overtake(targetDelay, now)
 		}
 		q.fail(w, err, now)
@@ -346,6 +338,15 @@ func (q *Queue) start(slot *Slot, now time.Time) error {
 	slot.inFlight = q.inFlight
 	slot.servedBefore = q.served
 	return nil
+}
+
+func (q *Queue) free(s Slot, now time.Time) {
+	q.inFlight--
+	q.end(s)
+	q.admit(now)
+	if q.inFlight < int(q.lowered.calls)/2 && q.length() == 0 { // the overload has passed
+		q.lowered.calls = 0
+	}
 }
 
 func (q *Queue) end(s Slot) {

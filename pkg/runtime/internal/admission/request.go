@@ -22,7 +22,7 @@ type Request struct {
 	Memory memory.Claim
 
 	load *Load
-	// slot is what Queue.Reserve keeps for the next call of the first queue, or nil.
+	// slot is what Queue.Check keeps for the next call of the first queue, or nil.
 	slot atomic.Pointer[Slot]
 
 	mu      sync.Mutex

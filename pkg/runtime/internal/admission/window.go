@@ -48,6 +48,7 @@ type Pass struct {
 	window  *Window
 	granted chan struct{}
 	start   time.Time
+	watch   Watch
 	among   int // the running handlers at the start
 }
 
@@ -93,6 +94,9 @@ func (w *Window) Enter(ctx context.Context) (*Pass, error) {
 	}
 	return p, nil
 }
+
+// Overloaded reports whether an overload has harmed a request since the handler began.
+func (p *Pass) Overloaded() bool { return p != nil && p.watch.Overloaded() }
 
 // Leave ends the handler. failed says that it has not done its work.
 func (p *Pass) Leave(failed bool) {
@@ -170,6 +174,7 @@ func (w *Window) admit(now time.Time) {
 		p := w.waiting.Remove(w.waiting.Front()).(*Pass)
 		w.running++
 		p.start = now
+		p.watch = w.load.Watch()
 		p.among = w.running
 		close(p.granted)
 	}

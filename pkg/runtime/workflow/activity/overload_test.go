@@ -82,12 +82,12 @@ func TestActivitiesThatSaveFollowTheStore(t *testing.T) {
 		o = c.alone(func(*protos.ActivityRequest) *protos.ActivityResponse {
 			request := o.Load.NewRequest(t.Context())
 			defer request.Close()
-			slot, err := o.Load.Queue("store").Acquire(request, admission.Call{Timeout: 5 * time.Second, IncludesWait: true})
+			slot, err := o.Load.Queue("store").Acquire(request, admission.Call{Timeout: 5 * time.Second, Patience: 5 * time.Second})
 			if err != nil {
 				refused.Add(1)
 			} else {
 				time.Sleep(50 * time.Millisecond)
-				slot.Release(admission.Served)
+				slot.Release(true)
 			}
 			return new(protos.ActivityResponse)
 		})
