@@ -3,6 +3,7 @@ package host_test
 import (
 	"context"
 	"io"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -110,6 +111,23 @@ func TestAnAbortedTurnSavesWhileItsActorWaitsToLeave(t *testing.T) {
 		paid, err := s.GetState(t.Context(), cart("1"), "n")
 		require.NoError(t, err)
 		require.Equal(t, "1", string(paid.Data))
+	})
+}
+
+// An SDK without a lock discards the unsaved changes before it runs the hook, so the save has only a part of them.
+func TestASaveDuringTheDeactivationHookIsRejected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSlowApp(t, newCluster(t), true, "read")
+		saved := make(chan error, 1)
+		saveLate := sync.OnceFunc(func() { saved <- s.write("1", "slow") })
+		s.deactivate = func(context.Context, host.Actor) error {
+			go saveLate()
+			time.Sleep(3 * time.Second)
+			return nil
+		}
+		s.abort()
+		require.NoError(t, s.call(t.Context(), "1", "next"))
+		require.ErrorIs(t, <-saved, fenced.ErrLost)
 	})
 }
 

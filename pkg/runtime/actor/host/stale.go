@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
 )
@@ -82,6 +84,23 @@ func (h *Host) noteUnconfirmed(t *turn) {
 	m.instance.unconfirmed = append(m.instance.unconfirmed, t.number)
 	if len(m.instance.unconfirmed) >= maxUnconfirmed {
 		m.remembered = true
+	}
+}
+
+// hookTime is how long the save of an aborted turn waits for a running deactivation of its actor.
+const hookTime = 5 * time.Second
+
+// awaitDeactivation holds back the save of an aborted turn while its actor is being deactivated. An SDK with a lock for each
+// actor cannot respond to that before the save has ended. One without a lock has discarded some of the turn's changes,
+// and its response makes the rest stale.
+func (h *Host) awaitDeactivation(ctx context.Context, a Actor, name string) {
+	number, isOwn := h.turnNumber(name)
+	h.mu.Lock()
+	m := h.find(a)
+	isUndecided := isOwn && m != nil && m.instance.deactivating && number == m.instance.latest && slices.Contains(m.instance.unconfirmed, number)
+	h.mu.Unlock()
+	if isUndecided {
+		backoff.Sleep(ctx, hookTime)
 	}
 }
 

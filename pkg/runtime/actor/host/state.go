@@ -37,6 +37,7 @@ func (h *Host) TransactState(ctx context.Context, a Actor, operations []state.Op
 	}
 	name := turnIn(ctx, a)
 	h.noteNaming(a, name, true)
+	h.awaitDeactivation(ctx, a, name)
 	current := func() error { return h.checkCurrent(a, name) }
 	err := current()
 	if !errors.Is(err, errFormerInstance) { // a later turn can still begin while the transaction waits for the store
