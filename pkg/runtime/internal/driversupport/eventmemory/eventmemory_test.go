@@ -73,7 +73,7 @@ func TestHangingTopicsStarveNoOther(t *testing.T) {
 		"alone":                          {0, 0, large, 13},
 		"beside one":                     {1, large, large, 5},
 		"large events beside many":       {30, large, large, 1},
-		"small events beside many":       {30, large, small, 30},
+		"small events beside many":       {30, large, small, 6},
 		"beside an event above the pool": {1, 10 * share, large, 1},
 		"events above the pool":          {3, large, 10 * share, 1},
 	} {
@@ -89,6 +89,21 @@ func TestHangingTopicsStarveNoOther(t *testing.T) {
 			assert.Zero(t, healthy.warnings.Load(), name)
 		})
 	}
+}
+
+func TestOneLargeEventDoesNotStopItsTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, account := eventmemory.NewPool(share).Open(t.Context(), func() {})
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		for _, size := range []int{share / 2, small, small} {
+			_, done, err := account.Reserve(ctx, 20)
+			require.NoError(t, err)
+			account.Arrived(size)
+			done()
+			require.NoError(t, account.Hold(ctx, size))
+		}
+	})
 }
 
 func TestAWaitIsReportedAndEndsWithAnotherSubscription(t *testing.T) {

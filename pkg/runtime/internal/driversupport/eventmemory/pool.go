@@ -20,8 +20,8 @@ const (
 	guaranteedParts = 32
 	// leastAllowance is how many bytes an account may always use.
 	leastAllowance = 64 << 10
-	// eventOverhead is added to the size of each event, in bytes.
-	eventOverhead = 2 << 10
+	// eventOverhead is added to the size of each event, in bytes. It covers the goroutines and the connection of a delivery.
+	eventOverhead = 10 << 10
 	// blockedAfter is how long a subscription waits for memory before that is reported.
 	blockedAfter = 5 * time.Second
 )

@@ -28,7 +28,8 @@ func (a *Account) Reserve(ctx context.Context, most int) (count int, done func()
 	var bytes int64
 	err = a.await(ctx, func() bool {
 		room := a.allowance() - a.used
-		mayOverdraw := a.used == 0 && a.pool.overdraftLeft() > 0
+		// The next event may be small, so only the events that are really there can block a topic.
+		mayOverdraw := room > 0 && a.ahead == 0 && a.pool.overdraftLeft() > 0
 		if room < a.expectedSize() && !mayOverdraw {
 			return false
 		}
