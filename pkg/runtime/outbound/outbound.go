@@ -123,22 +123,6 @@ func Call[R any](ctx context.Context, t *Target, operation int, f func(context.C
 	return result, err
 }
 
-// Read is Call for an operation without side effects whose result goes to the app, and can be large. size returns its
-// bytes. While such results fill the sidecar's memory, the operation waits and runs again.
-func Read[R any](ctx context.Context, t *Target, operation int, size func(R) int, f func(context.Context) (R, error)) (R, error) {
-	return admission.Read(ctx, size, func() (R, error) { return Call(ctx, t, operation, f) })
-}
-
-// Sum returns the function for Read that adds up the sizes in a list.
-func Sum[T any](size func(T) int) func([]T) int {
-	return func(list []T) (bytes int) {
-		for _, item := range list {
-			bytes += size(item)
-		}
-		return bytes
-	}
-}
-
 // Do is Call for an operation without a result.
 func Do(ctx context.Context, t *Target, operation int, f func(context.Context) error) error {
 	_, err := Call(ctx, t, operation, func(ctx context.Context) (struct{}, error) { return struct{}{}, f(ctx) })

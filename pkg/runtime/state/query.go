@@ -8,7 +8,6 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 	contribquery "github.com/dapr/components-contrib/state/query"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonbody"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/jsonquery"
@@ -47,7 +46,7 @@ func (b *Block) Query(ctx context.Context, storeName string, query []byte, metad
 	if err := b.checkFields(query); err != nil {
 		return Answer{}, stateerr.MalformedQuery(err)
 	}
-	return admission.Read(ctx, Answer.size, func() (Answer, error) {
+	return outbound.ReadWhole(ctx, Answer.size, func() (Answer, error) {
 		if finder != nil {
 			return s.find(ctx, finder, query, metadata)
 		}

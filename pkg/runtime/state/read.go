@@ -7,7 +7,6 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/stateexpiry"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
@@ -59,7 +58,7 @@ func (b *Block) BulkGet(ctx context.Context, storeName string, keys []string, pa
 		}
 	}
 	sizeOf := outbound.Sum(func(r contrib.BulkGetResponse) int { return len(r.Data) })
-	responses, err := admission.Read(ctx, sizeOf, func() ([]contrib.BulkGetResponse, error) {
+	responses, err := outbound.ReadWhole(ctx, sizeOf, func() ([]contrib.BulkGetResponse, error) {
 		// Encrypted values are a third larger than those of the response.
 		return s.ReadAll(ctx, s.Driver.BulkGet, requests, parallelism, 2*store.MaxBulkSize)
 	})

@@ -55,30 +55,3 @@ func Receive(ctx context.Context, share memory.Share, kind string, bytes int64, 
 	}
 	return nil
 }
-
-// Read calls read, which must have no side effect, and counts its result until the app has received the response. The
-// size is unknown in advance. So a result for which there is no memory is dropped, and read again once there is.
-func Read[R any](ctx context.Context, size func(R) int, read func() (R, error)) (R, error) {
-	const kind = "the app to receive large responses"
-	result, err := read()
-	if err != nil {
-		return result, err
-	}
-	bytes := int64(size(result))
-	if bytes < memory.LargeBody {
-		return result, nil
-	}
-	atOnce, cancel := context.WithCancel(ctx)
-	cancel()
-	if Receive(atOnce, memory.Responses, kind, bytes, func() int64 { return bytes }) == nil {
-		return result, nil
-	}
-	result = *new(R)
-	if refusal := Receive(ctx, memory.Responses, kind, bytes, func() int64 {
-		result, err = read()
-		return bytes
-	}); refusal != nil {
-		return result, refusal
-	}
-	return result, err
-}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
 func TestHoldRefusesOnlyRequestsWithoutAnEffect(t *testing.T) {
@@ -37,7 +38,7 @@ func TestLargeResultsWaitOnlyWhileMemoryIsInUse(t *testing.T) {
 		load.Memory().Measure = func() memory.Usage { return usage }
 		read := func() (_ *admission.Request, reads int, err error) {
 			request := load.NewRequest(t.Context())
-			_, err = admission.Read(request, func(int) int { return 20 << 20 }, func() (int, error) {
+			_, err = outbound.ReadWhole(request, func(int) int { return 20 << 20 }, func() (int, error) {
 				reads++
 				return 0, nil
 			})
