@@ -301,6 +301,23 @@ func TestCanceledCallsThrottleNoHealthyService(t *testing.T) {
 	}
 }
 
+// The service takes any number of calls. Their duration climbs beyond the timeout, and then returns to 3 s.
+func TestLimitEndsIfItMakesNoCallFaster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(0)
+		began := time.Now()
+		for _, r := range offer(t.Context(), 600, 100*time.Millisecond, func(ctx context.Context) error {
+			duration := 3 * time.Second
+			if since := time.Since(began); since < 12*time.Second {
+				duration += since / 4
+			}
+			return d.takes(ctx, duration)
+		})[350:] {
+			require.Equal(t, 3*time.Second, r.took, "after %s", r.sent)
+		}
+	})
+}
+
 // The outbox publishes before it saves, and gives the transaction up if that save is late.
 func TestACallAfterCheckRoomDoesNotWaitAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -328,6 +345,10 @@ func TestFrozenServer(t *testing.T) {
 			require.NotErrorIs(t, r.err, admission.ErrOverloaded, "an outage counts for a circuit breaker")
 			require.LessOrEqual(t, r.took, 10*time.Second)
 		}
+		handler, activity := d.load.Watch(), d.load.WatchWithoutOutages()
+		offer(t.Context(), 100, 0, d.save)
+		assert.True(t, handler.Overloaded())
+		assert.False(t, activity.Overloaded(), "an outage repeats no activity")
 		held := 0
 		for _, r := range offer(t.Context(), 200, 20*time.Millisecond, func(ctx context.Context) error {
 			request := d.load.NewRequest(ctx)

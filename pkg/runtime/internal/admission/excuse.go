@@ -3,6 +3,7 @@ package admission
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
@@ -24,19 +25,11 @@ func (e excused) Unwrap() error { return e.error }
 
 func (excused) Is(target error) bool { return target == ErrOverloaded }
 
-// unexcused reverses Excused.
-func unexcused(err error) error {
-	if e, ok := errors.AsType[excused](err); ok {
-		return e.error
-	}
-	return err
-}
-
 // Watch notices whether overload harms a request while one of the app's handlers runs. The sidecar cannot tell which
 // handler has sent a request, so every request counts. The zero value notices nothing.
 type Watch struct {
-	load   *Load
-	before *time.Time // Load.lastHarm at the start
+	harm   *atomic.Pointer[time.Time]
+	before *time.Time // its value at the start
 }
 
 // Watch returns a Watch that begins now.
@@ -44,17 +37,21 @@ func (l *Load) Watch() Watch {
 	if l == nil {
 		return Watch{}
 	}
-	return Watch{l, l.lastHarm.Load()}
+	return Watch{&l.lastHarm, l.lastHarm.Load()}
+}
+
+// WatchWithoutOutages is Watch for work whose failure is an ordinary result, so that a silent server must not repeat it.
+func (l *Load) WatchWithoutOutages() Watch {
+	if l == nil {
+		return Watch{}
+	}
+	return Watch{&l.lastOverload, l.lastOverload.Load()}
 }
 
 // Overloaded reports whether a request was refused, or has timed out behind others, since the watch began. That must
 // be recent: a job that fails an hour later has another cause.
 func (w Watch) Overloaded() bool {
-	if w.load == nil {
-		return false
-	}
-	last := w.load.lastHarm.Load()
-	return last != w.before && time.Since(*last) < MaxWait
+	return w.harm != nil && w.harm.Load() != w.before && time.Since(*w.harm.Load()) < MaxWait
 }
 
 // Excuse passes the error of a handler through Excused if the overload may have caused it. err may be nil.

@@ -26,17 +26,22 @@ const leastGrowth = 1.0 / 64
 // value limits nothing.
 type loweredLimit struct {
 	calls float64
-	since time.Time
+	// since is when the limit began, and drained when the server had finished the calls from before.
+	since, drained time.Time
+	helps          bool // calls have become quick under the limit
 	// timeout is how long the call that has caused the limit could wait for its response.
 	timeout time.Duration
 }
 
 // raise notes a response, and moves the limit towards calls that take a third of their timeout.
-func (l *loweredLimit) raise(took time.Duration) {
+func (l *loweredLimit) raise(start time.Time, took time.Duration) {
+	l.helps = l.helps || took < l.timeout/2
 	switch {
-	case l.calls == 0:
-	case took > 2*l.timeout: // the server was not overloaded, but some callers were impatient
-		l.calls = 0
+	case l.calls == 0 || start.Before(l.since):
+	case l.drained.IsZero():
+		l.drained = start.Add(took)
+	case !l.helps && !start.Before(l.drained): // the server is slow for another reason
+		l.calls += fewCalls
 	default:
 		l.calls += max(leastGrowth, 1.0/3-float64(took)/float64(l.timeout))
 	}

@@ -21,8 +21,9 @@ type Load struct {
 	memory *memory.Pool
 	log    *slog.Logger
 
-	// lastHarm is when overload has last refused a request, or made one time out. It may be nil.
-	lastHarm atomic.Pointer[time.Time]
+	// lastHarm is when a request was last refused, or has timed out behind others. lastOverload leaves out the timeouts
+	// behind a silent server, and callers that leave within a timeout. Each may be nil.
+	lastHarm, lastOverload atomic.Pointer[time.Time]
 
 	mu     sync.RWMutex
 	queues map[string]*Queue // by the name of the component
@@ -68,15 +69,14 @@ func (l *Load) Queue(component string) *Queue {
 
 // KindOf returns the kind for Receive of a request whose first argument is name. Each component has its own.
 func (l *Load) KindOf(operation, name string) string {
-	kind := "the operation " + operation
 	if l != nil {
 		l.mu.RLock()
 		defer l.mu.RUnlock()
 		if q := l.queues[name]; q != nil {
-			kind += " of " + q.target
+			operation += " of " + q.target
 		}
 	}
-	return kind
+	return "the operation " + operation
 }
 
 // eachQueue calls f for each queue, with the queue's lock held.
@@ -114,15 +114,14 @@ func (l *Load) pressure(now time.Time) (p pressure) {
 	return p
 }
 
-func (l *Load) noteHarm() {
-	if l != nil {
-		l.lastHarm.Store(new(time.Now()))
+func (l *Load) noteHarm(byOverload bool) {
+	if l == nil {
+		return
+	}
+	l.lastHarm.Store(new(time.Now()))
+	if byOverload {
+		l.lastOverload.Store(new(time.Now()))
 	}
 }
 
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}
+func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }

@@ -196,7 +196,7 @@ func (s Slot) Release(responded bool) (crowdedOut bool) {
 		q.durations[q.served%len(q.durations)] = took
 		q.lastProgress = now
 		q.newestServed = later(q.newestServed, s.Start)
-		q.lowered.raise(took)
+		q.lowered.raise(s.Start, took)
 	} else {
 		works := q.lastProgress.After(s.Start.Add(-s.waited - s.timeout))
 		beganTooLate := s.waited > 0 && (s.timeout == 0 || took < s.timeout)
@@ -210,7 +210,7 @@ func (s Slot) Release(responded bool) (crowdedOut bool) {
 		crowdedOut = works && s.timeout > 0 && (beganTooLate && s.waited > took || !q.fits(s.inFlight))
 	}
 	if crowdedOut && s.request != nil {
-		q.load.noteHarm()
+		q.load.noteHarm(s.waited+took >= s.timeout)
 	}
 	q.free(s, now)
 	return crowdedOut
@@ -359,7 +359,7 @@ func (q *Queue) fail(w *waiter, err error, now time.Time) {
 	q.remove(w, now)
 	q.end(w.slot)
 	if w.slot.hasWaitedLong() {
-		q.load.noteHarm()
+		q.load.noteHarm(!errors.Is(err, ErrSilent) && w.slot.waited > w.slot.timeout)
 	}
 	w.result <- err
 }

@@ -71,7 +71,7 @@ func (r *Request) End(err error) error {
 	case !errors.Is(err, ErrBusy):
 		return err
 	}
-	r.load.noteHarm()
+	r.load.noteHarm(true)
 	return Relay(err)
 }
 

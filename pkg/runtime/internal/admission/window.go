@@ -3,6 +3,7 @@ package admission
 import (
 	"container/list"
 	"context"
+	"errors"
 	"sync"
 	"time"
 )
@@ -149,7 +150,10 @@ func (w *Window) Run(ctx context.Context, notRun error, handle func() error) err
 		err = handle()
 		p.Leave(err != nil)
 		if w == nil || !excuses.Cover(err) {
-			return unexcused(err)
+			if last, ok := errors.AsType[excused](err); ok {
+				return last.error
+			}
+			return err
 		}
 		if !excuses.Pause(ctx, w.load) {
 			return notRun

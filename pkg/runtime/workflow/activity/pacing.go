@@ -18,7 +18,7 @@ const (
 	maxPaces = 1000
 	// maxExcused limits the tasks whose excuses are remembered.
 	maxExcused = 10_000
-	// The sidecar cannot make a worker hold back a result. So a run reserves the usual size of its input and result before
+	// A result that waits still takes memory, here or in its worker. So a run reserves the usual size of its input and result before
 	// it begins, if that exceeds largePayloads bytes.
 	largePayloads = 16 << 10
 	// An average follows about the last averagedRuns runs.
@@ -77,7 +77,7 @@ func (e *executor) awaitPace(ctx context.Context, name string) (leave func(succe
 func (e *executor) runObserved(ctx context.Context, appID string, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
 	p := e.paceOf(req.GetName())
 	p.input.observe(len(req.GetInput().GetValue()) + proto.Size(req.GetPropagatedHistory()))
-	run := e.o.Load.Watch()
+	run := e.o.Load.WatchWithoutOutages()
 	res, err := e.runFor(ctx, appID, req)
 	if err != nil {
 		return nil, err
