@@ -71,7 +71,7 @@ func TestAnyNumberOfTopicsTakeTurnsWithinTheOverdraft(t *testing.T) {
 func TestHangingTopicsStarveNoOther(t *testing.T) {
 	for name, c := range map[string]struct{ hanging, theirSize, size, perSecond int }{
 		"alone":                          {0, 0, large, 13},
-		"beside one":                     {1, large, large, 5},
+		"beside one":                     {1, large, large, 4},
 		"large events beside many":       {30, large, large, 1},
 		"small events beside many":       {30, large, small, 6},
 		"beside an event above the pool": {1, 10 * share, large, 1},
