@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -378,7 +379,7 @@ func (h *Host) nextDue() *mailbox {
 // deactivate ends the activation of an actor. It releases the lock while it waits for the app's response.
 func (h *Host) deactivate(m *mailbox) {
 	e, handler, wasActive := m.ending, m.of.handler, m.active
-	m.instance.deactivating = true
+	m.instance.toldToDeactivate = cmp.Or(m.instance.toldToDeactivate, time.Now())
 	if m.known || m.remembered && e.why == Idle {
 		h.mu.Unlock()
 		forgotten := h.makeForget(h.background, handler, m.actor(), e.why)

@@ -32,8 +32,8 @@ type instance struct {
 	// which an SDK with a lock for each actor runs only after that turn and its save. Afterwards it is 0, because an SDK
 	// without a lock has discarded the turn's unsaved changes, so a save would have only a part of them.
 	latest uint64
-	// deactivating says that the app has been told to deactivate the actor.
-	deactivating bool
+	// toldToDeactivate is when the app was first told to deactivate the actor, or zero.
+	toldToDeactivate time.Time
 	// unconfirmed has the turns that have ended without a response, and that the app may therefore still run.
 	unconfirmed []uint64
 	// overrun belongs to the last turn of this instance that was cut off, and formerOverrun to the last one of the
@@ -87,20 +87,23 @@ func (h *Host) noteUnconfirmed(t *turn) {
 	}
 }
 
-// hookTime is how long the save of an aborted turn waits for a running deactivation of its actor.
-const hookTime = 5 * time.Second
+// hookTime is how long a deactivation must last to show that it waits for a lock, and not for its hook.
+// It ends before a move gives the deactivation up.
+const hookTime = stallTimeout - 500*time.Millisecond
 
 // awaitDeactivation holds back the save of an aborted turn while its actor is being deactivated. An SDK with a lock for each
 // actor cannot respond to that before the save has ended. One without a lock has discarded some of the turn's changes,
 // and its response makes the rest stale.
 func (h *Host) awaitDeactivation(ctx context.Context, a Actor, name string) {
 	number, isOwn := h.turnNumber(name)
+	var left time.Duration
 	h.mu.Lock()
-	m := h.find(a)
-	isUndecided := isOwn && m != nil && m.instance.deactivating && number == m.instance.latest && slices.Contains(m.instance.unconfirmed, number)
+	if m := h.find(a); isOwn && m != nil && number == m.instance.latest && slices.Contains(m.instance.unconfirmed, number) {
+		left = time.Until(m.instance.toldToDeactivate.Add(hookTime))
+	}
 	h.mu.Unlock()
-	if isUndecided {
-		backoff.Sleep(ctx, hookTime)
+	if left > 0 {
+		backoff.Sleep(ctx, left)
 	}
 }
 
@@ -114,7 +117,7 @@ func (h *Host) checkCurrent(a Actor, name string) error {
 	switch {
 	case name == "":
 		// A method can lose its trace context. A deactivation never has a name.
-		if m != nil && !m.instance.deactivating && m.instance.formerOverrun.mayRun() {
+		if m != nil && m.instance.toldToDeactivate.IsZero() && m.instance.formerOverrun.mayRun() {
 			return errUnnamed
 		}
 	case !isOwn: // the app has outlived its sidecar, with the instance in memory
@@ -144,7 +147,7 @@ func (h *Host) noteNaming(a Actor, name string, isWrite bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	m := h.find(a)
-	duringTurn := m != nil && !m.instance.deactivating && (len(m.running) > 0 || m.instance.hasOverrun())
+	duringTurn := m != nil && m.instance.toldToDeactivate.IsZero() && (len(m.running) > 0 || m.instance.hasOverrun())
 	switch {
 	case name != "":
 		h.naming = max(h.naming, namesTurns)

@@ -97,7 +97,7 @@ func TestTheTurnAfterACancelledOneHasItsOwnInstance(t *testing.T) {
 		s.abort()
 		aborted := time.Now()
 		require.NoError(t, s.call(t.Context(), "1", "next"))
-		require.Equal(t, time.Second, time.Since(aborted))
+		require.Equal(t, time.Second+3500*time.Millisecond, time.Since(aborted))
 		require.NotEqual(t, s.headers["slow"][host.ActivationHeader], s.headers["next"][host.ActivationHeader])
 
 		require.NoError(t, duringDeactivation, "no later turn has reached the app")

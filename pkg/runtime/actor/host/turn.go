@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -172,7 +173,7 @@ func (h *Host) activate(caller, ctx context.Context, a Actor, t *turn) error {
 func (h *Host) replaceInstance(ctx context.Context, t *turn) error {
 	m := t.in
 	if m.remembered {
-		m.instance.deactivating = true
+		m.instance.toldToDeactivate = cmp.Or(m.instance.toldToDeactivate, time.Now())
 		h.mu.Unlock()
 		forgotten := h.makeForget(ctx, t.handler, m.actor(), Stopped)
 		h.mu.Lock()
