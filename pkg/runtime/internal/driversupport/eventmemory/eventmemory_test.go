@@ -101,8 +101,9 @@ func TestOneLargeEventDoesNotStopItsTopic(t *testing.T) {
 			require.NoError(t, err)
 			account.Arrived(size)
 			done()
-			require.NoError(t, account.Hold(ctx, size))
+			time.AfterFunc(time.Second, func() { assert.NoError(t, account.Hold(ctx, size)) }) // the driver reads on meanwhile
 		}
+		time.Sleep(2 * time.Second)
 	})
 }
 

@@ -29,7 +29,7 @@ func (a *Account) Reserve(ctx context.Context, most int) (count int, done func()
 	err = a.await(ctx, func() bool {
 		room := a.allowance() - a.used
 		// The next event may be small, so only the events that are really there can block a topic.
-		mayOverdraw := room > 0 && a.ahead == 0 && a.pool.overdraftLeft() > 0
+		mayOverdraw := room > 0 && a.pool.overdraftLeft() > 0
 		if room < a.expectedSize() && !mayOverdraw {
 			return false
 		}
