@@ -311,9 +311,12 @@ func TestLimitEndsIfItMakesNoCallFaster(t *testing.T) {
 			if since := time.Since(began); since < 12*time.Second {
 				duration += since / 4
 			}
+			if since := time.Since(began); since > 17*time.Second && since%(2*time.Second) == 0 { // a cache hit
+				duration = time.Millisecond
+			}
 			return d.takes(ctx, duration)
 		})[350:] {
-			require.Equal(t, 3*time.Second, r.took, "after %s", r.sent)
+			require.LessOrEqual(t, r.took, 3*time.Second, "after %s", r.sent)
 		}
 	})
 }

@@ -28,22 +28,25 @@ type loweredLimit struct {
 	calls float64
 	// since is when the limit began, and drained when the server had finished the calls from before.
 	since, drained time.Time
-	helps          bool // calls have become quick under the limit
-	// timeout is how long the call that has caused the limit could wait for its response.
-	timeout time.Duration
+	// first is the limit at its beginning, and usual the longest duration of a call among so few.
+	first int
+	usual time.Duration
 }
 
-// raise notes a response, and moves the limit towards calls that take a third of their timeout.
-func (l *loweredLimit) raise(start time.Time, took time.Duration) {
-	l.helps = l.helps || took < l.timeout/2
+// raise notes a response. The limit doubles in each round trip until that makes the calls slower, because the server may
+// have been slow for another reason than their number.
+func (l *loweredLimit) raise(s Slot, took time.Duration) {
 	switch {
-	case l.calls == 0 || start.Before(l.since):
+	case l.calls == 0 || s.Start.Before(l.since) || s.Start.Before(l.drained):
 	case l.drained.IsZero():
-		l.drained = start.Add(took)
-	case !l.helps && !start.Before(l.drained): // the server is slow for another reason
-		l.calls += fewCalls
+		l.drained = s.Start.Add(took)
+	case s.inFlight <= l.first:
+		l.usual = max(l.usual, took)
+		l.calls++
+	case took <= l.usual+l.usual/8:
+		l.calls++
 	default:
-		l.calls += max(leastGrowth, 1.0/3-float64(took)/float64(l.timeout))
+		l.calls += leastGrowth
 	}
 }
 
@@ -76,7 +79,8 @@ func (q *Queue) lowerLimit(s Slot, now time.Time) {
 		crowded = crowded && silence > took/8 && slices.Max(q.durations[:]) < s.waited+took+took/8
 	}
 	if crowded && s.Start.After(q.lowered.since) {
-		// A server that has served 200 calls during this one's 5 s gets 66 at a time.
-		q.lowered = loweredLimit{calls: float64(max(fewCalls, (q.served-s.servedBefore)/3)), since: now, timeout: took}
+		// A server that has served 200 calls during this one's 5 s gets 25 at a time.
+		first := max(fewCalls, (q.served-s.servedBefore)/8)
+		q.lowered = loweredLimit{calls: float64(first), first: first, since: now}
 	}
 }

@@ -196,7 +196,7 @@ func (s Slot) Release(responded bool) (crowdedOut bool) {
 		q.durations[q.served%len(q.durations)] = took
 		q.lastProgress = now
 		q.newestServed = later(q.newestServed, s.Start)
-		q.lowered.raise(s.Start, took)
+		q.lowered.raise(s, took)
 	} else {
 		works := q.lastProgress.After(s.Start.Add(-s.waited - s.timeout))
 		beganTooLate := s.waited > 0 && (s.timeout == 0 || took < s.timeout)
