@@ -249,6 +249,7 @@ func TestRetriesBridgeAnOutage(t *testing.T) {
 				r.Spec.Policies.Timeouts = map[string]resource.Duration{"DefaultTimeoutPolicy": resource.Duration(time.Second)}
 				r.Spec.Policies.Retries = map[string]resource.Retry{"DefaultRetryPolicy": {MaxRetries: new(25)}}
 			})
+			unrelated := d.load.Watch()
 			back := time.Now().Add(2 * time.Minute)
 			assert.Equal(t, 1200, successes(offer(t.Context(), 1200, 50*time.Millisecond, func(ctx context.Context) error {
 				request := d.load.NewRequest(ctx)
@@ -260,6 +261,7 @@ func TestRetriesBridgeAnOutage(t *testing.T) {
 					return errors.New("no route to host")
 				}))
 			})), name)
+			assert.False(t, unrelated.Overloaded(), "no request has failed, so no handler runs again")
 		})
 	}
 }

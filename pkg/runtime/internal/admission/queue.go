@@ -210,7 +210,7 @@ func (s Slot) Release(responded bool) (crowdedOut bool) {
 		crowdedOut = works && s.timeout > 0 && (beganTooLate && s.waited > took || !q.fits(s.inFlight))
 	}
 	if crowdedOut && s.request != nil {
-		q.load.noteHarm(s.waited+took >= s.timeout)
+		s.request.noteTimeout(s.waited+took >= s.timeout)
 	}
 	q.free(s, now)
 	return crowdedOut
@@ -359,7 +359,7 @@ func (q *Queue) fail(w *waiter, err error, now time.Time) {
 	q.remove(w, now)
 	q.end(w.slot)
 	if w.slot.hasWaitedLong() {
-		q.load.noteHarm(!errors.Is(err, ErrSilent) && w.slot.waited > w.slot.timeout)
+		w.slot.request.noteTimeout(!errors.Is(err, ErrSilent) && w.slot.waited > w.slot.timeout)
 	}
 	w.result <- err
 }

@@ -30,6 +30,8 @@ type Request struct {
 	first   *Queue // the queue that has admitted the request's first call
 	refusal *BusyError
 	ended   bool
+	// timedOut says that a call has timed out behind others, and overloaded that their server was working.
+	timedOut, overloaded bool
 }
 
 type requestKey struct{}
@@ -69,6 +71,9 @@ func (r *Request) End(err error) error {
 	case r.refusal != nil:
 		err = r.refusal
 	case !errors.Is(err, ErrBusy):
+		if r.timedOut {
+			r.load.noteHarm(r.overloaded)
+		}
 		return err
 	}
 	r.load.noteHarm(true)
@@ -99,6 +104,14 @@ func AddBody(ctx context.Context, bytes int) {
 // Begin records that the request of ctx, if there is one, has had an effect outside the components. No queue refuses
 // its calls from then on.
 func Begin(ctx context.Context) { _ = requestOf(ctx).begin(nil) }
+
+// noteTimeout records that a call has timed out behind others. That excuses no handler if a retry succeeds.
+func (r *Request) noteTimeout(byOverload bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.timedOut = true
+	r.overloaded = r.overloaded || byOverload
+}
 
 // classIn returns the class of the request's next call in q. A nil request is stored work.
 func (r *Request) classIn(q *Queue) class {
