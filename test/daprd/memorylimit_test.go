@@ -37,7 +37,7 @@ func (s *sidecar) uploads(size int) map[string]func(context.Context) error {
 	data := []byte(strings.Repeat("x", size))
 	body := `{"operation":"post","data":"` + string(data) + `"}`
 	post := func(client *http.Client, body io.Reader) error {
-		return discarded(client.Post(s.URL+"/v1.0/bindings/archive", "application/json", body)) //nolint:bodyclose // discarded closes it
+		return discarded(client.Post(s.URL+"/v1.0/bindings/archive", "application/json", body))
 	}
 	h2c := &http.Transport{Protocols: new(http.Protocols)}
 	h2c.Protocols.SetUnencryptedHTTP2(true)
@@ -120,7 +120,7 @@ func TestLargeRequestsAndResponsesStayWithinTheMemoryLimit(t *testing.T) {
 	}
 	for path, body := range map[string]string{"/v1.0/state/store/bulk": `{"keys":["catalog"]}`, "/v1.0/bindings/archive": `{"operation":"get"}`} {
 		requests[path] = func(context.Context) error {
-			return discarded(s.Client.Post(s.URL+path, "application/json", strings.NewReader(body))) //nolint:bodyclose // discarded closes it
+			return discarded(s.Client.Post(s.URL+path, "application/json", strings.NewReader(body)))
 		}
 	}
 	requests["GetState"] = func(ctx context.Context) error {

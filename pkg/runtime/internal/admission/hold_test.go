@@ -45,8 +45,8 @@ func TestLargeResultsWaitOnlyWhileMemoryIsInUse(t *testing.T) {
 			return request, reads, err
 		}
 		for range 3 {
-			request, reads, err := read()
 			defer request.Close()
+			request, reads, err := read()
 			require.NoError(t, err)
 			require.Equal(t, 1, reads)
 		}
