@@ -328,6 +328,7 @@ func TestLargeRowsDoNotWaitForTheirBatch(t *testing.T) {
 		large, a, b := h.get("large"), h.get("a"), h.get("b")
 		release()
 		rest := h.next("a b")
+		synctest.Wait()
 		require.Len(t, large, 1)
 		require.NoError(t, <-large)
 		rest.result <- &RolledBack{Index: 1, Err: errRefused}
