@@ -67,7 +67,7 @@ func (i *intake) enter(ctx context.Context, id string, r *request) (*budget.Perm
 	const target = "workflow instances"
 	size := int64(r.size) + admission.RequestOverhead
 	defer i.load.Memory().Count(target, -size)
-	if fits := i.load.Memory().Count(target, size); !fits {
+	if fits := i.load.Memory().Count(target, size); !fits && i.permits.Waiting(r.source.class()) > 0 {
 		return nil, errBusy
 	}
 	limited, cancel := context.WithTimeoutCause(ctx, admission.MaxWait, errBusy)
