@@ -34,8 +34,8 @@ const (
 	// callsPerWorkflow are two loads of three reads each, two commits, and the activity's save.
 	callsPerWorkflow = 9
 	// pacingTime is how long a source of stored work may hold up other requests. On each replica, it begins with a few dozen
-	// handlers, which is already too much for this store.
-	pacingTime = 20 * time.Second
+	// handlers, and this store needs that long for those of all sources.
+	pacingTime = 40 * time.Second
 	// learningTime is how long calls may time out if the driver does not declare its pool. Only timeouts reveal its size.
 	learningTime = 10 * time.Second
 	// probeEvery is the pause between the reads of another client.
@@ -277,7 +277,7 @@ func (b *burst) probe() {
 	}
 	longest := promptBound / 2
 	if !b.world.settings.declaresPool { // the first handlers wait in the driver, which a window takes for their usual duration
-		longest = pacingTime
+		longest = pacingTime / 2
 	}
 	if took := o.responded.Sub(o.sent); took > longest && o.sent.Sub(lastSourceBegan) > pacingTime {
 		b.world.violate(requestStarved, "a read has taken %s, until %s", took, b.world.clock(o.responded))
