@@ -69,16 +69,21 @@ func (q *Queue) fits(calls int) bool {
 	return limit == 0 || calls <= limit
 }
 
-// lowerLimit is for a call without a response. If the server has just served calls, but none that is much newer, this one
+// wasCrowded is for a call without a response. If the server has just served calls, but none that is much newer, this one
 // has waited behind them. Otherwise the cause is an outage, or the call's own, such as a locked row. The caller holds q.mu.
-func (q *Queue) lowerLimit(s Slot, now time.Time) {
+func (q *Queue) wasCrowded(s Slot, now time.Time) bool {
 	took, silence := now.Sub(s.Start), now.Sub(q.lastProgress)
-	crowded := silence < took/4 && q.newestServed.Sub(s.Start) < took/8 && took > s.waited
-	if hasLeft := s.timeout == 0 || s.waited+took < s.timeout; hasLeft {
+	crowded := silence < took/4 && q.newestServed.Sub(s.Start) < took/8
+	if hasLeft := s.timeout == 0 || took < s.timeout*7/8; hasLeft {
 		// Callers leave for many reasons. In an overload, they stay as long as calls take, and still none gets a response.
-		crowded = crowded && silence > took/8 && slices.Max(q.durations[:]) < s.waited+took+took/8
+		crowded = crowded && took > s.waited && silence > took/8 && slices.Max(q.durations[:]) < s.waited+took+took/8
 	}
-	if crowded && s.Start.After(q.lowered.since) {
+	return crowded
+}
+
+// lowerLimit follows a crowded call, unless that is from before the current limit. The caller holds q.mu.
+func (q *Queue) lowerLimit(s Slot, now time.Time) {
+	if s.Start.After(q.lowered.since) {
 		// A server that has served 200 calls during this one's 5 s gets 25 at a time.
 		first := max(fewCalls, (q.served-s.servedBefore)/8)
 		q.lowered = loweredLimit{calls: float64(first), first: first, since: now}

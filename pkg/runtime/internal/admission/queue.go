@@ -201,13 +201,14 @@ func (s Slot) Release(responded bool) (crowdedOut bool) {
 		works := q.lastProgress.After(s.Start.Add(-s.waited - s.timeout))
 		beganTooLate := s.waited > 0 && (s.timeout == 0 || took < s.timeout)
 		q.unansweredInARow++
-		if q.unansweredInARow >= fewCalls {
+		crowded, isRepeated := q.wasCrowded(s, now), q.unansweredInARow >= fewCalls
+		if isRepeated && crowded {
 			q.lowerLimit(s, now)
-			if works && beganTooLate && s.Fresh {
-				q.overtake(s.waited/2, now)
-			}
 		}
-		crowdedOut = works && s.timeout > 0 && (beganTooLate && s.waited > took || !q.fits(s.inFlight))
+		if isRepeated && works && beganTooLate && s.Fresh {
+			q.overtake(s.waited/2, now)
+		}
+		crowdedOut = works && s.timeout > 0 && (crowded || beganTooLate && s.waited > took || !q.fits(s.inFlight))
 	}
 	if crowdedOut && s.request != nil {
 		s.request.noteTimeout(s.waited+took >= s.timeout)
