@@ -38,16 +38,16 @@ func TestLargeResultsWaitOnlyWhileMemoryIsInUse(t *testing.T) {
 		load.Memory().Measure = func() memory.Usage { return usage }
 		read := func() (_ *admission.Request, reads int, err error) {
 			request := load.NewRequest(t.Context())
-			_, err = outbound.ReadWhole(request, func(int) int { return 20 << 20 }, func() (int, error) {
+			_, err = outbound.ReadWhole(request, func(int) int { return 8 << 20 }, func() (int, error) {
 				reads++
 				return 0, nil
 			})
 			return request, reads, err
 		}
 		for range 3 {
-			defer request.Close()
 			request, reads, err := read()
 			require.NoError(t, err)
+			defer request.Close()
 			require.Equal(t, 1, reads)
 		}
 

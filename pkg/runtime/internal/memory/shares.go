@@ -42,7 +42,7 @@ var shares = [shareCount]struct {
 	unlimited int64
 }{
 	Requests:         {15, 3, 256 << 20},
-	Responses:        {10, 2, 256 << 20},
+	Responses:        {10, 4, 256 << 20},
 	Calls:            {5, 1, 512 << 20},
 	Events:           {16, 2, 0},
 	HistoryLoads:     {3, 1, 16 << 20},
