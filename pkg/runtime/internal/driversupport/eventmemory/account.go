@@ -55,7 +55,7 @@ func (a *Account) Close() {
 }
 
 // Hold waits until the delivery of an event with size bytes may begin. It never waits if the account holds no other
-// event, because this one is in memory anyway. The only error is that of ctx. Otherwise the caller calls Release.
+// event, because this one is in memory anyway. It fails only if ctx ends. Otherwise the caller calls Release.
 func (a *Account) Hold(ctx context.Context, size int) error {
 	if a == nil {
 		return nil

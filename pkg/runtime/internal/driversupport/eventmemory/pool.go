@@ -63,7 +63,7 @@ func (p *Pool) update(change func()) {
 	})
 }
 
-// await calls try with the lock held, at once and after each update, until it succeeds. The only error is that of ctx.
+// await calls try with the lock held, at once and after each update, until it succeeds. It fails only if ctx ends.
 func (a *Account) await(ctx context.Context, try func() bool) error {
 	p := a.pool
 	p.mu.Lock()

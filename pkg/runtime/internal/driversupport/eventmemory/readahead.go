@@ -20,7 +20,7 @@ const (
 )
 
 // Reserve waits until the driver may read, and returns how many events, from 1 to most. Their expected bytes count
-// until done is called, which is idempotent. The only error is that of ctx.
+// until done is called, which is idempotent. It fails only if ctx ends.
 func (a *Account) Reserve(ctx context.Context, most int) (count int, done func(), err error) {
 	if a == nil {
 		return most, func() {}, nil

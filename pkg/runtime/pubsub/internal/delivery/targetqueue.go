@@ -216,7 +216,7 @@ func (e *event) makeRoom(ctx context.Context) bool {
 }
 
 // isHalfFull reports whether events take more than half of the broker's limit of unacknowledged events, or of the
-// topic's memory limit. ctx is that of the subscription.
+// topic's memory limit. ctx carries the subscription's memory account.
 func (c *Consumer) isHalfFull(ctx context.Context) bool {
 	if window := windowOf(c.broker, c.current.Load()); window > 0 && c.queues.size.Load() > int64(window/2) {
 		return true
