@@ -138,6 +138,7 @@ func TestMethodsAreCancelledAgainAfterAWaitInVain(t *testing.T) {
 			s.abort()
 			aborted := time.Now()
 			closed := <-s.closed
+			synctest.Wait() // the app sees the closed request before the host sees it return
 			require.NoError(t, s.call(t.Context(), "1", "next"))
 			return closed.Sub(aborted)
 		}
