@@ -53,12 +53,13 @@ func (e *executor) resultOf(t *Task, res *protos.ActivityResponse, reason error)
 // deliver passes the result of a run to its instance, and leaves the run. Until then, a new owner of the instance finds
 // the result here, and does not repeat the task.
 func (e *executor) deliver(ctx context.Context, k key, name string, finished *run) {
-	done := e.countResult(proto.Size(finished.result))
+	size := proto.Size(finished.result)
+	done := e.countResult(size)
 	defer done()
 	pauses := newPauses()
 	began, failed := time.Now(), 0
 	for ctx.Err() == nil {
-		err := e.deliverOnce(ctx, k, name, finished.result)
+		err := e.deliverOnce(ctx, k, name, finished.result, size)
 		if err == nil {
 			break
 		}
@@ -81,8 +82,8 @@ func (e *executor) deliver(ctx context.Context, k key, name string, finished *ru
 
 // deliverOnce makes one attempt to deliver an activity's result. It waits for the budget of transfers first, because a
 // delivery makes several copies of the result.
-func (e *executor) deliverOnce(ctx context.Context, k key, name string, result *protos.HistoryEvent) error {
-	permit, err := e.transfers.Acquire(ctx, classOf(name), k.instanceID, transferOverhead+int64(proto.Size(result)))
+func (e *executor) deliverOnce(ctx context.Context, k key, name string, result *protos.HistoryEvent, size int) error {
+	permit, err := e.transfers.Acquire(ctx, classOf(name), k.instanceID, transferOverhead+int64(size))
 	if err != nil {
 		return err
 	}

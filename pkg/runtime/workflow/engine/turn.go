@@ -304,15 +304,17 @@ func (r *turnRunner) commit(t *turn, c record.Change, received *protos.Propagate
 // checkActivities records the payload size of each new activity, and returns a stall if one is too large for a worker.
 func (r *turnRunner) checkActivities(t *turn, events []*event) *protos.ExecutionStalledEvent {
 	limit := r.engine.opts.Workers.MaxPayload()
-	historySize := t.past.bytes
-	for _, e := range events {
-		size := proto.Size(e)
-		historySize += size
+	historySize, measured := t.past.bytes, 0
+	for i, e := range events {
 		task := e.GetTaskScheduled()
 		if task == nil {
 			continue
 		}
+		size := proto.Size(e)
 		if propagation.Wanted(e) {
+			for ; measured <= i; measured++ {
+				historySize += proto.Size(events[measured])
+			}
 			size += historySize
 			if task.GetHistoryPropagationScope() == protos.HistoryPropagationScope_HISTORY_PROPAGATION_SCOPE_LINEAGE {
 				size += proto.Size(t.request.GetPropagatedHistory())
