@@ -2,16 +2,12 @@ package state
 
 import (
 	"context"
-	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/stateerr"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
 )
-
-// openIndexTimeout limits the creation of an empty index.
-const openIndexTimeout = 10 * time.Second
 
 // InstanceIndex returns the index of the workflow instances that are actors of a type, or nil if the store has none.
 // The first call for a store blocks while it creates the index.
@@ -27,8 +23,6 @@ func (b *Block) InstanceIndex(ctx context.Context, actorType string) (instancein
 	}
 	// Every commit requests the index, which is cached after the first time. So this does not count as a call to the
 	// store.
-	ctx, cancel := context.WithTimeout(ctx, openIndexTimeout)
-	defer cancel()
 	index, err := driver.InstanceIndex(ctx, b.appID+store.Separator+actorType+store.Separator)
 	if err != nil {
 		return nil, stateerr.Keys(open.Component.Name, err)

@@ -10,6 +10,9 @@ import (
 	"github.com/dapr/kit/logger"
 )
 
+// createTimeout limits the creation of an empty index.
+const createTimeout = 10 * time.Second
+
 // retryRefused is how long a store works without an index before it asks the database again.
 const retryRefused = 5 * time.Minute
 
@@ -34,6 +37,8 @@ func (s *Setup) Ready(ctx context.Context, log logger.Logger, create func(contex
 	if s.ready.Load() {
 		return true, nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, createTimeout)
+	defer cancel()
 	s.once.Do(func() { s.turn = make(chan struct{}, 1) })
 	select {
 	case s.turn <- struct{}{}:
