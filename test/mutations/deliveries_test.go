@@ -13,8 +13,8 @@ var deliveryBugs = []bug{
 		old: "if d.status() != failed {", new: "if BUG || d.status() != failed {",
 	},
 	{
-		name: "a replay lacks an event that a recorded step has needed", file: "runtime/workflow/engine/receipts.go",
-		old: "	if len(queues) == 0 {", new: "if at := slices.IndexFunc(events, isStarting); BUG && at >= 0 {\nqueues = append(queues, []int{at})\n}\nif len(queues) == 0 {",
+		name: "a replay lacks an event that a recorded step has needed", file: "runtime/workflow/internal/raised/receipts.go",
+		old: "	if len(queues) == 0 {", new: "if at := slices.IndexFunc(events, IsStarting); BUG && at >= 0 {\nqueues = append(queues, []int{at})\n}\nif len(queues) == 0 {",
 	},
 	{
 		name: "an event that only changes an input counts as unconsumed", file: "internal/workflow/replay/unconsumed.go",
@@ -30,7 +30,7 @@ var deliveryBugs = []bug{
 	},
 	{
 		name: "an event that waits during the last turn is dropped", file: "runtime/workflow/engine/transaction.go",
-		old: "if mayStart(l.event) {", new: "if mayStart(l.event) && !BUG {",
+		old: "if raised.MayStart(l.event) {", new: "if raised.MayStart(l.event) && !BUG {",
 	},
 	{
 		name: "each replica has its own limit of a subscription", file: "runtime/pubsub/internal/delivery/limits.go",

@@ -53,7 +53,7 @@ func (o operation) fail(subject string, err error) error {
 	case codes.AlreadyExists, codes.InvalidArgument, codes.PermissionDenied:
 		e.HTTP, e.GRPC = cause.HTTP, cause.GRPC
 	case codes.ResourceExhausted:
-		if o == raising { // the instance has a backlog, and the caller can try again
+		if o == raising { // the instance applies backpressure, and the caller can try again
 			e.HTTP, e.GRPC = cause.HTTP, cause.GRPC
 		}
 	default:

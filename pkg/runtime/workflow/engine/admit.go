@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
@@ -50,7 +51,7 @@ func (e *Engine) serveAddEvent(ctx context.Context, id string, expected expectat
 		r.do = func(in *instance) error { return in.admitResult(r, expected.execution, added) }
 	case added.GetExecutionTerminated() != nil:
 		r.do = terminationOf(r, expected, e.takeStart(ctx, id, expected, added), added)
-	case isSignal && !isStarting(added):
+	case isSignal && !raised.IsStarting(added):
 		r.do = func(in *instance) error { return in.admitSignal(r, expected, added) }
 	default:
 		return refuse(codes.InvalidArgument, "an event of the type %T cannot be added to a workflow", added.GetEventType())
@@ -123,7 +124,7 @@ func (in *instance) admitSignal(r *request, expected expectation, e *event) erro
 	if d.hasStoredSignal(e) {
 		return nil
 	}
-	if d.index.Ended != nil && !mayStart(e) {
+	if d.index.Ended != nil && !raised.MayStart(e) {
 		in.dropAfterEnd(d.start, r, e)
 		return nil
 	}
@@ -139,7 +140,7 @@ func (in *instance) admitSignal(r *request, expected expectation, e *event) erro
 		return in.errStalled()
 	}
 	if e.GetEventRaised() != nil {
-		if err := in.checkBacklog(e); err != nil {
+		if err := in.checkBackpressure(e); err != nil {
 			return err
 		}
 	}

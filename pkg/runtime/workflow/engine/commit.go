@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
@@ -123,7 +124,7 @@ func (c *committer) flush() error { return c.commit(change{saveRest: true}) }
 // protectWork marks a transaction that leaves unfinished work as working, and makes sure that a recovery reminder protects it.
 func (c *committer) protectWork(tx *transaction) error {
 	needsTurnNow := tx.needsTurn && !c.data.startsLater(tx.started, c.engine.opts.Clock)
-	leavesEvents := tx.ended && slices.ContainsFunc(slices.Concat(tx.keptInbox, tx.Inbox), func(e *event) bool { return mayStart(e) || isKept(e) })
+	leavesEvents := tx.ended && slices.ContainsFunc(slices.Concat(tx.keptInbox, tx.Inbox), func(e *event) bool { return raised.MayStart(e) || raised.IsKept(e) })
 	tx.Working = leavesEvents || needsTurnNow || tx.addsWork() || hasQueueMessage(c.data, tx) || c.outboxOutlasts(tx)
 	if !tx.Working {
 		return nil

@@ -18,13 +18,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/responses"
 )
 
 // The types of the failures that the engine itself gives to an instance or to a child.
 const (
 	// FailureHistoryLost ends an instance whose rows in the store are missing or damaged.
-	FailureHistoryLost = "HistoryLost"
+	FailureHistoryLost = raised.FailureHistoryLost
 	// FailureBadAction ends an instance whose worker has responded with something that does not fit the history.
 	FailureBadAction = "InvalidWorkflowAction"
 	// FailureNotStarted is the result of a child that was refused.

@@ -366,7 +366,7 @@ func (e *Engine) submit(ctx context.Context, id string, r *request) error {
 	case err := <-r.result:
 		return err
 	case <-ctx.Done():
-		// The instance wakes up to remove the abandoned request from its backlog.
+		// The instance wakes up to remove the abandoned request.
 		in.mailbox.post(nil)
 		return ctx.Err()
 	}

@@ -76,7 +76,7 @@ func (in *instance) nextDeadline(state instanceState, now time.Time) (at time.Ti
 
 // mustStayInMemory reports whether a caller or something that the instance has sent needs it in memory.
 func (in *instance) mustStayInMemory(state instanceState) bool {
-	hasCallers := len(in.backlog) > 0
+	hasCallers := len(in.requests) > 0
 	isDraining := state == stateEnded && in.data.isDraining()
 	return hasCallers || isDraining || in.outbox.busy() && !in.awaitsOnlyActivities(state)
 }
@@ -85,7 +85,7 @@ func (in *instance) mustStayInMemory(state instanceState) bool {
 // protected, and outbox.afterLoad finds the activities in the history. That cannot tell which ones an ended instance awaits.
 func (in *instance) awaitsOnlyActivities(state instanceState) bool {
 	waits := state == stateWaiting || state == stateSuspended || state == stateUnattended || state == stateDeferred
-	onlyActivities := len(in.outbox.activities) > 0 && len(in.outbox.messages)+len(in.backlog) == 0
+	onlyActivities := len(in.outbox.activities) > 0 && len(in.outbox.messages)+len(in.requests) == 0
 	return waits && onlyActivities && in.isProtected()
 }
 

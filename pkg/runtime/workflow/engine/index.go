@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 )
 
 type event = protos.HistoryEvent
@@ -32,8 +33,8 @@ type historyIndex struct {
 	hasStarting bool
 	// bytes is the encoded size of the history.
 	bytes int
-	// backlog measures the raised events that the worker may still buffer.
-	backlog backlog
+	// unconsumed measures the raised events that the worker may still buffer.
+	unconsumed raised.Unconsumed
 }
 
 // signal identifies a raised event, a suspension or a resumption. The sidecar that takes the client's call gives the
@@ -46,7 +47,7 @@ type signal struct {
 func signalOf(e *event) (s signal, ok bool) {
 	switch t := e.GetEventType().(type) {
 	case *protos.HistoryEvent_EventRaised:
-		s.what = t.EventRaised.GetName() + "\x00" + fingerprint(t.EventRaised.GetInput().GetValue()) + string(workflowhistory.AddedField(e, deliveryKeysField, deliveryKeysVersion))
+		s.what = t.EventRaised.GetName() + "\x00" + fingerprint(t.EventRaised.GetInput().GetValue()) + string(workflowhistory.AddedField(e, raised.DeliveryKeysField, raised.DeliveryKeysVersion))
 	case *protos.HistoryEvent_ExecutionSuspended:
 		s.what = "suspend"
 	case *protos.HistoryEvent_ExecutionResumed:
@@ -79,7 +80,7 @@ func (x *historyIndex) extend(events []*event) {
 		if s, ok := signalOf(e); ok {
 			x.signals[s] = true
 		}
-		x.hasStarting = x.hasStarting || isStarting(e)
+		x.hasStarting = x.hasStarting || raised.IsStarting(e)
 		x.deliveries.add(deliveryKeysOf(e))
 		if version := e.GetWorkflowStarted().GetVersion(); version != nil {
 			x.version = cmp.Or(x.version, version.GetName())
@@ -87,7 +88,7 @@ func (x *historyIndex) extend(events []*event) {
 		}
 		size := proto.Size(e)
 		x.bytes += size
-		x.backlog.add(e, size, endsWait)
+		x.unconsumed.Add(e, size, endsWait)
 	}
 }
 

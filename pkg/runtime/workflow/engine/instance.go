@@ -50,8 +50,8 @@ type instance struct {
 	data      *mutableState
 	mailbox   *mailbox
 
-	// backlog has the requests that have not run yet, or are parked.
-	backlog []*request
+	// requests are those that have not run yet, or are parked.
+	requests []*request
 	// mustReload is set from a failed write until the record is loaded again, because the write may have been executed.
 	// An eviction and the permit of a deferred turn set it too.
 	mustReload bool
@@ -106,7 +106,7 @@ func (in *instance) run() {
 			r.version = in.data.version
 			in.turns.lookForWorker()
 		}
-		in.backlog = append(in.backlog, requests...)
+		in.requests = append(in.requests, requests...)
 		if !open {
 			in.permits.release()
 			in.turns.releasePermit()
@@ -126,14 +126,14 @@ func (in *instance) run() {
 
 // redirectAll sends the callers of all pending requests to the instance's next owner.
 func (in *instance) redirectAll() {
-	for _, r := range slices.Concat(in.data.unsaved, in.backlog) {
+	for _, r := range slices.Concat(in.data.unsaved, in.requests) {
 		r.result <- host.ErrMoved
 	}
 }
 
 // process does all that can be done without waiting for others.
 func (in *instance) process() {
-	if len(in.backlog) > 0 {
+	if len(in.requests) > 0 {
 		in.idleUntil = time.Time{}
 	}
 	granted := in.turns.notePermit()
@@ -160,7 +160,7 @@ func (in *instance) process() {
 	if err == nil {
 		err = in.settle()
 	}
-	if in.data.version != before && len(in.backlog) > 0 {
+	if in.data.version != before && len(in.requests) > 0 {
 		in.mailbox.post(nil) // The parked requests run again.
 	}
 	if err != nil {
@@ -187,7 +187,7 @@ func (in *instance) advance() error {
 	}
 	for {
 		before := in.data.version
-		if err := in.runBacklog(); err != nil {
+		if err := in.runRequests(); err != nil {
 			return err
 		}
 		if err := in.transition(); err != nil {
@@ -203,11 +203,11 @@ func (in *instance) advance() error {
 	return nil
 }
 
-// runBacklog runs each request of the backlog once. The parked ones stay in it. After a failure of the store or the
+// runRequests runs each pending request once, and keeps the parked ones. After a failure of the store or the
 // scheduler, so do the request that has failed and those behind it.
-func (in *instance) runBacklog() error {
+func (in *instance) runRequests() error {
 	var parked []*request
-	for i, r := range in.backlog {
+	for i, r := range in.requests {
 		if r.isAbandoned() {
 			continue
 		}
@@ -220,11 +220,11 @@ func (in *instance) runBacklog() error {
 		case errors.Is(err, errQueued):
 			// The commit of its event acknowledges the request.
 		default:
-			in.backlog = append(parked, in.backlog[i:]...)
+			in.requests = append(parked, in.requests[i:]...)
 			return err
 		}
 	}
-	in.backlog = parked
+	in.requests = parked
 	return nil
 }
 
@@ -247,13 +247,13 @@ func (in *instance) runRequest(r *request) error {
 // after a backoff.
 func (in *instance) rollBack(err error) {
 	in.turns.abort()
-	in.backlog = slices.Concat(in.data.unsaved, in.backlog)
+	in.requests = slices.Concat(in.data.unsaved, in.requests)
 	if !in.data.loaded() && permanent.FromStore(err) {
 		// The store does not accept a key with this id, so no retry can load the record.
-		for _, r := range in.backlog {
+		for _, r := range in.requests {
 			r.result <- refusalIfPermanent(err)
 		}
-		in.backlog = nil
+		in.requests = nil
 		in.mustReload = false
 		return
 	}
@@ -266,7 +266,7 @@ func (in *instance) rollBack(err error) {
 	}
 	// Only the user can bring a key back. An event that waited for that would keep its subscription's slot from other instances.
 	lacksKey := errors.As(err, new(record.DecryptError))
-	in.backlog = slices.DeleteFunc(in.backlog, func(r *request) bool {
+	in.requests = slices.DeleteFunc(in.requests, func(r *request) bool {
 		r.tries++
 		if r.tries < maxTries && !lacksKey {
 			return false

@@ -9,6 +9,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
@@ -43,7 +44,7 @@ type mutableState struct {
 	// unsavedBytes is the size of the unsaved events.
 	unsavedBytes int
 	// raised measures the raised events that wait.
-	raised volume
+	raised raised.Volume
 	// heldBack caches the result of holdsBack, or is nil.
 	heldBack *bool
 	// terminating says that an ExecutionTerminated waits.
@@ -107,7 +108,7 @@ func (d *mutableState) enqueue(r *request) {
 // setUnsaved replaces the unsaved events, and derives again all that follows from the record and from them.
 func (d *mutableState) setUnsaved(requests []*request) {
 	d.start = d.index.Started
-	d.raised = volume{}
+	d.raised = raised.Volume{}
 	d.terminating = false
 	d.hasSuspendOrResume = false
 	d.suspended = d.index.Suspension != nil
@@ -123,7 +124,7 @@ func (d *mutableState) setUnsaved(requests []*request) {
 
 func (d *mutableState) noteWaiting(e *event) {
 	d.heldBack = nil
-	d.raised.add(e)
+	d.raised.Add(e)
 	if d.start == nil && e.GetExecutionStarted() != nil {
 		d.start = e
 	}
@@ -148,11 +149,11 @@ func (d *mutableState) countWaiting() int { return len(d.rec.Inbox) + len(d.unsa
 
 // holdsBack reports whether all waiting events are a backlog for which the workflow is not ready.
 func (d *mutableState) holdsBack() bool {
-	if d.raised.events <= maxAtOnce || d.raised.events < d.countWaiting() {
+	if d.raised.Events <= raised.MaxAtOnce || d.raised.Events < d.countWaiting() {
 		return false
 	}
 	if d.heldBack == nil {
-		d.heldBack = new(offerOf(d.index, d.rec.History, d.waiting()).inOrder == 0)
+		d.heldBack = new(len(d.index.execution(d.rec.History).Offer(d.waiting()).Events()) == 0)
 	}
 	return *d.heldBack
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 )
 
 // A broker or the scheduler may deliver something again at any time, and to any replica. So the event that a delivery
@@ -23,9 +24,6 @@ import (
 // and signed with its event, and the start of the next execution carries the most recent keys on.
 
 const (
-	// deliveryKeysField is that field of HistoryEvent. Its bytes are the version of the format, and then the keys.
-	deliveryKeysField   = 10003
-	deliveryKeysVersion = 1
 	// maxCarriedKeys limits the keys that an execution takes over from earlier ones.
 	maxCarriedKeys = 1000
 	// redeliveryWindow is the least retention of an instance with delivery keys, because a purge forgets them.
@@ -47,7 +45,7 @@ func deliveryKeysOf(e *event) (keys []deliveryKey) {
 	if e.GetEventRaised() == nil && e.GetExecutionStarted() == nil {
 		return nil
 	}
-	value := workflowhistory.AddedField(e, deliveryKeysField, deliveryKeysVersion)
+	value := workflowhistory.AddedField(e, raised.DeliveryKeysField, raised.DeliveryKeysVersion)
 	keys = slices.Grow(keys, len(value)/deliveryKeySize)
 	for ; len(value) >= deliveryKeySize; value = value[deliveryKeySize:] {
 		keys = append(keys, deliveryKey(value))
@@ -66,7 +64,7 @@ func addDeliveryKeys(e *event, keys ...deliveryKey) {
 	for _, key := range keys {
 		value = append(value, key[:]...)
 	}
-	workflowhistory.AddField(e, deliveryKeysField, deliveryKeysVersion, value)
+	workflowhistory.AddField(e, raised.DeliveryKeysField, raised.DeliveryKeysVersion, value)
 }
 
 // deliveries has the delivery keys of a history. The zero value is empty.
@@ -253,7 +251,7 @@ func (d *mutableState) hasDelivery(key deliveryKey) bool {
 	return d.index.deliveries.known[key] || slices.ContainsFunc(d.rec.Inbox, key.isOf)
 }
 
-func (in *instance) admitRaiseOnce(r *request, raised *event, key deliveryKey) error {
+func (in *instance) admitRaiseOnce(r *request, added *event, key deliveryKey) error {
 	d := in.data
 	if d.hasDelivery(key) {
 		return nil
@@ -261,5 +259,5 @@ func (in *instance) admitRaiseOnce(r *request, raised *event, key deliveryKey) e
 	if slices.ContainsFunc(d.unsaved, func(other *request) bool { return key.isOf(other.event) }) {
 		return errParked
 	}
-	return in.admitSignal(r, expectation{force: true}, raised)
+	return in.admitSignal(r, expectation{force: true}, added)
 }

@@ -56,7 +56,7 @@ func (e *Engine) Create(ctx context.Context, req *protos.CreateInstanceRequest) 
 	return nil
 }
 
-// Raise returns once an event is stored. An instance with a backlog refuses it with the code ResourceExhausted.
+// Raise returns once an event is stored. An instance with many unconsumed events refuses it with ResourceExhausted.
 // An instance that has ended ignores it, and a stalled one refuses it. That also holds for Suspend, Resume and
 // Terminate, but Terminate ends an instance that is stalled by the size of a payload.
 // One that the setting onCodeMismatch or onFailure has stalled takes them all.

@@ -10,45 +10,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
-
-// A starting event is a raised event that carries the request to start its instance. It outlasts an instance that ends
-// without having consumed it: the commit of the end leaves it in the inbox, and the next commit starts a successor with it.
-// An event starts only one instance, so a workflow that never consumes its events is not restarted for ever.
-
-const (
-	// startField is the field of HistoryEvent that marks a starting event. Its bytes are the version of the format, and then
-	// a CreateInstanceRequest, unless the event has started an instance already.
-	startField   = 10005
-	startVersion = 1
-)
-
-func startBytes(e *event) []byte {
-	if e.GetEventRaised() == nil {
-		return nil
-	}
-	return workflowhistory.AddedField(e, startField, startVersion)
-}
-
-func isStarting(e *event) bool { return startBytes(e) != nil }
-
-// mayStart reports whether an event is a starting event that has not started an instance yet.
-func mayStart(e *event) bool { return len(startBytes(e)) > 0 }
-
-// isStarter reports whether an event is a starting event that has started its instance, or has come with a rerun.
-func isStarter(e *event) bool { return isStarting(e) && !mayStart(e) }
-
-// startOf returns the request of an event that may start an instance. It has no name if the event has no valid one.
-func startOf(e *event) *protos.CreateInstanceRequest { return decodeStart(startBytes(e)) }
-
-func decodeStart(value []byte) *protos.CreateInstanceRequest {
-	start := new(protos.CreateInstanceRequest)
-	if proto.Unmarshal(value, start) != nil {
-		start.Reset()
-	}
-	return start
-}
 
 // RaiseOrStart raises an event once for each key, and first starts the instance if that is missing or has ended. It uses
 // the name, the input and the trace context of start, and returns once the event is stored. Its error has the code
@@ -65,16 +29,16 @@ func (e *Engine) RaiseOrStart(ctx context.Context, req *protos.RaiseEventRequest
 	if err != nil {
 		return refuse(codes.InvalidArgument, "the start of the workflow instance %q is invalid: %v", to.id, err)
 	}
-	raised := e.raisedEvent(req)
-	addDeliveryKeys(raised, newDeliveryKey(key))
-	workflowhistory.AddField(raised, startField, startVersion, value)
-	return e.call(ctx, to, methodRaiseOrStart, raised, nil)
+	added := e.raisedEvent(req)
+	addDeliveryKeys(added, newDeliveryKey(key))
+	raised.MarkStarting(added, value)
+	return e.call(ctx, to, methodRaiseOrStart, added, nil)
 }
 
 // serveRaiseOrStart serves methodRaiseOrStart.
-func (e *Engine) serveRaiseOrStart(ctx context.Context, id, caller string, raised *event) error {
-	name := startOf(raised).GetName()
-	keys := deliveryKeysOf(raised)
+func (e *Engine) serveRaiseOrStart(ctx context.Context, id, caller string, added *event) error {
+	name := raised.StartOf(added).GetName()
+	keys := deliveryKeysOf(added)
 	if name == "" || len(keys) != 1 {
 		return refuse(codes.InvalidArgument, "%s needs a raised event with one delivery key and the name of a workflow", methodRaiseOrStart)
 	}
@@ -83,24 +47,24 @@ func (e *Engine) serveRaiseOrStart(ctx context.Context, id, caller string, raise
 			return err
 		}
 	}
-	r := &request{caller: caller, source: fromDelivery, size: proto.Size(raised)}
+	r := &request{caller: caller, source: fromDelivery, size: proto.Size(added)}
 	r.do = func(in *instance) error {
 		switch d := in.data; {
 		case !d.exists():
-			return in.startWith([]*event{raised})
+			return in.startWith([]*event{added})
 		case in.origin() != "":
 			return refuse(codes.AlreadyExists, "the ID %.200q keeps an earlier run, which a new instance would erase: send the event to %.200q", id, in.origin())
 		case nameOf(d.start) != name && !d.hasDelivery(keys[0]):
 			return in.errOtherWorkflow()
 		}
-		return in.admitRaiseOnce(r, raised, keys[0])
+		return in.admitRaiseOnce(r, added, keys[0])
 	}
 	return e.submitDelivery(ctx, id, r)
 }
 
 // needsSuccessor reports whether the instance has ended, and has left events that start the next one.
 func (d *mutableState) needsSuccessor() bool {
-	return d.index.Ended != nil && slices.ContainsFunc(d.waiting(), mayStart)
+	return d.index.Ended != nil && slices.ContainsFunc(d.waiting(), raised.MayStart)
 }
 
 // startWith commits the start that the first of some events asks for, with all of them in the inbox. It replaces the
@@ -111,7 +75,7 @@ func (in *instance) startWith(events []*event) error {
 		return err
 	}
 	opts := &in.engine.opts
-	req := startOf(events[0])
+	req := raised.StartOf(events[0])
 	req.InstanceId = in.id
 	endSpan := opts.Observer.Creating(in.ctx, req)
 	start := startEvent(opts.Clock.Now(), &protos.ExecutionStartedEvent{
@@ -122,22 +86,8 @@ func (in *instance) startWith(events []*event) error {
 	in.data.index.deliveries.carry(start, nil)
 	workflowhistory.SetLastFailedRun(start, failedRun)
 
-	inbox := slices.Concat([]*event{start, asStarter(events[0])}, events[1:])
+	inbox := slices.Concat([]*event{start, raised.AsStarter(events[0])}, events[1:])
 	err = in.committer.commit(change{Change: record.Change{Reset: true, Inbox: inbox, Ticket: in.newTicket(start)}, taken: in.data.countWaiting()})
 	endSpan(err)
 	return err
-}
-
-// asStarter returns a copy of a starting event that cannot start another instance.
-func asStarter(e *event) *event {
-	starter := ordinary(e)
-	workflowhistory.AddField(starter, startField, startVersion, nil)
-	return starter
-}
-
-// ordinary returns a copy of a starting event that lacks the mark.
-func ordinary(e *event) *event {
-	plain := &event{EventId: -1, Timestamp: e.GetTimestamp(), EventType: e.GetEventType()}
-	addDeliveryKeys(plain, deliveryKeysOf(e)...)
-	return plain
 }

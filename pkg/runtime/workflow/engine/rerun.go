@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/rerun"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
@@ -49,7 +50,7 @@ type rerunCopier func(source *record.Instance, req *protos.RerunWorkflowFromEven
 
 // copyToEvent is the rerunCopier of methodRerun.
 func (e *Engine) copyToEvent(source *record.Instance, req *protos.RerunWorkflowFromEventRequest, id string) (history, inbox []*event, err error) {
-	events, now := forRerun(source.History), e.opts.Clock.Now()
+	events, now := raised.ForRerun(source.History), e.opts.Clock.Now()
 	asksForStart := req.GetEventID() == 0 && !req.GetOverwriteInput()
 	if asksForStart && hasOnlyEvents(source.History) {
 		history, inbox, err = rerun.FromFailure(events, source.ID, id, false, now)
@@ -60,13 +61,13 @@ func (e *Engine) copyToEvent(source *record.Instance, req *protos.RerunWorkflowF
 	if err != nil {
 		return nil, nil, refusal{status.Convert(err)}
 	}
-	return history, append(inbox, missingEvents(source.History, history)...), nil
+	return history, append(inbox, raised.MissingInRerun(source.History, history)...), nil
 }
 
 // hasOnlyEvents reports whether a history has failed with starting events, but without a step from which to rerun it.
 func hasOnlyEvents(history []*event) bool {
 	hasFailed := workflowhistory.ProgressOf(history).Status(nil) == failed
-	return hasFailed && slices.ContainsFunc(history, isStarting) && !slices.ContainsFunc(history, steps.Begins)
+	return hasFailed && slices.ContainsFunc(history, raised.IsStarting) && !slices.ContainsFunc(history, steps.Begins)
 }
 
 // serveRerun creates a rerun. The owner of the new instance reads the source itself, because the source's history

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/rerun"
 )
@@ -55,7 +56,7 @@ func (e *Engine) RerunFromFailure(ctx context.Context, sourceID, newID string, f
 // copyToFailure returns the rerunCopier of methodRerunFailed, or with force that of methodRerunForced.
 func (e *Engine) copyToFailure(force bool) rerunCopier {
 	return func(source *record.Instance, _ *protos.RerunWorkflowFromEventRequest, id string) (history, inbox []*event, err error) {
-		history, inbox, err = rerun.FromFailure(forRerun(source.History), source.ID, id, force, e.opts.Clock.Now())
+		history, inbox, err = rerun.FromFailure(raised.ForRerun(source.History), source.ID, id, force, e.opts.Clock.Now())
 		if err != nil {
 			return nil, nil, refusal{status.Convert(err)}
 		}

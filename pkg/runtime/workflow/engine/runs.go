@@ -11,6 +11,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
@@ -19,25 +20,13 @@ import (
 // removes the original. That ID follows from the execution, so the next owner finds the copy after a crash. The copy has no
 // work, and so needs no owner.
 
-const (
-	// failureUndecided is the error type of an instance that only keeps events.
-	failureUndecided = "UndecidedEvents"
-	// keptField replaces startField in an undecided event, which must start no successor. It has the same bytes.
-	keptField = 10007
-)
-
-func isKept(e *event) bool { return workflowhistory.AddedField(e, keptField, startVersion) != nil }
-
-func asKept(e *event) *event {
-	kept := ordinary(e)
-	workflowhistory.AddField(kept, keptField, startVersion, startBytes(e))
-	return kept
-}
+// failureUndecided is the error type of an instance that only keeps events.
+const failureUndecided = "UndecidedEvents"
 
 // keptEvents returns the undecided events with which the inbox of an ended instance begins.
 func (d *mutableState) keptEvents() []*event {
 	n := 0
-	for n < len(d.rec.Inbox) && isKept(d.rec.Inbox[n]) {
+	for n < len(d.rec.Inbox) && raised.IsKept(d.rec.Inbox[n]) {
 		n++
 	}
 	return d.rec.Inbox[:n]
@@ -122,10 +111,10 @@ func (e *Engine) deliverKept(ctx context.Context, id, origin string) error {
 	}
 	started := firstStart(rec.History, nil).GetExecutionStarted()
 	for i, kept := range rec.History {
-		if !isKept(kept) {
+		if !raised.IsKept(kept) {
 			continue
 		}
-		start := decodeStart(workflowhistory.AddedField(kept, keptField, startVersion))
+		start := raised.StartOfKept(kept)
 		if start.GetName() == "" {
 			start = &protos.CreateInstanceRequest{Name: started.GetName(), Input: started.GetInput()}
 		}

@@ -3,6 +3,8 @@ package engine
 import (
 	"slices"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 )
 
 // instanceState says what an instance in memory does next. It is not stored, but follows from the record, the waiting events
@@ -108,7 +110,7 @@ func (in *instance) transition() error {
 	case state == stateEnded && len(d.keptEvents()) > 0:
 		return in.saveKeptEvents()
 	case state == stateEnded && d.needsSuccessor() && !d.isDraining() && in.outbox.hasSentAll():
-		return in.startWith(slices.DeleteFunc(d.waiting(), func(e *event) bool { return !mayStart(e) }))
+		return in.startWith(slices.DeleteFunc(d.waiting(), func(e *event) bool { return !raised.MayStart(e) }))
 	case state == stateSuspended:
 		if err := in.turns.suspend(); err != nil {
 			return err
@@ -132,5 +134,5 @@ func (in *instance) transition() error {
 
 // needsLoad reports whether the instance is in stateUnloaded, and has a reason to leave it.
 func (in *instance) needsLoad() bool {
-	return !in.data.loaded() && (in.mustReload || len(in.backlog) > 0)
+	return !in.data.loaded() && (in.mustReload || len(in.requests) > 0)
 }

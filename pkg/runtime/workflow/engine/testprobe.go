@@ -44,7 +44,7 @@ func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status
 		if hasGoroutine || in.data.start == nil && !in.evictedAtRest {
 			continue
 		}
-		for _, r := range in.backlog {
+		for _, r := range in.requests {
 			if r.isWaiter && !r.isAbandoned() {
 				s.Waiters++
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
@@ -71,7 +72,7 @@ func plan(d *mutableState, c change) transaction {
 		c.History = tx.History
 		tx.addLeftovers(d)
 		for _, l := range lateEvents(d, c) {
-			if mayStart(l.event) {
+			if raised.MayStart(l.event) {
 				tx.Inbox = append(tx.Inbox, l.event)
 			} else {
 				tx.late = append(tx.late, l)
@@ -103,7 +104,7 @@ func plan(d *mutableState, c change) transaction {
 	tx.ended = ends || before.Ended != nil
 	tx.Ticket = ticketAfter(d, &tx)
 	tx.planAttempts(d, c.sent)
-	tx.Backlog = isBacklog(tx.keptInbox, tx.Inbox)
+	tx.Backlog = raised.IsBacklog(tx.keptInbox, tx.Inbox)
 	staysHeldBack := len(c.History)+len(c.Inbox) == 0 && d.holdsBack()
 	hasInbox := len(tx.keptInbox)+len(tx.Inbox) > 0 && !staysHeldBack
 	tx.needsTurn = hasInbox && !tx.Ticket.Queued() && before.After(tx.History, tx.keptInbox, tx.Inbox).Suspension == nil
@@ -126,11 +127,11 @@ func (tx *transaction) keepStarter() {
 	if end.GetExecutionCompleted().GetWorkflowStatus() != failed {
 		return
 	}
-	starters := slices.DeleteFunc(slices.Clone(tx.keptInbox), func(e *event) bool { return !isStarter(e) })
+	starters := slices.DeleteFunc(slices.Clone(tx.keptInbox), func(e *event) bool { return !raised.IsStarter(e) })
 	if len(starters) == 0 {
 		return
 	}
-	lacksReceipts := workflowhistory.ProgressOf(tx.History).Started != nil && !slices.ContainsFunc(tx.History, isStarting)
+	lacksReceipts := workflowhistory.ProgressOf(tx.History).Started != nil && !slices.ContainsFunc(tx.History, raised.IsStarting)
 	tx.History = slices.Insert(slices.Clone(tx.History), slices.Index(tx.History, end), starters...)
 	if lacksReceipts {
 		// Without receipts, the event would count as undecided.
@@ -140,20 +141,20 @@ func (tx *transaction) keepStarter() {
 
 // addLeftovers takes care of the starting events of the history that the instance ends without.
 func (tx *transaction) addLeftovers(d *mutableState) {
-	if !d.index.hasStarting && !slices.ContainsFunc(tx.History, isStarting) {
+	if !d.index.hasStarting && !slices.ContainsFunc(tx.History, raised.IsStarting) {
 		return
 	}
 	history := tx.History
 	if !tx.Reset {
 		history = slices.Concat(d.rec.History, history)
 	}
-	left := leftoversOf(history)
-	for _, e := range left.kept {
-		tx.Inbox = append(tx.Inbox, asKept(e))
+	left := raised.LeftoversOf(history)
+	for _, e := range left.Kept {
+		tx.Inbox = append(tx.Inbox, raised.AsKept(e))
 	}
-	tx.Inbox = append(tx.Inbox, left.passed...)
-	tx.passed = len(left.passed)
-	for _, e := range left.dropped {
+	tx.Inbox = append(tx.Inbox, left.Passed...)
+	tx.passed = len(left.Passed)
+	for _, e := range left.Dropped {
 		tx.late = append(tx.late, lateEvent{event: e})
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/propagation"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
@@ -30,7 +31,7 @@ type turn struct {
 	cancel context.CancelFunc
 	began  time.Time
 	// offer says which of the waiting events it has.
-	offer   offer
+	offer   raised.Offer
 	request *protos.WorkflowRequest
 	// past is the index of the request's past events, and started is its ExecutionStarted.
 	past    *historyIndex
@@ -74,19 +75,19 @@ type turnRunner struct {
 	deferred, permitUnused bool
 }
 
-// begin starts a turn with the waiting events that offerOf selects. If these are all obsolete, it drops them instead.
+// begin starts a turn with the waiting events of the next offer. If these are all obsolete, it drops them instead.
 func (r *turnRunner) begin(now time.Time) error {
 	d := r.data
 	waiting := d.waiting()
-	if d.index.Started == nil && len(waiting) > 1 && isStarting(waiting[1]) {
+	if d.index.Started == nil && len(waiting) > 1 && raised.IsStarting(waiting[1]) {
 		// The start gets a turn of its own. If a wait ends in the turn that begins it, SDKs leave its timer running, and the
 		// Go SDK cancels a later wait when that fires.
 		waiting = waiting[:1]
 	}
-	o := offerOf(d.index, d.rec.History, waiting)
-	events := d.index.newEvents(o.events())
+	o := d.index.execution(d.rec.History).Offer(waiting)
+	events := d.index.newEvents(o.Events())
 	if len(events) == 0 && d.index.Stall == nil {
-		return r.committer.commit(o.take())
+		return r.committer.commit(take(o))
 	}
 	r.notBefore = time.Time{}
 	if mayBegin := r.takePermit(); !mayBegin {
@@ -114,7 +115,7 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 	if !r.data.rec.BegunByDapr() || len(t.continued) > 0 {
 		t.request.ExecutionId = t.started.GetExecutionStarted().GetWorkflowInstance().GetExecutionId()
 	}
-	t.hasStarting = t.past.hasStarting || slices.ContainsFunc(events, isStarting)
+	t.hasStarting = t.past.hasStarting || slices.ContainsFunc(events, raised.IsStarting)
 	customStatus := r.data.rec.CustomStatus.GetValue()
 	workflow := nameOf(t.started)
 	r.engine.openTurns.Add(1)
@@ -124,7 +125,7 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 		r.engine.openTurns.Add(-1)
 		var receipts []workflowhistory.Receipt
 		if err == nil && t.hasStarting {
-			receipts, err = r.engine.findReceipts(t.ctx, workflow, customStatus, t.request, response)
+			receipts, err = r.engine.findReceipts(t.ctx, workflow, raised.Turn{Request: t.request, Response: response, CustomStatus: customStatus})
 		}
 		r.mailbox.post(func() {
 			t.ready = true
@@ -163,9 +164,9 @@ func (r *turnRunner) handleResponse() error {
 		r.notBefore = r.committer.nextRetry()
 		r.report(ownWork, t.err)
 		return nil //nolint:nilerr // the turn is tried again
-	case t.ranDry():
-		t.offer = t.offer.widened()
-		r.send(t, t.request.GetPastEvents(), t.past.newEvents(t.offer.events()), t.request.GetPropagatedHistory())
+	case len(t.continued) == 0 && t.offer.RanDry(raised.Turn{Request: t.request}, t.receipts):
+		t.offer = t.offer.Widened()
+		r.send(t, t.request.GetPastEvents(), t.past.newEvents(t.offer.Events()), t.request.GetPropagatedHistory())
 		return nil
 	default:
 		d = decide(r.inputOf(t), t.response)
@@ -242,12 +243,12 @@ func (r *turnRunner) restart(t *turn, events []*event) error {
 	t.past.deliveries.carry(start, t.request.GetNewEvents())
 	carryChildren(start, t)
 	workflowhistory.SetLastFailedRun(start, workflowhistory.LastFailedRun(t.started))
-	restoreCarried(start, events[1:], t.request)
+	raised.RestoreCarried(start, events[1:], t.request)
 	t.discarded = append(t.discarded, t.notCarried(events[1:])...)
 	t.continued = append(t.continued, t.started)
 	t.started = start
 	t.past = newHistoryIndex(nil)
-	if len(t.continued) < maxRestarts && !isBacklog(events) {
+	if len(t.continued) < maxRestarts && !raised.IsBacklog(events) {
 		r.send(t, nil, events, received)
 		return nil
 	}
@@ -276,7 +277,7 @@ func (r *turnRunner) commit(t *turn, c record.Change, received *protos.Propagate
 		c.Generation = max(r.data.rec.Generation, 1) + 1
 		c.Propagated = received
 	}
-	next := t.offer.take()
+	next := take(t.offer)
 	next.Change = c
 	err := r.committer.commit(next)
 	if permanent.FromStore(err) && len(r.data.unsaved) == 0 {

@@ -128,9 +128,9 @@ func (e *Engine) summary(ctx context.Context, id string) (record.Summary, error)
 // reminders stay, and bring the instance back.
 func (in *instance) refuseAll(why error) {
 	in.turns.abort()
-	all := slices.Concat(in.data.unsaved, in.backlog)
+	all := slices.Concat(in.data.unsaved, in.requests)
 	in.data.setUnsaved(nil)
-	in.backlog = nil
+	in.requests = nil
 	for _, r := range all {
 		err := errParked
 		if r.isPurge {

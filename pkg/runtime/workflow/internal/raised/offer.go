@@ -1,9 +1,8 @@
-package engine
+package raised
 
 import (
 	"slices"
 
-	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
@@ -11,31 +10,39 @@ import (
 
 // If each execution got all starting events that wait, and left all but one to the next, a backlog would cost its square.
 // So a backlog stays in the inbox, and the worker gets its events as the workflow consumes them. Raised events never
-// overtake each other. Results overtake those that the workflow cannot be waiting for. This file does no I/O.
+// overtake each other. Results overtake those that the workflow cannot be waiting for.
 
 const (
-	// maxAtOnce is the number of waiting starting events that are not yet a backlog, so that one turn gets them all.
-	maxAtOnce = 10
+	// MaxAtOnce is the number of waiting starting events that are not yet a backlog, so that one turn gets them all.
+	MaxAtOnce = 10
 	// lookahead is how many unconsumed events of a name the worker gets from a backlog. A poll leaves no trace in the
 	// history, and finds only those. With two, a turn that takes one event differs from a turn that takes all.
 	lookahead = 2
 )
 
-// isBacklog reports whether some lists have more than maxAtOnce starting events together.
-func isBacklog(lists ...[]*event) bool {
+// IsBacklog reports whether some lists have more than MaxAtOnce starting events together.
+func IsBacklog(lists ...[]*event) bool {
 	count := 0
 	for _, events := range lists {
-		for i := 0; i < len(events) && count <= maxAtOnce; i++ {
-			if isStarting(events[i]) {
+		for i := 0; i < len(events) && count <= MaxAtOnce; i++ {
+			if IsStarting(events[i]) {
 				count++
 			}
 		}
 	}
-	return count > maxAtOnce
+	return count > MaxAtOnce
 }
 
-// offer selects the waiting events that a turn gets.
-type offer struct {
+// Execution is the committed history of an execution, with the steps that the engine has derived from it.
+type Execution struct {
+	History []*event
+	Steps   *workflowhistory.Steps
+	// HasStarted says that the history has the ExecutionStarted.
+	HasStarted bool
+}
+
+// Offer selects the waiting events that a turn gets.
+type Offer struct {
 	waiting []*event
 	// The turn gets waiting[:inOrder], and the start, suspensions and resumptions behind them. With overtakes, it also
 	// gets the results behind them.
@@ -43,17 +50,18 @@ type offer struct {
 	overtakes bool
 }
 
-func offerOf(x *historyIndex, history, waiting []*event) offer {
-	o := offer{waiting: waiting, inOrder: len(waiting)}
-	if !isBacklog(waiting) {
+// Offer returns what the next turn gets of the waiting events, which are in the order of their arrival.
+func (x Execution) Offer(waiting []*event) Offer {
+	o := Offer{waiting: waiting, inOrder: len(waiting)}
+	if !IsBacklog(waiting) {
 		return o
 	}
-	oldest := slices.IndexFunc(waiting, isStarting)
-	if x.Started == nil {
+	oldest := slices.IndexFunc(waiting, IsStarting)
+	if !x.HasStarted {
 		o.inOrder = oldest
 		return o
 	}
-	d := demandOf(x, history)
+	d := demandOf(x)
 	switch needed := d.firstNeeded(waiting[oldest:]); {
 	case needed < 0:
 		o.inOrder = oldest
@@ -69,13 +77,13 @@ func offerOf(x *historyIndex, history, waiting []*event) offer {
 }
 
 // skips reports whether the waiting event with an index stays in the inbox.
-func (o offer) skips(i int) bool {
+func (o Offer) skips(i int) bool {
 	e := o.waiting[i]
 	return i >= o.inOrder && (e.GetEventRaised() != nil || isResult(e) && !o.overtakes)
 }
 
-// events returns what the turn gets.
-func (o offer) events() []*event {
+// Events returns what the turn gets.
+func (o Offer) Events() []*event {
 	events := slices.Clip(o.waiting[:o.inOrder])
 	for i := o.inOrder; i < len(o.waiting); i++ {
 		if !o.skips(i) {
@@ -85,33 +93,33 @@ func (o offer) events() []*event {
 	return events
 }
 
-// take returns a change that uses the events of the offer.
-func (o offer) take() change {
-	c := change{taken: len(o.waiting)}
-	for c.taken > o.inOrder && o.skips(c.taken-1) {
-		c.taken--
+// Taken returns how many of the waiting events the turn reaches. skips is nil, or says which of those go on waiting.
+func (o Offer) Taken() (count int, skips func(i int) bool) {
+	count = len(o.waiting)
+	for count > o.inOrder && o.skips(count-1) {
+		count--
 	}
-	if c.taken > o.inOrder {
-		c.skips = o.skips
+	if count > o.inOrder {
+		return count, o.skips
 	}
-	return c
+	return count, nil
 }
 
-// widened returns an offer with at least twice as many events of the backlog.
-func (o offer) widened() offer {
+// Widened returns an offer with at least twice as many events of the backlog.
+func (o Offer) Widened() Offer {
 	o.inOrder = min(2*o.inOrder+lookahead, len(o.waiting))
 	return o
 }
 
-// ranDry reports whether a result has overtaken events of the backlog, and the workflow has then taken all buffered
+// RanDry reports whether a result has overtaken events of the backlog, and the workflow has then taken all buffered
 // events of their name. A poll would have gone on to them, so the turn must be repeated with more.
-func (t *turn) ranDry() bool {
-	if !t.offer.overtakes || len(t.continued) > 0 {
+func (o Offer) RanDry(t Turn, receipts []workflowhistory.Receipt) bool {
+	if !o.overtakes {
 		return false
 	}
-	events := slices.Concat(t.request.GetPastEvents(), t.request.GetNewEvents())
-	return slices.ContainsFunc(t.receipts, func(r workflowhistory.Receipt) bool {
-		return !hasNameOf(events[r.At+1:], events[r.At]) && hasNameOf(t.offer.waiting[t.offer.inOrder:], events[r.At])
+	events := t.events()
+	return slices.ContainsFunc(receipts, func(r workflowhistory.Receipt) bool {
+		return !hasNameOf(events[r.At+1:], events[r.At]) && hasNameOf(o.waiting[o.inOrder:], events[r.At])
 	})
 }
 
@@ -128,19 +136,20 @@ type demand struct {
 	mayWaitUnseen bool
 }
 
-func demandOf(x *historyIndex, history []*event) demand {
-	found := demand{steps: &x.steps, buffered: make(map[string]int), recordsWaits: slices.ContainsFunc(history, workflowhistory.Endless)}
+func demandOf(x Execution) demand {
+	history := x.History
+	found := demand{steps: x.Steps, buffered: make(map[string]int), recordsWaits: slices.ContainsFunc(history, workflowhistory.Endless)}
 	for _, e := range history {
-		if isStarting(e) {
+		if IsStarting(e) {
 			found.given++
 		}
 	}
 	found.consumed = found.given
-	for _, queue := range workflowhistory.BufferOf(history, isStarting).Queues() {
-		found.buffered[backlogName(history[queue[0]])] = len(queue)
+	for _, queue := range workflowhistory.BufferOf(history, IsStarting).Queues() {
+		found.buffered[workflowhistory.EventName(history[queue[0]])] = len(queue)
 		found.consumed -= len(queue)
 	}
-	runsActivity := slices.ContainsFunc(x.steps.Open(), func(at int) bool { return history[at].GetTaskScheduled() != nil })
+	runsActivity := slices.ContainsFunc(x.Steps.Open(), func(at int) bool { return history[at].GetTaskScheduled() != nil })
 	found.mayWaitUnseen = !found.recordsWaits && !runsActivity
 	return found
 }
@@ -153,13 +162,13 @@ func (d demand) needs(e *event) bool {
 		return mayBeDeadline && !d.recordsWaits
 	}
 	_, awaited := d.steps.TimeoutOf(e, nil)
-	return awaited || d.mayWaitUnseen || d.buffered[backlogName(e)] < lookahead
+	return awaited || d.mayWaitUnseen || d.buffered[workflowhistory.EventName(e)] < lookahead
 }
 
 // firstNeeded returns the index of the first event that the worker must get, or -1.
 func (d demand) firstNeeded(events []*event) int {
 	for i, e := range events {
-		if e.GetEventRaised() != nil && !isStarting(e) {
+		if e.GetEventRaised() != nil && !IsStarting(e) {
 			// An ordinary event cannot wait for a successor.
 			return i
 		}
@@ -172,7 +181,7 @@ func (d demand) firstNeeded(events []*event) int {
 	return -1
 }
 
-// HeldBack returns how many events of an inbox the next turn does not get, because they are a backlog of raise-or-start.
-func HeldBack(history, inbox []*protos.HistoryEvent) int {
-	return len(inbox) - len(offerOf(newHistoryIndex(history), history, inbox).events())
+func isResult(e *event) bool {
+	_, _, ok := dedup.Of(e)
+	return ok
 }

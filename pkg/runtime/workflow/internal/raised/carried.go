@@ -1,4 +1,4 @@
-package engine
+package raised
 
 import (
 	"cmp"
@@ -9,12 +9,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
-// restoreCarried restores what a worker loses of the events that it carries over to the next execution: their order,
+// RestoreCarried restores what a worker loses of the events that it carries over to the next execution: their order,
 // and the marks of starting events. start begins that execution, and req is the last turn of the previous one.
 //
 // A worker returns either whole events in any order, as in Java, or only names and data, grouped by name. In the second
 // case, the carried events are the last of their name.
-func restoreCarried(start *event, carried []*event, req *protos.WorkflowRequest) {
+func RestoreCarried(start *event, carried []*event, req *protos.WorkflowRequest) {
 	if len(carried) == 0 {
 		return
 	}
@@ -22,7 +22,7 @@ func restoreCarried(start *event, carried []*event, req *protos.WorkflowRequest)
 	positions := findOriginals(carried, history, identityOf)
 	areWhole := !slices.ContainsFunc(carried, func(e *event) bool { return positions[e] < 0 || e.GetTimestamp().GetSeconds() == 0 })
 	if !areWhole {
-		positions = findOriginals(carried, history, backlogName)
+		positions = findOriginals(carried, history, workflowhistory.EventName)
 	}
 	slices.SortStableFunc(carried, func(a, b *event) int { return cmp.Compare(positions[a], positions[b]) })
 	for _, e := range carried {
@@ -30,8 +30,8 @@ func restoreCarried(start *event, carried []*event, req *protos.WorkflowRequest)
 			// An invalid timestamp could not be encoded as JSON.
 			e.Timestamp = start.GetTimestamp()
 		}
-		if at := positions[e]; at >= 0 && isStarting(history[at]) && !isStarting(e) {
-			workflowhistory.AddField(e, startField, startVersion, startBytes(history[at]))
+		if at := positions[e]; at >= 0 && IsStarting(history[at]) && !IsStarting(e) {
+			MarkStarting(e, startBytes(history[at]))
 		}
 	}
 }
