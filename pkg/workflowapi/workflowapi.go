@@ -51,8 +51,9 @@ const (
 	// Recover sends again what the history shows as unfinished: timers, activities and children. It moves on an
 	// instance that Dapr has left, and does no harm to others.
 	Recover = "recover"
-	// Retry continues an instance whose StallReason is StallFailure: it sends the failed activities again, or else runs the
-	// workflow's code again. It also ends the pauses between the attempts of activities. Other instances get CodeConflict.
+	// Retry continues an instance that has failed, or whose StallReason is StallFailure, under the same ID. Its failed steps
+	// run again, also those in its children, and its failed ancestors wait for it again. Retry also ends the pauses between
+	// the attempts of activities. If there is nothing to retry, the response is CodeConflict.
 	Retry = "retry"
 )
 
@@ -67,9 +68,34 @@ const (
 	CodeNoWorker = "ERR_WORKFLOW_NO_WORKER"
 	// CodeConflict has the status 409: the id is in use, or the instance's status does not allow the action.
 	CodeConflict = "ERR_WORKFLOW_CONFLICT"
-	// CodeStillFails has the status 409: Retry has found no activity to send again, and the code still fails. The message
-	// says whether a step's failure is already in the history, and which rerun would help.
+	// CodeStillFails has the status 409: Retry has found no failed step to run again, and the code still fails.
 	CodeStillFails = "ERR_WORKFLOW_STILL_FAILS"
+	// CodeRetryRefused has the status 409: continuing the instance could contradict what has happened.
+	CodeRetryRefused = "ERR_WORKFLOW_RETRY_REFUSED"
+)
+
+// The reasons for which Retry refuses an instance.
+const (
+	// RefusedNothing says that the instance has nothing to retry, or is suspended. Its code is CodeConflict.
+	RefusedNothing = "nothing"
+	// RefusedStillFails says that the error is the workflow's own. Its code is CodeStillFails.
+	RefusedStillFails = "still_fails"
+	// RefusedCompensated says that a failure has caused further steps. Its code is CodeStillFails too, and that of all
+	// further reasons is CodeRetryRefused.
+	RefusedCompensated = "compensated"
+	// RefusedOvertaken says that the workflow may have stopped waiting for a step, because of a deadline or an event.
+	RefusedOvertaken = "overtaken"
+	// RefusedRerun says that a rerun has continued the instance.
+	RefusedRerun = "rerun"
+	// RefusedReplaced says that another instance has taken the ID or the events of this one.
+	RefusedReplaced = "replaced"
+	// RefusedOrdered says that the instance has failed, and has thereby given up its place in the order of its key.
+	RefusedOrdered = "ordered"
+	// RefusedParent and RefusedChild say that a relative of the instance cannot continue with it.
+	RefusedParent = "parent"
+	RefusedChild  = "child"
+	// RefusedDamaged says that the history is incomplete or cannot be verified.
+	RefusedDamaged = "damaged"
 )
 
 // Instance is the summary of one run of a workflow.
@@ -247,6 +273,13 @@ type Retried struct {
 	Status string `json:"runtimeStatus"`
 	// Activities are the names of the activities that were sent again, each name once.
 	Activities []string `json:"activities,omitempty"`
+	// Children are the IDs of the first 100 descendants that continue. Parent is the ID of the topmost ancestor that
+	// continues, or empty. With a Parent, the two lists are those of that ancestor.
+	Children []string `json:"children,omitempty"`
+	Parent   string   `json:"parent,omitempty"`
+	// Refused is a reason such as RefusedCompensated, and Message explains it. Only the response to a dry run has them.
+	Refused string `json:"refused,omitempty"`
+	Message string `json:"message,omitempty"`
 }
 
 // ActionRequest has the arguments of all actions. An action ignores those of the others.
@@ -267,4 +300,6 @@ type ActionRequest struct {
 	NewID   string `json:"newInstanceID,omitempty"`
 	// GiveUp makes Retry let a stalled instance fail with its error. It needs a worker.
 	GiveUp bool `json:"giveUp,omitempty"`
+	// DryRun makes Retry report what it would do, and change nothing. A sidecar that does not know it retries the instance.
+	DryRun bool `json:"dryRun,omitempty"`
 }

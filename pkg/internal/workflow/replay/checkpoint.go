@@ -52,6 +52,9 @@ func Checkpoints(events []*protos.HistoryEvent) []Checkpoint {
 		if started := e.GetWorkflowStarted(); started != nil {
 			turn, patches = e, append(patches, started.GetVersion().GetPatches()...)
 		}
+		if workflowhistory.IsAhead(e) {
+			all = nil // No code begins the earlier steps in their turns.
+		}
 		steps := h[at:end].leadingSteps()
 		if steps == 0 {
 			continue

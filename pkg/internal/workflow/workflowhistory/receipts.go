@@ -70,6 +70,26 @@ func receiptsOf(turn *protos.HistoryEvent, end int) (receipts []Receipt, ok bool
 	return receipts, true
 }
 
+// Without returns a copy of a history that lacks the events with some ascending indexes, none of which is a raised event.
+// Its receipts name the new indexes.
+func Without(history []*protos.HistoryEvent, removed []int) []*protos.HistoryEvent {
+	kept := make([]*protos.HistoryEvent, 0, len(history)+1)
+	for at, e := range history {
+		if _, isRemoved := slices.BinarySearch(removed, at); isRemoved {
+			continue
+		}
+		if receipts, _ := receiptsOf(e, len(history)); len(receipts) > 0 {
+			for i, r := range receipts {
+				shift, _ := slices.BinarySearch(removed, r.At)
+				receipts[i].At -= shift
+			}
+			e = WithReceipts(e, receipts)
+		}
+		kept = append(kept, e)
+	}
+	return kept
+}
+
 // Buffer has the tracked events of a history that are not known to be consumed, and the later events of their names.
 type Buffer struct {
 	history []*protos.HistoryEvent

@@ -1,0 +1,265 @@
+package reopen
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+// The record of a retry is sent with every later turn, so it names at most maxRecordedSteps, and has at most
+// maxRecordedText characters of each text.
+const maxRecordedSteps, maxRecordedText = 20, 300
+
+// Owner is the sidecar that owns the instance of a request.
+type Owner interface {
+	// Visit calls visit while nothing else changes the instance, and commits the result unless it is nil. It calls visit
+	// again after a write that may have failed. It returns the instance's status afterwards, or the error of visit.
+	Visit(ctx context.Context, visit func(Record) (*Commit, error)) (status string, err error)
+	// Call passes a request to Run at the owner of a relative. It is called from many goroutines, but never during a
+	// Visit. The error has the gRPC code NotFound if the relative does not exist.
+	Call(ctx context.Context, appID, id string, req Request) (Response, error)
+}
+
+// Record is an instance in any state.
+type Record struct {
+	Instance
+	ID       string
+	Attempts failures.Attempts
+	// Check returns a *Refusal if something outside its events forbids continuing the instance. Visit gets its other errors back.
+	Check func() error
+	// Report sends the result of an ended instance to its parent again.
+	Report func()
+}
+
+// Commit is what a retry writes, in one transaction.
+type Commit struct {
+	// Reopening is nil if the retry only ends pauses. Otherwise History and then Reopening replace the history, and Inbox
+	// replaces all waiting events.
+	Reopening      *protos.HistoryEvent
+	History, Inbox []*protos.HistoryEvent
+	// Attempts are those that begin.
+	Attempts failures.Attempts
+}
+
+// operation is one request at one instance.
+type operation struct {
+	Request
+	owner Owner
+
+	// The first visit sets id, parent and state, and each visit sets children.
+	id       string
+	parent   *protos.ParentInstanceInfo
+	state    state
+	children []Step
+	// checked has the dry runs of the children that exist, by the IDs of their steps. It is nil until they are over.
+	checked map[int32]Response
+	// commit is the last one that was tried, or that a dry run would try.
+	commit *Commit
+	done   workflowapi.Retried
+	status string
+}
+
+// state changes whenever an instance fails, stalls on an error, or continues.
+type state struct {
+	execution string
+	retries   int
+	hasError  bool
+	// failure is the FailureID of a failed instance, and otherwise 0.
+	failure int64
+}
+
+func stateOf(rec Record, p workflowhistory.Progress) state {
+	s := state{execution: workflowhistory.ExecutionID(p.Start(rec.Inbox)), retries: len(workflowhistory.Reopenings(rec.History...)), hasError: UncaughtError(p) != nil}
+	if s.hasError && p.Ended != nil {
+		s.failure = FailureID(p.Ended, s.retries)
+	}
+	return s
+}
+
+// FailureID identifies one failure of an instance, by its end or its report to the parent, and the number of its earlier
+// retries. The time alone is not enough, because the clock of a test stands still.
+func FailureID(failure *protos.HistoryEvent, retries int) int64 {
+	return failure.GetTimestamp().AsTime().UnixNano() + int64(retries)
+}
+
+// Run serves a request. A refusal is no error, but a Response whose Message is a Refusal.Why.
+func Run(ctx context.Context, owner Owner, req Request) (Response, error) {
+	o := &operation{Request: req, owner: owner}
+	err := o.run(ctx)
+	if r, ok := errors.AsType[*Refusal](err); ok {
+		o.done = workflowapi.Retried{Status: o.status, Refused: r.Reason, Message: r.Why}
+	} else if err != nil {
+		return Response{}, err // A visit that ctx has interrupted may still change o.
+	}
+	o.done.Status = cmp.Or(o.done.Status, o.status)
+	return Response{Retried: o.done, Failure: o.state.failure}, nil
+}
+
+func (o *operation) run(ctx context.Context) (err error) {
+	if o.status, err = o.owner.Visit(ctx, o.visit); err != nil {
+		return err
+	}
+	if o.asksParent() {
+		if err := o.askParent(ctx); err != nil || o.done.Parent != "" {
+			return err
+		}
+	}
+	if o.onlyConsents() {
+		return nil
+	}
+	if o.awaitsRelatives() {
+		if err := o.checkChildren(ctx); err != nil {
+			return err
+		}
+		if o.status, err = o.owner.Visit(ctx, o.visit); err != nil {
+			return err
+		}
+	}
+	if o.From == FromChild {
+		o.done.Parent = o.id
+	}
+	return o.continueChildren(ctx)
+}
+
+// asksParent is false for a request that can only end pauses, because those attempts would begin anyway.
+func (o *operation) asksParent() bool {
+	goesUp := o.From == FromUser || o.From == FromChild
+	return goesUp && o.parent != nil && (o.state.hasError || len(o.children) > 0)
+}
+
+// onlyConsents reports whether the instance need not change for the child that asks it.
+func (o *operation) onlyConsents() bool { return o.From == FromChild && !o.state.hasError }
+
+func (o *operation) awaitsRelatives() bool {
+	return o.checked == nil && (o.asksParent() || len(o.children) > 0)
+}
+
+// visit examines the instance, and returns its commit unless the relatives have yet to be asked.
+func (o *operation) visit(rec Record) (*Commit, error) {
+	progress := workflowhistory.ProgressOf(rec.History)
+	now := stateOf(rec, progress)
+	if o.id == "" {
+		o.id = rec.ID
+		o.parent = progress.Start(rec.Inbox).GetExecutionStarted().GetParentInstance()
+		o.state = now
+	}
+	if o.isCommitted(rec, now) {
+		return nil, nil
+	}
+	if now != o.state || o.isOutdated() {
+		if o.From == FromOutbox && progress.Ended != nil {
+			rec.Report() // The parent has dropped the result if it had failed at that time.
+		}
+		return nil, Refuse(workflowapi.RefusedNothing, "it has changed during the request")
+	}
+	plan, err := o.plan(rec, progress)
+	if err != nil {
+		return nil, err
+	}
+	o.children = slices.DeleteFunc(slices.Concat(plan.Failed, plan.Open), func(s Step) bool { return s.Begun.GetTaskScheduled() != nil })
+	if err := o.checkWaitsForCaller(); err != nil || o.awaitsRelatives() {
+		return nil, err
+	}
+	o.commit = o.commitOf(rec, progress, plan)
+	if o.DryRun {
+		return nil, nil
+	}
+	return o.commit, nil
+}
+
+// isCommitted reports whether the store has applied a write of the request that seemed to fail.
+func (o *operation) isCommitted(rec Record, now state) bool {
+	if o.commit == nil || o.commit.Reopening != nil {
+		return o.commit != nil && now.retries > o.state.retries
+	}
+	return rec.Attempts.FirstDue().IsZero()
+}
+
+// plan is Decide for an instance in any state.
+func (o *operation) plan(rec Record, p workflowhistory.Progress) (Plan, error) {
+	switch {
+	case p.Terminated != nil:
+		return Plan{}, Refuse(workflowapi.RefusedNothing, "it was terminated")
+	case o.onlyConsents():
+	case p.Ended != nil && !o.state.hasError:
+		return Plan{}, Refuse(workflowapi.RefusedNothing, "it has completed")
+	case p.Stall != nil && !o.state.hasError:
+		return Plan{}, Refuse(workflowapi.RefusedNothing, "it is not stalled by an uncaught error")
+	default:
+		if err := rec.Check(); err != nil {
+			return Plan{}, err
+		}
+	}
+	if o.state.hasError {
+		return Decide(rec.Instance)
+	}
+	return Plan{Open: openChildren(rec.Instance)}, nil
+}
+
+// commitOf returns the commit for a plan, or nil, and notes its activities.
+func (o *operation) commitOf(rec Record, progress workflowhistory.Progress, p Plan) *Commit {
+	c := &Commit{History: p.History, Inbox: p.Inbox, Attempts: rec.Attempts.EndPauses(func(time.Time) bool { return true })}
+	for _, s := range p.Failed {
+		if s.Begun.GetTaskScheduled() != nil {
+			next := rec.Attempts[s.Begun.GetEventId()].Next(s.Failure)
+			next.Exempt = next.Failed
+			c.Attempts[s.Begun.GetEventId()] = next
+		}
+	}
+	sent := maps.Clone(c.Attempts)
+	for _, s := range p.Open {
+		if progress.Ended != nil {
+			sent[s.Begun.GetEventId()] = failures.Attempt{}
+		}
+	}
+	for _, e := range rec.History {
+		if _, ok := sent[e.GetEventId()]; ok && e.GetTaskScheduled() != nil {
+			o.addActivities(e.GetTaskScheduled().GetName())
+		}
+	}
+	if o.state.hasError {
+		c.Reopening = o.reopening(rec.Now, UncaughtError(progress), p).Event()
+	} else if len(c.Attempts) == 0 {
+		return nil
+	}
+	return c
+}
+
+func (o *operation) addActivities(names ...string) {
+	for _, name := range names {
+		if !slices.Contains(o.done.Activities, name) {
+			o.done.Activities = append(o.done.Activities, name)
+		}
+	}
+}
+
+func (o *operation) reopening(now time.Time, fatal *protos.TaskFailureDetails, p Plan) workflowhistory.Reopening {
+	short := func(text string) string { return fmt.Sprintf("%.*s", maxRecordedText, text) }
+	r := workflowhistory.Reopening{
+		Time: now, ErrorType: short(fatal.GetErrorType()), Error: short(fatal.GetErrorMessage()), Count: len(p.Failed),
+		Ahead: p.Ahead, Children: make(map[int32]int64),
+	}
+	for _, s := range p.Failed[:min(len(p.Failed), maxRecordedSteps)] {
+		r.Steps = append(r.Steps, workflowhistory.ReopenedStep{
+			ID: s.Begun.GetEventId(), Name: short(s.Name()), Failed: s.Failure.GetTimestamp().AsTime(),
+			ErrorType: short(s.Details().GetErrorType()), Error: short(s.Details().GetErrorMessage()),
+		})
+	}
+	for _, s := range o.children {
+		// A child that the dry run has not seen is never created again, unless it had been refused.
+		if child, exists := o.checked[s.Begun.GetEventId()]; exists || !s.wasNotStarted() {
+			r.Children[s.Begun.GetEventId()] = child.Failure
+		}
+	}
+	return r
+}

@@ -1,0 +1,158 @@
+// Package reopen decides whether and how a workflow instance continues after an uncaught error. It does no I/O of its own.
+//
+// A retry turns a failed step into a slow step: it removes the failure from the history, and the new result is appended
+// later. All other events keep their order, so each step keeps its number. That is safe only if the workflow has not acted on
+// the failure, and still waits for the step.
+package reopen
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+type event = protos.HistoryEvent
+
+// ErrNeedsReplay says that the decision depends on the workflow's code, and that Instance.Replay is nil.
+var ErrNeedsReplay = errors.New("only a replay can tell whether the instance can continue")
+
+// Instance is an instance that has failed, or that an uncaught error has stalled.
+type Instance struct {
+	History, Inbox []*protos.HistoryEvent
+	// Now decides which timers are due.
+	Now time.Time
+	// Replay returns a worker's response to some events, which it must not change. It may block, and may be nil.
+	Replay func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error)
+}
+
+// Plan says how an instance continues. It shares events with the Instance.
+type Plan struct {
+	// History and Inbox lack the end and the failures of Failed.
+	History, Inbox []*protos.HistoryEvent
+	// Failed has the steps whose failures are removed. If it is empty, fixed code continues with the events of Inbox.
+	Failed []Step
+	// Open has the activities and children that have no recorded result.
+	Open []Step
+	// Ahead says that History records steps of a sliding window earlier than the code asks for them.
+	Ahead bool
+}
+
+// Step is an activity or a child workflow.
+type Step struct {
+	// Begun is the event that has begun it, and Failure its result or nil.
+	Begun, Failure *protos.HistoryEvent
+	// Abandoned marks an open child for which the workflow may no longer wait. It must not be retried.
+	Abandoned bool
+}
+
+// Name returns the name of the activity or of the child's workflow.
+func (s Step) Name() string {
+	return cmp.Or(s.Begun.GetTaskScheduled().GetName(), s.Begun.GetChildWorkflowInstanceCreated().GetName())
+}
+
+// Details returns the error of the step, or nil.
+func (s Step) Details() *protos.TaskFailureDetails {
+	return cmp.Or(s.Failure.GetTaskFailed().GetFailureDetails(), s.Failure.GetChildWorkflowInstanceFailed().GetFailureDetails())
+}
+
+// Refusal says why an instance cannot continue.
+type Refusal struct {
+	// Reason is a constant such as workflowapi.RefusedCompensated.
+	Reason string
+	// Why is a clause in which "it" is the instance.
+	Why string
+}
+
+func (r *Refusal) Error() string { return r.Why }
+
+// Refuse returns a *Refusal.
+func Refuse(reason, format string, a ...any) error {
+	return &Refusal{reason, fmt.Sprintf(format, a...)}
+}
+
+// UncaughtError returns the error with which an instance has failed or stalled, or nil.
+func UncaughtError(p workflowhistory.Progress) *protos.TaskFailureDetails {
+	if p.Status(nil) == protos.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED {
+		return cmp.Or(p.Ended.GetExecutionCompleted().GetFailureDetails(), new(protos.TaskFailureDetails))
+	}
+	return workflowhistory.FailureOf(p.Stall.GetExecutionStalled())
+}
+
+// Decide returns the plan for an instance. The error is a *Refusal, ErrNeedsReplay, or that of Instance.Replay. If nothing
+// but results has followed the failures, it needs no replay.
+func Decide(in Instance) (Plan, error) {
+	t := newTimeline(in)
+	if t.fatal == nil {
+		return Plan{}, Refuse(workflowapi.RefusedNothing, "it has neither failed nor stalled on an uncaught error")
+	}
+	if t.progress.Start(in.Inbox) == nil {
+		return Plan{}, Refuse(workflowapi.RefusedDamaged, "its history has lost its start")
+	}
+	if err := t.keepCauses(); err != nil {
+		return Plan{}, err
+	}
+	p := Plan{Ahead: t.ahead}
+	for _, s := range t.open {
+		isChild := s.Begun.GetChildWorkflowInstanceCreated() != nil
+		s.Abandoned = t.isOvertaken(s)
+		if s.Abandoned && !isChild { // A child runs whether or not its parent continues.
+			return Plan{}, t.refusal(s)
+		}
+		if !t.isPause(s.Begun) {
+			p.Open = append(p.Open, s.Step)
+		}
+	}
+	removed := t.removable()
+	for _, s := range removed {
+		p.Failed = append(p.Failed, s.Step)
+	}
+	p.History, p.Inbox = t.without(removed)
+	if len(removed) == 0 && t.progress.Ended != nil {
+		p.undoLastTurn(in.Now)
+	}
+	if err := t.checkOutcome(p); err != nil {
+		return Plan{}, err
+	}
+	return p, nil
+}
+
+// undoLastTurn returns the events of the turn that has failed to the inbox. Fixed code then gets them as new events, with
+// the current time and its patches. A turn that has begun steps must stay, so an empty event asks for the next one.
+func (p *Plan) undoLastTurn(now time.Time) {
+	for at, e := range slices.Backward(p.History) {
+		if begins(e) || e.GetExecutionStalled() != nil || workflowhistory.IsReopening(e) {
+			break
+		}
+		if e.GetWorkflowStarted() != nil {
+			p.Inbox = slices.Concat(p.History[at+1:], p.Inbox)
+			p.History = p.History[:at]
+			break
+		}
+	}
+	if len(p.Inbox) == 0 {
+		p.Inbox = []*event{turnAt(now)}
+	}
+}
+
+// openChildren returns the children without a result of an instance that has no uncaught error.
+func openChildren(in Instance) (children []Step) {
+	t := newTimeline(in)
+	for _, s := range t.failed {
+		if s.endedAt < t.lastMove {
+			t.fence = max(t.fence, s.endedAt)
+		}
+	}
+	for _, s := range t.open {
+		if s.Begun.GetChildWorkflowInstanceCreated() != nil {
+			children = append(children, Step{Begun: s.Begun, Abandoned: t.isOvertaken(s)})
+		}
+	}
+	return children
+}

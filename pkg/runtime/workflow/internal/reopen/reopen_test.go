@@ -1,0 +1,351 @@
+package reopen_test
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/dapr/durabletask-go/backend/runtimestate"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reopen"
+	"github.com/hyperdapr/dapr/test/helpers/sdkmock/dotnet"
+)
+
+type (
+	event = protos.HistoryEvent
+	code  func(c *dotnet.Context) error
+)
+
+// run is an instance whose worker imitates the .NET SDK, which reports no mismatch by itself.
+type run struct {
+	reopen.Instance
+	code    code
+	stalls  bool
+	replays int
+}
+
+func (r *run) respond(past, events []*event) *protos.WorkflowResponse {
+	workflows := dotnet.Workflows{"w": func(c *dotnet.Context, _ string) (string, error) { return "", r.code(c) }}
+	return workflows.Turn(&protos.WorkflowRequest{InstanceId: "i", PastEvents: past, NewEvents: events})
+}
+
+func (r *run) turn(t *testing.T, events ...*event) {
+	t.Helper()
+	progress := workflowhistory.ProgressOf(r.History)
+	if progress.Ended != nil {
+		return
+	}
+	r.Inbox = append(r.Inbox, events...)
+	if progress.Stall != nil {
+		return
+	}
+	began := &event{EventId: -1, Timestamp: timestamppb.New(r.Now), EventType: &protos.HistoryEvent_WorkflowStarted{WorkflowStarted: &protos.WorkflowStartedEvent{}}}
+	events = append([]*event{began}, r.Inbox...)
+	for _, a := range r.respond(r.History, events).GetActions() {
+		if failure := a.GetCompleteWorkflow().GetFailureDetails(); failure != nil && r.stalls {
+			r.History = append(r.History, &event{EventId: -1, EventType: &protos.HistoryEvent_ExecutionStalled{ExecutionStalled: workflowhistory.FailureStall(failure)}})
+			return
+		}
+		state := &protos.WorkflowRuntimeState{StartEvent: &protos.ExecutionStartedEvent{}}
+		_, err := runtimestate.NewApplier("app", "").Actions(state, nil, []*protos.WorkflowAction{a}, nil, nil)
+		require.NoError(t, err)
+		events = append(events, state.GetNewEvents()...)
+	}
+	r.History = append(r.History, events...)
+	r.Inbox = nil
+}
+
+// play runs a turn for each word, with the events between its commas: "+2" and "-2" are the success and the failure of
+// step 2, "t2" fires that timer, and any other text is a raised event. The word "late" lets a day pass.
+func (r *run) play(t *testing.T, script string) {
+	t.Helper()
+	for word := range strings.FieldsSeq(script) {
+		if word == "late" {
+			r.Now = r.Now.Add(24 * time.Hour)
+			continue
+		}
+		var events []*event
+		for text := range strings.SplitSeq(word, ",") {
+			e := &event{EventId: -1}
+			switch id := int32(text[1] - '0'); text[0] {
+			case '+':
+				e.EventType = &protos.HistoryEvent_TaskCompleted{TaskCompleted: &protos.TaskCompletedEvent{TaskScheduledId: id}}
+			case '-':
+				details := &protos.TaskFailureDetails{ErrorMessage: fmt.Sprint("outage ", id)}
+				e.EventType = &protos.HistoryEvent_TaskFailed{TaskFailed: &protos.TaskFailedEvent{TaskScheduledId: id, FailureDetails: details}}
+			case 't':
+				e.EventType = &protos.HistoryEvent_TimerFired{TimerFired: &protos.TimerFiredEvent{TimerId: id}}
+			default:
+				e.EventType = &protos.HistoryEvent_EventRaised{EventRaised: &protos.EventRaisedEvent{Name: text}}
+			}
+			events = append(events, e)
+		}
+		r.turn(t, events...)
+	}
+}
+
+func start(t *testing.T, c code, stalls bool, script string) *run {
+	t.Helper()
+	r := &run{code: c, stalls: stalls}
+	r.Now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	r.Replay = func(past, events []*event) (*protos.WorkflowResponse, error) {
+		r.replays++
+		return r.respond(past, events), nil
+	}
+	r.turn(t, &event{EventId: -1, EventType: &protos.HistoryEvent_ExecutionStarted{ExecutionStarted: &protos.ExecutionStartedEvent{Name: "w"}}})
+	r.play(t, script)
+	return r
+}
+
+// retry returns the reason of the refusal, or else applies the plan and returns the numbers of its failed steps.
+func (r *run) retry(t *testing.T) string {
+	t.Helper()
+	p, err := reopen.Decide(r.Instance)
+	if refusal, ok := errors.AsType[*reopen.Refusal](err); ok {
+		return refusal.Reason
+	}
+	require.NoError(t, err)
+	r.History = slices.Concat(p.History, []*event{workflowhistory.Reopening{Time: r.Now, Ahead: p.Ahead}.Event()})
+	r.Inbox = p.Inbox
+	var ids []int32
+	for _, s := range p.Failed {
+		ids = append(ids, s.Begun.GetEventId())
+	}
+	return fmt.Sprint(ids)
+}
+
+func (r *run) hasCompleted() bool {
+	return workflowhistory.ProgressOf(r.History).Status(nil) == protos.OrchestrationStatus_ORCHESTRATION_STATUS_COMPLETED
+}
+
+func do(name, input string) code {
+	return func(c *dotnet.Context) error { return c.WhenAll(c.CallActivity(name, input)) }
+}
+
+func withPolicy(input string) code {
+	return func(c *dotnet.Context) error { return c.WhenAll(c.CallWithRetries("charge", input, 2, time.Second)) }
+}
+
+func wait(name string) code {
+	return func(c *dotnet.Context) error { return c.WhenAll(c.Wait(name)) }
+}
+
+func sleep(c *dotnet.Context) error { return c.WhenAll(c.CreateTimer(time.Hour)) }
+
+func throw(*dotnet.Context) error { return errors.New("a bug") }
+
+func sequence(all ...code) code {
+	return func(c *dotnet.Context) error {
+		for _, next := range all {
+			if err := next(c); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+func branches(c *dotnet.Context, all ...code) (tasks []*dotnet.Task) {
+	for _, branch := range all {
+		tasks = append(tasks, c.Async(func() (string, error) { return "", branch(c) }))
+	}
+	return tasks
+}
+
+func parallel(all ...code) code {
+	return func(c *dotnet.Context) error { return c.WhenAll(branches(c, all...)...) }
+}
+
+// failFast is the fan-out of the JavaScript SDK.
+func failFast(all ...code) code {
+	return func(c *dotnet.Context) (err error) {
+		for tasks := branches(c, all...); len(tasks) > 0 && err == nil; {
+			first := c.WhenAny(tasks...)
+			err = c.WhenAll(first)
+			tasks = slices.DeleteFunc(tasks, func(t *dotnet.Task) bool { return t == first })
+		}
+		return err
+	}
+}
+
+// race runs lost if the rival finishes first.
+func race(step, rival, lost code) code {
+	return func(c *dotnet.Context) error {
+		if tasks := branches(c, step, rival); c.WhenAny(tasks...) == tasks[0] {
+			return c.WhenAll(tasks[0])
+		}
+		return lost(c)
+	}
+}
+
+func catch(try, handler code) code {
+	return func(c *dotnet.Context) error {
+		if try(c) != nil {
+			return handler(c)
+		}
+		return nil
+	}
+}
+
+func saga(try, undo code) code {
+	return func(c *dotnet.Context) error {
+		err := try(c)
+		if err != nil {
+			return cmp.Or(undo(c), err)
+		}
+		return nil
+	}
+}
+
+// window runs five activities, two at a time.
+func window(c *dotnet.Context) error {
+	next := 0
+	slot := func(c *dotnet.Context) (err error) {
+		for next < 5 {
+			next++
+			err = cmp.Or(err, do("pay", fmt.Sprint(next))(c))
+		}
+		return err
+	}
+	return parallel(slot, slot)(c)
+}
+
+var charge, ship, refund = do("charge", "1"), do("ship", "1"), do("refund", "1")
+
+func TestDecide(t *testing.T) {
+	transfer := func(who string) code { return sequence(do("debit", who), do("credit", who)) }
+	answered := func(c *dotnet.Context) error { return c.WhenAll(c.WaitWithin("go", time.Hour)) }
+	send := func(c *dotnet.Context) error { c.SendEvent("account", "refund", "1"); return nil }
+	for name, c := range map[string]struct {
+		code code
+		// want is the result of retry after script. The events of rest then complete the instance.
+		script, want, rest string
+		// stalled replaces want for a stalled instance.
+		stalled  string
+		noReplay bool
+	}{
+		"a sequence":                    {code: sequence(charge, ship), script: "+0 -1 late", want: "[1]", rest: "+1", noReplay: true},
+		"a fan-out":                     {code: parallel(charge, charge, charge), script: "-2 +1 -0", want: "[2 0]", rest: "+0 +2", noReplay: true},
+		"a fan-out that fails early":    {code: failFast(charge, charge), script: "-1 -0", want: "[1]", stalled: "[1 0]", rest: "+0 +1", noReplay: true},
+		"a caught failure before":       {code: sequence(catch(charge, sequence()), ship), script: "-0 -1", want: "[1]", rest: "+1", noReplay: true},
+		"a loop of attempts":            {code: catch(charge, sequence(sleep, charge)), script: "-0 t1 -2", want: "[2]", rest: "+2", noReplay: true},
+		"a retry policy":                {code: withPolicy("1"), script: "-0 t1 -2", want: "[2]", rest: "+2", noReplay: true},
+		"a wrapped error":               {code: catch(charge, throw), script: "-0", want: "[0]", rest: "+0", noReplay: true},
+		"a deadline that is to come":    {code: race(charge, sleep, refund), script: "-0", want: "[0]", rest: "+0", noReplay: true},
+		"a failed refund":               {code: saga(ship, refund), script: "-0 -1", want: "[1]", noReplay: true},
+		"a fan-out with a retry policy": {code: parallel(withPolicy("1"), withPolicy("2")), script: "-0 t2 -3 -1 t4 -5", want: "[3 5]", rest: "+5 +3"},
+		"parallel branches":             {code: parallel(transfer("1"), transfer("2")), script: "-0 +1 -2", want: "[0 2]", rest: "+0 +2 +3"},
+		"a failure beside a success":    {code: parallel(transfer("1"), transfer("2")), script: "-0,+1 +2", want: "[0]", rest: "+0 +3"},
+		"a sliding window":              {code: window, script: "-0 +2 +1 +3 -4", want: "[0 4]", rest: "+4 +0"},
+		"a timer of an earlier race":    {code: sequence(race(wait("go"), sleep, throw), charge), script: "go -1 late", want: "[1]", rest: "t0 +1"},
+		"a timer of an answered wait":   {code: sequence(answered, parallel(charge, transfer("2"))), script: "go -1 t0 +2 +3", want: "[1]", rest: "+1"},
+		"an event for a later wait":     {code: sequence(charge, wait("go")), script: "go -0", want: "[0]", rest: "+0"},
+		"a late success":                {code: charge, script: "-0 -0 +0", want: "[0]", stalled: "[]", rest: "+0"},
+		"a failed refund of a fan-out":  {code: saga(failFast(charge, charge), refund), script: "-0 -1 -2", want: "[2]"},
+		"a failed cancellation":         {code: race(charge, sleep, refund), script: "t1 -0 -2", want: "[2]", rest: "+2"},
+
+		"a refund":                       {code: saga(ship, refund), script: "-0 +1", want: "compensated"},
+		"a refund after a fan-out":       {code: saga(parallel(charge, charge), refund), script: "-0 +1 +2", want: "compensated"},
+		"a refund with the same name":    {code: saga(parallel(charge, charge), do("charge", "-1")), script: "-0 +1 +2", want: "compensated"},
+		"a refund beside an open step":   {code: saga(failFast(charge, charge), refund), script: "-0 -2", want: "compensated"},
+		"a refund by an event":           {code: saga(ship, send), script: "-0", want: "compensated", stalled: "[0]"},
+		"a refund in one branch":         {code: parallel(saga(ship, refund), transfer("2")), script: "-0,+1 +2 +3", want: "compensated"},
+		"another input after a failure":  {code: sequence(inputByOutcome, throw), script: "-0,+1 +2", want: "still_fails"},
+		"a window that failures block":   {code: window, script: "-0 -1 +2 +3 +4", want: "compensated"},
+		"a deadline that has passed":     {code: race(charge, sleep, refund), script: "-0 late", want: "overtaken"},
+		"a deadline that has fired":      {code: race(charge, sleep, refund), script: "-0 late t1", want: "overtaken"},
+		"a deadline that has won":        {code: race(charge, sleep, throw), script: "t1", want: "overtaken"},
+		"a deadline before a wait":       {code: race(charge, sleep, wait("go")), script: "-0 late", want: "overtaken"},
+		"a deadline beside an open step": {code: race(charge, sleep, refund), script: "t1 -2", want: "overtaken"},
+		"a deadline during a pause":      {code: race(withPolicy("1"), sleep, refund), script: "-0 t1 -3", want: "overtaken"},
+		"an event that cancels":          {code: race(charge, wait("cancel"), refund), script: "-0,cancel", want: "overtaken"},
+		"a decision to give up":          {code: catch(charge, sequence(wait("cancel"), throw)), script: "-0 cancel", want: "overtaken"},
+		"a bug":                          {code: sequence(charge, throw), script: "+0", want: "still_fails"},
+		"no error":                       {code: charge, script: "+0", want: "nothing"},
+	} {
+		for stalls, want := range map[bool]string{false: c.want, true: cmp.Or(c.stalled, c.want)} {
+			t.Run(fmt.Sprint(name, " stalls=", stalls), func(t *testing.T) {
+				r := start(t, c.code, stalls, c.script)
+				require.Equal(t, want, r.retry(t))
+				if c.noReplay {
+					assert.Zero(t, r.replays)
+				}
+				if c.rest != "" {
+					r.play(t, c.rest)
+					assert.True(t, r.hasCompleted())
+					for _, point := range replay.Checkpoints(r.History) {
+						assert.Nil(t, point.Compare(r.respond(point.Past, point.New)), "onCodeMismatch would stall the instance")
+					}
+				}
+			})
+		}
+	}
+}
+
+// inputByOutcome begins the same step with or without the failure of its first one, but with another input.
+func inputByOutcome(c *dotnet.Context) error {
+	amount := "1"
+	branches(c, catch(charge, func(*dotnet.Context) error { amount = "0"; return nil }))
+	_ = ship(c)
+	return do("invoice", amount)(c)
+}
+
+func TestFixedCodeGetsATurn(t *testing.T) {
+	unawaited := func(c *dotnet.Context) error { c.CreateTimer(time.Hour); return nil }
+	for script, before := range map[string]code{"": sequence(), "+0": charge, "go": sequence(wait("go"), unawaited)} {
+		r := start(t, sequence(before, throw), false, script)
+		r.code = before
+		require.Equal(t, "[]", r.retry(t))
+		require.NotEmpty(t, r.Inbox)
+		r.turn(t)
+		assert.True(t, r.hasCompleted())
+	}
+}
+
+func TestWithoutAWorker(t *testing.T) {
+	r := start(t, saga(ship, refund), false, "-0 +1")
+	r.Replay = nil
+	_, err := reopen.Decide(r.Instance)
+	require.EqualError(t, err, `it has begun the activity "refund" after the activity "ship" failed, which may be a compensation`)
+
+	r = start(t, race(charge, sleep, refund), false, "-0 late")
+	r.Replay = nil
+	_, err = reopen.Decide(r.Instance)
+	require.ErrorIs(t, err, reopen.ErrNeedsReplay)
+}
+
+func TestThePausesOfJava117AreNoDeadlines(t *testing.T) {
+	r := start(t, parallel(withPolicy("1"), withPolicy("2")), false, "-0 t2 -3 -1 t4 -5")
+	for _, e := range r.History {
+		if timer := e.GetTimerCreated(); timer != nil {
+			timer.Origin, timer.Name = nil, new("w-retry")
+		}
+	}
+	assert.Equal(t, "[3 5]", r.retry(t))
+}
+
+func TestARefusalNamesACompensationWhoseFailureWasCaught(t *testing.T) {
+	_, err := reopen.Decide(start(t, saga(ship, catch(refund, do("release", "1"))), false, "-0 -1 +2").Instance)
+	require.ErrorContains(t, err, `the activity "refund" has failed too`)
+}
+
+func TestReceiptsFollowTheirEvents(t *testing.T) {
+	r := start(t, parallel(charge, wait("go"), ship), false, "-0 go +1")
+	isRaised := func(e *event) bool { return e.GetEventRaised() != nil }
+	at := slices.IndexFunc(r.History, isRaised)
+	turn := r.History[at-1]
+	r.History[at-1] = workflowhistory.WithReceipts(turn, []workflowhistory.Receipt{{At: at, Fate: workflowhistory.Consumed}})
+	require.Equal(t, "[0]", r.retry(t))
+	unconsumed, undecided := workflowhistory.BufferOf(r.History, isRaised).Left()
+	assert.Empty(t, append(unconsumed, undecided...))
+}
