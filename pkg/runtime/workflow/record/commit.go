@@ -1,6 +1,7 @@
 package record
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -26,6 +27,9 @@ func (s *Store) Commit(ctx context.Context, in *Instance, c Change) error {
 		// It is cheapest while there are few instances. If it fails, a list tries again, and works without it.
 		_ = s.backend.IndexActors(ctx, s.actorType, metadataKey)
 	}
+	if c.Past != nil {
+		c.History = slices.Concat(c.Past, c.History)
+	}
 	w, err := s.writer(ctx, in)
 	if err == nil {
 		err = w.commit(ctx, &c)
@@ -40,6 +44,8 @@ func (s *Store) Commit(ctx context.Context, in *Instance, c Change) error {
 type edit struct {
 	rows    [][]byte
 	replace bool // or else append
+	// same counts the first rows of a replacement that the table has already.
+	same int
 }
 
 // prepared has the last transaction of a commit, and the parts of the instance as they are after it.
@@ -141,8 +147,11 @@ func (w *writer) updateInstance(c *Change, p *prepared) {
 	in.tableBytes = p.sizes
 	in.CustomStatus, in.hasCustomStatus = p.singles.customStatus, p.singles.hasCustomStatus
 	in.Propagated, in.hasPropagated = p.singles.propagated, p.singles.hasPropagated
+	if c.replacesHistory() {
+		in.History, in.RawHistory, in.Signatures, in.Certificates = nil, nil, nil, nil
+	}
 	if c.Reset {
-		in.History, in.RawHistory, in.Signatures, in.Certificates, in.ExternalCertificates, in.damaged = nil, nil, nil, nil, nil, false
+		in.ExternalCertificates, in.damaged = nil, false
 	}
 	in.History = append(in.History, c.History...)
 	if w.keepRaw {
@@ -170,8 +179,10 @@ func (w *writer) edits(c *Change, waiting []*protos.HistoryEvent) (edits [tables
 		return edits, fmt.Errorf("%w: there are bytes for %d of %d events", ErrInvalid, len(c.RawHistory), len(c.History))
 	}
 	edits = [tables]edit{
-		history:    {c.RawHistory, c.Reset},
-		signatures: {c.Signatures, c.Reset}, certificates: {c.Certificates, c.Reset}, externalCertificates: {c.ExternalCertificates, c.Reset},
+		history:              {rows: c.RawHistory, replace: c.replacesHistory(), same: in.unchangedRows(c)},
+		signatures:           {rows: c.Signatures, replace: c.replacesHistory()},
+		certificates:         {rows: c.Certificates, replace: c.replacesHistory()},
+		externalCertificates: {rows: c.ExternalCertificates, replace: c.Reset},
 	}
 	if c.RawHistory == nil {
 		if edits[history].rows, err = marshal(c.History); err != nil {
@@ -198,6 +209,18 @@ func (w *writer) edits(c *Change, waiting []*protos.HistoryEvent) (edits [tables
 		}
 	}
 	return edits, nil
+}
+
+// unchangedRows counts the first events of Change.Past that need not be written again.
+func (in *Instance) unchangedRows(c *Change) (n int) {
+	for n < min(len(c.Past), len(in.History)) && c.Past[n] == in.History[n] && !in.damaged {
+		hasSameBytes := c.RawHistory == nil || n < len(in.RawHistory) && bytes.Equal(c.RawHistory[n], in.RawHistory[n])
+		if !hasSameBytes {
+			break
+		}
+		n++
+	}
+	return n
 }
 
 func marshal(events []*protos.HistoryEvent) (rows [][]byte, err error) {
@@ -266,8 +289,11 @@ func (in *Instance) next(c *Change, waiting []*protos.HistoryEvent) (metadata, p
 	case c.Reset:
 		m.generation++
 	}
+	if c.replacesHistory() {
+		p, length, m.expires = progress{}, 0, 0
+	}
 	if c.Reset {
-		p, length, m.begunByDapr = progress{}, 0, false
+		m.begunByDapr = false
 	}
 	if c.Reset || !in.Exists() {
 		m.expires = 0
@@ -279,7 +305,7 @@ func (in *Instance) next(c *Change, waiting []*protos.HistoryEvent) (metadata, p
 	if !c.Expires.IsZero() {
 		m.expires = max(nanoseconds(c.Expires), 1)
 	}
-	if c.Reset || m.run == 0 {
+	if c.replacesHistory() || m.run == 0 {
 		m.run = rand.Uint64() | 1
 	}
 	for i, e := range c.History {
@@ -316,7 +342,9 @@ func (w *writer) place(next *metadata, edits *[tables]edit, aside bool) []state.
 			at.length = 0
 		}
 		for _, row := range e.rows {
-			operations = append(operations, w.put(rowKey(t, at.start+at.length), row))
+			if at.start > 0 || at.length >= e.same {
+				operations = append(operations, w.put(rowKey(t, at.start+at.length), row))
+			}
 			at.length++
 		}
 		at.extent = max(at.extent, at.start+at.length)

@@ -151,6 +151,9 @@ func Blank(id string) *Instance { return &Instance{ID: id} }
 // Exists reports whether the instance has been created and not purged.
 func (in *Instance) Exists() bool { return in.meta.exists() || in.damaged }
 
+// Damaged reports whether Load has found a row that is missing or cannot be decoded.
+func (in *Instance) Damaged() bool { return in.damaged }
+
 // Unread returns how many events are missing at the end of Inbox, because a backlog changed faster than Load could read
 // it. The history is always complete, and a waiting start is never missing, because it comes first.
 func (in *Instance) Unread() int { return in.unread }
@@ -227,9 +230,12 @@ type Change struct {
 	FirstCreated time.Time
 	// Generation replaces the number of the generation, if it is not 0.
 	Generation uint64
+	// Past, unless it is nil, first replaces the history within its generation. That also empties the tables signature and
+	// sigcert, and clears the time of expiry.
+	Past []*protos.HistoryEvent
 	// History is appended.
 	History []*protos.HistoryEvent
-	// RawHistory has the bytes to store for each event of History. If it is nil, the events are marshaled
+	// RawHistory has the bytes to store for each event of Past and History. If it is nil, the events are marshaled
 	// deterministically.
 	RawHistory [][]byte
 	// DropInbox is how many events are removed from the start of the inbox.
@@ -256,3 +262,5 @@ type Change struct {
 	// Expires replaces the time at which retention purges the instance, if it is not zero. Reset first clears that time.
 	Expires time.Time
 }
+
+func (c *Change) replacesHistory() bool { return c.Reset || c.Past != nil }

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -172,6 +173,25 @@ func TestFanOutOnAStoreWithSmallTransactions(t *testing.T) {
 	require.NoError(t, records.Purge(t.Context(), in))
 	assert.Empty(t, d.keys(t))
 	assert.False(t, in.Exists())
+}
+
+func TestPastReplacesTheHistoryWithinItsGeneration(t *testing.T) {
+	for _, n := range []int{3, 250} { // The second needs several transactions.
+		records, d := open(t)
+		in := create(t, records, record.Change{History: slices.Concat(events{started()}, tasks(n, "x"), events{ended()}), Expires: time.Now(), Signatures: [][]byte{{1}, {2}}})
+		past := slices.Concat(in.History[:2], in.History[3:n+1])
+		rows := len(d.keys(t))
+		require.NoError(t, records.Commit(t.Context(), in, record.Change{Past: past, History: tasks(1, "y"), Signatures: [][]byte{{3}}}))
+		assert.Len(t, d.keys(t), rows-2)
+
+		loaded, err := records.Load(t.Context(), in.ID)
+		require.NoError(t, err)
+		assert.True(t, slices.EqualFunc(append(past, in.History[n]), loaded.History, func(a, b *protos.HistoryEvent) bool { return proto.Equal(a, b) }))
+		assert.Equal(t, [][]byte{{3}}, loaded.Signatures)
+		assert.EqualValues(t, 1, loaded.Generation)
+		assert.Equal(t, protos.OrchestrationStatus_ORCHESTRATION_STATUS_RUNNING, in.Summary().Status)
+		assert.Zero(t, loaded.Summary().Expires)
+	}
 }
 
 func TestLargeRowsAreSpreadOverTransactions(t *testing.T) {
