@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 )
 
@@ -41,6 +42,10 @@ func (p *Pool) measure(req *protos.WorkflowRequest, started *protos.ExecutionSta
 		if k := value.(*keptHistory); k.count <= now.count && k.execution == now.execution && k.lastTime == timeOf(past[k.count-1]) {
 			old = *k
 		}
+	}
+	if old.count > 0 && slices.ContainsFunc(past[old.count:], workflowhistory.IsReopening) {
+		// A retry has removed events, and a worker compares only their count.
+		old = keptHistory{}
 	}
 	now.size = old.size + proto.Size(&protos.WorkflowRequest{PastEvents: past[old.count:]})
 	return old, now

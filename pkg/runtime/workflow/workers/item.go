@@ -24,6 +24,8 @@ type address struct {
 	instance string
 	turn     bool
 	task     int32
+	// onlyToken is the token of an activity that has timed out, and has left its number to a later attempt.
+	onlyToken string
 }
 
 // item is a turn, or a run of an activity.
@@ -197,10 +199,14 @@ func (p *Pool) complete(a address, token string, response proto.Message, err err
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	it := p.sent[a]
+	if it == nil || it.token != token {
+		a.onlyToken = token
+		it = p.sent[a]
+	}
 	if it == nil && a.turn && token == "" {
 		p.noteUnknownResponse()
 	}
-	if it == nil || token != "" && token != it.token {
+	if it == nil {
 		return false
 	}
 	it.worker.lastSeen = p.o.Clock.Now()

@@ -66,6 +66,29 @@ func TestATimeoutFreesTheSlotAndItsLateResultIsDropped(t *testing.T) {
 	})
 }
 
+func TestAnAttemptAfterATimeoutKeepsItsNumberIfTheWorkerReturnsTokens(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, l := workers.New(workers.Options{}), newTimed()
+		w := connect(t, p, "", "")
+		complete := func(text string) {
+			item := <-w.items
+			assert.Zero(t, item.GetActivityRequest().GetTaskId())
+			res := result(0, text)
+			res.CompletionToken = item.GetCompletionToken()
+			require.NoError(t, p.CompleteActivity(res))
+		}
+		l.activity(t.Context(), p, 0)
+		complete("earlier")
+		timeoutAfter(t, l.activity(t.Context(), p, 0))
+		timeoutAfter(t, l.activity(t.Context(), p, 0))
+		third := l.activity(t.Context(), p, 0)
+		for _, text := range []string{"late", "late", "own"} {
+			complete(text)
+		}
+		assert.Equal(t, outcome{text: "own"}, <-third)
+	})
+}
+
 func TestTimeInTheQueueOfAWorkerDoesNotCount(t *testing.T) {
 	for agent, threads := range map[string]int32{"grpc-python/1.76": 2, "grpc-node-js/1.14": 10} {
 		t.Run(agent, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 )
 
 // aliasStep is added to the number of a task while another task of the instance has that number. That one belongs to
-// an earlier execution, or to another app.
+// an earlier execution or to another app, or has timed out at a worker that returns no tokens.
 const aliasStep = 1_000_001
 
 // TooLargeError says that a work item or its response does not fit into a message.
@@ -179,6 +179,12 @@ func (p *Pool) assignActivity(ctx context.Context, it *item) error {
 	w, err := p.await(ctx, it, nil, false)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
+	}
+	if earlier := p.sent[it.address]; earlier != nil && earlier.overdue && earlier.worker.returnsTokens {
+		// Apps build idempotency keys from the number, and the token is enough to recognize the late result.
+		p.freeAddress(earlier)
+		earlier.onlyToken = earlier.token
+		p.sent[earlier.address] = earlier
 	}
 	for p.sent[it.address] != nil {
 		it.task += aliasStep

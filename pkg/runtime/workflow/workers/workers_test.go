@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/semaphores"
@@ -339,6 +340,7 @@ func TestWorkerThatKeepsHistoriesGetsOnlyNewEvents(t *testing.T) {
 			WorkflowActionType: &protos.WorkflowAction_CompleteWorkflow{CompleteWorkflow: new(protos.CompleteWorkflowAction)},
 		})
 		check(history("two", 10), 10, "")
+		check(append(history("two", 10), workflowhistory.Reopening{}.Event()), 11, "")
 
 		for fields, keeps := range map[string]bool{"": false, "\x08\x02": false, "\x22\x01\x01": false, "\x20\x02": true, "\x08\x05\x22\x02\x63\x02": true} {
 			w.disconnect()
