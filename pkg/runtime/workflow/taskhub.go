@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
@@ -86,7 +87,7 @@ func (h taskHub) StartInstance(ctx context.Context, req *protos.CreateInstanceRe
 // GetInstance implements protos.TaskHubSidecarServiceServer.
 func (h taskHub) GetInstance(ctx context.Context, req *protos.GetInstanceRequest) (*protos.GetInstanceResponse, error) {
 	s, err := h.block.get(ctx, req)
-	return instanceResponse(req, s, err)
+	return instanceResponse(ctx, req, s, err)
 }
 
 // WaitForInstanceStart implements protos.TaskHubSidecarServiceServer.
@@ -107,10 +108,10 @@ func (h taskHub) wait(ctx context.Context, req *protos.GetInstanceRequest, when 
 		s, err = h.block.engine.Describe(ctx, req, when)
 		return err
 	})
-	return instanceResponse(req, s, err)
+	return instanceResponse(ctx, req, s, err)
 }
 
-func instanceResponse(req *protos.GetInstanceRequest, s *protos.WorkflowState, err error) (*protos.GetInstanceResponse, error) {
+func instanceResponse(ctx context.Context, req *protos.GetInstanceRequest, s *protos.WorkflowState, err error) (*protos.GetInstanceResponse, error) {
 	switch {
 	case isNotFound(err):
 		return new(protos.GetInstanceResponse), nil
@@ -118,6 +119,11 @@ func instanceResponse(req *protos.GetInstanceRequest, s *protos.WorkflowState, e
 		return nil, err
 	case !req.GetGetInputsAndOutputs():
 		s.Input, s.Output, s.CustomStatus, s.FailureDetails = nil, nil, nil, nil
+	}
+	isStalled := s.GetWorkflowStatus() == protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED
+	if isStalled && workersdk.Of(workersdk.UserAgent(ctx)).RejectsStalled {
+		// Like a running instance, a stalled one has started and has not ended.
+		s.WorkflowStatus = protos.OrchestrationStatus_ORCHESTRATION_STATUS_RUNNING
 	}
 	return &protos.GetInstanceResponse{Exists: true, WorkflowState: s}, nil
 }

@@ -29,11 +29,12 @@ var table = []SDK{
 	{
 		Language: "javascript", Title: "JavaScript", library: "grpc-node", // up to 3.18
 
-		MaxItems:     nodeItems,
-		RunsAtOnce:   10,
-		FixedPool:    true,
-		PatchesSince: "3.19",
-		Versions:     NoVersions,
+		MaxItems:       nodeItems,
+		RunsAtOnce:     10,
+		FixedPool:      true,
+		RejectsStalled: true,
+		PatchesSince:   "3.19",
+		Versions:       NoVersions,
 
 		missingWorkflow: "Orchestrator '%s' does not exist.",
 		missingActivity: "Activity function '%s' is not registered.",
@@ -58,8 +59,9 @@ var table = []SDK{
 		// without a worker too, so workflowhistory.Steps.FollowsGap recognizes such a wait in the history.
 		Language: "java", Title: "Java", library: "grpc-java",
 
-		RecordsWaits: true,
-		Patch:        `if (ctx.isPatched("NAME"))`,
+		RecordsWaits:   true,
+		RejectsStalled: true,
+		Patch:          `if (ctx.isPatched("NAME"))`,
 
 		missingWorkflow: "No factory found for orchestrator: %s",
 		missingActivity: "No activity task named '%s' is registered.",

@@ -32,6 +32,8 @@ type SDK struct {
 	OmitsWaits bool
 	// SetOrderPerProcess says that a set has the same order throughout a process, and another in the next process.
 	SetOrderPerProcess bool
+	// RejectsStalled says that the SDK's client throws when it reads the status STALLED.
+	RejectsStalled bool
 
 	// Patch is the statement that tests for the patch NAME. An SDK without patches has PatchesSince instead, which is
 	// the first version with them.
