@@ -172,7 +172,8 @@ type Explanation struct {
 	// EventsOf is the ID of the instance whose undecided events this one keeps. Rerun delivers them.
 	EventsOf string `json:"eventsOf,omitempty"`
 
-	// The sidecar leaves the remaining fields empty, except the StackTrace of a stall: the CLI takes them from the history.
+	// The CLI takes the remaining fields from the history. The sidecar gives only what that lacks: the StackTrace of a stall,
+	// and the FailedSteps that a stall holds back or that the sidecar has repeated.
 
 	// ErrorType and StackTrace belong to Failure, if the SDK has recorded them.
 	ErrorType  string `json:"errorType,omitempty"`
@@ -205,7 +206,7 @@ type FailedStep struct {
 	Attempts int       `json:"attempts"`
 	EventID  int32     `json:"eventId"`
 	Time     time.Time `json:"time"`
-	// Fatal says that the instance has failed with this step's error.
+	// Fatal says that the instance has failed or stalled with this step's error.
 	Fatal        bool   `json:"fatal"`
 	ErrorType    string `json:"errorType,omitempty"`
 	ErrorMessage string `json:"errorMessage,omitempty"`

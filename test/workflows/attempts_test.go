@@ -67,6 +67,8 @@ func TestASignedInstanceOutlastsTheFailuresOfAnotherApp(t *testing.T) {
 	assert.Equal(t, workflowapi.StallFailure, stalled.StallReason)
 	assert.Contains(t, stalled.StallError, "the bank is down")
 	assert.Contains(t, stalled.Waits[0].Remedy, "run the activity pay again: dapr workflow retry i")
+	require.Len(t, stalled.FailedSteps, 1)
+	assert.Equal(t, []any{"pay", "bank", 2}, []any{stalled.FailedSteps[0].Name, stalled.FailedSteps[0].AppID, stalled.FailedSteps[0].Attempts})
 	shop.WaitMetric(`reason="failure",version="",workflow_name="call-activity"} 1`)
 	require.Equal(t, http.StatusOK, retry("i", "").Status)
 	assert.Contains(t, shop.result("i"), "COMPLETED")

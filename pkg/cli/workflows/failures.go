@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/dapr/durabletask-go/api/protos"
+
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
@@ -33,7 +35,7 @@ func (a *App) Explain(ctx context.Context, id string) (workflowapi.Explanation, 
 			break
 		}
 		if child, err := a.Course(ctx, step.InstanceID); err == nil {
-			step.Cause = fatalOf(child.failedSteps())
+			step.Cause = fatalOf(child.failedSteps(nil))
 		}
 		step = step.Cause
 	}
@@ -51,15 +53,25 @@ func fatalOf(steps []workflowapi.FailedStep) *workflowapi.FailedStep {
 func (c Course) AddFailures(e *workflowapi.Explanation) {
 	e.ErrorType = c.failure.GetErrorType()
 	e.StackTrace = cmp.Or(c.failure.GetStackTrace().GetValue(), e.StackTrace) // The sidecar gives that of a stall.
-	steps := c.failedSteps()
+	if c.failure == nil && e.StallReason == workflowapi.StallFailure {
+		c.failure = &protos.TaskFailureDetails{ErrorType: e.StallErrorType, ErrorMessage: e.StallError}
+	}
+	steps := c.failedSteps(e.FailedSteps)
 	kept := min(len(steps), maxFailedSteps)
 	e.FailedSteps, e.MoreFailedSteps = steps[:kept], len(steps)-kept
 }
 
 // failedSteps returns the steps whose last result is a failure: the fatal one, then the others, the latest first.
-func (c Course) failedSteps() (failed []workflowapi.FailedStep) {
+// hidden has the failures of which the sidecar knows more than the history shows.
+func (c Course) failedSteps(hidden []workflowapi.FailedStep) (failed []workflowapi.FailedStep) {
 	for _, s := range c.Steps {
 		attempts := s.Attempts
+		if i := slices.IndexFunc(hidden, func(h workflowapi.FailedStep) bool { return h.Kind == s.Kind && h.EventID == s.Last().EventID }); i >= 0 {
+			step := hidden[i]
+			step.Attempts += len(attempts) - 1
+			failed = append(failed, step)
+			continue
+		}
 		if len(attempts) > 1 && s.Last().End.IsZero() { // a retry runs
 			attempts = attempts[:len(attempts)-1]
 		}

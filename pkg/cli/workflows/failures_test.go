@@ -29,7 +29,7 @@ func TestFailedSteps(t *testing.T) {
 		b := newCourseBuilder()
 		eachOf(t, b.add, strings.Split(c.history, "; ")...)
 		var got []string
-		for _, s := range b.finish().failedSteps() {
+		for _, s := range b.finish().failedSteps(nil) {
 			got = append(got, fmt.Sprint(s.Name, " ", s.Attempts, map[bool]string{true: " fatal"}[s.Fatal]))
 		}
 		assert.Equal(t, c.want, strings.Join(got, ", "), name)
@@ -44,6 +44,18 @@ func TestFailedSteps(t *testing.T) {
 	b.finish().AddFailures(&e)
 	assert.Equal(t, "task11", e.FailedSteps[0].Name, "the fatal step is never left out")
 	assert.Equal(t, []int{maxFailedSteps, 2}, []int{len(e.FailedSteps), e.MoreFailedSteps})
+}
+
+func TestAStallHasItsFatalStepWithAllAttempts(t *testing.T) {
+	b := newCourseBuilder()
+	eachOf(t, b.add, `eventId:0 taskScheduled{name:"pay"}`, `taskFailed{failureDetails{errorMessage:"busy"}}`, `eventId:1 taskScheduled{name:"pay"}`)
+	held := workflowapi.FailedStep{Kind: ActivityStep, Name: "pay", EventID: 1, Attempts: 3, ErrorMessage: "down", StackTrace: "at pay"}
+	e := workflowapi.Explanation{
+		Instance: workflowapi.Instance{StallReason: workflowapi.StallFailure, StallError: "task failed: down"}, FailedSteps: []workflowapi.FailedStep{held},
+	}
+	b.finish().AddFailures(&e)
+	held.Attempts, held.Fatal = 4, true
+	assert.Equal(t, []workflowapi.FailedStep{held}, e.FailedSteps)
 }
 
 func TestTheCourseMarksLostTimers(t *testing.T) {

@@ -72,6 +72,7 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 	}
 	e := workflowapi.Explanation{Instance: listed(summary)}
 	e.StackTrace = failures.StackTraceOf(summary.Stall.GetExecutionStalled())
+	e.FailedSteps = facts.HiddenFailures()
 	e.LastFailedRun = workflowhistory.LastFailedRun(summary.Start)
 	e.RunOf = workflowhistory.OriginOf(id, summary.Start, workflowhistory.FailedRun)
 	e.EventsOf = workflowhistory.OriginOf(id, summary.Start, workflowhistory.KeptEvents)
