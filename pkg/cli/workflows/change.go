@@ -99,7 +99,9 @@ type Result struct {
 	NewID string
 	// Skipped is "", or why there was nothing to do, such as "it is COMPLETED".
 	Skipped string
-	Err     error
+	// Hint is "", or a sentence that names the command which the user may have meant.
+	Hint string
+	Err  error
 }
 
 // endedError refuses a change that is not for instances that have ended.
@@ -118,19 +120,22 @@ func (c Change) Refused(err error) bool {
 
 // Apply changes one instance. It skips one that has ended, unless the change is for those.
 func (a *App) Apply(ctx context.Context, c Change, id string) Result {
-	if c.Action != workflowapi.Purge && !c.reruns() && c.OrStart == "" {
-		// The sidecar accepts these actions without an effect, as the SDKs expect.
-		if i, err := a.Get(ctx, id); err == nil && slices.Contains(ended, i.Status) {
-			if c.Action == workflowapi.Raise {
-				return Result{ID: id, Err: endedError{fmt.Errorf("the instance %q is %s, and takes no more events", id, i.Status)}}
-			}
-			if c.Action == workflowapi.Retry && !c.GiveUp && i.Status == "FAILED" {
-				return Result{ID: id, Err: endedError{fmt.Errorf(`the instance %q has already failed: continue it with "dapr workflow rerun --from-failure"`, id)}}
-			}
-			return Result{ID: id, Skipped: "it is " + i.Status}
-		}
+	if c.Action == workflowapi.Purge || c.reruns() || c.OrStart != "" {
+		return a.send(ctx, c, id)
 	}
-	return a.send(ctx, c, id)
+	// The sidecar accepts the other actions without an effect, as the SDKs expect.
+	i, err := a.Get(ctx, id)
+	switch {
+	case err != nil:
+		return a.send(ctx, c, id)
+	case !slices.Contains(ended, i.Status):
+		return a.sendAndJudge(ctx, c, i)
+	case c.Action == workflowapi.Raise:
+		return Result{ID: id, Err: endedError{fmt.Errorf("the instance %q is %s, and takes no more events", id, i.Status)}}
+	case c.Action == workflowapi.Retry && !c.GiveUp && i.Status == "FAILED":
+		return a.send(ctx, c, id)
+	}
+	return Result{ID: id, Skipped: "it is " + i.Status, Hint: c.hint(i)}
 }
 
 func (a *App) send(ctx context.Context, c Change, id string) Result {
@@ -213,7 +218,7 @@ func (a *App) applyTogether(ctx context.Context, c Change, instances []workflowa
 			if going.Err() != nil {
 				return ctx.Err()
 			}
-			r := a.send(ctx, c, i.ID) // with ctx, so that another's failure leaves no outcome unknown
+			r := a.sendAndJudge(ctx, c, i) // with ctx, so that another's failure leaves no outcome unknown
 			switch code := sidecarapi.ErrorCode(r.Err); {
 			case r.Err == nil:
 			case code == "" || code == workflowapi.CodeNoWorker:

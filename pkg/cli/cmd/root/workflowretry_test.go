@@ -30,6 +30,7 @@ func TestRetryAndRerunSelectOnlyWhatTheyCanContinue(t *testing.T) {
 		"retry --filter-error bank":               {"POST /down/retry {}\n"},
 		"retry --all --dry-run":                   nil,
 		"retry --filter-status RUNNING":           {"POST /pausing/retry {}\n"},
+		"retry failed":                            {"POST /failed/retry {}\n"},
 		"retry bug --give-up":                     {`POST /bug/retry {"giveUp":true}` + "\n"},
 		"rerun --from-failure --all":              {"POST /failed/rerun-from-failure {}\n"},
 		"rerun --from-failure --filter-error bug": nil,
@@ -40,9 +41,8 @@ func TestRetryAndRerunSelectOnlyWhatTheyCanContinue(t *testing.T) {
 		assert.ElementsMatch(t, want, h.taken(), line)
 	}
 	for line, want := range map[string]string{
-		"retry failed":               "rerun --from-failure",
-		"retry busy":                 "refused",
-		"retry --give-up -s RUNNING": "use the status STALLED",
+		"retry busy":                                         "refused",
+		"retry --give-up -s RUNNING":                         "use the status STALLED",
 		"rerun --from-failure --force -s COMPLETED":          "use the status FAILED",
 		"rerun --from-failure failed --event-id 1":           "remove --event-id or --from-failure",
 		"rerun --from-failure failed --input 1":              "remove --input",
@@ -53,5 +53,39 @@ func TestRetryAndRerunSelectOnlyWhatTheyCanContinue(t *testing.T) {
 		assert.NotZero(t, code, line)
 		assert.Contains(t, text, want, line)
 		assert.Empty(t, h.taken(), line)
+	}
+}
+
+func TestAChangeWithoutAnEffectReportsNoSuccess(t *testing.T) {
+	h := &workflowHost{waits: make(map[string]workflowapi.Explanation)}
+	for _, c := range []struct{ id, status, stall, wait string }{
+		{"running", "RUNNING", "", "event"}, {"suspended", "SUSPENDED", "", "suspended"}, {"resuming", "SUSPENDED", "", "worker"},
+		{"stalled", "STALLED", workflowapi.StallFailure, "stalled"}, {"both", "STALLED", workflowapi.StallFailure, "suspended"},
+		{"changed", "STALLED", "code_mismatch", "stalled"}, {"migrated", "STALLED", "patch_mismatch", "recovery"}, {"failed", "FAILED", "", ""},
+	} {
+		i := workflowapi.Instance{ID: c.id, Name: c.id, Status: c.status}
+		h.instances = append(h.instances, i)
+		i.StallReason = c.stall
+		h.waits[c.id] = workflowapi.Explanation{Instance: i, Waits: []workflowapi.Wait{{Kind: c.wait}}}
+	}
+	p := withWorkflows(t, h)
+	for line, want := range map[string]string{
+		"resume running":     "Skipped.*RUNNING\n$",
+		"resume suspended":   "successfully\n$",
+		"resume stalled":     "Skipped.*STALLED\n.*workflow retry",
+		"resume both":        "successfully\n.*workflow retry",
+		"resume failed":      "Skipped.*FAILED\n.*workflow retry",
+		"suspend suspended":  "Skipped",
+		"suspend both":       "Skipped",
+		"suspend resuming":   "successfully",
+		"suspend stalled":    "successfully",
+		"recover stalled":    "Skipped.*\n.*workflow retry",
+		"recover -w stalled": "Skipped.*\n.*workflow retry",
+		"recover changed":    "Skipped.*\n.*workflow explain",
+		"recover migrated":   "successfully",
+	} {
+		out, errOut, code := p.run(strings.Fields("workflow -k " + line)...)
+		assert.Zero(t, code, "scripts rely on the exit code of %s", line)
+		assert.Regexp(t, want, out+errOut, line)
 	}
 }

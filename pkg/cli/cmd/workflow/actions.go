@@ -70,7 +70,8 @@ func newCmdResume(opts *options) *cobra.Command {
 	cmd := c.command(&cobra.Command{
 		Use:   "resume [ID...]",
 		Short: "Resume suspended workflow instances",
-		Long:  `Resume suspended workflow instances. For instances migrated from Dapr, use "dapr workflow recover".`,
+		Long: `Resume suspended workflow instances. For failed or stalled ones, use "dapr workflow retry",
+and for those migrated from Dapr, "dapr workflow recover".`,
 		Example: `  dapr workflow resume a1
   dapr workflow resume --all`,
 	})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -28,6 +29,8 @@ type changer struct {
 	output      string
 	// changes is the output for programs.
 	changes []change
+	// hints has each hint of the results once.
+	hints []string
 }
 
 // change is the output for programs about one instance. A failure is a status line instead.
@@ -69,6 +72,9 @@ func (c *changer) errorFlag(cmd *cobra.Command) {
 
 func (c *changer) run(ctx context.Context, ids []string) error {
 	err := c.apply(ctx, ids)
+	for _, hint := range c.hints {
+		c.Status.Linef(c.IOStreams.ErrOut, cmdutil.Info, "%s", hint)
+	}
 	// After a failure, a script needs to know which instances have changed all the same.
 	if cmdutil.IsData(c.output) && !c.dryRun && (err == nil || len(c.changes) > 0) {
 		err = cmp.Or(err, cmdutil.WriteData(c.IOStreams.Out, c.output, c.changes))
@@ -160,6 +166,9 @@ func (c *changer) changeSelected(ctx context.Context, app *workflows.App, instan
 }
 
 func (c *changer) report(r workflows.Result, progress string) {
+	if r.Hint != "" && !slices.Contains(c.hints, r.Hint) {
+		c.hints = append(c.hints, r.Hint)
+	}
 	switch {
 	case r.Err != nil:
 		c.Status.Failure("%s: %v%s", r.ID, r.Err, progress)

@@ -258,7 +258,7 @@ func steer(ctx context.Context, c *call, in steerInput) (response, error) {
 	if change.Refused(result.Err) {
 		return response{}, noEffectError{result.Err}
 	}
-	a := response{title: "Done.", about: []any{object{"id", cmp.Or(result.NewID, in.ID), "skipped", result.Skipped}}, long: true, next: `"workflows" with this id shows its status.`}
+	a := response{title: "Done.", about: []any{object{"id", cmp.Or(result.NewID, in.ID), "skipped", result.Skipped, "hint", result.Hint}}, long: true, next: `"workflows" with this id shows its status.`}
 	switch {
 	case result.Skipped != "":
 		a.title = "There was nothing to do."
