@@ -118,6 +118,9 @@ type Instance struct {
 	StallReason    string `json:"stallReason,omitempty"`
 	StallErrorType string `json:"stallErrorType,omitempty"`
 	StallError     string `json:"stallError,omitempty"`
+	// RerunAs is the ID of the rerun that has taken over the work of a failed instance, and may be purged. Only a Page and an
+	// Explanation have it.
+	RerunAs string `json:"rerunAs,omitempty"`
 	// Parent is the id of the instance that has started this one.
 	Parent string `json:"parentInstanceID,omitempty"`
 	// Key is that of the instance, such as its tenant, or "".

@@ -51,3 +51,25 @@ func (a *App) Page(ctx context.Context, q workflowapi.Query) (page workflowapi.P
 	}
 	return page, err
 }
+
+// WithoutReruns returns the instances whose work no rerun has taken over, neither their own nor that of a failed ancestor
+// in the list. It keeps their order.
+func WithoutReruns(instances []workflowapi.Instance) []workflowapi.Instance {
+	children := make(map[string][]workflowapi.Instance)
+	var queue []workflowapi.Instance
+	for _, i := range instances {
+		if i.RerunAs != "" {
+			queue = append(queue, i)
+		} else if i.Status == "FAILED" && i.Parent != "" {
+			children[i.Parent] = append(children[i.Parent], i)
+		}
+	}
+	takenOver := make(map[string]bool)
+	for ; len(queue) > 0; queue = queue[1:] {
+		id := queue[0].ID
+		takenOver[id] = true
+		queue = append(queue, children[id]...)
+		delete(children, id)
+	}
+	return slices.DeleteFunc(slices.Clone(instances), func(i workflowapi.Instance) bool { return takenOver[i.ID] })
+}

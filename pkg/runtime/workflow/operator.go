@@ -93,8 +93,11 @@ func listed(s record.Summary) workflowapi.Instance {
 		failure = s.Damage.Error()
 	}
 	uncaught := workflowhistory.FailureOf(s.Stall.GetExecutionStalled())
+	if s.Rerun.Pending { // The instance still needs attention.
+		s.Rerun.ID = ""
+	}
 	return workflowapi.Instance{
-		ID: s.ID, Name: s.Name, Key: s.Key, Status: statusName(s.Status), Created: s.Created, FirstCreated: s.FirstCreated, Updated: s.Updated,
+		ID: s.ID, Name: s.Name, Key: s.Key, Status: statusName(s.Status), Created: s.Created, FirstCreated: s.FirstCreated, Updated: s.Updated, RerunAs: s.Rerun.ID,
 		CustomStatus: shorten(s.CustomStatus.GetValue()), Failure: shorten(failure), Stall: shorten(s.Stall.GetExecutionStalled().GetDescription()),
 		Parent: s.Start.GetExecutionStarted().GetParentInstance().GetWorkflowInstance().GetInstanceId(), OrderingKey: workflowkey.OrderingOf(s.Start),
 		StallReason: workflowhistory.StallReason(s.Stall.GetExecutionStalled()), StallErrorType: uncaught.GetErrorType(), StallError: shorten(uncaught.GetErrorMessage()),

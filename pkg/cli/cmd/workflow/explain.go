@@ -78,6 +78,7 @@ func (opts *options) explanation(e workflowapi.Explanation, appFlags string) str
 	field("Events of", e.EventsOf)
 	field("Failed before", e.LastFailedRun)
 	field("Status", e.Status)
+	field("Rerun as", e.RerunAs)
 	field("Custom status", cut(e.CustomStatus))
 	field("Created", opts.moment(e.Created))
 	field("Last change", opts.moment(e.Updated))

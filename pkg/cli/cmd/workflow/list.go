@@ -34,6 +34,7 @@ type listed struct {
 	Failure      string    `json:"failureMessage"`
 	Key          string    `json:"key,omitempty"`
 	OrderingKey  string    `json:"orderingKey,omitempty"`
+	RerunAs      string    `json:"rerunAs,omitempty"`
 	// Queue is set only for a queued instance.
 	Queue *workflowapi.QueuePlace `json:"queue,omitempty"`
 	// UnderDapr is set only with --stranded.
@@ -106,7 +107,7 @@ func (opts *options) showInstances(app *workflows.App, instances []workflowapi.I
 	case cmdutil.IsData(output):
 		items := make([]listed, len(instances))
 		for n, i := range instances {
-			items[n] = listed{app.Namespace, app.ID, i.Name, i.ID, i.Created, i.Updated, i.Status, i.CustomStatus, i.Failure, i.Key, i.OrderingKey, i.Queue, underDapr[i.ID]}
+			items[n] = listed{app.Namespace, app.ID, i.Name, i.ID, i.Created, i.Updated, i.Status, i.CustomStatus, i.Failure, i.Key, i.OrderingKey, i.RerunAs, i.Queue, underDapr[i.ID]}
 		}
 		return cmdutil.WriteData(opts.IOStreams.Out, output, items)
 	case output == "ids":

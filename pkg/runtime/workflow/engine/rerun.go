@@ -45,10 +45,7 @@ func (e *Engine) Rerun(ctx context.Context, req *protos.RerunWorkflowFromEventRe
 	return id, err
 }
 
-// rerunCopier returns the history and the inbox with which the rerun with an ID begins. Either has the start event.
-type rerunCopier func(source *record.Instance, req *protos.RerunWorkflowFromEventRequest, id string) (history, inbox []*event, err error)
-
-// copyToEvent is the rerunCopier of methodRerun.
+// copyToEvent returns the history and the inbox with which a rerun from an event begins. Either has the start event.
 func (e *Engine) copyToEvent(source *record.Instance, req *protos.RerunWorkflowFromEventRequest, id string) (history, inbox []*event, err error) {
 	events, now := raised.ForRerun(source.History), e.opts.Clock.Now()
 	asksForStart := req.GetEventID() == 0 && !req.GetOverwriteInput()
@@ -70,30 +67,50 @@ func hasOnlyEvents(history []*event) bool {
 	return hasFailed && slices.ContainsFunc(history, raised.IsStarting) && !slices.ContainsFunc(history, steps.Begins)
 }
 
-// serveRerun creates a rerun. The owner of the new instance reads the source itself, because the source's history
+// serveRerun serves methodRerun.
+func (e *Engine) serveRerun(ctx context.Context, id, caller string, req *protos.RerunWorkflowFromEventRequest) error {
+	source, err := e.readSource(ctx, req.GetSourceInstanceID(), caller)
+	if err != nil {
+		return err
+	}
+	history, inbox, err := e.copyToEvent(source, req, id)
+	if err != nil {
+		return err
+	}
+	if err := e.createRerun(ctx, id, source, history, inbox); err != nil {
+		return err
+	}
+	// After an error, the caller would create a second rerun.
+	if err := e.markRerun(ctx, summaryOf(source, workflowhistory.ProgressOf(source.History)), id, rerunCreated); err != nil {
+		e.opts.Log.Warn("a failed workflow instance does not remember its rerun: purge it, so that nobody retries it", "instance", source.ID, "rerun", id, "error", err)
+	}
+	return nil
+}
+
+// readSource returns the instance that a rerun copies. The owner of the new instance reads it itself, because its history
 // may be too large for a call.
-func (e *Engine) serveRerun(ctx context.Context, id, caller string, req *protos.RerunWorkflowFromEventRequest, copier rerunCopier) error {
-	source, err := e.readVerified(ctx, req.GetSourceInstanceID())
+func (e *Engine) readSource(ctx context.Context, id, caller string) (*record.Instance, error) {
+	source, err := e.readVerified(ctx, id)
 	if errors.Is(err, record.ErrNotFound) {
-		return refusal{status.Convert(rerun.NoSource(req.GetSourceInstanceID()))}
+		return nil, refusal{status.Convert(rerun.NoSource(id))}
 	}
 	if _, damaged := errors.AsType[*record.DamagedError](err); damaged {
-		return refuse(codes.FailedPrecondition, "%v", err)
+		return nil, refuse(codes.FailedPrecondition, "%v", err)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := e.authorize(caller, resource.WorkflowRerun, nameOf(firstStart(source.History, source.Inbox))); err != nil {
-		return err
+		return nil, err
 	}
 	if signing.Condemned(source.History) {
-		return errUnverified(source.ID, signing.ErrTampered)
+		return nil, errUnverified(source.ID, signing.ErrTampered)
 	}
-	history, inbox, err := copier(source, req, id)
-	if err != nil {
-		return err
-	}
-	_, err = e.submitStart(ctx, id, &request{source: fromClient, size: int(source.Footprint()), do: func(in *instance) error {
+	return source, nil
+}
+
+func (e *Engine) createRerun(ctx context.Context, id string, source *record.Instance, history, inbox []*event) error {
+	_, err := e.submitStart(ctx, id, &request{source: fromClient, size: int(source.Footprint()), do: func(in *instance) error {
 		switch {
 		case !in.data.exists():
 			ticket := in.rerunTicket(firstStart(history, inbox))

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -10,6 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/explain"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/rerun"
@@ -17,7 +20,7 @@ import (
 
 // RerunFromFailure creates an instance that goes on from where another has failed, and returns its ID. If newID is "",
 // the ID follows from the failed execution. A repeated request then creates nothing, and reports that the rerun existed.
-// force accepts an instance that has completed further steps after the failure.
+// force accepts what rerun.FromFailure would refuse.
 func (e *Engine) RerunFromFailure(ctx context.Context, sourceID, newID string, force bool) (id string, existed bool, err error) {
 	if !e.canExist(sourceID) {
 		return "", false, rerun.NoSource(sourceID)
@@ -31,12 +34,21 @@ func (e *Engine) RerunFromFailure(ctx context.Context, sourceID, newID string, f
 	case workflowhistory.OriginOf(sourceID, source.Start, workflowhistory.KeptEvents) != "":
 		return "", false, refuse(codes.FailedPrecondition, "the instance %q has no failed step, and only keeps events: deliver them with a plain rerun, or purge it", sourceID)
 	}
-	id = newID
-	if id == "" {
-		id = workflowhistory.RunID(source.Start.GetExecutionStarted().GetWorkflowInstance(), "rerun")
-	} else if err := checkIDLength(id, maxNewID); err != nil {
+	earlier, err := e.RerunOf(ctx, source)
+	isCreated := earlier.ID != "" && !earlier.Pending
+	switch {
+	case err != nil:
 		return "", false, err
+	case isCreated && newID == "":
+		return earlier.ID, true, e.markRerun(ctx, source, earlier.ID, rerunCreated)
+	case isCreated:
+		return "", false, refuse(codes.AlreadyExists, "%s", explain.AlreadyRerun(sourceID, earlier))
+	case newID != "" && newID != earlier.ID:
+		if err := e.checkUnused(ctx, newID); err != nil {
+			return "", false, err
+		}
 	}
+	id = cmp.Or(newID, earlier.ID, derivedRerunID(source))
 	req := &protos.RerunWorkflowFromEventRequest{SourceInstanceID: sourceID, NewInstanceID: &id}
 	to, err := e.addressOf(req, id)
 	if err != nil {
@@ -53,15 +65,43 @@ func (e *Engine) RerunFromFailure(ctx context.Context, sourceID, newID string, f
 	return id, false, err
 }
 
-// copyToFailure returns the rerunCopier of methodRerunFailed, or with force that of methodRerunForced.
-func (e *Engine) copyToFailure(force bool) rerunCopier {
-	return func(source *record.Instance, _ *protos.RerunWorkflowFromEventRequest, id string) (history, inbox []*event, err error) {
-		history, inbox, err = rerun.FromFailure(raised.ForRerun(source.History), source.ID, id, force, e.opts.Clock.Now())
-		if err != nil {
-			return nil, nil, refusal{status.Convert(err)}
-		}
-		return history, inbox, e.attestCopies(id, history, inbox)
+// checkUnused keeps a source from remembering an unrelated instance as its rerun.
+func (e *Engine) checkUnused(ctx context.Context, id string) error {
+	if err := checkIDLength(id, maxNewID); err != nil {
+		return err
 	}
+	_, err := e.Get(ctx, id)
+	if status.Code(err) == codes.NotFound {
+		return nil
+	}
+	return cmp.Or(err, rerun.Exists(id))
+}
+
+// serveRerunFromFailure serves methodRerunFailed, and with force methodRerunForced.
+func (e *Engine) serveRerunFromFailure(ctx context.Context, id, sourceID string, force bool) error {
+	source, err := e.readSource(ctx, sourceID, e.opts.AppID)
+	if err != nil {
+		return err
+	}
+	history, inbox, err := rerun.FromFailure(raised.ForRerun(source.History), source.ID, id, force, e.opts.Clock.Now())
+	if err != nil {
+		return refusal{status.Convert(err)}
+	}
+	if err := e.attestCopies(id, history, inbox); err != nil {
+		return err
+	}
+	summary := summaryOf(source, workflowhistory.ProgressOf(source.History))
+	if err := e.markRerun(ctx, summary, id, rerunPlanned); err != nil {
+		return err
+	}
+	err = e.createRerun(ctx, id, source, history, inbox)
+	switch {
+	case err == nil || status.Code(err) == codes.AlreadyExists:
+		return cmp.Or(e.markRerun(ctx, summary, id, rerunCreated), err)
+	case isRefusal(err) || permanent.FromStore(err):
+		return cmp.Or(e.markRerun(ctx, summary, id, rerunRefused), err)
+	}
+	return err
 }
 
 // attestCopies attests the results in the inbox of a rerun, because an inbox is not signed. The signature of the source

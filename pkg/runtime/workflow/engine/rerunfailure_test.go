@@ -6,11 +6,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/task"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
 func TestARerunFromFailureRepeatsOnlyWhatHasFailed(t *testing.T) {
@@ -66,4 +70,85 @@ func TestARerunFromFailureRepeatsOnlyWhatHasFailed(t *testing.T) {
 		_, _, err = env.engine().RerunFromFailure(t.Context(), "nobody", "", false)
 		assert.Equal(t, codes.NotFound, status.Code(err))
 	})
+}
+
+// failOnce returns when the instance "i" has failed in "charge", and the outage is over.
+func (env *environment) failOnce(t *testing.T) {
+	env.outage.begin(1, "fail")
+	require.NoError(t, env.create("w", "i"))
+	require.Equal(t, "FAILED", env.status("i", time.Minute))
+	env.outage.end()
+}
+
+// checkRerunIsRemembered purges the rerun of "i", and expects that nothing continues "i" again.
+func (env *environment) checkRerunIsRemembered(t *testing.T, id string) {
+	require.Equal(t, "COMPLETED", env.status(id, 5*time.Minute))
+	env.inject(nil)
+	_, err := env.engine().Purge(t.Context(), id, engine.PurgeOptions{})
+	require.NoError(t, err)
+	env.restart()
+	charges := env.runsOf("charge")
+	again, existed, err := env.engine().RerunFromFailure(t.Context(), "i", "", true)
+	require.NoError(t, err)
+	assert.Equal(t, []any{id, true}, []any{again, existed})
+	_, _, err = env.engine().RerunFromFailure(t.Context(), "i", "another", false)
+	assert.ErrorContains(t, err, "already rerun as "+id)
+	assert.Equal(t, "FAILED", env.status("i", time.Minute))
+	assert.Equal(t, charges, env.runsOf("charge"))
+}
+
+func TestAnOriginalRemembersItsRerunAfterEveryFault(t *testing.T) {
+	atEveryWrite(t, 4, []fault{refused, responseLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
+		withSDK(t, sdks["Go"], following("a charge"), func(t *testing.T, env *environment) {
+			env.failOnce(t)
+			arm(env)
+			var id string
+			insist(t, func() (err error) {
+				id, _, err = env.engine().RerunFromFailure(t.Context(), "i", "", false)
+				return err
+			})
+			env.checkRerunIsRemembered(t, id)
+		})
+	})
+}
+
+func TestAnOriginalRemembersEachKindOfRerun(t *testing.T) {
+	for name, rerun := range map[string]func(*testing.T, *environment) (string, error){
+		"from an event": func(t *testing.T, env *environment) (string, error) {
+			return env.engine().Rerun(t.Context(), &protos.RerunWorkflowFromEventRequest{SourceInstanceID: "i", EventID: 1})
+		},
+		"with a chosen ID": func(t *testing.T, env *environment) (string, error) {
+			require.NoError(t, env.create("w", "unrelated"))
+			_, _, err := env.engine().RerunFromFailure(t.Context(), "i", "unrelated", false)
+			require.Equal(t, codes.AlreadyExists, status.Code(err))
+			_, _, err = env.engine().RerunFromFailure(t.Context(), "i", "mine", false)
+			return "mine", err
+		},
+		"of an older sidecar": func(t *testing.T, env *environment) (string, error) {
+			id, _, err := env.engine().RerunFromFailure(t.Context(), "i", "", false)
+			require.NoError(t, err)
+			time.Sleep(time.Minute)
+			older := record.New(env.current.Load(), workflowType, record.Options{})
+			rec, err := older.Load(t.Context(), "i")
+			require.NoError(t, err)
+			require.NoError(t, older.Commit(t.Context(), rec, record.Change{Rerun: new(record.Rerun)}))
+			_, existed, err := env.engine().RerunFromFailure(t.Context(), "i", "", false)
+			assert.True(t, existed)
+			return id, err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSDK(t, sdks["Go"], following("a charge"), func(t *testing.T, env *environment) {
+				env.failOnce(t)
+				id, err := rerun(t, env)
+				require.NoError(t, err)
+				env.checkRerunIsRemembered(t, id)
+
+				env.failOnce(t)
+				_, existed, err := env.engine().RerunFromFailure(t.Context(), "i", "", false)
+				require.NoError(t, err)
+				assert.False(t, existed, "a new instance with the ID has no rerun")
+			})
+		})
+	}
 }

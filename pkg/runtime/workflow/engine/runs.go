@@ -47,7 +47,7 @@ func (in *instance) saveFailedRun() (string, error) {
 	rec := d.rec
 	id := workflowhistory.RunID(d.start.GetExecutionStarted().GetWorkflowInstance(), workflowhistory.FailedRun)
 	return id, in.saveCopy(id, record.Change{
-		Reset: true, Generation: rec.Generation, FirstCreated: rec.Summary().FirstCreated, Expires: rec.Summary().Expires,
+		Reset: true, Generation: rec.Generation, FirstCreated: rec.Summary().FirstCreated, Expires: rec.Summary().Expires, Rerun: new(rec.Summary().Rerun),
 		History: rec.History, RawHistory: rec.RawHistory, CustomStatus: rec.CustomStatus, Propagated: rec.Propagated,
 		Signatures: rec.Signatures, Certificates: rec.Certificates, ExternalCertificates: rec.ExternalCertificates,
 	})

@@ -32,6 +32,7 @@ const (
 	methodRerun        = "RerunFromSource"      // RerunWorkflowFromEventRequest, to the new instance
 	methodRerunFailed  = "RerunFromFailure"     // as methodRerun, with only the two IDs
 	methodRerunForced  = "ForceFromFailure"     // as methodRerunFailed
+	methodMarkRerun    = "MarkRerun"            // BytesValue with a rerunMark as JSON, to the source
 	methodRaiseOrStart = "RaiseOrStart"         // HistoryEvent that is a starting event, with a delivery key
 	methodWait         = "WaitForStatus"        // StringValue with a condition -> WorkflowState
 	methodRecover      = "Recover"
@@ -257,7 +258,7 @@ func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error)
 		})
 	case methodRerun:
 		return decodeAndServe(c, func(req *protos.RerunWorkflowFromEventRequest) (proto.Message, error) {
-			return nil, e.serveRerun(ctx, c.ID, c.Caller.AppID, req, e.copyToEvent)
+			return nil, e.serveRerun(ctx, c.ID, c.Caller.AppID, req)
 		})
 	case methodRaiseOrStart:
 		return decodeAndServe(c, func(sent *event) (proto.Message, error) {
@@ -272,7 +273,11 @@ func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error)
 	switch method {
 	case methodRerunFailed, methodRerunForced:
 		return decodeAndServe(c, func(req *protos.RerunWorkflowFromEventRequest) (proto.Message, error) {
-			return nil, e.serveRerun(ctx, c.ID, c.Caller.AppID, req, e.copyToFailure(method == methodRerunForced))
+			return nil, e.serveRerunFromFailure(ctx, c.ID, req.GetSourceInstanceID(), method == methodRerunForced)
+		})
+	case methodMarkRerun:
+		return decodeAndServe(c, func(mark *wrapperspb.BytesValue) (proto.Message, error) {
+			return nil, e.serveMarkRerun(ctx, c.ID, expected, mark.GetValue())
 		})
 	case methodAddOnce:
 		return decodeAndServe(c, func(sent *event) (proto.Message, error) { return e.serveAddOnce(ctx, c.ID, sent) })

@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
@@ -44,6 +45,14 @@ func FailureRemedy(id string, history, inbox []*protos.HistoryEvent) string {
 		return remedy + "; but only its parent can then be rerun, which repeats all steps of this child"
 	}
 	return remedy + "; and then: " + Command("rerun", id) + " --from-failure"
+}
+
+// AlreadyRerun says why nothing continues an instance that has a rerun, and what to do instead.
+func AlreadyRerun(id string, rerun record.Rerun) string {
+	if rerun.Pending {
+		return fmt.Sprintf("a rerun of the workflow instance %s was interrupted; finish it: %s --from-failure", id, Command("rerun", id))
+	}
+	return fmt.Sprintf("the workflow instance %s was already rerun as %s, which has taken over its work", id, rerun.ID)
 }
 
 // stepOf names the activity or the child that a result belongs to.

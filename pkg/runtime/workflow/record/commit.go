@@ -2,6 +2,7 @@ package record
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -297,7 +298,9 @@ func (in *Instance) next(c *Change, waiting []*protos.HistoryEvent) (metadata, p
 	}
 	if c.Reset || !in.Exists() {
 		m.expires = 0
+		m.rerun = Rerun{}
 	}
+	m.rerun = *cmp.Or(c.Rerun, &m.rerun)
 	m.working = c.Working
 	m.alarm = c.Alarm
 	m.ticket = c.Ticket

@@ -80,6 +80,7 @@ type metadata struct {
 	bytes int64
 	// hasAttempts says that the row of attempts is current. The write of an older sidecar clears it, and leaves the row.
 	hasAttempts bool
+	rerun       Rerun
 }
 
 // format is the version of our field.
@@ -90,7 +91,7 @@ const generationField, ownField = 3, 1000
 
 var lengthField = [tables]protowire.Number{history: 2, inbox: 1, signatures: 4, certificates: 5, externalCertificates: 6}
 
-// The fields of the message in ownField. All are varints but the name and the key.
+// The fields of the message in ownField. All are varints but the name, the key and the ID of the rerun.
 const (
 	formatField = iota + 1
 	writeField  // random
@@ -125,7 +126,10 @@ const (
 
 	bytesField    = limitedField + 1
 	attemptsField = bytesField + 1
-	ownFields     = attemptsField + 1
+
+	rerunField        = attemptsField + 1
+	rerunPendingField = rerunField + 1
+	ownFields         = rerunPendingField + 1
 )
 
 var errNewer = errors.New("a newer sidecar has written it: upgrade this one")
@@ -149,7 +153,7 @@ func (m *metadata) listTime() int64 { return cmp.Or(m.firstCreated, m.created) }
 func (m *metadata) summary(id string) Summary {
 	return Summary{
 		ID: id, Name: m.name, Key: m.key, Status: m.status, Created: toTime(m.created), Updated: toTime(m.updated), FromDapr: m.fromDapr,
-		Working: m.working, Expires: toTime(m.expires), Alarm: m.alarm, FirstCreated: toTime(m.firstCreated), Ticket: m.ticket,
+		Working: m.working, Expires: toTime(m.expires), Alarm: m.alarm, FirstCreated: toTime(m.firstCreated), Ticket: m.ticket, Rerun: m.rerun,
 	}
 }
 
@@ -180,6 +184,7 @@ func (m *metadata) encode(write uint64) []byte {
 	own[firstCreatedField] = uint64(m.firstCreated)
 	own[bytesField] = uint64(m.bytes)
 	own[attemptsField] = protowire.EncodeBool(m.hasAttempts)
+	own[rerunPendingField] = protowire.EncodeBool(m.rerun.Pending)
 	dapr[generationField] = m.generation
 	for t, s := range m.spans {
 		dapr[lengthField[t]], own[startField+t] = uint64(s.length), uint64(s.start)
@@ -192,6 +197,9 @@ func (m *metadata) encode(write uint64) []byte {
 	inner = protowire.AppendString(protowire.AppendTag(inner, nameField, protowire.BytesType), m.name)
 	if m.knowsKey {
 		inner = protowire.AppendString(protowire.AppendTag(inner, keyField, protowire.BytesType), m.key)
+	}
+	if m.rerun.ID != "" {
+		inner = protowire.AppendString(protowire.AppendTag(inner, rerunField, protowire.BytesType), m.rerun.ID)
 	}
 	row := appendNumbers(make([]byte, 0, len(inner)+24), dapr[:])
 	return protowire.AppendBytes(protowire.AppendTag(row, ownField, protowire.BytesType), inner)
@@ -283,6 +291,7 @@ func decodeMetadata(row []byte) (m metadata, err error) {
 	m.bytes = int64(min(own[bytesField], math.MaxUint32))
 	m.hasAttempts = own[attemptsField] != 0
 	m.key, m.knowsKey = string(texts[keyField]), texts[keyField] != nil
+	m.rerun = Rerun{ID: string(texts[rerunField]), Pending: own[rerunPendingField] != 0}
 	for t := range tables {
 		length, start, extent := dapr[lengthField[t]], own[startField+t], own[extentField+t]
 		if length > MaxRows || start > MaxRows || max(extent, own[untaggedField+t]) > 2*MaxRows {

@@ -182,6 +182,13 @@ type Alarm struct {
 // IsZero reports whether there is no alarm.
 func (a Alarm) IsZero() bool { return a.ID == 0 }
 
+// Rerun names the instance that has taken over the work of a failed one. The zero value is none.
+type Rerun struct {
+	ID string
+	// Pending says that this instance may not have been created yet.
+	Pending bool
+}
+
 // Summary describes the instance.
 func (in *Instance) Summary() Summary { return in.meta.summary(in.ID) }
 
@@ -199,11 +206,12 @@ type Summary struct {
 	FirstCreated time.Time
 	// FromDapr says that Dapr has made the last write. Its timers and activities were jobs of Dapr's scheduler.
 	FromDapr bool
-	// Working, Expires, Alarm and Ticket are those of Change. A write of Dapr or of an older sidecar may clear them.
+	// Working, Expires, Alarm, Ticket and Rerun are those of Change. A write of Dapr or of an older sidecar may clear them.
 	Working bool
 	Expires time.Time
 	Alarm   Alarm
 	Ticket  Ticket
+	Rerun   Rerun
 
 	// Get fills the following fields, and so does List with Query.Details.
 
@@ -261,6 +269,8 @@ type Change struct {
 	Ticket      Ticket
 	// Expires replaces the time at which retention purges the instance, if it is not zero. Reset first clears that time.
 	Expires time.Time
+	// Rerun replaces Summary.Rerun, if it is not nil. Reset first clears that.
+	Rerun *Rerun
 }
 
 func (c *Change) replacesHistory() bool { return c.Reset || c.Past != nil }

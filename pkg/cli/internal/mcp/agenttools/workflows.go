@@ -87,7 +87,7 @@ func (c *call) addErrorGroups(a *response, stalled workflows.ErrorGroups) {
 
 func describeInstance(i workflowapi.Instance) object {
 	return object{
-		"id", i.ID, "workflow", i.Name, "key", i.Key, "status", i.Status, "created", i.Created, "updated", i.Updated, "parent", i.Parent,
+		"id", i.ID, "workflow", i.Name, "key", i.Key, "status", i.Status, "created", i.Created, "updated", i.Updated, "parent", i.Parent, "rerunAs", i.RerunAs,
 		"customStatus", payload([]byte(i.CustomStatus)), "failure", i.Failure, "stall", i.Stall, "orderingKey", i.OrderingKey, "queue", i.QueueText(),
 	}
 }

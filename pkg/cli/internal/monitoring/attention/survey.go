@@ -64,9 +64,9 @@ func workflowsOf(ctx context.Context, src source.Source, id string) (found []Ite
 		return []Item{Unread("the workflows of "+id, err, place("workflows", "app", id))}
 	}
 	for _, status := range statuses {
-		if n := counts[status]; n > 0 {
+		if n, text := unresolved(ctx, app.Page, status, counts[status]); n > 0 {
 			found = append(found, Item{
-				Tone: "bad", Icon: "workflows", Title: id + " has " + quantity.Count(n, strings.ToLower(status)+" workflow"), Text: lastFailure(ctx, app, status),
+				Tone: "bad", Icon: "workflows", Title: id + " has " + quantity.Count(n, strings.ToLower(status)+" workflow"), Text: text,
 				Place: place("workflows", "app", id, "status", status),
 			})
 		}
@@ -74,14 +74,35 @@ func workflowsOf(ctx context.Context, src source.Source, id string) (found []Ite
 	return found
 }
 
-// lastFailure returns the error of the newest instance with a status, or "".
-func lastFailure(ctx context.Context, app *workflows.App, status string) string {
-	page, _ := app.Page(ctx, workflowapi.Query{Statuses: []string{status}, Limit: 1}) // the count is useful without it
-	if len(page.Instances) == 0 {
-		return ""
+// The index counts instances only by status, so those that were rerun must be read. A survey reads the newest firstExamined,
+// and the newest maxExamined if that finds a rerun or a child.
+const (
+	firstExamined = 20
+	maxExamined   = 1000
+)
+
+// unresolved returns how many of the total instances with a status no rerun has taken over, and describes the newest.
+func unresolved(ctx context.Context, list func(context.Context, workflowapi.Query) (workflowapi.Page, error), status string, total int) (count int, text string) {
+	if total == 0 {
+		return 0, ""
 	}
-	i := page.Instances[0]
-	return "The newest is " + i.ID + " of " + i.Name + after(": ", cmp.Or(i.Failure, i.Stall))
+	q := workflowapi.Query{Statuses: []string{status}, Limit: firstExamined}
+	page, err := list(ctx, q)
+	mayBeRerun := func(i workflowapi.Instance) bool { return i.RerunAs != "" || i.Status == "FAILED" && i.Parent != "" }
+	if err == nil && page.Token != "" && slices.ContainsFunc(page.Instances, mayBeRerun) {
+		q.Limit = maxExamined
+		page, err = list(ctx, q)
+	}
+	if err != nil || len(page.Instances) == 0 {
+		return total, "" // The count is useful without an example.
+	}
+	left := workflows.WithoutReruns(page.Instances)
+	count = max(total-len(page.Instances), 0) + len(left)
+	if len(left) == 0 {
+		return count, "They may have been rerun, like the " + quantity.Count(len(page.Instances), "newer instance") + ". Purge those that you no longer need."
+	}
+	i := left[0]
+	return count, "The newest is " + i.ID + " of " + i.Name + after(": ", cmp.Or(i.Failure, i.Stall))
 }
 
 // CountWorkflows returns how many instances of a query have each of the statuses. Without an index, the sidecar scans.

@@ -1,0 +1,40 @@
+package attention
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+func TestAnInstanceThatWasRerunNeedsNoAttention(t *testing.T) {
+	all := []workflowapi.Instance{{ID: "grandchild", Status: "FAILED", Parent: "child"}, {ID: "child", Status: "FAILED", Parent: "o30"}}
+	addReruns := func(n int) {
+		for range n {
+			all = append(all, workflowapi.Instance{ID: fmt.Sprint("o", len(all)), Status: "FAILED", RerunAs: "again"})
+		}
+	}
+	list := func(_ context.Context, q workflowapi.Query) (workflowapi.Page, error) {
+		if q.Limit < len(all) {
+			return workflowapi.Page{Instances: all[:q.Limit], Token: "more"}, nil
+		}
+		return workflowapi.Page{Instances: all}, nil
+	}
+	addReruns(2 * firstExamined)
+	count, _ := unresolved(t.Context(), list, "FAILED", len(all))
+	assert.Zero(t, count)
+
+	all = append(all, workflowapi.Instance{ID: "old", Name: "order", Status: "FAILED", Failure: "down"})
+	count, text := unresolved(t.Context(), list, "FAILED", len(all))
+	assert.Equal(t, 1, count)
+	assert.Equal(t, "The newest is old of order: down", text)
+
+	all = nil
+	addReruns(maxExamined + 3)
+	count, text = unresolved(t.Context(), list, "FAILED", len(all))
+	assert.Equal(t, 3, count, "what was not read still counts")
+	assert.Contains(t, text, "may have been rerun")
+}
