@@ -59,7 +59,6 @@ type payment struct {
 // serveEntities replaces the host's worker. The result gets the number of each payment that an activity books.
 func (h *workflowHost) serveEntities(ctx context.Context, b *testing.B) <-chan int {
 	b.Helper()
-	h.worker.stop()
 	booked := make(chan int, largeEntityBacklog)
 	account := func(c *task.WorkflowContext) (any, error) {
 		var p payment
@@ -81,13 +80,20 @@ func (h *workflowHost) serveEntities(ctx context.Context, b *testing.B) <-chan i
 		booked <- number
 		return nil, err
 	}))
+	h.replaceWorker(ctx, b, registry)
+	return booked
+}
+
+// replaceWorker runs a registry in this process, in place of the host's worker.
+func (h *workflowHost) replaceWorker(ctx context.Context, b *testing.B, registry *task.TaskRegistry) {
+	b.Helper()
+	h.worker.stop()
 	conn, err := flows.Dial(h.sidecar.grpc)
 	require.NoError(b, err)
 	context.AfterFunc(ctx, func() { conn.Close() })
-	log := logger.NewLogger("entities")
+	log := logger.NewLogger("worker")
 	log.SetOutput(io.Discard)
 	require.NoError(b, client.NewTaskHubGrpcClient(conn, log).StartWorkItemListener(ctx, registry))
-	return booked
 }
 
 // drainEntity sends events to a suspended instance, and resumes it. The cost includes both parts.

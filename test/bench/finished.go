@@ -45,7 +45,7 @@ func (b *bench) measureFinished(ctx context.Context, r *report) error {
 			for c, args := range commands {
 				before, _ := cpuTime(h.sidecar.pid()) // if it has ended, the command fails
 				began := time.Now()
-				if peak[c], err = h.sidecar.peakUntil(ctx, func(ctx context.Context) error { return b.onAll(ctx, cli, h.appID, args, n) }); err != nil {
+				if peak[c], err = h.sidecar.peakUntil(ctx, func(ctx context.Context) error { return b.onAll(ctx, cli, h.appID, args, copyPrefix, n) }); err != nil {
 					return h.sidecar.failed("dapr workflow "+args[0], err)
 				}
 				after, _ := cpuTime(h.sidecar.pid())
@@ -67,15 +67,15 @@ func (b *bench) measureFinished(ctx context.Context, r *report) error {
 	return nil
 }
 
-// onAll runs a command of "dapr workflow" that must print a line for each of n instances.
-func (b *bench) onAll(ctx context.Context, cli, appID string, args []string, n int) error {
+// onAll runs a command of "dapr workflow" that must print a text for each of n instances.
+func (b *bench) onAll(ctx context.Context, cli, appID string, args []string, text string, n int) error {
 	cmd := command(ctx, cli, append([]string{"workflow", "--app-id", appID}, args...)...)
 	cmd.Env = append(os.Environ(), "HOME="+b.home)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%w: %s", err, out[max(0, len(out)-1000):])
 	}
-	if lines := bytes.Count(out, []byte(copyPrefix)); lines != n {
+	if lines := bytes.Count(out, []byte(text)); lines != n {
 		return fmt.Errorf("it has named %d instances of %d", lines, n)
 	}
 	return nil
