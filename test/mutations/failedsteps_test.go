@@ -5,8 +5,8 @@ var withFailedSteps = []string{"-features=^failed steps$", "-faults=^$", "-histo
 // failedStepBugs are in activityRetries, onFailure and the retry of a stalled instance.
 var failedStepBugs = []bug{
 	{
-		name: "a failed step has no alarm for its next attempt", file: "runtime/workflow/engine/timers.go", flags: withFailedSteps,
-		old: "endsPause := !due.IsZero()", new: "endsPause := !BUG && !due.IsZero()",
+		name: "a failed step has no alarm for its next attempt", file: "runtime/workflow/internal/owed/alarm.go", flags: withFailedSteps,
+		old: "endsPause = !due.IsZero()", new: "endsPause = !BUG && !due.IsZero()",
 	},
 	{
 		name: "a failed step gets one attempt too many", file: "runtime/workflow/engine/attempts.go", flags: withFailedSteps,

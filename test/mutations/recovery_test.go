@@ -22,7 +22,7 @@ var recoveryBugs = []bug{
 	},
 	{
 		name: "a takeover sends nothing", file: "runtime/workflow/engine/reconcile.go",
-		old: "	in.turns.allowStallRetry()\n	in.outbox.sendUnfinished()\n", new: "	in.turns.allowStallRetry()\nif !BUG {\nin.outbox.sendUnfinished()\n}\n",
+		old: "	in.turns.allowStallRetry()\n	in.outbox.resend()\n", new: "	in.turns.allowStallRetry()\nif !BUG {\nin.outbox.resend()\n}\n",
 	},
 	{
 		name: "an unconfirmed write sends nothing", file: "runtime/workflow/engine/load.go",

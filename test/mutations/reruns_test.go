@@ -11,7 +11,7 @@ var rerunBugs = []bug{
 		old: "	for cut > 0 &&", new: "if BUG {\ncut = len(source) - 1\n}\nfor cut > 0 &&", flags: []string{"-features=^reruns from", "-faults=^$", "-histories=10"},
 	},
 	{
-		name: "a rerun sends the steps whose results it has copied", file: "runtime/workflow/engine/rerunfailure.go",
-		old: "	if from > 0 ||", new: "	if BUG || from > 0 ||", flags: []string{"-features=^reruns from", "-faults=^$", "-histories=10"},
+		name: "a rerun sends the steps whose results it has copied", file: "runtime/workflow/internal/owed/steps.go",
+		old: "arrived[id] = true", new: "arrived[id] = !BUG", flags: []string{"-features=^reruns from", "-faults=^$", "-histories=10"},
 	},
 }

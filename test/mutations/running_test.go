@@ -31,8 +31,8 @@ var runningBugs = []bug{
 		old: "q.hasAllRows || q.accountsForAll()", new: "BUG || q.hasAllRows || q.accountsForAll()",
 	},
 	{
-		name: "an ended instance stays in its run queue", file: "runtime/workflow/engine/outbox.go",
-		old: "	o.sendLeaves()\n", new: "if !BUG {\no.sendLeaves()\n}\n",
+		name: "an ended instance stays in its run queue", file: "runtime/workflow/engine/owed.go",
+		old: "if c.NewDuty(owed.Slot)", new: "if !BUG && c.NewDuty(owed.Slot)",
 	},
 	{
 		name: "a child waits in the run queue of its parent", file: "runtime/workflow/engine/admit.go",

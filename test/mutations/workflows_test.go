@@ -24,7 +24,7 @@ var workflowBugs = []bug{
 	},
 	{
 		name: "the alarm is for the last timer", file: "runtime/workflow/engine/timers.go",
-		old: "		due = fireAt(timers[0])\n", new: "		due = fireAt(timers[0])\nif BUG {\ndue = fireAt(timers[len(timers)-1])\n}\n",
+		old: "return new(fireAt(timers[0]))", new: "if BUG {\nslices.Reverse(timers)\n}\nreturn new(fireAt(timers[0]))",
 	},
 	{
 		name: "an event cancels the timeout of another wait", file: "internal/workflow/workflowhistory/steps.go",
@@ -143,9 +143,9 @@ var workflowBugs = []bug{
 		new: "awaited := (BUG || execution == executionOf(d.index.Started)) &&",
 	},
 	{
-		name: "a recovered child does not report", file: "runtime/workflow/engine/outbox.go",
-		old: "	if d.index.Ended != nil {\n		o.sendEnd(true)",
-		new: "	if !BUG && d.index.Ended != nil {\n		o.sendEnd(true)",
+		name: "a recovered child does not report", file: "runtime/workflow/engine/owed.go",
+		old: "if c.NewDuty(owed.Result)",
+		new: "if !(BUG && c.From == owed.Unknown) && c.NewDuty(owed.Result)",
 	},
 	{
 		name: "a failed message is dropped", file: "runtime/workflow/engine/outbox.go",
@@ -172,8 +172,8 @@ var workflowBugs = []bug{
 		flags: []string{"-features=^termination$", "-faults=^$", "-histories=30"},
 	},
 	{
-		name: "a termination does not recurse", file: "runtime/workflow/engine/outbox.go",
-		old: "	if !termination.GetRecurse() {",
-		new: "	if BUG || !termination.GetRecurse() {",
+		name: "a termination does not recurse", file: "runtime/workflow/engine/owed.go",
+		old: "if c.NewDuty(owed.Child)",
+		new: "if !BUG && c.NewDuty(owed.Child)",
 	},
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/owed"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reminders"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
 // With activityRetries, a failure becomes no event. One commit records the next attempt and its due time, and leaves the
@@ -88,13 +88,13 @@ func (tx *transaction) planAttempts(d *mutableState, sent failures.Attempts) {
 		return
 	}
 	// The next owner of a draining instance needs the number of an attempt to find its run.
-	isOver := tx.ended && tx.Ticket.Awaits != record.ActivitiesGate
+	isOver := tx.owed.To.Duty(owed.Pause) == owed.Drop && tx.owed.To.Duty(owed.Activity) != owed.Await
 	if !tx.Reset && !isOver {
 		tx.attempts = make(failures.Attempts)
 		maps.Copy(tx.attempts, d.attempts)
 		maps.Copy(tx.attempts, sent)
 		maps.Copy(tx.attempts, d.unsavedAttempts)
-		tx.paused, tx.sent = d.unsavedAttempts, sent
+		tx.paused, tx.owed.Attempts = d.unsavedAttempts, sent
 	}
 	for _, e := range tx.History {
 		if kind, id, _ := dedup.Of(e); kind == dedup.KindTask {
@@ -106,27 +106,9 @@ func (tx *transaction) planAttempts(d *mutableState, sent failures.Attempts) {
 	}
 }
 
-// followAttempts stops waiting for the activities that a committed transaction has paused, and sends its attempts.
-func (o *outbox) followAttempts(tx *transaction) {
-	for id := range tx.paused {
-		o.forgetActivity(executionOf(o.data.start), id)
-	}
-	if len(tx.sent) == 0 || o.ctx.Err() != nil {
-		return
-	}
-	for _, i := range o.pendingSteps() {
-		step := o.data.rec.History[i]
-		if _, ok := tx.sent[step.GetEventId()]; ok {
-			delete(o.activities, o.keyOf(step, workRunActivity))
-			o.engine.opts.Observer.ActivityRetried(step.GetTaskScheduled().GetName())
-			o.send(i, false)
-		}
-	}
-}
-
-// forgetPaused stops waiting for the paused activities of a loaded record, whose commit may have seemed to fail.
-func (o *outbox) forgetPaused() {
-	for id, a := range o.data.attempts {
+// forgetPaused stops waiting for the activities whose attempts are paused.
+func (o *outbox) forgetPaused(attempts failures.Attempts) {
+	for id, a := range attempts {
 		if a.Paused() {
 			o.forgetActivity(executionOf(o.data.start), id)
 		}

@@ -4,15 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
@@ -72,8 +69,11 @@ func (c *committer) write(tx *transaction) error {
 	// A move of the instance does not cancel the write, because its outcome would be unknown.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), recovery.CommitTimeout)
 	defer cancel()
-	if err := c.protectWork(tx); err != nil {
-		return err
+	tx.Working = c.workAfter(tx).Unfinished()
+	if tx.Working {
+		if err := c.guard.Protect(c.data.working()); err != nil {
+			return err
+		}
 	}
 	if err := c.planExpiry(tx); err != nil {
 		return err
@@ -110,9 +110,15 @@ func (c *committer) afterCommit(tx *transaction) {
 	for _, l := range tx.late {
 		c.dropAfterEnd(tx.started, l.request, l.event)
 	}
-	c.outbox.followAttempts(tx)
+	c.outbox.forgetPaused(tx.paused)
 	c.reportPassed(tx)
-	c.dispatch(len(d.rec.History) - len(tx.History))
+	if c.ctx.Err() == nil {
+		c.noteEvents(tx.owed.Events)
+		c.outbox.sendOwed(tx.owed)
+	} else {
+		// The instance has moved during the write, and its next owner may not have read that.
+		c.guard.ReconcileLater()
+	}
 	for _, r := range tx.acknowledged {
 		r.result <- nil
 	}
@@ -120,17 +126,6 @@ func (c *committer) afterCommit(tx *transaction) {
 
 // flush writes the unsaved events to the inbox.
 func (c *committer) flush() error { return c.commit(change{saveRest: true}) }
-
-// protectWork marks a transaction that leaves unfinished work as working, and makes sure that a recovery reminder protects it.
-func (c *committer) protectWork(tx *transaction) error {
-	needsTurnNow := tx.needsTurn && !c.data.startsLater(tx.started, c.engine.opts.Clock)
-	leavesEvents := tx.ended && slices.ContainsFunc(slices.Concat(tx.keptInbox, tx.Inbox), func(e *event) bool { return raised.MayStart(e) || raised.IsKept(e) })
-	tx.Working = leavesEvents || needsTurnNow || tx.addsWork() || hasQueueMessage(c.data, tx) || c.outboxOutlasts(tx)
-	if !tx.Working {
-		return nil
-	}
-	return c.guard.Protect(c.data.working())
-}
 
 // planExpiry gives a transaction that ends the instance its time of expiry, and makes sure that a reminder fires by then.
 func (c *committer) planExpiry(tx *transaction) (err error) {
@@ -161,36 +156,22 @@ func (c *committer) outboxOutlasts(tx *transaction) bool {
 	return len(c.outbox.messages) > 0 || len(c.outbox.activities) > len(settled)
 }
 
-// dispatch sends what the committed events ask for, beginning at the index from of the history.
-func (c *committer) dispatch(from int) {
-	if c.ctx.Err() != nil {
-		// The instance has moved during the write, and its next owner may not have read that.
-		c.guard.ReconcileLater()
-		return
-	}
-	d := c.data
-	history := d.rec.History
+// noteEvents tells the observer of committed events, and gives up the work that they make obsolete.
+func (c *committer) noteEvents(events []*event) {
 	observer := c.engine.opts.Observer
-	c.outbox.followSuspension()
-	copied := d.copiedResults(from)
-	for i := from; i < len(history); i++ {
-		e := history[i]
-		if kind, ok := workflowhistory.KindOf(e); ok && d.index.steps.Awaits(kind, e.GetEventId()) && !copied[e.GetEventId()] {
-			c.outbox.send(i, false)
-		} else if kind, id, ok := dedup.Of(e); ok && kind == dedup.KindChild {
+	for _, e := range events {
+		if kind, id, _ := dedup.Of(e); kind == dedup.KindChild {
 			// A child that has a result must not be created again.
-			c.outbox.cancel(workKey{executionOf(d.start), id, workCreateChild})
+			c.outbox.cancel(workKey{executionOf(c.data.start), id, workCreateChild})
 		}
 		if e.GetExecutionStarted() != nil {
 			c.outbox.endEarlierActivities()
-			observer.Began(e, history[from].GetTimestamp().AsTime())
+			observer.Began(e, events[0].GetTimestamp().AsTime())
 		}
 		if end := e.GetExecutionCompleted(); end != nil {
-			observer.Ended(d.start, end.GetWorkflowStatus(), end.GetFailureDetails(), e.GetTimestamp().AsTime())
-			c.outbox.sendEnd(false)
+			observer.Ended(c.data.start, end.GetWorkflowStatus(), end.GetFailureDetails(), e.GetTimestamp().AsTime())
 		}
 	}
-	c.outbox.sendLifecycle()
 }
 
 // purge deletes the instance, and gives up all its work. The caller has aborted the turn.

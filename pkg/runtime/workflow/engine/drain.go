@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/owed"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
@@ -64,12 +65,7 @@ func (in *instance) drain() error {
 	if d.gate.drain != drainDone {
 		return nil
 	}
-	if err := in.committer.commit(change{Change: record.Change{Ticket: withoutGate(ticket)}}); err != nil {
-		return err
-	}
-	in.outbox.stopActivities()
-	in.outbox.sendLeaves()
-	return nil
+	return in.committer.commit(change{Change: record.Change{Ticket: withoutGate(ticket)}})
 }
 
 // awaitDrain returns nil unless the deletion of the record would free slots too early.
@@ -103,10 +99,8 @@ func (o *outbox) awaitActivities(done func()) {
 		done()
 		return
 	}
-	for _, i := range o.pendingSteps() {
-		if o.data.rec.History[i].GetTaskScheduled() != nil {
-			o.send(i, true)
-		}
+	for _, i := range o.data.owed().Pending(owed.Activity) {
+		o.send(i, true)
 	}
 	queues.Drain(o.id, done)
 }

@@ -29,7 +29,8 @@ func (in *instance) sleep() {
 		wakeTime, hasDeadline = at, true
 	}
 	switch {
-	case hasDeadline || in.mustStayInMemory(state):
+	case hasDeadline || len(in.requests) > 0:
+	case in.work().InFlight() && !in.awaitsOnlyActivities(state):
 	case (state == stateStalled || state == stateUnattended || state == stateDeferred) && in.isProtected():
 		in.leave()
 	case state.needsTurn():
@@ -74,15 +75,8 @@ func (in *instance) nextDeadline(state instanceState, now time.Time) (at time.Ti
 	return time.Time{}, false
 }
 
-// mustStayInMemory reports whether a caller or something that the instance has sent needs it in memory.
-func (in *instance) mustStayInMemory(state instanceState) bool {
-	hasCallers := len(in.requests) > 0
-	isDraining := state == stateEnded && in.data.isDraining()
-	return hasCallers || isDraining || in.outbox.busy() && !in.awaitsOnlyActivities(state)
-}
-
 // awaitsOnlyActivities reports whether the instance can leave the memory while its activities are queued. It stays
-// protected, and outbox.afterLoad finds the activities in the history. That cannot tell which ones an ended instance awaits.
+// protected, and outbox.restore finds the activities in the history. That cannot tell which ones an ended instance awaits.
 func (in *instance) awaitsOnlyActivities(state instanceState) bool {
 	waits := state == stateWaiting || state == stateSuspended || state == stateUnattended || state == stateDeferred
 	onlyActivities := len(in.outbox.activities) > 0 && len(in.outbox.messages)+len(in.requests) == 0

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/owed"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
@@ -75,13 +76,6 @@ func (in *instance) rerunTicket(start *event) record.Ticket {
 	return in.nextTicket(record.Ticket{ID: rand.Uint64() | 1, Awaits: record.StartTimeGate}, start)
 }
 
-// isQueuedRerun reports whether the instance has a history whose open steps must wait for a slot.
-func (d *mutableState) isQueuedRerun() bool { return d.rec.Ticket().Queued() && d.index.Started != nil }
-
-// hasGatedWork reports whether the record must stay marked as working because of its gate. Without the mark, an older
-// sidecar would admit a rerun and never send its steps.
-func (d *mutableState) hasGatedWork() bool { return d.isQueuedRerun() || d.isDraining() }
-
 // nextTicket returns the ticket for the gate after the one that t awaits.
 func (in *instance) nextTicket(t record.Ticket, start *event) record.Ticket {
 	limits := in.engine.opts.MaxRunning(nameOf(start))
@@ -114,17 +108,6 @@ func ticketAfter(d *mutableState, tx *transaction) record.Ticket {
 		return withoutGate(d.ticket())
 	}
 	return d.ticket()
-}
-
-// hasQueueMessage reports whether the instance must join or leave a queue after a transaction, or has work behind a gate.
-func hasQueueMessage(d *mutableState, tx *transaction) bool {
-	if d.hasGatedWork() {
-		return true
-	}
-	if tx.Ticket.Queued() {
-		return tx.Ticket != d.rec.Ticket() || d.isJoining()
-	}
-	return tx.Ticket.HasQueue() && tx.end() != nil
 }
 
 // passGates moves the instance past the gates that are open, and returns its state afterwards.
@@ -160,18 +143,14 @@ func (in *instance) passGates(now time.Time) (instanceState, error) {
 	}
 }
 
-// enterGate gives the instance its next ticket.
+// enterGate gives the instance its next ticket. A rerun has no first turn that would commit it.
 func (in *instance) enterGate(next record.Ticket, now time.Time) error {
-	isRerun := in.data.isQueuedRerun()
+	isRerun := in.data.phase() == owed.Queued && in.data.index.Started != nil
 	if next.Awaits == record.NoGate && !isRerun {
 		in.data.passLastGate(now.Add(callerSaveDelay))
 		return nil
 	}
-	err := in.committer.commit(change{Change: record.Change{Ticket: next}})
-	if err == nil && isRerun && in.ctx.Err() == nil {
-		in.outbox.sendUnfinished()
-	}
-	return err
+	return in.committer.commit(change{Change: record.Change{Ticket: next}})
 }
 
 // skipTurn acts as if an attempt at a turn had found no worker.

@@ -95,7 +95,7 @@ func (in *instance) load() error {
 	}
 	d.load(rec, attempts, in.engine.Verify(rec, damage))
 	in.guard.Distrust()
-	in.outbox.afterLoad(changed)
+	in.outbox.restore(changed)
 	in.mustReload = false
 	if !rec.Exists() {
 		return nil

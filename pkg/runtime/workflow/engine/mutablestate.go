@@ -191,14 +191,6 @@ func (d *mutableState) status() protos.OrchestrationStatus {
 	return d.rec.Ticket().Status(d.index.Progress, d.rec.Inbox)
 }
 
-// holdsActivities reports whether the committed history keeps further activities from starting. A suspension does, and
-// so does a stall for size, because each result would only enlarge an instance that is loaded whole.
-func (d *mutableState) holdsActivities() bool {
-	isTooLarge := d.index.Stall.GetExecutionStalled().GetReason() == protos.StalledReason_PAYLOAD_SIZE_EXCEEDED
-	isHeld := d.index.Suspension != nil || isTooLarge
-	return isHeld && d.index.Ended == nil
-}
-
 // startsLater reports whether an execution waits for its start time.
 func (d *mutableState) startsLater(started *event, c clock.PassiveClock) bool {
 	at := started.GetExecutionStarted().GetScheduledStartTimestamp()

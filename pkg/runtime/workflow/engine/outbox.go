@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
-	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/owed"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/propagation"
 )
@@ -79,7 +79,7 @@ type activityQueues interface {
 var _ activityQueues = (*activity.Runner)(nil)
 
 // outbox sends what committed events ask for: activities, children, events, the result for a parent, and lifecycle
-// events. It is not stored, because sendUnfinished fills it again from the record. So everything is sent at least once.
+// events. It is not stored, because resend fills it again from the record. So everything is sent at least once.
 type outbox struct {
 	*scope
 	data    *mutableState
@@ -103,9 +103,6 @@ func newOutbox(s *scope, data *mutableState, m *mailbox, wasEvicted bool, publis
 	o.published.Store(published)
 	return o
 }
-
-// busy reports whether something has been sent and has no response.
-func (o *outbox) busy() bool { return len(o.messages)+len(o.activities) > 0 }
 
 // hasSentAll reports whether all messages and lifecycle events have left.
 func (o *outbox) hasSentAll() bool { return len(o.messages)+len(o.unpublished()) == 0 }
@@ -209,7 +206,7 @@ func (o *outbox) forgetActivity(execution string, id int32) {
 }
 
 // onlyQueued reports whether all open activities wait here for a slot or a replica. That is not so before those of a
-// former owner have been sent, which afterLoad would then take for sent.
+// former owner have been sent, which restore would then take for sent.
 func (o *outbox) onlyQueued() bool {
 	queues, ok := o.engine.opts.Activities.(activityQueues)
 	return ok && queues.OnlyQueued(o.id) && o.hasSentActivities()
@@ -217,18 +214,6 @@ func (o *outbox) onlyQueued() bool {
 
 func (o *outbox) hasSentActivities() bool {
 	return !slices.ContainsFunc(o.openActivities(), func(key workKey) bool { return !o.activities[key] })
-}
-
-// followSuspension holds back the activities of a suspended or oversized instance that no worker has yet, or releases
-// them. Those of a terminated instance stay held until sendEnd cancels them.
-func (o *outbox) followSuspension() {
-	if queues, ok := o.engine.opts.Activities.(activityQueues); ok && o.data.index.Terminated == nil {
-		queues.SetSuspended(o.id, o.data.holdsActivities())
-	}
-}
-
-func (o *outbox) hasFailed() bool {
-	return o.data.index.Ended.GetExecutionCompleted().GetWorkflowStatus() == protos.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED
 }
 
 // endActivities drops the queued activities of an instance that has completed or failed.
@@ -240,7 +225,7 @@ func (o *outbox) endActivities() {
 	current := executionOf(o.data.start)
 	queues.End(o.id, activity.Ending{
 		Includes: func(execution string) bool { return execution == current },
-		Failed:   o.hasFailed(),
+		Failed:   o.data.phase().Duty(owed.Activity) == owed.Once,
 		Dropped: func(ids []int32) {
 			o.mailbox.post(func() {
 				for _, id := range ids {
@@ -263,47 +248,26 @@ func (o *outbox) endEarlierActivities() {
 	maps.DeleteFunc(o.activities, func(key workKey, _ bool) bool { return key.execution != current })
 }
 
-// afterLoad runs after each load. The open activities of an evicted instance whose record has not changed have been
-// sent. A resync finds those that were lost meanwhile.
-func (o *outbox) afterLoad(changed bool) {
-	sent := o.wasEvicted && !changed && o.data.index.Ended == nil
+// restore makes the awaited activities those of a loaded record. An evicted instance whose record has not changed has
+// sent them all, and a resync finds those that were lost meanwhile. The commit of a pause may have seemed to fail.
+func (o *outbox) restore(changed bool) {
+	o.forgetPaused(o.data.attempts)
+	if o.wasEvicted && !changed && !o.data.phase().Ended() {
+		for _, key := range o.openActivities() {
+			o.activities[key] = true
+		}
+	}
 	o.wasEvicted = false
-	o.forgetPaused()
-	if !sent {
-		return
-	}
-	for _, key := range o.openActivities() {
-		o.activities[key] = true
-	}
 }
 
+// openActivities returns the activities that a recovery would send.
 func (o *outbox) openActivities() (keys []workKey) {
-	for _, i := range o.pendingSteps() {
-		if step := o.data.rec.History[i]; step.GetTaskScheduled() != nil {
+	for _, s := range o.data.owed().ToSend(owed.Change{To: o.data.phase()}) {
+		if step := o.data.rec.History[s.At]; step.GetTaskScheduled() != nil {
 			keys = append(keys, o.keyOf(step, workRunActivity))
 		}
 	}
 	return keys
-}
-
-// pendingSteps returns the indexes in the history of the open steps that are not paused, and whose results do not wait for a turn.
-func (o *outbox) pendingSteps() (steps []int) {
-	d := o.data
-	if d.isQueuedRerun() {
-		return nil
-	}
-	arrived := make(map[int32]bool)
-	for _, e := range d.waiting() {
-		if _, id, ok := dedup.Of(e); ok {
-			arrived[id] = true
-		}
-	}
-	for _, i := range d.index.steps.Open() {
-		if id := d.rec.History[i].GetEventId(); !arrived[id] && !d.attempts[id].Paused() {
-			steps = append(steps, i)
-		}
-	}
-	return steps
 }
 
 // resendLost sends the activities again if none of them runs, because their results were given up. It also sends the
@@ -311,7 +275,7 @@ func (o *outbox) pendingSteps() (steps []int) {
 func (o *outbox) resendLost() {
 	if len(o.activities) > 0 && len(o.engine.opts.Activities.Unfinished(o.id)) == 0 {
 		clear(o.activities)
-		o.sendUnfinished()
+		o.resend()
 	}
 	o.sendLifecycle()
 }
@@ -328,29 +292,9 @@ func (o *outbox) reset() {
 	clear(o.activities)
 }
 
-// sendUnfinished sends all that the history shows as unfinished, except timers.
-func (o *outbox) sendUnfinished() {
-	d := o.data
-	o.followSuspension()
-	o.endEarlierActivities()
-	if d.index.Terminated == nil && !d.failedAsTampered() {
-		for _, i := range o.pendingSteps() {
-			o.send(i, true)
-		}
-	}
-	if d.index.Ended != nil {
-		o.sendEnd(true)
-	}
-	o.sendJoin()
-	o.sendLifecycle()
-}
-
 // send starts the step that the event at an index of the history has begun. recovered says that the step may have been
 // started before. Timers are not sent, because the alarm is created before the commit.
 func (o *outbox) send(index int, recovered bool) {
-	if o.data.isQueuedRerun() {
-		return
-	}
 	history := o.data.rec.History[:index+1]
 	step := history[index]
 	switch step.GetEventType().(type) {
@@ -370,7 +314,7 @@ func (o *outbox) keyOf(step *event, kind workKind) workKey {
 
 func (o *outbox) sendActivity(step *event, history []*event, recovered bool) {
 	key := o.keyOf(step, workRunActivity)
-	if o.activities[key] || recovered && o.hasFailed() {
+	if o.activities[key] {
 		return
 	}
 	o.activities[key] = true
@@ -380,9 +324,10 @@ func (o *outbox) sendActivity(step *event, history []*event, recovered bool) {
 		o.engine.opts.Log.Warn("an activity cannot be sent, and is tried again", "instance", o.id, "error", err)
 		return
 	}
+	duty := o.data.phase().Duty(owed.Activity)
 	o.engine.opts.Activities.Start(activity.Task{
 		InstanceID: o.id, ExecutionID: key.execution, Generation: o.data.rec.Generation, Event: step, PropagatedHistory: propagated, Recovered: recovered,
-		Suspended: o.data.holdsActivities() || o.data.isDraining(), Key: workflowkey.Of(o.data.start), Attempt: int32(o.data.attempts[key.id].Failed),
+		Suspended: duty == owed.Hold || duty == owed.Await, Key: workflowkey.Of(o.data.start), Attempt: int32(o.data.attempts[key.id].Failed),
 	})
 }
 
@@ -419,24 +364,6 @@ func (o *outbox) historyToPropagate(step *event, history []*event, received *pro
 		return nil, err
 	}
 	return propagated, o.engine.opts.Signer.SignPropagated(propagated)
-}
-
-// sendEnd tells the parent and the queues of an instance that it has ended, and drops its queued activities. After a termination, it
-// stops the activities, and terminates the children if the caller has asked for that. recovered says that the end was
-// read from the store.
-func (o *outbox) sendEnd(recovered bool) {
-	o.sendLeaves()
-	o.reportToParent()
-	termination := o.data.index.Terminated
-	if termination == nil {
-		o.endActivities()
-		return
-	}
-	o.stopActivities()
-	if !termination.GetRecurse() {
-		return
-	}
-	o.terminateChildren(termination, o.cancelStarts(recovered))
 }
 
 // reportToParent sends the result of an instance that has ended to its parent, if it has one.

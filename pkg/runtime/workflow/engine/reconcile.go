@@ -118,7 +118,7 @@ func (in *instance) takeOver() error {
 		return in.redispatch()
 	}
 	in.turns.allowStallRetry()
-	in.outbox.sendUnfinished()
+	in.outbox.resend()
 	// The former owner may only be slow. This empty write fences it, so that it cannot commit work that nobody would send.
 	// It also gives an alarm to a record that Dapr or an older sidecar has written.
 	return in.committer.commit(change{})
@@ -126,20 +126,15 @@ func (in *instance) takeOver() error {
 
 // redispatch sends the pending activities and messages of the history again, and protects that work.
 func (in *instance) redispatch() error {
-	in.outbox.sendUnfinished()
+	in.outbox.resend()
 	switch {
-	case !in.hasUnfinishedWork():
+	case !in.work().Unfinished():
 		return nil
 	case in.data.working():
 		return in.protect()
 	}
 	// A scan finds only what is marked as working.
 	return in.committer.commit(change{})
-}
-
-// hasUnfinishedWork reports whether the instance has work that would be lost with the sidecar.
-func (in *instance) hasUnfinishedWork() bool {
-	return in.outbox.busy() || in.data.hasGatedWork() || in.state().needsTurn() || len(in.outbox.unpublished()) > 0
 }
 
 func (s *scope) isProtected() bool { return s.engine.recovery.Protects(s.id) }
@@ -160,7 +155,7 @@ func (in *instance) settle() error {
 		return nil
 	}
 	in.committer.deleteUnusedAlarms()
-	done := !in.hasUnfinishedWork()
+	done := !in.work().Unfinished()
 	// A stalled instance may have no commit for days, and each new owner would repeat its lifecycle event.
 	published := d.notesLifecycle() && len(in.outbox.unpublished()) == 0 && (done || in.state() == stateStalled)
 	checkpoint := in.outbox.checkpointAt()

@@ -121,18 +121,3 @@ func (e *Engine) attestCopies(id string, history, inbox []*event) (err error) {
 	}
 	return nil
 }
-
-// copiedResults returns the IDs of the steps whose results a rerun has brought in its inbox. from is the index of the
-// first event of a commit, and only the first commit of an instance can have both a step and its result.
-func (d *mutableState) copiedResults(from int) (ids map[int32]bool) {
-	if from > 0 || len(d.rec.Inbox) == 0 {
-		return nil
-	}
-	ids = make(map[int32]bool)
-	for _, e := range d.rec.Inbox {
-		if _, id, ok := dedup.Of(e); ok {
-			ids[id] = true
-		}
-	}
-	return ids
-}

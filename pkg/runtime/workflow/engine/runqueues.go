@@ -83,11 +83,8 @@ func (o *outbox) sendHolds() {
 	}
 }
 
-// sendLeaves removes an instance that has ended from its queues, unless its activities still need the slots.
+// sendLeaves removes an instance that has ended from its queues.
 func (o *outbox) sendLeaves() {
-	if o.data.isDraining() {
-		return
-	}
 	for _, m := range membershipsOf(o.data.rec, o.data.start) {
 		o.sendMessage(m.key(workLeave), o.messages[m.key(workJoin)], func(ctx context.Context) error { return o.engine.queues.Leave(ctx, m.queue, m.member) })
 	}

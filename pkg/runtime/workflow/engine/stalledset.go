@@ -17,7 +17,7 @@ type stallGroup struct {
 
 // compactStalled moves an instance that leaves the memory from dormant to the stalledSet, if it belongs there. The caller holds mu.
 func (e *Engine) compactStalled(in *instance) {
-	if in.state() != stateStalled || in.data.uncaughtError() == nil || in.data.notesLifecycle() || in.outbox.busy() {
+	if in.state() != stateStalled || in.data.uncaughtError() == nil || in.data.notesLifecycle() || in.work().Sent {
 		return
 	}
 	stall := in.stallState()

@@ -58,39 +58,33 @@ func timersAfter(past *historyIndex, more []*event) []*event {
 	return timers
 }
 
-// alarmAfter returns the alarm that the record needs after a transaction. It keeps the current one if that is still
-// to fire at the right time.
-func (c *committer) alarmAfter(tx *transaction) record.Alarm {
-	d := c.data
-	past := d.index
+// firstTimer returns the start time that is still to come after a transaction, or else the time of the earliest timer, or nil.
+func (c *committer) firstTimer(tx *transaction) *time.Time {
+	if tx.needsTurn && c.data.startsLater(tx.started, c.engine.opts.Clock) {
+		return new(tx.started.GetExecutionStarted().GetScheduledStartTimestamp().AsTime())
+	}
+	past := c.data.index
 	if tx.Reset {
 		past = new(historyIndex)
 	}
-	due := tx.attempts.FirstDue()
-	endsPause := !due.IsZero()
-	switch timers := timersAfter(past, slices.Concat(tx.History, tx.keptInbox, tx.Inbox)); {
-	case tx.ended || tx.Ticket.Queued():
-		return record.Alarm{}
-	case tx.needsTurn && d.startsLater(tx.started, c.engine.opts.Clock):
-		due = tx.started.GetExecutionStarted().GetScheduledStartTimestamp().AsTime()
-	case len(timers) > 0 && (!endsPause || fireAt(timers[0]).Before(due)):
-		due = fireAt(timers[0])
-	case !endsPause:
-		return record.Alarm{}
+	if timers := timersAfter(past, slices.Concat(tx.History, tx.keptInbox, tx.Inbox)); len(timers) > 0 {
+		return new(fireAt(timers[0]))
 	}
-	current := d.alarm()
-	mayHaveFired := len(tx.sent) > 0 || slices.ContainsFunc(tx.acknowledged, firesTimer)
-	if !current.IsZero() && current.Due.Equal(due) && reminders.EndsPause(current) == endsPause && !mayHaveFired {
-		return current
-	}
-	return reminders.NewAlarm(due, endsPause)
+	return nil
 }
 
-// createAlarm gives a transaction its alarm, and creates the reminder if that is a new one.
+// createAlarm gives a transaction its alarm, and creates its reminder, unless the current one is still to fire at the right time.
 func (c *committer) createAlarm(tx *transaction) error {
 	c.deleteUnusedAlarms()
 	current := c.data.alarm()
-	tx.Alarm = c.alarmAfter(tx)
+	if due, endsPause, ok := tx.owed.To.Alarm(c.firstTimer(tx), tx.attempts); ok {
+		tx.Alarm = current
+		fits := !current.IsZero() && current.Due.Equal(due) && reminders.EndsPause(current) == endsPause
+		mayHaveFired := len(tx.owed.Attempts) > 0 || slices.ContainsFunc(tx.acknowledged, firesTimer)
+		if !fits || mayHaveFired {
+			tx.Alarm = reminders.NewAlarm(due, endsPause)
+		}
+	}
 	c.lastAlarms = [2]record.Alarm{current, tx.Alarm}
 	if tx.Alarm.ID == current.ID {
 		return nil

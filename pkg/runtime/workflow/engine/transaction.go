@@ -4,10 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dapr/durabletask-go/api/protos"
-
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/owed"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
@@ -51,8 +50,10 @@ type transaction struct {
 	ended bool
 	// expiryReminder is the time of the app's reminder that sees to its expiry, or zero.
 	expiryReminder time.Time
-	// attempts are those of the new record. The transaction begins the pauses of paused, and sends sent.
-	attempts, paused, sent failures.Attempts
+	// attempts are those of the new record. The transaction begins the pauses of paused.
+	attempts, paused failures.Attempts
+	// owed decides what is sent after the write.
+	owed owed.Change
 }
 
 // plan returns the transaction for a change.
@@ -103,6 +104,10 @@ func plan(d *mutableState, c change) transaction {
 	}
 	tx.ended = ends || before.Ended != nil
 	tx.Ticket = ticketAfter(d, &tx)
+	tx.owed = owed.Change{From: owed.Running, To: owed.PhaseOf(before.After(tx.History), tx.Ticket), Events: tx.History}
+	if before != (workflowhistory.Progress{}) {
+		tx.owed.From = d.phase()
+	}
 	tx.planAttempts(d, c.sent)
 	tx.Backlog = raised.IsBacklog(tx.keptInbox, tx.Inbox)
 	staysHeldBack := len(c.History)+len(c.Inbox) == 0 && d.holdsBack()
@@ -165,21 +170,6 @@ func survives(e *event, ends bool) bool { return !ends && !isResult(e) }
 
 // end returns the ExecutionCompleted that the transaction adds, or nil.
 func (tx *transaction) end() *event { return workflowhistory.ProgressOf(tx.History).Ended }
-
-// addsWork reports whether the transaction asks for something that would be lost with the sidecar.
-func (tx *transaction) addsWork() bool {
-	return len(tx.sent) > 0 || tx.Unpublished != record.Unpublished{} || slices.ContainsFunc(tx.History, func(e *event) bool {
-		switch t := e.GetEventType().(type) {
-		case *protos.HistoryEvent_TaskScheduled, *protos.HistoryEvent_ChildWorkflowInstanceCreated, *protos.HistoryEvent_EventSent:
-			return true
-		case *protos.HistoryEvent_ExecutionTerminated:
-			return t.ExecutionTerminated.GetRecurse()
-		case *protos.HistoryEvent_ExecutionCompleted:
-			return parentOf(tx.started) != nil
-		}
-		return false
-	})
-}
 
 // lateEvent is an event that the end of its instance leaves behind. request is nil if the event is stored already.
 type lateEvent struct {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/owed"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
@@ -36,10 +37,8 @@ func (o *outbox) cancelStarts(recovered bool) map[address]childStart {
 		return starts
 	}
 	history := o.data.rec.History
-	for _, i := range o.pendingSteps() {
-		if step := history[i]; step.GetChildWorkflowInstanceCreated() != nil {
-			starts[childOf(o.id, step)] = o.startOfChild(step, history[:i+1])
-		}
+	for _, i := range o.data.owed().Pending(owed.Child) {
+		starts[childOf(o.id, history[i])] = o.startOfChild(history[i], history[:i+1])
 	}
 	return starts
 }
