@@ -12,6 +12,6 @@ var noWorkerBugs = []bug{
 	},
 	{
 		name: "without a worker, an instance is forgotten", file: "runtime/workflow/engine/eviction.go",
-		old: "case d.unattended && ", new: "case !BUG && d.unattended && ",
+		old: "case state == stateUnattended:", new: "case !BUG && state == stateUnattended:",
 	},
 }

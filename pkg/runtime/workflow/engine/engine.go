@@ -189,8 +189,7 @@ type Engine struct {
 
 	mu        sync.Mutex // also protects the mailbox of each instance
 	instances map[string]*instance
-	dormant   map[string]dormant
-	stalled   stalledSet
+	waits     waitSet
 	mailboxes mailboxCounts
 	cache     cache
 }
@@ -223,7 +222,7 @@ func New(o Options) *Engine {
 		return reminders.Client{Scheduler: o.Scheduler, ActorType: reservedactor.Type(o.Namespace, o.AppID, kind), Collapse: o.ClockJumps}
 	}
 	e := &Engine{
-		opts: o, workflowType: WorkflowType(o.Namespace, o.AppID), instances: make(map[string]*instance), dormant: make(map[string]dormant),
+		opts: o, workflowType: WorkflowType(o.Namespace, o.AppID), instances: make(map[string]*instance), waits: waitSet{single: make(map[string]wait)},
 		reminders: remindersOf(reservedactor.Workflow), retentionReminders: remindersOf(reservedactor.Retentioner), queueType: QueueType(o.Namespace, o.AppID),
 	}
 	e.intake = intake{permits: budget.New(maxAtStore, atStorePerSource-1), load: o.Load}
@@ -289,15 +288,10 @@ func (e *Engine) release(ctx context.Context, gone func(id string) bool, handOve
 	var guards []*recovery.Guard
 	var permits []*budget.Permit
 	e.mu.Lock()
-	for id := range e.stalled.members {
+	for id, w := range e.waits.all(anyWait) {
 		if gone(id) {
-			e.stalled.remove(id)
-		}
-	}
-	for id, d := range e.dormant {
-		if gone(id) {
-			permits = append(permits, d.awaitedPermit)
-			delete(e.dormant, id)
+			permits = append(permits, w.permit)
+			e.waits.remove(id)
 			e.troubles.record(id, publishWork, nil)
 		}
 	}

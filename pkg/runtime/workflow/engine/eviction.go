@@ -3,7 +3,7 @@ package engine
 import (
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/owed"
 )
 
 const (
@@ -21,16 +21,17 @@ const (
 // and any other leaves it, at once or after idleTimeout. The caller holds Engine.mu.
 func (in *instance) sleep() {
 	in.mailbox.setState(mailboxAsleep)
-	in.engine.noteDormant(in)
 	now := time.Now()
 	state := in.state()
+	work := in.work()
+	in.noteWait(state, work)
 	wakeTime, hasDeadline := in.nextDeadline(state, now)
 	if at := in.outbox.checkpointAt(); !at.IsZero() && (!hasDeadline || at.Before(wakeTime)) {
 		wakeTime, hasDeadline = at, true
 	}
 	switch {
 	case hasDeadline || len(in.requests) > 0:
-	case in.work().InFlight() && !in.awaitsOnlyActivities(state):
+	case work.InFlight() && !in.awaitsOnlyActivities(state):
 	case (state == stateStalled || state == stateUnattended || state == stateDeferred) && in.isProtected():
 		in.leave()
 	case state.needsTurn():
@@ -49,7 +50,6 @@ func (in *instance) sleep() {
 
 // leave removes a sleeping instance. The caller holds Engine.mu.
 func (in *instance) leave() {
-	in.engine.compactStalled(in)
 	in.engine.remove(in)
 	in.mailbox.wakeAt(time.Time{})
 	// The Go runtime may keep a stopped timer, and thus the instance, until the timer would have fired.
@@ -65,7 +65,7 @@ func (in *instance) nextDeadline(state instanceState, now time.Time) (at time.Ti
 	case mustSave:
 		return saveBy, true
 	case state == stateReady:
-		return in.turns.notBefore, true
+		return in.turns.notBefore(), true
 	case in.awaitsOnlyActivities(state) && !in.outbox.onlyQueued():
 		// The activities run, or have yet to be declined and queued. The polling interval doubles, so that long
 		// activities cost little.
@@ -99,43 +99,35 @@ func (in *instance) mayStayIdle(now time.Time) bool {
 	return hasRecord && !expired && in.engine.mailboxes.idle < maxIdle
 }
 
-// dormant is what the engine knows of a protected instance from when its goroutine last ended. It outlasts eviction,
-// and is all that a stalled, unattended or deferred instance, or one with queued activities, costs. Engine.mu protects it.
-type dormant struct {
-	// stall is nil unless the instance is stalled and not suspended.
-	stall *stallState
-	// awaitedPermit is nil unless its turn is deferred.
-	awaitedPermit *budget.Permit
-	// published is the ID of the last lifecycle event that has left. The record learns of that only with its next commit.
-	published string
-	revision  uint32
-	// unpublished says that neither the broker nor the scheduler has taken a lifecycle event yet.
-	unpublished bool
-	// awaitsActivities is also set if the record could not be used, so that a resync tries it again.
-	awaitsActivities bool
-	// unattended stands for stateUnattended, and workers is Workers.Changes at the instance's last turn.
-	unattended bool
-	workers    uint64
-}
-
-// noteDormant runs when the goroutine of an instance ends. The caller holds mu.
-func (e *Engine) noteDormant(in *instance) {
+// noteWait updates the waitSet when the instance's goroutine ends. The caller holds Engine.mu.
+func (in *instance) noteWait(state instanceState, work owed.Work) {
+	d, waits := in.data, &in.engine.waits
 	if !in.isProtected() {
-		delete(e.dormant, in.id)
+		waits.remove(in.id)
 		return
 	}
-	d := in.data
-	next := e.dormant[in.id]
-	next.awaitsActivities = true
+	w, _ := waits.get(in.id)
+	w.activities = true
 	if d.loaded() {
-		next = dormant{
-			stall: in.stallState(), published: in.outbox.lastPublished(), revision: d.revision,
-			unpublished: len(in.outbox.unpublished()) > 0, awaitsActivities: len(in.outbox.activities) > 0,
-			unattended: in.state() == stateUnattended, workers: in.turns.last.workers,
+		w = wait{
+			workers: in.turns.wait.workers, until: in.turns.wait.until, stall: d.stallLabels(state), revision: d.revision,
+			activities: len(in.outbox.activities) > 0, unpublished: work.Unpublished, published: in.outbox.lastPublished(),
 		}
 	}
-	next.awaitedPermit = in.turns.awaitedPermit()
-	e.dormant[in.id] = next
+	switch {
+	case in.turns.wait.reason == forPermit:
+		w.reason, w.permit = forPermit, in.turns.wait.permit
+	case w.reason == forPermit: // The load after its permit has failed.
+		w.reason, w.permit = forNothing, nil
+	case state == stateUnattended:
+		w.reason = forWorker
+	case state == stateStalled && d.uncaughtError() != nil && !d.notesLifecycle() && !work.Sent:
+		waits.share(in.id, wait{reason: forCode, workers: w.workers, stall: w.stall})
+		return
+	case state == stateStalled:
+		w.reason = forCode
+	}
+	waits.put(in.id, w)
 }
 
 // Resync names only one of the instances with unpublished lifecycle events while those are refused.
@@ -149,19 +141,15 @@ func (t recoveryTarget) Resync() (ids []string) {
 	}
 	var awaiting []string
 	e.mu.Lock()
-	ids = e.stalled.outdated(e.opts.Workers.Changes())
-	for id, d := range e.dormant {
+	workers := e.opts.Workers.Changes()
+	for id, w := range e.waits.all(func(w wait) bool { return w.mayTryAgain(workers) }) {
 		switch {
-		case d.awaitedPermit.Granted() && e.instances[id] == nil:
+		case w.mayTryAgain(workers), w.permit.Granted() && e.instances[id] == nil:
 			ids = append(ids, id)
-		case d.stall != nil && d.awaitedPermit == nil && e.mayResolveStall(d.stall.last):
-			ids = append(ids, id)
-		case d.unattended && d.workers != e.opts.Workers.Changes():
-			ids = append(ids, id)
-		case d.unpublished && republishing > 0:
+		case w.unpublished && republishing > 0:
 			republishing--
 			ids = append(ids, id)
-		case d.awaitsActivities && checksActivities:
+		case w.activities && checksActivities:
 			awaiting = append(awaiting, id)
 		}
 	}

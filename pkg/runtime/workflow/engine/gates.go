@@ -133,7 +133,7 @@ func (in *instance) passGates(now time.Time) (instanceState, error) {
 		workers := in.engine.opts.Workers.Changes()
 		if !next.Limited && in.engine.opts.LacksWorker(nameOf(d.start)) {
 			if isDue {
-				return stateUnattended, in.turns.skipTurn(turnAttempt{workers, now})
+				return stateUnattended, in.turns.skipTurn(workers)
 			}
 			next.Awaits = record.StartTimeGate
 		}
@@ -154,8 +154,8 @@ func (in *instance) enterGate(next record.Ticket, now time.Time) error {
 }
 
 // skipTurn acts as if an attempt at a turn had found no worker.
-func (r *turnRunner) skipTurn(attempt turnAttempt) error {
-	r.last = attempt
+func (r *turnRunner) skipTurn(workers uint64) error {
+	r.wait.workers = workers
 	return r.awaitWorker()
 }
 

@@ -69,15 +69,14 @@ type instance struct {
 func newInstance(e *Engine, id string) *instance {
 	s := &scope{engine: e, id: strings.Clone(id)}
 	s.guard, s.ctx = e.recovery.Guard(s.id)
-	e.expandStalled(s.id)
-	known, wasEvicted := e.dormant[id]
+	known, wasEvicted := e.waits.get(id)
 	in := &instance{scope: s, data: &mutableState{revision: known.revision}}
 	in.mailbox = &mailbox{engine: e, counts: &e.mailboxes, start: in.start, drained: make(chan struct{})}
 	in.outbox = newOutbox(s, in.data, in.mailbox, wasEvicted, known.published)
 	in.committer = &committer{scope: s, outbox: in.outbox, data: in.data, retryDelays: newBackoff()}
-	in.turns = &turnRunner{scope: s, committer: in.committer, data: in.data, mailbox: in.mailbox}
-	in.turns.resumeStall(known.stall)
-	in.turns.resumeDeferred(known.awaitedPermit)
+	in.turns = &turnRunner{scope: s, committer: in.committer, data: in.data, mailbox: in.mailbox, wait: known}
+	in.turns.lookForWorker()
+	in.turns.updateStallRetry()
 	return in
 }
 
@@ -197,7 +196,7 @@ func (in *instance) advance() error {
 			break
 		}
 	}
-	if in.turns.current == nil && in.turns.notBefore.IsZero() {
+	if in.turns.current == nil && in.turns.wait.reason != forBackoff {
 		in.report(ownWork, nil)
 	}
 	return nil
@@ -257,7 +256,7 @@ func (in *instance) rollBack(err error) {
 		in.mustReload = false
 		return
 	}
-	if in.data.loaded() || in.turns.deferred {
+	if in.data.loaded() || in.turns.wait.reason == forPermit {
 		in.mustReload = true
 		in.data.unload()
 	}

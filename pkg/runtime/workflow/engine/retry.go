@@ -176,7 +176,7 @@ func (in *instance) awaitRetriedTurn(r *retry) error {
 	switch {
 	case d.index.Stall == nil:
 		return nil
-	case in.turns.noWorker:
+	case in.turns.wait.reason == forWorker:
 		return errRetryNeedsWorker
 	case d.uncaughtError() == nil || r.giveUp:
 		return in.errStalled()

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"time"
+	"unique"
 
 	"github.com/dapr/durabletask-go/api/protos"
 
@@ -13,17 +14,11 @@ import (
 // worker can register code while it is connected. After an uncaught error, it waits for other workers or for a retry.
 const retryStalledEvery = 10 * time.Minute
 
-// turnAttempt describes the last turn of an instance.
-type turnAttempt struct {
-	workers uint64    // Workers.Changes
-	at      time.Time // zero if no turn is due after retryStalledEvery
-}
-
 // stall records why the waiting events cannot be handled. They stay in the inbox.
 func (r *turnRunner) stall(why *protos.ExecutionStalledEvent) error {
-	r.retryStalled = false
+	r.wait.reason = forCode
 	if workflowhistory.FailureOf(why) != nil {
-		r.last.at = time.Time{}
+		r.wait.until = time.Time{}
 	}
 	if sameStall(r.data.index.Stall.GetExecutionStalled(), why) {
 		if len(r.data.unsaved) == 0 {
@@ -50,56 +45,40 @@ func sameStall(recorded, next *protos.ExecutionStalledEvent) bool {
 }
 
 // allowStallRetry lets a stalled instance try another turn.
-func (r *turnRunner) allowStallRetry() { r.retryStalled = true }
-
-// resumeStall gives a new instance the last attempt of the stall with which it was evicted. s may be nil.
-func (r *turnRunner) resumeStall(s *stallState) {
-	if s != nil {
-		r.last = s.last
+func (r *turnRunner) allowStallRetry() {
+	if r.wait.reason == forCode || r.wait.reason == forWorker {
+		r.wait.reason = forNothing
 	}
-	r.retryStalled = s == nil || r.engine.mayResolveStall(s.last)
 }
 
 // updateStallRetry lets a stalled instance try another turn, if that might resolve the stall.
 func (r *turnRunner) updateStallRetry() {
-	r.retryStalled = r.retryStalled || r.engine.mayResolveStall(r.last)
-}
-
-// mayResolveStall reports whether a new turn might succeed where an earlier one has stalled.
-func (e *Engine) mayResolveStall(a turnAttempt) bool {
-	isDue := !a.at.IsZero() && time.Since(a.at) >= retryStalledEvery
-	return isDue || a.workers != e.opts.Workers.Changes()
+	if r.wait.mayTryAgain(r.engine.opts.Workers.Changes()) {
+		r.allowStallRetry()
+	}
 }
 
 // stallLabels say which code a stalled instance waits for.
 type stallLabels struct{ workflow, version, reason string }
 
-// stallState is what a sidecar remembers of a stalled instance between its turns.
-type stallState struct {
-	labels stallLabels
-	last   turnAttempt
-}
-
-// stallState returns nil unless the instance is stalled and may try another turn.
-func (in *instance) stallState() *stallState {
-	d := in.data
-	if d.index.Stall == nil || !in.state().needsTurn() {
-		return nil
+// stallLabels returns zero unless the instance is stalled and may try another turn.
+func (d *mutableState) stallLabels(state instanceState) (none unique.Handle[stallLabels]) {
+	if d.index.Stall == nil || !state.needsTurn() {
+		return none
 	}
-	labels := stallLabels{nameOf(d.start), d.index.version, workflowhistory.StallReason(d.index.Stall.GetExecutionStalled())}
-	return &stallState{labels, in.turns.last}
+	return unique.Make(stallLabels{nameOf(d.start), d.index.version, workflowhistory.StallReason(d.index.Stall.GetExecutionStalled())})
 }
 
 // countStalled reports how many instances of this sidecar are stalled, for each set of labels.
 func (e *Engine) countStalled(report func(workflow, version, reason string, instances int)) {
 	counts := make(map[stallLabels]int)
 	e.mu.Lock()
-	for group, n := range e.stalled.counts {
-		counts[group.Value().labels] += n
+	for shared, n := range e.waits.counts {
+		counts[shared.Value().stall.Value()] += n
 	}
-	for _, d := range e.dormant {
-		if d.stall != nil {
-			counts[d.stall.labels]++
+	for _, w := range e.waits.single {
+		if w.isStalled() {
+			counts[w.stall.Value()]++
 		}
 	}
 	e.mu.Unlock()

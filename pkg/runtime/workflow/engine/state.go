@@ -65,8 +65,9 @@ func (s instanceState) needsTurn() bool {
 
 func (in *instance) state() instanceState {
 	d := in.data
+	reason := in.turns.wait.reason
 	ready := stateReady
-	if in.turns.deferred {
+	if reason == forPermit {
 		ready = stateDeferred
 	}
 	switch {
@@ -82,15 +83,15 @@ func (in *instance) state() instanceState {
 		return stateQueued
 	case in.turns.current != nil:
 		return stateInTurn
-	case d.index.Stall != nil && in.turns.retryStalled:
-		return ready
-	case d.index.Stall != nil:
+	case d.index.Stall != nil && (reason == forCode || reason == forWorker):
 		return stateStalled
+	case d.index.Stall != nil:
+		return ready
 	case d.countWaiting() == 0 || d.holdsBack():
 		return stateWaiting
 	case d.startsLater(d.start, in.engine.opts.Clock):
 		return stateScheduled
-	case in.turns.noWorker:
+	case reason == forWorker:
 		return stateUnattended
 	}
 	return ready
@@ -115,7 +116,7 @@ func (in *instance) transition() error {
 		if err := in.turns.suspend(); err != nil {
 			return err
 		}
-	case state == stateReady && !now.Before(in.turns.notBefore):
+	case state == stateReady && !now.Before(in.turns.notBefore()):
 		if err := in.turns.begin(now); err != nil {
 			return err
 		}

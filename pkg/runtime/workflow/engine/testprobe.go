@@ -19,15 +19,11 @@ func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s.Count += e.mailboxes.wakeups
-	const isStalled = "the workflow instance %s is stalled: the log of the sidecar says why"
-	for id := range e.stalled.members {
-		s.Add(testhooks.Waiting, fmt.Sprintf(isStalled, id))
-	}
-	for id, d := range e.dormant {
-		if d.stall != nil {
-			s.Add(testhooks.Waiting, fmt.Sprintf(isStalled, id))
+	for id, w := range e.waits.all(anyWait) {
+		if w.isStalled() {
+			s.Add(testhooks.Waiting, fmt.Sprintf("the workflow instance %s is stalled: the log of the sidecar says why", id))
 		}
-		if d.unattended || d.awaitedPermit != nil {
+		if w.reason == forWorker || w.reason == forPermit {
 			s.Add(testhooks.Workflow, fmt.Sprintf("the workflow instance %s waits for a worker", id))
 		}
 	}

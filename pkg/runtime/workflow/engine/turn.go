@@ -13,7 +13,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
@@ -61,18 +60,17 @@ type turnRunner struct {
 
 	// current is the turn that has begun and is not committed, or nil.
 	current *turn
-	// notBefore is the end of the backoff after a turn that has failed, or zero.
-	notBefore time.Time
-	// last describes the last turn, and retryStalled lets a stalled instance try another one.
-	last         turnAttempt
-	retryStalled bool
+	wait    wait
 	// givingUp is the request for which a turn may fail the instance despite onFailure, or nil.
 	givingUp *request
-	// noWorker says that the last turn has found no worker.
-	noWorker bool
-	// permit is that of the current turn, or nil. With deferred or permitUnused, it is that of the next turn.
-	permit                 *budget.Permit
-	deferred, permitUnused bool
+}
+
+// notBefore returns the end of the backoff after a turn that has failed, or zero.
+func (r *turnRunner) notBefore() time.Time {
+	if r.wait.reason != forBackoff {
+		return time.Time{}
+	}
+	return r.wait.until
 }
 
 // begin starts a turn with the waiting events of the next offer. If these are all obsolete, it drops them instead.
@@ -89,7 +87,6 @@ func (r *turnRunner) begin(now time.Time) error {
 	if len(events) == 0 && d.index.Stall == nil {
 		return r.committer.commit(take(o))
 	}
-	r.notBefore = time.Time{}
 	if mayBegin := r.takePermit(); !mayBegin {
 		for _, unsaved := range d.unsaved {
 			unsaved.deferred = true
@@ -99,7 +96,7 @@ func (r *turnRunner) begin(now time.Time) error {
 	t := &turn{began: now, offer: o, past: d.index, started: d.start}
 	t.ctx, t.cancel = context.WithCancel(r.ctx)
 	r.current = t
-	r.last = turnAttempt{r.engine.opts.Workers.Changes(), now}
+	r.wait = wait{workers: r.engine.opts.Workers.Changes(), until: now.Add(retryStalledEvery), permit: r.wait.permit}
 	r.send(t, d.rec.History, events, d.rec.Propagated)
 	return nil
 }
@@ -161,7 +158,7 @@ func (r *turnRunner) handleResponse() error {
 		return r.awaitWorker()
 	case t.err != nil:
 		r.abort()
-		r.notBefore = r.committer.nextRetry()
+		r.wait.reason, r.wait.until = forBackoff, r.committer.nextRetry()
 		r.report(ownWork, t.err)
 		return nil //nolint:nilerr // the turn is tried again
 	case len(t.continued) == 0 && t.offer.RanDry(raised.Turn{Request: t.request}, t.receipts):
@@ -202,8 +199,7 @@ func (r *turnRunner) handleResponse() error {
 // awaitWorker gives up a turn that has found no worker, and leaves its events in the inbox. No retry is planned.
 func (r *turnRunner) awaitWorker() error {
 	r.abort()
-	r.noWorker = true
-	r.retryStalled = false
+	r.wait.reason = forWorker
 	return r.leaveInInbox()
 }
 
@@ -215,8 +211,12 @@ func (r *turnRunner) leaveInInbox() error {
 	return r.committer.flush()
 }
 
-// lookForWorker lets an instance in stateUnattended try another turn.
-func (r *turnRunner) lookForWorker() { r.noWorker = false }
+// lookForWorker lets an instance in stateUnattended try another turn. A stalled one goes on waiting.
+func (r *turnRunner) lookForWorker() {
+	if r.wait.reason == forWorker {
+		r.wait.reason = forCode
+	}
+}
 
 func (r *turnRunner) inputOf(t *turn) turnInput {
 	opts := &r.engine.opts
