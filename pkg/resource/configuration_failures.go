@@ -1,8 +1,10 @@
 package resource
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -35,9 +37,12 @@ type FailureRule struct {
 func (w *Workflow) validateFailures(d *decoder) {
 	const repeated = "an earlier entry has the same name, or has none either: merge the two"
 	for i, r := range w.ActivityRetries {
-		item := fmt.Sprintf("spec.workflow.activityRetries[%d]", i)
+		item := retryEntry(i)
 		if slices.ContainsFunc(w.ActivityRetries[:i], func(other ActivityRetry) bool { return other.Name == r.Name }) {
 			d.problem(item+".name", repeated)
+		}
+		if strings.ContainsAny(r.Name, ",;") || r.Name != strings.TrimSpace(r.Name) {
+			d.warn(item+".name", "%.200q is not one name: give each activity an entry, without spaces around its name", r.Name)
 		}
 		if n := r.MaxAttempts; n != nil && *n < 1 && *n != -1 {
 			d.problem(item+".maxAttempts", "%d allows no attempt: use 1 for no retries, a larger number, or -1 for no limit", *n)
@@ -58,6 +63,35 @@ func (w *Workflow) validateFailures(d *decoder) {
 		d.require(item+".action", r.Action != "")
 		d.oneOf(item+".action", r.Action, "fail", "stall")
 		requireEach(d, item+".except", r.Except)
+	}
+}
+
+const retryEntries = "spec.workflow.activityRetries["
+
+func retryEntry(i int) string { return fmt.Sprintf("%s%d]", retryEntries, i) }
+
+// withholdRetries turns off each entry of activityRetries that has a warning, because the ignored part may have been meant
+// to forbid retries. If it is unclear which activities the entry is for, the entry without a name is turned off too. Such
+// mistakes fail "dapr lint", but not the sidecar, because earlier releases have started with them.
+func (w *Workflow) withholdRetries(warnings []*Error) {
+	general := slices.IndexFunc(w.ActivityRetries, func(r ActivityRetry) bool { return r.Name == "" })
+	for i := range w.ActivityRetries {
+		item := retryEntry(i)
+		for _, e := range warnings {
+			if !strings.HasPrefix(e.Field, item) {
+				continue
+			}
+			e.Meant = cmp.Or(e.Meant, e.Field)
+			effect := "the entry retries nothing"
+			w.ActivityRetries[i].MaxAttempts = new(1)
+			if e.Meant == item+".name" && general >= 0 && general != i {
+				effect += ", nor does the entry without a name"
+				w.ActivityRetries[general].MaxAttempts = new(1)
+			}
+			if !strings.Contains(e.Message, effect) { // merge applies the warnings of a document a second time.
+				e.Message += " (until this is fixed, " + effect + ")"
+			}
+		}
 	}
 }
 

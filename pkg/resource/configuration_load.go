@@ -77,6 +77,7 @@ func (c *Configuration) merge(file string, data []byte) error {
 		// The document was decoded alone to find its mistakes. Now it is decoded over the
 		// values of earlier documents.
 		decode(file, doc.node, c)
+		c.Spec.Workflow.withholdRetries(warnings)
 	}
 	if !found && len(yamlfile.Documents(data)) > 0 { // an empty file means the defaults
 		return &Error{File: file, Message: "the file contains no Configuration (apiVersion: dapr.io/v1alpha1, kind: Configuration)"}

@@ -156,6 +156,33 @@ func TestMistakesInRetriesAndFailureRulesAreRefused(t *testing.T) {
 	assert.NotRegexp(t, `(activityRetries|onFailure|readsAllEvents)\[0]`, err.Error())
 }
 
+func TestADoubtfulEntryAllowsNoRetries(t *testing.T) {
+	const general = ", {maxAttempts: 7}"
+	for entries, want := range map[string][]int{
+		"{name: charge, maxRetries: 0}" + general:                {1, 7},
+		"{name: charge, maxAttempts: 5, exept: [A]}" + general:   {1, 7},
+		"{name: charge, maxAttempts: 1, maxAttempts: 5}":         {1},
+		"{activity: mail, maxAttempts: 5}":                       {1},
+		"null":                                                   {1},
+		"{name: 'charge, refund', maxAttempts: 1}" + general:     {1, 1},
+		"{name: charge, refund, maxAttempts: 1}" + general:       {1, 1},
+		"{name: charge, names: [refund]}" + general:              {1, 1},
+		"{name: 'charge ', maxAttempts: 1}" + general:            {1, 1},
+		"{name: charge, maxAttempts: 1, name: refund}" + general: {1, 1},
+	} {
+		c, err := LoadConfiguration(configFile(t, "  workflow: {activityRetries: ["+entries+", {name: send mail, maxAttempts: 3, x-note: a}]}\n"))
+		require.NoError(t, err, entries)
+		for i, attempts := range append(want, 3) {
+			assert.Equal(t, &attempts, c.Spec.Workflow.ActivityRetries[i].MaxAttempts, "%s: entry %d", entries, i)
+		}
+		require.Len(t, c.Warnings, 1, entries)
+		assert.Regexp(t, `^[^(]+\(until this is fixed, the entry retries nothing[^(]*$`, c.Warnings[0].Message)
+		assert.NotEmpty(t, c.Warnings[0].Meant, "dapr lint fails on %s", entries)
+	}
+	_, err := LoadConfiguration(configFile(t, "  workflow: {activityRetries: [{name: [charge, refund]}]}\n"))
+	require.ErrorContains(t, err, "name: must be a string, not a list")
+}
+
 func TestRemovingQuotesIsSuggestedOnlyIfItGivesAList(t *testing.T) {
 	_, err := LoadConfiguration(configFile(t, "  workflow: {readsAllEvents: '[a]'}\n"))
 	require.ErrorContains(t, err, "must be a list, not a string; remove the quotes")

@@ -60,6 +60,15 @@ func (d *decoder) problem(field, format string, args ...any) {
 	d.fail(d.header.At(field).Line, field, format, args...)
 }
 
+// warn reports a harmless mistake in a field, unless the field has an error.
+func (d *decoder) warn(field, format string, args ...any) {
+	before := len(d.errs)
+	d.problem(field, format, args...)
+	if len(d.errs) > before && before < maxMistakes {
+		d.errs[before].Harmless = true
+	}
+}
+
 // harmless turns the mistakes in a field into warnings.
 func (d *decoder) harmless(field string) {
 	for _, e := range d.errs {
@@ -212,6 +221,9 @@ func (d *decoder) sequence(n *yaml.Node, v reflect.Value, path string) {
 	for i, item := range n.Content {
 		field := fmt.Sprintf("%s[%d]", path, i)
 		d.header.lines[field] = item.Line
+		if field == retryEntry(i) && item.ShortTag() == "!!null" {
+			d.warn(field, "is empty: remove the dash, or write {} to retry all activities")
+		}
 		d.value(item, list.Index(i), field)
 	}
 	v.Set(list)

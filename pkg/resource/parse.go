@@ -87,8 +87,12 @@ func (d *document) add(mistakes []*Error) {
 	for _, e := range d.errs {
 		e.Kind, e.Name = h.Kind, h.Name()
 	}
-	if d.usable() {
-		h.Warnings = d.errs
+	if !d.usable() {
+		return
+	}
+	h.Warnings = d.errs
+	if c, ok := d.resource.(*Configuration); ok {
+		c.Spec.Workflow.withholdRetries(d.errs)
 	}
 }
 

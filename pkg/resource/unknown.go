@@ -25,6 +25,7 @@ func (d *decoder) unknown(p pair, path string, known []string, set map[string]bo
 	inConfiguration := d.root == reflect.TypeFor[Configuration]()
 	misplaced := inConfiguration && restrictsAccess("spec."+name+".")
 	losesLimit := inConfiguration && (likely == "maxRunning" || holds(field, p.value, isMaxRunning))
+	inRetries := strings.HasPrefix(path, retryEntries)
 	if _, top := fieldsOf(d.root)[name]; likely != "" {
 		hint = fmt.Sprintf("; did you mean %s?", likely)
 	} else if top {
@@ -35,6 +36,8 @@ func (d *decoder) unknown(p pair, path string, known []string, set map[string]bo
 		hint = "; " + maxRunningPlace
 	} else if restrictsAccess(field) {
 		hint = " in a section that restricts access; known are " + strings.Join(known, ", ")
+	} else if inRetries {
+		hint = "; known are " + strings.Join(known, ", ")
 	}
 	d.fail(p.key.Line, field, "unknown field%s", hint)
 	if len(d.errs) > maxMistakes {
@@ -42,6 +45,9 @@ func (d *decoder) unknown(p pair, path string, known []string, set map[string]bo
 	}
 	e := d.errs[len(d.errs)-1]
 	e.Harmless = !misplaced && !losesLimit && !restrictsAccess(field) && !misdirects(path, p.value, set)
+	if inRetries && (p.value.ShortTag() == "!!null" || likely == "name") { // In {name: charge, refund}, refund is a field.
+		e.Meant = child(path, "name")
+	}
 	if !nearMiss || set[likely] {
 		return
 	}

@@ -339,6 +339,8 @@ spec:
                       type: array
                       items:
                         type: object
+                        # The sidecar must see a field such as maxRetries, or it would apply the default of maxAttempts.
+                        x-kubernetes-preserve-unknown-fields: true
                         properties:
                           name: {type: string}
                           maxAttempts: {type: integer, minimum: -1, not: {enum: [0]}}

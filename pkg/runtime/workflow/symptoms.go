@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/dapr/durabletask-go/api/protos"
 
@@ -42,14 +43,20 @@ func misspelled(names *unmatched.Names, kind, name string) string {
 }
 
 // misspelledSettings returns the names in the Configuration that nearly match those of the app's workflows and activities,
-// and the keys that do not compile.
+// the entries of activityRetries that are turned off, and the keys that do not compile.
 func (b *Block) misspelledSettings(context.Context) (found []symptom.Symptom) {
 	check := func(field string, names *unmatched.Names, kind, name string) {
 		if why := misspelled(names, kind, name); why != "" && name != "" {
 			found = append(found, diagnostics.Setting("the entry "+name+" of spec.workflow."+field, "%s", why))
 		}
 	}
-	w := &b.config.Load().Spec.Workflow
+	config := b.config.Load()
+	for _, mistake := range config.Warnings {
+		if strings.HasPrefix(mistake.Field, "spec.workflow.activityRetries[") {
+			found = append(found, diagnostics.Setting(mistake.Field, "%v", mistake))
+		}
+	}
+	w := &config.Spec.Workflow
 	for _, t := range w.ActivityTimeouts {
 		check("activityTimeouts", &b.unmatched.Activities, "activity", t.Name)
 	}
