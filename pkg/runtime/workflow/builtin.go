@@ -10,6 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/timeouts"
@@ -101,6 +102,7 @@ func (w turnWorkers) RunWorkflow(ctx context.Context, req *protos.WorkflowReques
 	if err == nil {
 		w.block.unmatched.Turn(req, res)
 		w.block.addSpellingHint(ctx, req, res)
+		failures.AddCause(req, res)
 	}
 	return res, err
 }

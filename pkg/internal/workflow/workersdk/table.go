@@ -38,6 +38,7 @@ var table = []SDK{
 
 		missingWorkflow: "Orchestrator '%s' does not exist.",
 		missingActivity: "Activity function '%s' is not registered.",
+		failedFanOut:    "Task is already completed",
 		changedStep:     []*regexp.Regexp{changedName, changedKind},
 	},
 	{
@@ -65,6 +66,7 @@ var table = []SDK{
 
 		missingWorkflow: "No factory found for orchestrator: %s",
 		missingActivity: "No activity task named '%s' is registered.",
+		failedFanOut:    " tasks failed with an exception. See the exceptions list",
 		changedStep:     []*regexp.Regexp{regexp.MustCompile(`Non-deterministic orchestrator detected: .*? ID (?P<id>\d+)`)},
 	},
 	{

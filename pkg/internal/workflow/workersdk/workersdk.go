@@ -48,6 +48,8 @@ type SDK struct {
 	// are formats for the name that is not registered. ChangedStepErrors describes changedStep.
 	missingWorkflow, missingActivity string
 	changedStep                      []*regexp.Regexp
+	// failedFanOut is a part of the error that hides those of a fan-out's steps, or "".
+	failedFanOut string
 }
 
 // Versions is a way to select the code for an instance.
@@ -85,6 +87,11 @@ func IsMissingWorkflow(message, workflow string) bool {
 // IsMissingActivity reports whether a message is the error of any SDK for an activity that is not registered.
 func IsMissingActivity(message, activity string) bool {
 	return slices.ContainsFunc(table, func(sdk SDK) bool { return message == fmt.Sprintf(sdk.missingActivity, activity) })
+}
+
+// IsFailedFanOut reports whether a message is the error of any SDK for a failed fan-out that quotes none of its steps.
+func IsFailedFanOut(message string) bool {
+	return slices.ContainsFunc(table, func(sdk SDK) bool { return sdk.failedFanOut != "" && strings.Contains(message, sdk.failedFanOut) })
 }
 
 // ChangedStepErrors returns the patterns of all SDKs' errors for a step that differs from the history. The capture group

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 )
 
 // FailureText returns the message of a failure, or its type if it has none, as Python's TimeoutError. failure may be nil.
@@ -40,7 +42,8 @@ func (s FailedStep) quoteIn(text string) string {
 //
 // No SDK records the cause, but they put the step's message into the error that they raise in the workflow. Some add the
 // step's number, which tells apart the tasks of a fan-out. Otherwise the longest message wins, since it may contain a
-// shorter one. For a child, the .NET SDK gives only the name.
+// shorter one. For a child, the .NET SDK gives only the name. The error of a fan-out may name no step at all, so the
+// newest failure must be the first.
 func FatalStep(failure *protos.TaskFailureDetails, failed []FailedStep) int {
 	text := strings.TrimSpace(failure.GetErrorMessage())
 	best, longest := -1, 0
@@ -56,6 +59,9 @@ func FatalStep(failure *protos.TaskFailureDetails, failed []FailedStep) int {
 	}
 	if best >= 0 {
 		return best
+	}
+	if len(failed) > 0 && workersdk.IsFailedFanOut(text) {
+		return 0
 	}
 	// For an error without a message, an SDK says "task failed with an error: ", or nothing.
 	quotesNothing := failure != nil && (text == "" || strings.HasSuffix(text, ":"))

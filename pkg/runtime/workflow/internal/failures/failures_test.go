@@ -34,6 +34,9 @@ func TestPause(t *testing.T) {
 		{"always", 1000, &failure{ErrorType: "Declined"}, 5 * time.Minute},
 		{"dapr.internal.mcp.call", 1, nil, 0},
 		{"a", 1, &failure{IsNonRetriable: true}, 0},
+		{"always", 1, &failure{ErrorType: "NonRetryableError"}, 0},
+		{"a", 1, &failure{ErrorType: "Shop.DeclinedException"}, 0},
+		{"a", 1, &failure{ErrorType: "java.lang.RuntimeException", ErrorMessage: "shop.DeclinedError: 402"}, 0},
 		{"a", 1, &failure{ErrorType: "shop.Bank$Declined"}, 0},
 		{"a", 1, &failure{InnerFailure: &failure{ErrorMessage: "402: no funds."}}, 0},
 		{"a", 1, &failure{ErrorType: "NotDeclined", ErrorMessage: "Declined2"}, time.Second},
@@ -50,7 +53,25 @@ func TestAnExceptionAppliesOnlyToTheStepWhoseErrorIsPassedOn(t *testing.T) {
 	for _, message := range []string{"", "no funds"} {
 		events := failedSteps(t, message)
 		assert.False(t, p.Stalls("w", &failure{ErrorMessage: "Activity task #1 failed: " + message}, events))
-		assert.True(t, p.Stalls("w", &failure{ErrorMessage: "division by zero"}, events))
+		assert.True(t, p.Stalls("w", &failure{ErrorMessage: "division by zero", IsNonRetriable: true}, events))
+		assert.False(t, p.Stalls("w", &failure{ErrorMessage: "Task is already completed"}, events))
+		assert.False(t, p.Stalls("w", &failure{ErrorMessage: "1 out of 3 tasks failed with an exception. See the exceptions list for details."}, events))
+	}
+}
+
+func TestAnExceptionAppliesThroughAnyNumberOfChildren(t *testing.T) {
+	p := failures.Policy{OnFailure: []resource.FailureRule{{Action: "stall", Except: []string{"Declined"}}}}
+	events, fatal := failedSteps(t, "no funds"), &failure{ErrorMessage: "Task failed: no funds"}
+	for range 5 {
+		end := &protos.WorkflowAction_CompleteWorkflow{CompleteWorkflow: &protos.CompleteWorkflowAction{FailureDetails: fatal}}
+		failures.AddCause(&protos.WorkflowRequest{PastEvents: stepstest.History(t, `executionStarted{parentInstance{}}`), NewEvents: events},
+			&protos.WorkflowResponse{Actions: []*protos.WorkflowAction{{WorkflowActionType: end}}})
+		assert.Nil(t, fatal.GetInnerFailure().GetInnerFailure().GetInnerFailure())
+
+		events = stepstest.History(t, `eventId:1 childWorkflowInstanceCreated{name:"c"}`, `childWorkflowInstanceFailed{taskScheduledId:1}`)
+		events[1].GetChildWorkflowInstanceFailed().FailureDetails = fatal
+		fatal = &failure{ErrorMessage: "Child workflow 'c' failed"}
+		assert.False(t, p.Stalls("w", fatal, events))
 	}
 }
 

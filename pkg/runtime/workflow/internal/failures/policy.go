@@ -62,7 +62,7 @@ func (p Policy) MaxAttempts(activity string) int {
 func (p Policy) Pause(activity string, failed int, failure *protos.TaskFailureDetails) (pause time.Duration, ok bool) {
 	r, limit := p.retryOf(activity), p.MaxAttempts(activity)
 	exhausted := limit >= 0 && failed >= limit
-	if r == nil || exhausted || failure.GetIsNonRetriable() || isNamed(failure, r.Except) {
+	if r == nil || exhausted || forbidsRetries(failure) || isNamed(failure, r.Except) {
 		return 0, false
 	}
 	first := cmp.Or(time.Duration(r.Interval), defaultInterval)
@@ -72,6 +72,12 @@ func (p Policy) Pause(activity string, failed int, failure *protos.TaskFailureDe
 		return longest, true
 	}
 	return first << doublings, true
+}
+
+// forbidsRetries reports whether an activity's error says "do not retry". Python's NonRetryableError says so only by its type.
+// The flag means nothing in the error of a workflow, where the .NET SDK always sets it.
+func forbidsRetries(failure *protos.TaskFailureDetails) bool {
+	return failure.GetIsNonRetriable() || hasName(failure.GetErrorType(), "NonRetryable")
 }
 
 // Stalls reports whether an uncaught error stalls an instance of a workflow. events are the instance's events, oldest
@@ -93,12 +99,17 @@ func detailsOf(e *protos.HistoryEvent) *protos.TaskFailureDetails {
 func isNamed(failure *protos.TaskFailureDetails, names []string) bool {
 	for f := failure; f != nil; f = f.GetInnerFailure() {
 		for _, name := range names {
-			if hasWords(f.GetErrorType(), name) || hasWords(f.GetErrorMessage(), name) {
+			if hasName(f.GetErrorType(), name) || hasName(f.GetErrorMessage(), name) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// hasName is hasWords for the name of an error, which may omit the usual ending of a class.
+func hasName(text, name string) bool {
+	return hasWords(text, name) || hasWords(text, name+"Error") || hasWords(text, name+"Exception")
 }
 
 // hasWords reports whether a text contains some whole words. "shop.Declined" has "Declined", and "NotDeclined" does not.
