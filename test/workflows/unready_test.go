@@ -9,6 +9,7 @@ import (
 	"github.com/dapr/durabletask-go/task"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
@@ -74,6 +75,19 @@ func TestReplicasCanAwaitAWorkflowBeforeTheyListen(t *testing.T) {
 		a.work(countedCode(new(atomic.Int32)))
 		a.waitSymptomText("workflows wait for it for up to 30s")
 		a.completeCounted(1)
+	}
+}
+
+func TestExplainSaysWhyAConnectedWorkerGetsNoWork(t *testing.T) {
+	t.Parallel()
+	for remedy, env := range map[string][]string{"remove --app-port": nil, "DAPR_APP_PORT_CHECK=false": {"DAPR_APP_PORT_TAKEN_FILE=" + t.TempDir()}} {
+		a := startApp(rig.NewMachine(t), "shop", rig.Given{AppPort: servers.FreePortNumber(t), Env: env})
+		id := a.run("w")
+		a.work(countedCode(new(atomic.Int32)))
+		a.waitSymptomText("workflows wait for it")
+		explanation := a.Call(http.MethodGet, workflowapi.InstancePath(string(id), workflowapi.ExplainPart), "").Body
+		require.Regexp(t, "one is connected, but .*"+remedy, explanation)
+		require.NotContains(t, explanation, "start the app")
 	}
 }
 

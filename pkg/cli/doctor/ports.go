@@ -113,8 +113,8 @@ func (m *Machine) appListens(ctx context.Context, i instances.Instance) []Findin
 	if err == nil {
 		return nil
 	}
-	return []Finding{because(err, warn("the app %s does not listen on port %d", i.AppID, i.AppPort)).WithEffect("calls to it fail").
-		WithFix("make the app listen there, or give its real port with \"dapr run --app-id %s --app-port PORT\"", i.AppID)}
+	return []Finding{because(err, warn("the app %s does not listen on port %d", i.AppID, i.AppPort)).WithEffect("calls to it fail, and its workflows wait after each start").
+		WithFix("make the app listen there, give its real port with \"dapr run --app-id %s --app-port PORT\", or remove that flag if it never listens", i.AppID)}
 }
 
 // appExited returns the finding for an app that waits for its next start.

@@ -117,6 +117,9 @@ func (c *Channel) Follow(ctx context.Context, f func(context.Context, State)) {
 
 // Describe returns a state as a clause for the user, such as "the app fails its health checks".
 func (c *Channel) Describe(s State) string {
+	if s != Up && s != Draining && c.PortIsTaken() {
+		return describeTakenPort(c.address)
+	}
 	switch s {
 	case Starting:
 		return "the app has not begun to listen on " + c.address

@@ -23,6 +23,7 @@ func TestATakenPortCountsAsClosed(t *testing.T) {
 		require.NoError(t, err)
 		_, err = c.Invoke(t.Context(), &app.Request{Path: "orders", Header: http.Header{}})
 		require.ErrorIs(t, err, app.ErrNotListening, protocol)
+		require.ErrorContains(t, err, "DAPR_APP_PORT_CHECK=false", protocol)
 		require.NoError(t, c.Close())
 	}
 	require.Zero(t, connections.Load())

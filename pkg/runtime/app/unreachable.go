@@ -50,6 +50,9 @@ func (e reusedError) Unwrap() error { return e.error }
 func (c *Channel) notSent(cause error) error {
 	if isRefused(cause) {
 		c.NoteRestart()
+		if c.PortIsTaken() {
+			return takenPortError{c.address}
+		}
 		return fmt.Errorf("%w on %s: start it, or give the port it listens on with --app-port", ErrNotListening, c.address)
 	}
 	err := c.unreachable(cause)

@@ -37,6 +37,9 @@ func (s *Sidecar) newApp() (*app.Channel, error) {
 			_, err := os.Stat(o.takenPortFile)
 			return err == nil
 		}
+		if options.PortIsTaken() {
+			s.ready.Set(health.TargetApp, fmt.Sprintf("a program already listened on port %d before the app was started", o.AppPort))
+		}
 	}
 	if o.AppHealthCheck {
 		options.Health = &app.HealthOptions{

@@ -51,8 +51,14 @@ func (s *Sidecar) noteAppState(_ context.Context, state app.State) {
 	})
 }
 
-// lastingAppOutage reports an app that has been down or unhealthy for longer than a restart takes.
+// lastingAppOutage reports an app that has been down or unhealthy for longer than a restart takes, and a taken
+// port at once.
 func (s *Sidecar) lastingAppOutage(context.Context) []symptom.Symptom {
+	if s.watchedApp().PortIsTaken() {
+		return []symptom.Symptom{{
+			Subject: symptom.Subject{Kind: symptom.AppDown, Reason: "cut off from its sidecar"}, Error: s.app.Describe(app.Down) + ": " + app.TakenPortAdvice,
+		}}
+	}
 	outage := s.appOutage.Load()
 	if outage == nil || time.Since(outage.Since) < symptom.Patience {
 		return nil

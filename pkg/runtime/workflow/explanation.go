@@ -67,6 +67,7 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 	if facts.Damage == nil && summary.End == nil && b.o.Scheduler != nil {
 		b.askScheduler(ctx, &facts)
 	}
+	facts.HeldWorker, facts.HeldRemedy = b.heldWorker()
 	if facts.NoWorker && len(facts.History) == 0 {
 		facts.SpellingHint = b.spellingHint(ctx, summary.Name)
 	}

@@ -82,7 +82,7 @@ func (b *Block) do(ctx context.Context, metric string, n need, f func(context.Co
 	if n.owner {
 		b.awaitOwner(ctx)
 	}
-	return explained(ctx, b.o.AppID, f(ctx))
+	return explained(ctx, b.o.AppID, b.blameUnreadyApp(f(ctx)))
 }
 
 // on is do for an operation on an existing instance.

@@ -72,7 +72,7 @@ func (b *Block) setTemporaryHost(ctx context.Context, active bool) {
 	if ctx.Err() != nil || b.leaving.Load() { // Leave gives the instances up, after the activities have ended.
 		return
 	}
-	if active {
+	if active && b.pool.Connections() == 0 { // reviewWorkers logs a worker that is held.
 		b.log.Info("no workflow worker of the app is connected: starts and events are stored, and run when one connects")
 	}
 	b.temporaryHost.active.Store(active)

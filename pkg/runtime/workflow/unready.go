@@ -4,17 +4,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
+	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/standby"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
 // This file applies the decisions of package standby. A replica that runs activities although its app is not ready hosts
@@ -119,7 +125,43 @@ func (b *Block) unreadyWorkers(context.Context) []symptom.Symptom {
 	return []symptom.Symptom{{Subject: symptom.Subject{Kind: symptom.UnreadyWorker}, Error: b.explainStandby(state, status), Since: status.WaitingSince}}
 }
 
+// heldWorker says why a worker that is connected to this sidecar gets no work, and what to do. It returns "" without such a worker.
+func (b *Block) heldWorker() (why, remedy string) {
+	state := b.o.App.State()
+	status := *b.standby.status.Load()
+	if state.Rules().Workflows != app.LastResort || status.Role.Works() || b.pool.Connections() == 0 {
+		return "", ""
+	}
+	return b.describeStandby(state, status), b.standbyRemedy(state)
+}
+
+// blameUnreadyApp corrects an error, which may be nil, if it says that no worker is connected although one is held.
+func (b *Block) blameUnreadyApp(err error) error {
+	if !errors.Is(err, engine.ErrNoWorker) {
+		return err
+	}
+	why, remedy := b.heldWorker()
+	if why == "" {
+		return err
+	}
+	return apierror.New(workflowapi.CodeNoWorker, http.StatusServiceUnavailable, codes.Unavailable, "a worker of the app %s is connected, but %s; %s", b.o.AppID, why, remedy)
+}
+
 func (b *Block) explainStandby(state app.State, status standby.Status) string {
+	return b.describeStandby(state, status) + "; " + b.standbyRemedy(state)
+}
+
+func (b *Block) standbyRemedy(state app.State) string {
+	switch {
+	case b.o.App.PortIsTaken():
+		return app.TakenPortAdvice
+	case state == app.Starting:
+		return "if the app never listens, remove --app-port (in a pod, the annotation dapr.io/app-port); otherwise check that port and the app's log"
+	}
+	return "if this lasts, check the app's log and --app-port"
+}
+
+func (b *Block) describeStandby(state app.State, status standby.Status) string {
 	effect := "so its workflow worker gets no work"
 	switch {
 	case status.Role.Works():
@@ -127,5 +169,5 @@ func (b *Block) explainStandby(state app.State, status standby.Status) string {
 	case !status.WaitingSince.IsZero():
 		effect = fmt.Sprintf("so workflows wait for it for up to %s", standby.StartWait)
 	}
-	return b.o.App.Describe(state) + ", " + effect + "; if this lasts, check the app's log and --app-port"
+	return b.o.App.Describe(state) + ", " + effect
 }

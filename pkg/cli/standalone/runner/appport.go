@@ -106,6 +106,8 @@ func (p *appPort) warning(members func() []int) string {
 			list = append(list, strconv.Itoa(port))
 		}
 		text += "; it listens on " + strings.Join(list, ", ") + ". " + cmp.Or(p.isolation.PortAdvice, "If that is right, use "+p.option("app-port")+" "+list[0])
+	default:
+		text += ". If it never listens, remove " + p.option("app-port")
 	}
 	return text
 }

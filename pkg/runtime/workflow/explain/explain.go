@@ -47,8 +47,10 @@ type Facts struct {
 	FromDapr bool
 	// Damage says why the record could not be read whole, or is nil.
 	Damage error
-	// NoWorker says that no replica of the app has a connected worker.
+	// NoWorker says that no replica of the app has a worker that gets work.
 	NoWorker bool
+	// HeldWorker says why a connected worker gets none, and HeldRemedy what to do about it. Both are "" without such a worker.
+	HeldWorker, HeldRemedy string
 	// SpellingHint is shown with NoWorker. It names the workflow that the start probably meant, or is "".
 	SpellingHint string
 	// Unscheduled has the IDs of the events of open timers that the scheduler lacks, or cannot be asked for. The ID of
@@ -221,6 +223,10 @@ func (f *Facts) races() *workflowhistory.Races {
 	return races
 }
 
+func (f *Facts) workerRemedy() string {
+	return cmp.Or(f.HeldRemedy, "start the app with its workflow worker")
+}
+
 // ofInstance returns the waits that belong to no step.
 func (f *Facts) ofInstance(progress workflowhistory.Progress) (waits []wait) {
 	if f.FromDapr {
@@ -230,9 +236,8 @@ func (f *Facts) ofInstance(progress workflowhistory.Progress) (waits []wait) {
 		})
 	}
 	if f.NoWorker {
-		waits = append(waits, wait{
-			Kind: "worker", What: "a worker: no replica of the app has one connected", Remedy: "start the app with its workflow worker" + suffix("; ", f.SpellingHint),
-		})
+		why := cmp.Or(suffix("one is connected, but ", f.HeldWorker), "no replica of the app has one connected")
+		waits = append(waits, wait{Kind: "worker", What: "a worker: " + why, Remedy: f.workerRemedy() + suffix("; ", f.SpellingHint)})
 	}
 	// A suspension waits in the inbox before the first turn, and a resumption there is as good as done.
 	suspension, stalled := progress.After(f.Inbox).Suspension, progress.Stall.GetExecutionStalled()
@@ -336,7 +341,7 @@ func (f *Facts) ofInbox() wait {
 		w.Since = at.AsTime()
 	}
 	if f.NoWorker {
-		w.Remedy = "start the app with its workflow worker"
+		w.Remedy = f.workerRemedy()
 	}
 	return w
 }
@@ -359,7 +364,7 @@ func (f *Facts) ofStep(e *event, call *workflowhistory.Call) wait {
 	w.Kind, w.Name = "activity", e.GetTaskScheduled().GetName()
 	w.What, w.Remedy = "the activity "+w.Name+suffix(" in the app ", w.AppID), "its result; if that takes too long, look at the log of "+app(w.AppID)
 	if f.NoWorker && w.AppID == "" {
-		w.What, w.Remedy = w.What+", which no worker has", "start the app with its workflow worker"
+		w.What, w.Remedy = w.What+", which no worker has", f.workerRemedy()
 	} else if f.Now.Sub(w.Since) > overdueAfter {
 		w.Remedy += ". If its worker hangs, restart the worker" + f.timeLimit(w)
 	}
