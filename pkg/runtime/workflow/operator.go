@@ -206,7 +206,7 @@ func (b *Block) serveAction(w http.ResponseWriter, r *http.Request) (err error) 
 			Request: &protos.PurgeInstancesRequest_InstanceId{InstanceId: id}, Recursive: !in.KeepChildren, Force: &in.Force,
 		})
 	case workflowapi.Retry:
-		return b.serveRetry(ctx, w, id, in.GiveUp)
+		return b.serveRetry(ctx, w, id, in)
 	case workflowapi.Recover:
 		err = b.on(ctx, id, "", services, func(ctx context.Context) error { return b.engine.Recover(ctx, id) })
 	case workflowapi.RerunFromFailure:

@@ -5,11 +5,11 @@ import (
 	"net/http"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reopen"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
@@ -19,14 +19,21 @@ func (b *Block) failurePolicy() failures.Policy {
 	return failures.Policy{Retries: w.ActivityRetries, OnFailure: w.OnFailure}
 }
 
-func (b *Block) serveRetry(ctx context.Context, w http.ResponseWriter, id string, giveUp bool) error {
+func (b *Block) serveRetry(ctx context.Context, w http.ResponseWriter, id string, in workflowapi.ActionRequest) error {
+	if in.GiveUp && in.DryRun {
+		return errInvalid("ERR_MALFORMED_REQUEST", "giveUp has no dry run: leave out one of the two")
+	}
 	var done workflowapi.Retried
 	err := b.on(ctx, id, "", services, func(ctx context.Context) (err error) {
-		done, err = b.engine.Retry(ctx, id, giveUp)
+		if in.GiveUp {
+			done, err = b.engine.Retry(ctx, id, true)
+		} else {
+			done, err = b.engine.Reopen(ctx, id, in)
+		}
 		return err
 	})
-	if status.Code(err) == codes.Aborted {
-		return apierror.New(workflowapi.CodeStillFails, http.StatusConflict, codes.Aborted, "%s", status.Convert(err).Message())
+	if code, name := reopen.Codes(done.Refused); code != codes.OK && !in.DryRun {
+		return apierror.New(name, http.StatusConflict, code, "%s", done.Message)
 	}
 	if err != nil {
 		return err

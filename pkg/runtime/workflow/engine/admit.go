@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reopen"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
@@ -69,6 +70,7 @@ func (in *instance) admitResult(r *request, execution string, result *event) err
 	}
 	r.execution = execution
 	awaited := execution == executionOf(d.index.Started) && d.index.steps.Awaits(kind, id)
+	awaited = awaited && !reopen.IsRetried(result, d.index.retriedChildren[id])
 	if awaited && d.index.Ended == nil {
 		// A forged result ends the instance, so the checks below read the index again.
 		if err := in.verifyResult(r, result); err != nil {

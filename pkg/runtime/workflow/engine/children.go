@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reopen"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/propagation"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
@@ -71,15 +72,30 @@ func (e *Engine) startChild(ctx context.Context, id string, parent, step *event,
 	if err != nil {
 		return err
 	}
-	child := step.GetChildWorkflowInstanceCreated()
-	err = e.startAt(ctx, child.GetInstanceId(), req)
+	err = e.startAt(ctx, step.GetChildWorkflowInstanceCreated().GetInstanceId(), req)
 	if !permanent.FromInstance(err) {
 		return err
 	}
+	return e.failChild(ctx, id, parent, step, &protos.TaskFailureDetails{ErrorType: FailureNotStarted, ErrorMessage: status.Convert(err).Message()})
+}
+
+// continueChild replaces startChild for a child that existed when its parent was retried. A start would run all steps of a
+// purged child again.
+func (e *Engine) continueChild(ctx context.Context, id string, parent, step *event, failureID int64) error {
+	failure, err := reopen.ContinueChild(ctx, retryOwner{e: e, id: id}, executionOf(parent), step, failureID)
+	if failure == nil {
+		return err
+	}
+	return e.failChild(ctx, id, parent, step, failure)
+}
+
+// failChild gives a parent a failure as the result of a child that will report none.
+func (e *Engine) failChild(ctx context.Context, id string, parent, step *event, failure *protos.TaskFailureDetails) error {
+	child := step.GetChildWorkflowInstanceCreated()
 	result := eventAt(e.opts.Clock.Now())
 	result.Router = &protos.TaskRouter{SourceAppID: e.opts.AppID}
 	result.EventType = &protos.HistoryEvent_ChildWorkflowInstanceFailed{ChildWorkflowInstanceFailed: &protos.ChildWorkflowInstanceFailedEvent{
-		TaskScheduledId: step.GetEventId(), FailureDetails: &protos.TaskFailureDetails{ErrorType: FailureNotStarted, ErrorMessage: status.Convert(err).Message()},
+		TaskScheduledId: step.GetEventId(), FailureDetails: failure,
 	}}
 	if err := e.opts.Signer.AttestChild(id, child.GetInput(), result); err != nil {
 		return err

@@ -189,7 +189,7 @@ func (c *committer) purge() error {
 		r.result <- nil
 	}
 	c.outbox.reset()
-	d.applyCommit(&transaction{Change: record.Change{Reset: true}})
+	d.applyCommit(&transaction{Change: record.Change{Reset: true}, past: newHistoryIndex(nil)})
 	c.guard.Distrust()
 	c.engine.deleteAllReminders(c.ctx, c.id)
 	return nil

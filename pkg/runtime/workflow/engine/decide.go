@@ -19,6 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reopen"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/responses"
 )
 
@@ -29,7 +30,7 @@ const (
 	// FailureBadAction ends an instance whose worker has responded with something that does not fit the history.
 	FailureBadAction = "InvalidWorkflowAction"
 	// FailureNotStarted is the result of a child that was refused.
-	FailureNotStarted = "ChildWorkflowNotStarted"
+	FailureNotStarted = reopen.NotStarted
 	// FailureTerminated is the result of a child that was terminated.
 	FailureTerminated = "ChildWorkflowTerminated"
 	// FailurePurged is the result of a child that was purged by force.

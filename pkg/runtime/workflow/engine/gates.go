@@ -96,9 +96,9 @@ func (in *instance) nextTicket(t record.Ticket, start *event) record.Ticket {
 
 // ticketAfter returns the ticket that a transaction writes.
 func ticketAfter(d *mutableState, tx *transaction) record.Ticket {
-	reusesID := tx.Reset && d.index.Ended != nil
+	beginsAnew := (tx.Reset || tx.Past != nil) && d.index.Ended != nil
 	switch {
-	case tx.Ticket.ID != 0 || reusesID:
+	case tx.Ticket.ID != 0 || beginsAnew:
 		return tx.Ticket
 	case d.isDraining() || mustDrain(d, tx):
 		t := d.ticket()

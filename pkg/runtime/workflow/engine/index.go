@@ -31,6 +31,10 @@ type historyIndex struct {
 	deliveries deliveries
 	// hasStarting says that the history has a starting event.
 	hasStarting bool
+	// retries counts the reopenings. The last one has given retriedChildren, and the steps below retriedSteps precede it.
+	retries         int
+	retriedChildren map[int32]int64
+	retriedSteps    int32
 	// bytes is the encoded size of the history.
 	bytes int
 	// unconsumed measures the raised events that the worker may still buffer.
@@ -77,6 +81,10 @@ func (x *historyIndex) extend(events []*event) {
 		_, endsWait := x.steps.TimeoutOf(e, nil)
 		x.Add(e)
 		x.addStep(e)
+		for _, r := range workflowhistory.Reopenings(e) {
+			x.retries++
+			x.retriedChildren, x.retriedSteps = r.Children, x.steps.NextID()
+		}
 		if s, ok := signalOf(e); ok {
 			x.signals[s] = true
 		}

@@ -67,7 +67,7 @@ func (c *committer) unpublishedAfter(tx *transaction) (u record.Unpublished) {
 	// The history can be empty after continue-as-new.
 	hadTurn := len(d.rec.History) > 0 || !d.rec.Summary().FirstCreated.IsZero()
 	hasTurn := length > 0 || tx.Reset && !creates
-	hadBegun := !creates && hasBegun(d.start, d.ticket(), hadTurn)
+	hadBegun := !creates && (d.index.retries > 0 || hasBegun(d.start, d.ticket(), hadTurn))
 	endsInQueue := d.ticket().Queued() && tx.ended
 	if !hadBegun && !endsInQueue && hasBegun(tx.started, tx.Ticket, hasTurn) && publisher.Wants(lifecycletype.Started, name) {
 		u.Start = true

@@ -78,9 +78,7 @@ func (d *mutableState) unload() {
 func (d *mutableState) applyCommit(tx *transaction) {
 	d.version++
 	d.revision = d.rec.Revision()
-	if tx.Reset {
-		d.index = newHistoryIndex(nil)
-	}
+	d.index = tx.past
 	if tx.Ticket != d.gateOf {
 		d.gate, d.gateOf = gateState{}, tx.Ticket
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/owed"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/propagation"
@@ -228,6 +229,9 @@ func (o *outbox) endActivities() {
 		Failed:   o.data.phase().Duty(owed.Activity) == owed.Once,
 		Dropped: func(ids []int32) {
 			o.mailbox.post(func() {
+				if o.data.loaded() && o.data.index.Ended == nil && executionOf(o.data.start) == current {
+					return // A retry has sent them again.
+				}
 				for _, id := range ids {
 					delete(o.activities, workKey{current, id, workRunActivity})
 				}
@@ -336,12 +340,21 @@ func (o *outbox) sendChild(step *event, history []*event) {
 	started := o.data.start
 	start := o.startOfChild(step, history)
 	key := o.keyOf(step, workCreateChild)
-	o.sendMessage(key, nil, func(ctx context.Context) error { return o.engine.startChild(ctx, o.id, started, step, start) })
+	failureID, isRetried := o.data.index.retriedChildren[key.id]
+	o.sendMessage(key, nil, func(ctx context.Context) error {
+		if isRetried {
+			return o.engine.continueChild(ctx, o.id, started, step, failureID)
+		}
+		return o.engine.startChild(ctx, o.id, started, step, start)
+	})
 	o.messages[key].child = childOf(o.id, step)
 	o.messages[key].start = start
 }
 
 func (o *outbox) sendEvent(step *event) {
+	if step.GetEventId() < o.data.index.retriedSteps {
+		return // A retry waits until all events are delivered.
+	}
 	sent := step.GetEventSent()
 	// All events of one turn have the same time, so the target would take two equal ones for a repetition. Adding the
 	// id of the step as nanoseconds tells them apart.
@@ -374,6 +387,7 @@ func (o *outbox) reportToParent() {
 	}
 	e := o.engine
 	result := resultForParent(o.engine.opts.AppID, o.id, parent, o.data.index.Ended)
+	failures.SetAttempt(result, o.data.index.retries)
 	to := parent.GetWorkflowInstance()
 	input := firstInput(o.data.rec, o.data.start)
 	o.sendMessage(reportKey(o.data.start), nil, func(ctx context.Context) error {

@@ -1,10 +1,11 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"maps"
-	"slices"
+	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -15,13 +16,17 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/explain"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reopen"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
-// With onFailure, a turn that would fail its instance is not committed, and the instance stalls. The failures of that turn's
-// activities are then still in the inbox, where a retry can discard them.
+// With onFailure, a turn that would fail its instance is not committed, and the instance stalls. Package reopen
+// continues such an instance, or a failed one, and this file gives it the record, the worker and the commit.
 
 // stallForFailure returns the stall that takes the place of a turn's events, or nil.
 func (r *turnRunner) stallForFailure(t *turn, events []*event) *protos.ExecutionStalledEvent {
@@ -47,127 +52,245 @@ func (d *mutableState) uncaughtError() *protos.TaskFailureDetails {
 // errRetryNeedsWorker stands for ErrNoWorker between sidecars. Its code is one that no other failure of the call has.
 var errRetryNeedsWorker = refuse(codes.OutOfRange, "%v", ErrNoWorker)
 
-// Retry does what workflowapi.Retry describes. The error has the code Aborted if the workflow's code still fails, and
-// FailedPrecondition if there is nothing to retry.
-func (e *Engine) Retry(ctx context.Context, id string, giveUp bool) (done workflowapi.Retried, err error) {
-	var encoded wrapperspb.BytesValue
-	err = e.call(ctx, address{id: id}, methodRetry, wrapperspb.Bool(giveUp), &encoded)
-	if status.Code(err) == status.Code(errRetryNeedsWorker) {
-		return done, ErrNoWorker
+// replayTimeout limits one replay for a retry, during which the instance serves no other request.
+const replayTimeout = 30 * time.Second
+
+// Retry does what workflowapi.Retry describes. The error of a refusal has the code Aborted if the workflow's code still
+// fails, and otherwise FailedPrecondition.
+func (e *Engine) Retry(ctx context.Context, id string, giveUp bool) (workflowapi.Retried, error) {
+	if giveUp {
+		res, err := e.callRetry(ctx, address{id: id}, methodRetry, wrapperspb.Bool(true))
+		return res.Retried, errOfOwner(id, err)
 	}
-	if status.Code(err) == codes.Unimplemented {
-		return done, status.Errorf(codes.FailedPrecondition, "the sidecar that owns the workflow instance %s is too old to retry it: upgrade all replicas", id)
-	}
-	if err == nil {
-		err = json.Unmarshal(encoded.GetValue(), &done)
+	done, err := e.Reopen(ctx, id, workflowapi.ActionRequest{})
+	if code, _ := reopen.Codes(done.Refused); code != codes.OK {
+		err = refuse(code, "%s", done.Message)
 	}
 	return done, err
 }
 
-// retry is a request of methodRetry.
-type retry struct {
-	request
-	giveUp bool
-	// hasTurn says that the request has asked for a turn.
-	hasTurn bool
-	// sent has the attempts that the request has tried to commit.
-	sent failures.Attempts
-	done workflowapi.Retried
+// CheckRetry returns what Retry would do, or why it would refuse the instance.
+func (e *Engine) CheckRetry(ctx context.Context, id string) (workflowapi.Retried, error) {
+	return e.Reopen(ctx, id, workflowapi.ActionRequest{DryRun: true})
 }
 
-// serveRetry serves methodRetry.
-func (e *Engine) serveRetry(ctx context.Context, id string, giveUp bool) (proto.Message, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // After an error too, the request must stop counting for giveUpFor.
-	r := &retry{request: request{source: fromClient}, giveUp: giveUp}
-	r.do = func(in *instance) error {
-		err := in.admitRetry(r)
-		r.done.Status = strings.TrimPrefix(in.data.status().String(), "ORCHESTRATION_STATUS_")
+// Reopen is Retry with the arguments DryRun and Force. A refusal is part of its result, and no error.
+func (e *Engine) Reopen(ctx context.Context, id string, req workflowapi.ActionRequest) (workflowapi.Retried, error) {
+	res, err := retryOwner{e: e}.Call(ctx, "", id, reopen.Request{DryRun: req.DryRun, Force: req.Force})
+	if res.Refused != "" {
+		res.Message = fmt.Sprintf("the workflow instance %s cannot be retried, because %s", id, res.Message)
+	}
+	return res.Retried, errOfOwner(id, err)
+}
+
+func errOfOwner(id string, err error) error {
+	if status.Code(err) == codes.Unimplemented {
+		return status.Errorf(codes.FailedPrecondition, "the sidecar that owns the workflow instance %s is too old to retry it: upgrade all replicas", id)
+	}
+	return err
+}
+
+func (e *Engine) callRetry(ctx context.Context, to address, method string, body proto.Message) (res reopen.Response, err error) {
+	var encoded wrapperspb.BytesValue
+	err = e.call(ctx, to, method, body, &encoded)
+	if status.Code(err) == status.Code(errRetryNeedsWorker) {
+		return res, ErrNoWorker
+	}
+	if err == nil {
+		err = json.Unmarshal(encoded.GetValue(), &res)
+	}
+	return res, err
+}
+
+func asJSON(value any, err error) (proto.Message, error) {
+	if errors.Is(err, workers.ErrNoWorker) || errors.Is(err, ErrNoWorker) {
+		return nil, errRetryNeedsWorker
+	}
+	encoded, invalid := json.Marshal(value)
+	return wrapperspb.Bytes(encoded), cmp.Or(err, invalid)
+}
+
+// serveReopen serves methodReopen.
+func (e *Engine) serveReopen(ctx context.Context, id string, expected expectation, encoded []byte) (proto.Message, error) {
+	o := retryOwner{e: e, id: id, expected: expected}
+	if err := json.Unmarshal(encoded, &o.req); err != nil {
+		return nil, refuse(codes.InvalidArgument, "the body of %s is invalid: %v", methodReopen, err)
+	}
+	return asJSON(reopen.Run(ctx, o, o.req))
+}
+
+// retryOwner implements reopen.Owner for one request.
+type retryOwner struct {
+	e        *Engine
+	id       string
+	expected expectation
+	req      reopen.Request
+}
+
+func (o retryOwner) Call(ctx context.Context, appID, id string, req reopen.Request) (reopen.Response, error) {
+	req.Caller = o.id
+	body, err := asJSON(req, nil)
+	if err != nil {
+		return reopen.Response{}, err
+	}
+	return o.e.callRetry(ctx, address{appID: appID, id: id, expectation: expectation{nested: req.From != reopen.FromUser}}, methodReopen, body)
+}
+
+func (o retryOwner) Visit(ctx context.Context, visit func(reopen.Record) (*reopen.Commit, error)) (string, error) {
+	var after string
+	var outcome error // As the result of do, it would count as a failure of the store.
+	err := o.e.submit(ctx, o.id, &request{source: o.expected.source(), do: func(in *instance) (err error) {
+		d := in.data
+		if !d.exists() || !o.req.IsFor(d.rec.History, d.start, o.e.opts.AppID, o.expected.caller) {
+			return errNotFound(in.id)
+		}
+		if err := in.awaitRest(); err != nil {
+			return err
+		}
+		rec := reopen.Record{ID: in.id, Attempts: d.attempts, Check: func() error { return in.checkRetry(o.expected.caller) }, Report: in.outbox.reportToParent}
+		rec.Instance = reopen.Instance{History: d.rec.History, Inbox: d.waiting(), Now: o.e.opts.Clock.Now(), Replay: in.replayer(ctx)}
+		var c *reopen.Commit
+		if c, outcome = visit(rec); c != nil {
+			err = in.commitRetry(c)
+		}
+		after = d.statusName()
+		return err
+	}})
+	if err != nil {
+		return "", err
+	}
+	return after, outcome
+}
+
+func (d *mutableState) statusName() string {
+	return strings.TrimPrefix(d.status().String(), "ORCHESTRATION_STATUS_")
+}
+
+// awaitRest parks a retry while the instance may change by itself, or while its relatives lack some of its messages.
+func (in *instance) awaitRest() error {
+	d := in.data
+	hasError := reopen.UncaughtError(d.index.Progress) != nil
+	if d.terminating && d.index.Ended == nil || hasError && in.turns.current != nil {
+		return errParked
+	}
+	var pending error
+	for key := range in.outbox.messages {
+		if !hasError || key.kind == workPublish {
+			continue
+		}
+		if why := in.lastError(key); why != "" {
+			return refuse(codes.FailedPrecondition, "the workflow instance %s must first reach another instance or its queue: try again later: %s", in.id, why)
+		}
+		pending = errParked
+	}
+	return pending
+}
+
+// checkRetry implements reopen.Record.Check.
+func (in *instance) checkRetry(caller string) error {
+	d := in.data
+	switch err := in.engine.authorize(caller, resource.WorkflowRerun, nameOf(d.start)); {
+	case err != nil:
+		return reopen.Refuse(workflowapi.RefusedParent, "%v", err)
+	case in.state() == stateSuspended:
+		return reopen.Refuse(workflowapi.RefusedNothing, "it is suspended: first run `%s`", explain.Command("resume", in.id))
+	case d.index.Ended == nil:
+		return nil
+	}
+	earlier, err := in.engine.RerunOf(in.ctx, summaryOf(d.rec, d.index.Progress))
+	return cmp.Or(err, reopen.CheckEnd(d.rec, earlier))
+}
+
+// replayer returns a reopen.Instance.Replay that ends with ctx, or when the instance moves.
+func (in *instance) replayer(ctx context.Context) func(past, events []*event) (*protos.WorkflowResponse, error) {
+	return func(past, events []*event) (*protos.WorkflowResponse, error) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(in.ctx, cancel)()
+		return in.engine.replayer(ctx, in.data.rec)(past, events)
+	}
+}
+
+// replayer returns a reopen.Instance.Replay whose requests have the IDs of a record's real turns.
+func (e *Engine) replayer(ctx context.Context, rec *record.Instance) func(past, events []*event) (*protos.WorkflowResponse, error) {
+	return func(past, events []*event) (*protos.WorkflowResponse, error) {
+		ctx, cancel := context.WithTimeout(ctx, replayTimeout)
+		defer cancel()
+		req := &protos.WorkflowRequest{InstanceId: rec.ID, PastEvents: past, NewEvents: events, PropagatedHistory: rec.Propagated}
+		start := firstStart(rec.History, rec.Inbox)
+		if !rec.BegunByDapr() {
+			req.ExecutionId = start.GetExecutionStarted().GetWorkflowInstance().GetExecutionId()
+		}
+		return e.opts.Replay(ctx, req)
+	}
+}
+
+func (in *instance) commitRetry(r *reopen.Commit) error {
+	d := in.data
+	c := change{sent: r.Attempts}
+	if r.Reopening != nil {
+		c.Change = record.Change{Past: r.History, History: []*event{r.Reopening}, Inbox: r.Inbox}
+		c.taken = d.countWaiting()
+	}
+	if d.index.Ended == nil {
+		return in.committer.commit(c)
+	}
+	// A result that returns to the inbox needs its attestation, which a history that was signed by an import lacks.
+	next := &record.Instance{ID: in.id, History: r.History, Inbox: r.Inbox, ExternalCertificates: d.rec.ExternalCertificates}
+	if why := verifyInbox(in.engine.opts.Signer, next); why != nil {
+		return errUnverified(in.id, why)
+	}
+	if err := in.outbox.flushLifecycle(); err != nil {
 		return err
 	}
-	if err := e.submit(ctx, id, &r.request); err != nil {
-		return nil, err
+	if parentOf(d.start) == nil {
+		c.Ticket = in.rerunTicket(d.start)
 	}
-	encoded, err := json.Marshal(r.done)
-	return wrapperspb.Bytes(encoded), err
+	// The dispatcher would drop an activity that still runs, unless it is sent again.
+	clear(in.outbox.activities)
+	return in.committer.commit(c)
 }
 
-func (in *instance) admitRetry(r *retry) error {
-	d := in.data
-	switch {
-	case !d.exists():
-		return errNotFound(in.id)
-	case r.isCommitted(d):
-		return nil
-	case d.terminating && d.index.Ended == nil:
-		return errParked
-	case in.state() == stateSuspended:
-		return refuse(codes.FailedPrecondition, "the workflow instance %s is suspended: first run `%s`", in.id, explain.Command("resume", in.id))
-	case r.hasTurn:
-		return in.awaitRetriedTurn(r)
-	case d.uncaughtError() != nil:
-		return in.retryStalled(r)
-	case !r.giveUp && !d.attempts.FirstDue().IsZero():
-		return in.commitRetry(r, change{sent: d.attempts.EndPauses(anyTime)})
-	case d.status() == failed:
-		return refuse(codes.FailedPrecondition, "the workflow instance %s has already failed: run `%s --from-failure`", in.id, explain.Command("rerun", in.id))
+// serveRetry serves methodRetry. Only an older sidecar calls it without giveUp.
+func (e *Engine) serveRetry(ctx context.Context, id string, giveUp bool) (proto.Message, error) {
+	if !giveUp {
+		return asJSON(e.Retry(ctx, id, false))
 	}
-	return refuse(codes.FailedPrecondition, "the workflow instance %s is not stalled by an uncaught error: `%s` shows its state", in.id, explain.Command("explain", in.id))
-}
-
-func anyTime(time.Time) bool { return true }
-
-// isCommitted reports whether the store has applied a write of the request that seemed to fail.
-func (r *retry) isCommitted(d *mutableState) bool {
-	for id, a := range r.sent {
-		if stored := d.attempts[id]; stored.Failed < a.Failed || stored.Paused() {
-			return false
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // After an error too, the request must stop counting for giveUpFor.
+	var done workflowapi.Retried
+	var hasTurn bool
+	r := &request{source: fromClient}
+	r.do = func(in *instance) error {
+		d := in.data
+		done.Status = d.statusName()
+		switch {
+		case !d.exists():
+			return errNotFound(in.id)
+		case d.terminating && d.index.Ended == nil:
+			return errParked
+		case in.state() == stateSuspended:
+			return refuse(codes.FailedPrecondition, "the workflow instance %s is suspended: first run `%s`", in.id, explain.Command("resume", in.id))
+		case hasTurn:
+			return in.awaitLastTurn()
+		case d.uncaughtError() == nil:
+			return refuse(codes.FailedPrecondition, "the workflow instance %s is not stalled by an uncaught error: `%s` shows its state", in.id, explain.Command("explain", in.id))
 		}
-	}
-	return len(r.sent) > 0
-}
-
-// retryStalled discards the failures of activities that wait, and sends those activities again. If there are none, or the
-// request gives up, it asks for another turn.
-func (in *instance) retryStalled(r *retry) error {
-	d := in.data
-	in.turns.abort()
-	waiting := d.waiting()
-	sent := make(failures.Attempts)
-	for _, e := range d.index.newEvents(waiting) {
-		if task := e.GetTaskFailed(); task != nil {
-			next := d.attempts[task.GetTaskScheduledId()].Next(e)
-			next.Exempt = next.Failed
-			sent[task.GetTaskScheduledId()] = next
-		}
-	}
-	if r.giveUp {
-		in.turns.giveUpFor(&r.request)
-	}
-	if r.giveUp || len(sent) == 0 {
-		r.hasTurn = true
+		hasTurn = true
+		in.turns.abort()
+		in.turns.giveUpFor(r)
 		in.turns.lookForWorker()
 		in.turns.allowStallRetry()
 		return errParked
 	}
-	c := change{taken: len(waiting), sent: d.attempts.EndPauses(anyTime)}
-	maps.Copy(c.sent, sent)
-	// An instance is stalled while the stall is its last event, so an empty turn follows.
-	c.History = []*event{turnStartedEvent(in.engine.opts.Clock.Now())}
-	c.Inbox = slices.DeleteFunc(waiting, func(e *event) bool { return e.GetTaskFailed() != nil })
-	return in.commitRetry(r, c)
-}
-
-func (in *instance) commitRetry(r *retry, c change) error {
-	r.sent = c.sent
-	for _, id := range slices.Sorted(maps.Keys(c.sent)) {
-		r.done.Activities = appendNew(r.done.Activities, []string{in.data.activityName(id)})
+	if err := e.submit(ctx, id, r); err != nil {
+		return nil, err
 	}
-	return in.committer.commit(c)
+	return asJSON(done, nil)
 }
 
-// awaitRetriedTurn responds to a retry once its turn is over.
-func (in *instance) awaitRetriedTurn(r *retry) error {
+// awaitLastTurn responds to a request that gives up, once its turn is over.
+func (in *instance) awaitLastTurn() error {
 	d := in.data
 	if d.index.Stall != nil && in.state() != stateStalled {
 		return errParked
@@ -178,9 +301,6 @@ func (in *instance) awaitRetriedTurn(r *retry) error {
 		return nil
 	case in.turns.wait.reason == forWorker:
 		return errRetryNeedsWorker
-	case d.uncaughtError() == nil || r.giveUp:
-		return in.errStalled()
 	}
-	return refuse(codes.Aborted, "the workflow instance %s still fails with %q: %s",
-		in.id, workflowhistory.FailureText(d.uncaughtError()), explain.FailureRemedy(in.id, d.rec.History, d.rec.Inbox))
+	return in.errStalled()
 }

@@ -139,8 +139,7 @@ func TestAnExceptedErrorIsNeitherRetriedNorStalled(t *testing.T) {
 		env.outage.failure.Store(&protos.TaskFailureDetails{ErrorType: "shop.Declined", ErrorMessage: "no funds"})
 		require.NoError(t, env.create("w", "i"))
 		assert.Equal(t, "FAILED", env.status("i", time.Second))
-		_, err := env.engine().Retry(t.Context(), "i", false)
-		assert.ErrorContains(t, err, "dapr workflow rerun i --from-failure")
+		assert.Equal(t, 1, env.runsOf("charge"))
 	})
 }
 
@@ -220,7 +219,7 @@ func TestFixedCodeContinuesAStalledInstance(t *testing.T) {
 			_, err := env.engine().Retry(t.Context(), "i", false)
 			require.Equal(t, codes.Aborted, status.Code(err))
 			if bad == nil {
-				require.ErrorContains(t, err, "start a worker that registers the workflow w")
+				require.ErrorContains(t, err, "its code still fails with")
 			}
 			time.Sleep(time.Minute)
 			env.deploy(following("a b"))
@@ -244,7 +243,7 @@ func TestAStalledChildIsNotAdvisedToBeRerun(t *testing.T) {
 		require.NoError(t, env.create("parent", "p"))
 		require.Equal(t, "STALLED", env.status("i", time.Minute))
 		_, err := env.engine().Retry(t.Context(), "i", false)
-		require.ErrorContains(t, err, "only its parent can then be rerun, which repeats all steps of this child")
+		require.ErrorContains(t, err, "which may be a compensation")
 		assert.NotContains(t, err.Error(), "--from-failure")
 	})
 }
@@ -258,7 +257,7 @@ func TestACommittedFailureCanOnlyBeGivenUp(t *testing.T) {
 		require.NoError(t, env.create("w", "i"))
 		require.Equal(t, "STALLED", env.status("i", time.Minute))
 		_, err := env.engine().Retry(t.Context(), "i", false)
-		assert.Regexp(t, "the failure of the activity charge is already in the history.* dapr workflow rerun i --from-failure", err)
+		assert.Regexp(t, `it has begun the activity "compensate" after the activity "charge" failed`, err)
 
 		done, err := env.engine().Retry(t.Context(), "i", true)
 		require.NoError(t, err)

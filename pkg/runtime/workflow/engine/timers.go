@@ -63,11 +63,7 @@ func (c *committer) firstTimer(tx *transaction) *time.Time {
 	if tx.needsTurn && c.data.startsLater(tx.started, c.engine.opts.Clock) {
 		return new(tx.started.GetExecutionStarted().GetScheduledStartTimestamp().AsTime())
 	}
-	past := c.data.index
-	if tx.Reset {
-		past = new(historyIndex)
-	}
-	if timers := timersAfter(past, slices.Concat(tx.History, tx.keptInbox, tx.Inbox)); len(timers) > 0 {
+	if timers := timersAfter(tx.past, slices.Concat(tx.History, tx.keptInbox, tx.Inbox)); len(timers) > 0 {
 		return new(fireAt(timers[0]))
 	}
 	return nil

@@ -32,6 +32,8 @@ func (c *change) uses(i int) bool { return i < c.taken && (c.skips == nil || !c.
 // transaction is a change with all that follows from it for the waiting events.
 type transaction struct {
 	record.Change
+	// past is the index of the history that it extends.
+	past *historyIndex
 	// acknowledged are the requests whose events it stores or makes obsolete.
 	acknowledged []*request
 	// unsaved are the requests that go on waiting for a commit.
@@ -97,14 +99,17 @@ func plan(d *mutableState, c change) transaction {
 		tx.unsaved = nil
 	}
 
-	before := d.index.Progress
+	tx.past = d.index
+	if c.Reset || c.Past != nil {
+		tx.past = newHistoryIndex(c.Past)
+	}
 	if c.Reset {
-		before = workflowhistory.Progress{}
 		tx.started = firstStart(tx.History, tx.Inbox)
 	}
+	before := tx.past.Progress
 	tx.ended = ends || before.Ended != nil
 	tx.Ticket = ticketAfter(d, &tx)
-	tx.owed = owed.Change{From: owed.Running, To: owed.PhaseOf(before.After(tx.History), tx.Ticket), Events: tx.History}
+	tx.owed = owed.Change{From: owed.Running, To: owed.PhaseOf(before.After(tx.History), tx.Ticket), Events: tx.History, Reopens: c.Past != nil}
 	if before != (workflowhistory.Progress{}) {
 		tx.owed.From = d.phase()
 	}

@@ -160,7 +160,12 @@ func sign(signer *signing.Signer, d *mutableState, tx *transaction) error {
 		// A signature would vouch for the tampered events before it.
 		return nil
 	}
-	added, encoded, err := signer.Sign(chain, stored, tx.History)
+	events := tx.History
+	if tx.Past != nil {
+		// The load has verified these events, so one new signature may replace the chain.
+		chain, stored, events = signing.Chain{}, 0, slices.Concat(tx.Past, tx.History)
+	}
+	added, encoded, err := signer.Sign(chain, stored, events)
 	tx.RawHistory = encoded
 	tx.Signatures = added.Signatures
 	tx.Certificates = added.Certificates

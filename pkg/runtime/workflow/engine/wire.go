@@ -21,7 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
-// The methods of an instance's actor, with their bodies. The first three are Dapr's. Other apps may call the first seven.
+// The methods of an instance's actor, with their bodies. The first three are Dapr's. Other apps may call the first seven, and methodRaiseOrStart.
 const (
 	methodCreate   = "CreateWorkflowInstance" // CreateWorkflowInstanceRequest -> WorkflowState with only the status
 	methodAddEvent = "AddWorkflowEvent"       // HistoryEvent
@@ -30,6 +30,7 @@ const (
 	methodCreateUnique = "CreateUniqueInstance" // as methodCreate
 	methodDescribe     = "DescribeInstance"     // StringValue with a When -> WorkflowState
 	methodRerun        = "RerunFromSource"      // RerunWorkflowFromEventRequest, to the new instance
+	methodReopen       = "Reopen"               // BytesValue with a reopen.Request as JSON -> BytesValue with a reopen.Response
 	methodRerunFailed  = "RerunFromFailure"     // as methodRerun, with only the two IDs
 	methodRerunForced  = "ForceFromFailure"     // as methodRerunFailed
 	methodMarkRerun    = "MarkRerun"            // BytesValue with a rerunMark as JSON, to the source
@@ -259,6 +260,10 @@ func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error)
 	case methodRerun:
 		return decodeAndServe(c, func(req *protos.RerunWorkflowFromEventRequest) (proto.Message, error) {
 			return nil, e.serveRerun(ctx, c.ID, c.Caller.AppID, req)
+		})
+	case methodReopen:
+		return decodeAndServe(c, func(req *wrapperspb.BytesValue) (proto.Message, error) {
+			return e.serveReopen(ctx, c.ID, expected, req.GetValue())
 		})
 	case methodRaiseOrStart:
 		return decodeAndServe(c, func(sent *event) (proto.Message, error) {

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps"
 )
 
@@ -102,6 +103,11 @@ func adopt(e *event, newID string, now time.Time) {
 	case *protos.HistoryEvent_ExecutionStarted:
 		e.Timestamp = timestamppb.New(now) // workers take their time from WorkflowStarted
 		t.ExecutionStarted.WorkflowInstance = &protos.WorkflowInstance{InstanceId: newID, ExecutionId: wrapperspb.String(uuid.NewString())}
+	case *protos.HistoryEvent_WorkflowStarted:
+		for _, r := range workflowhistory.Reopenings(e) {
+			r.Children = nil // The rerun starts children of its own.
+			e.ProtoReflect().SetUnknown(r.Event().ProtoReflect().GetUnknown())
+		}
 	case *protos.HistoryEvent_TaskCompleted:
 		t.TaskCompleted.Attestation, t.TaskCompleted.SignerCertificate = nil, nil
 	case *protos.HistoryEvent_TaskFailed:

@@ -16,10 +16,10 @@ const (
 // maxStackTrace limits the stack trace of a stall, in bytes.
 const maxStackTrace = 8 << 10
 
-// SetAttempt notes in a TaskFailed how many attempts have failed before it. It leaves other events, and the failure of a
+// SetAttempt notes in the failure of a step how many attempts have failed before it. It leaves other events, and the failure of a
 // first attempt, unchanged.
 func SetAttempt(result *protos.HistoryEvent, failed int) {
-	if failed > 0 && result.GetTaskFailed() != nil {
+	if failed > 0 && Is(result) {
 		workflowhistory.AddField(result, attemptField, version, protowire.AppendVarint(nil, uint64(failed)))
 	}
 }

@@ -22,6 +22,8 @@ type Record struct {
 // Change describes a commit, or a recovery if From is Unknown. A commit that begins a history comes from Running.
 type Change struct {
 	From, To Phase
+	// Reopens says that a retry has removed failures, so that children are awaited again.
+	Reopens bool
 	// Events are appended to the history, and Attempts begin.
 	Events   []*protos.HistoryEvent
 	Attempts failures.Attempts
@@ -55,7 +57,8 @@ func (c Change) starts(k Kind) bool { return c.To.Duty(k).resends() || c.To.Duty
 // releases reports whether the change sends the earlier steps of a kind. An instance that ends in its queue sends none.
 func (c Change) releases(k Kind) bool {
 	endsInQueue := c.From == Queued && c.Ends()
-	return c.To.Duty(k).resends() && !c.From.Duty(k).resends() && !endsInQueue
+	wereSent := c.From.Duty(k).resends() && (k != Child || !c.Reopens)
+	return c.To.Duty(k).resends() && !wereSent && !endsInQueue
 }
 
 func (c Change) releasesAny() bool {

@@ -160,7 +160,7 @@ func (o *operation) visit(rec Record) (*Commit, error) {
 		if o.From == FromOutbox && progress.Ended != nil {
 			rec.Report() // The parent has dropped the result if it had failed at that time.
 		}
-		return nil, Refuse(workflowapi.RefusedNothing, "it has changed during the request")
+		return nil, Refuse(workflowapi.RefusedNothing, "it has changed during the request, as by another retry")
 	}
 	plan, err := o.plan(rec, progress)
 	if err != nil {
@@ -188,6 +188,8 @@ func (o *operation) isCommitted(rec Record, now state) bool {
 // plan is Decide for an instance in any state.
 func (o *operation) plan(rec Record, p workflowhistory.Progress) (Plan, error) {
 	switch {
+	case p.Terminated != nil && o.From == FromChild:
+		return Plan{}, Refuse(workflowapi.RefusedOvertaken, "it was terminated")
 	case p.Terminated != nil:
 		return Plan{}, Refuse(workflowapi.RefusedNothing, "it was terminated")
 	case o.onlyConsents():

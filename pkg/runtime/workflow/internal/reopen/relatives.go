@@ -157,6 +157,8 @@ func (o *operation) askParent(ctx context.Context) error {
 		return nil
 	case !hasFailed && (o.Force || unavailable(err) != ""):
 		return nil
+	case res.Refused == workflowapi.RefusedNothing:
+		return Refuse(res.Refused, "its parent %s cannot continue with it, because %s", parent.GetInstanceId(), why)
 	case why == "":
 		return err
 	case !hasFailed && o.From == FromUser:

@@ -1,0 +1,50 @@
+package reopen
+
+import (
+	"cmp"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+// CheckEnd returns a *Refusal if something that cannot be undone has depended on the end of a failed instance. rerun is
+// the zero value if it has none.
+func CheckEnd(rec *record.Instance, rerun record.Rerun) error {
+	p := workflowhistory.ProgressOf(rec.History)
+	left := raised.LeftoversOf(rec.History)
+	origin := cmp.Or(workflowhistory.OriginOf(rec.ID, p.Started, workflowhistory.FailedRun), workflowhistory.OriginOf(rec.ID, p.Started, workflowhistory.KeptEvents))
+	switch {
+	case rec.Damaged() || signing.Condemned(rec.History) || UncaughtError(p).GetErrorType() == raised.FailureHistoryLost:
+		return Refuse(workflowapi.RefusedDamaged, "its history is damaged")
+	case rerun.Pending:
+		return Refuse(workflowapi.RefusedRerun, "its rerun %s is being created: repeat that request if it was interrupted", rerun.ID)
+	case rerun.ID != "":
+		return Refuse(workflowapi.RefusedRerun, "its rerun %s has taken over its work", rerun.ID)
+	case origin != "":
+		return Refuse(workflowapi.RefusedReplaced, "it is a copy from an earlier run of %s, so only a rerun can continue it", origin)
+	case len(rec.Inbox)+len(left.Passed)+len(left.Kept) > 0:
+		return Refuse(workflowapi.RefusedReplaced, "it has passed some of its events on to another instance, so only a rerun can continue it")
+	case workflowkey.OrderingOf(p.Started) != "":
+		return Refuse(workflowapi.RefusedOrdered, "later instances with its ordering key may have run since it failed; with onFailure, an instance keeps its place")
+	}
+	return nil
+}
+
+// Codes returns the gRPC code and the API's error code for the reason of a refusal. For "", the first is OK.
+func Codes(reason string) (codes.Code, string) {
+	switch reason {
+	case "":
+		return codes.OK, ""
+	case workflowapi.RefusedNothing:
+		return codes.FailedPrecondition, workflowapi.CodeConflict
+	case workflowapi.RefusedStillFails, workflowapi.RefusedCompensated:
+		return codes.Aborted, workflowapi.CodeStillFails
+	}
+	return codes.FailedPrecondition, workflowapi.CodeRetryRefused
+}
