@@ -211,4 +211,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Component {{ $labels.component }} of {{ $labels.namespace }}/{{ $labels.app_id }} gets more calls than it can carry, so work is late or refused.
-          description: If its server has capacity left, raise the component's connection pool. Otherwise give the server more resources, or spread the work.
+          description: If its server has capacity left, raise the component's connection pool. Otherwise give the server more resources, or spread the work. For (memory), raise the sidecar's memory limit.

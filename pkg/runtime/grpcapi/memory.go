@@ -2,6 +2,7 @@ package grpcapi
 
 import (
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"time"
@@ -47,13 +48,26 @@ func (p pacingRegistrar) RegisterService(desc *grpc.ServiceDesc, impl any) {
 		paced.Methods[i].Handler = func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
 			request := p.load.NewRequest(ctx)
 			defer request.Close()
-			return m.Handler(server, request, func(message any) error { return p.receive(request, m.MethodName, decode, message) }, intercept)
+			return m.Handler(server, request, func(message any) error {
+				err := p.receive(request, m.MethodName, decode, message)
+				if errors.Is(err, admission.ErrBusy) {
+					return p.refuse(request, "/"+desc.ServiceName+"/"+m.MethodName, message, err)
+				}
+				return err
+			}, intercept)
 		}
 	}
 	p.grpc.RegisterService(&paced, impl)
 }
 
-// receive decodes a request into message, with the errors of the library's function decode.
+// refuse logs, counts and traces a refusal, and returns its status. A handler skips the interceptor if decoding fails.
+func (p pacingRegistrar) refuse(request *admission.Request, fullMethod string, message any, refusal error) error {
+	_, err := p.unary(request, message, &grpc.UnaryServerInfo{FullMethod: fullMethod}, func(context.Context, any) (any, error) { return nil, refusal })
+	return err
+}
+
+// receive decodes a request into message, with the errors of the library's function decode. After an
+// *admission.BusyError, message has at most its first field.
 func (p pacingRegistrar) receive(request *admission.Request, method string, decode func(any) error, message any) error {
 	body, err := grpcmessage.Open(request)
 	switch {
@@ -78,13 +92,14 @@ func (p pacingRegistrar) receive(request *admission.Request, method string, deco
 	if _, err := io.ReadFull(body, head); err != nil {
 		return err
 	}
-	name, _ := protowire.ConsumeString(head[1:])
+	name, nameSize := protowire.ConsumeString(head[1:])
 	refusal := admission.Receive(request, memory.Requests, p.load.KindOf(method, name), length, func() int64 {
 		err = unmarshal(head, body, message)
 		return length
 	})
 	if refusal != nil {
-		return request.End(refusal)
+		_ = encoding.GetCodecV2("proto").Unmarshal(mem.BufferSlice{mem.SliceBuffer(head[:max(1+nameSize, 0)])}, message)
+		return refusal
 	}
 	return err
 }

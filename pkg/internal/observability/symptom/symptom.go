@@ -71,7 +71,7 @@ const (
 	// Instance. Its Reason is "workflow" or "ordering key", and says what the Name is.
 	HeldUp Kind = "held-up"
 	// Saturated stands for the component with the Name, which gets more calls than it can carry. Its Count is the number of
-	// refused calls, and 0 if work is only late.
+	// refused calls, and 0 if work is only late. The Name may also be Memory.
 	Saturated Kind = "saturated"
 	// Mailbox stands for the calls of the actor type with the Name that wait for a turn which does not end.
 	Mailbox Kind = "mailbox"
@@ -138,3 +138,6 @@ type Subscription struct {
 
 // Patience is how long work may fail or stand still before that is a symptom. It covers a start and a failover.
 const Patience = 30 * time.Second
+
+// Memory stands in place of a component's name if requests wait for the sidecar's memory, or are refused for lack of it.
+const Memory = "(memory)"

@@ -27,6 +27,8 @@ var ErrBusy = errors.New("the sidecar is overloaded")
 type BusyError struct {
 	// Reason says what is full, and what the user can change.
 	Reason string
+
+	forMemory bool
 }
 
 // Error implements error.

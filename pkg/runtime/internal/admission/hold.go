@@ -26,7 +26,7 @@ func Hold(ctx context.Context, target, advice string) (release func(), err error
 }
 
 func errMemory(target, advice string) *BusyError {
-	return &BusyError{Reason: fmt.Sprintf("its memory is full of requests that wait for %s: %s", target, advice)}
+	return &BusyError{Reason: fmt.Sprintf("its memory is full of requests that wait for %s: %s", target, advice), forMemory: true}
 }
 
 // Outlive is for a call whose driver may go on after ctx has ended. The request's body then counts until returned is

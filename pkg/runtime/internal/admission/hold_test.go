@@ -2,12 +2,16 @@ package admission_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/prometheus/common/expfmt"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -84,5 +88,45 @@ func TestWaitingBodyGoesOnWhenMemoryIsFree(t *testing.T) {
 		require.Zero(t, receive("hanging"))
 		require.Zero(t, receive("mail"), "each component has its own line")
 		require.Equal(t, 62*time.Second, receive("hanging"), "most of the memory was free, so it was not refused")
+	})
+}
+
+func TestWaitsAndRefusalsForMemoryAreReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		load := admission.NewLoad(256<<20, nil)
+		load.Memory().Measure = func() memory.Usage { return memory.Usage{Allocated: 130 << 20, Live: 130 << 20} }
+		upload := func(ctx context.Context) {
+			request := load.NewRequest(ctx)
+			if err := admission.Receive(request, memory.Requests, "the archive", 20<<20, func() int64 { return 20 << 20 }); err != nil {
+				request.End(err)
+			}
+		}
+		requireReport := func(text string, metrics ...string) {
+			t.Helper()
+			synctest.Wait()
+			found := load.Symptoms(t.Context())
+			require.Len(t, found, 1)
+			require.Equal(t, symptom.Subject{Kind: symptom.Saturated, Name: symptom.Memory}, found[0].Subject)
+			require.Regexp(t, text+".* the archive", found[0].Error)
+			for _, metric := range metrics {
+				name, value, _ := strings.Cut(metric, " ")
+				got, err := testutil.CollectAndFormat(load, expfmt.TypeTextPlain, "dapr_component_calls_"+name)
+				require.NoError(t, err)
+				require.Contains(t, string(got), `{component="(memory)"} `+value+"\n")
+			}
+		}
+		upload(t.Context())
+		require.Zero(t, testutil.CollectAndCount(load), "nothing has waited")
+
+		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		go upload(impatient)
+		go upload(t.Context())
+		time.Sleep(symptom.Patience)
+		requireReport("work is late", "waiting 1", "refused_total 0")
+		time.Sleep(admission.MaxWait - symptom.Patience)
+		requireReport("requests are refused", "waiting 0", "refused_total 1", "waited_seconds_total 61")
+		time.Sleep(2 * time.Minute)
+		require.Empty(t, load.Symptoms(t.Context()))
 	})
 }

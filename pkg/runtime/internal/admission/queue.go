@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/saturation"
 )
 
 const (
@@ -63,7 +65,7 @@ type Queue struct {
 	overtakingUntil time.Time
 	overtakeAfter   time.Duration
 
-	stats stats
+	stats saturation.Stats
 }
 
 // Call has the time limits of a call.
@@ -140,9 +142,7 @@ func (q *Queue) Acquire(ctx context.Context, call Call) (Slot, error) {
 		err := q.start(&slot, now)
 		return slot, err
 	}
-	if !q.isFull(now) {
-		q.stats.fullSince = now
-	}
+	q.stats.BeginWait(now)
 	w := &waiter{slot: slot, class: class, arrived: now, result: make(chan error, 1)}
 	w.place = q.waiting[class].PushBack(w)
 	q.mu.Unlock()
@@ -372,6 +372,5 @@ func (q *Queue) remove(w *waiter, now time.Time) {
 	if w.slot.hasWaitedLong() {
 		q.lastLongWait = now
 	}
-	q.stats.lastFull = now
-	q.stats.waited += w.slot.waited
+	q.stats.EndWait(w.arrived, now)
 }

@@ -76,6 +76,9 @@ func (r *Request) End(err error) error {
 		}
 		return err
 	}
+	if r.Err() == nil { // a caller who has left was not refused
+		r.load.noteRefusal(err)
+	}
 	r.load.noteHarm(true)
 	return Relay(err)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/saturation"
 )
 
 // LargeBody is the size in bytes from which a request or a response waits for its share. A smaller one takes about as
@@ -38,6 +39,9 @@ type Pool struct {
 	// expected are the bytes that requests will soon allocate outside their shares.
 	expected int64
 	byTarget map[string]int64
+	stats    saturation.Stats
+	// lastKind is the kind of the request that has last begun to wait.
+	lastKind string
 }
 
 // NewPool returns the pool of a sidecar that may use limit bytes. 0 means that it has no limit.
@@ -96,6 +100,10 @@ func (p *Pool) await(ctx context.Context, share Share, class budget.Class, bytes
 	}
 	granted := make(chan struct{})
 	permit := p.budgets[share].Request(class, "", bytes, func() { close(granted) })
+	if !permit.Granted() && ctx.Err() == nil {
+		endWait := p.beginWait(class.Name)
+		defer endWait()
+	}
 	for began := time.Now(); !permit.Granted(); {
 		if ctx.Err() != nil || time.Since(began) >= patience && p.Measure().Scarce(p.limit) {
 			permit.Release()

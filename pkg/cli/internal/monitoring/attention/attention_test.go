@@ -192,3 +192,9 @@ func TestSaturatedComponentHasItsRemedy(t *testing.T) {
 		assert.Contains(t, items[0].Text, "raise its connection pool")
 	}
 }
+
+func TestLackOfMemoryBlamesNoComponent(t *testing.T) {
+	item := ofSymptom("shop", symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Saturated, Name: symptom.Memory}, Count: 2})
+	assert.Equal(t, "The sidecar of shop is short of memory, and has refused 2 calls", item.Title)
+	assert.NotContains(t, item.Text, "connection pool")
+}

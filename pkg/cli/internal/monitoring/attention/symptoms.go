@@ -167,6 +167,10 @@ func describeSaturation(item *Item, app string, s symptom.Symptom) {
 	item.Icon, item.Title = "component", "The component "+s.Name+" of "+app+" is saturated"
 	item.Text = "Since " + ago(s.Since) + ", " + s.Error + ". If its server has capacity left, raise its connection pool, such as " +
 		"maxConns or poolSize. Otherwise give the server more resources, or spread the work."
+	if s.Name == symptom.Memory {
+		item.Icon, item.Title = "alert", "The sidecar of "+app+" is short of memory"
+		item.Text = "Since " + ago(s.Since) + ", " + s.Error + "."
+	}
 	if s.Count == 0 {
 		item.Tone = "warn"
 		return

@@ -55,6 +55,8 @@ func (r *Recorder) warnOfRefusals(all []symptom.Symptom, warned map[symptom.Subj
 // explainsRefusal reports whether another symptom says more about the same requests.
 func explainsRefusal(other, refused symptom.Symptom) bool {
 	switch {
+	case other.Kind == symptom.Saturated && other.Name == symptom.Memory:
+		return strings.Contains(refused.Error, "overloaded: its memory ")
 	case other.Kind == symptom.Saturated:
 		return strings.Contains(refused.Error, "overloaded: the component "+other.Name+" ")
 	case other.Kind == symptom.Actor:
