@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -179,4 +180,49 @@ func workOffBacklog(t *testing.T, broker, subscriptions string, topics []string)
 			assert.IsIncreasing(t, app.handled[topic], topic)
 		}
 	}
+}
+
+// The small events raise the prefetch count to 100, and that many large ones would take most of the memory.
+func TestLargeEventsAfterSmallOnesStayInRabbitMQ(t *testing.T) {
+	tier.Second(t, "starts RabbitMQ")
+	const small, large = 600, 80
+	address := "amqp://guest:guest@" + servers.RabbitMQ(t)
+	broker := component("pubsub", "pubsub.rabbitmq", "connectionString="+address)
+	app := &backlogApp{repaired: make(chan struct{}), handled: make(map[string][]int)}
+	close(app.repaired)
+	var paused sync.RWMutex
+	port := rig.ServeApp(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		paused.RLock()
+		defer paused.RUnlock()
+		app.ServeHTTP(w, r)
+	}))
+	resources := broker + subscriptionYAML("scans", "/scans", backlogKinds["ordered"])
+	s := start(t, "a", rig.Given{Program: "daprd-all", AppPort: port, Resources: resources, Env: []string{"GOMEMLIMIT=205MiB"}})
+	s.WaitFor("/v1.0/healthz")
+	admin, err := amqp.Dial(address)
+	require.NoError(t, err)
+	defer admin.Close()
+	channel, err := admin.Channel()
+	require.NoError(t, err)
+
+	var published []int
+	publishWhilePaused := func(events, size int) (atBroker int) {
+		paused.Lock()
+		defer paused.Unlock()
+		for range events {
+			body := fmt.Sprintf(`{"n":%d,"scan":"%s"}`, len(published), strings.Repeat("x", size))
+			s.Call(http.MethodPost, "/v1.0/publish/pubsub/scans", body, "Content-Type: application/json").Is(t, http.StatusNoContent, "")
+			published = append(published, len(published))
+		}
+		queue, err := channel.QueueDeclarePassive("a-scans", false, false, false, false, nil)
+		require.NoError(t, err)
+		return queue.Messages
+	}
+	publishWhilePaused(small, 0)
+	app.await(t, small, "scans")
+	assert.Greater(t, publishWhilePaused(large, 1_000_000), large/4)
+	app.await(t, small+large, "scans")
+	app.mu.Lock()
+	defer app.mu.Unlock()
+	assert.Equal(t, published, app.handled["scans"])
 }

@@ -2,6 +2,7 @@ package rabbitmq
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,7 +14,8 @@ import (
 
 // RabbitMQ limits a consumer's unacknowledged messages only by their number, and cannot change that prefetch count. So in a
 // sidecar with a memory limit, a queue is read with a count of 1 at first, and by a new consumer whenever another count fits.
-// Only a full consumer is replaced, because no message can be on its way to it. So none is lost, and their order stays.
+// Usually only a full consumer is replaced, because no message can be on its way to it. So none is lost, and their order stays.
+// If the memory is full first, as when small events give way to large ones, the consumer is interrupted where that is safe.
 
 // A quick app can keep a consumer from ever being full. If that needs another count after fillEvery messages, the
 // messages are held back until it is full, for at most fillTime.
@@ -159,14 +161,15 @@ func (f *feed) next(ctx context.Context, fill bool) (all []amqp.Delivery, ok boo
 			if !open {
 				return nil, false
 			}
-			m.Acknowledger = f.current
-			f.current.count(1)
-			f.session.memory.Arrived(len(m.Body))
-			all = append(all, m)
+			all = append(all, f.arrived(m))
 		case <-timeout:
 			return all, true
 		case <-ctx.Done():
 			return nil, false
+		}
+		if f.overflows() {
+			rest, err := f.interrupt()
+			return append(all, rest...), err == nil
 		}
 		fits, err := f.adapt()
 		if fits || !fill || err != nil {
@@ -176,6 +179,36 @@ func (f *feed) next(ctx context.Context, fill bool) (all []amqp.Delivery, ok boo
 			timeout = time.After(fillTime)
 		}
 	}
+}
+
+// arrived counts a message of the current consumer.
+func (f *feed) arrived(m amqp.Delivery) amqp.Delivery {
+	m.Acknowledger = f.current
+	f.current.count(1)
+	f.session.memory.Arrived(len(m.Body))
+	return m
+}
+
+// overflows reports whether the consumer can and must be replaced before it is full.
+func (f *feed) overflows() bool {
+	s := f.session
+	return slices.Contains(s.interruptible, f.queue) && s.memory.Level() != eventmemory.Free && f.wantedPrefetch() < f.current.prefetch
+}
+
+// interrupt replaces the consumer at once, and returns the messages that were on their way to it. The new consumer
+// starts afterwards, so that the order stays.
+func (f *feed) interrupt() (rest []amqp.Delivery, err error) {
+	s := f.session
+	s.requesting.Lock()
+	defer s.requesting.Unlock()
+	if err := s.channel.Cancel(f.current.tag, false); err != nil {
+		return nil, err
+	}
+	f.current.retire()
+	for m := range f.current.messages {
+		rest = append(rest, f.arrived(m))
+	}
+	return rest, f.consume(s.memory.Window(f.most))
 }
 
 // adapt replaces the consumer if it is full and needs another prefetch count. fits says that no such change is left.

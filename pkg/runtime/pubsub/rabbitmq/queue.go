@@ -158,12 +158,18 @@ func (s *session) declareOwn(ctx context.Context, queue string, args amqp.Table)
 		return nil, s.channel.findQueue(queue)
 	}
 	asInDapr := queueForm{durable: s.Durable, autoDelete: s.DeletedWhenUnused, args: args}
-	if !s.DeletedWhenUnused {
-		return s.receiving.declareQueue(ctx, queue, asInDapr)
+	own := queueForm{durable: s.Durable, args: maps.Clone(args)}
+	if s.DeletedWhenUnused {
+		own.args[amqp.QueueTTLArg] = unusedFor.Milliseconds()
 	}
-	expiring := queueForm{durable: s.Durable, args: maps.Clone(args)}
-	expiring.args[amqp.QueueTTLArg] = unusedFor.Milliseconds()
-	return s.receiving.declareQueue(ctx, queue, expiring, asInDapr)
+	difference, err = s.receiving.declareQueue(ctx, queue, own)
+	switch problem := cmp.Or(err, difference); {
+	case problem == nil && args[amqp.QueueTypeArg] == amqp.QueueTypeClassic:
+		s.interruptible = append(s.interruptible, queue)
+	case s.DeletedWhenUnused && hasCode(problem, amqp.PreconditionFailed):
+		return s.receiving.declareQueue(ctx, queue, own, asInDapr)
+	}
+	return difference, err
 }
 
 // keepBound binds the queue again from time to time, because the server tells no consumer that a binding or an

@@ -39,6 +39,9 @@ type session struct {
 	noRetries error
 	// queueDiffers says that the queue has other arguments than the settings ask for, so it may lack the dead-letter exchange.
 	queueDiffers bool
+	// interruptible has the queues whose consumer may be canceled at any time. An auto-delete queue would vanish, and a quorum
+	// queue may send messages after the confirmation, which the client discards.
+	interruptible []string
 }
 
 // Receive implements pubsub.Receiver.
