@@ -10,7 +10,7 @@ import (
 // Read is Call for an operation without side effects whose result goes to the app, and can be large. size returns its
 // bytes. While such results fill the sidecar's memory, the operation waits and runs again.
 func Read[R any](ctx context.Context, t *Target, operation int, size func(R) int, f func(context.Context) (R, error)) (R, error) {
-	return ReadWhole(ctx, size, func() (R, error) { return Call(ctx, t, operation, f) })
+	return ReadWhole(ctx, t, size, func() (R, error) { return Call(ctx, t, operation, f) })
 }
 
 // Sum returns the function for Read that adds up the sizes in a list.
@@ -25,8 +25,7 @@ func Sum[T any](size func(T) int) func([]T) int {
 
 // ReadWhole is Read for an operation of any number of calls. It counts the result until the app has received it. The
 // size is unknown in advance. So a result for which there is no memory is dropped, and read again once there is.
-func ReadWhole[R any](ctx context.Context, size func(R) int, read func() (R, error)) (R, error) {
-	const kind = "the app to receive large responses"
+func ReadWhole[R any](ctx context.Context, t *Target, size func(R) int, read func() (R, error)) (R, error) {
 	result, err := read()
 	if err != nil {
 		return result, err
@@ -35,6 +34,8 @@ func ReadWhole[R any](ctx context.Context, size func(R) int, read func() (R, err
 	if bytes < memory.LargeBody {
 		return result, nil
 	}
+	// The second read keeps its reservation while its server hangs, so each component has a line of its own.
+	kind := "the large results of " + t.recorded.as.Name
 	atOnce, cancel := context.WithCancel(ctx)
 	cancel()
 	if admission.Receive(atOnce, memory.Responses, kind, bytes, func() int64 { return bytes }) == nil {

@@ -46,7 +46,7 @@ func (b *Block) Query(ctx context.Context, storeName string, query []byte, metad
 	if err := b.checkFields(query); err != nil {
 		return Answer{}, stateerr.MalformedQuery(err)
 	}
-	return outbound.ReadWhole(ctx, Answer.size, func() (Answer, error) {
+	return outbound.ReadWhole(ctx, s.Target, Answer.size, func() (Answer, error) {
 		if finder != nil {
 			return s.find(ctx, finder, query, metadata)
 		}

@@ -58,7 +58,7 @@ func (b *Block) BulkGet(ctx context.Context, storeName string, keys []string, pa
 		}
 	}
 	sizeOf := outbound.Sum(func(r contrib.BulkGetResponse) int { return len(r.Data) })
-	responses, err := outbound.ReadWhole(ctx, sizeOf, func() ([]contrib.BulkGetResponse, error) {
+	responses, err := outbound.ReadWhole(ctx, s.Target, sizeOf, func() ([]contrib.BulkGetResponse, error) {
 		// Encrypted values are a third larger than those of the response.
 		return s.ReadAll(ctx, s.Driver.BulkGet, requests, parallelism, 2*store.MaxBulkSize)
 	})

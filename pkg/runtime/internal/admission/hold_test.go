@@ -12,9 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 func TestHoldRefusesOnlyRequestsWithoutAnEffect(t *testing.T) {
@@ -40,9 +42,13 @@ func TestLargeResultsWaitOnlyWhileMemoryIsInUse(t *testing.T) {
 		load := admission.NewLoad(256<<20, nil)
 		var usage memory.Usage
 		load.Memory().Measure = func() memory.Usage { return usage }
+		open := func(name string) *outbound.Target {
+			return outbound.ToComponent(&resiliency.Rules{Load: load}, resource.ResolvedComponent{Name: name, Type: "state.redis"}, true, nil)
+		}
+		store := open("orders")
 		read := func() (_ *admission.Request, reads int, err error) {
 			request := load.NewRequest(t.Context())
-			_, err = outbound.ReadWhole(request, func(int) int { return 8 << 20 }, func() (int, error) {
+			_, err = outbound.ReadWhole(request, store, func(int) int { return 8 << 20 }, func() (int, error) {
 				reads++
 				return 0, nil
 			})
@@ -67,6 +73,11 @@ func TestLargeResultsWaitOnlyWhileMemoryIsInUse(t *testing.T) {
 		_, _, err = read()
 		require.ErrorIs(t, err, admission.ErrBusy)
 		require.Equal(t, admission.MaxWait, time.Since(began))
+
+		store = open("catalog")
+		_, reads, err = read()
+		require.NoError(t, err, "each component has its own line")
+		require.Equal(t, 1, reads)
 	})
 }
 
