@@ -7,11 +7,9 @@
 package webservice
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -150,29 +148,21 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		resp.Body = http.MaxBytesReader(nil, resp.Body, t.maxResponse)
 	}
 	if err == nil && req.Method != http.MethodHead && resp.ContentLength >= memory.LargeBody {
-		bufferWhenRoom(req.Context(), req.URL.Host, resp)
+		awaitRoom(req.Context(), req.URL.Host, resp)
 	}
 	return resp, err
 }
 
-// bufferWhenRoom leaves a large response in its connection until the sidecar has memory for it. The call has had its
+// awaitRoom leaves a large response in its connection until the sidecar has memory for it. The call has had its
 // effect, so it goes on if the wait fails, and before it could time out.
-func bufferWhenRoom(ctx context.Context, host string, resp *http.Response) {
+func awaitRoom(ctx context.Context, host string, resp *http.Response) {
 	if deadline, limited := ctx.Deadline(); limited {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
 	}
 	size := min(resp.ContentLength, defaultMaxResponse)
-	_ = admission.Receive(ctx, memory.Responses, "the responses of "+host, size, func() int64 {
-		buffered := bufio.NewReaderSize(resp.Body, int(size))
-		arrived, _ := buffered.Peek(int(size)) // the body repeats its error for the driver
-		resp.Body = struct {
-			io.Reader
-			io.Closer
-		}{buffered, resp.Body}
-		return int64(len(arrived))
-	})
+	_ = admission.Receive(ctx, memory.Responses, "the responses of "+host, size, func() int64 { return size })
 }
 
 func isValid(header http.Header) bool {
