@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 
 	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
@@ -20,6 +22,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/test/helpers/rig"
+	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 const overloadResources = `
@@ -130,4 +134,44 @@ func TestRefusedRequestsLoseNoStoredWork(t *testing.T) {
 	require.Less(t, accepted, 300)
 	awaitHandlers(accepted)
 	assert.Equal(t, admitted+4, archived.Load())
+}
+
+func TestOutageRepeatsNoJobThatDropsItsFailures(t *testing.T) {
+	tier.Second(t, "waits for the deadlines of requests")
+	t.Parallel()
+	var sidecar atomic.Pointer[rig.Sidecar]
+	app := rig.ServeApp(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasPrefix(r.URL.Path, "/job/") {
+			http.NotFound(w, r)
+			return
+		}
+		var callers sync.WaitGroup
+		for i := range 8 {
+			callers.Go(func() {
+				ctx, cancel := context.WithTimeout(r.Context(), time.Duration(i+1)*200*time.Millisecond)
+				defer cancel()
+				sidecar.Load().PublishEvent(ctx, &runtimev1.PublishEventRequest{PubsubName: "events", Topic: "views"})
+			})
+		}
+		callers.Wait()
+		w.WriteHeader(http.StatusInternalServerError)
+	}))
+	address := servers.Redis(t)
+	s := rig.NewMachine(t).Start("shop", rig.Given{Program: rig.PlainDaprd, AppPort: app, Resources: `
+apiVersion: dapr.io/v1alpha1
+kind: Component
+metadata: {name: events}
+spec: {type: pubsub.redis, version: v1, metadata: [{name: redisHost, value: "` + address + `"}, {name: poolSize, value: "1"}]}
+`})
+	sidecar.Store(s)
+	s.WaitFor("/v1.0/healthz")
+	admin := redis.NewClient(&redis.Options{Addr: address})
+	defer admin.Close()
+	require.NoError(t, admin.ClientPause(t.Context(), time.Hour).Err())
+
+	s.Call("POST", "/v1.0-alpha1/jobs/charge", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`).Is(t, 204, "")
+	s.WaitLog("has failed")
+	require.NotContains(t, s.Log(), "during an overload")
+	s.Call("POST", "/v1.0-alpha1/jobs/report", `{"dueTime":"0s"}`).Is(t, 204, "")
+	s.WaitLog("during an overload")
 }

@@ -113,7 +113,7 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 	attempt := func(ctx context.Context) error {
 		return send(app.WithCheck(ctx, func() error { return b.confirm(ctx, firing) }), name, firing.GetData(), link)
 	}
-	overload := b.o.Load.Watch()
+	overload, withoutOutages := b.o.Load.Watch(), b.o.Load.WatchWithoutOutages()
 	err := b.deliver(ctx, name, func(ctx context.Context) error { return outbound.Do(ctx, &target, 0, attempt) })
 	if errors.Is(err, errWithdrawn) {
 		tracing.End(span, nil)
@@ -128,6 +128,10 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 		return schedulerclient.ErrNotDelivered
 	}
 	b.metrics.record(start, err == nil)
+	onlyOutage := overload.Overloaded() && !withoutOutages.Overloaded()
+	if err != nil && onlyOutage && b.dropsFailures(ctx, name) {
+		overload = withoutOutages
+	}
 	switch {
 	case errors.Is(err, errNoHandler):
 		b.log.Warn(fmt.Sprintf("a firing of the job %q is dropped, because %v", name, err))
@@ -143,6 +147,14 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 	}
 	b.record(name, err)
 	return err
+}
+
+// dropsFailures reports whether a job is known to have the failure policy "drop". A firing does not carry its policy.
+func (b *Block) dropsFailures(ctx context.Context, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	job, err := b.o.Scheduler.Get(ctx, &schedulerv1.GetJobRequest{Name: name, Metadata: b.o.Scheduler.JobMetadata()})
+	return err == nil && job.GetFailurePolicy().GetDrop() != nil
 }
 
 // deliver calls send for the session of "dapr run --join" that receives all traffic, or else for the sidecar's own app.
