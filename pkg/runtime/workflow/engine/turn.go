@@ -243,8 +243,8 @@ func (r *turnRunner) restart(t *turn, events []*event) error {
 	t.past.deliveries.carry(start, t.request.GetNewEvents())
 	carryChildren(start, t)
 	workflowhistory.SetLastFailedRun(start, workflowhistory.LastFailedRun(t.started))
-	raised.RestoreCarried(start, events[1:], t.request)
 	t.discarded = append(t.discarded, t.notCarried(events[1:])...)
+	raised.RestoreCarried(start, events[1:], t.request)
 	t.continued = append(t.continued, t.started)
 	t.started = start
 	t.past = newHistoryIndex(nil)
@@ -293,7 +293,8 @@ func (r *turnRunner) commit(t *turn, c record.Change, received *protos.Propagate
 	r.report(ownWork, nil)
 	for _, e := range t.discarded {
 		name := e.GetEventRaised().GetName()
-		r.engine.opts.Log.Warn("event dropped, because its workflow has continued as new without it: keep the unprocessed events in that call", "instance", r.id, "event", name)
+		r.engine.opts.Log.Warn("event dropped, because its workflow has continued as new without it: keep the unprocessed events in that call, and leave no wait open",
+			"instance", r.id, "event", name)
 		r.engine.opts.Observer.EventDropped(t.started, name)
 	}
 	for _, started := range t.continued {

@@ -180,7 +180,9 @@ func TestWhatContinueAsNewDiscards(t *testing.T) {
 		"all are carried over": {},
 		"all are read":         {code: reader{reads: 3, taken: 3}, replays: true},
 		"one is read":          {code: reader{reads: 1, taken: 3}, replays: true, want: "a1 a2"},
-		"readsAllEvents":       {code: reader{taken: 3}, readsAll: true},
+		"one is read, the others are carried over": {code: reader{reads: 1, taken: 1}, replays: true},
+		"an abandoned wait has taken one":          {code: reader{taken: 1}, replays: true, want: "a1"},
+		"readsAllEvents":                           {code: reader{taken: 3}, readsAll: true},
 	} {
 		past, events := parse("turn start task turn a1 a1 a2"), parse("turn result")
 		turn := c.code.turn(past, events)

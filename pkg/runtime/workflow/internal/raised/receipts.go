@@ -29,6 +29,14 @@ func (t Turn) events() []*event {
 	return slices.Concat(t.Request.GetPastEvents(), t.Request.GetNewEvents())
 }
 
+// carried returns the events that the response carries over to the next execution.
+func (t Turn) carried() (events []*event) {
+	for _, a := range t.Response.GetActions() {
+		events = append(events, a.GetCompleteWorkflow().GetCarryoverEvents()...)
+	}
+	return events
+}
+
 // Receipts finds out which starting events the turn has consumed, if necessary by replaying it without them. Workflow code
 // that relies on an omitted event may throw in such a replay, which does not fail the instance. Errors come only from run.
 func (t Turn) Receipts(run replay.Run) (receipts []workflowhistory.Receipt, _ error) {
@@ -37,10 +45,9 @@ func (t Turn) Receipts(run replay.Run) (receipts []workflowhistory.Receipt, _ er
 	}
 	events := t.events()
 	queues := workflowhistory.BufferOf(events, IsStarting).Queues()
-	for _, a := range t.Response.GetActions() {
-		carried := a.GetCompleteWorkflow().GetCarryoverEvents()
-		queues = slices.DeleteFunc(queues, func(queue []int) bool { return hasNameOf(carried, events[queue[0]]) })
-	}
+	// If the oldest event of a name is still in the worker's buffer, so are the others.
+	isCarried := carriedIn(events, t.carried())
+	queues = slices.DeleteFunc(queues, func(queue []int) bool { return isCarried[events[queue[0]]] })
 	if len(queues) == 0 {
 		return nil, nil
 	}
@@ -65,11 +72,4 @@ func hasNoEffect(events []*event, customStatus string, response *protos.Workflow
 func hasNameOf(events []*event, raised *event) bool {
 	name := workflowhistory.EventName(raised)
 	return slices.ContainsFunc(events, func(e *event) bool { return workflowhistory.EventName(e) == name })
-}
-
-// NotCarried returns the starting events that an execution discards by continuing as new. The history includes the last
-// turn and its receipts. A worker that carries over any event of a name carries over all that it has buffered.
-func NotCarried(history, carried []*event) []*event {
-	unconsumed, undecided := workflowhistory.BufferOf(history, IsStarting).Left()
-	return slices.DeleteFunc(append(undecided, unconsumed...), func(e *event) bool { return hasNameOf(carried, e) })
 }
