@@ -85,6 +85,19 @@ func Consumed(req *protos.WorkflowRequest, response *protos.WorkflowResponse, qu
 	return receipts, x.err
 }
 
+// MayNeed reports whether a turn may depend on some of its raised events. absent has their ascending indexes into the
+// request's past events followed by its new events, and response is what the worker has returned without them. Errors
+// come only from run.
+func MayNeed(req *protos.WorkflowRequest, absent []int, response *protos.WorkflowResponse, run Run) (bool, error) {
+	x := experiment{run: run, originals: make(map[int]behavior)}
+	x.events, x.begin = Again(req, response)
+	if x.original(len(x.events)) == behaviorOf(response) {
+		return false, x.err
+	}
+	needs := x.needs(len(x.events), absent)
+	return needs || x.doubt != workflowhistory.Buffered, x.err
+}
+
 func isStep(a *protos.WorkflowAction) bool { return a.GetCompleteWorkflow() == nil }
 
 // beginsOnlyNewSteps reports whether a response neither repeats nor replaces a step of the history.

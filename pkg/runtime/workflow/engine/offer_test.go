@@ -58,7 +58,10 @@ func TestABacklogIsHandledInOrderAtLinearCost(t *testing.T) {
 			withSDK(t, c.sdk, map[string]task.Workflow{"w": c.workflow}, func(t *testing.T, env *environment) {
 				var events, last atomic.Int64
 				env.asked = func(req *protos.WorkflowRequest) {
-					events.Add(int64(len(req.GetPastEvents()) + len(req.GetNewEvents())))
+					// Unless a turn carries events over, only a replay with the whole backlog shows that it does not poll.
+					if isReplay := len(req.GetNewEvents()) == 1; !isReplay || strings.HasSuffix(name, "anew") {
+						events.Add(int64(len(req.GetPastEvents()) + len(req.GetNewEvents())))
+					}
 					for _, e := range req.GetPastEvents() {
 						if n, err := strconv.ParseInt(e.GetTaskScheduled().GetInput().GetValue(), 10, 64); err == nil {
 							assert.LessOrEqual(t, last.Swap(n), n, name)
@@ -102,6 +105,42 @@ func TestAPollFindsAWholeBacklog(t *testing.T) {
 		assert.Equal(t, []string{"1"}, env.echoed())
 		assert.Equal(t, "819", env.output("a"))
 	})
+}
+
+// auction polls for bids after its first event, unless that is below opensAt. It takes at most limit bids, ignores those
+// that are no multiple of 8, and sells to the last other one. With pauses, a step comes between the poll and its effect.
+func auction(opensAt, limit int, pauses bool) task.Workflow {
+	return func(c *task.WorkflowContext) (any, error) {
+		var best int
+		_ = c.WaitForSingleEvent("go", -1).Await(&best)
+		_ = echo(c, 0).Await(nil)
+		for taken, bid := 1, 0; best >= opensAt && taken < limit && c.WaitForSingleEvent("go", 0).Await(&bid) == nil; taken++ {
+			if bid%8 == 0 {
+				best = bid
+			}
+		}
+		if pauses {
+			_ = echo(c, 0).Await(nil)
+		}
+		return nil, echo(c, best).Await(nil)
+	}
+}
+
+func TestAPollThatIgnoresEventsFindsAWholeBacklog(t *testing.T) {
+	for name, c := range map[string]struct {
+		workflow task.Workflow
+		sales    []string
+	}{
+		"at once":                   {auction(1, 99, false), []string{"40"}},
+		"with a later effect":       {auction(1, 99, true), []string{"40"}},
+		"after runs without a poll": {auction(3, 99, false), []string{"1", "2", "40"}},
+		"in batches":                {auction(1, 8, true), []string{"8", "16", "24", "32", "40"}},
+	} {
+		withSDKs(t, bufferingSDKs, map[string]task.Workflow{"w": c.workflow}, func(t *testing.T, env *environment) {
+			env.drain(40)
+			assert.ElementsMatch(t, append(c.sales, "0"), env.echoed(), name)
+		})
+	}
 }
 
 func TestABacklogDoesNotKeepAnotherEventFromItsWait(t *testing.T) {

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 )
 
@@ -43,6 +45,22 @@ func (in *instance) checkBackpressure(e *event) error {
 	}
 	return refuse(codes.ResourceExhausted, "the workflow instance %s is busy, and has %d bytes of events that it has not reacted to: try again later, or find out why it is slow, suspended or stalled",
 		in.id, pressure.Bytes())
+}
+
+// errNeedsBacklog says that a turn must be repeated with the events that its results have overtaken.
+var errNeedsBacklog = errors.New("the turn depends on the backlog")
+
+// checkOvertaking returns nil if a turn whose results have overtaken a backlog may be committed. Any goroutine may call it.
+func (e *Engine) checkOvertaking(ctx context.Context, o raised.Offer, t raised.Turn) error {
+	suffices, err := o.Suffices(t, e.replayOf(ctx, t.Request))
+	if !suffices && err == nil {
+		return errNeedsBacklog
+	}
+	if permanent.FromWorker(err) {
+		// No history could hold this backlog, and a stall would keep it from ever shrinking.
+		return nil
+	}
+	return err
 }
 
 // findReceipts finds out which starting events a turn has consumed. Any goroutine may call it.

@@ -162,6 +162,7 @@ func (tx *transaction) addLeftovers(d *mutableState) {
 	for _, e := range left.Kept {
 		tx.Inbox = append(tx.Inbox, raised.AsKept(e))
 	}
+	raised.MarkSurplus(history, left.Passed)
 	tx.Inbox = append(tx.Inbox, left.Passed...)
 	tx.passed = len(left.Passed)
 	for _, e := range left.Dropped {

@@ -120,9 +120,13 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 		goroutine.GrowStack()
 		response, err := r.engine.opts.Workers.RunWorkflow(t.ctx, t.request)
 		r.engine.openTurns.Add(-1)
+		ran := raised.Turn{Request: t.request, Response: response, CustomStatus: customStatus}
+		if err == nil && t.offer.Overtakes() && len(t.continued) == 0 {
+			err = r.engine.checkOvertaking(t.ctx, t.offer, ran)
+		}
 		var receipts []workflowhistory.Receipt
 		if err == nil && t.hasStarting {
-			receipts, err = r.engine.findReceipts(t.ctx, workflow, raised.Turn{Request: t.request, Response: response, CustomStatus: customStatus})
+			receipts, err = r.engine.findReceipts(t.ctx, workflow, ran)
 		}
 		r.mailbox.post(func() {
 			t.ready = true
@@ -150,6 +154,10 @@ func (r *turnRunner) handleResponse() error {
 	var d decision
 	mismatch, isMismatch := errors.AsType[*matching.Error](t.err)
 	switch {
+	case errors.Is(t.err, errNeedsBacklog):
+		t.offer = t.offer.Whole()
+		r.send(t, t.request.GetPastEvents(), t.past.newEvents(t.offer.Events()), t.request.GetPropagatedHistory())
+		return nil
 	case isMismatch:
 		d.stall = mismatchStall(mismatch.Mismatch)
 	case permanent.FromWorker(t.err):
@@ -161,10 +169,6 @@ func (r *turnRunner) handleResponse() error {
 		r.wait.reason, r.wait.until = forBackoff, r.committer.nextRetry()
 		r.report(ownWork, t.err)
 		return nil //nolint:nilerr // the turn is tried again
-	case len(t.continued) == 0 && t.offer.RanDry(raised.Turn{Request: t.request}, t.receipts):
-		t.offer = t.offer.Widened()
-		r.send(t, t.request.GetPastEvents(), t.past.newEvents(t.offer.Events()), t.request.GetPropagatedHistory())
-		return nil
 	default:
 		d = decide(r.inputOf(t), t.response)
 	}

@@ -27,6 +27,7 @@ func RestoreCarried(start *event, carried []*event, req *protos.WorkflowRequest)
 			MarkStarting(e, startBytes(history[at]))
 		}
 	}
+	MarkSurplus(history, carried)
 }
 
 // NotCarried returns the starting events that an execution has neither consumed nor carried over. The workflow has not asked

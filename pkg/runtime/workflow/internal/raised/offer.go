@@ -10,13 +10,13 @@ import (
 
 // If each execution got all starting events that wait, and left all but one to the next, a backlog would cost its square.
 // So a backlog stays in the inbox, and the worker gets its events as the workflow consumes them. Raised events never
-// overtake each other. Results overtake those that the workflow cannot be waiting for.
+// overtake each other. overtaking.go says when results overtake them.
 
 const (
 	// MaxAtOnce is the number of waiting starting events that are not yet a backlog, so that one turn gets them all.
 	MaxAtOnce = 10
-	// lookahead is how many unconsumed events of a name the worker gets from a backlog. A poll leaves no trace in the
-	// history, and finds only those. With two, a turn that takes one event differs from a turn that takes all.
+	// lookahead is how many unconsumed events of a name the worker gets from a backlog. With two, a turn can take
+	// one and still carry one over, which proves without a replay that it has needed no more.
 	lookahead = 2
 )
 
@@ -62,10 +62,17 @@ func (x Execution) Offer(waiting []*event) Offer {
 		return o
 	}
 	d := demandOf(x)
+	resultWaits := slices.ContainsFunc(waiting[oldest:], isResult)
+	consumedEarlier, isSurplus := surplusOf(waiting[oldest])
 	switch needed := d.firstNeeded(waiting[oldest:]); {
+	case resultWaits && !isSurplus:
+		return o
+	case needed < 0 && resultWaits:
+		// A poll for a limited number of events must find as many as in the earlier execution.
+		o.inOrder = oldest + max(consumedEarlier-d.given, 0)
+		o.overtakes = true
 	case needed < 0:
 		o.inOrder = oldest
-		o.overtakes = true
 	case d.mayWaitUnseen:
 		o.inOrder = oldest + d.given + 1
 	default:
@@ -105,24 +112,6 @@ func (o Offer) Taken() (count int, skips func(i int) bool) {
 	return count, nil
 }
 
-// Widened returns an offer with at least twice as many events of the backlog.
-func (o Offer) Widened() Offer {
-	o.inOrder = min(2*o.inOrder+lookahead, len(o.waiting))
-	return o
-}
-
-// RanDry reports whether a result has overtaken events of the backlog, and the workflow has then taken all buffered
-// events of their name. A poll would have gone on to them, so the turn must be repeated with more.
-func (o Offer) RanDry(t Turn, receipts []workflowhistory.Receipt) bool {
-	if !o.overtakes {
-		return false
-	}
-	events := t.events()
-	return slices.ContainsFunc(receipts, func(r workflowhistory.Receipt) bool {
-		return !hasNameOf(events[r.At+1:], events[r.At]) && hasNameOf(o.waiting[o.inOrder:], events[r.At])
-	})
-}
-
 // demand says which events of a backlog may move a workflow on.
 type demand struct {
 	steps *workflowhistory.Steps
@@ -130,7 +119,6 @@ type demand struct {
 	buffered map[string]int
 	// given counts the starting events in the history, and consumed those of them that are not buffered.
 	given, consumed int
-	recordsWaits    bool
 	// mayWaitUnseen says that the workflow may have read and ignored its buffered events, and may wait for more. In
 	// JavaScript, such a loop with a deadline looks like a sleep. Only an activity is worth waiting for, because it ends soon.
 	mayWaitUnseen bool
@@ -138,28 +126,21 @@ type demand struct {
 
 func demandOf(x Execution) demand {
 	history := x.History
-	found := demand{steps: x.Steps, buffered: make(map[string]int), recordsWaits: slices.ContainsFunc(history, workflowhistory.Endless)}
-	for _, e := range history {
-		if IsStarting(e) {
-			found.given++
-		}
-	}
+	found := demand{steps: x.Steps, buffered: make(map[string]int), given: countStarting(history)}
 	found.consumed = found.given
 	for _, queue := range workflowhistory.BufferOf(history, IsStarting).Queues() {
 		found.buffered[workflowhistory.EventName(history[queue[0]])] = len(queue)
 		found.consumed -= len(queue)
 	}
 	runsActivity := slices.ContainsFunc(x.Steps.Open(), func(at int) bool { return history[at].GetTaskScheduled() != nil })
-	found.mayWaitUnseen = !found.recordsWaits && !runsActivity
+	found.mayWaitUnseen = !slices.ContainsFunc(history, workflowhistory.Endless) && !runsActivity
 	return found
 }
 
 // needs reports whether the worker must get an event, and so all raised events before it.
 func (d demand) needs(e *event) bool {
 	if e.GetEventRaised() == nil {
-		kind, _, isResult := dedup.Of(e)
-		mayBeDeadline := isResult && kind != dedup.KindTask
-		return mayBeDeadline && !d.recordsWaits
+		return false
 	}
 	_, awaited := d.steps.TimeoutOf(e, nil)
 	return awaited || d.mayWaitUnseen || d.buffered[workflowhistory.EventName(e)] < lookahead

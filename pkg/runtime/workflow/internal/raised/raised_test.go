@@ -105,7 +105,7 @@ func TestOffer(t *testing.T) {
 		"batches double":                {"turn start wait turn6 a a a wait", backlog, "a1 a2 a3 a4"},
 		"a full buffer":                 {busy, backlog, ""},
 		"a result before the backlog":   {busy, "result " + backlog, "result"},
-		"a result behind the backlog":   {busy, backlog + " result", "result"},
+		"a result behind the backlog":   {busy, backlog + " result", backlog + " result"},
 		"another name":                  {busy, backlog + " b a", backlog + " b"},
 		"an ordinary event":             {busy, backlog + " a. a", backlog + " a."},
 		"unrecorded waits":              {"turn start turn a a", backlog, "a1 a2 a3"},
@@ -123,6 +123,43 @@ func TestOffer(t *testing.T) {
 			}
 		}
 		assert.Equal(t, c.want, format(taken), name)
+	}
+}
+
+// leftBy returns the events of backlog, as a history with them passes them on, and then a result.
+func leftBy(history string) []*event {
+	passed := parse(backlog)
+	raised.MarkSurplus(parse(history), passed)
+	return append(passed, parse("result")...)
+}
+
+func TestAResultOvertakesOnlyWhatAnEarlierExecutionHasLeft(t *testing.T) {
+	for earlier, want := range map[string]string{
+		"a " + backlog + " result":         "result",
+		"a a a a a " + backlog + " result": "a1 a2 result",
+		"a result " + backlog + " result":  backlog + " result",
+		"a " + backlog:                     backlog + " result",
+	} {
+		assert.Equal(t, want, format(execution(busy).Offer(leftBy(earlier)).Events()), earlier)
+	}
+}
+
+func TestAReplayConfirmsThatAResultMayOvertake(t *testing.T) {
+	for name, c := range map[string]struct {
+		code              reader
+		suffices, replays bool
+	}{
+		"an event is carried over": {reader{reads: 1, taken: 1}, true, false},
+		"the buffer is enough":     {reader{reads: 3, taken: 99}, true, true},
+		"a poll reads on":          {reader{reads: 4, taken: 99}, false, true},
+	} {
+		x := execution(busy)
+		offer := x.Offer(leftBy(backlog + " result"))
+		require.True(t, offer.Overtakes())
+		suffices, err := offer.Suffices(c.code.turn(x.History, append(parse("turn"), offer.Events()...)), c.code.run)
+		require.NoError(t, err)
+		assert.Equal(t, c.suffices, suffices, name)
+		assert.Equal(t, c.replays, c.code.runs > 0, name)
 	}
 }
 

@@ -70,6 +70,6 @@ func hasNoEffect(events []*event, customStatus string, response *protos.Workflow
 }
 
 func hasNameOf(events []*event, raised *event) bool {
-	name := workflowhistory.EventName(raised)
-	return slices.ContainsFunc(events, func(e *event) bool { return workflowhistory.EventName(e) == name })
+	name := raised.GetEventRaised().GetName()
+	return slices.ContainsFunc(events, func(e *event) bool { return e.GetEventRaised().GetName() == name })
 }
