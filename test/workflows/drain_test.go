@@ -2,6 +2,7 @@ package workflows
 
 import (
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -51,6 +52,11 @@ func TestATerminatedInstanceKeepsItsSlotAtItsNextOwner(t *testing.T) {
 	a = startApp(m, "shop", limited)
 	a.work(deploy)
 	require.ErrorContains(t, a.client.PurgeWorkflowState(a.ctx(), "v1"), "keeps its slot")
+	for _, path := range []string{"v1/purge", "deploy/start?instanceID=v1"} {
+		refused := a.Call(http.MethodPost, "/v1.0/workflows/dapr/"+path, "")
+		assert.Equal(t, http.StatusConflict, refused.Status)
+		assert.Contains(t, refused.Body, "dapr workflow purge v1 --force")
+	}
 	assert.Contains(t, a.explain("v1"), "its running activities")
 	assert.Regexp(t, `held by v1 \(terminated\).*dapr workflow purge v1 --force`, a.explain("v2"))
 	assert.EqualValues(t, 1, installs.Load())

@@ -52,6 +52,10 @@ func (o operation) fail(subject string, err error) error {
 		}
 	case codes.AlreadyExists, codes.InvalidArgument, codes.PermissionDenied:
 		e.HTTP, e.GRPC = cause.HTTP, cause.GRPC
+	case codes.Aborted:
+		if o == starting || o == purging { // the ended instance with that ID still has work
+			e.HTTP, e.GRPC = cause.HTTP, cause.GRPC
+		}
 	case codes.ResourceExhausted:
 		if o == raising { // the instance applies backpressure, and the caller can try again
 			e.HTTP, e.GRPC = cause.HTTP, cause.GRPC

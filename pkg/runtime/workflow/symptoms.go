@@ -96,7 +96,7 @@ func (b *Block) stuckInstances(context.Context) []symptom.Symptom {
 	return []symptom.Symptom{s}
 }
 
-// heldUpQueues returns the queues behind stalled or suspended instances. A sidecar without a worker owns none, and may have no store.
+// heldUpQueues returns the queues behind stalled, suspended or terminated instances. A sidecar without a worker owns none, and may have no store.
 func (b *Block) heldUpQueues(ctx context.Context) []symptom.Symptom {
 	if b.pool.Count() == 0 {
 		return nil

@@ -226,7 +226,7 @@ func New(o Options) *Block {
 	o.Symptoms.AddSource(b.unmatched.Events)
 	o.Symptoms.AddSource(b.unattendedInstances)
 	o.Symptoms.AddSource(b.unreadyWorkers)
-	b.queueView = queueview.View{AppID: o.AppID, Queues: b.engine.Queues(), Get: b.records.Get}
+	b.queueView = queueview.View{AppID: o.AppID, Queues: b.engine.Queues(), Get: b.records.Get, Now: o.Clock.Now}
 	o.Symptoms.AddSource(b.heldUpQueues)
 	observer.WatchWaiting("payload", b.activities.WaitingForMemory)
 	o.Work.AddSource(func() (queued, running int) { return b.engine.DeferredTurns(), 0 })

@@ -67,7 +67,7 @@ const (
 	// Queue stands for the activities or the turns with a Name that wait for a concurrency limit whose slots do not become
 	// free. Its Reason is "activity" or "workflow".
 	Queue Kind = "queue"
-	// HeldUp stands for the queued workflow instances that wait for the slot of a stalled or suspended one, which is the
+	// HeldUp stands for the queued workflow instances that wait for the slot of a stalled, suspended or terminated one, which is the
 	// Instance. Its Reason is "workflow" or "ordering key", and says what the Name is.
 	HeldUp Kind = "held-up"
 	// Saturated stands for the component with the Name, which gets more calls than it can carry. Its Count is the number of

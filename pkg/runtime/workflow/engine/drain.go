@@ -77,7 +77,8 @@ func (in *instance) awaitDrain() error {
 	case d.gate.drain != drainSlow && d.checkVerified(in.engine.opts.Signer) == nil:
 		return errParked
 	}
-	return refuse(codes.Aborted, "the workflow instance %s is terminated, but keeps its slot until its running activities have ended: try again later, or purge it by force", in.id)
+	return refuse(codes.Aborted, "the workflow instance %s is terminated, but keeps its slot until its running activities have ended: "+
+		"try again later, or free the slot with `dapr workflow purge %s --force`", in.id, in.id)
 }
 
 // stopActivities keeps the activities of a terminated instance from starting. Without a drain, it also gives up those

@@ -59,10 +59,8 @@ func (v View) Explain(ctx context.Context, s record.Summary, e *workflowapi.Expl
 	w.What += heldBy(holders, l.running)
 	w.Remedy = "it starts by itself when its turn comes"
 	switch {
-	case len(holders) > 0 && holders[0].standsStill():
+	case len(holders) > 0 && (holders[0].standsStill() || holders[0].status == "TERMINATED"):
 		w.Remedy = holders[0].remedy()
-	case len(holders) > 0 && holders[0].status == "TERMINATED":
-		w.Remedy = "the holder is terminated, but keeps its slot until its running activities have ended or timed out; " + freeAtOnce(holders[0].ID)
 	case len(holders) > 0:
 		w.Remedy += "; see what a holder waits for: " + explain.Command("explain", holders[0].ID)
 	case l.perKey:
@@ -122,7 +120,10 @@ func heldBy(holders []holder, running int) string {
 // remedy says how to free the slot of a holder that stands still. Only the final command has the ID, because
 // clients take all text from the first "dapr workflow" on for that command.
 func (h holder) remedy() string {
-	if h.status == "SUSPENDED" {
+	switch h.status {
+	case "TERMINATED":
+		return "the holder is terminated, but keeps its slot until its running activities have ended or timed out; " + freeAtOnce(h.ID)
+	case "SUSPENDED":
 		return "the holder is suspended, and keeps its slot. Terminate it, or resume it: " + explain.Command("resume", h.ID)
 	}
 	return "the holder is stalled, and keeps its slot. Remove the cause of the stall, or end it: " + explain.Command("terminate", h.ID)

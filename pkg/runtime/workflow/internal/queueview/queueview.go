@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/runqueue"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
@@ -42,6 +43,8 @@ type View struct {
 	Queues Queues
 	// Get reads the summary of an instance.
 	Get func(ctx context.Context, id string) (record.Summary, error)
+	// Now reads the clock that gives events their times.
+	Now func() time.Time
 }
 
 // Places returns the place of each instance of a page, or nil for one that is not queued. A place lacks its position if that
@@ -94,9 +97,16 @@ type holder struct {
 	runqueue.Member
 	status  string
 	updated time.Time
+	// idle is the time since updated.
+	idle time.Duration
 }
 
-func (h holder) standsStill() bool { return h.status == "STALLED" || h.status == "SUSPENDED" }
+// standsStill reports whether the holder may need an operator. The activities of a terminated one usually end soon, but
+// have no timeout by default.
+func (h holder) standsStill() bool {
+	drainsSlowly := h.status == "TERMINATED" && h.idle >= symptom.Patience
+	return h.status == "STALLED" || h.status == "SUSPENDED" || drainsSlowly
+}
 
 // holders reads the statuses of members, and moves those that stand still to the front.
 func (v View) holders(ctx context.Context, members []runqueue.Member) []holder {
@@ -109,6 +119,7 @@ func (v View) holders(ctx context.Context, members []runqueue.Member) []holder {
 		if s, err := v.Get(ctx, h.ID); err == nil && s.Ticket.ID == h.Ticket {
 			h.status = strings.TrimPrefix(s.Status.String(), "ORCHESTRATION_STATUS_")
 			h.updated = s.Updated
+			h.idle = v.Now().Sub(s.Updated)
 		}
 	})
 	still := slices.DeleteFunc(slices.Clone(all), func(h holder) bool { return !h.standsStill() })

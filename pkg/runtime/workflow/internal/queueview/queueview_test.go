@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/stretchr/testify/assert"
@@ -24,7 +25,9 @@ type queue struct {
 	limits  runqueue.Limits
 	holders []string
 	err     error
-	reads   atomic.Int32
+	// age is the time since each holder has changed.
+	age   time.Duration
+	reads atomic.Int32
 }
 
 func (q *queue) Place(_ context.Context, _ runqueue.Name, id string, _ uint64) (runqueue.Place, error) {
@@ -60,7 +63,8 @@ func (*queue) Owns(name runqueue.Name) bool { return name.Of == "deploy" }
 func (q *queue) Limits(runqueue.Name) runqueue.Limits { return q.limits }
 
 func (q *queue) view() queueview.View {
-	return queueview.View{AppID: "shop", Queues: q, Get: func(_ context.Context, id string) (record.Summary, error) {
+	now := func() time.Time { return time.Time{}.Add(q.age) }
+	return queueview.View{AppID: "shop", Now: now, Queues: q, Get: func(_ context.Context, id string) (record.Summary, error) {
 		return record.Summary{Status: protos.OrchestrationStatus(protos.OrchestrationStatus_value["ORCHESTRATION_STATUS_"+id[2:]])}, nil
 	}}
 }
@@ -93,6 +97,15 @@ func TestOnlyAHolderThatStandsInTheWayIsASymptom(t *testing.T) {
 		assert.Equal(t, strings.Fields(c.command)[1], found[0].Instance)
 		assert.Equal(t, 3, found[0].Count)
 	}
+}
+
+func TestATerminatedHolderBecomesASymptom(t *testing.T) {
+	q := &queue{limits: runqueue.Limits{Total: 2}, holders: []string{"a-RUNNING", "b-TERMINATED"}, age: 29 * time.Second}
+	assert.Empty(t, q.view().Symptoms(t.Context()))
+	q.age = 30 * time.Second
+	found := q.view().Symptoms(t.Context())
+	require.Len(t, found, 1)
+	assert.Contains(t, found[0].Error, "dapr workflow purge b-TERMINATED --force --app-id shop")
 }
 
 func TestExplain(t *testing.T) {

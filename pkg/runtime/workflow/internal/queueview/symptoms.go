@@ -17,8 +17,8 @@ const (
 	reportTimeout = 2 * time.Second
 )
 
-// Symptoms returns one symptom for each queue of this sidecar in which instances wait for the slot of a stalled or suspended
-// one. A store that fails has a symptom of its own, so its errors are ignored here.
+// Symptoms returns one symptom for each queue of this sidecar in which instances wait for the slot of a stalled, suspended
+// or terminated one. A store that fails has a symptom of its own, so its errors are ignored here.
 func (v View) Symptoms(ctx context.Context) []symptom.Symptom {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
