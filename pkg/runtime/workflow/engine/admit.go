@@ -52,6 +52,8 @@ func (e *Engine) serveAddEvent(ctx context.Context, id string, expected expectat
 		r.do = func(in *instance) error { return in.admitResult(r, expected.execution, added) }
 	case added.GetExecutionTerminated() != nil:
 		r.do = terminationOf(r, expected, e.takeStart(ctx, id, expected, added), added)
+	case isSignal && !raised.IsStarting(added) && hasDeliveryKeys(added):
+		r.do = func(in *instance) error { return in.admitRaiseOnce(r, added, deliveryKeysOf(added)[0]) }
 	case isSignal && !raised.IsStarting(added):
 		r.do = func(in *instance) error { return in.admitSignal(r, expected, added) }
 	default:

@@ -46,10 +46,10 @@ func TestNoPartWritesTheFieldsOfAnother(t *testing.T) {
 	require.Greater(t, checked, 100)
 }
 
-// hasParts leaves out the methods that call their own receiver d, and the function whose d is a decision.
+// hasParts leaves out the methods that call their own receiver d, and the functions whose d is a decision.
 func hasParts(f *ast.FuncDecl) bool {
 	receiverIsD := f.Recv != nil && len(f.Recv.List[0].Names) == 1 && f.Recv.List[0].Names[0].Name == "d"
-	return !receiverIsD && f.Name.Name != "handleResponse"
+	return !receiverIsD && f.Name.Name != "handleResponse" && f.Name.Name != "carryOut"
 }
 
 func writtenBy(node ast.Node) []ast.Expr {

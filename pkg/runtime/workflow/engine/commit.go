@@ -86,7 +86,7 @@ func (c *committer) write(tx *transaction) error {
 	mayBeWritten := err != nil && !permanent.FromStore(err)
 	if mayBeWritten && tx.Reset {
 		for _, r := range tx.acknowledged {
-			r.usedBy = executionOf(tx.started)
+			r.usedBy = tx.started
 		}
 	}
 	if mayBeWritten && !errors.Is(err, record.ErrConflict) {

@@ -51,7 +51,7 @@ type turnInput struct {
 	now     time.Time
 }
 
-// decision is what follows from a response. Exactly one of its fields is set.
+// decision is what follows from a response. It has either events, a stall or a restart.
 type decision struct {
 	// events go to the end of the history. They include those of the input.
 	events []*event
@@ -59,6 +59,8 @@ type decision struct {
 	stall *protos.ExecutionStalledEvent
 	// restart has the first events of the next generation.
 	restart []*event
+	// effects are the new steps that must happen before the commit of events or of a restart.
+	effects []*event
 }
 
 // decide turns a worker's response into events. It does no I/O and changes nothing of the instance. It first checks that
@@ -95,7 +97,11 @@ func decide(input turnInput, response *protos.WorkflowResponse) decision {
 		}
 	}
 	if end.GetCompleteWorkflow().GetWorkflowStatus() == continued {
-		return decision{restart: input.restart(end.GetCompleteWorkflow())}
+		effects, err := input.apply(nil, slices.DeleteFunc(begun, endsWithExecution), nil)
+		if err != nil {
+			return input.failure(input.events, err)
+		}
+		return decision{restart: input.restart(end.GetCompleteWorkflow()), effects: effects}
 	}
 	events := make([]*event, len(input.events), len(input.events)+len(actions))
 	copy(events, input.events)
@@ -108,7 +114,12 @@ func decide(input turnInput, response *protos.WorkflowResponse) decision {
 	if err != nil {
 		return input.failure(events, err)
 	}
-	return decision{events: all}
+	return decision{events: all, effects: detachedIn(all[len(events):])}
+}
+
+// endsWithExecution reports whether a turn that continues as new drops an action, because nothing could await its result.
+func endsWithExecution(a *protos.WorkflowAction) bool {
+	return a.GetSendEvent() == nil && a.GetCreateDetachedWorkflow() == nil
 }
 
 // failure ends the instance after the events of a turn, because the worker's response is invalid.
@@ -217,7 +228,7 @@ func (input turnInput) restart(end *protos.CompleteWorkflowAction) []*event {
 	old := input.started.GetExecutionStarted()
 	start := startEvent(input.now, &protos.ExecutionStartedEvent{
 		Name: old.GetName(), Version: cmp.Or(end.GetNewVersion(), old.GetVersion()), Input: end.GetResult(), Tags: old.GetTags(),
-		WorkflowInstance: newExecution(input.id), ParentInstance: old.GetParentInstance(),
+		WorkflowInstance: input.nextExecution(), ParentInstance: old.GetParentInstance(),
 	})
 	start.Router = &protos.TaskRouter{SourceAppID: input.appID}
 	events := []*event{start}
@@ -227,6 +238,13 @@ func (input turnInput) restart(end *protos.CompleteWorkflowAction) []*event {
 		}
 	}
 	return events
+}
+
+// nextExecution derives the next generation's ID from the current one. The .NET SDK derives GUIDs and the IDs of detached
+// workflows from it, which must not change if the turn is repeated.
+func (input turnInput) nextExecution() *protos.WorkflowInstance {
+	id := uuid.NewSHA1(uuid.Nil, fmt.Append(nil, input.appID, " ", input.id, " after ", executionOf(input.started)))
+	return &protos.WorkflowInstance{InstanceId: input.id, ExecutionId: wrapperspb.String(id.String())}
 }
 
 func newStall(reason protos.StalledReason, format string, a ...any) *protos.ExecutionStalledEvent {

@@ -7,17 +7,12 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/google/uuid"
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 )
-
-// A detached workflow has no parent and reports no result, so a history cannot show whether it has been started.
-// Therefore it is started before its turn is committed, and nothing is left to recover afterwards. A turn that is
-// repeated gives it the same execution id, by which its owner recognizes the repetition.
 
 // detachedEvent returns the event that records the start of a detached workflow.
 func (input turnInput) detachedEvent(a *protos.WorkflowAction) (*event, error) {
@@ -45,57 +40,21 @@ func detachedRouter(appID string, a *protos.WorkflowAction) *protos.TaskRouter {
 	return router
 }
 
-// newDetached returns the actions of a turn's response that start a detached workflow, if the decision accepts them.
-func (t *turn) newDetached(d decision) (all []*protos.WorkflowAction) {
-	recorded := make(map[int32]bool)
-	for _, e := range d.events {
+func detachedIn(events []*event) (detached []*event) {
+	for _, e := range events {
 		if e.GetDetachedWorkflowInstanceCreated() != nil {
-			recorded[e.GetEventId()] = true
+			detached = append(detached, e)
 		}
 	}
-	for _, a := range t.response.GetActions() {
-		if a.GetCreateDetachedWorkflow() == nil {
-			continue
-		}
-		// A turn that continues as new records no events, so only the past shows whether its action is new.
-		step, known := t.past.steps.Get(a.GetId())
-		isNew := !known || step.Endless
-		newBeforeRestart := d.restart != nil && isNew
-		if recorded[a.GetId()] || newBeforeRestart {
-			all = append(all, a)
-		}
-	}
-	return all
-}
-
-// startAllDetached starts the detached workflows of a turn in the background. When that is done, handleResponse gets the
-// turn again, perhaps with an error.
-func (r *turnRunner) startAllDetached(t *turn, actions []*protos.WorkflowAction) {
-	e := r.engine
-	// The origin has the committed execution, because those that began in this turn get other ids if it is repeated.
-	origin := fmt.Sprint(e.opts.AppID, " ", r.id, " ", executionOf(r.data.start), " ", len(t.continued))
-	t.ready = false
-	e.goroutines.Go(func() {
-		var group errgroup.Group
-		group.SetLimit(maxSending)
-		for _, a := range actions {
-			group.Go(func() error { return e.startDetached(t.ctx, r.id, origin, a, t.started) })
-		}
-		err := group.Wait()
-		r.mailbox.post(func() {
-			t.ready = true
-			t.detachedStarted = true
-			t.err = err
-		})
-	})
+	return detached
 }
 
 // startDetached starts one detached workflow for the instance with the id by, whose start event is starter. It returns
 // only temporary errors. A refusal is only logged, because a detached workflow reports nothing to its starter.
-func (e *Engine) startDetached(ctx context.Context, by, origin string, a *protos.WorkflowAction, starter *event) error {
+func (e *Engine) startDetached(ctx context.Context, by string, a *protos.WorkflowAction, starter *event) error {
 	d := a.GetCreateDetachedWorkflow()
 	router := detachedRouter(e.opts.AppID, a)
-	executionID := cmp.Or(d.GetExecutionId().GetValue(), uuid.NewSHA1(uuid.Nil, fmt.Append(nil, origin, " ", a.GetId())).String())
+	executionID := cmp.Or(d.GetExecutionId().GetValue(), uuid.NewSHA1(uuid.Nil, []byte(e.effectKey(by, starter, a.GetId()))).String())
 	start := startEvent(e.opts.Clock.Now(), &protos.ExecutionStartedEvent{
 		Name: d.GetName(), Version: d.GetVersion(), Input: d.GetInput(), Tags: d.GetTags(), ScheduledStartTimestamp: d.GetScheduledStartTimestamp(),
 		WorkflowInstance:   &protos.WorkflowInstance{InstanceId: d.GetInstanceId(), ExecutionId: wrapperspb.String(executionID)},

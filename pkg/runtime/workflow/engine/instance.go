@@ -231,7 +231,7 @@ func (in *instance) runRequests() error {
 // memory. If that is older than the request, a former owner or a restore may have changed it, so the store must confirm it.
 func (in *instance) runRequest(r *request) error {
 	r.effect = Stored
-	if r.usedBy != "" && r.usedBy == executionOf(in.data.start) {
+	if r.usedBy != nil && sameEvent(r.usedBy, in.data.start) {
 		return nil
 	}
 	err := r.do(in)

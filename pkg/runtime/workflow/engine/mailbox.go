@@ -45,9 +45,9 @@ type request struct {
 	execution string
 	status    protos.OrchestrationStatus
 
-	// usedBy is the execution that a write with the event would have begun, if that write has an unknown outcome. The new
-	// history may lack the event, so only this shows that it is committed.
-	usedBy string
+	// usedBy is the start that a write with the event would have stored, if that write has an unknown outcome. The new history
+	// may lack the event, so only this shows that it is committed. Another attempt's start has the same ID, but another time.
+	usedBy *event
 	// version is that of the mutableState when the instance got the request.
 	version uint64
 	// tries counts the failures of the store or the scheduler that the request has seen.

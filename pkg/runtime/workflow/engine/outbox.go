@@ -355,15 +355,7 @@ func (o *outbox) sendEvent(step *event) {
 	if step.GetEventId() < o.data.index.retriedSteps {
 		return // A retry waits until all events are delivered.
 	}
-	sent := step.GetEventSent()
-	// All events of one turn have the same time, so the target would take two equal ones for a repetition. Adding the
-	// id of the step as nanoseconds tells them apart.
-	raised := eventAt(step.GetTimestamp().AsTime().Add(time.Duration(step.GetEventId())))
-	raised.EventType = &protos.HistoryEvent_EventRaised{EventRaised: &protos.EventRaisedEvent{Name: sent.GetName(), Input: sent.GetInput()}}
-	o.sendMessage(o.keyOf(step, workRaiseEvent), nil, func(ctx context.Context) error {
-		to := address{appID: step.GetRouter().GetTargetAppID(), id: sent.GetInstanceId(), expectation: expectation{nested: true}}
-		return o.engine.call(ctx, to, methodAddEvent, raised, nil)
-	})
+	o.sendMessage(o.keyOf(step, workRaiseEvent), nil, func(ctx context.Context) error { return o.engine.raiseSent(ctx, step) })
 }
 
 // historyToPropagate returns the signed history that a step passes on, or nil if it passes none. history ends with the

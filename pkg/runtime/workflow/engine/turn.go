@@ -37,12 +37,14 @@ type turn struct {
 	started *event
 	// continued has the starts of the executions that have continued as new in this turn.
 	continued []*event
+	// hadEffects says that one of them has sent an event or started a detached workflow.
+	hadEffects bool
 
 	// ready says that the turn has a response or an error, and waits for turnRunner.handleResponse. It is false again while
-	// the response's detached workflows start, after which detachedStarted is set.
-	ready, detachedStarted bool
-	response               *protos.WorkflowResponse
-	err                    error
+	// the response's effects happen, after which effectsDone is set.
+	ready, effectsDone bool
+	response           *protos.WorkflowResponse
+	err                error
 	// hasStarting says that the request has starting events, and receipts which of them the response has consumed.
 	hasStarting bool
 	receipts    []workflowhistory.Receipt
@@ -104,7 +106,7 @@ func (r *turnRunner) begin(now time.Time) error {
 // send passes a turn to a worker in the background. The mailbox gets the response.
 func (r *turnRunner) send(t *turn, past, events []*event, received *protos.PropagatedHistory) {
 	t.ready = false
-	t.detachedStarted = false
+	t.effectsDone = false
 	t.request = &protos.WorkflowRequest{
 		InstanceId: r.id, PropagatedHistory: received, PastEvents: past, NewEvents: slices.Concat([]*event{turnStartedEvent(r.engine.opts.Clock.Now())}, events),
 	}
@@ -151,6 +153,9 @@ func (r *turnRunner) handleResponse() error {
 	if t == nil || !t.ready {
 		return nil
 	}
+	if t.hadEffects && t.err != nil {
+		return r.commitRestart(t, t.request.GetNewEvents()[1:], t.request.GetPropagatedHistory())
+	}
 	var d decision
 	mismatch, isMismatch := errors.AsType[*matching.Error](t.err)
 	switch {
@@ -172,23 +177,33 @@ func (r *turnRunner) handleResponse() error {
 	default:
 		d = decide(r.inputOf(t), t.response)
 	}
+	return r.carryOut(t, d)
+}
 
-	// A turn with detached workflows gets here twice: before they are started, and afterwards.
-	firstPass := !t.detachedStarted
+// carryOut commits a decision, or continues the turn with its effects or its next generation.
+func (r *turnRunner) carryOut(t *turn, d decision) error {
+	// A turn with effects gets here twice: before they happen, and afterwards.
+	firstPass := !t.effectsDone
 	if d.stall == nil {
 		d.stall = r.stallForFailure(t, d.events)
 	}
 	if firstPass && d.stall == nil {
 		d.stall = r.checkActivities(t, d.events)
 	}
-	if firstPass && d.stall == nil {
-		if actions := t.newDetached(d); len(actions) > 0 {
-			r.startAllDetached(t, actions)
-			return nil
-		}
+	if mayTakeLong := d.stall != nil || len(d.effects) > 0; mayTakeLong && t.hadEffects {
+		// Receivers forget keys when they are purged, so the generation with the effects must not wait for its commit.
+		return r.commitRestart(t, t.request.GetNewEvents()[1:], t.request.GetPropagatedHistory())
+	}
+	var earlier []*message
+	if d.restart != nil {
+		earlier = r.committer.outbox.eventsOnTheirWay()
+	}
+	if firstPass && d.stall == nil && len(earlier)+len(d.effects) > 0 {
+		return r.runEffects(t, earlier, d.effects)
 	}
 
 	if d.restart != nil {
+		t.hadEffects = t.hadEffects || len(d.effects) > 0
 		return r.restart(t, d.restart)
 	}
 	r.abort()
@@ -256,6 +271,11 @@ func (r *turnRunner) restart(t *turn, events []*event) error {
 		r.send(t, nil, events, received)
 		return nil
 	}
+	return r.commitRestart(t, events, received)
+}
+
+// commitRestart ends a turn that has continued as new, and leaves the first events of the next generation in the inbox.
+func (r *turnRunner) commitRestart(t *turn, events []*event, received *protos.PropagatedHistory) error {
 	r.abort()
 	return r.commit(t, record.Change{Inbox: events}, received)
 }
