@@ -1,8 +1,11 @@
 package mutations
 
-var withEntities = []string{"-features=^events that start their instance$"}
+var (
+	withEntities      = []string{"-features=^events that start their instance$"}
+	withContinueAsNew = []string{"-features=^continue-as-new$"}
+)
 
-// deliveryBugs are in the events that start their instance, and in the limits of subscriptions.
+// deliveryBugs are in the events that start their instance, in the effects of continue-as-new, and in the limits of subscriptions.
 var deliveryBugs = []bug{
 	{
 		name: "an event in the history counts as consumed", file: "runtime/workflow/engine/transaction.go",
@@ -31,6 +34,22 @@ var deliveryBugs = []bug{
 	{
 		name: "an event that waits during the last turn is dropped", file: "runtime/workflow/engine/transaction.go",
 		old: "if raised.MayStart(l.event) {", new: "if raised.MayStart(l.event) && !BUG {",
+	},
+	{
+		name: "an event that is sent before continue-as-new is dropped", file: "runtime/workflow/engine/effects.go", flags: withContinueAsNew,
+		old: "return e.sendLastEvent(", new: "if BUG {\nreturn nil\n}\nreturn e.sendLastEvent(",
+	},
+	{
+		name: "a repeated turn sends its event again", file: "runtime/workflow/engine/effects.go", flags: withContinueAsNew,
+		old: "addDeliveryKeys(raised, key...)", new: "if !BUG {\naddDeliveryKeys(raised, key...)\n}",
+	},
+	{
+		name: "a repeated turn draws new execution IDs", file: "runtime/workflow/engine/decide.go", flags: withContinueAsNew,
+		old: "id := uuid.NewSHA1(", new: "if BUG {\nreturn newExecution(input.id)\n}\nid := uuid.NewSHA1(",
+	},
+	{
+		name: "a repeated turn starts its detached workflow again", file: "runtime/workflow/engine/detached.go", flags: withContinueAsNew,
+		old: "start := startEvent(", new: "if BUG {\nexecutionID = uuid.NewString()\n}\nstart := startEvent(",
 	},
 	{
 		name: "each replica has its own limit of a subscription", file: "runtime/pubsub/internal/delivery/limits.go",

@@ -41,7 +41,11 @@ func (k worker) interpret(ctx *sdk.WorkflowContext) (any, error) {
 			return nil, errors.New(message)
 		}
 		if s.Op == opContinue {
-			ctx.ContinueAsNew(program{Steps: p.Steps[i+1:], Results: p.Results, Fails: p.Fails}, sdk.WithKeepUnprocessedEvents())
+			rest := program{Steps: p.Steps[i+1:], Results: p.Results, Fails: p.Fails}
+			if s.Pays {
+				pay(ctx, rest)
+			}
+			ctx.ContinueAsNew(rest, sdk.WithKeepUnprocessedEvents())
 			return nil, nil
 		}
 	}
@@ -77,6 +81,11 @@ func (k worker) begin(ctx *sdk.WorkflowContext, s step) (await func() string) {
 		t = ctx.CallChildWorkflow(workflowOf(id), options...)
 	case opCrash:
 		k.crash(string(ctx.ID))
+	case opDawdle:
+		if !ctx.IsReplaying {
+			time.Sleep(slowTurnTime)
+		}
+		return s.result
 	case opAbandon:
 		k.beginAll(ctx, s.Steps)
 		return s.result

@@ -227,7 +227,7 @@ func (w *world) checkResults() {
 		// A commit that a restore has lost may still start its child, or terminate one.
 		lostCommitsAct := w.restoredLive.Load() && w.ledger.hasLostCommits(in.id)
 		starts := in.starts - w.timesRecordedAgain(in)
-		mayRepeat := isEntity(in.id) || isReused(in.id) || redelivered || w.mayRestartLate(in) || lostCommitsAct && in.id != in.root() && starts == 2
+		mayRepeat := isEntity(in.id) || isReused(in.id) || in.isPurgedPayout() || redelivered || w.mayRestartLate(in) || lostCommitsAct && in.id != in.root() && starts == 2
 		if starts > 1 && !mayRepeat {
 			w.violate(startedTwice, "%s", in)
 		}

@@ -34,6 +34,7 @@ const (
 	opAbandon   operation = "abandon"    // begins Steps, and awaits none
 	opContinue  operation = "continue"   // as new
 	opCrash     operation = "crash"      // a turn that kills its worker
+	opDawdle    operation = "dawdle"     // a slow turn
 )
 
 type step struct {
@@ -55,6 +56,8 @@ type step struct {
 	Flaky    bool   `json:"flaky,omitempty"`
 	Saves    bool   `json:"saves,omitempty"`
 	Steps    []step `json:"steps,omitempty"`
+	// Pays makes a continue-as-new start a detached workflow and send an event.
+	Pays bool `json:"pays,omitempty"`
 	// NeedsService makes an activity fail until its story is repaired, and the workflow fail with that error.
 	NeedsService bool `json:"needsService,omitempty"`
 }

@@ -97,6 +97,9 @@ func (w *world) drawWorkload(d *dice) {
 	if has(failedSteps) {
 		begin((*story).outlastFailures, main, d.between(0, busyTime/2), false)
 	}
+	if has(continueAsNew) {
+		begin((*story).payAndContinue, main, d.between(0, busyTime), false)
+	}
 	if has(lists) {
 		begin((*story).list, main, d.between(0, busyTime), false)
 	}

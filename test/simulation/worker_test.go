@@ -44,6 +44,7 @@ func (k worker) intercept(ctx context.Context, method string, request, response 
 		sleep(ctx, w.settings.turnTime)
 		end()
 		w.checkReplay(turn)
+		sdkmock.Effects(turn)
 		for _, action := range turn.GetActions() { // The Java SDK returns these events in any order.
 			slices.Reverse(action.GetCompleteWorkflow().GetCarryoverEvents())
 		}
