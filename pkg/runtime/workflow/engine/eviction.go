@@ -78,7 +78,7 @@ func (in *instance) nextDeadline(state instanceState, now time.Time) (at time.Ti
 // awaitsOnlyActivities reports whether the instance can leave the memory while its activities are queued. It stays
 // protected, and outbox.restore finds the activities in the history. That cannot tell which ones an ended instance awaits.
 func (in *instance) awaitsOnlyActivities(state instanceState) bool {
-	waits := state == stateWaiting || state == stateSuspended || state == stateUnattended || state == stateDeferred
+	waits := state == stateWaiting || state == stateSuspended || state == stateStalled || state == stateUnattended || state == stateDeferred
 	onlyActivities := len(in.outbox.activities) > 0 && len(in.outbox.messages)+len(in.requests) == 0
 	return waits && onlyActivities && in.isProtected()
 }

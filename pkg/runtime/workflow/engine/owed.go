@@ -50,13 +50,19 @@ func (o *outbox) sendOwed(c owed.Change) {
 	d := o.data
 	activities := c.To.Duty(owed.Activity)
 	stops := activities == owed.Await || activities == owed.Drop
+	if c.Ends() && activities == owed.Once && c.From != owed.Running {
+		o.endActivities() // Otherwise the held activities would start before the failure drops them.
+	}
 	if queues, ok := o.engine.opts.Activities.(activityQueues); ok && !stops {
 		queues.SetSuspended(o.id, activities == owed.Hold)
 	}
 	for _, s := range d.owed().ToSend(c) {
 		step := d.rec.History[s.At]
-		if _, isAttempt := c.Attempts[step.GetEventId()]; isAttempt {
+		if c.From != owed.Unknown {
+			// The outbox may still await an earlier attempt, or a run that would be dropped because of a retried failure.
 			delete(o.activities, o.keyOf(step, workRunActivity))
+		}
+		if _, isAttempt := c.Attempts[step.GetEventId()]; isAttempt {
 			o.engine.opts.Observer.ActivityRetried(step.GetTaskScheduled().GetName())
 		}
 		o.send(s.At, s.Recovered)

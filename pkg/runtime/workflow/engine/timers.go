@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/owed"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reminders"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
@@ -120,7 +121,8 @@ func (in *instance) admitTimerReminder(r *request, name string) error {
 		// An older sidecar may have replaced the alarm, and has then dropped the pauses.
 		return in.takeOver()
 	}
-	if due := d.attempts.EndPauses(func(t time.Time) bool { return d.hasCome(t, in.engine.opts.Clock) }); len(due) > 0 {
+	due := d.attempts.EndPauses(func(t time.Time) bool { return d.hasCome(t, in.engine.opts.Clock) })
+	if len(due) > 0 && d.phase().Duty(owed.Pause) == owed.Run {
 		// If timers are due too, the alarm of this commit fires at once.
 		return in.committer.commit(change{sent: due})
 	}

@@ -94,6 +94,8 @@ func TestAlarm(t *testing.T) {
 		{owed.Running, nil, pauseEnd},
 		{owed.Running, &early, early},
 		{owed.Suspended, &late, pauseEnd},
+		{owed.Stalled, &late, late},
+		{owed.Stalled, nil, time.Time{}},
 		{owed.Queued, &early, time.Time{}},
 		{owed.Draining, &early, time.Time{}},
 	} {

@@ -20,7 +20,7 @@ const (
 	Unknown Phase = iota // precedes a recovery, which cannot know what has been sent. It has no duties.
 	Queued               // waits for a slot. Only a rerun has steps then.
 	Running
-	Suspended // also stands for a stall for size, because each result would enlarge the instance.
+	Suspended
 	Stalled
 	Terminating // has a termination without an end, which only Dapr writes.
 	Draining    // is terminated, and keeps its slots while its activities run.
@@ -63,7 +63,7 @@ var table = [phases][kinds]Duty{
 	Queued:      {Activity: Later, Pause: Later, Timer: Later, Child: Later, Event: Later, Result: Later, Slot: Run},
 	Running:     {Activity: Run, Pause: Run, Timer: Run, Child: Run, Event: Run, Result: Later, Slot: Hold},
 	Suspended:   {Activity: Hold, Pause: Run, Timer: Run, Child: Run, Event: Run, Result: Later, Slot: Hold},
-	Stalled:     {Activity: Run, Pause: Run, Timer: Run, Child: Run, Event: Run, Result: Later, Slot: Hold},
+	Stalled:     {Activity: Hold, Pause: Hold, Timer: Run, Child: Run, Event: Run, Result: Later, Slot: Hold},
 	Terminating: {Activity: Once, Pause: Run, Timer: Run, Child: Once, Event: Once, Result: Later, Slot: Hold},
 	Draining:    {Activity: Await, Pause: Drop, Timer: Drop, Child: Drop, Event: Drop, Result: Run, Slot: Hold},
 	Terminated:  {Activity: Drop, Pause: Drop, Timer: Drop, Child: Drop, Event: Drop, Result: Run, Slot: Drop},
@@ -87,10 +87,10 @@ func PhaseOf(p workflowhistory.Progress, t record.Ticket) Phase {
 		return Queued
 	case p.Terminated != nil:
 		return Terminating
-	case p.Suspension != nil, p.Stall.GetExecutionStalled().GetReason() == protos.StalledReason_PAYLOAD_SIZE_EXCEEDED:
-		return Suspended
 	case p.Stall != nil:
 		return Stalled
+	case p.Suspension != nil:
+		return Suspended
 	}
 	return Running
 }
