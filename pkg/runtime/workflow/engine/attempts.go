@@ -87,8 +87,8 @@ func (tx *transaction) planAttempts(d *mutableState, sent failures.Attempts) {
 	if len(d.attempts)+len(d.unsavedAttempts)+len(sent) == 0 {
 		return
 	}
-	// The next owner of a draining instance needs the number of an attempt to find its run, and so does a retry.
-	isOver := tx.owed.To.Duty(owed.Pause) == owed.Drop && tx.owed.To.Duty(owed.Activity) != owed.Await && tx.owed.To != owed.Failed
+	// The next owner of a draining instance needs the number of an attempt to find its run.
+	isOver := tx.owed.To.Duty(owed.Pause) == owed.Drop && tx.owed.To.Duty(owed.Activity) != owed.Await
 	if !tx.Reset && !isOver {
 		tx.attempts = make(failures.Attempts)
 		maps.Copy(tx.attempts, d.attempts)

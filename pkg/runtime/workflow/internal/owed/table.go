@@ -68,7 +68,7 @@ var table = [phases][kinds]Duty{
 	Draining:    {Activity: Await, Pause: Drop, Timer: Drop, Child: Drop, Event: Drop, Result: Run, Slot: Hold},
 	Terminated:  {Activity: Drop, Pause: Drop, Timer: Drop, Child: Drop, Event: Drop, Result: Run, Slot: Drop},
 	Completed:   {Activity: Run, Pause: Drop, Timer: Drop, Child: Run, Event: Run, Result: Run, Slot: Drop},
-	Failed:      {Activity: Once, Pause: Drop, Timer: Drop, Child: Run, Event: Run, Result: Run, Slot: Drop},
+	Failed:      {Activity: Once, Pause: Hold, Timer: Hold, Child: Run, Event: Run, Result: Run, Slot: Drop},
 	Tampered:    {Activity: Once, Pause: Drop, Timer: Drop, Child: Once, Event: Once, Result: Run, Slot: Drop},
 }
 
