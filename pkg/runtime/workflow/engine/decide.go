@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/owed"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reopen"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/responses"
@@ -97,7 +98,7 @@ func decide(input turnInput, response *protos.WorkflowResponse) decision {
 		}
 	}
 	if end.GetCompleteWorkflow().GetWorkflowStatus() == continued {
-		effects, err := input.apply(nil, slices.DeleteFunc(begun, endsWithExecution), nil)
+		effects, err := input.apply(nil, slices.DeleteFunc(begun, owed.Continued.Drops), nil)
 		if err != nil {
 			return input.failure(input.events, err)
 		}
@@ -115,11 +116,6 @@ func decide(input turnInput, response *protos.WorkflowResponse) decision {
 		return input.failure(events, err)
 	}
 	return decision{events: all, effects: detachedIn(all[len(events):])}
-}
-
-// endsWithExecution reports whether a turn that continues as new drops an action, because nothing could await its result.
-func endsWithExecution(a *protos.WorkflowAction) bool {
-	return a.GetSendEvent() == nil && a.GetCreateDetachedWorkflow() == nil
 }
 
 // failure ends the instance after the events of a turn, because the worker's response is invalid.

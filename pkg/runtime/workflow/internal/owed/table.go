@@ -27,7 +27,8 @@ const (
 	Terminated
 	Completed
 	Failed
-	Tampered // has failed its verification, so its steps may be forged.
+	Tampered  // has failed its verification, so its steps may be forged.
+	Continued // is never stored. It has the new steps of a turn that continues as new.
 	phases
 )
 
@@ -70,10 +71,27 @@ var table = [phases][kinds]Duty{
 	Completed:   {Activity: Run, Pause: Drop, Timer: Drop, Child: Run, Event: Run, Result: Run, Slot: Drop},
 	Failed:      {Activity: Once, Pause: Hold, Timer: Hold, Child: Run, Event: Run, Result: Run, Slot: Drop},
 	Tampered:    {Activity: Once, Pause: Drop, Timer: Drop, Child: Once, Event: Once, Result: Run, Slot: Drop},
+	Continued:   {Activity: Drop, Pause: Drop, Timer: Drop, Child: Drop, Event: Once, Result: Later, Slot: Hold},
 }
 
 // Duty returns what an instance in this phase does with a kind of work.
 func (p Phase) Duty(k Kind) Duty { return table[p][k] }
+
+// Drops reports whether a turn that leads to this phase drops an action. The start of a detached workflow counts as an
+// Event, because neither has a result.
+func (p Phase) Drops(a *protos.WorkflowAction) bool {
+	switch a.GetWorkflowActionType().(type) {
+	case *protos.WorkflowAction_ScheduleTask:
+		return p.Duty(Activity) == Drop
+	case *protos.WorkflowAction_CreateTimer:
+		return p.Duty(Timer) == Drop
+	case *protos.WorkflowAction_CreateChildWorkflow:
+		return p.Duty(Child) == Drop
+	case *protos.WorkflowAction_SendEvent, *protos.WorkflowAction_CreateDetachedWorkflow:
+		return p.Duty(Event) == Drop
+	}
+	return true
+}
 
 // Ended reports whether the execution has ended.
 func (p Phase) Ended() bool { return p >= Draining }

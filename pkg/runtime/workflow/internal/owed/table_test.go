@@ -12,7 +12,7 @@ import (
 var (
 	phaseNames = [phases]string{
 		Queued: "queued", Running: "running", Suspended: "suspended", Stalled: "stalled", Terminating: "terminating", Draining: "draining",
-		Terminated: "terminated", Completed: "completed", Failed: "failed", Tampered: "tampered",
+		Terminated: "terminated", Completed: "completed", Failed: "failed", Tampered: "tampered", Continued: "continued",
 	}
 	kindNames = [kinds]string{
 		Activity: "activity", Pause: "pause before an attempt", Timer: "timer", Child: "start of a child", Event: "sent event",
