@@ -40,7 +40,7 @@ var runningBugs = []bug{
 	},
 	{
 		name: "continue-as-new leaves its run queue", file: "runtime/workflow/engine/gates.go",
-		old: "tx.Reset && d.index.Ended != nil", new: "tx.Reset && (BUG || d.index.Ended != nil)",
+		old: "tx.Past != nil) && d.index.Ended != nil", new: "tx.Past != nil) && (BUG || d.index.Ended != nil)",
 	},
 	{
 		name: "raise-or-start skips the run queue", file: "runtime/workflow/engine/orstart.go",

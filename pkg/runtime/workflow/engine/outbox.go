@@ -206,6 +206,9 @@ func (o *outbox) forgetActivity(execution string, id int32) {
 	}
 }
 
+// forgetSent lets the activities that have no result be sent again.
+func (o *outbox) forgetSent() { clear(o.activities) }
+
 // onlyQueued reports whether all open activities wait here for a slot or a replica. That is not so before those of a
 // former owner have been sent, which restore would then take for sent.
 func (o *outbox) onlyQueued() bool {

@@ -58,11 +58,8 @@ func (o *outbox) sendOwed(c owed.Change) {
 	}
 	for _, s := range d.owed().ToSend(c) {
 		step := d.rec.History[s.At]
-		if c.From != owed.Unknown {
-			// The outbox may still await an earlier attempt, or a run that would be dropped because of a retried failure.
-			delete(o.activities, o.keyOf(step, workRunActivity))
-		}
 		if _, isAttempt := c.Attempts[step.GetEventId()]; isAttempt {
+			delete(o.activities, o.keyOf(step, workRunActivity))
 			o.engine.opts.Observer.ActivityRetried(step.GetTaskScheduled().GetName())
 		}
 		o.send(s.At, s.Recovered)

@@ -247,7 +247,7 @@ func (in *instance) commitRetry(r *reopen.Commit) error {
 		c.Ticket = in.rerunTicket(d.start)
 	}
 	// The dispatcher would drop an activity that still runs, unless it is sent again.
-	clear(in.outbox.activities)
+	in.outbox.forgetSent()
 	return in.committer.commit(c)
 }
 
