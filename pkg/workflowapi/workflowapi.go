@@ -174,6 +174,13 @@ type Explanation struct {
 	RunOf string `json:"runOf,omitempty"`
 	// EventsOf is the ID of the instance whose undecided events this one keeps. Rerun delivers them.
 	EventsOf string `json:"eventsOf,omitempty"`
+	// Remedy says how a failed instance can go on, or why it cannot. It is for people. A stalled instance has it in its wait.
+	Remedy string `json:"remedy,omitempty"`
+	// RetryRefused is a word such as RefusedCompensated if Retry is known to refuse this failed or stalled instance.
+	RetryRefused string `json:"retryRefused,omitempty"`
+	// Retries has the latest retries of the current execution, the oldest first, and MoreRetries counts the earlier ones.
+	Retries     []EarlierRetry `json:"retries,omitempty"`
+	MoreRetries int            `json:"moreRetries,omitempty"`
 
 	// The CLI takes the remaining fields from the history. The sidecar gives only what that lacks: the StackTrace of a stall,
 	// and the FailedSteps that a stall holds back or that the sidecar has repeated.
@@ -185,6 +192,26 @@ type Explanation struct {
 	FailedSteps []FailedStep `json:"failedSteps,omitempty"`
 	// MoreFailedSteps is the number of failed steps that were left out.
 	MoreFailedSteps int `json:"moreFailedSteps,omitempty"`
+}
+
+// EarlierRetry is a Retry that has continued a failed or stalled instance. The history no longer has its failures.
+type EarlierRetry struct {
+	Time time.Time `json:"time"`
+	// ErrorType and ErrorMessage describe the error with which the instance had failed or stalled.
+	ErrorType    string `json:"errorType,omitempty"`
+	ErrorMessage string `json:"errorMessage,omitempty"`
+	// Steps has the first of the failed steps that it has continued, and MoreSteps counts the others.
+	Steps     []RetriedStep `json:"steps,omitempty"`
+	MoreSteps int           `json:"moreSteps,omitempty"`
+}
+
+// RetriedStep is an activity or a child workflow with the failure that a Retry has removed.
+type RetriedStep struct {
+	Name         string    `json:"name"`
+	EventID      int32     `json:"eventId"`
+	Time         time.Time `json:"time"`
+	ErrorType    string    `json:"errorType,omitempty"`
+	ErrorMessage string    `json:"errorMessage,omitempty"`
 }
 
 // UnconsumedEvent stands for the unconsumed events of one name.

@@ -24,7 +24,7 @@ type bulkAction struct{ Action, Verb, Done, Icon, Class, Warning string }
 
 func bulkActions() []bulkAction {
 	return []bulkAction{
-		{workflowapi.Retry, "Retry", "Retried", "restart", "", "The failed activities of the instances that an error has stalled run again. No completed step does."},
+		{workflowapi.Retry, "Retry", "Retried", "restart", "", "The instances go on under their IDs, and no step with a recorded result runs again. Those that cannot go on safely are left as they are."},
 		{workflowapi.Suspend, "Suspend", "Suspended", "pause", "", "Running activities continue. Their results, events and timers wait until you resume the instances."},
 		{workflowapi.Resume, "Resume", "Resumed", "play", "", "The instances continue where they were suspended."},
 		{workflowapi.Terminate, "Terminate", "Terminated", "stop", "danger", "The instances and their child workflows stop immediately. No more of their code runs, including compensation."},
@@ -39,7 +39,7 @@ type bulkButton struct {
 }
 
 // bulkButtons returns the actions that have an effect on instances of the list. Retry belongs to the groups of errors,
-// because it does not help every stalled instance.
+// because it does not help every failed or stalled instance.
 func (r *request) bulkButtons(app string, q workflowapi.Query, page workflowapi.Page) (buttons []bulkButton) {
 	for _, a := range bulkActions() {
 		narrow, err := workflows.Change{Action: a.Action}.Narrow(q)
@@ -119,18 +119,22 @@ func (a bulkAction) plan(r *request) (plan, error) {
 func (a bulkAction) apply(ctx context.Context, app *workflows.App, instances []workflowapi.Instance) (outcome, error) {
 	var changed, skipped int
 	var failures []string
+	var example string
 	stopped := app.ApplyAll(ctx, workflows.Change{Action: a.Action}, instances, func(r workflows.Result) {
 		switch {
 		case r.Err != nil:
 			failures = append(failures, printable.Line(r.ID+": "+r.Err.Error()))
 		case r.Skipped != "":
 			skipped++
+			example = r.ID + ": " + r.Skipped
 		default:
 			changed++
 		}
 	})
 	report := fmt.Sprintf("%s %d of %s.", a.Done, changed, quantity.Count(len(instances), "instance"))
-	if skipped > 0 {
+	if skipped > 0 && a.Action == workflowapi.Retry {
+		report += fmt.Sprintf(" Skipped %d, such as %s.", skipped, printable.Line(example))
+	} else if skipped > 0 {
 		report += fmt.Sprintf(" Skipped %d that had changed meanwhile.", skipped)
 	}
 	if len(failures) > 0 {

@@ -22,7 +22,7 @@ type workflowList struct {
 	HasQueued bool
 	Total     int
 	Bulk      []bulkButton
-	// Errors groups the stalled instances, and RetryLinks has the action for each group.
+	// Errors groups the stalled or the failed instances, and RetryLinks has the action for each group.
 	Errors     workflows.ErrorGroups
 	RetryLinks []string
 
@@ -68,8 +68,8 @@ func loadWorkflows(ctx context.Context, r *request) (any, error) {
 		if err == nil && (len(q.Statuses) > 0 || page.Counts == nil) {
 			page.Counts, err = attention.CountWorkflows(ctx, app, q, workflowapi.Statuses()...)
 		}
-		if err == nil && page.Counts["STALLED"] > 0 {
-			l.Errors, err = app.StalledByError(ctx, q)
+		if err == nil && (page.Counts["STALLED"] > 0 || slices.Contains(q.Statuses, "FAILED")) {
+			l.Errors, err = app.ByError(ctx, q)
 		}
 		return page, err
 	})

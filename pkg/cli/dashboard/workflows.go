@@ -102,6 +102,9 @@ type workflowCourse struct {
 	// Cause is the step that has made the instance fail, or nil. StackTrace is that of the workflow's own error.
 	Cause      *workflowapi.FailedStep
 	StackTrace string
+	// Remedy says how a failed instance can go on. RetryRefused is "", or the word for why a retry would not help.
+	Remedy       wait
+	RetryRefused string
 	// Event is the name of an event that the instance waits for, if the SDK has recorded it.
 	Event   string
 	Command string
@@ -116,6 +119,18 @@ func (w workflowCourse) StalledByError() bool {
 	return w.Status == "STALLED" && w.StallReason == workflowapi.StallFailure
 }
 
+// CanRetry reports whether a retry may move the instance. An older sidecar gives no remedy for a failed one, and cannot retry it.
+func (w workflowCourse) CanRetry() bool {
+	hasError := w.StalledByError() || w.Remedy.Remedy != ""
+	return hasError && w.RetryRefused == "" || w.Pauses()
+}
+
+// CanRerunFromFailure reports whether that action may be accepted without force.
+func (w workflowCourse) CanRerunFromFailure() bool {
+	onlyIDIsRefused := slices.Contains([]string{"", workflowapi.RefusedReplaced, workflowapi.RefusedOrdered}, w.RetryRefused)
+	return w.Status == "FAILED" && w.Parent == "" && w.EventsOf == "" && onlyIDIsRefused
+}
+
 // Pauses reports whether an activity waits for the sidecar's next attempt.
 func (w workflowCourse) Pauses() bool {
 	return w.Status == "RUNNING" && slices.ContainsFunc(w.Waits, func(one wait) bool { return !one.Attempt.Next.IsZero() })
@@ -125,6 +140,17 @@ func (w workflowCourse) Pauses() bool {
 type wait struct {
 	workflowapi.Wait
 	Command string
+}
+
+func (r *request) waitOf(explained workflowapi.Wait, app string) wait {
+	one := wait{Wait: explained}
+	command := r.Command("workflow", "--app-id", app) + " "
+	if parts := workflows.SplitRemedy(one.Remedy); len(parts) == 2 {
+		one.Remedy, one.Command = parts[0], command+parts[1]
+	} else { // Several commands stay in their sentence, because they are alternatives.
+		one.Remedy = strings.Join(parts, command)
+	}
+	return one
 }
 
 func loadWorkflow(ctx context.Context, r *request) (any, error) {
@@ -143,17 +169,14 @@ func loadWorkflow(ctx context.Context, r *request) (any, error) {
 		if course.AddFailures(&e); len(e.FailedSteps) > 0 && e.FailedSteps[0].Fatal {
 			w.Cause = &e.FailedSteps[0]
 		}
+		course.AddRetries(e.Retries)
+		w.Remedy = r.waitOf(workflowapi.Wait{Remedy: e.Remedy}, app.ID)
+		w.RetryRefused = e.RetryRefused
 		w.StackTrace = e.StackTrace
 		w.Holders = e.Holders
 		w.LastFailedRun, w.RunOf, w.EventsOf = e.LastFailedRun, e.RunOf, e.EventsOf
 		for _, explained := range e.Waits {
-			one := wait{Wait: explained}
-			command := r.Command("workflow", "--app-id", app.ID) + " "
-			if parts := workflows.SplitRemedy(one.Remedy); len(parts) == 2 {
-				one.Remedy, one.Command = parts[0], command+parts[1]
-			} else { // Several commands stay in their sentence, because they are alternatives.
-				one.Remedy = strings.Join(parts, command)
-			}
+			one := r.waitOf(explained, app.ID)
 			w.Waits = append(w.Waits, one)
 			if one.Kind == "event" {
 				w.Event = cmp.Or(w.Event, one.Name)
@@ -240,11 +263,11 @@ func planChange(r *request, action string) (p plan, err error) {
 		if c.GiveUp {
 			command += " --give-up"
 			p.Title, done.Message = "Give up "+id, "The instance was given up."
-			p.Warning = "The instance fails with its error, which its parent then gets. It can no longer go on under this ID."
+			p.Warning = "The instance fails with its error, which its parent then gets."
 		}
 	case workflowapi.RerunFromFailure:
 		command = "workflow rerun --from-failure"
-		p.Title, p.Warning = "Rerun "+id+" from its failure", "A new instance repeats the failed tasks and those without a result, and then goes on."
+		p.Title, p.Warning = "Rerun "+id+" from its failure", "A new instance repeats the failed tasks, and then goes on. Unlike a retry, this changes the idempotency keys that contain the instance ID."
 	case workflowapi.Rerun:
 		from, err := strconv.ParseUint(r.Get("from"), 10, 32)
 		if err != nil {

@@ -33,7 +33,7 @@ func Open(ctx context.Context, sidecars actors.Sidecars, namespace string) (*App
 	if err != nil {
 		return nil, err
 	}
-	client, release := client.KeepAlive(atOnce)
+	client, release := client.KeepAlive(retriesAtOnce)
 	return &App{ID: ids[0], Namespace: namespace, client: client, close: func() {
 		release()
 		stop()

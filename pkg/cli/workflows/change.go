@@ -41,6 +41,8 @@ func (c Change) reruns() bool {
 	return c.Action == workflowapi.Rerun || c.Action == workflowapi.RerunFromFailure
 }
 
+func (c Change) retries() bool { return c.Action == workflowapi.Retry && !c.GiveUp }
+
 // statuses returns those of the instances on which the action has an effect.
 func (c Change) statuses() []string {
 	switch c.Action {
@@ -55,7 +57,10 @@ func (c Change) statuses() []string {
 	case workflowapi.RerunFromFailure:
 		return []string{"FAILED"}
 	case workflowapi.Retry:
-		return []string{"STALLED"}
+		if c.GiveUp {
+			return []string{"STALLED"}
+		}
+		return []string{"STALLED", "FAILED"}
 	}
 	return unfinished
 }
@@ -68,7 +73,7 @@ func (c Change) Narrow(q workflowapi.Query) (workflowapi.Query, error) {
 		switch {
 		case slices.Contains(c.statuses(), status):
 		case c.Action == workflowapi.Purge && c.Force:
-		case c.Action == workflowapi.Retry && !c.GiveUp && status == "RUNNING":
+		case c.retries() && status == "RUNNING":
 		case c.Action == workflowapi.Purge:
 			return q, fmt.Errorf("an instance that is %s has not ended: terminate it first, or purge it with --force", status)
 		default:
@@ -85,6 +90,9 @@ func (c Change) Narrow(q workflowapi.Query) (workflowapi.Query, error) {
 func (a *App) Select(ctx context.Context, c Change, q workflowapi.Query) ([]workflowapi.Instance, error) {
 	q.Reindex = c.Action == workflowapi.Recover // neither Dapr nor a restore keeps the index of the list
 	found, _, err := a.List(ctx, q)
+	if c.retries() {
+		found = WithoutReruns(found)
+	}
 	return slices.DeleteFunc(found, func(i workflowapi.Instance) bool {
 		rerunsWithParent := c.reruns() && i.Parent != ""
 		hasOtherStall := c.Action == workflowapi.Retry && i.Status == "STALLED" && i.StallReason != workflowapi.StallFailure
@@ -110,7 +118,7 @@ type endedError struct{ error }
 // Refused reports whether an error, which may be nil, shows that the change has had no effect.
 func (c Change) Refused(err error) bool {
 	switch sidecarapi.ErrorCode(err) {
-	case "ERR_BAD_REQUEST", workflowapi.CodeNotFound:
+	case "ERR_BAD_REQUEST", workflowapi.CodeNotFound, workflowapi.CodeRetryRefused, workflowapi.CodeStillFails:
 		return true
 	case workflowapi.CodeConflict:
 		return c.Action != workflowapi.Purge // A purge may have deleted some children before one refuses.
@@ -132,7 +140,7 @@ func (a *App) Apply(ctx context.Context, c Change, id string) Result {
 		return a.sendAndJudge(ctx, c, i)
 	case c.Action == workflowapi.Raise:
 		return Result{ID: id, Err: endedError{fmt.Errorf("the instance %q is %s, and takes no more events", id, i.Status)}}
-	case c.Action == workflowapi.Retry && !c.GiveUp && i.Status == "FAILED":
+	case c.retries() && i.Status == "FAILED":
 		return a.send(ctx, c, id)
 	}
 	return Result{ID: id, Skipped: "it is " + i.Status, Hint: c.hint(i)}
@@ -141,6 +149,9 @@ func (a *App) Apply(ctx context.Context, c Change, id string) Result {
 func (a *App) send(ctx context.Context, c Change, id string) Result {
 	if c.OrStart != "" {
 		return Result{ID: id, Err: a.raiseOrStart(ctx, c, id)}
+	}
+	if c.Action == workflowapi.Retry {
+		return a.retry(ctx, c, id)
 	}
 	if c.FromFirstTask {
 		var err error
@@ -153,7 +164,11 @@ func (a *App) send(ctx context.Context, c Change, id string) Result {
 	if started.Existed {
 		return Result{ID: id, Skipped: "it was already rerun as " + started.ID}
 	}
-	return Result{ID: id, NewID: started.ID, Err: err}
+	r := Result{ID: id, NewID: started.ID, Err: err}
+	if err == nil && c.Action == workflowapi.RerunFromFailure {
+		r.Hint = `A rerun has a new instance ID, so idempotency keys that contain it change. "dapr workflow retry" keeps the ID.`
+	}
+	return r
 }
 
 // firstTask returns the lowest id of an activity, timer or child. Without one it returns 0, which the sidecar accepts
@@ -185,11 +200,11 @@ func (a *App) ApplyAll(ctx context.Context, c Change, instances []workflowapi.In
 	return nil
 }
 
-// parentsFirst holds back the instances whose parent is among them, if the change ends running instances. A parent that
+// parentsFirst holds back the instances whose parent is among them, if the change also reaches children. A parent that
 // outlived its child would get a failure, and run the code that handles it.
 func (c Change) parentsFirst(instances []workflowapi.Instance) (now, later []workflowapi.Instance) {
 	ends := c.Action == workflowapi.Terminate || c.Action == workflowapi.Purge && c.Force
-	if !ends {
+	if !ends && !c.retries() {
 		return instances, nil
 	}
 	selected := make(map[string]bool, len(instances))
@@ -213,6 +228,9 @@ func (a *App) applyTogether(ctx context.Context, c Change, instances []workflowa
 	var reporting sync.Mutex
 	group, going := panics.WithContext(ctx)
 	group.SetLimit(atOnce)
+	if c.retries() {
+		group.SetLimit(retriesAtOnce)
+	}
 	for _, i := range instances {
 		group.Go(func() error {
 			if going.Err() != nil {
@@ -231,6 +249,9 @@ func (a *App) applyTogether(ctx context.Context, c Change, instances []workflowa
 				if now, err := a.Get(ctx, i.ID); err == nil && now.Status != i.Status {
 					r = Result{ID: i.ID, Skipped: "it has become " + now.Status}
 				}
+			}
+			if c.retries() {
+				r = skipRefusal(r, i)
 			}
 			reporting.Lock()
 			defer reporting.Unlock()

@@ -8,6 +8,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
+// RetryHint is for a user who tries another action on a failed or stalled instance.
+const RetryHint = `To continue an instance after an error, use "dapr workflow retry".`
+
 // sendAndJudge changes an instance, and marks the result as skipped if the change could not move it. It sends the request
 // anyway, because the instance may have changed since it was read.
 func (a *App) sendAndJudge(ctx context.Context, c Change, i workflowapi.Instance) Result {
@@ -61,7 +64,7 @@ func (c Change) hint(i workflowapi.Instance) string {
 	switch {
 	case c.Action != workflowapi.Resume && c.Action != workflowapi.Recover:
 	case i.Status == "FAILED" || i.StallReason == workflowapi.StallFailure:
-		return `To continue an instance after an error, use "dapr workflow retry".`
+		return RetryHint
 	case i.Status == "STALLED":
 		return `"dapr workflow explain" shows what a stalled instance waits for.`
 	}

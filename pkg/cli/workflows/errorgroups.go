@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// maxGrouped is how many of the newest stalled instances StalledByError reads.
+	// maxGrouped is how many of the newest instances are read for their errors.
 	maxGrouped = 1000
-	// maxErrorGroups is how many of the largest groups it returns.
+	// maxErrorGroups is how many of the largest groups are returned.
 	maxErrorGroups = 10
 )
 
@@ -40,12 +40,25 @@ func (a *App) StalledByError(ctx context.Context, q workflowapi.Query) (ErrorGro
 	if len(q.Statuses) > 0 && !slices.Contains(q.Statuses, "STALLED") {
 		return ErrorGroups{}, nil
 	}
-	q.Statuses, q.Limit, q.Token = []string{"STALLED"}, maxGrouped, ""
+	return a.byError(ctx, q, "STALLED")
+}
+
+// ByError groups the failed instances that have no rerun, if a query asks for only that status. Otherwise it is
+// StalledByError, because most apps have some failed instances, which each list would then read.
+func (a *App) ByError(ctx context.Context, q workflowapi.Query) (ErrorGroups, error) {
+	if slices.Equal(q.Statuses, []string{"FAILED"}) {
+		return a.byError(ctx, q, "FAILED")
+	}
+	return a.StalledByError(ctx, q)
+}
+
+func (a *App) byError(ctx context.Context, q workflowapi.Query, status string) (ErrorGroups, error) {
+	q.Statuses, q.Limit, q.Token = []string{status}, maxGrouped, ""
 	page, err := a.Page(ctx, q)
 	var groups []ErrorGroup
 	positions := make(map[string]int)
-	for _, i := range page.Instances {
-		if i.StallReason != workflowapi.StallFailure {
+	for _, i := range WithoutReruns(page.Instances) {
+		if status == "STALLED" && i.StallReason != workflowapi.StallFailure {
 			continue
 		}
 		id := errorGroupOf(i)

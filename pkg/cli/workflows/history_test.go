@@ -1,19 +1,22 @@
 package workflows
 
 import (
+	"cmp"
 	"testing"
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
 func eachOf(t *testing.T, use func(*protos.HistoryEvent), lines ...string) {
 	t.Helper()
 	for _, line := range lines {
 		e := &protos.HistoryEvent{}
-		require.NoError(t, prototext.Unmarshal([]byte("timestamp{seconds:1} "+line), e))
+		require.NoError(t, prototext.Unmarshal([]byte(line), e))
+		e.Timestamp = cmp.Or(e.GetTimestamp(), &timestamppb.Timestamp{Seconds: 1})
 		use(e)
 	}
 }

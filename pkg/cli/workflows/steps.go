@@ -18,7 +18,7 @@ const (
 	ActivityStep = "activity"
 	ChildStep    = "child"
 	TimerStep    = "timer"
-	// EventStep is an event that was raised, and ControlStep a suspension, a resumption, a stall or a termination.
+	// EventStep is an event that was raised, and ControlStep a suspension, a resumption, a stall, a retry or a termination.
 	EventStep   = "event"
 	ControlStep = "control"
 	// DetachedStep is the start of a detached workflow, and SentStep an event for another instance.

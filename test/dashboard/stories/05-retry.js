@@ -17,7 +17,7 @@ export default async ({ page, home, open, done, check, dapr, start, until, hosti
     await done(message);
   };
   await until("the start is stored", () => run("gift", "failed", "charge").then(() => true, () => false));
-  await Promise.all([run("order", "ann", "charge"), run("order", "bob", "charge"), run("order", "broken", "null"), run("order", "pausing", "poll")]);
+  await Promise.all([run("gift", "late", "charge"), run("order", "ann", "charge"), run("order", "bob", "charge"), run("order", "broken", "null"), run("order", "pausing", "poll")]);
 
   await open("workflow?app=bank&id=pausing");
   const lane = page.locator("details.lane", { hasText: "attempt 2 of 3" }).filter({ hasText: "Retrying" });
@@ -30,6 +30,7 @@ export default async ({ page, home, open, done, check, dapr, start, until, hosti
   await open("workflow?app=bank&id=ann");
   await status("Stalled");
   await page.locator("details.lane", { hasText: "charge" }).filter({ hasText: /Failed/ }).first().waitFor();
+  await page.getByRole("heading", { name: "Caused by the activity charge" }).waitFor();
   await page.getByText(/--app-id bank [^;]*retry ann --give-up/).waitFor();
   await check("workflow-stalled");
 
@@ -54,5 +55,20 @@ export default async ({ page, home, open, done, check, dapr, start, until, hosti
   await open("workflow?app=bank&id=failed");
   await confirm("Rerun from failure", "started.");
   await status("Completed");
+  await open("workflow?app=bank&id=failed");
+  await page.getByRole("link", { name: /^failed-rerun-/ }).waitFor();
+  assert.equal(await page.getByRole("button", { name: /^(Retry|Rerun from failure)$/ }).count(), 0);
+
+  await open("workflows?app=bank&status=FAILED");
+  const failed = page.getByRole("region", { name: "Failed with an error" }).locator("tbody tr");
+  await failed.filter({ hasText: hostileShown }).getByRole("button", { name: "Retry 1" }).waitFor();
+  await open("workflow?app=bank&id=late");
+  await page.getByText(/--app-id bank .*retry late/).waitFor();
+  await check("workflow-failed-remedy");
+  await page.getByRole("button", { name: "Retry", exact: true }).click();
+  await done("The instance goes on");
+  await status("Completed");
+  await page.locator("details.lane", { hasText: "Retried" }).waitFor();
+  await page.locator("details.lane", { hasText: "2 attempts" }).waitFor();
   await stop();
 };

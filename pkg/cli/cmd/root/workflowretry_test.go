@@ -26,8 +26,9 @@ func TestRetryAndRerunSelectOnlyWhatTheyCanContinue(t *testing.T) {
 		return out + errOut, code
 	}
 	for line, want := range map[string][]string{
-		"retry --all":                             {"POST /down/retry {}\n", "POST /bug/retry {}\n"},
-		"retry --filter-error bank":               {"POST /down/retry {}\n"},
+		"retry --all":                             {"POST /down/retry {}\n", "POST /bug/retry {}\n", "POST /failed/retry {}\n", "POST /child/retry {}\n"},
+		"retry --give-up --filter-error bank":     {`POST /down/retry {"giveUp":true}` + "\n"},
+		"retry --filter-error bank":               {"POST /down/retry {}\n", "POST /failed/retry {}\n"},
 		"retry --all --dry-run":                   nil,
 		"retry --filter-status RUNNING":           {"POST /pausing/retry {}\n"},
 		"retry failed":                            {"POST /failed/retry {}\n"},
@@ -54,6 +55,30 @@ func TestRetryAndRerunSelectOnlyWhatTheyCanContinue(t *testing.T) {
 		assert.Contains(t, text, want, line)
 		assert.Empty(t, h.taken(), line)
 	}
+}
+
+func TestABulkRetrySkipsTheFailedInstancesThatCannotGoOn(t *testing.T) {
+	h := &workflowHost{
+		instances: []workflowapi.Instance{
+			{ID: "child", Status: "FAILED", Parent: "parent"}, {ID: "parent", Status: "FAILED"}, {ID: "refunded", Status: "FAILED"},
+			{ID: "old", Status: "FAILED", RerunAs: "new"}, {ID: "old-child", Status: "FAILED", Parent: "old"},
+		},
+		refusals: map[string]string{"refunded": workflowapi.CodeRetryRefused},
+		waits:    map[string]workflowapi.Explanation{"refunded": {RetryRefused: workflowapi.RefusedCompensated, Remedy: "it has begun a refund"}},
+	}
+	p := withWorkflows(t, h)
+	_, errOut, _ := p.run("workflow", "-k", "retry", "--all", "--dry-run")
+	assert.Contains(t, errOut, "refunded would be refused: it has begun a refund")
+	assert.Equal(t, 1, strings.Count(errOut, "would be refused"))
+	assert.Empty(t, h.taken())
+
+	out, errOut, code := p.run("workflow", "-k", "retry", "--all")
+	assert.Zero(t, code, errOut)
+	assert.Regexp(t, "Skipped workflow 'refunded': .*refused", out)
+	assert.Equal(t, []string{"POST /parent/retry {}\n", "POST /child/retry {}\n"}, h.taken())
+
+	_, _, code = p.run("workflow", "-k", "retry", "refunded")
+	assert.NotZero(t, code)
 }
 
 func TestAChangeWithoutAnEffectReportsNoSuccess(t *testing.T) {

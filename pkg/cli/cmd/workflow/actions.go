@@ -124,13 +124,16 @@ func newCmdRetry(opts *options) *cobra.Command {
 	c := opts.changer(workflowapi.Retry, "Retrying", withID("Retrying workflow instance %q"))
 	cmd := c.command(&cobra.Command{
 		Use:   "retry [ID...]",
-		Short: "Continue workflow instances that an error has stalled",
-		Long: `Continue workflow instances that the setting onFailure has stalled, under the same IDs. The
-failed activities run again, and no completed step does. An activity that waits for its
-next attempt runs at once; with filters, that needs --filter-status RUNNING. For instances
-that are FAILED, use "dapr workflow rerun --from-failure".`,
+		Short: "Continue failed or stalled workflow instances",
+		Long: `Continue workflow instances that an error has failed or stalled, under the same IDs, together
+with their failed children and parents. No step with a recorded result runs again. The
+command refuses an instance that cannot go on safely, as after a compensation or a deadline.
+With filters or --all, it skips such an instance if that is FAILED.
+
+An activity that waits for its next attempt runs at once; with filters, that needs
+--filter-status RUNNING.`,
 		Example: `  dapr workflow retry a1
-  dapr workflow retry --all --kubernetes --app-id shop
+  dapr workflow retry --filter-max-age 1d --kubernetes --app-id shop
   dapr workflow retry --filter-error "card declined" --give-up --dry-run`,
 		Args: cmdutil.ArgsAsInUse(0, -1),
 		RunE: func(cmd *cobra.Command, ids []string) error {
@@ -141,8 +144,11 @@ that are FAILED, use "dapr workflow rerun --from-failure".`,
 		},
 	})
 	c.errorFlag(cmd)
-	cmd.Flags().BoolVar(&c.change.GiveUp, "give-up", false, "Let the instances fail with their errors, which their parents then get")
+	cmd.Flags().BoolVar(&c.change.GiveUp, "give-up", false, "Let stalled instances fail with their errors, which their parents then get")
+	cmd.Flags().BoolVar(&c.change.Force, "force", false, "Also continue a stalled child whose parent may no longer wait for it")
+	cmd.MarkFlagsMutuallyExclusive("give-up", "force")
 	cmdutil.CommandLineOnly(cmd.Flags(), "give-up")
+	cmdutil.CommandLineOnly(cmd.Flags(), "force")
 	return cmd
 }
 
@@ -163,9 +169,9 @@ child that --event-id names. This task and all after it run again. "dapr workflo
 shows the IDs. A timer keeps its due time, so an expired one fires at once. A child cannot
 be rerun alone.
 
---from-failure repeats the steps of a FAILED instance that had failed or were still running,
-and keeps its events and its other results. Such a child starts from its beginning. The
-command skips an instance that it has rerun before, until that rerun is purged.`,
+--from-failure repeats the failed steps of a FAILED instance, and keeps its events and its
+other results. Prefer "dapr workflow retry", because a new ID changes the idempotency keys
+that contain it. Neither command continues an instance that has been rerun.`,
 		Example: `  dapr workflow rerun a1
   dapr workflow rerun a1 --event-id 2 --new-instance-id a1-again
   dapr workflow rerun --from-failure --filter-max-age 1h --dry-run`,
@@ -196,7 +202,7 @@ command skips an instance that it has rerun before, until that rerun is purged.`
 	dataFlag(cmd, &c.change.Data, "input", "x", "New input of that task")
 	c.errorFlag(cmd)
 	cmd.Flags().BoolVar(&fromFailure, "from-failure", false, "Begin at the step that has made the instance fail")
-	cmd.Flags().BoolVar(&c.change.Force, "force", false, "With --from-failure: also if steps have completed after the failure, such as compensations")
+	cmd.Flags().BoolVar(&c.change.Force, "force", false, "With --from-failure: also if other steps would run again, or a compensation has begun")
 	cmdutil.CommandLineOnly(cmd.Flags(), "from-failure")
 	cmdutil.CommandLineOnly(cmd.Flags(), "force")
 	return cmd

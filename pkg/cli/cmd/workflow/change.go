@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
@@ -103,9 +104,12 @@ func (c *changer) apply(ctx context.Context, ids []string) error {
 			return err
 		case len(instances) == 0 && !cmdutil.IsData(c.output):
 			c.Status.Info("The app %s has no such instance to which %s applies", app.ID, c.change.Action)
+			if c.change.Action == workflowapi.Resume {
+				c.hints = append(c.hints, workflows.RetryHint)
+			}
 			return nil
 		case c.dryRun:
-			return c.showPlan(app, instances)
+			return c.showPlan(ctx, app, instances)
 		default:
 			return c.changeSelected(ctx, app, instances)
 		}
@@ -119,11 +123,18 @@ func (c *changer) showNamed(ctx context.Context, app *workflows.App, ids []strin
 			return err
 		}
 	}
-	return c.showPlan(app, instances)
+	return c.showPlan(ctx, app, instances)
 }
 
-func (c *changer) showPlan(app *workflows.App, instances []workflowapi.Instance) error {
+func (c *changer) showPlan(ctx context.Context, app *workflows.App, instances []workflowapi.Instance) error {
 	err := c.showInstances(app, instances, nil, cmp.Or(c.output, "short"))
+	if err == nil && c.change.Action == workflowapi.Retry && !c.change.GiveUp {
+		var refusals []workflows.Result
+		refusals, err = app.RetryRefusals(ctx, instances)
+		for _, r := range refusals {
+			c.Status.Linef(c.IOStreams.ErrOut, cmdutil.Warning, "%s", printable.Line(r.ID+" would be refused: "+r.Skipped))
+		}
+	}
 	c.Status.Info("Dry run: %d workflow instance(s) selected, nothing changed", len(instances))
 	return err
 }
@@ -175,7 +186,7 @@ func (c *changer) report(r workflows.Result, progress string) {
 	case cmdutil.IsData(c.output):
 		c.changes = append(c.changes, change{r.ID, r.NewID, r.Skipped})
 	case r.Skipped != "":
-		c.Status.Info("Skipped workflow '%s': %s%s", r.ID, r.Skipped, progress)
+		c.Status.Info("Skipped workflow '%s': %s%s", r.ID, printable.Line(r.Skipped), progress)
 	default:
 		c.Status.Success("%s%s", c.done(r), progress)
 	}

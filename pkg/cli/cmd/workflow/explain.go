@@ -22,9 +22,9 @@ func newCmdExplain(opts *options) *cobra.Command {
 		Short: "Show what a workflow instance waits for",
 		Long: `Show what a workflow instance waits for, since when, and what would unblock it: a timer, an
 event, an activity, a child, or a worker with the right code. For an instance that has
-ended, show its output or why it has failed. Show each activity or child whose last
-attempt has failed, with its error and stack trace, and the events that have arrived
-and that no step has consumed. --output json has long values in full.`,
+ended, show its output, or why it has failed and whether a retry would continue it. Show each
+activity or child whose last attempt has failed, with its error and stack trace, the earlier
+retries, and the events that no step has consumed. --output json has long values in full.`,
 		Example: `  dapr workflow explain a1
   dapr workflow explain a1 --kubernetes --app-id shop --output json`,
 		Args: cmdutil.ArgsAsInUse(1, 1),
@@ -109,12 +109,28 @@ func (opts *options) explanation(e workflowapi.Explanation, appFlags string) str
 	if e.MoreFailedSteps > 0 {
 		fmt.Fprintf(&b, "\n%d more steps have failed; \"dapr workflow history\" shows all tasks.\n", e.MoreFailedSteps)
 	}
+	if e.MoreRetries > 0 {
+		fmt.Fprintf(&b, "\n%d earlier retries are not shown.\n", e.MoreRetries)
+	}
+	for _, retry := range e.Retries {
+		b.WriteString("\n")
+		field("Retried", opts.moment(retry.Time))
+		field("  after", cmp.Or(retry.ErrorMessage, retry.ErrorType))
+		field("  steps", describeRetriedSteps(retry))
+	}
+	withFlags := func(remedy string) string {
+		return strings.Join(workflows.SplitRemedy(remedy), "dapr workflow "+appFlags)
+	}
+	if e.Remedy != "" {
+		b.WriteString("\n")
+		field("To go on", withFlags(e.Remedy))
+	}
 	for _, w := range e.Waits {
 		b.WriteString("\n")
 		field("Waits for", w.What)
 		field("  since", opts.moment(w.Since))
 		field("  until", opts.moment(w.Until))
-		field("  to unblock", strings.Join(workflows.SplitRemedy(w.Remedy), "dapr workflow "+appFlags))
+		field("  to unblock", withFlags(w.Remedy))
 	}
 	if e.More > 0 {
 		fmt.Fprintf(&b, "\nIt waits for %d more; \"dapr workflow history\" shows all tasks.\n", e.More)
@@ -144,6 +160,17 @@ func describeStep(s *workflowapi.FailedStep) string {
 		text += fmt.Sprintf(", after %d attempts", s.Attempts)
 	}
 	return fmt.Sprintf("%s (event ID %d)", text, s.EventID)
+}
+
+func describeRetriedSteps(retry workflowapi.EarlierRetry) string {
+	var steps []string
+	for _, s := range retry.Steps {
+		steps = append(steps, fmt.Sprintf("%s (event ID %d)", s.Name, s.EventID))
+	}
+	if retry.MoreSteps > 0 {
+		steps = append(steps, fmt.Sprintf("and %d more", retry.MoreSteps))
+	}
+	return strings.Join(steps, ", ")
 }
 
 // maxStackLines limits a stack trace in the text. Its middle is left out: the cause is first in some languages, and

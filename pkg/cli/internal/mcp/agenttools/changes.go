@@ -192,7 +192,7 @@ type steerInput struct {
 	destination
 
 	App     string  `json:"app" jsonschema:"app ID"`
-	Action  string  `json:"action" jsonschema:"start, raise-event, suspend, resume, terminate, rerun or purge; retry or give-up if an error has stalled it; rerun-from-failure if it is FAILED"`
+	Action  string  `json:"action" jsonschema:"start, raise-event, suspend, resume, terminate, rerun or purge; retry if FAILED or STALLED; give-up if STALLED; rerun-from-failure for a new ID"`
 	ID      string  `json:"id,omitempty" jsonschema:"instance ID; optional for start, where it replaces an instance that has ended"`
 	Group   string  `json:"errorGroup,omitempty" jsonschema:"for retry, in place of id: a group from the tool workflows, with all its instances in the app"`
 	Name    string  `json:"name,omitempty" jsonschema:"the workflow to start, or the event to raise"`
@@ -271,23 +271,26 @@ func steer(ctx context.Context, c *call, in steerInput) (response, error) {
 }
 
 func retryGroup(ctx context.Context, app *workflows.App, change workflows.Change) (response, error) {
-	instances, err := app.Select(ctx, change, workflowapi.Query{Statuses: []string{"STALLED"}})
+	instances, err := app.Select(ctx, change, workflowapi.Query{Statuses: []string{"STALLED", "FAILED"}})
 	if err != nil {
 		return response{}, noEffectError{err}
 	}
 	var retried int
-	var refused []object
+	var refused, skipped []object
 	err = app.ApplyAll(ctx, change, instances, func(r workflows.Result) {
 		if r.Err != nil {
 			refused = append(refused, object{"id", r.ID, "error", r.Err.Error()})
 		} else if r.Skipped == "" {
 			retried++
+		} else {
+			skipped = append(skipped, object{"id", r.ID, "skipped", r.Skipped})
 		}
 	})
 	a := response{
 		title: fmt.Sprintf("Retried %d of %s.", retried, quantity.Count(len(instances), "instance")), problem: err, failed: err != nil || len(refused) > 0,
-		long: true, whole: `"dapr workflow retry" prints them.`, next: `"workflows" with status=STALLED shows those that have stalled again.`,
+		long: true, whole: `"dapr workflow retry" prints them.`, next: `"workflows" with status=STALLED or FAILED shows those that have stopped again.`,
 	}
-	list(&a, refused[:min(len(refused), pageSize)], 0, same)
+	left := slices.Concat(refused, skipped)
+	list(&a, left[:min(len(left), pageSize)], 0, same)
 	return a, nil //nolint:nilerr // the response has the error, beside the instances that were retried before it
 }

@@ -62,26 +62,27 @@ func readWorkflows(ctx context.Context, c *call, in workflowsInput) (response, e
 	if len(a.items) == 0 {
 		a.title, a.next = "No instances match.", `Leave out the filters, or give another app.`
 	}
-	if err == nil && in.Skip == 0 && slices.ContainsFunc(found, func(i workflowapi.Instance) bool { return i.Status == "STALLED" }) {
-		var stalled workflows.ErrorGroups
-		stalled, err = app.StalledByError(ctx, q)
-		c.addErrorGroups(&a, stalled)
+	hasStalled := slices.ContainsFunc(found, func(i workflowapi.Instance) bool { return i.Status == "STALLED" })
+	if err == nil && in.Skip == 0 && (hasStalled || status == "FAILED") {
+		var groups workflows.ErrorGroups
+		groups, err = app.ByError(ctx, q)
+		c.addErrorGroups(&a, groups)
 	}
 	return a, err
 }
 
-func (c *call) addErrorGroups(a *response, stalled workflows.ErrorGroups) {
-	if len(stalled.Groups) == 0 {
+func (c *call) addErrorGroups(a *response, found workflows.ErrorGroups) {
+	if len(found.Groups) == 0 {
 		return
 	}
-	a.title = "The errors that have stalled instances, the most frequent first. Then instances, newest first."
+	a.title = "The errors that have stopped instances, the most frequent first. Then instances, newest first."
 	a.next += " After a fix, " + c.change("steer_workflow", "dapr workflow retry --filter-error") + " retries an errorGroup."
-	for _, g := range stalled.Groups {
+	for _, g := range found.Groups {
 		i := g.Newest
-		a.about = append(a.about, object{"errorGroup", g.ID, "instances", g.Count, "workflow", i.Name, "newest", i.ID, "errorType", i.StallErrorType, "error", i.StallError})
+		a.about = append(a.about, object{"errorGroup", g.ID, "instances", g.Count, "workflow", i.Name, "newest", i.ID, "errorType", i.StallErrorType, "error", cmp.Or(i.StallError, i.Failure)})
 	}
-	if stalled.More+stalled.Unread > 0 {
-		a.about = append(a.about, object{"smallerGroups", stalled.More, "instancesNotGrouped", stalled.Unread})
+	if found.More+found.Unread > 0 {
+		a.about = append(a.about, object{"smallerGroups", found.More, "instancesNotGrouped", found.Unread})
 	}
 }
 
@@ -97,9 +98,10 @@ func optional(text *string) any { return payload([]byte(*cmp.Or(text, new(string
 func (c *call) explain(ctx context.Context, app *workflows.App, in workflowsInput) (response, error) {
 	e, err := app.Explain(ctx, in.ID)
 	a := response{
-		title: "One instance, then its failed steps, what it waits for, and the events that it has not consumed.", long: true, whole: `"dapr workflow explain -o json" prints them.`,
-		about: []any{append(describeInstance(e.Instance), "errorType", e.ErrorType, "stackTrace", e.StackTrace, "input", optional(e.Input), "output", optional(e.Output))},
-		next:  "Give history=true for all events. After a fix, " + c.change("steer_workflow", "dapr workflow") + " can retry, rerun or resume it, or raise an event.",
+		title: "One instance, then its failed steps, what it waits for, its earlier retries, and the events that it has not consumed.", long: true, whole: `"dapr workflow explain -o json" prints them.`,
+		about: []any{append(describeInstance(e.Instance), "errorType", e.ErrorType, "stackTrace", e.StackTrace, "input", optional(e.Input), "output", optional(e.Output),
+			"remedy", e.Remedy, "retryRefused", e.RetryRefused)},
+		next: "Give history=true for all events. After a fix, " + c.change("steer_workflow", "dapr workflow") + " can do what a remedy says.",
 	}
 	var items []any
 	for _, step := range e.FailedSteps {
@@ -112,6 +114,12 @@ func (c *call) explain(ctx context.Context, app *workflows.App, in workflowsInpu
 	}
 	for _, wait := range e.Waits {
 		items = append(items, object{"waitsFor", wait.What, "since", wait.Since, "until", wait.Until, "app", wait.AppID, "child", wait.InstanceID, "remedy", wait.Remedy})
+	}
+	for _, retry := range slices.Backward(e.Retries) {
+		items = append(items, object{"retried", retry.Time, "errorType", retry.ErrorType, "error", retry.ErrorMessage, "steps", len(retry.Steps) + retry.MoreSteps})
+		for _, step := range retry.Steps {
+			items = append(items, object{"retriedStep", step.Name, "eventId", &step.EventID, "time", step.Time, "errorType", step.ErrorType, "error", step.ErrorMessage})
+		}
 	}
 	for _, u := range e.Unconsumed {
 		items = append(items, object{"unconsumedEvent", u.Name, "count", u.Count, "arrived", u.Time, "note", u.Note})

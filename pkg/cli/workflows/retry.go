@@ -1,0 +1,96 @@
+package workflows
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+// retriesAtOnce is how many instances ApplyAll retries at the same time. Each retry takes several round trips to the store.
+const retriesAtOnce = 64
+
+func (a *App) retry(ctx context.Context, c Change, id string) Result {
+	var done workflowapi.Retried
+	r := Result{ID: id}
+	r.Err = a.call(ctx, http.MethodPost, id, workflowapi.Retry, c.ActionRequest, &done)
+	if c.GiveUp && done.Status != "" && done.Status != "FAILED" {
+		r.Skipped = "its code no longer fails, and it is " + done.Status
+	}
+	if done.Parent != "" {
+		r.Hint = "A parent that has failed with its child goes on too."
+	}
+	return r
+}
+
+// skipRefusal turns the refusal to retry a selected FAILED instance into a skip. Many instances fail for good, such as an
+// order that was refunded, and would otherwise fail each later command for all instances.
+func skipRefusal(r Result, i workflowapi.Instance) Result {
+	refusals := []string{workflowapi.CodeRetryRefused, workflowapi.CodeStillFails, workflowapi.CodeConflict}
+	if i.Status != "FAILED" || !slices.Contains(refusals, sidecarapi.ErrorCode(r.Err)) {
+		return r
+	}
+	return Result{ID: i.ID, Skipped: r.Err.Error(), Hint: `Some instances were not retried. "dapr workflow explain" shows what would help each of them.`}
+}
+
+// RetryRefusals returns a skipped Result for each of the instances that a retry is known to refuse. It reads their
+// explanations, because an older sidecar would take a dry run for a retry.
+func (a *App) RetryRefusals(ctx context.Context, instances []workflowapi.Instance) ([]Result, error) {
+	refusals := make([]Result, len(instances))
+	group, ctx := panics.WithContext(ctx)
+	group.SetLimit(atOnce)
+	for n, i := range instances {
+		group.Go(func() error {
+			var e workflowapi.Explanation
+			err := a.call(ctx, http.MethodGet, i.ID, workflowapi.ExplainPart, nil, &e)
+			if sidecarapi.ErrorCode(err) == workflowapi.CodeNotFound {
+				return nil
+			}
+			if at := slices.IndexFunc(e.Waits, func(w workflowapi.Wait) bool { return w.Kind == "stalled" }); at >= 0 {
+				e.Remedy = e.Waits[at].Remedy
+			}
+			if e.RetryRefused != "" {
+				refusals[n] = Result{ID: i.ID, Skipped: e.Remedy}
+			}
+			return err
+		})
+	}
+	err := group.Wait()
+	return slices.DeleteFunc(refusals, func(r Result) bool { return r.ID == "" }), err
+}
+
+// AddRetries adds a step for each retry, and gives the tasks the failed attempts that those have removed from the history.
+func (c *Course) AddRetries(retries []workflowapi.EarlierRetry) {
+	for _, retry := range retries {
+		for _, failed := range retry.Steps {
+			c.addRetriedAttempt(failed, retry)
+		}
+		at := len(c.Steps)
+		for at > 0 && c.Steps[at-1].Attempts[0].Begin.After(retry.Time) {
+			at--
+		}
+		c.Steps = slices.Insert(c.Steps, at, &Step{Kind: ControlStep, Name: "Retried", Attempts: []*Attempt{{Begin: retry.Time, End: retry.Time}}})
+	}
+}
+
+func (c *Course) addRetriedAttempt(failed workflowapi.RetriedStep, retry workflowapi.EarlierRetry) {
+	for _, s := range c.Steps {
+		if s.Kind != ActivityStep && s.Kind != ChildStep {
+			continue
+		}
+		for at, next := range slices.Backward(s.Attempts) {
+			if next.EventID == failed.EventID {
+				s.Attempts = slices.Insert(s.Attempts, at, &Attempt{
+					EventID: next.EventID, Instance: next.Instance, Begin: next.Begin, End: failed.Time,
+					Failed: true, Error: cmp.Or(failed.ErrorMessage, failed.ErrorType), ErrorType: failed.ErrorType,
+				})
+				next.Begin = retry.Time
+				return
+			}
+		}
+	}
+}
