@@ -8,7 +8,7 @@ var rerunBugs = []bug{
 	},
 	{
 		name: "a rerun keeps the failure", file: "runtime/workflow/rerun/failure.go",
-		old: "	for cut > 0 &&", new: "if BUG {\ncut = len(source) - 1\n}\nfor cut > 0 &&", flags: []string{"-features=^reruns from", "-faults=^$", "-histories=10"},
+		old: "	plan := reopen.Plan{History", new: "if BUG {\ncut = len(f.History) - 1\nfor f.History[cut].GetWorkflowStarted() == nil {\ncut--\n}\n}\nplan := reopen.Plan{History", flags: []string{"-features=^reruns from", "-faults=^$", "-histories=10"},
 	},
 	{
 		name: "a rerun sends the steps whose results it has copied", file: "runtime/workflow/internal/owed/steps.go",

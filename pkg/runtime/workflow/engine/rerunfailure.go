@@ -20,7 +20,7 @@ import (
 
 // RerunFromFailure creates an instance that goes on from where another has failed, and returns its ID. If newID is "",
 // the ID follows from the failed execution. A repeated request then creates nothing, and reports that the rerun existed.
-// force accepts what rerun.FromFailure would refuse.
+// force accepts what rerun.Failed.Rerun would refuse.
 func (e *Engine) RerunFromFailure(ctx context.Context, sourceID, newID string, force bool) (id string, existed bool, err error) {
 	if !e.canExist(sourceID) {
 		return "", false, rerun.NoSource(sourceID)
@@ -83,9 +83,12 @@ func (e *Engine) serveRerunFromFailure(ctx context.Context, id, sourceID string,
 	if err != nil {
 		return err
 	}
-	history, inbox, err := rerun.FromFailure(raised.ForRerun(source.History), source.ID, id, force, e.opts.Clock.Now())
-	if err != nil {
+	history, inbox, err := e.failedSource(ctx, source).Rerun(id, force, e.opts.Clock.Now())
+	switch code := status.Code(err); {
+	case code == codes.FailedPrecondition || code == codes.InvalidArgument:
 		return refusal{status.Convert(err)}
+	case err != nil:
+		return err
 	}
 	if err := e.attestCopies(id, history, inbox); err != nil {
 		return err
@@ -102,6 +105,34 @@ func (e *Engine) serveRerunFromFailure(ctx context.Context, id, sourceID string,
 		return cmp.Or(e.markRerun(ctx, summary, id, rerunRefused), err)
 	}
 	return err
+}
+
+func (e *Engine) failedSource(ctx context.Context, source *record.Instance) rerun.Failed {
+	childHistory := func(created *event) ([]*event, error) {
+		if cmp.Or(created.GetRouter().GetTargetAppID(), e.opts.AppID) != e.opts.AppID {
+			return nil, nil
+		}
+		child, err := e.Load(ctx, created.GetChildWorkflowInstanceCreated().GetInstanceId())
+		if status.Code(err) == codes.NotFound {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		// A later generation has lost the steps of the earlier ones.
+		isWhole := child.Generation == 1 && child.Summary().FirstCreated.IsZero()
+		if !isWhole || !(expectation{parent: source.ID}).matches(firstStart(child.History, nil)) {
+			return nil, nil
+		}
+		return child.History, nil
+	}
+	return rerun.Failed{ID: source.ID, History: raised.ForRerun(source.History), Replay: e.replayer(ctx, source), ChildHistory: childHistory}
+}
+
+// CanRerunFromFailure reports whether RerunFromFailure would accept an instance without force, unless that has a rerun.
+func (e *Engine) CanRerunFromFailure(ctx context.Context, source *record.Instance) bool {
+	_, _, err := e.failedSource(ctx, source).Rerun(source.ID, false, e.opts.Clock.Now())
+	return err == nil
 }
 
 // attestCopies attests the results in the inbox of a rerun, because an inbox is not signed. The signature of the source

@@ -2,6 +2,9 @@ package rerun
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -9,75 +12,165 @@ import (
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reopen"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps"
 )
 
-// FromFailure returns the history and the inbox of a new instance that goes on from where the source has failed. They
-// share no memory with the source, and their results have no attestations.
-//
-// The history ends before the turn that has brought the failure, so it is empty if the first turn has failed. The inbox
-// has what has arrived since, except failures: raised events, and the results of the steps in the history. The caller
-// starts the open steps that have no result in the inbox.
-//
-// Without force, it refuses a source that has completed a new step after the failure. That step may be a compensation,
-// and the new instance would rely on what that has undone.
+// Failed is a failed instance, with what only the caller can find out about it.
+type Failed struct {
+	ID      string
+	History []*protos.HistoryEvent
+	// Replay returns a worker's response to some events. It may block. If it is nil, the history alone decides.
+	Replay func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error)
+	// ChildHistory returns all events of the child that an event has created, or nil if they are unknown. It may be nil.
+	ChildHistory func(created *protos.HistoryEvent) ([]*protos.HistoryEvent, error)
+}
+
+// FromFailure is Failed.Rerun for a caller that has only the history.
 func FromFailure(source []*protos.HistoryEvent, sourceID, newID string, force bool, now time.Time) (history, inbox []*protos.HistoryEvent, err error) {
-	progress := workflowhistory.ProgressOf(source)
+	return Failed{ID: sourceID, History: source}.Rerun(newID, force, now)
+}
+
+// Rerun returns the history and the inbox of a new instance that goes on from where this one has failed. They share no
+// memory with the source, and their results have no attestations. The caller starts the open steps that have no result
+// in the inbox. The errors of Replay and ChildHistory are returned unchanged.
+//
+// Without force, it refuses what a retry refuses. It also refuses to repeat anything but the failed steps, because a
+// service cannot recognize a repetition under another ID.
+func (f Failed) Rerun(newID string, force bool, now time.Time) (history, inbox []*protos.HistoryEvent, err error) {
+	progress := workflowhistory.ProgressOf(f.History)
 	end := progress.Ended.GetExecutionCompleted()
 	switch parent := progress.Started.GetExecutionStarted().GetParentInstance(); {
 	case end.GetWorkflowStatus() != protos.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED:
-		return nil, nil, status.Errorf(codes.FailedPrecondition, `the instance %q is not FAILED: "dapr workflow explain" shows its status and what would help`, sourceID)
+		return nil, nil, status.Errorf(codes.FailedPrecondition, `the instance %q is not FAILED: "dapr workflow explain" shows its status and what would help`, f.ID)
 	case progress.Started == nil:
-		return nil, nil, status.Errorf(codes.FailedPrecondition, "the history of the instance %q has lost its start: start the workflow again", sourceID)
+		return nil, nil, status.Errorf(codes.FailedPrecondition, "the history of the instance %q has lost its start: start the workflow again", f.ID)
 	case parent != nil:
-		return nil, nil, status.Errorf(codes.InvalidArgument, "the instance %q is a child workflow: rerun its parent %q", sourceID, parent.GetWorkflowInstance().GetInstanceId())
+		return nil, nil, status.Errorf(codes.InvalidArgument, `the instance %q is a child workflow: use "dapr workflow retry", or rerun its parent %q`, f.ID, parent.GetWorkflowInstance().GetInstanceId())
 	}
-	copyOf := func(e *event) *event {
-		e = proto.CloneOf(e)
-		adopt(e, newID, now)
-		return e
+	plan, err := f.plan(end.GetFailureDetails(), force, now)
+	if err == nil && !force {
+		err = f.checkRepetitions(slices.Concat(plan.History, plan.Inbox))
 	}
-	cut := failures.FirstToForget(source, end.GetFailureDetails())
-	for cut > 0 && source[cut].GetWorkflowStarted() == nil {
-		cut--
+	if err != nil {
+		return nil, nil, err
 	}
-	if name := firstCompleted(source[cut:]); name != "" && !force {
-		return nil, nil, status.Errorf(codes.FailedPrecondition, "the instance %q has run %.100q after the failure, which may have undone earlier steps: "+
-			"rerun it from an earlier step with --event-id, or add --force if that step may be forgotten or repeated", sourceID, name)
+	history = copies(withoutInterruptions(plan.History), newID, now)
+	if plan.Ahead {
+		history = append(history, workflowhistory.Reopening{Time: now, Ahead: true}.Event())
 	}
-	var begun workflowhistory.Steps
-	for _, e := range withoutInterruptions(source[:cut]) {
-		begun.Add(e)
-		history = append(history, copyOf(e))
-	}
-	for _, e := range source[cut:] {
-		kind, id, isResult := dedup.Of(e)
-		succeeds := isResult && !failures.Is(e) && begun.Awaits(kind, id)
-		if succeeds || e.GetEventRaised() != nil || e.GetExecutionStarted() != nil {
-			inbox = append(inbox, copyOf(e))
-		}
-	}
+	inbox = slices.DeleteFunc(copies(plan.Inbox, newID, now), func(e *event) bool { return e.GetExecutionResumed() != nil })
 	for _, e := range steps.Open(slices.Concat(history, inbox)) {
-		restart(e, sourceID, newID, now)
+		restart(e, f.ID, newID, now)
 	}
 	return history, inbox, nil
 }
 
-// firstCompleted returns the name of the first activity or child that both begins and succeeds in some events, or "".
-func firstCompleted(events []*event) string {
-	names := make(map[int32]string)
-	for _, e := range events {
-		if _, id, isResult := dedup.Of(e); isResult && !failures.Is(e) && names[id] != "" {
-			return names[id]
-		} else if steps.Begins(e) {
-			names[e.GetEventId()] = cmp.Or(e.GetTaskScheduled().GetName(), e.GetChildWorkflowInstanceCreated().GetName())
+// plan lets the rule of a retry decide. It cuts the history before the failure, unless that would forget the steps of a
+// parallel branch, or other failures than those that a retry removes.
+func (f Failed) plan(fatal *protos.TaskFailureDetails, force bool, now time.Time) (reopen.Plan, error) {
+	cut := failures.FirstToForget(f.History, fatal)
+	for cut > 0 && f.History[cut].GetWorkflowStarted() == nil {
+		cut--
+	}
+	forgotten := f.History[cut:]
+	plan, err := reopen.Decide(reopen.Instance{History: f.History, Now: now, Replay: f.Replay})
+	isRefused := errors.As(err, new(*reopen.Refusal))
+	// If no step has failed, a replay would only tell whether the code is fixed. So such a rerun needs no worker.
+	skipsReplay := f.Replay == nil || !slices.ContainsFunc(f.History, failures.Is)
+	switch {
+	case err == nil && !hasOnlyFailuresOf(forgotten, plan):
+		return plan, nil
+	case err == nil, force, !isRefused && skipsReplay && !mayHaveEffects(forgotten):
+		return f.forgetFrom(cut), nil
+	case isRefused || f.Replay == nil:
+		return plan, status.Errorf(codes.FailedPrecondition, "the instance %q cannot go on from its failure, because %v: rerun it from an earlier step "+
+			"with --event-id, or add --force to forget the steps since the failure, although they may have undone earlier steps", f.ID, err)
+	}
+	return plan, err
+}
+
+// hasOnlyFailuresOf reports whether some events begin no step, and have exactly the failures that a plan removes.
+func hasOnlyFailuresOf(events []*event, plan reopen.Plan) bool {
+	removed := make(map[int32]bool)
+	for _, s := range plan.Failed {
+		removed[s.Begun.GetEventId()] = true
+	}
+	return maps.Equal(failedSteps(events), removed) && !slices.ContainsFunc(events, steps.Begins) && !mayHaveEffects(events)
+}
+
+// forgetFrom ends the history before a turn. The inbox has the raised events since then, and the successful results of the
+// steps that stay.
+func (f Failed) forgetFrom(cut int) reopen.Plan {
+	plan := reopen.Plan{History: f.History[:cut]}
+	var begun workflowhistory.Steps
+	for _, e := range plan.History {
+		begun.Add(e)
+	}
+	for _, e := range f.History[cut:] {
+		kind, id, isResult := dedup.Of(e)
+		succeeds := isResult && !failures.Is(e) && begun.Awaits(kind, id)
+		if succeeds || e.GetEventRaised() != nil || e.GetExecutionStarted() != nil {
+			plan.Inbox = append(plan.Inbox, e)
 		}
 	}
-	return ""
+	return plan
+}
+
+// checkRepetitions refuses the events of a rerun that would repeat work which has not failed.
+func (f Failed) checkRepetitions(events []*event) error {
+	refuse := func(format, name string) error {
+		return status.Errorf(codes.FailedPrecondition, `a rerun of %q would %s: continue it under its own ID with "dapr workflow retry", or add --force`,
+			f.ID, fmt.Sprintf(format, name))
+	}
+	if at := slices.IndexFunc(events, func(e *event) bool { return e.GetEventSent() != nil }); at >= 0 {
+		return refuse("send the event %.100q again", events[at].GetEventSent().GetName())
+	}
+	failed := failedSteps(f.History)
+	for _, e := range steps.Open(events) {
+		switch name := (reopen.Step{Begun: e}).Name(); {
+		case e.GetTimerCreated() != nil:
+		case !failed[e.GetEventId()]:
+			return refuse("repeat %.100q, which has no recorded result and may have succeeded", name)
+		case e.GetChildWorkflowInstanceCreated() != nil:
+			if ok, err := f.childHasOnlyFailed(e); !ok {
+				return cmp.Or(err, refuse("repeat all steps of the child workflow %.100q", name))
+			}
+		}
+	}
+	return nil
+}
+
+// childHasOnlyFailed reports whether a child is known to have no steps but timers and failed activities.
+func (f Failed) childHasOnlyFailed(created *event) (bool, error) {
+	if f.ChildHistory == nil {
+		return false, nil
+	}
+	history, err := f.ChildHistory(created)
+	return len(history) > 0 && !mayHaveEffects(history), err
+}
+
+// mayHaveEffects reports whether some events begin a step other than a timer or an activity that fails.
+func mayHaveEffects(events []*event) bool {
+	failed := failedSteps(events)
+	return slices.ContainsFunc(events, func(e *event) bool {
+		kind, begins := workflowhistory.KindOf(e)
+		isFailedActivity := kind == dedup.KindTask && failed[e.GetEventId()]
+		return begins && kind != dedup.KindTimer && !isFailedActivity
+	})
+}
+
+func failedSteps(history []*event) map[int32]bool {
+	failed := make(map[int32]bool)
+	for _, e := range history {
+		if _, id, _ := dedup.Of(e); failures.Is(e) {
+			failed[id] = true
+		}
+	}
+	return failed
 }
 
 // withoutInterruptions returns the beginning of a history without its stalls, and without a suspension that ends later.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/rerun"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps/stepstest"
+	"github.com/hyperdapr/dapr/test/helpers/sdkmock/dotnet"
 )
 
 // parseHistory makes an event of each word, such as "call:1:charge". The word "|" begins a turn.
@@ -20,6 +21,7 @@ func parseHistory(t *testing.T, text string) []*protos.HistoryEvent {
 		"|": `workflowStarted{}`, "start": `executionStarted{}`, "child-start": `executionStarted{parentInstance{workflowInstance{instanceId:"mother"}}}`,
 		"call": `eventId:%s taskScheduled{name:%q}`, "done": `taskCompleted{taskScheduledId:%s}`, "fail": `taskFailed{taskScheduledId:%s failureDetails{errorMessage:%q}}`,
 		"sleep": `eventId:%s timerCreated{}`, "pause": `eventId:%s timerCreated{activityRetry{}}`, "fire": `timerFired{timerId:%s}`, "event": `eventRaised{}`,
+		"child": `eventId:%s childWorkflowInstanceCreated{name:"order"}`, "child-fails": `childWorkflowInstanceFailed{taskScheduledId:%s}`, "send": `eventId:%s eventSent{name:"credit"}`,
 		"suspend": `executionSuspended{}`, "resume": `executionResumed{}`, "stall": `executionStalled{}`,
 		"end": `executionCompleted{workflowStatus:ORCHESTRATION_STATUS_FAILED failureDetails{errorMessage:%q}}`,
 	}
@@ -76,9 +78,51 @@ func TestFromFailure(t *testing.T) {
 func TestFromFailureNamesWhatWouldHelp(t *testing.T) {
 	for history, want := range map[string]string{
 		"| start stall": `"old" is not FAILED`, "| child-start end:bug": `rerun its parent "mother"`, "| end:lost": "start the workflow again",
-		"| start call:0:a | fail:0:down call:1:undo | done:1 end:down": `has run "undo" after the failure`,
+		"| start call:0:a | fail:0:down call:1:undo | done:1 end:down": `has begun the activity "undo" after`,
+		"| start call:0:a | fail:0:down send:1 end:down":               `has begun sending the event "credit" after`,
+		"| start call:0:a call:1:b | fail:0:down end:down":             `repeat "b", which has no recorded result and may have succeeded: continue it under its own ID with "dapr workflow retry"`,
+		"| start call:0:a call:1:b | done:0 end:bug":                   `repeat "b"`,
+		"| start send:0 call:1:a | fail:1:down end:down":               `send the event "credit" again`,
+		"| start child:0 | child-fails:0 end:down":                     `repeat all steps of the child workflow "order"`,
 	} {
 		_, _, err := rerun.FromFailure(parseHistory(t, history), "old", "new", false, stepstest.Minute(0))
 		assert.ErrorContains(t, err, want)
 	}
+}
+
+func TestARerunRestartsOnlyAChildThatHasDoneNothing(t *testing.T) {
+	for child, accepted := range map[string]bool{
+		"| start end:bug": true, "| start sleep:0 | fire:0 call:1:a | fail:1:down end:down": true,
+		"": false, "| start call:0:a | done:0 end:bug": false, "| start call:0:a call:1:b | fail:0:down end:down": false,
+		"| start send:0 end:bug": false, "| start child:0 | child-fails:0 end:down": false,
+	} {
+		source := rerun.Failed{
+			ID: "old", History: parseHistory(t, "| start child:0 | child-fails:0 end:down"),
+			ChildHistory: func(*protos.HistoryEvent) ([]*protos.HistoryEvent, error) { return parseHistory(t, child), nil },
+		}
+		_, _, err := source.Rerun("new", false, stepstest.Minute(0))
+		assert.Equal(t, accepted, err == nil, "%s: %v", child, err)
+		_, _, err = source.Rerun("new", true, stepstest.Minute(0))
+		assert.NoError(t, err, child)
+	}
+}
+
+func TestARerunKeepsTheStepsOfAParallelBranch(t *testing.T) {
+	code := dotnet.Workflows{"": func(c *dotnet.Context, _ string) (string, error) {
+		pay := c.CallActivity("pay", "")
+		return "", c.WhenAll(pay, c.Async(func() (string, error) {
+			_, _ = c.Await(c.CallActivity("pack", ""))
+			return c.Await(c.CallActivity("ship", ""))
+		}))
+	}}
+	source := rerun.Failed{
+		ID: "old", History: parseHistory(t, "| start call:0:pay call:1:pack | fail:0:down | done:1 call:2:ship | done:2 end:down"),
+		Replay: func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error) {
+			return code.Turn(&protos.WorkflowRequest{PastEvents: past, NewEvents: events}), nil
+		},
+	}
+	history, inbox, err := source.Rerun("new", false, stepstest.Minute(100))
+	require.NoError(t, err)
+	assert.Equal(t, withoutIdentity(parseHistory(t, "| start call:0:pay call:1:pack | | done:1 call:2:ship | done:2")), withoutIdentity(history))
+	assert.Empty(t, inbox)
 }

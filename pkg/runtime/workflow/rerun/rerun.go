@@ -60,11 +60,7 @@ func History(source []*protos.HistoryEvent, req *protos.RerunWorkflowFromEventRe
 	for end < len(source) && steps.Begins(source[end]) {
 		end++
 	}
-	history := make([]*event, end)
-	for i := range history {
-		history[i] = proto.CloneOf(source[i])
-		adopt(history[i], newID, now)
-	}
+	history := copies(source[:end], newID, now)
 	for _, e := range steps.Open(history) {
 		restart(e, req.GetSourceInstanceID(), newID, now)
 	}
@@ -95,6 +91,22 @@ func find(source []*event, req *protos.RerunWorkflowFromEventRequest) (int, erro
 		return 0, status.Errorf(codes.NotFound, "target event '%T' with ID '%d' is not an event that can be rerun", source[at].GetEventType(), req.GetEventID())
 	}
 	return 0, status.Errorf(codes.NotFound, "does not have history event with ID '%d'", req.GetEventID())
+}
+
+// copies returns a copy of each event for a new instance. The record of a retry becomes an empty turn, because it names
+// the source's children.
+func copies(events []*event, newID string, now time.Time) (all []*event) {
+	for _, e := range events {
+		e = proto.CloneOf(e)
+		if workflowhistory.IsAhead(e) {
+			e = workflowhistory.Reopening{Time: e.GetTimestamp().AsTime(), Ahead: true}.Event()
+		} else if workflowhistory.IsReopening(e) {
+			e.ProtoReflect().SetUnknown(nil)
+		}
+		adopt(e, newID, now)
+		all = append(all, e)
+	}
+	return all
 }
 
 // adopt removes from an event what holds only for the source.
