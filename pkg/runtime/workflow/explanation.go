@@ -29,6 +29,7 @@ const ownerTimeout = 10 * time.Second
 func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 	ctx, id := r.Context(), idOf(r)
 	var summary record.Summary
+	var instance *record.Instance
 	var undecryptable bool
 	facts := explain.Facts{AppID: b.o.AppID, ID: id, Now: b.o.Clock.Now(), OnlyAwaited: httpapi.Query(r, "awaited") == "true"}
 	facts.OmitsWaits = b.pool.HasSDK(func(sdk workersdk.SDK) bool { return sdk.OmitsWaits })
@@ -39,7 +40,7 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 		} else if err != nil {
 			return err
 		}
-		instance, err := b.records.Load(ctx, id)
+		instance, err = b.records.Load(ctx, id)
 		if damage, ok := errors.AsType[*record.DamagedError](err); ok {
 			facts.Damage, undecryptable = damage, damage.Undecryptable()
 			return nil
@@ -74,6 +75,14 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 	e := workflowapi.Explanation{Instance: listed(summary)}
 	e.StackTrace = failures.StackTraceOf(summary.Stall.GetExecutionStalled())
 	e.FailedSteps = facts.HiddenFailures()
+	e.Retries, e.MoreRetries = facts.EarlierRetries()
+	if facts.HasError() {
+		b.tryRetry(ctx, &facts, summary, instance)
+		e.RetryRefused, _ = facts.Refusal()
+		if summary.End != nil {
+			e.Remedy = facts.Remedy()
+		}
+	}
 	e.LastFailedRun = workflowhistory.LastFailedRun(summary.Start)
 	e.RunOf = workflowhistory.OriginOf(id, summary.Start, workflowhistory.FailedRun)
 	e.EventsOf = workflowhistory.OriginOf(id, summary.Start, workflowhistory.KeptEvents)
@@ -87,6 +96,27 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 		e.Unconsumed = unmatched.NeverConsumed(e.Unconsumed, facts.History)
 	}
 	return httpapi.WriteJSON(w, http.StatusOK, e)
+}
+
+// tryRetry adds what a retry would do. If that cannot be found out, the remedy says so.
+func (b *Block) tryRetry(ctx context.Context, facts *explain.Facts, summary record.Summary, instance *record.Instance) {
+	ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
+	defer cancel()
+	if rerun, err := b.engine.RerunOf(ctx, summary); err == nil && rerun.ID != "" {
+		facts.Retry = &workflowapi.Retried{Refused: workflowapi.RefusedRerun, Message: explain.AlreadyRerun(facts.ID, rerun)}
+		return
+	}
+	if facts.NoWorker || b.usable(ownerOptional) != nil {
+		return
+	}
+	dryRun, err := b.engine.CheckRetry(ctx, facts.ID)
+	if err != nil {
+		return
+	}
+	facts.Retry = &dryRun
+	if dryRun.Refused == workflowapi.RefusedReplaced || dryRun.Refused == workflowapi.RefusedOrdered {
+		facts.CanRerun = b.engine.CanRerunFromFailure(ctx, instance)
+	}
 }
 
 // addCrashes adds the tasks that crash the workers of this sidecar. While those are away, no owner can name them.

@@ -71,6 +71,10 @@ type Facts struct {
 	TimeLimit func(activity string) time.Duration
 	// Attempts has the activities that have failed before, by the IDs of their events.
 	Attempts map[int32]workflowapi.Attempt
+	// Retry is the result of a dry run of a retry, or nil if that is unknown.
+	Retry *workflowapi.Retried
+	// CanRerun says that a rerun from the failure would accept an instance that a retry refuses.
+	CanRerun bool
 }
 
 // Trouble is something that fails and is tried again, or is held back.
@@ -126,12 +130,12 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 	for _, e := range open {
 		w := f.ofStep(e, retries.Of(e.GetEventId()))
 		if attempt, ok := f.Attempts[e.GetEventId()]; ok {
-			w = f.ofAttempt(w, attempt)
+			w = f.ofAttempt(w, attempt, progress.Stall != nil)
 		}
 		t, troubled := troubles[e.GetEventId()]
 		// An activity is also queued while its app has no replica, which is no matter of slots.
 		if q, ok := f.queued(false, e.GetEventId()); ok && (!troubled || q.Cause.Limit.Size > 0) {
-			w = f.ofQueued(w, q, progress.Suspension != nil)
+			w = f.ofQueued(w, q, progress)
 			t.Remedy = cmp.Or(t.Remedy, w.Remedy)
 		}
 		if w.Kind == "timer" && races.Passed(e.GetEventId()) {
@@ -255,7 +259,7 @@ func (f *Facts) ofInstance(progress workflowhistory.Progress) (waits []wait) {
 		return waits
 	}
 	if q, ok := f.queued(true, 0); ok {
-		return append(waits, f.ofQueued(wait{Kind: "worker", What: "a turn", Since: q.Since}, q, false))
+		return append(waits, f.ofQueued(wait{Kind: "worker", What: "a turn", Since: q.Since}, q, workflowhistory.Progress{}))
 	}
 	if len(f.Inbox) > f.HeldBack && stalled == nil {
 		w := f.ofInbox()
@@ -381,12 +385,17 @@ func (f *Facts) queued(turn bool, taskID int32) (slots.Wait, bool) {
 }
 
 // ofQueued changes the wait for a turn or an activity that has not started.
-func (f *Facts) ofQueued(w wait, q slots.Wait, suspended bool) wait {
+func (f *Facts) ofQueued(w wait, q slots.Wait, progress workflowhistory.Progress) wait {
 	w.What += fmt.Sprintf(", queued since %s (%s ago)", q.Since.UTC().Format(time.RFC3339), max(f.Now.Sub(q.Since), 0).Round(time.Second))
 	w.Queued = q.Since
-	if suspended && !q.Cause.Limit.InWorker {
+	if progress.Suspension != nil && !q.Cause.Limit.InWorker {
 		w.What += " and held back by the suspension"
 		w.Remedy = Command("resume", f.ID)
+		return w
+	}
+	if progress.Stall != nil && !q.Cause.Limit.InWorker {
+		w.What += " and held back by the stall"
+		w.Remedy = afterTheStall
 		return w
 	}
 	w.What += " for " + q.Cause.String()

@@ -1,0 +1,110 @@
+package explain
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reopen"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+// maxRetries limits the earlier retries of an explanation.
+const maxRetries = 20
+
+// FailureRemedy is Facts.Remedy for a caller that has only the events.
+func FailureRemedy(id string, history, inbox []*protos.HistoryEvent) string {
+	return (&Facts{ID: id, History: history, Inbox: inbox}).Remedy()
+}
+
+// AlreadyRerun says why nothing continues an instance that has a rerun, and what to do instead.
+func AlreadyRerun(id string, rerun record.Rerun) string {
+	if rerun.Pending {
+		return fmt.Sprintf("a rerun of the workflow instance %s was interrupted; finish it: %s --from-failure", id, Command("rerun", id))
+	}
+	return fmt.Sprintf("the workflow instance %s was already rerun as %s, which has taken over its work", id, rerun.ID)
+}
+
+// HasError reports whether the instance has failed, or is stalled by an uncaught error.
+func (f *Facts) HasError() bool {
+	return reopen.UncaughtError(workflowhistory.ProgressOf(f.History)) != nil
+}
+
+// Refusal returns the reason and the message with which a retry is known to refuse an instance with an error, or nothing.
+func (f *Facts) Refusal() (reason, message string) {
+	if f.Retry != nil {
+		return f.Retry.Refused, f.Retry.Message
+	}
+	_, err := reopen.Decide(reopen.Instance{History: f.History, Inbox: f.Inbox, Now: f.Now})
+	if r, ok := errors.AsType[*reopen.Refusal](err); ok {
+		return r.Reason, "a retry is refused, because " + r.Why
+	}
+	return "", ""
+}
+
+// Remedy says what would move an instance with an error. It recommends a retry only if a dry run has accepted that.
+func (f *Facts) Remedy() string {
+	progress := workflowhistory.ProgressOf(f.History)
+	start := progress.Start(f.Inbox)
+	retry := Command("retry", f.ID)
+	afterFix, orGiveUp := ", then: "+retry, ""
+	if progress.Ended == nil {
+		afterFix, orGiveUp = ", and the instance goes on by itself", "; or let the instance fail: "+retry+" --give-up"
+	}
+	name := start.GetExecutionStarted().GetName()
+	withoutHint, _, _ := strings.Cut(reopen.UncaughtError(progress).GetErrorMessage(), " (")
+	reason, refusal := f.Refusal()
+	mayStillFail := reason == workflowapi.RefusedStillFails || reason == "" && f.Retry == nil
+	switch {
+	case workflowhistory.OriginOf(f.ID, start, workflowhistory.KeptEvents) != "":
+		return "deliver its events: " + Command("rerun", f.ID) + "; or discard them: " + Command("purge", f.ID)
+	case progress.Ended == nil && progress.After(f.Inbox).Suspension != nil:
+		return "first end the suspension: " + Command("resume", f.ID)
+	case mayStillFail && workersdk.IsMissingWorkflow(withoutHint, name):
+		return "start a worker that registers the workflow" + suffix(" ", name) + afterFix + orGiveUp
+	case reason == workflowapi.RefusedStillFails:
+		return "no failed step can run again; if the error is a bug, deploy code without it" + afterFix + orGiveUp
+	case reason == workflowapi.RefusedRerun:
+		return refusal
+	case f.CanRerun:
+		return refusal + ". Remove the cause, then continue under a new ID, which changes idempotency keys: " + Command("rerun", f.ID) + " --from-failure"
+	case reason != "" && progress.Ended == nil:
+		return refusal + ". Deploy code that handles the error" + orGiveUp
+	case reason != "":
+		return refusal + ". Check what its steps have done, and start a new instance if you still need one"
+	case f.Retry == nil:
+		return "whether a retry can continue it is unknown; once a worker responds, ask again: " + Command("explain", f.ID)
+	}
+	return effectOf(f.Retry) + ": " + retry + orGiveUp
+}
+
+func effectOf(retry *workflowapi.Retried) string {
+	withParent := suffix(", and continue the parent ", retry.Parent)
+	switch names := suffix(" ", strings.Join(retry.Activities, ", ")); len(retry.Activities) {
+	case 0:
+		return "continue it with the code that is deployed" + withParent
+	case 1:
+		return "remove the cause, then run the activity" + names + " again" + withParent
+	default:
+		return "remove the cause, then run the activities" + names + " again" + withParent
+	}
+}
+
+// EarlierRetries returns the latest retries of the instance, the oldest first, and the number of those before them.
+func (f *Facts) EarlierRetries() (retries []workflowapi.EarlierRetry, more int) {
+	all := workflowhistory.Reopenings(f.History...)
+	more = max(len(all)-maxRetries, 0)
+	for _, r := range all[more:] {
+		retry := workflowapi.EarlierRetry{Time: r.Time, ErrorType: r.ErrorType, ErrorMessage: r.Error, MoreSteps: r.Count - len(r.Steps)}
+		for _, s := range r.Steps {
+			retry.Steps = append(retry.Steps, workflowapi.RetriedStep{Name: s.Name, EventID: s.ID, Time: s.Failed, ErrorType: s.ErrorType, ErrorMessage: s.Error})
+		}
+		retries = append(retries, retry)
+	}
+	return retries, more
+}

@@ -1,0 +1,42 @@
+package explain_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/explain"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps/stepstest"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+func TestARemedyRecommendsOnlyWhatWillWork(t *testing.T) {
+	const (
+		fails  = `executionCompleted{workflowStatus:ORCHESTRATION_STATUS_FAILED failureDetails{errorMessage:"down"}}`
+		stalls = `executionStalled{description:"Uncaught error (Error): down"}`
+		refund = `eventId:1 taskScheduled{name:"refund"}`
+	)
+	accepted := &workflowapi.Retried{Activities: []string{"ship"}}
+	refused := func(reason string) *workflowapi.Retried { return &workflowapi.Retried{Refused: reason, Message: "why"} }
+	for want, c := range map[string]struct {
+		last     []string
+		retry    *workflowapi.Retried
+		canRerun bool
+	}{
+		`the activity ship again: dapr workflow retry i$`:     {last: []string{fails}, retry: accepted},
+		`ship again: dapr workflow retry i; or .* --give-up$`: {last: []string{stalls}, retry: accepted},
+		`^why[^:]*$`: {last: []string{fails}, retry: refused(workflowapi.RefusedOvertaken)},
+		`^why[^:]*: dapr workflow retry i --give-up$`:                           {last: []string{stalls}, retry: refused(workflowapi.RefusedCompensated)},
+		`^why[^:]*: dapr workflow rerun i --from-failure$`:                      {last: []string{fails}, retry: refused(workflowapi.RefusedOrdered), canRerun: true},
+		`deploy code without it, then: dapr workflow retry i$`:                  {last: []string{fails}, retry: refused(workflowapi.RefusedStillFails)},
+		`^[^:]*unknown[^:]*: dapr workflow explain i$`:                          {last: []string{fails}},
+		`^a retry is refused, because it has begun the activity "refund"[^:]*$`: {last: []string{refund, `workflowStarted{}`, `taskCompleted{taskScheduledId:1}`, fails}},
+		`^[^:]*: dapr workflow resume i$`:                                       {last: []string{`executionSuspended{}`, stalls}, retry: refused(workflowapi.RefusedNothing)},
+	} {
+		events := append([]string{
+			`workflowStarted{}`, `executionStarted{name:"order"}`, `eventId:0 taskScheduled{name:"ship"}`, `workflowStarted{}`, `taskFailed{failureDetails{errorMessage:"down"}}`,
+		}, c.last...)
+		facts := explain.Facts{ID: "i", History: stepstest.History(t, events...), Retry: c.retry, CanRerun: c.canRerun}
+		assert.Regexp(t, want, facts.Remedy())
+	}
+}
