@@ -72,6 +72,7 @@ func TestASignedInstanceOutlastsTheFailuresOfAnotherApp(t *testing.T) {
 	shop.WaitMetric(`reason="failure",version="",workflow_name="call-activity"} 1`)
 	require.Equal(t, http.StatusOK, retry("i", "").Status)
 	assert.Contains(t, shop.result("i"), "COMPLETED")
+	assert.Regexp(t, `"retries":.*"name":"pay".*the bank is down`, shop.Call(http.MethodGet, workflowapi.InstancePath("i", workflowapi.ExplainPart), "").Body)
 	shop.WaitMetric(`dapr_runtime_workflow_activity_retry_count{activity_name="pay",app_id="shop",namespace=""} 2`)
 
 	assert.Contains(t, retry("i", "").Body, workflowapi.CodeConflict)

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/rerun"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
 // RerunFromFailure creates an instance that goes on from where another has failed, and returns its ID. If newID is "",
@@ -59,6 +60,9 @@ func (e *Engine) RerunFromFailure(ctx context.Context, sourceID, newID string, f
 		method = methodRerunForced
 	}
 	err = e.call(ctx, to, method, req, nil)
+	if status.Code(err) == status.Code(errRetryNeedsWorker) {
+		return "", false, ErrNoWorker
+	}
 	if newID == "" && status.Code(err) == codes.AlreadyExists {
 		return id, true, nil
 	}
@@ -85,6 +89,8 @@ func (e *Engine) serveRerunFromFailure(ctx context.Context, id, sourceID string,
 	}
 	history, inbox, err := e.failedSource(ctx, source).Rerun(id, force, e.opts.Clock.Now())
 	switch code := status.Code(err); {
+	case errors.Is(err, workers.ErrNoWorker):
+		return errRetryNeedsWorker
 	case code == codes.FailedPrecondition || code == codes.InvalidArgument:
 		return refusal{status.Convert(err)}
 	case err != nil:

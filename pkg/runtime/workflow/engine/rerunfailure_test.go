@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"errors"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -93,6 +94,8 @@ func (env *environment) checkRerunIsRemembered(t *testing.T, id string) {
 	assert.Equal(t, []any{id, true}, []any{again, existed})
 	_, _, err = env.engine().RerunFromFailure(t.Context(), "i", "another", false)
 	assert.ErrorContains(t, err, "already rerun as "+id)
+	_, err = env.engine().Retry(t.Context(), "i", false)
+	assert.ErrorContains(t, err, id)
 	assert.Equal(t, "FAILED", env.status("i", time.Minute))
 	assert.Equal(t, charges, env.runsOf("charge"))
 }
@@ -110,6 +113,20 @@ func TestAnOriginalRemembersItsRerunAfterEveryFault(t *testing.T) {
 			env.checkRerunIsRemembered(t, id)
 		})
 	})
+}
+
+func TestARetryAndARerunAtOnceChargeOnce(t *testing.T) {
+	for range 20 {
+		withSDK(t, sdks["Go"], following("a charge"), func(t *testing.T, env *environment) {
+			env.failOnce(t)
+			var both sync.WaitGroup
+			both.Go(func() { env.engine().Retry(t.Context(), "i", false) })
+			both.Go(func() { env.engine().RerunFromFailure(t.Context(), "i", "", false) })
+			both.Wait()
+			time.Sleep(time.Minute)
+			assert.Equal(t, 2, env.runsOf("charge"), "one failure and one success")
+		})
+	}
 }
 
 func TestAnOriginalRemembersEachKindOfRerun(t *testing.T) {

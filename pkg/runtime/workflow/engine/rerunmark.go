@@ -54,15 +54,6 @@ func (e *Engine) RerunOf(ctx context.Context, source record.Summary) (record.Rer
 	return record.Rerun{ID: found.ID}, err
 }
 
-// checkNotRerun refuses to continue an instance whose work a rerun has taken over.
-func (in *instance) checkNotRerun() error {
-	earlier, err := in.engine.RerunOf(in.ctx, summaryOf(in.data.rec, in.data.index.Progress))
-	if err != nil || earlier.ID == "" {
-		return err
-	}
-	return refuse(codes.FailedPrecondition, "%s", explain.AlreadyRerun(in.id, earlier))
-}
-
 // markRerun tells the owner of a failed instance how far its rerun has come.
 func (e *Engine) markRerun(ctx context.Context, source record.Summary, id string, stage rerunStage) error {
 	isMarked := stage == rerunCreated && source.Rerun == record.Rerun{ID: id}
@@ -110,7 +101,7 @@ func (in *instance) admitRerunMark(expected expectation, mark rerunMark) error {
 	case stored.ID == mark.ID:
 		return refuse(codes.AlreadyExists, "%s", explain.AlreadyRerun(in.id, stored))
 	default:
-		return in.checkNotRerun()
+		return refuse(codes.FailedPrecondition, "%s", explain.AlreadyRerun(in.id, stored))
 	}
 	var next record.Rerun
 	if mark.Stage != rerunRefused {
