@@ -44,8 +44,9 @@ var table = []SDK{
 	{
 		Language: "javascript", Title: "JavaScript", library: "connect-es", // from 3.19
 
-		Patch:    `if (ctx.isPatched("NAME"))`,
-		Versions: NoVersions,
+		RejectsStalled: true, // This is not tested, and RUNNING is safe either way.
+		Patch:          `if (ctx.isPatched("NAME"))`,
+		Versions:       NoVersions,
 
 		missingWorkflow: "Orchestrator '%s' is not registered.",
 		missingActivity: "Activity '%s' is not registered.",
