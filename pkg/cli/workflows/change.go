@@ -128,6 +128,14 @@ func (c Change) Refused(err error) bool {
 
 // Apply changes one instance. It skips one that has ended, unless the change is for those.
 func (a *App) Apply(ctx context.Context, c Change, id string) Result {
+	r := a.apply(ctx, c, id)
+	if c.retries() && isRefusedRetry(r.Err) {
+		r.Err = fmt.Errorf(`%w; "dapr workflow explain" shows what would help`, r.Err)
+	}
+	return r
+}
+
+func (a *App) apply(ctx context.Context, c Change, id string) Result {
 	if c.Action == workflowapi.Purge || c.reruns() || c.OrStart != "" {
 		return a.send(ctx, c, id)
 	}

@@ -27,11 +27,14 @@ func (a *App) retry(ctx context.Context, c Change, id string) Result {
 	return r
 }
 
+func isRefusedRetry(err error) bool {
+	return slices.Contains([]string{workflowapi.CodeRetryRefused, workflowapi.CodeStillFails, workflowapi.CodeConflict}, sidecarapi.ErrorCode(err))
+}
+
 // skipRefusal turns the refusal to retry a selected FAILED instance into a skip. Many instances fail for good, such as an
 // order that was refunded, and would otherwise fail each later command for all instances.
 func skipRefusal(r Result, i workflowapi.Instance) Result {
-	refusals := []string{workflowapi.CodeRetryRefused, workflowapi.CodeStillFails, workflowapi.CodeConflict}
-	if i.Status != "FAILED" || !slices.Contains(refusals, sidecarapi.ErrorCode(r.Err)) {
+	if i.Status != "FAILED" || !isRefusedRetry(r.Err) {
 		return r
 	}
 	return Result{ID: i.ID, Skipped: r.Err.Error(), Hint: `Some instances were not retried. "dapr workflow explain" shows what would help each of them.`}

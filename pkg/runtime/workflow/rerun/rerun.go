@@ -93,16 +93,10 @@ func find(source []*event, req *protos.RerunWorkflowFromEventRequest) (int, erro
 	return 0, status.Errorf(codes.NotFound, "does not have history event with ID '%d'", req.GetEventID())
 }
 
-// copies returns a copy of each event for a new instance. The record of a retry becomes an empty turn, because it names
-// the source's children.
+// copies returns a copy of each event for a new instance.
 func copies(events []*event, newID string, now time.Time) (all []*event) {
 	for _, e := range events {
 		e = proto.CloneOf(e)
-		if workflowhistory.IsAhead(e) {
-			e = workflowhistory.Reopening{Time: e.GetTimestamp().AsTime(), Ahead: true}.Event()
-		} else if workflowhistory.IsReopening(e) {
-			e.ProtoReflect().SetUnknown(nil)
-		}
 		adopt(e, newID, now)
 		all = append(all, e)
 	}
