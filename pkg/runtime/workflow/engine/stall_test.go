@@ -9,6 +9,8 @@ import (
 	"github.com/dapr/durabletask-go/task"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 )
 
 // withOpenSteps calls "charge", and a minute later "ship". After another minute it throws bug, unless that is nil.
@@ -44,6 +46,11 @@ func TestAStalledInstanceStartsNoActivity(t *testing.T) {
 				require.Equal(t, "STALLED", env.status("i", 2*time.Hour))
 				require.Equal(t, []int{1, 0}, runs())
 				assert.Zero(t, env.engine().Count(workflowType))
+				rec, err := env.engine().Load(t.Context(), "i")
+				require.NoError(t, err)
+				attempts, err := failures.Decode(rec.Attempts)
+				require.NoError(t, err)
+				assert.True(t, attempts[0].Paused())
 
 				if c.givesUp {
 					_, err := env.engine().Retry(t.Context(), "i", true)
