@@ -32,13 +32,23 @@ func (b *Block) serveRetry(ctx context.Context, w http.ResponseWriter, id string
 		}
 		return err
 	})
-	if code, name := reopen.Codes(done.Refused); code != codes.OK && !in.DryRun {
-		return apierror.New(name, http.StatusConflict, code, "%s", done.Message)
+	if done.Refused != "" && !in.DryRun {
+		return errOfRefusal(done)
 	}
 	if err != nil {
 		return err
 	}
 	return httpapi.WriteJSON(w, http.StatusOK, done)
+}
+
+func errOfRefusal(done workflowapi.Retried) error {
+	switch {
+	case done.Refused == workflowapi.RefusedNothing:
+		return apierror.New(workflowapi.CodeConflict, http.StatusConflict, codes.FailedPrecondition, "%s", done.Message)
+	case reopen.Code(done.Refused) == codes.Aborted:
+		return apierror.New(workflowapi.CodeStillFails, http.StatusConflict, codes.Aborted, "%s", done.Message)
+	}
+	return apierror.New(workflowapi.CodeRetryRefused, http.StatusConflict, codes.FailedPrecondition, "%s", done.Message)
 }
 
 // attemptsOf describes the attempts of an instance's activities that have failed before, by the IDs of their events.

@@ -96,6 +96,9 @@ func (tx *transaction) planAttempts(d *mutableState, sent failures.Attempts) {
 		maps.Copy(tx.attempts, d.unsavedAttempts)
 		tx.paused, tx.owed.Attempts = d.unsavedAttempts, sent
 	}
+	if tx.Past != nil {
+		tx.attempts.Renew()
+	}
 	for _, e := range tx.History {
 		if kind, id, _ := dedup.Of(e); kind == dedup.KindTask {
 			delete(tx.attempts, id)

@@ -89,6 +89,12 @@ func (e *Engine) continueChild(ctx context.Context, id string, parent, step *eve
 	return e.failChild(ctx, id, parent, step, failure)
 }
 
+// continuesChild reports whether the message with a key calls continueChild.
+func (o *outbox) continuesChild(key workKey) bool {
+	_, isRetried := o.data.index.retriedChildren[key.id]
+	return isRetried && key.kind == workCreateChild && key.execution == executionOf(o.data.start)
+}
+
 // failChild gives a parent a failure as the result of a child that will report none.
 func (e *Engine) failChild(ctx context.Context, id string, parent, step *event, failure *protos.TaskFailureDetails) error {
 	child := step.GetChildWorkflowInstanceCreated()

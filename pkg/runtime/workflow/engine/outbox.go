@@ -346,7 +346,8 @@ func (o *outbox) sendChild(step *event, history []*event) {
 	failureID, isRetried := o.data.index.retriedChildren[key.id]
 	o.sendMessage(key, nil, func(ctx context.Context) error {
 		if isRetried {
-			return o.engine.continueChild(ctx, o.id, started, step, failureID)
+			// A failed child ignores a termination, which must therefore wait for the response to this call.
+			return o.engine.continueChild(o.ctx, o.id, started, step, failureID)
 		}
 		return o.engine.startChild(ctx, o.id, started, step, start)
 	})

@@ -158,6 +158,7 @@ func TestARetryOfAnyMemberContinuesTheFamily(t *testing.T) {
 			env.afterOutage("root", c.onFailure)
 			want := workflowapi.Retried{Status: "RUNNING", Activities: []string{"charge"}, Parent: c.parent, Children: strings.Fields(c.children)}
 			assert.Equal(t, want, env.retry(c.id))
+			assert.Equal(t, "RUNNING", env.status(c.id, 0))
 			env.assertFamilyCompletes()
 		})
 	}
@@ -249,6 +250,42 @@ func TestAChildThatIsPurgedDuringARetryDoesNotStartAgain(t *testing.T) {
 		assert.Equal(t, "FAILED", env.status("i", time.Minute))
 		assert.Contains(t, env.get("i").GetFailureDetails().GetErrorMessage(), "i1 cannot be retried, because it has been purged")
 		assert.Equal(t, 1, env.runsOf("reserve i1"))
+	})
+}
+
+func TestATerminationReachesAChildThatIsBeingContinued(t *testing.T) {
+	withSDK(t, goSDK, relatives(), func(t *testing.T, env *environment) {
+		env.intercept = func(ctx context.Context, c host.Call, deliver func(context.Context) (*app.Response, error)) (*app.Response, error) {
+			if c.ID == "i1" && strings.Contains(string(c.Request.Data), "outbox") {
+				assert.NoError(t, env.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "i", Recursive: true}))
+				time.Sleep(time.Second)
+			}
+			return deliver(context.WithoutCancel(ctx))
+		}
+		env.afterOutage("pair", "fail")
+		env.retry("i")
+		assert.Equal(t, "TERMINATED", env.status("i1", time.Minute))
+	})
+}
+
+func TestARetryRenewsTheAttemptsOfOpenActivities(t *testing.T) {
+	workflow := func(bug error) map[string]task.Workflow {
+		return map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
+			charge := c.CallActivity("charge", task.WithActivityInput("charge"))
+			if err := errors.Join(c.CallActivity("install").Await(nil), bug); err != nil {
+				return nil, err
+			}
+			return nil, charge.Await(nil)
+		}}
+	}
+	withSDK(t, goSDK, workflow(assert.AnError), func(t *testing.T, env *environment) {
+		env.outage.begin(2, "fail")
+		require.NoError(t, env.create("w", "i"))
+		require.Equal(t, "FAILED", env.status("i", 2*time.Hour))
+		env.deploy(workflow(nil))
+		assert.Equal(t, []string{"charge"}, env.retry("i").Activities)
+		require.Equal(t, "FAILED", env.status("i", 2*time.Hour))
+		assert.Equal(t, 3, env.runsOf("charge"))
 	})
 }
 

@@ -63,8 +63,8 @@ func (e *Engine) Retry(ctx context.Context, id string, giveUp bool) (workflowapi
 		return res.Retried, errOfOwner(id, err)
 	}
 	done, err := e.Reopen(ctx, id, workflowapi.ActionRequest{})
-	if code, _ := reopen.Codes(done.Refused); code != codes.OK {
-		err = refuse(code, "%s", done.Message)
+	if done.Refused != "" {
+		err = refuse(reopen.Code(done.Refused), "%s", done.Message)
 	}
 	return done, err
 }
@@ -175,7 +175,8 @@ func (in *instance) awaitRest() error {
 	}
 	var pending error
 	for key := range in.outbox.messages {
-		if !hasError || key.kind == workPublish {
+		matters := hasError && key.kind != workPublish || in.outbox.continuesChild(key)
+		if !matters {
 			continue
 		}
 		if why := in.lastError(key); why != "" {

@@ -28,7 +28,9 @@ const (
 func (o *outbox) cancelStarts(recovered bool) map[address]childStart {
 	starts := make(map[address]childStart)
 	for key, m := range o.messages {
-		if key.kind == workCreateChild {
+		if o.continuesChild(key) {
+			m.cancel() // The message stays until its current call is over.
+		} else if key.kind == workCreateChild {
 			starts[m.child] = m.start
 			o.cancel(key)
 		}

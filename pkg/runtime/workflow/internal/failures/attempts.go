@@ -71,6 +71,14 @@ func (all Attempts) EndPauses(hasCome func(time.Time) bool) Attempts {
 	return ended
 }
 
+// Renew grants each activity all its attempts again.
+func (all Attempts) Renew() {
+	for id, a := range all {
+		a.Exempt = a.Failed
+		all[id] = a
+	}
+}
+
 // Encode returns the row for the attempts, which is empty, but not nil, if there are none. It stores each text once,
 // because the activities of a fan-out usually fail alike.
 func (all Attempts) Encode() []byte {

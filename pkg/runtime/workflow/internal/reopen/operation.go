@@ -24,6 +24,7 @@ const maxRecordedSteps, maxRecordedText = 20, 300
 type Owner interface {
 	// Visit calls visit while nothing else changes the instance, and commits the result unless it is nil. It calls visit
 	// again after a write that may have failed. It returns the instance's status afterwards, or the error of visit.
+	// It first waits until the FromOutbox requests of the instance are over.
 	Visit(ctx context.Context, visit func(Record) (*Commit, error)) (status string, err error)
 	// Call passes a request to Run at the owner of a relative. It is called from many goroutines, but never during a
 	// Visit. The error has the gRPC code NotFound if the relative does not exist.
@@ -100,6 +101,10 @@ func Run(ctx context.Context, owner Owner, req Request) (Response, error) {
 		o.done = workflowapi.Retried{Status: o.status, Refused: r.Reason, Message: r.Why}
 	} else if err != nil {
 		return Response{}, err // A visit that ctx has interrupted may still change o.
+	}
+	if len(o.done.Children) > 0 && len(o.children) > 0 && !o.DryRun && o.From != FromOutbox {
+		// The caller should find no child that is still failed. After an error, the outbox continues them later.
+		_, _ = owner.Visit(ctx, func(Record) (*Commit, error) { return nil, nil })
 	}
 	o.done.Status = cmp.Or(o.done.Status, o.status)
 	return Response{Retried: o.done, Failure: o.state.failure}, nil
@@ -213,9 +218,7 @@ func (o *operation) commitOf(rec Record, progress workflowhistory.Progress, p Pl
 	c := &Commit{History: p.History, Inbox: p.Inbox, Attempts: rec.Attempts.EndPauses(func(time.Time) bool { return true })}
 	for _, s := range p.Failed {
 		if s.Begun.GetTaskScheduled() != nil {
-			next := rec.Attempts[s.Begun.GetEventId()].Next(s.Failure)
-			next.Exempt = next.Failed
-			c.Attempts[s.Begun.GetEventId()] = next
+			c.Attempts[s.Begun.GetEventId()] = rec.Attempts[s.Begun.GetEventId()].Next(s.Failure)
 		}
 	}
 	sent := maps.Clone(c.Attempts)

@@ -36,15 +36,10 @@ func CheckEnd(rec *record.Instance, rerun record.Rerun) error {
 	return nil
 }
 
-// Codes returns the gRPC code and the API's error code for the reason of a refusal. For "", the first is OK.
-func Codes(reason string) (codes.Code, string) {
-	switch reason {
-	case "":
-		return codes.OK, ""
-	case workflowapi.RefusedNothing:
-		return codes.FailedPrecondition, workflowapi.CodeConflict
-	case workflowapi.RefusedStillFails, workflowapi.RefusedCompensated:
-		return codes.Aborted, workflowapi.CodeStillFails
+// Code returns the gRPC code for the reason of a refusal.
+func Code(reason string) codes.Code {
+	if reason == workflowapi.RefusedStillFails || reason == workflowapi.RefusedCompensated {
+		return codes.Aborted
 	}
-	return codes.FailedPrecondition, workflowapi.CodeRetryRefused
+	return codes.FailedPrecondition
 }

@@ -231,19 +231,17 @@ func (o *operation) continueChildren(ctx context.Context) error {
 		case !exists || res.Refused == workflowapi.RefusedNothing:
 		case res.Refused != "":
 			nothing = s.refusal(res.Message)
-		case o.DryRun || res.Failure != 0 && o.status == "PENDING":
+		case o.DryRun, res.Failure != 0 && o.state.hasError: // The outbox continues a failed child.
 			o.addChild(s, res)
 		default:
 			ready = append(ready, s)
 		}
 	}
 	err := o.callChildren(ctx, ready, false, func(s Step, res Response, err error) error {
-		// The outbox continues a failed child too. This call only makes the response wait for that.
-		if dry := o.checked[s.Begun.GetEventId()]; dry.Failure != 0 && o.state.hasError {
-			o.addChild(s, dry)
-		} else if err != nil {
+		if err != nil {
 			return fmt.Errorf("retry the child workflow %s: %w", s.childID(), err)
-		} else if res.Refused == "" {
+		}
+		if res.Refused == "" {
 			o.addChild(s, res)
 		}
 		return nil
