@@ -201,7 +201,7 @@ lint-samples:
 	$(TY_CHECK) --python .cache/python/agents --extra-search-path $(SETUPS) $(SETUPS)
 	$(TY_CHECK) --python .cache/python/agents --extra-search-path samples/agent/tests samples/agent
 	$(TY_CHECK) --python .cache/python/1.19 --extra-search-path samples/patterns/tests samples/patterns test/regressions
-	test/dashboard/node_modules/.bin/eslint --config test/dashboard/eslint.config.js $(SETUPS) samples/patterns/typescript/*.ts test/regressions
+	test/dashboard/node_modules/.bin/eslint --config test/dashboard/eslint.config.js $(SETUPS) samples/patterns/typescript/*.ts test/regressions test/sdks/javascript
 	test/dashboard/node_modules/.bin/tsc --project test/docs
 	test/dashboard/node_modules/.bin/tsc --noEmit --checkJs --strict --skipLibCheck --module nodenext \
 		--typeRoots test/docs/node_modules/@types --types node $(SETUPS)/*.mjs test/regressions/*.mjs
