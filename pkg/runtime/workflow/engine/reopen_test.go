@@ -187,6 +187,7 @@ func TestTheRetryOfAFamilySurvivesEveryFault(t *testing.T) {
 			env.afterOutage("root", "fail")
 			arm(env)
 			_, _ = env.engine().Retry(t.Context(), "i", false)
+			time.Sleep(time.Second)                                        // The fault must not meet the read.
 			if len(workflowhistory.Reopenings(env.history("i")...)) == 0 { // The root's commit alone must be enough.
 				_, _ = env.engine().Retry(t.Context(), "i", false)
 			}
