@@ -2,7 +2,7 @@ package mutations
 
 var withFailedSteps = []string{"-features=^failed steps$", "-faults=^$", "-histories=10"}
 
-// failedStepBugs are in activityRetries, onFailure and the retry of a stalled instance.
+// failedStepBugs are in activityRetries, onFailure and the retry of a stalled or failed instance.
 var failedStepBugs = []bug{
 	{
 		name: "a failed step has no alarm for its next attempt", file: "runtime/workflow/internal/owed/alarm.go", flags: withFailedSteps,
@@ -15,5 +15,13 @@ var failedStepBugs = []bug{
 	{
 		name: "a failed step keeps its failure after a retry", file: "runtime/workflow/internal/reopen/reopen.go", flags: withFailedSteps,
 		old: "p.History, p.Inbox = t.without(removed)", new: "p.History, p.Inbox = t.without(removed); if BUG { p.Inbox = in.Inbox }",
+	},
+	{
+		name: "a retried parent does not continue its child", file: "runtime/workflow/engine/transaction.go", flags: withFailedSteps,
+		old: "Reopens: c.Past != nil", new: "Reopens: !BUG && c.Past != nil",
+	},
+	{
+		name: "a retry removes the result of a completed step", file: "runtime/workflow/internal/reopen/timeline.go", flags: withFailedSteps,
+		old: "if e.GetExecutionCompleted() == nil {", new: "if e.GetExecutionCompleted() == nil && (!BUG || e.GetTaskCompleted().GetTaskScheduledId() != 1) {",
 	},
 }

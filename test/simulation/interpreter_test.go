@@ -50,7 +50,7 @@ func (k worker) interpret(ctx *sdk.WorkflowContext) (any, error) {
 		}
 	}
 	ctx.SetCustomStatus(lastCustomStatus)
-	if p.Fails || strings.Contains(strings.Join(p.Results, " "), serviceDown) {
+	if all := strings.Join(p.Results, " "); p.Fails || strings.Contains(all, serviceDown) || strings.Contains(all, purgedDuringRetry) {
 		return nil, errors.New(plannedFailure + strings.Join(p.Results, " "))
 	}
 	return strings.Join(p.Results, " "), nil

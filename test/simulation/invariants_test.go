@@ -69,13 +69,17 @@ var (
 // maxJobsOfInstance allows an instance one reminder for its timers and one for its recovery, each with its successor.
 const maxJobsOfInstance = 4
 
-// checkChange runs after each commit. A history only grows until its execution is replaced, so a second writer shows here.
+// checkChange runs after each commit. A history only grows until its execution is replaced or retried, so a second writer shows here.
 func checkChange(h *history, before, in *instance) {
 	same := func(a, b *protos.HistoryEvent) bool { return a == b || proto.Equal(a, b) }
 	switch old := before.history; {
 	case !in.exists():
 		if before.starts > 0 && before.end == nil && !isReused(in.id) {
 			h.violate(purgedEarly, "%s has not ended", in)
+		}
+	case in.isRetryOf(before):
+		if before.execution() != in.execution() || !slices.EqualFunc(keptByRetry(old), keptByRetry(in.history[:len(in.history)-1]), same) {
+			h.violate(historyRewritten, "the retry of %s has removed more than failures", in)
 		}
 	case before.execution() == in.execution() && (len(in.history) < len(old) || !slices.EqualFunc(old, in.history[:len(old)], same)):
 		h.violate(historyRewritten, "%s had %d events, and has %d", in, len(old), len(in.history))
@@ -231,7 +235,7 @@ func (w *world) checkResults() {
 		if starts > 1 && !mayRepeat {
 			w.violate(startedTwice, "%s", in)
 		}
-		if in.end == nil || in.awaitsRerun() || t.terminated && in.status() == "TERMINATED" {
+		if in.end == nil || in.awaitsRerun() || in.awaitsRetry() || t.terminated && in.status() == "TERMINATED" {
 			continue
 		}
 		p := t.program

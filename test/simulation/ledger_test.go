@@ -52,6 +52,8 @@ type instance struct {
 	history, inbox []*protos.HistoryEvent
 	// starts counts the instances with this ID. A continue-as-new is no start.
 	starts int
+	// reopened counts the ends that a retry has removed.
+	reopened int
 	// commits counts all, and turns those that have added more to the history than a suspension.
 	commits, turns int
 	// start is that of the latest execution, and end is nil before the end.
@@ -291,6 +293,10 @@ func (in *instance) follow(existed bool, at time.Time) {
 		if completed := event.GetExecutionCompleted(); completed != nil {
 			end, in.endTimestamp = completed, event.GetTimestamp().AsTime()
 		}
+	}
+	if in.end != nil && end == nil && in.endsWithRetry() {
+		in.reopened++
+		in.end = nil
 	}
 	// Each write of a row decodes a new event, and an end is written once.
 	if replaced := in.end != nil && end != in.end; !existed || replaced {

@@ -94,6 +94,12 @@ func (w *world) checkEventsOf(in *instance, events []lifecycleEvent) {
 		if status == "stalled" && workflowOf(in.id) == fragileWorkflow {
 			continue
 		}
+		if status == "failed" && in.reopened > 0 {
+			if len(withStatus(events, status)) > in.starts+in.reopened {
+				w.violate(publishedTwice, "%s %s", in, status)
+			}
+			continue
+		}
 		if len(withStatus(events, status)) > in.starts {
 			w.violate(publishedTwice, "%s %s", in, status)
 		}

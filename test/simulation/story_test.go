@@ -100,6 +100,9 @@ func (w *world) drawWorkload(d *dice) {
 	if has(continueAsNew) {
 		begin((*story).payAndContinue, main, d.between(0, busyTime), false)
 	}
+	if has(failedSteps) && !has(timeouts) {
+		begin((*story).retryFamily, main, d.between(0, busyTime/2), false)
+	}
 	if has(lists) {
 		begin((*story).list, main, d.between(0, busyTime), false)
 	}
