@@ -143,7 +143,7 @@ func (s *Store) listFromIndex(ctx context.Context, index instanceindex.Index, q 
 		page.Token = position{orderOf(hits[limit-1].Order), hits[limit-1].ID}.token()
 	}
 	page.Instances = make([]Summary, len(hits))
-	err = each(ctx, len(hits), func(ctx context.Context, i int) (err error) {
+	err = eachAtOnce(ctx, len(hits), parallelPageReads, func(ctx context.Context, i int) (err error) {
 		page.Instances[i], err = s.describe(ctx, q, hits[i].ID)
 		return err
 	})

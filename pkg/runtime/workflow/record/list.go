@@ -25,6 +25,9 @@ const (
 
 	// parallelReads is how many instances a list reads at once.
 	parallelReads = 16
+	// parallelPageReads applies to a page from the index. Each of its instances costs two round trips, for which a bulk
+	// command waits before its first change.
+	parallelPageReads = 64
 )
 
 // Query asks for a page of instances. The zero value gives the newest.
@@ -195,10 +198,14 @@ func pageSize(asked, otherwise int) int {
 
 // each calls read for the numbers below n, several at once. It ignores ErrNotFound.
 func each(ctx context.Context, n int, read func(context.Context, int) error) error {
+	return eachAtOnce(ctx, n, parallelReads, read)
+}
+
+func eachAtOnce(ctx context.Context, n, atOnce int, read func(context.Context, int) error) error {
 	group, ctx := errgroup.WithContext(ctx)
-	for first := range min(n, parallelReads) {
+	for first := range min(n, atOnce) {
 		group.Go(func() error {
-			for i := first; i < n; i += parallelReads {
+			for i := first; i < n; i += atOnce {
 				if err := read(ctx, i); err != nil && !errors.Is(err, ErrNotFound) {
 					return err
 				}
