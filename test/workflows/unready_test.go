@@ -1,6 +1,7 @@
 package workflows
 
 import (
+	"errors"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -89,6 +90,23 @@ func TestExplainSaysWhyAConnectedWorkerGetsNoWork(t *testing.T) {
 		require.Regexp(t, "one is connected, but .*"+remedy, explanation)
 		require.NotContains(t, explanation, "start the app")
 	}
+}
+
+func TestAnErrorSaysWhyAConnectedWorkerGetsNoWork(t *testing.T) {
+	t.Parallel()
+	port := servers.FreePortNumber(t)
+	closePort := rig.ServeAppOn(t, port, http.NotFoundHandler())
+	a := startApp(rig.NewMachine(t), "shop", rig.Given{AppPort: port, Config: configuration("{workflow: {onFailure: [{action: stall}]}}")})
+	failing := code{workflows: map[string]task.Workflow{"w": func(*task.WorkflowContext) (any, error) { return nil, errors.New("a bug") }}}
+	stopWorker := a.work(failing)
+	path := workflowapi.InstancePath(string(a.run("w")), "")
+	a.Await("the instance stalls", func() bool { return strings.Contains(a.Call(http.MethodGet, path, "").Body, "STALLED") })
+	stopWorker()
+	closePort()
+	a.Await("the worker is gone", func() bool { return a.workers() == 0 })
+	a.work(failing)
+	a.waitSymptomText("workflows wait for it")
+	require.Contains(t, a.Call(http.MethodPost, path+"/"+workflowapi.Retry, "{}").Body, "a worker of the app shop is connected, but the app is not listening")
 }
 
 func TestAnUnhealthyReplicaOnlyFinishesItsActivities(t *testing.T) {
