@@ -70,7 +70,7 @@ func (e *Engine) markRerun(ctx context.Context, source record.Summary, id string
 	switch status.Code(err) {
 	case codes.Unimplemented: // An older owner cannot retry a failed instance either.
 		return nil
-	case codes.FailedPrecondition, codes.AlreadyExists:
+	case codes.FailedPrecondition, codes.AlreadyExists, codes.NotFound:
 		return refusal{status.Convert(err)}
 	default:
 		return err
@@ -96,6 +96,8 @@ func (in *instance) admitRerunMark(expected expectation, mark rerunMark) error {
 	case mayChange:
 	case mark.Stage != rerunPlanned:
 		return nil
+	case !d.exists():
+		return errNotFound(in.id)
 	case !isSameFailure:
 		return refuse(codes.FailedPrecondition, "the workflow instance %s has changed meanwhile: `%s` shows its state", in.id, explain.Command("explain", in.id))
 	case stored.ID == mark.ID:
