@@ -28,6 +28,7 @@ type clusterOptions struct {
 	dev      bool
 	registry string
 	variant  string
+	files    []string
 	set      []string
 	ca       cmdutil.CAFiles
 	backup   string
@@ -47,6 +48,8 @@ func (o *clusterOptions) define(cmd *cobra.Command) {
 	cmdutil.RegistryFlag(flags, &o.registry)
 	cmdutil.VariantFlag(flags, &o.variant)
 	flags.StringArrayVar(&o.set, "set", nil, "With -k: value for the Helm chart, as name=value (repeatable)")
+	flags.StringArrayVar(&o.files, "values", nil, "With -k: YAML file with values for the Helm chart; other flags override it (repeatable)")
+	cmdutil.CommandLineOnly(flags, "values")
 	flags.StringVar(&o.backup, backupFlag, "", `With -k: file of "dapr backup" to install from, or - for standard input`)
 	cmdutil.CommandLineOnly(flags, backupFlag)
 	o.ca.Define(cmd)
@@ -108,8 +111,19 @@ func (o *clusterOptions) values(now time.Time) (helm.Values, error) {
 	return o.override(v, now)
 }
 
-// override applies the flags that have no default.
+// override applies the files of values, and then the given flags, but not the defaults of the others.
 func (o *clusterOptions) override(v helm.Values, now time.Time) (helm.Values, error) {
+	fromFiles, err := chartflags.ReadFiles(o.files)
+	if err != nil {
+		return nil, err
+	}
+	chartflags.Merge(v, fromFiles)
+	if o.given("enable-ha") {
+		v.Put(o.ha, "global", "ha", "enabled")
+	}
+	if o.given("enable-mtls") {
+		v.Put(o.mtls, "global", "mtls", "enabled")
+	}
 	if err := chartflags.Apply(v, o.registry, o.set); err != nil {
 		return nil, err
 	}

@@ -22,6 +22,8 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/golden"
 )
 
+const profile = "../../../../samples/production/values.yaml"
+
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
 // parse returns what a command line asks for, or why it is refused.
@@ -50,6 +52,8 @@ func TestFlagsAsValues(t *testing.T) {
 		"-k --image-registry registry.example.com/team/",
 		"-k --set global.logAsJson=true --set dapr_sentry.logLevel=debug,dapr_sentry.replicaCount=2",
 		"-k --enable-ha --set global.ha.enabled=false",
+		"-k --values " + profile,
+		"-k --set dapr_sentry.resources.requests.memory=1Gi --enable-ha=false --values " + profile + " --values testdata/etcd.yaml",
 	} {
 		opts, err := parse(t, strings.Fields(line)...)
 		require.NoError(t, err, line)
@@ -81,6 +85,8 @@ func TestWrongFlags(t *testing.T) {
 		require.ErrorContains(t, err, want, line)
 	}
 	for line, want := range map[string]string{
+		"-k --values absent.yaml":          "--values absent.yaml: ",
+		"-k --values cluster.go":           "--values cluster.go: ",
 		"-k --set nonsense":                `--set: "nonsense" is not name=value`,
 		"-k --image-registry https://x":    "without a scheme",
 		"-k --image-registry docker.io":    "add the path in the registry, such as docker.io/example",

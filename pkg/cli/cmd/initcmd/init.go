@@ -65,6 +65,9 @@ The command waits until all pods are ready. If it fails or is killed, run it aga
   # Set values of the Helm chart
   dapr init --kubernetes --set global.logAsJson=true --set dapr_sentry.logLevel=debug
 
+  # Install with a file of values, such as that of the production profile
+  dapr init --kubernetes --namespace platform --values values.yaml --wait
+
   # Restore a lost control plane
   dapr init --kubernetes --from-backup cluster.backup`,
 		Args: cmdutil.NoArgs,
@@ -185,6 +188,7 @@ var (
 		{Name: "namespace", Why: kubernetes},
 		{Name: "set", Why: kubernetes},
 		{Name: "timeout", Why: kubernetes},
+		{Name: "values", Why: kubernetes},
 		{Name: "wait", Why: kubernetes},
 		{Name: "kubeconfig", Why: kubernetes},
 		{Name: "context", Why: kubernetes},

@@ -77,12 +77,5 @@ func (opts *initOptions) readBackup() (*clusterbackup.File, error) {
 
 // restoredValues applies the given flags, but not the defaults of the others, to a backup's values.
 func (o *clusterOptions) restoredValues(saved helm.Values, now time.Time) (helm.Values, error) {
-	v := saved.Clone()
-	if o.given("enable-ha") {
-		v.Put(o.ha, "global", "ha", "enabled")
-	}
-	if o.given("enable-mtls") {
-		v.Put(o.mtls, "global", "mtls", "enabled")
-	}
-	return o.override(v, now)
+	return o.override(saved.Clone(), now)
 }

@@ -35,6 +35,7 @@ type upgradeOptions struct {
 	version    string
 	registry   string
 	variant    string
+	fromFiles  helm.Values
 	set, unset []string
 	ha         *bool // nil keeps the setting
 }
@@ -43,6 +44,7 @@ type upgradeOptions struct {
 func NewCmdUpgrade(f *cmdutil.Factory) *cobra.Command {
 	opts := &upgradeOptions{Factory: f}
 	var ha bool
+	var files []string
 	cmd := &cobra.Command{
 		Use:   "upgrade",
 		Short: "Upgrade or reconfigure the control plane of a Kubernetes cluster",
@@ -76,6 +78,10 @@ To upgrade the runtime on this machine, use "dapr init".`,
 			if cmd.Flags().Changed("enable-ha") {
 				opts.ha = &ha
 			}
+			var err error
+			if opts.fromFiles, err = chartflags.ReadFiles(files); err != nil {
+				return err
+			}
 			return upgradeRun(cmd.Context(), opts)
 		},
 	}
@@ -88,6 +94,8 @@ To upgrade the runtime on this machine, use "dapr init".`,
 	flags.IntVar(&opts.timeout, "timeout", 300, "Timeout of the upgrade in seconds; a rollback gets the same time again")
 	flags.StringVar(&opts.version, "runtime-version", "latest", "Version to upgrade to; only the version of this program is possible")
 	flags.BoolVar(&ha, "enable-ha", false, "Run three pods of each service (default: as before)")
+	flags.StringArrayVar(&files, "values", nil, "YAML file with values for the Helm chart; other flags override it, and values that it lacks stay as before (repeatable)")
+	cmdutil.CommandLineOnly(flags, "values")
 	flags.StringArrayVar(&opts.set, "set", nil, "Value for the Helm chart, as name=value (repeatable)")
 	flags.StringArrayVar(&opts.unset, "unset", nil, "Name of a value that was set earlier, and that returns to the chart's default (repeatable)")
 	cmdutil.CommandLineOnly(flags, "unset")
@@ -201,6 +209,7 @@ func notRunning(ctx context.Context, cluster *kubernetes.Client, namespace strin
 
 // change applies the flags to the current values of the chart.
 func (opts *upgradeOptions) change(v helm.Values) error {
+	chartflags.Merge(v, opts.fromFiles)
 	if opts.ha != nil {
 		v.Put(*opts.ha, "global", "ha", "enabled")
 	}

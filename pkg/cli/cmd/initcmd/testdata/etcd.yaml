@@ -1,0 +1,3 @@
+dapr_scheduler:
+  postgresql: {secretName: ""}
+schedulerBackup: {enabled: true, keep: 24}
