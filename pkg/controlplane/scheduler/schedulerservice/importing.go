@@ -58,6 +58,9 @@ func (r *replica) awaitImport(ctx context.Context) {
 			r.Log.Info("The jobs are imported")
 			return
 		}
+		if err == nil {
+			r.reportRival(ctx, known.Data)
+		}
 		if pauses.Wait(ctx) != nil {
 			return
 		}

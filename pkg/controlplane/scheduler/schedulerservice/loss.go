@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/internal/pgstore"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/storekind"
 )
@@ -51,6 +52,9 @@ func (r *replica) reportLoss(ctx context.Context) {
 		if err == nil {
 			err = r.reportLostWrites(ctx)
 		}
+		if err == nil {
+			err = r.forgetLastUse(ctx)
+		}
 		if err == nil || ctx.Err() != nil {
 			return
 		}
@@ -74,6 +78,11 @@ func (r *replica) compareData(ctx context.Context) error {
 		return err
 	}
 	change := map[string]string{recovery.CreatedKey: created, storekind.Key: kind}
+	if r.gate.closed.Load() {
+		if change[recovery.LastUsedKey], err = r.store.Note(ctx, pgstore.LastUsedNote); err != nil {
+			return err
+		}
+	}
 	if known.Data[recovery.CreatedKey] == "" {
 		if err := r.engine.MarkFresh(ctx, created); err != nil {
 			return err

@@ -98,7 +98,7 @@ func defineFlags(fs *pflag.FlagSet) *options {
 		"after the data was lost or restored, the scaler wakes each app once, and keeps it awake for this long until a workflow worker connects; 0 wakes none")
 	fs.StringVar(&o.mode, "mode", "standalone", "standalone or kubernetes")
 	fs.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file (default: the pod's service account)")
-	fs.BoolVar(&o.watchNamespaces, "watch-namespaces", true, "with --mode kubernetes, delete the jobs of a namespace that is deleted")
+	fs.BoolVar(&o.watchNamespaces, "watch-namespaces", true, "with --mode kubernetes, delete the jobs of a namespace that is deleted, unless PostgreSQL has them")
 	fs.BoolVar(&o.tls, "tls-enabled", false, "require certificates of sidecars and replicas")
 	fs.StringVar(&o.trustDomain, "trust-domain", "localhost", "trust domain of the control plane")
 	fs.StringVar(&o.anchorsFile, "trust-anchors-file", "/var/run/secrets/dapr.io/tls/ca.crt", "PEM file of the roots to trust")

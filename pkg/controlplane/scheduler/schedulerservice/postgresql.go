@@ -74,6 +74,13 @@ func (o *postgresqlOptions) readFile() (string, error) {
 
 // campaignInPostgreSQL takes part in the election until ctx ends.
 func (r *replica) campaignInPostgreSQL(ctx context.Context, lead func(context.Context) error) error {
+	if r.options.postgresql.installation == "" && r.cluster == nil {
+		var replicas []string
+		for _, peer := range r.options.member.Peers {
+			replicas = append(replicas, peer.Name)
+		}
+		r.postgresql.ExpectOnly(replicas)
+	}
 	for warned := false; ; warned = true {
 		installation, err := r.installation(ctx)
 		if err == nil {

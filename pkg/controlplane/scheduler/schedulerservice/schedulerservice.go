@@ -134,7 +134,8 @@ func run(ctx context.Context, p *service.Process, o *options) error {
 		}
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	if r.cluster != nil && o.watchNamespaces {
+	// Jobs in the user's database outlive their namespace, like the state beside them.
+	if r.cluster != nil && o.watchNamespaces && o.kind() == storekind.Etcd {
 		g.Go(func() error { return r.watchNamespaces(ctx) })
 	}
 	if r.cluster != nil && p.Env.Get(importingVariable) != "" {

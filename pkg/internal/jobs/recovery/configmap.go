@@ -12,4 +12,8 @@ const (
 	LostWritesKey = "lostWrites"
 	// ImportingKey is set while "dapr migrate" carries Dapr's jobs over.
 	ImportingKey = "importing"
+	// RivalKey names another installation that the scheduler has seen run on its PostgreSQL during an import.
+	RivalKey = "rival-v1"
+	// LastUsedKey is written with CreatedKey during an import. If PostgreSQL may be from a backup, it has that backup's time.
+	LastUsedKey = "last-used-v1"
 )

@@ -39,7 +39,7 @@ var errSyntax = errors.New("the connection string is not valid: use postgres://U
 
 var settingName = regexp.MustCompile(`^[\w.]+$`)
 
-// A Source returns the current connection string. It is called for each new connection, also concurrently.
+// A Source returns the current connection string. It is called for each connection, heartbeat and write, also concurrently.
 type Source func() (string, error)
 
 // Validate returns an error if the connection string cannot be read or parsed. It does not connect.

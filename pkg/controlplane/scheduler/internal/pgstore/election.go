@@ -35,8 +35,9 @@ type timing struct {
 var defaultTiming = timing{lease: 5 * time.Second, beat: time.Second, succession: 15 * time.Second, rivalSuccession: 10 * time.Minute}
 
 var (
-	errLeaseLost = errors.New("this scheduler's lease in PostgreSQL has ended")
-	errRetired   = errors.New("another installation has taken over the jobs in PostgreSQL; uninstall this one, or give it a database of its own. " +
+	errLeaseLost    = errors.New("this scheduler's lease in PostgreSQL has ended")
+	errLeaseRunsOut = errors.New("the lease of the last leader is running out")
+	errRetired      = errors.New("another installation has taken over the jobs in PostgreSQL; uninstall this one, or give it a database of its own. " +
 		"To return to this one, stop the other, and run UPDATE dapr_scheduler_lease SET retired = '{}'")
 )
 
@@ -44,6 +45,7 @@ var (
 type session struct {
 	id, installation string
 	election, data   pool
+	binding          binding
 
 	// expires is the earliest time at which another scheduler can take the lease.
 	expires  atomic.Pointer[time.Time]
@@ -97,12 +99,13 @@ func (s *Store) Campaign(ctx context.Context, installation string, lead func(con
 
 // runSession returns why the session has ended.
 func (s *Store) runSession(ctx context.Context, installation string, lead func(context.Context) error) (err error) {
-	session := &session{id: rand.Text(), installation: installation}
-	if session.election, err = s.source.pool(ctx, 1); err != nil {
+	session := &session{id: rand.Text(), installation: installation, binding: binding{source: s.source}}
+	source := Source(session.binding.read)
+	if session.election, err = source.pool(ctx, 1); err != nil {
 		return err
 	}
 	defer session.election.close()
-	if session.data, err = s.source.pool(ctx, dataConnections); err != nil {
+	if session.data, err = source.pool(ctx, dataConnections); err != nil {
 		return err
 	}
 	defer session.data.close()
@@ -115,7 +118,7 @@ func (s *Store) runSession(ctx context.Context, installation string, lead func(c
 	if err != nil {
 		return err
 	}
-	defer session.leave(ctx)
+	defer s.leave(ctx, session)
 	if err := s.follow(ctx, session); err != nil {
 		return err
 	}
@@ -136,6 +139,10 @@ func (s *Store) follow(ctx context.Context, session *session) error {
 		case reason != nil:
 			followed = ""
 			s.options.Wait(reason)
+		case l.isLockout():
+			if err := s.awaitLockout(ctx, session, l); err != nil {
+				return err
+			}
 		case l.lacks(s.seen.Load()):
 			if err := s.reportRestore(ctx, session, l); err != nil {
 				return err
@@ -150,7 +157,7 @@ func (s *Store) follow(ctx context.Context, session *session) error {
 			// A leader with this scheduler's address is its own former session or process.
 			if !l.hasLeader || l.candidates[0].Address == s.self.Address {
 				followed = ""
-				s.options.Wait(errors.New("the lease of the last leader is running out"))
+				s.options.Wait(errLeaseRunsOut)
 			} else if followed != l.term {
 				followed = l.term
 				s.options.Follow(l.candidates[0])
@@ -168,6 +175,17 @@ type rival struct {
 	expires  float64
 	lastSeen time.Time
 	reported string
+}
+
+// A RivalError is the reason for which a scheduler waits after it has seen another installation run on its tables.
+type RivalError struct {
+	Installation string
+	succession   time.Duration
+}
+
+func (e *RivalError) Error() string {
+	return fmt.Sprintf("the installation %q uses the same tables in PostgreSQL; give each its own database or schema. "+
+		"To replace that one, stop its schedulers, and then restart these or wait for %v", e.Installation, e.succession)
 }
 
 // admit returns why the session's installation may not use the tables, or nil.
@@ -190,8 +208,7 @@ func (s *Store) admit(session *session, l *lease, other *rival) error {
 	case l.retired:
 		reason = errRetired
 	case s.sawRival && absent < s.timing.rivalSuccession:
-		reason = fmt.Errorf("the installation %q uses the same tables in PostgreSQL; give each its own database or schema. "+
-			"To replace that one, stop its schedulers, and then restart these or wait for %v", l.installation, s.timing.rivalSuccession)
+		reason = &RivalError{Installation: l.installation, succession: s.timing.rivalSuccession}
 	case absent < s.timing.succession:
 		reason = fmt.Errorf("the jobs in PostgreSQL belong to the installation %q; this one takes over if that stays away for %v", l.installation, s.timing.succession)
 	default:
@@ -206,7 +223,8 @@ func (s *Store) admit(session *session, l *lease, other *rival) error {
 
 // reportRestore begins a term without a leader. That outlasts any lease which the database has forgotten.
 func (s *Store) reportRestore(ctx context.Context, session *session, l *lease) error {
-	began, err := s.beginTerm(ctx, session, l, rand.Text(), recovery.RestoredNote, LostWritesNote)
+	now := recovery.Now()
+	began, err := s.beginTerm(ctx, session, l, rand.Text(), map[string]string{recovery.RestoredNote: now, LostWritesNote: now})
 	if began {
 		s.options.Log.Error("PostgreSQL has lost acknowledged writes, as after a restore or a failover to a standby that was behind. " +
 			"The latest jobs and reminders may be missing, and others may fire again. Sidecars recover their workflows")
@@ -216,15 +234,16 @@ func (s *Store) reportRestore(ctx context.Context, session *session, l *lease) e
 
 // acquire reports whether the session has taken the vacant lease.
 func (s *Store) acquire(ctx context.Context, session *session, l *lease) (bool, error) {
-	var notes []string
+	var notes map[string]string
+	lastUsed := time.Unix(int64(l.expires), 0).UTC().Format(time.RFC3339)
 	mayBeRestored := s.seen.Load() == nil && l.mayBeBackup()
 	if mayBeRestored {
-		notes = append(notes, recovery.RestoredNote)
+		notes = map[string]string{recovery.RestoredNote: recovery.Now(), LastUsedNote: lastUsed}
 	}
 	session.expires.Store(new(time.Now().Add(s.timing.lease)))
-	elected, err := s.beginTerm(ctx, session, l, session.id, notes...)
+	elected, err := s.beginTerm(ctx, session, l, session.id, notes)
 	if elected && mayBeRestored {
-		s.options.Log.Warn("The data in PostgreSQL may be from a backup, so sidecars recover their workflows", "last_used", time.Unix(int64(l.expires), 0))
+		s.options.Log.Warn("The data in PostgreSQL may be from a backup, so sidecars recover their workflows", "last_used", lastUsed)
 	}
 	return elected, err
 }
@@ -262,7 +281,7 @@ func (s *Store) keepLease(ctx context.Context, session *session) error {
 	var err error
 	for backoff.Sleep(ctx, min(s.timing.beat, time.Until(*session.expires.Load()))) && session.isLive() {
 		err = s.renew(ctx, session)
-		if errors.Is(err, errLeaseLost) || refusal(err) == readOnly {
+		if errors.Is(err, errLeaseLost) || errors.Is(err, errRedirected) || refusal(err) == readOnly {
 			break
 		}
 	}

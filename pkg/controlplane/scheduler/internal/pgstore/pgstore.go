@@ -34,6 +34,8 @@ type Store struct {
 	seen atomic.Pointer[position]
 	// sawRival says that this process has seen another installation renew the lease.
 	sawRival bool
+	// strangers is nil without ExpectOnly.
+	strangers *strangers
 }
 
 // New returns the store of one scheduler. It reports the election as the store for etcd does, and needs all options.
@@ -78,6 +80,10 @@ func (s *Store) write(ctx context.Context, changes string, args ...any) error {
 	session.writing.Lock()
 	defer session.writing.Unlock()
 	if !session.isLive() {
+		return scheduler.ErrNotLeader
+	}
+	if err := session.binding.check(ctx, session.election); err != nil {
+		session.end(err)
 		return scheduler.ErrNotLeader
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -133,8 +133,10 @@ func check(t *testing.T, d database) {
 
 func oldBackup(t *testing.T, d database) {
 	require.NoError(t, d.start().await("leads").stop())
-	d.sql(`UPDATE dapr_scheduler_lease SET expires = now() - interval '1 hour'`)
-	require.True(t, d.start().await("leads").countsAsRestored())
+	d.sql(`UPDATE dapr_scheduler_lease SET expires = '2020-01-02T03:04:05Z'`)
+	r := d.start().await("leads")
+	require.True(t, r.countsAsRestored())
+	require.Equal(t, "2020-01-02T03:04:05Z", r.note(pgstore.LastUsedNote))
 }
 
 func TestErrorsDoNotShowThePassword(t *testing.T) {

@@ -1,0 +1,34 @@
+package schedulerservice
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/internal/pgstore"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+)
+
+// reportRival tells a restore, through the ConfigMap, that it waits in vain for this scheduler.
+func (r *replica) reportRival(ctx context.Context, known map[string]string) {
+	rival, found := errors.AsType[*pgstore.RivalError](r.router.current.Load().reason)
+	if !found || known[recovery.RivalKey] == rival.Installation {
+		return
+	}
+	_ = r.record(ctx, map[string]string{recovery.RivalKey: rival.Installation}) // The next poll repeats it.
+}
+
+// forgetLastUse deletes pgstore.LastUsedNote once no restore needs it. A later restore would otherwise take the database
+// for older than its file.
+func (r *replica) forgetLastUse(ctx context.Context) error {
+	if at, err := r.store.Note(ctx, pgstore.LastUsedNote); err != nil || at == "" {
+		return err
+	}
+	for r.gate.closed.Load() {
+		if !backoff.Sleep(ctx, time.Second) {
+			return ctx.Err()
+		}
+	}
+	return r.store.DeleteNotes(ctx, pgstore.LastUsedNote)
+}
