@@ -50,7 +50,7 @@ func (m *moving) recoverWithPostgreSQL(t *testing.T, c cluster) {
 	c.kubectl(t, "create", "secret", "generic", "jobs", "-n", controlPlane, "--from-literal=connectionString=host=postgres.default user=postgres sslmode=disable")
 	c.dapr(t, "upgrade", "-k", "--set", "dapr_scheduler.postgresql.secretName=jobs")
 	c.waitForFinding(t, "backup-file", "warning", "is out of date")
-	require.Regexp(t, `(?s)the Secret jobs.*has no jobs`, c.followPage(t, recoveryGuide, "Back up"))
+	require.Regexp(t, `(?s)the Secret jobs.*Jobs and reminders in the backup: [1-9]`, c.followPage(t, recoveryGuide, "Back up"))
 	m.leaveWork(t, "postgresql")
 
 	c.lose(t, controlPlane)

@@ -42,7 +42,9 @@ func checkBackupFile(ctx context.Context, s *snapshot) ([]Finding, error) {
 		return nil, err
 	}
 	outdated := last.Outdated(current)
-	if current.HasJobs && s.Now().Sub(last.Created) > oldJobs {
+	// A restore takes newer jobs from PostgreSQL.
+	restoresJobs := current.HasJobs && release.Values.Text("dapr_scheduler", "postgresql", "secretName") == ""
+	if restoresJobs && s.Now().Sub(last.Created) > oldJobs {
 		outdated = append(outdated, "jobs")
 	}
 	if len(outdated) > 0 {

@@ -4,6 +4,7 @@ package backup
 import (
 	"context"
 	"io"
+	"os"
 	"strings"
 	"time"
 
@@ -35,7 +36,7 @@ func NewCmdBackup(f *cmdutil.Factory) *cobra.Command {
 "dapr init -k --from-backup" installs it again.
 
 The file has the chart's values, the Secrets and ConfigMaps that they name, the certificate
-authority, and the jobs and reminders unless PostgreSQL holds them. It has neither your
+authority, and the jobs and reminders, also those in PostgreSQL. It has neither your
 apps' manifests nor their state.
 
 The file holds private keys and is not encrypted, so only you can read it. If the command
@@ -91,6 +92,9 @@ func (opts *options) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := cluster.CheckReplacement(ctx, header, opts.formerFile); err != nil {
+		return err
+	}
 	var jobs int
 	err = transferio.Write(opts.IOStreams, opts.path, func(w io.Writer) (err error) {
 		jobs, err = cluster.Save(ctx, header, w)
@@ -106,12 +110,26 @@ func (opts *options) run(ctx context.Context) error {
 	return nil
 }
 
+// formerFile returns the backup that the command would replace, or nil.
+func (opts *options) formerFile() *clusterbackup.File {
+	if info, err := os.Stat(opts.path); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	file, err := os.Open(opts.path)
+	if err != nil {
+		return nil
+	}
+	defer file.Close()
+	former, _ := clusterbackup.Read(file) // A damaged file has nothing to protect.
+	return former
+}
+
 func (opts *options) report(h *clusterbackup.Header, jobs int, missing []string) {
 	opts.say(cmdutil.Success, "Saved the control plane of the namespace %s: the %s", h.Namespace, strings.Join(h.Parts(), ", the "))
 	if h.HasJobs {
 		opts.say(cmdutil.Info, "Jobs and reminders in the backup: %d", jobs)
 	} else {
-		opts.say(cmdutil.Info, "The backup has no jobs, because no etcd holds any. Jobs in PostgreSQL need the database's own backups")
+		opts.say(cmdutil.Info, "The backup has no jobs, because the control plane has no scheduler")
 	}
 	for _, reference := range missing {
 		opts.say(cmdutil.Warning, "The chart's values name the %s, which does not exist", reference)

@@ -48,7 +48,7 @@ type Header struct {
 	// Secrets and ConfigMaps are those that the control plane's pods use, and that the chart does not create.
 	Secrets    []corev1.Secret    `json:"secrets,omitempty"`
 	ConfigMaps []corev1.ConfigMap `json:"configMaps,omitempty"`
-	// HasJobs is false if there is no scheduler, or if PostgreSQL holds its jobs.
+	// HasJobs is false if there is no scheduler. Older releases also left out the jobs in PostgreSQL.
 	HasJobs bool `json:"hasJobs"`
 	// SchedulerData identifies the data from which the jobs were exported. It is "" if the scheduler has not published that.
 	SchedulerData string `json:"schedulerData,omitempty"`

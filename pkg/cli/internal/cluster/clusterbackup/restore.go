@@ -2,7 +2,6 @@ package clusterbackup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
-	"github.com/hyperdapr/dapr/pkg/cli/schedules"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
 
@@ -63,7 +61,7 @@ func (r *Restore) Run(ctx context.Context) error {
 		}
 	}
 	options := installer.InstallOptions{Namespace: r.Namespace, Values: r.File.keepRoots(r.Values), Wait: true, Timeout: r.Timeout, Prepare: r.prepare}
-	if _, err := r.Installer.InstallAnywhere(ctx, options, r.Report); err != nil {
+	if err := r.install(ctx, options); err != nil {
 		return err
 	}
 	refused, err := r.finish(ctx)
@@ -129,7 +127,8 @@ func (r *Restore) prepare(ctx context.Context, hasScheduler bool) error {
 	if err := r.SetRecord(ctx, Record{Created: r.File.Created, Restoring: true, RestoredInto: r.restoredInto}); err != nil {
 		return err
 	}
-	r.imports = r.File.HasJobs && hasScheduler
+	hadScheduler := r.File.HasJobs || r.File.SchedulerData != ""
+	r.imports = hadScheduler && hasScheduler
 	if !r.imports {
 		return nil
 	}
@@ -168,29 +167,4 @@ func (r *Restore) finish(ctx context.Context) (refused []error, err error) {
 		record.RestoredInto = r.restoredInto
 	}
 	return refused, r.SetRecord(ctx, record)
-}
-
-func (r *Restore) importJobs(ctx context.Context) (refused []error, _ error) {
-	data, err := r.schedulerData(ctx)
-	switch {
-	case err != nil:
-		return nil, err
-	case data == "":
-		return nil, errors.New(`the scheduler has no leader; see "dapr doctor -k"`)
-	case data == r.File.SchedulerData, data == r.restoredInto:
-		// An import would bring back the jobs that have ended or were deleted since the backup.
-		r.Report.Info("The scheduler's data has survived, so the backup's jobs are not imported")
-		return nil, nil
-	}
-	conn, stop, err := r.Scheduler(ctx, r.Namespace)
-	if err != nil {
-		return nil, err
-	}
-	defer stop()
-	done, err := schedules.New(conn).Import(ctx, r.File.Jobs, false)
-	if err == nil {
-		r.restoredInto = data
-		r.Report.Info("Jobs and reminders: %d imported, %d existed, %d had no firing left", done.Imported, done.Existing, done.Finished)
-	}
-	return done.Refused, err
 }

@@ -47,7 +47,8 @@ type site struct {
 	release     *helm.Release
 	noScheduler bool
 	// data is the identity that the scheduler publishes.
-	data string
+	data     string
+	warnings string
 
 	mu sync.Mutex
 	// imports has the job of each import, and the state of the gate at that time.
@@ -118,7 +119,8 @@ func (s *site) InstallAnywhere(ctx context.Context, o installer.InstallOptions, 
 
 func (*site) Spin(string) func(error) { return func(error) {} }
 func (*site) Info(string, ...any)     {}
-func (*site) Warning(string, ...any)  {}
+
+func (s *site) Warning(format string, args ...any) { s.warnings += fmt.Sprintf(format, args...) }
 
 func (s *site) restore(f *clusterbackup.File) *clusterbackup.Restore {
 	return &clusterbackup.Restore{Cluster: s.Cluster, File: f, Installer: s, Report: s, Values: f.Values.Clone(), Timeout: time.Minute, Now: now}
@@ -246,14 +248,4 @@ func TestRestore(t *testing.T) {
 		s.noScheduler = true
 		require.ErrorContains(t, s.restore(file).Run(t.Context()), "the backup has 1 job, but the scheduler")
 	})
-}
-
-func TestJobsInPostgreSQLStayThere(t *testing.T) {
-	file, release := backUp(t, "dapr_scheduler.postgresql.secretName=database")
-	require.False(t, file.HasJobs)
-	require.Contains(t, file.Parts(), "Secret database")
-	s := newSite(t)
-	require.NoError(t, s.restore(file).Run(t.Context()))
-	require.Empty(t, s.imported(), "even an empty import would hide a lost database from the sidecars")
-	require.Empty(t, s.outdated(t, release))
 }

@@ -61,14 +61,16 @@ func (c Cluster) Collect(ctx context.Context, r *helm.Release, now time.Time) (h
 	h = &Header{
 		formatID: formatID{format, formatVersion}, Created: now.UTC().Truncate(time.Second),
 		Namespace: c.Namespace, Runtime: r.Version, Values: portable(r.Values), Authority: savedAuthority(secret),
-		HasJobs: hasScheduler && r.Values.Text("dapr_scheduler", "postgresql", "secretName") == "",
+		HasJobs: hasScheduler,
 	}
 	if part := h.bundle().Missing(); part != "" {
 		return nil, nil, fmt.Errorf(`the Secret %s has no %s yet; check dapr-sentry with "dapr status -k"`, installation.TrustBundle, part)
 	}
-	if h.SchedulerData, err = c.schedulerData(ctx); err != nil {
+	known, err := c.schedulerRecord(ctx)
+	if err != nil {
 		return nil, nil, err
 	}
+	h.SchedulerData = known[recovery.CreatedKey]
 	missing, err = c.addReferenced(ctx, h, objects)
 	return h, missing, err
 }
@@ -83,16 +85,16 @@ func portable(v helm.Values) helm.Values {
 	return v
 }
 
-// schedulerData returns the identity of the scheduler's data, or "" until a leader has published it.
-func (c Cluster) schedulerData(ctx context.Context) (string, error) {
+// schedulerRecord returns what the scheduler has published about its data, by the keys of recovery.ConfigMap.
+func (c Cluster) schedulerRecord(ctx context.Context) (map[string]string, error) {
 	known, err := c.API.CoreV1().ConfigMaps(c.Namespace).Get(ctx, recovery.ConfigMap, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return "", nil
+		return nil, nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("read the ConfigMap %s: %w", recovery.ConfigMap, err)
+		return nil, fmt.Errorf("read the ConfigMap %s: %w", recovery.ConfigMap, err)
 	}
-	return known.Data[recovery.CreatedKey], nil
+	return known.Data, nil
 }
 
 // Save writes the file for a header of Collect, and returns the number of its jobs.
