@@ -77,6 +77,7 @@ var clusterChecks = []check[*snapshot]{
 	{"workloads", checkWorkloads},
 	{"pull-secrets", checkPullSecrets},
 	{"scheduler", checkScheduler},
+	{"orphaned-jobs", checkOrphanedJobs},
 	{"demand", checkDemand},
 	{"storage", checkStorage},
 	{"resources", checkClusterResources},

@@ -251,12 +251,14 @@ func (w *world) examine() []Finding {
 	s, err := c.read(w.t.Context(), "v1.33.0")
 	require.NoError(w.t, err)
 	s.metricsOf = func(context.Context, *corev1.Pod, int) (string, error) { return w.metrics, nil }
+	s.useKeys(w.t)
 	return c.all(w.t.Context(), s)
 }
 
 func TestASoundCluster(t *testing.T) {
 	w := sound(t)
 	w.savedAt(today)
+	w.objects["pod scheduler"] = servicePod(kubernetes.Scheduler, "1.2.3")
 	seen := make(map[string]bool)
 	for _, f := range w.examine() {
 		require.Equal(t, OK, f.Level, "%+v", f)

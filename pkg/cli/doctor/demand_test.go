@@ -43,15 +43,8 @@ func TestSleepingAppsAreFaultsOnlyIfTheirWorkWaits(t *testing.T) {
 		{Namespace: "shop", AppID: "mail", NextDue: today.Add(3 * time.Hour)},
 		{Namespace: "shop", AppID: "books", Waiting: 2, Since: today.Add(-5 * time.Minute)},
 	}})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	go server.Serve(l)
-	defer server.Stop()
 	s := &snapshot{Cluster: &Cluster{Client: &kubernetes.Client{Clientset: set}, Now: func() time.Time { return today }}}
-	s.scheduler = func(context.Context) (*grpc.ClientConn, func(), error) {
-		conn, err := grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
-		return conn, func() { conn.Close() }, err
-	}
+	s.useScheduler(t, server)
 
 	found, err := checkDemand(t.Context(), s)
 	require.NoError(t, err)
@@ -67,4 +60,17 @@ func TestSleepingAppsAreFaultsOnlyIfTheirWorkWaits(t *testing.T) {
 	require.Len(t, found, 1)
 	require.Equal(t, Info, found[0].Level)
 	require.Equal(t, "2 apps asleep: shop/books, shop/mail", found[0].Found)
+}
+
+// useScheduler serves a fake scheduler until the test ends.
+func (s *snapshot) useScheduler(t *testing.T, server *grpc.Server) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	go server.Serve(l)
+	t.Cleanup(server.Stop)
+	s.scheduler = func(context.Context) (*grpc.ClientConn, func(), error) {
+		conn, err := grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+		return conn, func() { conn.Close() }, err
+	}
 }
