@@ -68,11 +68,11 @@ func outages() (all []outage) {
 			all = append(all, outage{"batch", steps(children[0], saga[0]), succeeding, "COMPLETED", compensated + "|parent"})
 		}
 	}
-	// A failed compensation is retried, unless the saga has caught its error and begun the next one.
-	return append(all,
-		outage{"order", steps("", "ship release"), steps("", "reserve charge recall refund release"), "FAILED", ""},
-		outage{"order", steps("", "ship refund"), steps("", "reserve charge recall release"), "FAILED", compensated},
-		outage{"order", steps("", "ship recall"), steps("", "reserve charge refund release"), "FAILED", compensated})
+	// A failed compensation is retried, and the others follow it.
+	for name := range strings.SplitSeq(compensated, "|") {
+		all = append(all, outage{"order", steps("", "ship "+name), steps("", "reserve charge recall refund release"), "FAILED", ""})
+	}
+	return all
 }
 
 // bank applies each idempotency key, which is the path of a request, once.

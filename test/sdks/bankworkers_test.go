@@ -74,7 +74,9 @@ var patternCode = map[string]func(c flowContext) error{
 		for i, name := range []string{"reserve", "charge", "ship"} {
 			if err := c.step(name, "x", 1)(); err != nil {
 				for _, compensation := range slices.Backward(compensations[:i+1]) {
-					_ = c.step(compensation, "x", 2)()
+					if err := c.step(compensation, "x", 2)(); err != nil {
+						return err
+					}
 				}
 				return err
 			}

@@ -41,12 +41,7 @@ def order(ctx: DaprWorkflowContext, order_id: str) -> Generator[Any, Any, str]:
             compensations.append(compensation)
             yield ctx.call_activity(step, input=order_id)
     except TaskFailedError:
-        failed = []
         for compensation in reversed(compensations):
-            try:
-                yield ctx.call_activity(compensation, input=order_id, retry_policy=RETRY)
-            except TaskFailedError:
-                failed.append(compensation.__name__)
-                ctx.set_custom_status(f"failed compensations: {','.join(failed)}")
+            yield ctx.call_activity(compensation, input=order_id, retry_policy=RETRY)
         raise
     return "shipped"

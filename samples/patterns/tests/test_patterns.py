@@ -143,15 +143,17 @@ def test_saga_retries_a_compensation(dapr: Dapr) -> None:
     assert read(dapr)["runtimeStatus"] == "FAILED"
 
 
-def test_saga_reports_failed_compensations_and_runs_the_rest(dapr: Dapr) -> None:
+def test_a_retry_finishes_the_compensations_of_a_saga(dapr: Dapr) -> None:
     fail(dapr, "ship")
-    fail(dapr, "recall", times=5)
     fail(dapr, "refund", times=5)
     start(dapr, "order", "a1")
     dapr.advance("1h")
     assert "injected" in failure(dapr)
-    assert completed(dapr) == ["reserve", "charge", "release"]
-    assert "failed compensations: recall,refund" in read(dapr)["properties"]["dapr.workflow.custom_status"]
+    assert completed(dapr) == ["reserve", "charge", "recall"]
+    dapr.request("/v1.0-alpha1/workflow-instances/w1/retry", {"giveUp": False}, app="patterns")
+    dapr.quiet()
+    assert completed(dapr) == ["reserve", "charge", "recall", "refund", "release"]
+    assert read(dapr)["runtimeStatus"] == "FAILED"
 
 
 def test_monitor_keeps_its_history_short(dapr: Dapr) -> None:

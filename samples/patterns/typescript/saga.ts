@@ -21,14 +21,8 @@ export async function* order(ctx: WorkflowContext, id: string): AsyncGenerator<u
       yield ctx.callActivity(step, id);
     }
   } catch (error) {
-    const failed = [];
     for (const compensation of compensations.reverse()) {
-      try {
-        yield ctx.callActivity(compensation, id);
-      } catch {
-        failed.push(compensation.name);
-        ctx.setCustomStatus(`failed compensations: ${failed.join()}`);
-      }
+      yield ctx.callActivity(compensation, id);
     }
     throw error;
   }

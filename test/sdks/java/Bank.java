@@ -59,7 +59,7 @@ public class Bank implements Workflow, WorkflowActivity {
         step(ctx, pair[0], "x", null).await();
       }
     } catch (TaskFailedException e) {
-      compensations.forEach(name -> tolerate(step(ctx, name, "x", RETRY)));
+      compensations.forEach(name -> step(ctx, name, "x", RETRY).await());
       throw e;
     }
   }

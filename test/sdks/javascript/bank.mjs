@@ -47,13 +47,7 @@ const workflows = {
         yield step(ctx, name);
       }
     } catch (error) {
-      for (const compensation of compensations.reverse()) {
-        try {
-          yield step(ctx, compensation);
-        } catch {
-          continue;
-        }
-      }
+      for (const compensation of compensations.reverse()) yield step(ctx, compensation);
       throw error;
     }
   },

@@ -56,8 +56,7 @@ def order(ctx: DaprWorkflowContext, _: str) -> Steps:
             yield step(ctx, name)
     except TaskFailedError:
         for compensation in reversed(compensations):
-            with suppress(TaskFailedError):
-                yield step(ctx, compensation, policy=RETRY)
+            yield step(ctx, compensation, policy=RETRY)
         raise
 
 
