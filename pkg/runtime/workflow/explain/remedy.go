@@ -75,6 +75,9 @@ func (f *Facts) Remedy() string {
 		return refusal + ". Remove the cause, then continue under a new ID, which changes idempotency keys: " + Command("rerun", f.ID) + " --from-failure"
 	case reason != "" && progress.Ended == nil:
 		return refusal + ". Deploy code that handles the error" + orGiveUp
+	case reason == workflowapi.RefusedParent:
+		// A fan-out fails only when its last child has ended. A replacement for this child would then run beside its retry.
+		return refusal + ". If the parent fails with this error later, retry the parent, which continues this instance too"
 	case reason != "":
 		return refusal + ". Check what its steps have done, and start a new instance if you still need one"
 	case f.Retry == nil:

@@ -26,6 +26,7 @@ func TestARemedyRecommendsOnlyWhatWillWork(t *testing.T) {
 		`the activity ship again: dapr workflow retry i$`:     {last: []string{fails}, retry: accepted},
 		`ship again: dapr workflow retry i; or .* --give-up$`: {last: []string{stalls}, retry: accepted},
 		`^why[^:]*$`: {last: []string{fails}, retry: refused(workflowapi.RefusedOvertaken)},
+		`^why. If the parent fails.*retry the parent`:                           {last: []string{fails}, retry: refused(workflowapi.RefusedParent)},
 		`^why[^:]*: dapr workflow retry i --give-up$`:                           {last: []string{stalls}, retry: refused(workflowapi.RefusedCompensated)},
 		`^why[^:]*: dapr workflow rerun i --from-failure$`:                      {last: []string{fails}, retry: refused(workflowapi.RefusedOrdered), canRerun: true},
 		`deploy code without it, then: dapr workflow retry i$`:                  {last: []string{fails}, retry: refused(workflowapi.RefusedStillFails)},
