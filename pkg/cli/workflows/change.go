@@ -110,6 +110,8 @@ type Result struct {
 	// Hint is "", or a sentence that names the command which the user may have meant.
 	Hint string
 	Err  error
+
+	withParent bool // a retry has also continued the parent
 }
 
 // endedError refuses a change that is not for instances that have ended.
@@ -198,9 +200,10 @@ func (a *App) firstTask(ctx context.Context, id string) (uint32, error) {
 // other. It goes on if the sidecar refuses an instance. After an error that all others would get too, such as a lost
 // connection or an app without a worker, it stops and returns that error.
 func (a *App) ApplyAll(ctx context.Context, c Change, instances []workflowapi.Instance, report func(Result)) error {
+	var retried retriedFamilies
 	for len(instances) > 0 {
 		now, later := c.parentsFirst(instances)
-		if err := a.applyTogether(ctx, c, now, report); err != nil {
+		if err := a.applyTogether(ctx, c, now, &retried, report); err != nil {
 			return err
 		}
 		instances = later
@@ -232,7 +235,7 @@ func (c Change) parentsFirst(instances []workflowapi.Instance) (now, later []wor
 	return now, later
 }
 
-func (a *App) applyTogether(ctx context.Context, c Change, instances []workflowapi.Instance, report func(Result)) error {
+func (a *App) applyTogether(ctx context.Context, c Change, instances []workflowapi.Instance, retried *retriedFamilies, report func(Result)) error {
 	var reporting sync.Mutex
 	group, going := panics.WithContext(ctx)
 	group.SetLimit(atOnce)
@@ -244,7 +247,10 @@ func (a *App) applyTogether(ctx context.Context, c Change, instances []workflowa
 			if going.Err() != nil {
 				return ctx.Err()
 			}
-			r := a.sendAndJudge(ctx, c, i) // with ctx, so that another's failure leaves no outcome unknown
+			r := Result{ID: i.ID, Skipped: "its parent was retried, together with the children that it waits for"}
+			if !retried.covers(i) {
+				r = a.sendAndJudge(ctx, c, i) // with ctx, so that another's failure leaves no outcome unknown
+			}
 			switch code := sidecarapi.ErrorCode(r.Err); {
 			case r.Err == nil:
 			case code == "" || code == workflowapi.CodeNoWorker:
@@ -260,6 +266,7 @@ func (a *App) applyTogether(ctx context.Context, c Change, instances []workflowa
 			}
 			if c.retries() {
 				r = skipRefusal(r, i)
+				retried.note(i, r)
 			}
 			reporting.Lock()
 			defer reporting.Unlock()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
@@ -22,9 +23,28 @@ func (a *App) retry(ctx context.Context, c Change, id string) Result {
 		r.Skipped = "its code no longer fails, and it is " + done.Status
 	}
 	if done.Parent != "" {
+		r.withParent = true
 		r.Hint = "A parent that has failed with its child goes on too."
 	}
 	return r
+}
+
+// retriedFamilies has the instances whose children one command has retried. A child that has failed again since then would
+// otherwise reopen its whole family once more. It is safe for concurrent use.
+type retriedFamilies struct{ parents sync.Map }
+
+func (f *retriedFamilies) covers(i workflowapi.Instance) bool {
+	_, ok := f.parents.Load(i.Parent)
+	return ok
+}
+
+func (f *retriedFamilies) note(i workflowapi.Instance, r Result) {
+	if wasRetried := r.Err == nil && r.Skipped == ""; wasRetried || f.covers(i) {
+		f.parents.Store(i.ID, true)
+	}
+	if r.withParent && i.Parent != "" {
+		f.parents.Store(i.Parent, true)
+	}
 }
 
 func isRefusedRetry(err error) bool {

@@ -26,7 +26,7 @@ func TestRetryAndRerunSelectOnlyWhatTheyCanContinue(t *testing.T) {
 		return out + errOut, code
 	}
 	for line, want := range map[string][]string{
-		"retry --all":                             {"POST /down/retry {}\n", "POST /bug/retry {}\n", "POST /failed/retry {}\n", "POST /child/retry {}\n"},
+		"retry --all":                             {"POST /down/retry {}\n", "POST /bug/retry {}\n", "POST /failed/retry {}\n"},
 		"retry --give-up --filter-error bank":     {`POST /down/retry {"giveUp":true}` + "\n"},
 		"retry --filter-error bank":               {"POST /down/retry {}\n", "POST /failed/retry {}\n"},
 		"retry --all --dry-run":                   nil,
@@ -62,6 +62,7 @@ func TestABulkRetrySkipsTheFailedInstancesThatCannotGoOn(t *testing.T) {
 		instances: []workflowapi.Instance{
 			{ID: "child", Status: "FAILED", Parent: "parent"}, {ID: "parent", Status: "FAILED"}, {ID: "refunded", Status: "FAILED"},
 			{ID: "old", Status: "FAILED", RerunAs: "new"}, {ID: "old-child", Status: "FAILED", Parent: "old"},
+			{ID: "grandchild", Status: "FAILED", Parent: "child"}, {ID: "stray", Status: "FAILED", Parent: "refunded"},
 		},
 		refusals: map[string]string{"refunded": workflowapi.CodeRetryRefused},
 		waits:    map[string]workflowapi.Explanation{"refunded": {RetryRefused: workflowapi.RefusedCompensated, Remedy: "it has begun a refund"}},
@@ -75,7 +76,8 @@ func TestABulkRetrySkipsTheFailedInstancesThatCannotGoOn(t *testing.T) {
 	out, errOut, code := p.run("workflow", "-k", "retry", "--all")
 	assert.Zero(t, code, errOut)
 	assert.Regexp(t, "Skipped workflow 'refunded': .*refused", out)
-	assert.Equal(t, []string{"POST /parent/retry {}\n", "POST /child/retry {}\n"}, h.taken())
+	assert.Equal(t, []string{"POST /parent/retry {}\n", "POST /stray/retry {}\n"}, h.taken())
+	assert.Contains(t, out, "Skipped workflow 'grandchild': its parent was retried")
 
 	_, _, code = p.run("workflow", "-k", "retry", "refunded")
 	assert.NotZero(t, code)
