@@ -22,6 +22,84 @@ const (
 	backupFile    = "cluster.backup"
 )
 
+// TestDisasterRecovery loses an installation with the production values, whose jobs are in PostgreSQL, in both orders.
+func TestDisasterRecovery(t *testing.T) {
+	m := &moving{}
+	m.run(t, []step{
+		{name: "one command installs the production values", do: m.installForProduction},
+		{name: "the apps are deleted before the control plane", do: m.loseAppsFirst},
+		{name: "a restore beside the old scheduler stops", do: restoreBesideOldScheduler, optional: true},
+		{name: "the jobs of the database go on", do: m.restoreOntoDatabase},
+		{name: "the apps are deleted after the control plane and its tables", do: m.loseAppsLast},
+		{name: "the command of the doctor deletes jobs without a namespace", do: deleteOrphanedJobs},
+	})
+}
+
+// installForProduction also completes the workflow "event", which requireWorkGoesOn must still be able to read.
+func (m *moving) installForProduction(t *testing.T, c cluster) {
+	c.waitForPod(t, "app=postgres", "1/1")
+	c.sql(t, "CREATE DATABASE bigger")
+	m.admin.env = append(m.admin.env, "DATABASE_URL="+secondDatabase)
+	c.lose(t, controlPlane) // An earlier test may have left the namespace.
+	c.kubectl(t, "create", "namespace", controlPlane)
+	c.kubectl(t, "create", "secret", "generic", "scheduler-database", "-n", controlPlane, "--from-literal=connectionString=host=postgres.default user=postgres sslmode=disable")
+	values, err := filepath.Abs("../../samples/production/values.yaml")
+	require.NoError(t, err)
+	c.dapr(t, "init", "-k", "-n", controlPlane, "--values", values, "--set", "global.ha.enabled=false", "--wait")
+	m.deployWithServers(t, c)
+	m.startReceiver(t)
+	m.admin.dapr(t, ofShop("workflow", "run", "-k", "order", "-i", "event", `--input={"data": {"id": "event", "item": "hat", "count": 1}}`)...)
+	m.admin.awaitOutput(t, "(?m)^event$", "workflow", "list", "-k", "--filter-status", "COMPLETED", "-o", "ids")
+}
+
+const orphanedJobs = `jobs or reminders of the namespace "` + moveNamespace + `"`
+
+// loseAppsFirst leaves work that only the database has.
+func (m *moving) loseAppsFirst(t *testing.T, c cluster) {
+	c.followPage(t, recoveryGuide, "Back up")
+	m.leaveWork(t, "database")
+	c.lose(t, moveNamespace)
+	c.waitForFinding(t, "orphaned-jobs", "warning", orphanedJobs)
+	c.lose(t, controlPlane)
+}
+
+// restoreBesideOldScheduler renews the old installation's lease, as its scheduler would from another cluster.
+func restoreBesideOldScheduler(t *testing.T, c cluster) {
+	const owner = "SELECT installation FROM dapr_scheduler_lease"
+	old := c.sql(t, owner)
+	c.start(t, filepath.Join(c.bin, "kubectl"), "exec", "postgres", "--", "psql", "-h", "127.0.0.1", "-c",
+		"DO $$ BEGIN LOOP UPDATE dapr_scheduler_lease SET expires = now() + interval '5s'; COMMIT; PERFORM pg_sleep(1); END LOOP; END $$")
+	defer c.sql(t, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query LIKE 'DO %'")
+	require.Contains(t, c.daprFails(t, "init", "-k", "--from-backup", backupFile), "another installation still runs on the same PostgreSQL")
+	require.Empty(t, c.kubectl(t, "get", "statefulsets", "-n", controlPlane, "-o", "name"))
+	require.Equal(t, old, c.sql(t, owner))
+}
+
+func (m *moving) restoreOntoDatabase(t *testing.T, c cluster) {
+	require.Contains(t, c.followPage(t, recoveryGuide, "Restore"), "The scheduler's data has survived")
+	m.requireWorkGoesOn(t, c, "database")
+}
+
+// loseAppsLast leaves work that only the file has.
+func (m *moving) loseAppsLast(t *testing.T, c cluster) {
+	m.leaveWork(t, "file")
+	c.followPage(t, recoveryGuide, "Back up")
+	c.lose(t, controlPlane)
+	c.sql(t, "DROP TABLE dapr_scheduler_jobs, dapr_scheduler_notes, dapr_scheduler_lease, dapr_scheduler_replicas")
+	c.lose(t, moveNamespace)
+	require.Regexp(t, `(?s)[1-9]\d* imported.*created after \S+ may be missing`, c.followPage(t, recoveryGuide, "Restore"))
+	m.requireWorkGoesOn(t, c, "file")
+}
+
+func deleteOrphanedJobs(t *testing.T, c cluster) {
+	c.lose(t, moveNamespace)
+	_, command, _ := strings.Cut(c.waitForFinding(t, "orphaned-jobs", "warning", orphanedJobs).Fix, ": dapr ")
+	c.dapr(t, strings.Fields(command)...)
+	require.Empty(t, c.doctor(t).of("orphaned-jobs"))
+	require.Equal(t, "0", c.sql(t, "SELECT count(*) FROM dapr_scheduler_jobs"))
+	c.kubectl(t, "delete", "secret", "scheduler-database", "-n", controlPlane)
+}
+
 // recoverWithEtcd loses all that a cluster has of Dapr and the apps, and takes the jobs from the file.
 func (m *moving) recoverWithEtcd(t *testing.T, c cluster) {
 	m.startReceiver(t)

@@ -31,7 +31,7 @@ const (
 // movedOrders are named for what they wait for when the pilot stops.
 var movedOrders = []string{"event", "suspended", "child", "retry", "timer", "start"}
 
-// moving is the state of the steps of TestMovingState.
+// moving is the state of the steps of TestMovingState and TestDisasterRecovery.
 type moving struct {
 	// admin has permissions only in moveNamespace, and pilot runs the self-hosted commands.
 	admin, pilot cluster
@@ -41,6 +41,27 @@ type moving struct {
 
 // TestMovingState follows docs/guide/pilot-to-production.md, backups.md and disaster-recovery.md with the checkout sample.
 func TestMovingState(t *testing.T) {
+	m := &moving{}
+	m.run(t, []step{
+		{name: "the apps are deployed with the production profile", do: m.deploy},
+		{name: "the pilot is exported with an order at every kind of wait", do: m.runPilot},
+		{name: "an import is killed", do: m.killImport, optional: true},
+		{name: "the import is repeated", do: m.repeatImport},
+		{name: "the store is changed within the cluster", do: m.changeStore, optional: true},
+		{name: "all orders complete, and no activity runs twice", do: m.complete, optional: true},
+		{name: "a nightly backup is restored in place", do: m.restoreNightlyBackup, optional: true},
+		{name: "a running app is refused", do: m.refused},
+		{name: "the cluster trusts the root of a pilot that signs", do: m.trustPilot, optional: true},
+		{name: "a pipe leads to another machine", do: m.pipe, optional: true},
+		{name: "no Job or pod of a transfer stays", do: m.cleanedUp},
+		{name: "a lost cluster is restored with the jobs of the file", do: m.recoverWithEtcd},
+		{name: "a lost cluster is restored with the jobs of the database", do: m.recoverWithPostgreSQL},
+	})
+}
+
+// run prepares the cluster for the checkout sample, runs the steps, and removes all that they have installed.
+func (m *moving) run(t *testing.T, steps []step) {
+	t.Helper()
 	c := startedCluster(t)
 	c.loadRuntime(t)
 	c.load(t, postgresImage(t))
@@ -59,23 +80,9 @@ func TestMovingState(t *testing.T) {
 		// A local service that still runs would write its authority back into the deleted home.
 		c.shell(t, `"$dapr" uninstall --all && HOME=~/other "$dapr" uninstall --all`)
 	}()
-	m := &moving{admin: c, pilot: c}
+	m.admin, m.pilot = c, c
 	m.admin.env = slices.Concat(c.env, guideVariables, []string{"KUBECONFIG=" + c.adminOf(t, moveNamespace)})
-	c.runSteps(t, []step{
-		{name: "the apps are deployed with the production profile", do: m.deploy},
-		{name: "the pilot is exported with an order at every kind of wait", do: m.runPilot},
-		{name: "an import is killed", do: m.killImport, optional: true},
-		{name: "the import is repeated", do: m.repeatImport},
-		{name: "the store is changed within the cluster", do: m.changeStore, optional: true},
-		{name: "all orders complete, and no activity runs twice", do: m.complete, optional: true},
-		{name: "a nightly backup is restored in place", do: m.restoreNightlyBackup, optional: true},
-		{name: "a running app is refused", do: m.refused},
-		{name: "the cluster trusts the root of a pilot that signs", do: m.trustPilot, optional: true},
-		{name: "a pipe leads to another machine", do: m.pipe, optional: true},
-		{name: "no Job or pod of a transfer stays", do: m.cleanedUp},
-		{name: "a lost cluster is restored with the jobs of the file", do: m.recoverWithEtcd},
-		{name: "a lost cluster is restored with the jobs of the database", do: m.recoverWithPostgreSQL},
-	})
+	c.runSteps(t, steps)
 }
 
 func ofShop(args ...string) []string { return append(args, "-a", "shop", "-n", moveNamespace) }
@@ -148,6 +155,10 @@ func completedActivities(log string) []string {
 
 func (m *moving) deploy(t *testing.T, c cluster) {
 	c.dapr(t, "init", "-k", "--wait", "--timeout", "240")
+	m.deployWithServers(t, c)
+}
+
+func (m *moving) deployWithServers(t *testing.T, c cluster) {
 	c.waitForInjector(t)
 	c.kubectl(t, "apply", "-f", sample("redis"))
 	c.waitForPod(t, "app=postgres", "1/1")
