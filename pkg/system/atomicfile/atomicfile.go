@@ -17,7 +17,7 @@ import (
 )
 
 // WriteFile replaces the file at path. The data is safely on disk before the file is
-// replaced.
+// replaced. If perm allows only the owner, the file is private on Windows too.
 func WriteFile(path string, data []byte, perm fs.FileMode) error {
 	return write(path, bytesOf(data), perm, (*os.File).Sync)
 }
@@ -41,7 +41,7 @@ func bytesOf(data []byte) func(io.Writer) error {
 }
 
 func write(path string, fill func(io.Writer) error, perm fs.FileMode, sync func(*os.File) error) (err error) {
-	f, err := os.CreateTemp(filepath.Dir(path), temporaryPrefix(path)+"*")
+	f, err := createTemporary(filepath.Dir(path), temporaryPrefix(path), perm)
 	if err != nil {
 		return err
 	}
