@@ -45,6 +45,8 @@ func (s *store) cleanupTable(notes string) cleanup.Table {
 			Put:    upsert("@p2", ""),
 			Claim: upsert("CONVERT(NVARCHAR(40), SYSUTCDATETIME(), 126)",
 				"AND DATEDIFF_BIG(millisecond, TRY_CAST(noted.[Value] AS DATETIME2), SYSUTCDATETIME()) > @p2"),
+			// The key of the metadata table has the type and the length of the state's key.
+			Fits: func(key string) bool { return s.hasTextKeys() && s.CheckKey(key) == nil },
 		},
 		Walk: &cleanup.Walk{
 			Column: "[Key]", Parameters: [2]string{"@p1", "@p2"},

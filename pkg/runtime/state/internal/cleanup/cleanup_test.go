@@ -24,6 +24,7 @@ type server struct {
 	rows    int
 	timeout time.Duration
 	log     lockedbuffer.Buffer
+	fits    func(key string) bool
 
 	mu       sync.Mutex
 	claimed  time.Time
@@ -37,7 +38,7 @@ func (s *server) run(t *testing.T, life time.Duration) {
 	t.Helper()
 	w := cleanup.Start(t.Context(), telemetry.ForDriver(slog.New(slog.NewTextHandler(&s.log, nil))), cleanup.Table{
 		Name: "state", Exec: s.exec, Query: s.query,
-		Notes: cleanup.Notes{Get: "get", Delete: "delete", Put: "put", Claim: "claim"},
+		Notes: cleanup.Notes{Get: "get", Delete: "delete", Put: "put", Claim: "claim", Fits: s.fits},
 		Walk: &cleanup.Walk{
 			Seek:   func(_ string, offset int) string { return strconv.Itoa(offset) },
 			Delete: func(condition string) string { return condition },
@@ -156,5 +157,14 @@ func TestAPassThatCannotGoOnIsLoggedEachMinute(t *testing.T) {
 		s := &server{rows: 5000}
 		s.run(t, 3*time.Minute)
 		require.Equal(t, 3, strings.Count(s.log.String(), "Cannot delete the expired rows of the table state: statement timeout"))
+	})
+}
+
+func TestATableWhoseKeysAreTooShortIsCleanedWithoutNotes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &server{rows: 10_000, timeout: time.Minute, fits: func(key string) bool { return len(key) <= 20 }}
+		s.run(t, 90*time.Minute)
+		require.Equal(t, 2*s.rows, s.examined)
+		require.Zero(t, s.claimed)
 	})
 }

@@ -24,6 +24,8 @@ type Table struct {
 	Notes Notes
 	// DeleteOldest is for a table with an index on the expiry. Its parameter is the most rows to delete.
 	DeleteOldest string
+	// SelectOldest is optional. It then gets that number, and returns an array of keys for DeleteOldest.
+	SelectOldest string
 	Walk         *Walk
 }
 
@@ -34,6 +36,9 @@ type Notes struct {
 	Put string
 	// Claim writes the server's time. It changes no row if the noted time is within its second parameter, in milliseconds.
 	Claim string
+	// Fits reports whether the metadata table can hold a key. Nil means always. Without notes, each sidecar makes its own
+	// passes, and begins each at the first row.
+	Fits func(key string) bool
 }
 
 // Walk is for a table without an index on the expiry, where the search for expired rows can itself take too long. Each
@@ -66,7 +71,7 @@ type stepResult struct {
 // step handles a number of rows after a position, which is empty at the start.
 func (t *Table) step(ctx context.Context, position string, rows int) (stepResult, error) {
 	if t.Walk == nil {
-		deleted, err := t.exec(ctx, t.DeleteOldest, rows)
+		deleted, err := t.deleteOldest(ctx, rows)
 		return stepResult{deleted: deleted, last: deleted < int64(rows)}, err
 	}
 	condition := "1 = 1"
@@ -87,18 +92,43 @@ func (t *Table) step(ctx context.Context, position string, rows int) (stepResult
 	return stepResult{deleted: deleted, next: end, last: !more}, err
 }
 
+func (t *Table) deleteOldest(ctx context.Context, rows int) (deleted int64, _ error) {
+	if t.SelectOldest == "" {
+		return t.exec(ctx, t.DeleteOldest, rows)
+	}
+	ctx, cancel := context.WithTimeout(ctx, statementTimeout)
+	defer cancel()
+	var keys []string
+	if err := t.Query(ctx, &keys, t.SelectOldest, rows); err != nil || len(keys) == 0 {
+		return 0, err
+	}
+	return t.Exec(ctx, t.DeleteOldest, keys)
+}
+
+// hasNotes checks the longer of the two keys.
+func (t *Table) hasNotes() bool { return t.Notes.Fits == nil || t.Notes.Fits(positionKey+t.Name) }
+
 func (t *Table) position(ctx context.Context) (position string, found bool, err error) {
+	if !t.hasNotes() {
+		return "", false, nil
+	}
 	return t.text(ctx, t.Notes.Get, positionKey+t.Name)
 }
 
 // claim takes the pass, unless the last claim is younger than an age.
 func (t *Table) claim(ctx context.Context, age time.Duration) (bool, error) {
+	if !t.hasNotes() {
+		return true, nil
+	}
 	changed, err := t.exec(ctx, t.Notes.Claim, claimKey+t.Name, age.Milliseconds())
 	return changed > 0, err
 }
 
 // note saves the position, and renews the claim.
 func (t *Table) note(ctx context.Context, position string) error {
+	if !t.hasNotes() {
+		return nil
+	}
 	if _, err := t.exec(ctx, t.Notes.Put, positionKey+t.Name, position); err != nil {
 		return err
 	}
@@ -107,6 +137,9 @@ func (t *Table) note(ctx context.Context, position string) error {
 }
 
 func (t *Table) finish(ctx context.Context) error {
+	if !t.hasNotes() {
+		return nil
+	}
 	_, err := t.exec(ctx, t.Notes.Delete, positionKey+t.Name)
 	return err
 }

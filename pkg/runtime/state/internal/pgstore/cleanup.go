@@ -30,6 +30,11 @@ func (s *store) cleanupTable() cleanup.Table {
 				WHERE noted.value::timestamptz < now() - $2::int8 * interval '1 millisecond'`,
 		},
 	}
+	if s.layout == &cockroachDB { // It looks keys up in the index only if their array is a constant.
+		table.SelectOldest = fmt.Sprintf("SELECT ARRAY(SELECT key FROM %s WHERE %[2]s <= now() ORDER BY %[2]s LIMIT $1)", s.table, s.layout.expires)
+		table.DeleteOldest = fmt.Sprintf("DELETE FROM %s WHERE key = ANY ($1::text[]) AND %s <= now()", s.table, s.layout.expires)
+		return table
+	}
 	if s.layout.indexExpiry {
 		table.DeleteOldest = s.deleteExpired("ORDER BY " + s.layout.expires + " LIMIT $1")
 		return table
@@ -46,9 +51,6 @@ func (s *store) cleanupTable() cleanup.Table {
 
 // deleteExpired returns the statement that deletes some expired rows. choice continues the query for them.
 func (s *store) deleteExpired(choice string) string {
-	if s.layout != &cockroachDB { // its older versions lack this
-		choice += " FOR UPDATE SKIP LOCKED"
-	}
-	return fmt.Sprintf("DELETE FROM %[1]s WHERE key = ANY (ARRAY(SELECT key FROM %[1]s WHERE %[2]s <= now() %[3]s)) AND %[2]s <= now()",
+	return fmt.Sprintf("DELETE FROM %[1]s WHERE key = ANY (ARRAY(SELECT key FROM %[1]s WHERE %[2]s <= now() %[3]s FOR UPDATE SKIP LOCKED)) AND %[2]s <= now()",
 		s.table, s.layout.expires, choice)
 }
