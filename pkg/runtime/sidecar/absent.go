@@ -116,9 +116,10 @@ func (s *Sidecar) explainAbsent() {
 }
 
 // warnUnknownTargets warns about policies for components that no app has. Apps share a Resiliency, so a
-// component of another app is no mistake, and in Kubernetes the sidecar cannot tell the two apart.
+// component of another app is no mistake, and in Kubernetes the sidecar cannot tell the two apart. A transfer
+// sidecar loads only some of the components.
 func (s *Sidecar) warnUnknownTargets(all []resource.Resource) {
-	if s.o.Mode != ModeStandalone {
+	if s.o.Mode != ModeStandalone || s.o.transfer {
 		return
 	}
 	own := componentsByName(all)
