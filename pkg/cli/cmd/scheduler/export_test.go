@@ -2,15 +2,20 @@ package scheduler
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"io"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/jobexport"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
 func TestAnEmptyExportOfTheBuiltInSchedulerWarns(t *testing.T) {
@@ -31,4 +36,26 @@ func TestAnEmptyExportOfTheBuiltInSchedulerWarns(t *testing.T) {
 			require.Equal(t, c.warns, strings.Contains(errOut.String(), "--admin-port"), name)
 		}
 	}
+}
+
+func TestAnExportWithoutRemindersKeepsTheFormerOne(t *testing.T) {
+	streams, _, _, errOut := iostreams.Test()
+	opts := options{Factory: cmdutil.NewFactory(nil, streams)}
+	path := filepath.Join(t.TempDir(), "jobs.backup")
+	export := func(actorType string) {
+		record := schedulerapi.Record{Key: schedulerapi.Key{ActorType: actorType}, Job: new(schedulerv1.Job)}
+		require.NoError(t, opts.export(t.Context(), func(_ context.Context, w io.Writer) (int, error) {
+			write := json.NewEncoder(w).Encode
+			header := jobexport.Header{Format: jobexport.Format, Version: jobexport.Version}
+			return 1, errors.Join(write(header), write(jobexport.Line{Record: &record}), write(jobexport.Line{Total: new(1)}))
+		}, path))
+	}
+	export("Cart")
+	export("Account")
+	require.NoFileExists(t, path+".previous")
+	for range 2 {
+		export("dapr.internal.default.shop.workflow")
+		require.Contains(t, string(readRegular(path+".previous")), "Account")
+	}
+	require.Contains(t, errOut.String(), "jobs.backup.previous")
 }
