@@ -2,6 +2,7 @@ package workflows
 
 import (
 	"bytes"
+	"database/sql"
 	"fmt"
 	"io"
 	"net"
@@ -284,7 +285,7 @@ func TestAnAppMovesToAnotherMachineAndStore(t *testing.T) {
 	// The first attempt must not make the store known to the other machine's scheduler.
 	elsewhere := place{rig.NewMachine(t), source.flags[:2]}
 	for range 2 {
-		assert.Contains(t, exits(elsewhere.transfer("export", "-o", file), 1), "the scheduler does not know")
+		assert.Contains(t, exits(elsewhere.transfer("export", "-o", file), 1), "remembers another scheduler")
 	}
 
 	out := exits(source.transfer("export", "-o", file), 0)
@@ -365,4 +366,50 @@ func TestAnAppChangesItsStoreThroughAPipe(t *testing.T) {
 	assert.Contains(t, exits(shell(`! dapr state export -a shop -o shop.state`), 0), `add "--run-file ."`)
 	exits(shell(`dapr state export -a shop --run-file . -o - | dapr state import -a shop --run-file . --resources-path "$1" -f -`), 0)
 	assert.WithinDuration(t, expiry, shop.finish(target, "statestore").expiry(), time.Minute)
+}
+
+func TestARestoreChangesOnlyWhatIsItsOwn(t *testing.T) {
+	tier.Second(t, "starts a dozen sidecars")
+	t.Parallel()
+	shop, m, resources := newMovingShop(t), rig.NewMachine(t), t.TempDir()
+	database, file := filepath.Join(m.Home, "shared.db"), filepath.Join(m.Home, "shop.state")
+	replaceFile(t, filepath.Join(resources, "all.yaml"), rig.ActorStore("sqlite", "connectionString", database)+`
+---
+{apiVersion: dapr.io/v1alpha1, kind: Component, metadata: {name: events}, spec: {type: pubsub.in-memory}}
+---
+{apiVersion: dapr.io/v1alpha1, kind: Resiliency, metadata: {name: r}, spec: {policies: {timeouts: {t: 5s}}, targets: {components: {events: {inbound: {timeout: t}}}}}}
+`)
+	own := place{m, []string{"--resources-path", resources}}
+	db, err := sql.Open("sqlite", database+"?_pragma=busy_timeout(30000)")
+	require.NoError(t, err)
+	defer db.Close()
+	has := func(suffix string) bool {
+		return db.QueryRowContext(t.Context(), "SELECT 1 FROM state WHERE key LIKE ?", "%||"+suffix).Scan(new(int)) == nil
+	}
+	a := appOf(m.Start("shop", rig.Given{AppPort: shop.port, Args: own.flags}))
+	a.Call(http.MethodPost, "/v1.0/state/store", `[{"key":"stock","value":1}]`).Is(t, http.StatusNoContent, "")
+	a.Call(http.MethodPost, "/v1.0/jobs/report", `{"dueTime":"1h"}`).Is(t, http.StatusNoContent, "")
+	a.Await("the store remembers the scheduler", func() bool { return has("scheduler-v1-default") })
+	a.Stop()
+	assert.NotContains(t, exits(own.transfer("export", "-o", file), 0), "Resiliency")
+
+	restore := func(p place, code int, flags ...string) string {
+		return exits(p.transfer(append([]string{"import", "-f", file, "--replace", "--yes"}, flags...)...), code)
+	}
+	elsewhere := place{rig.NewMachine(t), own.flags}
+	assert.Contains(t, exits(elsewhere.transfer("export", "-o", file, "--force"), 1), "so it stays")
+	for range 2 {
+		assert.Regexp(t, `(?s)remembers another scheduler.*and read it back`, restore(elsewhere, 0))
+	}
+	assert.Contains(t, restore(own, 0), "Imported and verified")
+
+	a = appOf(m.Start("shop", rig.Given{AppPort: shop.port, Args: own.flags, Env: []string{"NAMESPACE=production"}}))
+	a.fillCart()
+	a.Await("the store knows the namespace", func() bool { return has("namespace-v1-production") })
+	a.Stop()
+	assert.Contains(t, restore(own, 1), "in the namespace production")
+	assert.NotContains(t, restore(own, 0, "--skip-actors"), "verified")
+	require.True(t, has("items"))
+	restore(own, 0, "--allow-other-namespace")
+	require.False(t, has("items"))
 }

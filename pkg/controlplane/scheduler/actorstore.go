@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
 	"slices"
 
 	"google.golang.org/grpc/codes"
@@ -25,8 +24,6 @@ type storeNote struct {
 	// Left says that the app has run with another store while it had reminders. These fire anyway, so the
 	// reminders alone would soon not show the switch any more.
 	Left bool `json:"left,omitempty"`
-	// Seen has the IDs of the last stores with which the app has run, where Stores does not show that. An ID can be empty.
-	Seen []string `json:"seen,omitempty"`
 }
 
 func storeNoteKey(o statetransfer.Owner) schedulerapi.Key {
@@ -71,39 +68,6 @@ func (a appEntries) switched(note storeNote) bool {
 	return note.Left || a.hasReminders(func(string) bool { return true })
 }
 
-// knowsStore reports whether the scheduler is the one with which the app has used its store.
-func (a appEntries) knowsStore(note storeNote) bool {
-	switch {
-	case a.engine.notes == nil, slices.Contains(note.Stores, a.StoreID):
-		return true
-	case a.Scoped && slices.Contains(note.Seen, a.StoreID):
-		return true
-	case !a.Scoped && len(note.Stores)+len(note.Seen) > 0:
-		return !a.switched(note)
-	}
-	// An older release or "dapr scheduler import" has left no note.
-	return a.hasReminders(func(scope string) bool { return scope == a.Scope }) || a.hasHostedActors()
-}
-
-func (a appEntries) hasHostedActors() bool {
-	a.engine.mu.Lock()
-	routeKeys := slices.Collect(maps.Keys(a.engine.hostApps.ids[a.Namespace]))
-	a.engine.mu.Unlock()
-	return slices.ContainsFunc(routeKeys, func(key string) bool {
-		t := a.ownerOf(key)
-		return t.appID == a.AppID && t.scope == a.Scope
-	})
-}
-
-// seenWith returns the note's Seen after a sidecar has named its store.
-func (a appEntries) seenWith(note storeNote) []string {
-	shownByStores := !a.Scoped && a.StoreID != ""
-	if shownByStores || slices.Contains(note.Seen, a.StoreID) {
-		return note.Seen
-	}
-	return slices.Concat([]string{a.StoreID}, note.Seen[:min(len(note.Seen), maxAcceptedStores-1)])
-}
-
 func (a appEntries) hasReminders(inScope func(string) bool) bool {
 	return a.hasRemindersOf(func(t typeOwner) bool { return t.neutral != neutralDelayed && inScope(t.scope) })
 }
@@ -135,7 +99,7 @@ func (s *Scheduler) bindStore(ctx context.Context, call statetransfer.BindCall) 
 	if err != nil {
 		return binding, err
 	}
-	own := storeNote{Stores: []string{a.StoreID}, Seen: a.seenWith(old)}
+	own := storeNote{Stores: []string{a.StoreID}}
 	if call.Imported {
 		if err := a.writeStoreNote(ctx, own); err != nil {
 			return binding, err
@@ -144,7 +108,6 @@ func (s *Scheduler) bindStore(ctx context.Context, call statetransfer.BindCall) 
 	}
 	binding.Switched = !call.Accepted && a.switched(old)
 	note := old
-	note.Seen = own.Seen
 	switch {
 	case a.StoreID == "":
 	case !a.Scoped && binding.Switched:
@@ -154,7 +117,7 @@ func (s *Scheduler) bindStore(ctx context.Context, call statetransfer.BindCall) 
 	case call.Accepted && !slices.Contains(old.Stores, a.StoreID):
 		note.Stores = slices.Concat(own.Stores, old.Stores[:min(len(old.Stores), maxAcceptedStores-1)])
 	}
-	if note.Left == old.Left && slices.Equal(note.Stores, old.Stores) && slices.Equal(note.Seen, old.Seen) {
+	if note.Left == old.Left && slices.Equal(note.Stores, old.Stores) {
 		return binding, nil
 	}
 	// The app's reminders wait for this response, and they must fire even if the scheduler's disk is full.

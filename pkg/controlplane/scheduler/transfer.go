@@ -117,12 +117,12 @@ func (s *Scheduler) listEntries(ctx context.Context, call statetransfer.ListCall
 		}
 	}
 	note, err := a.readStoreNote(ctx)
-	page.UnknownStore = !a.knowsStore(note)
 	switch {
 	case !a.switched(note):
 	case a.Scoped:
 		page.Warnings = append(page.Warnings, "the timers and reminders that the app has with other actor stores are left out")
 	default:
+		page.UnknownStore = true
 		page.Warnings = append(page.Warnings, "the app's timers and reminders belong to another actor store than the exported one")
 	}
 	return page, err

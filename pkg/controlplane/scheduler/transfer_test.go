@@ -118,26 +118,17 @@ func TestAnExportHasTheEntriesOfOneAppAndStore(t *testing.T) {
 	}, target.keys())
 }
 
-func TestAnExportLearnsWhetherTheSchedulerKnowsItsStore(t *testing.T) {
+func TestAnExportLearnsWhetherTheRemindersBelongToAnotherStore(t *testing.T) {
 	unknown := func(w *world, o statetransfer.Owner) bool {
 		page, err := tryEntries[statetransfer.EntriesPage](w, schedulerext.EntriesList, statetransfer.ListCall{Owner: o})
 		require.NoError(t, err)
 		return page.UnknownStore
 	}
-	for _, own := range []statetransfer.Owner{shopWith(""), shopWith("aaaaaaaa"), scopedShop("aaaaaaaa")} {
-		w := start(t, newStore(), scheduler.Options{Notes: &memoryNotes{values: map[string]string{}}})
-		require.True(t, unknown(w, own))
-		w.switched(statetransfer.BindCall{Owner: own})
-		require.False(t, unknown(w, own))
-		require.True(t, unknown(w, scopedShop("bbbbbbbb")))
-	}
-
-	old := start(t, newStore(), scheduler.Options{Notes: &memoryNotes{values: map[string]string{"host-v1/actorreminder||default||Cart.store-aaaaaaaa||": "shop"}}})
-	old.schedule(reminder("Inbox.store-bbbbbbbb", "1", "r"), in("1h"))
-	require.False(t, unknown(old, scopedShop("aaaaaaaa")))
-	require.False(t, unknown(old, scopedShop("bbbbbbbb")))
-	old.switched(statetransfer.BindCall{Owner: shopWith("cccccccc")})
-	require.True(t, unknown(old, shopWith("dddddddd")), "the reminders belong to another store")
+	w := start(t, newStore(), scheduler.Options{Notes: &memoryNotes{values: map[string]string{}}})
+	w.schedule(reminder("Inbox", "1", "r"), in("1h"))
+	w.switched(statetransfer.BindCall{Owner: shopWith("cccccccc")})
+	require.False(t, unknown(w, shopWith("cccccccc")))
+	require.True(t, unknown(w, shopWith("dddddddd")))
 }
 
 func TestAnExportHasEachEntryOnce(t *testing.T) {

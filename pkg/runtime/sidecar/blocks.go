@@ -149,7 +149,6 @@ func (s *Sidecar) newBlocks() []block.Block {
 	}
 	guard := storemove.NewGuard(s.movingApp(states), storemove.GuardOptions{
 		InCluster: s.o.Mode == ModeKubernetes, Accept: s.lookupEnv.get(storemove.AcceptVariable), Log: s.log,
-		AcceptScheduler: s.lookupEnv.get(storemove.AcceptSchedulerVariable),
 	})
 	s.symptoms.AddSource(guard.Symptoms)
 	s.symptoms.AddAlerting(s.metrics, s.o.Namespace, symptom.RemindersLost, guard.Losses)

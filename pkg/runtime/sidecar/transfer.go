@@ -55,10 +55,10 @@ func onlyForTransfer(loaded resource.Loaded) resource.Loaded {
 func (s *Sidecar) movingApp(states *state.Block) storemove.App {
 	app := storemove.App{
 		Namespace: cmp.Or(s.o.Namespace, "default"), ID: s.o.AppID, States: states, Scheduler: s.scheduler, WhyNoScheduler: s.o.whyNoScheduler(),
+		AcceptScheduler: s.lookupEnv.get(storemove.AcceptSchedulerVariable),
 	}
 	if len(s.o.SchedulerAddresses) == 0 {
 		app.Scope = s.scopeOf
-		app.FirstStore = func() (string, error) { return firstStore(s.firstStorePath(), "") }
 	}
 	return app
 }

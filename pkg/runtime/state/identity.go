@@ -52,20 +52,32 @@ func (b *Block) actorStoreID(ctx context.Context, create bool) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	id := strings.TrimPrefix(string(item.Data), "id:")
+	id := strings.TrimPrefix(string(store.NoteText(item.Data)), "id:")
 	if len(item.Data) == 0 {
 		if !create {
 			return "", nil
 		}
 		id = strings.ToLower(rand.Text()[:identityLength])
-		write := SaveRequest{Key: identityKey, Value: []byte("id:" + id), Condition: Condition{Concurrency: contrib.FirstWrite}}
-		if expires {
-			write.Metadata = map[string]string{"ttlInSeconds": "-1"}
-		}
-		return id, b.TransactActorKeys(ctx, store.IdentityType, store.IdentityActor, []Operation{{Type: "upsert", SaveRequest: write}})
+		return id, b.createID(ctx, "id:"+id, expires)
 	}
 	if len(id) != identityLength || strings.Trim(id, "abcdefghijklmnopqrstuvwxyz234567") != "" {
 		return "", status.Errorf(codes.DataLoss, "the key %s is damaged: delete it, and restart the sidecar", strings.Join([]string{b.appID, store.IdentityType, store.IdentityActor, identityKey}, store.Separator))
 	}
 	return id, nil
+}
+
+// createID fails if another replica has been faster.
+func (b *Block) createID(ctx context.Context, text string, expires bool) error {
+	create := func(value []byte, isJSON bool) error {
+		write := SaveRequest{Key: identityKey, Value: value, JSON: isJSON, Condition: Condition{Concurrency: contrib.FirstWrite}}
+		if expires {
+			write.Metadata = map[string]string{"ttlInSeconds": "-1"}
+		}
+		return b.TransactActorKeys(ctx, store.IdentityType, store.IdentityActor, []Operation{{Type: "upsert", SaveRequest: write}})
+	}
+	err := create([]byte(text), false)
+	if !store.MayNeedJSON(ctx, err) || create(store.NoteAsJSON(text), true) != nil {
+		return err
+	}
+	return b.writeNote(ctx, identityKey, text) // This returns to the text if the first failure has passed.
 }

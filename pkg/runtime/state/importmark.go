@@ -34,15 +34,12 @@ func (b *Block) BeginImport(ctx context.Context) error { return b.stamp(ctx, sto
 
 // stamp writes the time to one of the store's own keys.
 func (b *Block) stamp(ctx context.Context, key string) error {
-	actors, err := b.ActorStore()
+	open, err := b.openForActors()
 	if err != nil {
 		return err
 	}
-	write := SaveRequest{Key: key, Value: time.Now().UTC().AppendFormat(nil, store.StampLayout)}
-	if actors.Expires {
-		write.Metadata = map[string]string{"ttlInSeconds": "-1"}
-	}
-	return b.TransactActorKeys(ctx, store.IdentityType, store.IdentityActor, []Operation{{Type: "upsert", SaveRequest: write}})
+	defer open.Release()
+	return open.Component.WriteNote(ctx, key, time.Now().UTC().Format(store.StampLayout))
 }
 
 // FinishImport removes the mark of BeginImport, if the store has it.
@@ -66,7 +63,7 @@ func (b *Block) ImportFinished(ctx context.Context) (finished time.Time, _ error
 		return finished, err
 	}
 	item, err := b.GetActorKey(ctx, store.IdentityType, store.IdentityActor, receiptKey)
-	finished, _ = time.Parse(store.StampLayout, string(item.Data)) // zero without the key
+	finished, _ = time.Parse(store.StampLayout, string(store.NoteText(item.Data))) // zero without the key
 	return finished, err
 }
 

@@ -3,6 +3,7 @@ package state_test
 import (
 	"bytes"
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -45,7 +46,7 @@ func (s strained) Set(ctx context.Context, r *contrib.SetRequest) error {
 
 func (s strained) BulkSet(ctx context.Context, sets []contrib.SetRequest, o contrib.BulkStoreOpts) error {
 	if time.Now().Before(s.until) {
-		return errors.New("429 Too Many Requests")
+		return errors.New("Operation timed out - received only 0 responses")
 	}
 	for _, set := range sets {
 		if !backoff.Sleep(ctx, time.Second) {
@@ -102,6 +103,7 @@ func TestReplacingDeletesNoRowOfAnotherApp(t *testing.T) {
 
 		leftovers := app.Leftovers(export)
 		counted := app.Send(statetransfer.CountLeftovers, leftovers)
+		require.Equal(t, 1+strings.Count(prefix, "appid"), counted.Unscoped, prefix)
 		require.Equal(t, 1, counted.LeftoverWorkflows, prefix)
 		require.Equal(t, counted, app.Send(statetransfer.DeleteLeftovers, leftovers), prefix)
 		require.Zero(t, app.Send(statetransfer.CountLeftovers, leftovers).Leftovers, prefix)
@@ -140,4 +142,42 @@ func TestAStoreWithoutActorsHidesItsNotes(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, page.Keys)
 	require.Zero(t, app.Export())
+}
+
+func TestAListingNamesTheOtherNamespacesOfItsTable(t *testing.T) {
+	file := inNewFile(t)
+	app := newSide(t, file)
+	app.setRow(movedFlow, "order", "history-000000", "ours")
+	app.setRow("dapr.internal.workflows.app.workflow", "order", "history-000000", "theirs")
+	for _, s := range []side{app, newSide(t, file, "namespace=actors"), newSide(t, file, "namespace=unrelated", "app=app2")} {
+		require.NoError(t, s.block.NoteNamespace(t.Context()))
+	}
+	require.NoError(t, newSide(t, file, "namespace=jobs").block.SetSchedulerNote(t.Context(), "at:"))
+	listing, err := app.Read(statetransfer.ListKeys)
+	require.NoError(t, err)
+	require.ElementsMatch(t, []string{"workflows", "actors", "jobs"}, listing.Counts.OtherNamespaces)
+}
+
+func TestNotesFitATableThatTakesOnlyJSON(t *testing.T) {
+	file := inNewFile(t)
+	app := newSide(t, file)
+	db, err := sql.Open("sqlite", strings.TrimPrefix(file, "connectionString=")+"&_pragma=busy_timeout(30000)")
+	require.NoError(t, err)
+	defer db.Close()
+	_, err = db.ExecContext(t.Context(), "CREATE TRIGGER objects BEFORE INSERT ON state WHEN new.value NOT LIKE '{%' BEGIN SELECT RAISE(ABORT, 'no object'); END")
+	require.NoError(t, err)
+
+	require.NoError(t, app.block.BeginImport(t.Context()))
+	app.Do(statetransfer.Mark)
+	require.True(t, app.Describe().Importing)
+	require.Equal(t, "ns", app.Describe().TableNamespace)
+	created, err := app.block.ActorStoreID(t.Context())
+	require.NoError(t, err)
+	found, err := app.block.FindActorStoreID(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, created, found)
+	require.NoError(t, app.block.FinishImport(t.Context()))
+	finished, err := app.block.ImportFinished(t.Context())
+	require.NoError(t, err)
+	require.NotZero(t, finished)
 }

@@ -244,7 +244,7 @@ func TestImportComparesExpiry(t *testing.T) {
 		statetransfer.Row{Key: "stays", Value: []byte("v"), Expires: time.Now().Add(time.Hour)},
 		statetransfer.Row{Key: "gone", Value: []byte("v"), Expires: time.Now().Add(-time.Second)},
 	))
-	require.Equal(t, statetransfer.RowsResult{Expired: 1, Different: 1, DifferentKeys: []string{`key "stays"`}}, result)
+	require.Equal(t, statetransfer.RowsResult{Expired: 1, Different: 1, Unscoped: 1, DifferentKeys: []string{`key "stays"`}}, result)
 	require.Empty(t, target.get("gone"))
 }
 

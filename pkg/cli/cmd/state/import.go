@@ -48,10 +48,11 @@ which deletes that. --dry-run only checks, and also works while the app runs.
 	flags.BoolVar(&o.AsJSON, "as-json", false, "Store all JSON objects and arrays so that queries find them, which may reorder their fields")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "Check the file against the target, and write nothing")
 	flags.StringArrayVar(&o.Skip, "skip", nil, "Leave out the value with this `KEY`, or the actor or workflow TYPE||ID; repeatable")
+	flags.BoolVar(&o.SkipActors, "skip-actors", false, "Leave out all actors and their reminders, but not workflows")
 	flags.BoolVar(&o.SkipRefused, "skip-refused", false, "Leave out the rows that the target cannot take, each with its actor or workflow")
 	flags.BoolVar(&o.AllowOtherNamespace, "allow-other-namespace", false, "Import into a table that the app has used in another namespace")
 	flags.BoolVar(&o.SignHistories, "sign-histories", false, "Trust the file's unsigned workflow histories, and sign them with the target's certificate; a repetition needs --replace")
-	for _, name := range []string{"overwrite", "replace", "yes", "as-json", "dry-run", "skip", "skip-refused", "allow-other-namespace", "sign-histories"} {
+	for _, name := range []string{"overwrite", "replace", "yes", "as-json", "dry-run", "skip", "skip-actors", "skip-refused", "allow-other-namespace", "sign-histories"} {
 		cmdutil.CommandLineOnly(flags, name)
 	}
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")
@@ -104,7 +105,7 @@ func (opts *transferOptions) confirm(ctx context.Context, loss string) error {
 	}
 }
 
-// report prints the result. It calls the state verified only if nothing is known to be skipped, torn or left over.
+// report prints the result. It calls the state verified only if nothing is known to be skipped, torn, misplaced or left over.
 func (opts *transferOptions) report(r *statemove.Result) error {
 	opts.describe(r.Summary)
 	warn := opts.printer(cmdutil.Warning)
@@ -130,7 +131,7 @@ func (opts *transferOptions) report(r *statemove.Result) error {
 	switch {
 	case r.DryRun:
 		return opts.Done(opts.output, r, "Checked the import of the app %s, and wrote nothing. It would count %s", r.AppID, counts)
-	case r.Torn, r.Kept+r.Skipped+len(r.Unlisted)+len(r.Warnings) > 0:
+	case r.Torn, r.OtherScheduler, opts.importing.SkipActors, r.Kept+r.Skipped+len(r.Unlisted)+len(r.Warnings) > 0:
 		return opts.Done(opts.output, r, "Imported the state of the app %s, and read it back: %s", r.AppID, counts)
 	}
 	return opts.Done(opts.output, r, "Imported and verified the state of the app %s: %s", r.AppID, counts)

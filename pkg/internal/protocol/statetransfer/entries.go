@@ -85,8 +85,8 @@ type EntriesPage struct {
 	Entries []Entry `json:"entries"`
 	// Warnings tell the user what is left out, and why. Several pages can have the same one.
 	Warnings []string `json:"warnings,omitempty"`
-	// UnknownStore is set on the first page if the scheduler has never seen the app with its actor store, or keeps the
-	// reminders of another one.
+	// UnknownStore is set on the first page if the scheduler keeps the reminders of another actor store. For CLIs
+	// without MatchSchedulerPath, a sidecar also sets it if the scheduler lacks entries.
 	UnknownStore bool `json:"unknownStore,omitempty"`
 	// Next is empty on the last page.
 	Next string `json:"next,omitempty"`

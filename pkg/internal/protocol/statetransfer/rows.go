@@ -84,6 +84,8 @@ type RowCounts struct {
 	SkippedActorRows int `json:"skippedActorRows"`
 	// OtherNamespaceRows counts the rows of workflows that were left out, because they belong to another namespace.
 	OtherNamespaceRows int `json:"otherNamespaceRows"`
+	// OtherNamespaces has up to MaxExamples namespaces in which the app ID has used the table too. Only ListKeys sets it.
+	OtherNamespaces []string `json:"otherNamespaces,omitempty"`
 	// OtherStoreValues counts the values that were left out, because they belong to a component on the same table that
 	// is not exported.
 	OtherStoreValues int `json:"otherStoreValues"`
@@ -119,6 +121,8 @@ type RowsResult struct {
 	LeftoverWorkflows int `json:"leftoverWorkflows,omitempty"`
 	// SharedLeftovers counts the values that only a Shared store has. They may be another app's, so they are no Leftovers.
 	SharedLeftovers int `json:"sharedLeftovers,omitempty"`
+	// Unscoped counts the rows that a replacement would overwrite or delete, and whose keys name no namespace.
+	Unscoped int `json:"unscoped,omitempty"`
 
 	// MissingKeys and DifferentKeys are examples, in the form of Row.String.
 	MissingKeys   []string `json:"missingKeys,omitempty"`
@@ -144,6 +148,7 @@ func (r *RowsResult) Add(other RowsResult) {
 	r.Expired += other.Expired
 	r.Refused += other.Refused
 	r.DifferentShared += other.DifferentShared
+	r.Unscoped += other.Unscoped
 	r.Leftovers += other.Leftovers
 	r.LeftoverValues += other.LeftoverValues
 	r.LeftoverWorkflows += other.LeftoverWorkflows

@@ -203,3 +203,6 @@ func is(err error, numbers ...uint16) bool {
 	var e *client.MySQLError
 	return errors.As(err, &e) && slices.Contains(numbers, e.Number)
 }
+
+// NeverThrottles tells the building block that the database has no rate limit.
+func (*Store) NeverThrottles() {}

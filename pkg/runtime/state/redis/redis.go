@@ -196,3 +196,6 @@ func (s *Store) Close() error {
 	}
 	return s.client.Close()
 }
+
+// NeverThrottles tells the building block that the database has no rate limit.
+func (*Store) NeverThrottles() {}

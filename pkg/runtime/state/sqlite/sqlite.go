@@ -185,3 +185,6 @@ func seededETag(old string, metadata map[string]string) string {
 	const customVersion = 8
 	return uuid.NewHash(sha256.New(), uuid.Nil, []byte(old+metadata[etagSeed]), customVersion).String()
 }
+
+// NeverThrottles tells the building block that the database has no rate limit.
+func (*Store) NeverThrottles() {}

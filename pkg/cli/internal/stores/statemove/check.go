@@ -46,6 +46,12 @@ func (im *importer) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := im.checkOwnership(); err != nil {
+		return err
+	}
+	if err := im.checkScheduler(ctx); err != nil {
+		return err
+	}
 	found.Add(leftovers)
 	return im.announce(ctx, found)
 }

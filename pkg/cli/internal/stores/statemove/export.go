@@ -46,6 +46,9 @@ func Export(ctx context.Context, site Site, to io.Writer, now time.Time, o Expor
 		if err := e.keepFormer(o.Replaces); err != nil {
 			return err
 		}
+		if err := e.keepFormerEntries(ctx, o.Replaces); err != nil {
+			return err
+		}
 		e.summary.Warnings = s.warned
 		s.recordTables(ctx, &e.summary)
 		return e.out.writeJSON(summaryFrame, e.summary)
@@ -62,8 +65,10 @@ type exporter struct {
 	skippedActorRows int
 	// entries has the entries that a live export has written.
 	entries entrySet
-	// unknownStore is true if the scheduler has never seen the app with its actor store.
+	// unknownStore is true if the scheduler keeps the reminders of another actor store.
 	unknownStore bool
+	// relation compares the scheduler with the one that the actor store remembers.
+	relation statetransfer.Relation
 }
 
 // note prints a warning that the file records too.
@@ -119,6 +124,9 @@ func (e *exporter) export(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := e.checkScheduler(ctx); err != nil {
+		return err
+	}
 	for _, store := range e.chosen {
 		if err := e.exportRows(ctx, store); err != nil {
 			return fmt.Errorf("store %s: %w", store.Name, err)
@@ -129,9 +137,9 @@ func (e *exporter) export(ctx context.Context) error {
 	if e.skippedActorRows > 0 && !hasActors {
 		e.note("The export leaves out %s of actors and workflows, whose store lacks the setting actorStateStore", quantity.Count(e.skippedActorRows, "row"))
 	}
-	if hasActors && e.unknownStore {
+	if hasActors && e.unknownStore && !e.relation.LacksEntries() {
 		return e.refuse("the scheduler does not know the app's actor store, so the export may lack its reminders and jobs",
-			"export where the app runs, with its user, namespace and --scheduler-host-address")
+			"export "+whereTheAppRuns)
 	}
 	return nil
 }

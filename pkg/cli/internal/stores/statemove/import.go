@@ -32,6 +32,8 @@ type ImportOptions struct {
 	DryRun bool
 	// Skip has the keys of the values to leave out, and TYPE||ID for each such actor.
 	Skip []string
+	// SkipActors leaves out all actors of the app's own types, with their reminders.
+	SkipActors bool
 	// SkipRefused leaves out the rows that the check refuses, each with its actor.
 	SkipRefused bool
 	// AllowOtherNamespace allows a table that the app has used in another namespace.
@@ -43,7 +45,7 @@ type ImportOptions struct {
 // Import adds an export to the state of an app. It writes only after it has verified the whole input, and checked it
 // against the target. It closes the site if it has used it.
 func Import(ctx context.Context, site Site, from io.Reader, o ImportOptions) (Result, error) {
-	im := &importer{o: o}
+	im := &importer{o: o, skip: skipList{allActors: o.SkipActors}}
 	defer im.discard()
 	err := withFile(ctx, from, o.Progress, func(f *file) error {
 		im.file = f
@@ -105,6 +107,10 @@ type target struct {
 	imported *keySet
 	// refused has the statetransfer.Row.Unit of each row that the check has refused.
 	refused [][]byte
+	// otherNamespaces has those in which the app ID has used the table too, according to the listing.
+	otherNamespaces []string
+	// changesUnscoped is true if the import would overwrite or delete a row whose key names no namespace.
+	changesUnscoped bool
 }
 
 type importer struct {
@@ -207,6 +213,7 @@ func (im *importer) movesWork() bool {
 func (im *importer) chooseTargets() error {
 	im.result.Summary = im.file.summary
 	im.result.Namespace = im.Namespace
+	im.result.Origin = statetransfer.Origin{}
 	im.result.DryRun = im.o.DryRun
 	im.result.Stores = []StoreSummary{}
 	for i, source := range im.file.summary.Stores {

@@ -44,7 +44,7 @@ func (im *importer) list(ctx context.Context, t *target) error {
 	defer stream.Close()
 	var out frameWriter
 	var listing *scratch
-	_, err = statetransfer.ReadStream(stream, func(batch []byte, rows int) (err error) {
+	counts, err := statetransfer.ReadStream(stream, func(batch []byte, rows int) (err error) {
 		if listing == nil {
 			if listing, err = newScratch(); err != nil {
 				return err
@@ -58,6 +58,7 @@ func (im *importer) list(ctx context.Context, t *target) error {
 		listing.discard()
 		return err
 	}
+	t.otherNamespaces = counts.OtherNamespaces
 	t.listing = listing
 	t.listed.end.checksum = out.checksum
 	t.listed.end.offset, err = listing.Seek(0, io.SeekCurrent)
@@ -104,6 +105,9 @@ func (im *importer) leftovers(ctx context.Context, verb, operation string) (foun
 			var result statetransfer.RowsResult
 			err = im.post(ctx, statetransfer.RowsPath(t.Name, operation), batch, &result)
 			rows.Add(result)
+			if im.o.Replace && result.Unscoped > 0 {
+				t.changesUnscoped = true
+			}
 			return err
 		})
 		if err != nil {

@@ -51,6 +51,7 @@ func (im *importer) sendRows(ctx context.Context, p pass, t *target, found *stat
 			path += "&" + statetransfer.Replacing
 		}
 	}
+	t.changesUnscoped = false // An earlier pass has seen rows that are skipped by now.
 	var mu sync.Mutex
 	err := im.file.each(ctx, t.rows, batchesInFlight, func(ctx context.Context, batch []byte) error {
 		var result statetransfer.RowsResult
@@ -68,6 +69,9 @@ func (im *importer) sendRows(ctx context.Context, p pass, t *target, found *stat
 		mu.Lock()
 		defer mu.Unlock()
 		found.Add(result)
+		if result.Unscoped > 0 {
+			t.changesUnscoped = true
+		}
 		im.result.Skipped += skipped
 		if found.Refused <= maxSkipped {
 			t.refused = append(t.refused, result.RefusedUnits...)

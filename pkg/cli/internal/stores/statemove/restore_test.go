@@ -60,7 +60,7 @@ func usedSite(t *testing.T) *fakeSite {
 		for _, key := range remaining("cart", "coupon") {
 			assert.NoError(t, stream.Add(&statetransfer.Row{Key: key, Value: fingerprint(key)}))
 		}
-		assert.NoError(t, stream.End(statetransfer.RowCounts{}, nil))
+		assert.NoError(t, stream.End(s.counts, nil))
 	})
 	entry := s.responses["entries/read"].(statetransfer.EntriesPage).Entries[0]
 	s.responses["entries/target"] = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -102,6 +102,15 @@ func TestReplaceWritesNothingWithoutConsent(t *testing.T) {
 		},
 		"other apps may share": func(s *fakeSite, _ *ImportOptions) {
 			s.responses["stores/main/check"] = statetransfer.RowsResult{Different: 1, DifferentShared: 1}
+		},
+		"in the namespace production": func(s *fakeSite, o *ImportOptions) {
+			o.Force = true
+			s.counts.OtherNamespaces = []string{"production"}
+			s.responses["stores/main/leftovers"] = statetransfer.RowsResult{Unscoped: 1}
+		},
+		"lets namespaces share": func(s *fakeSite, _ *ImportOptions) {
+			s.responses["stores"].([]statetransfer.Store)[0].Prefix = "default.shop||"
+			s.responses["stores/main/check"] = statetransfer.RowsResult{Different: 1, Unscoped: 1}
 		},
 		"the values of both": func(s *fakeSite, _ *ImportOptions) {
 			twin := mainStore("live", "default")
@@ -203,5 +212,16 @@ func TestReplaceWarnsOfAnotherTable(t *testing.T) {
 		_, err := Import(t.Context(), site, bytes.NewReader(data), o)
 		require.NoError(t, err)
 		require.Equal(t, table == "other", strings.Contains(warnings, "is not the table that was exported"), warnings)
+	}
+}
+
+func TestForceExcusesAMarkThatCannotBeWritten(t *testing.T) {
+	for force, want := range map[bool]string{false: "cannot get the mark", true: "<nil>"} {
+		site := usedSite(t)
+		site.responses["stores/main/mark"] = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) })
+		o := ImportOptions{Options: site.options()}
+		o.Force = force
+		_, err := site.importVersion1(o)
+		require.Contains(t, fmt.Sprint(err), want)
 	}
 }

@@ -15,6 +15,9 @@ const maxSkipped = 10_000
 
 // skipList has the values and the actors that an import neither writes nor deletes. The zero value is empty.
 type skipList struct {
+	// allActors adds all actors whose type is not reserved. It does not change.
+	allActors bool
+
 	mu sync.Mutex
 	// found says for each unit whether the export has had it so far.
 	found map[skipped]bool
@@ -50,12 +53,13 @@ func (l *skipList) skips(store, unit string) (skips bool) {
 			skips = true
 		}
 	}
-	return skips
+	isActor := strings.Contains(unit, "||") && !reservedactor.Is(unit)
+	return skips || l.allActors && isActor
 }
 
 // filter returns a batch without the skipped rows, and their number.
 func (l *skipList) filter(store string, batch []byte) (rest []byte, removed int, _ error) {
-	if l.size() == 0 {
+	if l.size() == 0 && !l.allActors {
 		return batch, 0, nil
 	}
 	rows, err := statetransfer.DecodeBatch(batch)

@@ -15,6 +15,8 @@ type Summary struct {
 	Stores    []StoreSummary `json:"stores"`
 	// Scheduler is nil if the entries of the scheduler are left out.
 	Scheduler *EntryCounts `json:"scheduler,omitempty"`
+	// Origin identifies the data of the exported scheduler. It is zero in a Result.
+	Origin statetransfer.Origin `json:"schedulerOrigin,omitzero"`
 	// Live is true if the rows of each store are from a snapshot.
 	Live bool `json:"live,omitempty"`
 	// Torn is true if the app may have written while the rows were read.
@@ -82,6 +84,14 @@ func (c *EntryCounts) add(e *statetransfer.Entry) {
 
 func (c *EntryCounts) total() int { return c.Jobs + c.Reminders + c.DelayedEvents + c.Timers }
 
+// irreplaceable counts the entries that no workflow's history restores. c may be nil.
+func (c *EntryCounts) irreplaceable() int {
+	if c == nil {
+		return 0
+	}
+	return c.total() - c.Timers
+}
+
 // Result describes an import that has succeeded. Its Summary has the names and types of the target. The counts add up
 // rows and entries. The JSON is a contract with scripts.
 type Result struct {
@@ -103,6 +113,8 @@ type Result struct {
 	SkippedKeys []string `json:"skippedKeys,omitempty"`
 	// Signed counts the workflows whose unsigned histories the import has signed.
 	Signed int `json:"signed,omitempty"`
+	// OtherScheduler is true if the actor store remembers another scheduler than the import's.
+	OtherScheduler bool `json:"otherScheduler,omitempty"`
 	// DryRun is true if the counts only say what an import would do.
 	DryRun bool `json:"dryRun,omitempty"`
 }

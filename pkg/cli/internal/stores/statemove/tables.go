@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 )
@@ -59,7 +60,7 @@ func (im *importer) checkNamespace(t *target) error {
 	var problem string
 	switch {
 	case t.TableError != "" && (!moves || im.o.AllowOtherNamespace):
-		return im.refuse("the store "+t.Name+" cannot get the mark of an unfinished import ("+t.TableError+")", "check the store and its permissions")
+		return im.refuseUnmarked(t, t.TableError)
 	case t.TableError != "":
 		return fmt.Errorf("read the ID of the table of %s: %s", t.Name, t.TableError)
 	case im.o.AllowOtherNamespace:
@@ -77,6 +78,26 @@ func (im *importer) checkNamespace(t *target) error {
 	}
 	return fmt.Errorf("the store %s %s, so the import would change that app's data: give the component another database or table. "+
 		"If the app has left that namespace, or the table is a copy, add --allow-other-namespace", t.Name, problem)
+}
+
+// checkOwnership refuses to overwrite or delete rows that may belong to the same app ID in another namespace.
+func (im *importer) checkOwnership() error {
+	for _, t := range im.targets {
+		var evidence string
+		switch {
+		case !t.changesUnscoped || im.o.AllowOtherNamespace:
+			continue
+		case len(t.otherNamespaces) > 0:
+			evidence = "the app has also used its table in the namespace " + strings.Join(t.otherNamespaces, " and ")
+		case t.Prefix == im.Namespace+"."+im.AppID+"||": // Dapr and older sidecars leave no note of their namespace.
+			evidence = "its keyPrefix lets namespaces share the table"
+		default:
+			continue
+		}
+		return fmt.Errorf("the import would overwrite or delete rows of the store %s whose keys name no namespace, as those of actors, and %s. "+
+			"--skip-actors leaves all actors as they are. If no other namespace needs these rows, add --allow-other-namespace", t.Name, evidence)
+	}
+	return nil
 }
 
 // checkReplace returns an error if the import could not tell what to delete.
@@ -130,9 +151,17 @@ func (im *importer) onTables(ctx context.Context, operation string) error {
 		if !t.Restores || t.TableError != "" || !im.changes(t) {
 			continue
 		}
-		if err := im.post(ctx, statetransfer.RowsPath(t.Name, operation), nil, nil); err != nil {
+		err := im.post(ctx, statetransfer.RowsPath(t.Name, operation), nil, nil)
+		if err != nil && operation == statetransfer.Mark && ctx.Err() == nil {
+			err = im.refuseUnmarked(t, err.Error())
+		}
+		if err != nil {
 			return fmt.Errorf("store %s: %w", t.Name, err)
 		}
 	}
 	return nil
+}
+
+func (im *importer) refuseUnmarked(t *target, why string) error {
+	return im.refuse("the store "+t.Name+" cannot get the mark of an unfinished import ("+why+")", "check the store and its permissions")
 }

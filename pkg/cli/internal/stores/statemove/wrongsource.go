@@ -86,15 +86,15 @@ func (m *Machine) relativePaths(c *resource.Component) (paths []string) {
 
 // keepFormer returns an error if an export without rows would replace one with rows.
 func (e *exporter) keepFormer(path string) error {
-	if e.summary.Rows() > 0 || !hasRows(path) {
+	if e.summary.Rows() > 0 || !hasFrame(path, rowsFrame) {
 		return nil
 	}
 	return fmt.Errorf("the stores have no values, actors or workflows of the app %s, but the export in %s has some: "+
 		"check the app ID, the namespace, the resources and the working directory. If the app is empty, remove that file or name another", e.AppID, path)
 }
 
-// hasRows reads an export up to its first row.
-func hasRows(path string) bool {
+// hasFrame reads an export up to its first row at most.
+func hasFrame(path string, wanted byte) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // Opening a pipe would block.
 		return false
 	}
@@ -108,8 +108,22 @@ func hasRows(path string) bool {
 		payload bytes.Buffer
 	)
 	r, err := newFrameReader(former)
-	for err == nil && kind != rowsFrame {
+	for err == nil && kind != wanted && kind != rowsFrame {
 		kind, err = r.next(&payload)
 	}
-	return err == nil
+	return err == nil && kind == wanted
+}
+
+// readSummary returns zero unless the regular file at path is a whole export.
+func readSummary(ctx context.Context, path string) Summary {
+	in, err := os.Open(path)
+	if err != nil {
+		return Summary{}
+	}
+	defer in.Close()
+	var f file
+	if f.verify(ctx, in, new(Progress)) != nil {
+		return Summary{}
+	}
+	return f.summary
 }

@@ -32,9 +32,9 @@ const (
 // GuardOptions configure a Guard. Log is required.
 type GuardOptions struct {
 	InCluster bool
-	// Accept is the value of AcceptVariable, and AcceptScheduler that of AcceptSchedulerVariable.
-	Accept, AcceptScheduler string
-	Log                     *slog.Logger
+	// Accept is the value of AcceptVariable.
+	Accept string
+	Log    *slog.Logger
 }
 
 // A Guard leaves firings in the scheduler while the actor store has an unfinished import. It tells the user of that, and of
@@ -127,6 +127,7 @@ func (g *Guard) follow(ctx context.Context, awaitImport func()) {
 	}
 	select {
 	case <-g.app.Scheduler.RemindersWanted(): // an app without actors gets no row in its store, and starts no local service
+		watching.Go(func() { g.noteNamespace(ctx) })
 		g.awaitBinding(ctx)
 		g.problem.Store(nil)
 	case <-ctx.Done():
@@ -140,11 +141,31 @@ func (g *Guard) releaseIfRemoved() {
 	}
 }
 
+// marksStore is false for a scheduler that the user runs self-hosted. The store then stays as Dapr would leave it.
+func (g *Guard) marksStore() bool { return g.o.InCluster || g.app.Scope != nil }
+
+// noteNamespace protects the app's actors from an import in another namespace. It retries until ctx ends.
+func (g *Guard) noteNamespace(ctx context.Context) {
+	if !g.marksStore() {
+		return
+	}
+	delays := backoff.Doubling{First: time.Second, Longest: time.Hour, Jitter: true}
+	for ctx.Err() == nil {
+		attempt, cancel := context.WithTimeout(ctx, bindTimeout)
+		err := g.app.States.NoteNamespace(attempt)
+		cancel()
+		if err == nil {
+			return
+		}
+		g.o.Log.Debug("cannot note the namespace in the actor store; trying again", "error", err)
+		_ = delays.Wait(ctx) // the loop checks ctx
+	}
+}
+
 // awaitBinding returns when the app has left no reminders with another store, or when ctx ends.
 func (g *Guard) awaitBinding(ctx context.Context) {
 	delays := backoff.Doubling{First: 100 * time.Millisecond, Longest: time.Minute, Jitter: true}
-	// Only a scheduler that the user runs self-hosted leaves the store as Dapr would, without an ID.
-	createID := g.o.InCluster || g.app.Scope != nil
+	createID := g.marksStore()
 	for ctx.Err() == nil {
 		storeID, switched, err := g.bind(ctx, createID)
 		if ctx.Err() != nil {

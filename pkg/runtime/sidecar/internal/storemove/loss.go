@@ -3,19 +3,13 @@ package storemove
 import (
 	"context"
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 )
-
-// The actor store has a copy of the statetransfer.Origin of the app's entries. A scheduler with another one lacks them.
-// The copy is replaced only when the loss is resolved or accepted, so all replicas report it, also after a restart.
 
 const (
 	// AcceptSchedulerVariable has the ID of a scheduler that the user wants without the former one's entries, or acceptAny.
@@ -25,8 +19,6 @@ const (
 	originPoll = time.Hour
 	// warnAfter is the number of failed checks in a row at which the sidecar warns.
 	warnAfter = 10
-	// splitMark ends the copy if the app may have entries in two schedulers. A return to the former one then resolves nothing.
-	splitMark = " split"
 )
 
 // Losses returns a symptom if the scheduler lacks what the app has stored in a former one. It does not block.
@@ -77,40 +69,23 @@ func (g *Guard) lossPoll() time.Duration {
 func (g *Guard) checkLoss(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, bindTimeout)
 	defer cancel()
-	note, err := g.app.States.SchedulerNote(ctx)
+	c, err := g.app.compareOrigins(ctx, statetransfer.Origin{})
 	if err != nil {
 		return err
 	}
-	times, isSplit := strings.CutSuffix(note, splitMark)
-	former := parseOrigin(times)
-	call := statetransfer.OriginCall{
-		Owner: statetransfer.Owner{ScopedApp: schedulerext.ScopedApp{Namespace: g.app.Namespace, AppID: g.app.ID}, Scoped: g.app.Scope != nil},
-		Used:  !former.Since.IsZero() || g.app.Scheduler.Used(),
-	}
-	current, err := schedulerext.Call[statetransfer.Origin](ctx, g.app.Scheduler.Retrying(), schedulerext.EntriesOrigin, call)
-	if err != nil {
-		return err
-	}
-	if current.Since.IsZero() {
+	if c.current.Since.IsZero() {
 		g.loss.Store(nil)
 		return nil
 	}
-	id := strconv.FormatInt(current.Since.UnixMilli(), 36)
-	accepted := g.o.AcceptScheduler == acceptAny || g.o.AcceptScheduler == id
-	isOther := !former.Since.IsZero() && !current.Since.Equal(former.Since)
-	restored := current.Imported.After(former.Since) && current.Imported.After(former.Imported)
-	if lost := (isOther || isSplit) && !restored; lost && !accepted {
-		g.reportLoss(id, current.Since, isOther)
-		if !isSplit && g.app.Scheduler.Used() {
-			return g.app.States.SetSchedulerNote(ctx, note+splitMark)
+	if relation := c.relation(g.app.AcceptScheduler); relation.LacksEntries() {
+		g.reportLoss(c.id(), c.current.Since, relation.IsAnother())
+		if g.app.Scheduler.Used() {
+			return g.app.rememberSplit(ctx, c)
 		}
 		return nil
 	}
 	g.loss.Store(nil)
-	if text := formatOrigin(current); text != note {
-		return g.app.States.SetSchedulerNote(ctx, text)
-	}
-	return nil
+	return g.app.remember(ctx, c)
 }
 
 // reportLoss logs each loss once. The text must fit into a symptom, which is cut at 500 characters.
@@ -129,19 +104,4 @@ func (g *Guard) reportLoss(id string, since time.Time, isOther bool) {
 	if old == nil || old.Error != text {
 		g.o.Log.Warn(text)
 	}
-}
-
-// originLayout begins with a word, so that no driver takes the note for JSON.
-const originLayout = "at:" + time.RFC3339Nano
-
-func formatOrigin(o statetransfer.Origin) string {
-	return o.Since.UTC().Format(originLayout) + " " + o.Imported.UTC().Format(originLayout)
-}
-
-// parseOrigin returns zero for a missing note. A pluggable store may respond to a missing key with some other value.
-func parseOrigin(note string) (o statetransfer.Origin) {
-	since, imported, _ := strings.Cut(note, " ")
-	o.Since, _ = time.Parse(originLayout, since)
-	o.Imported, _ = time.Parse(originLayout, imported)
-	return o
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -20,6 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/sidecar/internal/storemove"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
@@ -66,7 +69,10 @@ func (s *site) install(origin statetransfer.Origin) {
 	s.origin.Store(&origin)
 	server := grpc.NewServer()
 	schedulerv1.RegisterSchedulerServer(server, s)
-	schedulerext.Register(server, schedulerext.Unary(schedulerext.EntriesOrigin, s.serveOrigin))
+	bind := func(context.Context, statetransfer.BindCall) (statetransfer.Binding, error) {
+		return statetransfer.Binding{}, nil
+	}
+	schedulerext.Register(server, schedulerext.Unary(schedulerext.EntriesBind, bind), schedulerext.Unary(schedulerext.EntriesOrigin, s.serveOrigin))
 	s.listener.Store(bufconn.Listen(1 << 16))
 	go server.Serve(s.listener.Load())
 	context.AfterFunc(ctx, server.Stop)
@@ -87,8 +93,8 @@ func (s *site) client() *schedulerclient.Client {
 
 // start runs a replica. Its result returns the text of the symptom half a minute later, or "".
 func (s *site) start(c *schedulerclient.Client, accept string) (loss func() string) {
-	app := storemove.App{Namespace: "default", ID: "shop", States: s.states, Scheduler: c}
-	guard := storemove.NewGuard(app, storemove.GuardOptions{AcceptScheduler: accept, Log: telemetry.Discard()})
+	app := storemove.App{Namespace: "default", ID: "shop", States: s.states, Scheduler: c, AcceptScheduler: accept}
+	guard := storemove.NewGuard(app, storemove.GuardOptions{Log: telemetry.Discard()})
 	go guard.Work(s.t.Context())
 	time.Sleep(time.Second)
 	return func() string {
@@ -181,6 +187,40 @@ func TestAReturnResolvesALossUnlessTheOtherSchedulerWasUsed(t *testing.T) {
 				s.origin.Store(&statetransfer.Origin{Since: first.Since, Imported: time.Now()})
 			}
 			require.Empty(t, loss())
+		})
+	}
+}
+
+// transfer sends a request to a new transfer sidecar, and returns the response's body.
+func (s *site) transfer(path string) string {
+	routes := storemove.NewTransfer(storemove.App{Namespace: "default", ID: "shop", States: s.states, Scheduler: s.client()}, nil).Routes()
+	response := httptest.NewRecorder()
+	httpapi.New(httpapi.Options{Routes: routes}).ServeHTTP(response, httptest.NewRequestWithContext(s.t.Context(), http.MethodPost, path, strings.NewReader("{}")))
+	require.Less(s.t, response.Code, 300, response.Body)
+	return response.Body.String()
+}
+
+func TestOnlyTheAppConfirmsTheSchedulerOfAnImport(t *testing.T) {
+	for _, wrong := range []bool{false, true} {
+		atSite(t, func(t *testing.T, s *site) {
+			match := func() string { return s.transfer(statetransfer.MatchSchedulerPath) }
+			require.NotContains(t, match(), "relation")
+			first := *s.origin.Load()
+			require.NoError(t, s.states.SetSchedulerNote(t.Context(), "at:"+first.Since.Format(time.RFC3339Nano)))
+			require.Contains(t, match(), "same")
+			s.install(statetransfer.Origin{Since: time.Now()})
+			require.Contains(t, match(), "other")
+
+			s.origin.Store(&statetransfer.Origin{Since: s.origin.Load().Since, Imported: time.Now()})
+			s.transfer(statetransfer.FinishImportPath)
+			require.Contains(t, match(), "restored")
+			want := "same"
+			if wrong {
+				s.install(first)
+				want = "split"
+			}
+			require.Equal(t, wrong, s.start(s.client(), "")() != "")
+			require.Contains(t, match(), want)
 		})
 	}
 }

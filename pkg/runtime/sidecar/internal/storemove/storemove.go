@@ -21,9 +21,8 @@ type App struct {
 	// Scope returns the scope of the reminders of a store, whose ID is empty if it has none. Scope is nil unless the
 	// scheduler is that of the local service.
 	Scope func(storeID string) (string, error)
-	// FirstStore returns the ID of the store with which the app has first used the local service, or "". It is nil if
-	// Scope is.
-	FirstStore func() (string, error)
+	// AcceptScheduler is the value of AcceptSchedulerVariable.
+	AcceptScheduler string
 }
 
 // storeID gives the store an ID if create is set. Otherwise the result may be empty.

@@ -71,6 +71,7 @@ func (t *Transfer) Routes() []httpapi.Route {
 			return httpapi.Empty(w)
 		}),
 		route("ReadEntries", statetransfer.ReadEntriesPath, withJSON(t.read)),
+		route("MatchScheduler", statetransfer.MatchSchedulerPath, withJSON(t.match)),
 		route("CompareEntries", statetransfer.CompareEntriesPath, put(true)),
 		route("WriteEntries", statetransfer.WriteEntriesPath, put(false)),
 		route("ReadTargetEntries", statetransfer.TargetEntriesPath, withJSON(t.readTarget)),
@@ -144,25 +145,27 @@ func (t *Transfer) read(ctx context.Context, q statetransfer.EntriesQuery) (page
 }
 
 func (t *Transfer) list(ctx context.Context, storeID string, q statetransfer.EntriesQuery) (page statetransfer.EntriesPage, err error) {
-	var first string
-	if t.app.FirstStore != nil {
-		if first, err = t.app.FirstStore(); err != nil {
-			return page, err
-		}
-		if first == "" {
-			storeID = "" // Otherwise the store would become the first one, and the next export would take it for known.
-		}
-	}
 	owner, err := t.app.owner(storeID)
 	if err != nil {
 		return page, err
 	}
 	call := statetransfer.ListCall{Owner: owner, EntriesQuery: q}
 	page, err = schedulerext.Call[statetransfer.EntriesPage](ctx, t.app.Scheduler.Retrying(), schedulerext.EntriesList, call)
-	if first != "" && first == storeID { // The scheduler of an older release has no note of that.
-		page.UnknownStore = false
+	if err != nil || q.After != "" {
+		return page, err
 	}
+	match, err := t.match(ctx, statetransfer.Origin{})
+	ofOtherStore := page.UnknownStore && !owner.Scoped // An older local service also sets it for a store that it has no note of.
+	page.UnknownStore = ofOtherStore || match.Relation.LacksEntries()
 	return page, err
+}
+
+func (t *Transfer) match(ctx context.Context, fallback statetransfer.Origin) (statetransfer.SchedulerMatch, error) {
+	c, err := t.app.compareOrigins(ctx, fallback)
+	if capability.Entries.Missing(err) {
+		return statetransfer.SchedulerMatch{}, nil
+	}
+	return statetransfer.SchedulerMatch{Relation: c.relation(t.app.AcceptScheduler), Origin: c.current}, err
 }
 
 func (t *Transfer) put(ctx context.Context, call statetransfer.PutCall) (result statetransfer.EntriesResult, err error) {
@@ -211,6 +214,24 @@ func (t *Transfer) finish(ctx context.Context) error {
 		if _, err := schedulerext.Call[statetransfer.Binding](ctx, t.app.Scheduler.Retrying(), schedulerext.EntriesBind, call); err != nil {
 			return err
 		}
+		if err := t.noteScheduler(ctx); err != nil {
+			return err
+		}
 	}
 	return t.app.States.FinishImport(ctx)
+}
+
+// noteScheduler makes the app warn if it starts with a scheduler that has not got the import. Only the app replaces a
+// scheduler that the store remembers, because an import cannot tell a new scheduler from a wrong one.
+func (t *Transfer) noteScheduler(ctx context.Context) error {
+	switch c, err := t.app.compareOrigins(ctx, statetransfer.Origin{}); {
+	case capability.Entries.Missing(err):
+		return nil
+	case err != nil:
+		return err
+	case c.relation(t.app.AcceptScheduler).IsAnother():
+		return t.app.rememberSplit(ctx, c)
+	default:
+		return t.app.remember(ctx, c)
+	}
 }

@@ -29,6 +29,7 @@ type Capabilities struct {
 	DropsPrefix      bool // keys are stored without their prefix, so all apps share them
 	HasDefaultTTL    bool // the database can have a time to live for all values, which -1 turns off
 	ReportsConflicts bool // see ConflictReporter
+	Unthrottled      bool // see Unthrottled
 	SettingsReviewer SettingsReviewer
 
 	// Queries and lists of keys
@@ -73,6 +74,7 @@ func Inspect(d contrib.Store) *Capabilities {
 		Batches:          batch.LimitsOf(d),
 		KeyRule:          as[keyrule.Checker](d),
 		HasDefaultTTL:    is[interface{ HasDefaultTTL() }](d),
+		Unthrottled:      is[Unthrottled](d),
 		ReportsConflicts: is[ConflictReporter](d),
 		SettingsReviewer: as[SettingsReviewer](d),
 

@@ -64,6 +64,10 @@ type PrefixLister interface{ ListsByPrefix() }
 // does not look for a conflict behind its other errors.
 type ConflictReporter interface{ ReportsConflicts() }
 
+// Unthrottled is a driver whose server gets slower under load, and refuses no requests for their rate. An export or an
+// import reports its failures within seconds, instead of backing off for minutes.
+type Unthrottled interface{ NeverThrottles() }
+
 // SettingsReviewer is a driver whose features depend on how its database is set up. The block calls SettingsWithoutEffect
 // every few seconds, so it may block only briefly, and only while it finds something. The result has the cause and the fix
 // for each feature that does not work. forActors says that the store has the state of actors and workflows.

@@ -145,3 +145,6 @@ func (s *store) Close() error {
 	}
 	return nil
 }
+
+// NeverThrottles tells the building block that the database has no rate limit.
+func (*store) NeverThrottles() {}

@@ -45,6 +45,8 @@ type RowScan struct {
 	SkippedActorRows int
 	// OtherNamespaceRows counts the rows of the workflows that the same app ID has in other namespaces.
 	OtherNamespaceRows int
+	// OtherNamespaces has some of the namespaces in which the same app ID has left workflows or notes.
+	OtherNamespaces []string
 }
 
 // NewScan returns a scan that has read nothing yet.
@@ -181,6 +183,7 @@ func (c *RowScan) ownRows(ctx context.Context, stored []rawrow.Row) ([]AppRow, e
 		if !ofApp || actorType == "" || !strings.Contains(rest, Separator) {
 			continue
 		}
+		c.seeNamespace(actorType, rest)
 		if !c.Store.ForActors {
 			if actorType != IdentityType {
 				c.SkippedActorRows++

@@ -86,9 +86,9 @@ func (e *exporter) owns(value []byte) (bool, error) {
 }
 
 // seesWrites reports whether one store finds a row that another has written. A stored ID would not prove that, because a
-// copy of the database has it too. The row looks like an outbox's refusal, which lists and exports leave out.
+// copy of the database has it too. The row looks like a note, which lists and exports leave out.
 func seesWrites(ctx context.Context, reader, writer *store.Store) (bool, error) {
-	row := rawrow.Row{Key: writer.Prefix + store.MarkerPrefix + uuid.NewString(), Value: []byte(store.MarkerRefused), JSON: true}
+	row := rawrow.Row{Key: writer.Prefix + store.NotePrefix + uuid.NewString(), Value: store.NoteAsJSON("probe"), JSON: true}
 	if writer.Can.Has(contrib.FeatureTTL) {
 		row.Expires = time.Now().Add(time.Hour)
 	}

@@ -109,7 +109,7 @@ func (t *transfer) compareRows(ctx context.Context, s *store.Store, step string,
 		keys[i] = rows[i].Row
 	}
 	var found []*rawrow.Row
-	_, err = inParts(ctx, &t.reads, keys, func(part []rawrow.Row) error {
+	_, err = inParts(ctx, s, &t.reads, keys, func(s *store.Store, part []rawrow.Row) error {
 		stored, err := s.ReadRaw(ctx, part)
 		if err == nil {
 			found = append(found, stored...)
@@ -147,6 +147,9 @@ func (t *transfer) compareRows(ctx context.Context, s *store.Store, step string,
 			if s.Shared && row.ActorType == "" {
 				result.DifferentShared++
 			}
+			if !s.IsScoped(&row.AppRow) {
+				result.Unscoped++
+			}
 			result.DifferentKeys = withExample(result.DifferentKeys, row.source)
 		case written && expiresBy(row.source, soon): // The database's clock may be ahead.
 			result.Expired++
@@ -164,7 +167,7 @@ func (t *transfer) compareRows(ctx context.Context, s *store.Store, step string,
 
 // writeRows writes the changed rows of a batch, and has the index of instances rebuilt where no trigger does that.
 func (t *transfer) writeRows(ctx context.Context, s *store.Store, changed []*importedRow, batch []importedRow) error {
-	failed, err := inParts(ctx, &t.writes, changed, func(part []*importedRow) error { return writeImported(ctx, s, part) })
+	failed, err := inParts(ctx, s, &t.writes, changed, func(s *store.Store, part []*importedRow) error { return writeImported(ctx, s, part) })
 	if err != nil {
 		return stateerr.Save(s.Name, fmt.Errorf("the %s: %w. If the store refuses only this row, leave it out with --skip %q", failed.source, err, failed.source.Unit()))
 	}

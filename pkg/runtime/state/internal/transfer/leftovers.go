@@ -32,7 +32,8 @@ func appendFingerprint(to []byte, s *store.Store, row *store.AppRow) []byte {
 func serveKeys(w http.ResponseWriter, r *http.Request, s *store.Store) error {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	stream := statetransfer.StreamWriter{To: w}
-	err := s.NewScan().Keys(r.Context(), func(rows []store.AppRow) error {
+	scan := s.NewScan()
+	err := scan.Keys(r.Context(), func(rows []store.AppRow) error {
 		for i := range rows {
 			if rows[i].ActorType == store.IdentityType {
 				continue
@@ -45,7 +46,7 @@ func serveKeys(w http.ResponseWriter, r *http.Request, s *store.Store) error {
 		}
 		return nil
 	})
-	_ = stream.End(statetransfer.RowCounts{}, err) // It fails only if the client has gone.
+	_ = stream.End(statetransfer.RowCounts{OtherNamespaces: scan.OtherNamespaces}, err) // It fails only if the client has gone.
 	return nil
 }
 
@@ -85,8 +86,13 @@ func (t *transfer) leftovers(ctx context.Context, s *store.Store, step string, b
 			}
 		}
 	}
+	for i := range doomed {
+		if !s.IsScoped(&doomed[i]) {
+			result.Unscoped++
+		}
+	}
 	if step == statetransfer.DeleteLeftovers {
-		_, err = inParts(ctx, &t.writes, doomed, func(part []store.AppRow) error { return deleteRows(ctx, s, part) })
+		_, err = inParts(ctx, s, &t.writes, doomed, func(s *store.Store, part []store.AppRow) error { return deleteRows(ctx, s, part) })
 	}
 	return result, err
 }

@@ -2,8 +2,8 @@ package transfer
 
 import (
 	"context"
+	"errors"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -12,6 +12,8 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/rawrow"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/store"
@@ -22,25 +24,29 @@ import (
 const (
 	// callTimeout replaces a shorter timeout of the component, which is meant for the app's small requests.
 	callTimeout = time.Minute
-	// throttleRetries is how often a throttled call is repeated. The pauses add up to about five minutes.
+	// throttleRetries is how often a call that may be throttled is repeated. The pauses add up to about five minutes.
 	throttleRetries = 40
+	// briefRetries replaces it where a failure has another remedy. The pauses add up to about two seconds.
+	briefRetries = 4
 	// partDivisor divides the size of parts after a failure, so that four failures lead from a whole batch to one row.
 	partDivisor = 8
 )
 
-// throttling matches the errors by which services ask for fewer requests. A bulk read has only the text of a key's error.
-var throttling = regexp.MustCompile(`(?i)too ?many ?requests|request ?rate|rate ?limit|throttl|ThroughputExceeded|RequestLimitExceeded|` +
-	`quota exceeded|ServerBusy|overloaded`)
+// mayPass reports whether a pause could help. Services report throttling in many ways, such as by a timeout of their own,
+// and a bulk read has only the text of a key's error. So it is true of all failures of the server but silence.
+func mayPass(err error) bool {
+	return !errclass.Of(err).BlamesCaller() && !errors.Is(err, outbound.ErrTimeout)
+}
 
 // patient returns the store with the timeout and the retries of a transfer. A declared timeout still replaces that timeout,
 // and declared retries come first. The number of calls in flight is limited, so each pause lowers the rate.
-func patient(s *store.Store) *store.Store {
+func patient(s *store.Store, retries int) *store.Store {
+	if s.Can.Unthrottled {
+		retries = min(retries, briefRetries)
+	}
 	target := *s.Target
 	target.Timeout = max(target.Timeout, callTimeout)
-	target.Retry = resiliency.Policy{
-		MaxRetries: throttleRetries, Wait: resiliency.Persistent.Wait,
-		Retryable: func(err error) bool { return throttling.MatchString(err.Error()) },
-	}
+	target.Retry = resiliency.Policy{MaxRetries: retries, Wait: resiliency.Persistent.Wait, Retryable: mayPass}
 	view := *s
 	view.Target = &target
 	return &view
@@ -52,12 +58,16 @@ type partSize struct{ rows atomic.Int64 }
 // inParts calls do for consecutive parts of the rows, and repeats a failed part in smaller ones. That gets below a timeout
 // of the server or of a policy, and finds the row that a server refuses. With an error, it returns the first row that
 // is not done.
-func inParts[R any](ctx context.Context, size *partSize, rows []R, do func([]R) error) (failed R, _ error) {
+func inParts[R any](ctx context.Context, s *store.Store, size *partSize, rows []R, do func(*store.Store, []R) error) (failed R, _ error) {
 	size.rows.CompareAndSwap(0, statetransfer.MaxBatchRows)
 	for len(rows) > 0 {
 		limit := size.rows.Load()
 		n := min(limit, int64(len(rows)))
-		switch err := do(rows[:n]); {
+		retries := briefRetries
+		if n == 1 {
+			retries = throttleRetries
+		}
+		switch err := do(patient(s, retries), rows[:n]); {
 		case err == nil:
 			rows = rows[n:]
 			size.rows.CompareAndSwap(limit, min(limit+n/(4*partDivisor)+1, statetransfer.MaxBatchRows))

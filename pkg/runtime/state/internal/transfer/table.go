@@ -54,7 +54,7 @@ func identify(ctx context.Context, s *store.Store, claim bool) (statetransfer.Ta
 }
 
 func serveIdentify(w http.ResponseWriter, r *http.Request, s *store.Store) error {
-	table, err := identify(r.Context(), s, false)
+	table, err := identify(r.Context(), patient(s, briefRetries), false) // An export may lack the permission to write.
 	if err != nil {
 		return err
 	}

@@ -67,7 +67,7 @@ func (t *transfer) withStore(h openStoreHandler) httpapi.HandlerFunc {
 			return err
 		}
 		defer release()
-		return h(w, r, patient(s))
+		return h(w, r, patient(s, throttleRetries))
 	}
 }
 
@@ -82,7 +82,7 @@ func (t *transfer) serveStores(w http.ResponseWriter, r *http.Request) error {
 			Name: name, Type: s.Kind, Shared: !s.HasOwnPrefix(), Actors: s.ForActors && s.FitsActors(), Lists: s.CanList(), Volatile: s.Volatile, Encrypted: s.Cipher != nil,
 			Snapshots: s.Can.Snapshotter != nil,
 		})
-		describeTable(r.Context(), patient(s), &stores[len(stores)-1])
+		describeTable(r.Context(), patient(s, briefRetries), &stores[len(stores)-1])
 		release()
 	}
 	return httpapi.WriteJSON(w, http.StatusOK, stores)
