@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	recoveryGuide = "disaster-recovery.md"
+	recoveryGuide = "backups.md"
 	backupFile    = "cluster.backup"
 )
 
@@ -56,7 +56,7 @@ const orphanedJobs = `jobs or reminders of the namespace "` + moveNamespace + `"
 
 // loseAppsFirst leaves work that only the database has.
 func (m *moving) loseAppsFirst(t *testing.T, c cluster) {
-	c.followPage(t, recoveryGuide, "Back up")
+	c.followPage(t, recoveryGuide, "Back up the control plane")
 	m.leaveWork(t, "database")
 	c.lose(t, moveNamespace)
 	c.waitForFinding(t, "orphaned-jobs", "warning", orphanedJobs)
@@ -76,18 +76,18 @@ func restoreBesideOldScheduler(t *testing.T, c cluster) {
 }
 
 func (m *moving) restoreOntoDatabase(t *testing.T, c cluster) {
-	require.Contains(t, c.followPage(t, recoveryGuide, "Restore"), "The scheduler's data has survived")
+	require.Contains(t, c.followPage(t, recoveryGuide, "Restore a lost cluster"), "The scheduler's data has survived")
 	m.requireWorkGoesOn(t, c, "database")
 }
 
 // loseAppsLast leaves work that only the file has.
 func (m *moving) loseAppsLast(t *testing.T, c cluster) {
 	m.leaveWork(t, "file")
-	c.followPage(t, recoveryGuide, "Back up")
+	c.followPage(t, recoveryGuide, "Back up the control plane")
 	c.lose(t, controlPlane)
 	c.sql(t, "DROP TABLE dapr_scheduler_jobs, dapr_scheduler_notes, dapr_scheduler_lease, dapr_scheduler_replicas")
 	c.lose(t, moveNamespace)
-	require.Regexp(t, `(?s)[1-9]\d* imported.*created after \S+ may be missing`, c.followPage(t, recoveryGuide, "Restore"))
+	require.Regexp(t, `(?s)[1-9]\d* imported.*created after \S+ may be missing`, c.followPage(t, recoveryGuide, "Restore a lost cluster"))
 	m.requireWorkGoesOn(t, c, "file")
 }
 
@@ -104,7 +104,7 @@ func deleteOrphanedJobs(t *testing.T, c cluster) {
 func (m *moving) recoverWithEtcd(t *testing.T, c cluster) {
 	m.startReceiver(t)
 	m.leaveWork(t, "etcd")
-	require.Contains(t, c.followPage(t, recoveryGuide, "Back up"), "holds private keys, so only its owner can read it")
+	require.Contains(t, c.followPage(t, recoveryGuide, "Back up the control plane"), "holds private keys, so only its owner can read it")
 	file, err := os.Stat(filepath.Join(c.home, backupFile))
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o600), file.Mode())
@@ -118,7 +118,7 @@ func (m *moving) recoverWithEtcd(t *testing.T, c cluster) {
 	require.NoError(t, killed.cmd.Process.Kill())
 	require.Equal(t, -1, killed.exitCode(t))
 	require.Contains(t, c.daprFails(t, "backup", "-k", "-n", controlPlane, "-o", backupFile), "a restore is not finished")
-	require.Regexp(t, `Jobs and reminders: [1-9]\d* imported`, c.followPage(t, recoveryGuide, "Restore"))
+	require.Regexp(t, `Jobs and reminders: [1-9]\d* imported`, c.followPage(t, recoveryGuide, "Restore a lost cluster"))
 	m.requireWorkGoesOn(t, c, "etcd")
 }
 
@@ -128,7 +128,7 @@ func (m *moving) recoverWithPostgreSQL(t *testing.T, c cluster) {
 	c.kubectl(t, "create", "secret", "generic", "jobs", "-n", controlPlane, "--from-literal=connectionString=host=postgres.default user=postgres sslmode=disable")
 	c.dapr(t, "upgrade", "-k", "--set", "dapr_scheduler.postgresql.secretName=jobs")
 	c.waitForFinding(t, "backup-file", "warning", "is out of date")
-	require.Regexp(t, `(?s)the Secret jobs.*Jobs and reminders in the backup: [1-9]`, c.followPage(t, recoveryGuide, "Back up"))
+	require.Regexp(t, `(?s)the Secret jobs.*Jobs and reminders in the backup: [1-9]`, c.followPage(t, recoveryGuide, "Back up the control plane"))
 	m.leaveWork(t, "postgresql")
 
 	c.lose(t, controlPlane)
@@ -136,7 +136,7 @@ func (m *moving) recoverWithPostgreSQL(t *testing.T, c cluster) {
 	require.Contains(t, c.daprFails(t, "init", "-k", "--from-backup", backupFile), "already installed")
 	c.lose(t, moveNamespace, controlPlane)
 
-	require.Contains(t, c.followPage(t, recoveryGuide, "Restore"), "Restored the Secret jobs")
+	require.Contains(t, c.followPage(t, recoveryGuide, "Restore a lost cluster"), "Restored the Secret jobs")
 	m.requireWorkGoesOn(t, c, "postgresql")
 	m.awaitReceived(t, "remind/etcd-often ", "job/etcd-often ")
 	require.NotContains(t, m.shopLog(t), "etcd-once")

@@ -31,6 +31,7 @@ func nightlyBackupOfGuide(t *testing.T) (manifest, backup, restore string) {
 	page, err := os.ReadFile("../../docs/guide/backups.md")
 	require.NoError(t, err)
 	_, section, _ := strings.Cut(string(page), "## A nightly backup in a cluster")
+	section, _, _ = strings.Cut(section, "\n## ")
 	section = strings.NewReplacer("registry.example.com/team/dapr-cli:1", cliImageName, "fsGroup: 65532", "", "--timeout=30m", "--timeout=2m").Replace(section)
 	blocks := regexp.MustCompile("(?s)```(?:yaml|sh) .*?\n(.*?)```").FindAllStringSubmatch(section, -1)
 	require.Len(t, blocks, 3)

@@ -39,7 +39,7 @@ type moving struct {
 	pilotLog string
 }
 
-// TestMovingState follows docs/guide/pilot-to-production.md, backups.md and disaster-recovery.md with the checkout sample.
+// TestMovingState follows docs/guide/pilot-to-production.md and backups.md with the checkout sample.
 func TestMovingState(t *testing.T) {
 	m := &moving{}
 	m.run(t, []step{
