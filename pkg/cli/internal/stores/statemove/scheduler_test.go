@@ -66,3 +66,13 @@ func TestAnImportIntoAnotherSchedulerSucceedsAndSaysSo(t *testing.T) {
 		require.Equal(t, other, result.OtherScheduler, relation)
 	}
 }
+
+func TestTransfersWorkWithASidecarThatComparesNoSchedulers(t *testing.T) {
+	source, target := newFakeSite(t), newFakeSite(t)
+	source.responses["scheduler"] = http.HandlerFunc(http.NotFound)
+	target.responses["scheduler"] = http.HandlerFunc(http.NotFound)
+	_, err := source.export(source.options())
+	require.NoError(t, err)
+	_, err = target.importVersion1(ImportOptions{Options: target.options()})
+	require.NoError(t, err)
+}

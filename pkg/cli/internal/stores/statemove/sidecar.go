@@ -99,7 +99,7 @@ func (s sidecar) call(ctx context.Context, method, path string, body []byte, out
 
 // open sends a request, and returns the body of a successful response.
 func (s sidecar) open(ctx context.Context, method, path string, body []byte) (io.ReadCloser, error) {
-	response, err := s.client.Stream(ctx, "", method, path, bytes.NewReader(body), int64(len(body)))
+	response, err := s.client.Stream(ctx, "state", method, path, bytes.NewReader(body), int64(len(body)))
 	if failed, ok := errors.AsType[*url.Error](err); ok { // the URL means nothing to the user
 		return nil, fmt.Errorf("call the sidecar: %w", failed.Err)
 	}
