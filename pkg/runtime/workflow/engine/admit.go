@@ -82,7 +82,13 @@ func (in *instance) admitResult(r *request, execution string, result *event) err
 	if awaited && kind == dedup.KindChild && in.mayStartAgain(id) {
 		return errParked
 	}
-	if !awaited || d.index.Ended != nil {
+	if awaited && d.index.Ended != nil {
+		if d.savesLate() && d.hasWaitingResult(id) && len(d.unsaved) > 0 {
+			return errParked // A repetition must not be acknowledged before the original is committed.
+		}
+		awaited = d.savesLate() && raised.IsSuccess(result) && !d.hasWaitingResult(id) && in.verifyResult(r, result) == nil
+	}
+	if !awaited {
 		in.outbox.forgetActivity(execution, id)
 		return nil
 	}
@@ -125,11 +131,10 @@ func (in *instance) admitSignal(r *request, expected expectation, e *event) erro
 	if err := in.engine.authorize(r.caller, operationOf(e), nameOf(d.start)); err != nil {
 		return err
 	}
-	if d.hasStoredSignal(e) {
-		return nil
+	if s, _ := signalOf(e); d.index.Ended != nil && !raised.MayStart(e) && !d.index.signals[s] {
+		return in.admitLate(r, e)
 	}
-	if d.index.Ended != nil && !raised.MayStart(e) {
-		in.dropAfterEnd(d.start, r, e)
+	if d.hasStoredSignal(e) {
 		return nil
 	}
 	if d.hasUnsavedSignal(e) {

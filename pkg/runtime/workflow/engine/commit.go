@@ -108,7 +108,7 @@ func (c *committer) afterCommit(tx *transaction) {
 		}
 	}
 	for _, l := range tx.late {
-		c.dropAfterEnd(tx.started, l.request, l.event)
+		c.reportLate(l.request, l.event)
 	}
 	c.outbox.forgetPaused(tx.paused)
 	c.reportPassed(tx)
@@ -197,17 +197,3 @@ func (c *committer) purge() error {
 
 // nextRetry counts a failure, and returns the time for the next attempt.
 func (c *committer) nextRetry() time.Time { return time.Now().Add(c.retryDelays.Next()) }
-
-// dropAfterEnd accounts for an event that no turn gets, because the instance has ended. Only a raised one is a loss.
-// r is nil if the sender has its response already.
-func (s *scope) dropAfterEnd(started *event, r *request, e *event) {
-	switch {
-	case e.GetEventRaised() == nil:
-	case r != nil && r.isDelivery:
-		r.effect = AfterEnd
-	default:
-		name := e.GetEventRaised().GetName()
-		s.engine.opts.Log.Warn("event dropped, because its workflow instance has ended", "instance", s.id, "event", name)
-		s.engine.opts.Observer.EventDropped(started, name)
-	}
-}

@@ -69,7 +69,7 @@ func bareTermination(d *mutableState, recurse bool, now time.Time) []*event {
 	return append(events, stop, completedEvent(d.index.steps.NextID(), terminated, nil, nil, now))
 }
 
-// fail ends the instance with a failure of the engine's own. Its waiting events are lost, except for its start.
+// fail ends the instance with a failure of the engine's own. Of its waiting events, the history gets only its start.
 func (r *turnRunner) fail(failure *protos.TaskFailureDetails) error {
 	r.engine.opts.Log.Error("a workflow instance has failed", "instance", r.id, "error", failure.GetErrorMessage())
 	r.abort()
@@ -80,5 +80,8 @@ func (r *turnRunner) fail(failure *protos.TaskFailureDetails) error {
 		events = append(events, turnStartedEvent(now), d.start)
 	}
 	events = append(events, completedEvent(d.index.steps.NextID(), failed, nil, failure, now))
-	return r.committer.commit(change{Change: record.Change{History: events}})
+	if err := r.committer.commit(change{Change: record.Change{History: events}}); !permanent.FromStore(err) {
+		return err
+	}
+	return r.committer.commit(change{Change: record.Change{History: events}, overflows: true})
 }

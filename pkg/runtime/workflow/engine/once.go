@@ -246,9 +246,10 @@ func (in *instance) errOtherWorkflow() error {
 
 func (key deliveryKey) isOf(e *event) bool { return slices.Contains(deliveryKeysOf(e), key) }
 
-// hasDelivery reports whether the record has a key.
+// hasDelivery reports whether the record has a key, other than in a late event, which only a retry would deliver.
 func (d *mutableState) hasDelivery(key deliveryKey) bool {
-	return d.index.deliveries.known[key] || slices.ContainsFunc(d.rec.Inbox, key.isOf)
+	waits := func(e *event) bool { return key.isOf(e) && (d.index.Ended == nil || raised.IsPassedOn(e)) }
+	return d.index.deliveries.known[key] || slices.ContainsFunc(d.rec.Inbox, waits)
 }
 
 func (in *instance) admitRaiseOnce(r *request, added *event, key deliveryKey) error {

@@ -30,7 +30,7 @@ func (in *instance) work() owed.Work {
 func (c *committer) workAfter(tx *transaction) owed.Work {
 	d := c.data
 	needsTurnNow := tx.needsTurn && !d.startsLater(tx.started, c.engine.opts.Clock)
-	leavesEvents := tx.ended && slices.ContainsFunc(slices.Concat(tx.keptInbox, tx.Inbox), func(e *event) bool { return raised.MayStart(e) || raised.IsKept(e) })
+	leavesEvents := tx.ended && slices.ContainsFunc(slices.Concat(tx.keptInbox, tx.Inbox), raised.IsPassedOn)
 	joins := tx.owed.To.Duty(owed.Slot) == owed.Run && (tx.Ticket != d.rec.Ticket() || d.isJoining())
 	return owed.Work{
 		Phase: tx.owed.To, HasHistory: d.index.Started != nil, Turn: needsTurnNow || leavesEvents, Unpublished: tx.Unpublished != record.Unpublished{},

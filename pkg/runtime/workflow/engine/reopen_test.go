@@ -130,7 +130,7 @@ func TestARetryAwaitsTheStepsThatWereOpen(t *testing.T) {
 		after              time.Duration
 		runs               int
 	}{
-		{"besideActivity", "install i", 0, 1}, {"besideActivity", "install i", time.Hour, 2},
+		{"besideActivity", "install i", 0, 1}, {"besideActivity", "install i", time.Hour, 1},
 		{"besideChild", "late", 0, 1}, {"besideChild", "late", time.Hour, 1},
 		{"besideTimer", "charge i", 0, 2}, {"besideTimer", "charge i", time.Hour, 2},
 	} {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -77,6 +78,15 @@ func (e *Engine) CheckRetry(ctx context.Context, id string) (workflowapi.Retried
 // Reopen is Retry with the arguments DryRun and Force. A refusal is part of its result, and no error.
 func (e *Engine) Reopen(ctx context.Context, id string, req workflowapi.ActionRequest) (workflowapi.Retried, error) {
 	res, err := retryOwner{e: e}.Call(ctx, "", id, reopen.Request{DryRun: req.DryRun, Force: req.Force})
+	if status.Code(err) == codes.Unimplemented && !req.DryRun {
+		// An older owner can continue any instance but a failed one, for which it would recommend a rerun.
+		if s, _ := e.summary(ctx, id); s.Status != failed {
+			res, err = e.callRetry(ctx, address{id: id}, methodRetry, wrapperspb.Bool(false))
+		}
+		if status.Code(err) == codes.Aborted {
+			return workflowapi.Retried{Refused: workflowapi.RefusedStillFails, Message: status.Convert(err).Message()}, nil
+		}
+	}
 	if res.Refused != "" {
 		res.Message = fmt.Sprintf("the workflow instance %s cannot be retried, because %s", id, res.Message)
 	}
@@ -149,6 +159,9 @@ func (o retryOwner) Visit(ctx context.Context, visit func(reopen.Record) (*reope
 		}
 		rec := reopen.Record{ID: in.id, Attempts: d.attempts, Check: func() error { return in.checkRetry(o.expected.caller) }, Report: in.outbox.reportToParent}
 		rec.Instance = reopen.Instance{History: d.rec.History, Inbox: d.waiting(), Now: o.e.opts.Clock.Now(), Replay: in.replayer(ctx)}
+		if d.index.Ended != nil {
+			rec.Inbox = slices.DeleteFunc(rec.Inbox, isSuspendOrResume) // See raised.Suspension.
+		}
 		var c *reopen.Commit
 		if c, outcome = visit(rec); c != nil {
 			err = in.commitRetry(c)
@@ -170,7 +183,7 @@ func (d *mutableState) statusName() string {
 func (in *instance) awaitRest() error {
 	d := in.data
 	hasError := reopen.UncaughtError(d.index.Progress) != nil
-	if d.terminating && d.index.Ended == nil || hasError && in.turns.current != nil {
+	if d.terminating && d.index.Ended == nil || d.index.Ended != nil && len(d.unsaved) > 0 || hasError && in.turns.current != nil {
 		return errParked
 	}
 	var pending error

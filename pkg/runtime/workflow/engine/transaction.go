@@ -22,6 +22,8 @@ type change struct {
 	skips func(i int) bool
 	// saveRest writes those others to the inbox.
 	saveRest bool
+	// overflows says that the store has refused the late events of a change that fails the instance.
+	overflows bool
 	// sent has the attempts of activities that begin with the change.
 	sent failures.Attempts
 }
@@ -38,7 +40,7 @@ type transaction struct {
 	acknowledged []*request
 	// unsaved are the requests that go on waiting for a commit.
 	unsaved []*request
-	// late are the events that it drops by ending the instance.
+	// late are the events that get no turn, because it ends the instance.
 	late []lateEvent
 	// passed counts the events that a worker has seen, and that go to a successor.
 	passed int
@@ -81,6 +83,7 @@ func plan(d *mutableState, c change) transaction {
 				tx.late = append(tx.late, l)
 			}
 		}
+		tx.saveLate(d, c.overflows)
 	}
 	executionOver := c.Reset || ends
 	if executionOver || c.skips != nil {
@@ -112,6 +115,9 @@ func plan(d *mutableState, c change) transaction {
 	tx.owed = owed.Change{From: owed.Running, To: owed.PhaseOf(before.After(tx.History), tx.Ticket), Events: tx.History, Reopens: c.Past != nil}
 	if before != (workflowhistory.Progress{}) {
 		tx.owed.From = d.phase()
+	}
+	if tx.owed.To == owed.Failed {
+		tx.Inbox = append(tx.Inbox, raised.Suspension(slices.Concat(tx.keptInbox, tx.Inbox))...)
 	}
 	tx.planAttempts(d, c.sent)
 	tx.Backlog = raised.IsBacklog(tx.keptInbox, tx.Inbox)

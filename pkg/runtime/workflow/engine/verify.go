@@ -184,7 +184,7 @@ func sign(signer *signing.Signer, d *mutableState, tx *transaction) error {
 	return err
 }
 
-// verifyResult checks a result for an open step. It ends the instance if the attestation is wrong.
+// verifyResult checks a result for an open step. A wrong attestation fails an instance that has not ended.
 func (in *instance) verifyResult(r *request, result *event) error {
 	e := in.engine
 	_, id, _ := dedup.Of(result)
@@ -199,7 +199,7 @@ func (in *instance) verifyResult(r *request, result *event) error {
 	}
 	certs, err := e.opts.Signer.Admit(in.id, step, result, nil)
 	r.attesterCerts = certs
-	if failure := signing.Failure(err); failure != nil {
+	if failure := signing.Failure(err); failure != nil && in.data.index.Ended == nil {
 		return in.turns.fail(failure)
 	}
 	if err != nil {

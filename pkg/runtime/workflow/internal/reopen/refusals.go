@@ -2,6 +2,7 @@ package reopen
 
 import (
 	"cmp"
+	"slices"
 
 	"google.golang.org/grpc/codes"
 
@@ -28,8 +29,10 @@ func CheckEnd(rec *record.Instance, rerun record.Rerun) error {
 		return Refuse(workflowapi.RefusedRerun, "its rerun %s has taken over its work", rerun.ID)
 	case origin != "":
 		return Refuse(workflowapi.RefusedReplaced, "it is a copy from an earlier run of %s, so only a rerun can continue it", origin)
-	case len(rec.Inbox)+len(left.Passed)+len(left.Kept) > 0:
+	case slices.ContainsFunc(rec.Inbox, raised.IsPassedOn) || len(left.Passed)+len(left.Kept) > 0:
 		return Refuse(workflowapi.RefusedReplaced, "it has passed some of its events on to another instance, so only a rerun can continue it")
+	case raised.VetoOf(rec.Inbox) != "":
+		return Refuse(workflowapi.RefusedOvertaken, "%s", raised.VetoOf(rec.Inbox))
 	case workflowkey.OrderingOf(p.Started) != "":
 		return Refuse(workflowapi.RefusedOrdered, "later instances with its ordering key may have run since it failed; with onFailure, an instance keeps its place")
 	}
