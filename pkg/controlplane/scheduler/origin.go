@@ -34,10 +34,10 @@ func (e *engine) noteImport(ctx context.Context) error {
 // origin serves schedulerext.EntriesOrigin. Sidecars keep the response in the actor store, and so notice a loss.
 func (s *Scheduler) origin(ctx context.Context, call statetransfer.OriginCall) (statetransfer.Origin, error) {
 	a, err := s.entriesOf(ctx, call.Owner)
-	if err != nil || a.engine.notes == nil || !call.Used && !a.hasIrreplaceable() {
+	if err != nil || a.engine.notes == nil {
 		return statetransfer.Origin{}, err
 	}
-	origin, err := a.engine.originOf(ctx, appKey{a.Namespace, a.AppID})
+	origin, err := a.engine.originOf(ctx, appKey{a.Namespace, a.AppID}, call.Used || a.hasIrreplaceable())
 	if err != nil {
 		return origin, status.Errorf(codes.Unavailable, "find out since when the scheduler has the app's jobs: %v", err)
 	}
@@ -52,14 +52,21 @@ func (a appEntries) hasIrreplaceable() bool {
 	return a.hasRemindersOf(func(t typeOwner) bool { return t.neutral == neutralDelayed || !reservedactor.Is(t.neutral) })
 }
 
-func (e *engine) originOf(ctx context.Context, app appKey) (origin statetransfer.Origin, err error) {
-	var times [3]time.Time
-	for i, key := range [...]string{sinceNotes + app.prefix(), importNote, recovery.ImportedNotes + app.prefix()} {
+func (e *engine) originOf(ctx context.Context, app appKey, hasEntries bool) (origin statetransfer.Origin, err error) {
+	var times [4]time.Time
+	for i, key := range [...]string{sinceNotes + app.prefix(), recovery.LostWritesNote, importNote, recovery.ImportedNotes + app.prefix()} {
 		if times[i], err = e.readTime(ctx, key); err != nil {
 			return origin, err
 		}
 	}
-	origin = statetransfer.Origin{Since: times[0], Imported: slices.MaxFunc(times[1:], time.Time.Compare)}
+	since, lost, imported := times[0], times[1], slices.MaxFunc(times[2:], time.Time.Compare)
+	if lost.After(imported) {
+		origin.LostWrites = lost
+	}
+	if !hasEntries {
+		return origin, nil
+	}
+	origin.Since, origin.Imported = since, imported
 	if origin.Since.IsZero() {
 		origin.Since, err = e.stampOnce(ctx, sinceNotes+app.prefix())
 	}

@@ -151,6 +151,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		InCluster: s.o.Mode == ModeKubernetes, Accept: s.lookupEnv.get(storemove.AcceptVariable), Log: s.log,
 	})
 	s.symptoms.AddSource(guard.Symptoms)
+	s.symptoms.AddSource(guard.LostWrites)
 	s.symptoms.AddAlerting(s.metrics, s.o.Namespace, symptom.RemindersLost, guard.Losses)
 	return append(all, guard)
 }

@@ -35,6 +35,9 @@ const CreatedNote = "created"
 // the first data of an installation, and in that of de52dc09 and before.
 const RestoredNote = "restored"
 
+// LostWritesNote is the note with the time at which a scheduler last found that PostgreSQL lacks acknowledged writes.
+const LostWritesNote = "lost-writes-v1"
+
 // ImportedNotes and the prefix of an app's jobs form the key of the note with the time at which "dapr state import"
 // last finished for the app. For that app, it counts like RestoredNote.
 const ImportedNotes = "imported-v1/"

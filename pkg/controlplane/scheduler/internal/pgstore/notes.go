@@ -4,10 +4,11 @@ import (
 	"context"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 )
 
 // LostWritesNote has the time at which a scheduler last found that the database lacks acknowledged writes.
-const LostWritesNote = "lost-writes-v1"
+const LostWritesNote = recovery.LostWritesNote
 
 // LastUsedNote has the time at which the last lease ran out, if a starting scheduler has taken the data for a backup.
 const LastUsedNote = "last-used-v1"

@@ -1,0 +1,35 @@
+package storemove
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
+)
+
+// lostWritesTimeout keeps a scheduler that does not respond from delaying the other symptoms.
+const lostWritesTimeout = time.Second
+
+// LostWrites asks a self-hosted scheduler whether its database was restored, and returns a symptom if so. It needs no
+// actor store, which may have been restored too. In Kubernetes, the scheduler reports this in its ConfigMap.
+func (g *Guard) LostWrites(ctx context.Context) []symptom.Symptom {
+	usesLocalService := g.app.Scope != nil
+	if g.o.InCluster || usesLocalService || g.app.Scheduler == nil || g.app.Scheduler.Conn() == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lostWritesTimeout)
+	defer cancel()
+	call := statetransfer.OriginCall{Owner: statetransfer.Owner{ScopedApp: schedulerext.ScopedApp{Namespace: g.app.Namespace, AppID: g.app.ID}}}
+	origin, err := schedulerext.Call[statetransfer.Origin](ctx, g.app.Scheduler.Retrying(), schedulerext.EntriesOrigin, call)
+	if err != nil || origin.LostWrites.IsZero() {
+		return nil // The client logs an outage of the scheduler.
+	}
+	text := fmt.Sprintf(`the scheduler's PostgreSQL has lost writes from before %s, as after a restore. Workflows restore their own timers. `+
+		`Restore the rest with "dapr scheduler import --keep-existing --admin-port PORT". Without a backup, create them again, `+
+		`and run this in that database: DELETE FROM dapr_scheduler_notes WHERE key = '%s'`, origin.LostWrites.Format(time.RFC3339), recovery.LostWritesNote)
+	return []symptom.Symptom{{Subject: symptom.Subject{Kind: symptom.RemindersLost, Reason: "restored"}, Error: text, Since: origin.LostWrites}}
+}
