@@ -20,8 +20,8 @@ import (
 
 // finding is one finding of "dapr doctor -k -o json".
 type finding struct {
-	Check, Level, Found, Why, Fix string
-	Fixable                       bool
+	Check, Level, Found, Why, Fix, NotChecked string
+	Fixable                                   bool
 }
 
 type findings []finding
@@ -106,10 +106,7 @@ func (c cluster) applyFix(t *testing.T, f finding) {
 func TestDevelopment(t *testing.T) {
 	c := startedCluster(t)
 	images(t, c)
-	app := newFiles(t)
-	app.add(filepath.Join(c.bin, "testapp"), "/testapp")
-	app.add("../../LICENSE", "/app/LICENSE") // creates the working directory
-	c.load(t, app.save("localhost/doctor-app:1", "/testapp"))
+	c.loadDoctorApp(t)
 
 	none := c.doctor(t)
 	require.Len(t, none.of("control-plane"), 1)
@@ -137,6 +134,14 @@ func TestDevelopment(t *testing.T) {
 		{name: "components refer to missing objects", do: danglingReferences},
 		{name: "the user may only list pods", do: limitedUser},
 	})
+}
+
+func (c cluster) loadDoctorApp(t *testing.T) {
+	t.Helper()
+	app := newFiles(t)
+	app.add(filepath.Join(c.bin, "testapp"), "/testapp")
+	app.add("../../LICENSE", "/app/LICENSE") // creates the working directory
+	c.load(t, app.save("localhost/doctor-app:1", "/testapp"))
 }
 
 func needsAttention(t *testing.T, c cluster) {
@@ -249,5 +254,5 @@ func limitedUser(t *testing.T, c cluster) {
 	require.Len(t, all.of("cluster"), 1)
 	require.Contains(t, all.of("cluster")[0].Found, "get secrets")
 	require.Empty(t, all.of("pods"))
-	require.Contains(t, fmt.Sprint(all.of("certificates")), "the check failed")
+	require.Contains(t, fmt.Sprint(all.of("certificates")), "not checked")
 }

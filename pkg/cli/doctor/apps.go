@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -76,7 +75,7 @@ func (s *snapshot) cannotStart(ctx context.Context, pod *corev1.Pod) (Finding, b
 	if t.Unschedulable() {
 		level = Warning // an autoscaler may add a node
 	}
-	f := newFinding(level, "a pod in the namespace %s cannot start: %s", []any{pod.Namespace, t}).WithEffect("its app does not run")
+	f := newFinding(level, "a pod in the namespace %s cannot start: %s", []any{pod.Namespace, t}).WithEffect(s.effectOf(pod, "its app does not run"))
 	if t.PullFailed() {
 		return f.WithFix("push the image. If its registry needs a password, create a pull Secret in the namespace %s, and name it in the "+
 			"pod's imagePullSecrets, or in global.imagePullSecrets for the sidecar's image", pod.Namespace), true
@@ -91,11 +90,11 @@ func (s *snapshot) sidecarNotReady(ctx context.Context, pod *corev1.Pod) (Findin
 		return Finding{}, false
 	}
 	level := Warning
-	if s.Now().Sub(pod.CreationTimestamp.Time) < time.Minute {
+	if s.Now().Sub(pod.CreationTimestamp.Time) < startTime || s.isStarting(pod) {
 		level = Info // it may still be starting
 	}
 	return newFinding(level, "the sidecar of the pod %s/%s is not ready: %s", []any{pod.Namespace, pod.Name, inWords(t)}).
-		WithEffect("its app cannot use Dapr").
+		WithEffect(s.effectOf(pod, "its app cannot use Dapr")).
 		WithFix("fix the error in its log: dapr logs -k -a %s -n %s -p %s", inject.AppID(pod.Annotations), pod.Namespace, pod.Name), true
 }
 
@@ -299,7 +298,7 @@ func (s *snapshot) missingConfigurations(all []*resource.Configuration) []Findin
 	for i := range s.pods {
 		pod := &s.pods[i]
 		name := pod.Annotations[inject.Prefix+"config"]
-		if name == "" || !inject.Enabled(pod.Annotations) || pod.DeletionTimestamp != nil {
+		if name == "" || !inject.Enabled(pod.Annotations) || !podinfo.Active(pod) {
 			continue
 		}
 		if !slices.ContainsFunc(all, func(c *resource.Configuration) bool { return c.Name() == name && c.Namespace() == pod.Namespace }) {

@@ -29,6 +29,8 @@ func checkBackup(ctx context.Context, s *snapshot) ([]Finding, error) {
 	switch {
 	case len(s.podsOf(kubernetes.Scheduler)) == 0:
 		return []Finding{info("no scheduler runs, so there is nothing to back up")}, nil
+	case len(pods) == 0 && usesPostgreSQL(s.podsOf(kubernetes.Scheduler)[0]):
+		return []Finding{okay("the scheduler's jobs are in your PostgreSQL, so its backups include them")}, nil
 	case len(pods) == 0:
 		return []Finding{warn("the scheduler has no scheduled backup").WithEffect("jobs and reminders exist nowhere else").
 			WithFix("%s", s.upgradeWith("schedulerBackup.enabled=true"))}, nil
@@ -40,7 +42,7 @@ func checkBackup(ctx context.Context, s *snapshot) ([]Finding, error) {
 	list := fmt.Sprintf("kubectl exec -n %s deployment/%s -- /scheduler backup list", s.namespace, backupService)
 	i := slices.IndexFunc(ports, func(p corev1.ContainerPort) bool { return p.Name == "metrics" })
 	if i < 0 {
-		return []Finding{info("the backup has no metrics, so its age is not checked").WithFix("%s", list)}, nil
+		return []Finding{unchecked("backup", info("the backup has no metrics, so its age is not checked")).WithFix("%s", list)}, nil
 	}
 	page, err := s.metricsOf(ctx, pods[0], int(ports[i].ContainerPort))
 	if err != nil {

@@ -20,7 +20,7 @@ func checkBackupFile(ctx context.Context, s *snapshot) ([]Finding, error) {
 	cluster := clusterbackup.In(s.Client, s.namespace)
 	last, err := cluster.Record(ctx)
 	switch {
-	case forbidden(err), apierrors.IsNotFound(err):
+	case apierrors.IsNotFound(err):
 		return nil, nil // checkCertificates reports it
 	case err != nil:
 		return nil, err

@@ -15,9 +15,11 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/trial"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/finding"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -32,10 +34,13 @@ type Cluster struct {
 	// Now returns the current time.
 	Now func() time.Time
 	// Namespace is checked alone if the user may not see the whole cluster. Empty means that of the kubeconfig's
-	// context. Token is the API token of its sidecars, or "".
+	// context. Token is the API token for sidecars whose own cannot be read, or "".
 	Namespace, Token string
 	// Production adds the checks against docs/guide/production.md.
 	Production bool
+	// OnWait, unless it is nil, lets Examine wait about a minute for apps whose first replica is starting. It is called
+	// with their names before the wait.
+	OnWait func(apps string)
 }
 
 // ControlPlane has the methods of *installer.ControlPlane that checks need.
@@ -55,6 +60,12 @@ type snapshot struct {
 	// only is the one namespace that the user may see, or "" for all.
 	only string
 	pods []corev1.Pod
+	// replicas is the result of replicasByApp.
+	replicas map[string][]*corev1.Pod
+	// workloads request a sidecar. noWorkloads says why they could not be listed.
+	workloads   []trial.Workload
+	noWorkloads error
+	tokens      sidecars.PodTokens
 	// metricsOf returns the page of metrics at a pod's port.
 	metricsOf func(ctx context.Context, pod *corev1.Pod, port int) (string, error)
 	// scheduler connects to the scheduler of the control plane.
@@ -73,6 +84,7 @@ var clusterChecks = []check[*snapshot]{
 	{"definitions", checkDefinitions},
 	{"webhook", checkWebhook},
 	{"injection", checkInjection},
+	{"apps", checkApps},
 	{"pods", checkPods},
 	{"workloads", checkWorkloads},
 	{"pull-secrets", checkPullSecrets},
@@ -90,6 +102,9 @@ func (c *Cluster) Examine(ctx context.Context) []Finding {
 	// The server's warnings concern a test pod that is never created.
 	ctx = kubernetes.WithWarnings(ctx, func(string) {})
 	s, err := c.look(ctx)
+	if err == nil && c.OnWait != nil && (s.only != "" || len(s.services) > 0) {
+		s, err = c.awaitStarts(ctx, s)
+	}
 	if err != nil {
 		return []Finding{Unreachable(err)}
 	}
@@ -150,6 +165,10 @@ func (c *Cluster) read(ctx context.Context, server string) (_ *snapshot, err err
 	if found, err := c.Client.FindControlPlane(ctx, cmp.Or(s.only, c.Namespace), "--namespace"); err == nil {
 		s.namespace = found
 	}
+	// Workloads come before pods, so that an app which wakes up meanwhile does not seem to lack its pods.
+	listing, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	s.workloads, s.noWorkloads = trial.Workloads(listing, c.Client, s.only)
 	options := metav1.ListOptions{Limit: 500}
 	for {
 		page, err := c.Client.Clientset.CoreV1().Pods(s.only).List(ctx, options)
@@ -158,9 +177,14 @@ func (c *Cluster) read(ctx context.Context, server string) (_ *snapshot, err err
 		}
 		s.pods = append(s.pods, page.Items...)
 		if options.Continue = page.Continue; options.Continue == "" {
+			s.replicas = s.replicasByApp()
 			return s, nil
 		}
 	}
+}
+
+func (s *snapshot) finder() sidecars.Finder {
+	return sidecars.Finder{Cluster: s.Client, Token: s.Token, PodTokens: &s.tokens}
 }
 
 // rights are the permissions that the checks need, except for those of read.
@@ -196,7 +220,7 @@ func checkCluster(ctx context.Context, s *snapshot) ([]Finding, error) {
 			rights = append(rights, strings.TrimSpace(r.Verb+" "+r.Resource))
 		}
 		slices.Sort(rights)
-		return append(found, warn("you lack permissions that some checks need: %s", strings.Join(slices.Compact(rights), ", ")).
+		return append(found, info("you lack permissions that some checks need: %s", strings.Join(slices.Compact(rights), ", ")).
 			WithEffect("the results of these checks are incomplete").WithFix("ask the cluster's administrator, or choose another user with --context")), nil
 	}
 	return found, err
@@ -235,7 +259,7 @@ func checkControlPlane(ctx context.Context, s *snapshot) ([]Finding, error) {
 			if err != nil {
 				return found, err
 			}
-			found = append(found, notReady(w, troubles, s.namespace))
+			found = append(found, s.weigh(w, notReady(w, troubles, s.namespace)))
 		}
 	}
 	for _, needed := range []string{"dapr-operator", "dapr-sentry"} {
@@ -266,6 +290,22 @@ func notReady(w kubernetes.Workload, troubles []kubernetes.Problem, namespace st
 	}
 	return problem("%s: %s", w, why).
 		WithFix("kubectl logs -n %s %s/%s --all-containers --tail=50; kubectl describe pods -n %s -l app=%s", namespace, strings.ToLower(w.Kind), w.Name, namespace, w.Name)
+}
+
+// weigh adapts the finding of a service that still has enough ready replicas. A rollout or a drain is no error.
+func (s *snapshot) weigh(w kubernetes.Workload, f Finding) Finding {
+	for _, service := range s.installed() {
+		ready := countReady(service.pods)
+		if service.name != w.Name || !service.worksWith(ready, int(w.Wanted)) {
+			continue
+		}
+		f.Why = othersServe(ready)
+		isBroken := func(pod *corev1.Pod) bool { return pod.Spec.NodeName != "" && !isReady(pod) && !s.isStarting(pod) }
+		if !slices.ContainsFunc(service.pods, isBroken) {
+			f.Level = Warning
+		}
+	}
+	return f
 }
 
 // inWords describes a problem, with the last line of the container's log.

@@ -213,6 +213,12 @@ func (w *world) add(text string) { w.resources = append(w.resources, resourceOf(
 // examine returns all that the doctor finds.
 func (w *world) examine() []Finding {
 	w.t.Helper()
+	s := w.snapshot()
+	return s.all(w.t.Context(), s)
+}
+
+func (w *world) snapshot() *snapshot {
+	w.t.Helper()
 	var objects []runtime.Object
 	for _, o := range w.objects {
 		objects = append(objects, o)
@@ -252,7 +258,7 @@ func (w *world) examine() []Finding {
 	require.NoError(w.t, err)
 	s.metricsOf = func(context.Context, *corev1.Pod, int) (string, error) { return w.metrics, nil }
 	s.useKeys(w.t)
-	return c.all(w.t.Context(), s)
+	return s
 }
 
 func TestASoundCluster(t *testing.T) {
@@ -314,9 +320,9 @@ func TestEveryClusterCheckFindsItsFault(t *testing.T) {
 		found, fix  string
 	}{
 		{"missing permissions", "cluster", func(w *world) { w.forbidden = []string{"secrets"} },
-			Warning, "you lack permissions that some checks need: get secrets", "administrator"},
+			Info, "you lack permissions that some checks need: get secrets", "administrator"},
 		{"rights that are missing for a check", "certificates", func(w *world) { w.forbidden = []string{"secrets"} },
-			Warning, "the check failed: read the Secret dapr-trust-bundle", ""},
+			Info, "not checked: read the Secret dapr-trust-bundle", ""},
 		{"two control planes", "control-plane", func(w *world) {
 			other := servicePod("dapr-sentry", "1.2.3")
 			other.Namespace = "other"

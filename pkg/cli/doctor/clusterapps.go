@@ -1,7 +1,7 @@
 package doctor
 
 import (
-	"context"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -12,11 +12,11 @@ import (
 
 // appWorkloads returns the workloads that request a sidecar, also those without pods. An app that has pods but no such
 // workload, as that of a Job, is represented by one of its pods. So are all apps if the user may not list workloads.
-func (s *snapshot) appWorkloads(ctx context.Context) ([]trial.Workload, error) {
-	all, err := trial.Workloads(ctx, s.Client, s.only)
-	if err != nil && !forbidden(err) {
-		return nil, err
+func (s *snapshot) appWorkloads() ([]trial.Workload, error) {
+	if s.noWorkloads != nil && !forbidden(s.noWorkloads) {
+		return nil, s.noWorkloads
 	}
+	all := slices.Clone(s.workloads)
 	known := make(map[string]bool)
 	for _, w := range all {
 		known[appName(w.Pod)] = true

@@ -26,7 +26,7 @@ func checkDemand(ctx context.Context, s *snapshot) ([]Finding, error) {
 	})
 	switch {
 	case forbidden(err):
-		return []Finding{info("apps that are scaled to zero are not checked: %v", err).WithFix(askAdministrator)}, nil
+		return []Finding{unchecked("demand", info("apps that are scaled to zero are not checked: %v", err)).WithFix(askAdministrator)}, nil
 	case err != nil:
 		return nil, err
 	case len(apps) == 0:
@@ -53,7 +53,7 @@ func checkDemand(ctx context.Context, s *snapshot) ([]Finding, error) {
 	if len(resting) > 0 {
 		f := info("%s asleep: %s", quantity.Count(len(resting), "app"), few(resting))
 		if unknown != nil {
-			f = f.WithEffect("the demand is unknown: " + tenant.WhyNoScheduler(unknown))
+			f = unchecked("demand", f).WithEffect("the demand is unknown: " + tenant.WhyNoScheduler(unknown))
 		}
 		found = append(found, f)
 	}

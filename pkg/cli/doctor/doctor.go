@@ -50,6 +50,12 @@ func because(err error, f Finding) Finding { return finding.WithInterruption(f, 
 // ofSilence keeps a finding whose cause is a timeout, because it says only that a process does not respond.
 func ofSilence(f Finding) Finding { return because(nil, f) }
 
+// unchecked marks a finding which says that something could not be examined. what names it in the report's last line.
+func unchecked(what string, f Finding) Finding {
+	f.NotChecked = what
+	return f
+}
+
 // Summary counts findings by level.
 type Summary struct {
 	OK       int `json:"ok"`

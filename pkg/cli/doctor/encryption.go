@@ -41,7 +41,7 @@ func checkClusterEncryption(ctx context.Context, s *snapshot) ([]Finding, error)
 	if len(components) == 0 {
 		return []Finding{okay("no Component has an encryption key to check")}, nil
 	}
-	running, err := sidecars.Finder{Cluster: s.Client, Token: s.Token}.List(ctx, s.only)
+	running, err := s.finder().List(ctx, s.only)
 	if err != nil {
 		return nil, err
 	}
@@ -54,12 +54,14 @@ func checkClusterEncryption(ctx context.Context, s *snapshot) ([]Finding, error)
 // askForKeys lets one replica of each app read its rows, and compares the keys of all.
 func askForKeys(ctx context.Context, running sidecars.Set) (found []Finding) {
 	if len(running) == 0 {
-		return []Finding{info("encryption keys are not checked, because no app with one is running")}
+		return []Finding{unchecked("encryption", info("encryption keys are not checked, because no app with one is running"))}
 	}
 	sameApp := func(a sidecars.Sidecar) func(sidecars.Sidecar) bool {
 		return func(b sidecars.Sidecar) bool { return a.AppID == b.AppID && a.Namespace == b.Namespace }
 	}
 	var readers, others sidecars.Set
+	// A replica that is not ready may not have opened its store, so it reads only if there is no other.
+	slices.SortStableFunc(running, readyFirst)
 	for _, s := range running {
 		if slices.ContainsFunc(readers, sameApp(s)) {
 			others = append(others, s)
@@ -69,8 +71,18 @@ func askForKeys(ctx context.Context, running sidecars.Set) (found []Finding) {
 	}
 	ask := func(set sidecars.Set, count bool) [][]keyusage.Store {
 		all, errs := sidecars.AskEach(ctx, set, func(c sidecarapi.Client) ([]keyusage.Store, error) { return c.KeyUsage(ctx, count) })
+		for i, s := range set {
+			isStarting := s.Pod.Running() && !s.Pod.Ready()
+			switch {
+			case len(all[i]) > 0:
+			case errs[i] != nil, isStarting:
+				all[i] = nil
+			default:
+				all[i] = []keyusage.Store{} // It is known to have no key.
+			}
+		}
 		for _, e := range slices.DeleteFunc(errs, func(err error) bool { return err == nil }) {
-			found = append(found, warn("encryption keys are not checked in the %v", e).WithEffect("it may need a key that the others do not").
+			found = append(found, unchecked("encryption", info("encryption keys are not checked in the %v", e)).WithEffect("it may need a key that the others do not").
 				WithFix("keep all keys. The check needs a current sidecar, its API token, and the state API"))
 		}
 		return all
@@ -90,8 +102,18 @@ func askForKeys(ctx context.Context, running sidecars.Set) (found []Finding) {
 	return found
 }
 
-// keyFindings describes one store of an app. replicas has the stores of each other replica, and none for one that
-// has not responded.
+func readyFirst(a, b sidecars.Sidecar) int {
+	switch {
+	case a.Pod.Ready() == b.Pod.Ready():
+		return 0
+	case a.Pod.Ready():
+		return -1
+	}
+	return 1
+}
+
+// keyFindings describes one store of an app. replicas has the stores of each other replica, and nil for one that
+// could not tell them.
 func keyFindings(app string, s keyusage.Store, replicas [][]keyusage.Store) (found []Finding) {
 	where := "the store " + s.Name + " of " + app
 	if s.ActorsInClear {
@@ -101,7 +123,7 @@ func keyFindings(app string, s keyusage.Store, replicas [][]keyusage.Store) (fou
 	disagreement := compareReplicas(where, s, replicas)
 	found = append(found, disagreement...)
 	if s.Count == nil {
-		return append(found, info("the rows of %s are not checked, because listing them is expensive or the sidecar is older", where))
+		return append(found, unchecked("encryption", info("the rows of %s are not checked, because listing them is expensive or the sidecar is older", where)))
 	}
 	found = append(found, unreadableFindings(where, s)...)
 	if len(disagreement) > 0 {
@@ -123,10 +145,10 @@ func keyFindings(app string, s keyusage.Store, replicas [][]keyusage.Store) (fou
 	}
 	switch read := quantity.Count(s.Count.Rows, "row"); {
 	case s.Count.Error != "":
-		return append(found, warn("it is unknown which keys %s needs: %s", where, s.Count.Error).
+		return append(found, unchecked("encryption", warn("it is unknown which keys %s needs: %s", where, s.Count.Error)).
 			WithFix(`keep all keys until "dapr state reencrypt" has succeeded for the app`))
 	case !s.Count.Complete:
-		return append(found, info("it is not yet known which keys %s needs: its sidecar has read %s, and goes on", where, read).
+		return append(found, unchecked("encryption", info("it is not yet known which keys %s needs: its sidecar has read %s, and goes on", where, read)).
 			WithFix(`run "dapr doctor" again in a few minutes`))
 	case s.Count.Clear > 0:
 		found = append(found, info("%s has %s of actors or workflows in clear text", where, quantity.Count(s.Count.Clear, "row")).
@@ -143,11 +165,13 @@ func keyFindings(app string, s keyusage.Store, replicas [][]keyusage.Store) (fou
 	return append(found, okay("%s writes with the key with the ID %s, which encrypts %s", where, s.Keys[0].ID, quantity.Count(s.Keys[0].Rows, "row")))
 }
 
-// compareReplicas returns a warning unless all other replicas are known to have the primary key of s.
+// compareReplicas returns a finding unless all other replicas are known to have the primary key of s.
 func compareReplicas(where string, s keyusage.Store, replicas [][]keyusage.Store) []Finding {
 	const fix = `wait until all have reloaded the component, or restart them, and run "dapr doctor" again`
 	for _, stores := range replicas {
 		switch other, ok := keyusage.Find(stores, s.Name); {
+		case stores == nil:
+			return []Finding{unchecked("encryption", info("not all replicas report a key for %s", where)).WithEffect("all keys may be needed").WithFix(fix)}
 		case !ok:
 			return []Finding{warn("not all replicas report a key for %s", where).WithEffect("all keys may be needed").WithFix(fix)}
 		case other.Keys[0].ID != s.Keys[0].ID:

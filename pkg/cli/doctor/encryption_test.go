@@ -36,10 +36,14 @@ func TestWhetherAKeyIsNeeded(t *testing.T) {
 			other: old, replicas: [][]keyusage.Store{nil},
 			count: keyusage.Count{Complete: true, Unreadable: keyusage.Left{Rows: 2, Example: "shop||a"}, Unencrypted: keyusage.Left{Rows: 1, Example: "shop||b"}},
 			want: []string{
-				"warning: not all replicas report a key for the store s of shop",
+				"info: not all replicas report a key for the store s of shop",
 				"error: the store s of shop has 2 rows that none of its keys decrypts, such as shop||a",
 				"error: the store s of shop has 1 value from before it had a key, such as shop||b",
 			},
+		},
+		"a replica has no key": {
+			other: old, count: keyusage.Count{Complete: true}, replicas: [][]keyusage.Store{{}},
+			want: []string{"warning: not all replicas report a key for the store s of shop"},
 		},
 		"a replica lags": {
 			other: old, count: keyusage.Count{Complete: true}, replicas: [][]keyusage.Store{{{Name: "s", Keys: []keyusage.Key{old}}}},

@@ -7,6 +7,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/finding"
 )
 
@@ -46,15 +47,15 @@ func runCheck[M any](ctx context.Context, m M, c check[M]) []Finding {
 	deadline, _ := ctx.Deadline()
 	switch {
 	case !time.Now().Before(deadline):
-		return []Finding{inconclusive("the check timed out")}
+		return []Finding{inconclusive(c.name, "the check timed out")}
 	case ctx.Err() != nil:
-		return []Finding{inconclusive("the check was canceled")}
+		return []Finding{inconclusive(c.name, "the check was canceled")}
 	case err != nil:
-		found = append(found, unknown(err))
+		found = append(found, unchecked(c.name, unknown(err)))
 	}
 	for i, f := range found {
 		if interruption := finding.InterruptionOf(f); interruption != "" {
-			found[i] = inconclusive(interruption)
+			found[i] = inconclusive(c.name, interruption)
 		}
 	}
 	return found
@@ -78,11 +79,14 @@ func isTimeout(err error) bool {
 }
 
 // inconclusive is the finding for a check that did not reach its end.
-func inconclusive(text string) Finding {
-	return warn("%s", text).WithEffect("its result is unknown; the machine or the cluster may only be busy").WithFix("run \"dapr doctor\" again")
+func inconclusive(name, text string) Finding {
+	return unchecked(name, warn("%s", text)).WithEffect("its result is unknown; the machine or the cluster may only be busy").WithFix("run \"dapr doctor\" again")
 }
 
-// unknown is the finding for a check that failed.
+// unknown is the finding for a check that failed. A missing permission is no fault of the installation.
 func unknown(err error) Finding {
+	if tenant.Forbidden(err) {
+		return info("not checked: %v", err).WithFix(askAdministrator)
+	}
 	return warn("the check failed: %v", err).WithFix("fix the cause, and run \"dapr doctor\" again")
 }

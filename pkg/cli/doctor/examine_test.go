@@ -53,7 +53,7 @@ func TestNoDiagnosisFollowsFromATimeout(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
-				want := inconclusive(tt.want)
+				want := inconclusive("slow", tt.want)
 				want.Check = "slow"
 				require.Equal(t, []Finding{want}, examine[func()](ctx, cancel, []check[func()]{{"slow", tt.run}}))
 			})

@@ -77,6 +77,7 @@ var machineChecks = []check[*Machine]{
 	{"actor-stores", checkActorStores},
 	{"ports", checkPorts},
 	{"sidecars", checkSidecars},
+	{"version-skew", checkRunningBuilds},
 	{"resources", checkResources},
 	{"resources-in-use", checkInUse},
 	{"services", checkServices},

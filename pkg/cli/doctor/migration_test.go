@@ -39,5 +39,5 @@ func TestACompletedPodIsNoOldSidecar(t *testing.T) {
 func TestASidecarWithoutItsImageIsAnError(t *testing.T) {
 	w := sound(t)
 	w.app().Status.ContainerStatuses[0] = corev1.ContainerStatus{Name: "daprd", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull"}}}
-	require.Equal(t, 1, Summarize(w.examine()).Errors)
+	require.Equal(t, 2, Summarize(w.examine()).Errors, "the pod, and its app without a ready replica")
 }

@@ -10,41 +10,31 @@ import (
 // namespaceChecks are those for a user who may not see the whole cluster.
 var namespaceChecks = []check[*snapshot]{
 	{"cluster", checkNamespace},
-	{"injection", ifPermitted(func(ctx context.Context, s *snapshot) ([]Finding, error) { return s.tryInjection(ctx, s.only) })},
+	{"injection", func(ctx context.Context, s *snapshot) ([]Finding, error) { return s.tryInjection(ctx, s.only) }},
+	{"apps", checkApps},
 	{"pods", checkPods},
 	{"workloads", checkWorkloads},
 	{"pull-secrets", checkPullSecrets},
 	{"connections", checkConnections},
 	{"demand", checkDemand},
-	{"resources", ifPermitted(checkClusterResources)},
-	{"pod-storage", ifPermitted(checkPodStorage)},
-	{"encryption", ifPermitted(checkClusterEncryption)},
+	{"resources", checkClusterResources},
+	{"pod-storage", checkPodStorage},
+	{"encryption", checkClusterEncryption},
 }
 
 const askAdministrator = `ask the cluster's administrator to run "dapr doctor -k"`
 
-// ifPermitted returns a check for which a missing permission is no fault.
-func ifPermitted(run func(context.Context, *snapshot) ([]Finding, error)) func(context.Context, *snapshot) ([]Finding, error) {
-	return func(ctx context.Context, s *snapshot) ([]Finding, error) {
-		found, err := run(ctx, s)
-		if forbidden(err) {
-			return append(found, info("not checked: %v", err).WithFix(askAdministrator)), nil
-		}
-		return found, err
-	}
-}
-
 func checkNamespace(_ context.Context, s *snapshot) ([]Finding, error) {
 	return []Finding{
 		okay("%s responds: Kubernetes %s", s.Client, s.server),
-		info("you may not see the whole cluster, so only the namespace %s is checked", s.only).
+		unchecked("the control plane and other namespaces", info("you may not see the whole cluster, so only the namespace %s is checked", s.only)).
 			WithEffect("the control plane, its certificates and the CustomResourceDefinitions are left out").WithFix("for these, %s", askAdministrator),
 	}, nil
 }
 
 // checkConnections asks the sidecars whether they reach placement and the scheduler.
 func checkConnections(ctx context.Context, s *snapshot) ([]Finding, error) {
-	sidecars, err := tenant.Sidecars(ctx, s.Client, s.only, s.Token)
+	sidecars, err := tenant.SidecarsOf(ctx, s.finder(), s.only)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +66,7 @@ func checkConnections(ctx context.Context, s *snapshot) ([]Finding, error) {
 		found = append(found, warn("no connection to the scheduler in %s", few(noScheduler)).WithEffect("their jobs and reminders do not fire").WithFix("%s", fix))
 	}
 	if len(unasked) > 0 {
-		found = append(found, info("not checked in %s: %v", few(unasked), why).WithFix("the check needs permission to forward ports, the API token, and the metadata API"))
+		found = append(found, unchecked("connections", info("not checked in %s: %v", few(unasked), why)).WithFix("the check needs permission to forward ports, the API token, and the metadata API"))
 	}
 	if len(found) == 0 {
 		found = append(found, okay("%s connected to placement, and %d to the scheduler", quantity.Count(placed, "sidecar"), scheduled))

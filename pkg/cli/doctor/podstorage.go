@@ -19,7 +19,7 @@ func checkPodStorage(ctx context.Context, s *snapshot) ([]Finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	workloads, err := s.appWorkloads(ctx)
+	workloads, err := s.appWorkloads()
 	if err != nil {
 		return nil, err
 	}

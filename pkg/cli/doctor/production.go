@@ -6,18 +6,20 @@ import (
 	"slices"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/jobstore"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/storekind"
 )
 
 // productionChecks compare a cluster with docs/guide/production.md. What they find works today, so it is no error.
@@ -35,7 +37,7 @@ var productionChecks = []check[*snapshot]{
 // namespaceProductionChecks are those for a user who may not see the whole cluster.
 var namespaceProductionChecks = []check[*snapshot]{
 	{"sizes", func(context.Context, *snapshot) ([]Finding, error) {
-		return []Finding{warn("the control plane is not checked against the production guide, because you may not see it").
+		return []Finding{unchecked("the control plane and other namespaces", info("the control plane is not checked against the production guide, because you may not see it")).
 			WithFix(`ask the cluster's administrator to run "dapr doctor -k --production"`)}, nil
 	}},
 	{"sidecar-sizes", checkSidecarSizes},
@@ -67,6 +69,7 @@ type installed struct {
 func (s *snapshot) installed() (all []installed) {
 	for _, g := range guidelines {
 		if pods := s.podsOf(g.name); len(pods) > 0 {
+			g.needsMajority = g.needsMajority && !usesPostgreSQL(pods[0])
 			all = append(all, installed{g, pods})
 		}
 	}
@@ -129,43 +132,21 @@ func checkSidecarSizes(_ context.Context, s *snapshot) ([]Finding, error) {
 	return []Finding{okay("all sidecars request memory")}, nil
 }
 
-// checkReplicas checks that each service outlasts the loss of a pod, and a drain.
-func checkReplicas(ctx context.Context, s *snapshot) ([]Finding, error) {
-	budgets, err := s.Client.Clientset.PolicyV1().PodDisruptionBudgets(s.namespace).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("list the disruption budgets: %w", err)
+// survives reports whether the service works after it has lost so many pods.
+func (i installed) survives(lost int) bool { return i.worksWith(len(i.pods)-lost, len(i.pods)) }
+
+// worksWith reports whether the service works while only some of its replicas are ready.
+func (g guideline) worksWith(ready, replicas int) bool {
+	if g.needsMajority {
+		return 2*ready > replicas
 	}
-	var single, unprotected []string
-	for _, service := range s.installed() {
-		covers := func(b policyv1.PodDisruptionBudget) bool { return selects(b.Spec.Selector, service.pods[0]) }
-		switch {
-		case !service.survives(1):
-			single = append(single, service.name)
-		case !slices.ContainsFunc(budgets.Items, covers):
-			unprotected = append(unprotected, service.name)
-		}
-	}
-	var found []Finding
-	if len(single) > 0 {
-		found = append(found, warn("too few replicas run for %s", few(single)).
-			WithEffect("a service stops when one of its pods does").WithFix("%s --enable-ha", s.reinstall()))
-	}
-	if len(unprotected) > 0 {
-		found = append(found, warn("no disruption budget protects %s", few(unprotected)).
-			WithEffect("an upgrade of the nodes can evict all replicas at once").WithFix("%s --enable-ha", s.reinstall()))
-	}
-	if len(found) == 0 {
-		found = append(found, okay("each service has replicas and a disruption budget"))
-	}
-	return found, nil
+	return ready > 0
 }
 
-// survives reports whether the service works after it has lost so many pods.
-func (i installed) survives(lost int) bool {
-	if i.needsMajority {
-		return 2*lost < len(i.pods)
-	}
-	return lost < len(i.pods)
+// usesPostgreSQL reports whether a pod is a scheduler that has no etcd beside its database.
+func usesPostgreSQL(pod *corev1.Pod) bool {
+	store, moving := jobstore.Configured(&appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: pod.Spec}}})
+	return store == storekind.PostgreSQL && !moving
 }
 
 func selects(selector *metav1.LabelSelector, pod *corev1.Pod) bool {
@@ -275,7 +256,7 @@ func checkMonitoring(ctx context.Context, s *snapshot) ([]Finding, error) {
 	case failure != nil:
 		return nil, failure
 	case !hasOperator:
-		return []Finding{info("the cluster has no Prometheus Operator, so the alerts cannot be checked").
+		return []Finding{unchecked("monitoring", info("the cluster has no Prometheus Operator, so the alerts cannot be checked")).
 			WithFix("load the chart's file alerts.yaml into your monitoring system")}, nil
 	case !scraped:
 		return []Finding{warn("the chart's PodMonitors are not installed").WithEffect("unless you scrape the pods in another way, nobody learns of a failure").

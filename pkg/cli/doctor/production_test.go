@@ -118,7 +118,7 @@ func TestEveryDepartureFromTheGuide(t *testing.T) {
 			w.servicePod(placement + "-2").Spec.NodeName = "node3"
 			w.objects["node 3"].(*corev1.Node).Labels[corev1.LabelTopologyZone] = "zone0"
 		}, Warning, "the loss of the zone zone0 would stop dapr-placement-server", "topology.kubernetes.io/zone"},
-		{"spread", func(w *world) { w.forbidden = []string{"nodes"} }, Warning, "the check failed: list the nodes", ""},
+		{"spread", func(w *world) { w.forbidden = []string{"nodes"} }, Info, "not checked: list the nodes", ""},
 		{"mtls", func(w *world) {
 			w.remove("Configuration")
 			w.add(`{apiVersion: dapr.io/v1alpha1, kind: Configuration, metadata: {name: daprsystem, namespace: dapr-system}, spec: {mtls: {enabled: false}}}`)

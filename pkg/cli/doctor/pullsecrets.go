@@ -65,7 +65,7 @@ func checkPullSecrets(ctx context.Context, s *snapshot) ([]Finding, error) {
 		}
 	}
 	if len(unread) > 0 {
-		found = append(found, info("not checked, because you may not read them: the pull Secrets %s", few(unread)).WithFix(askAdministrator))
+		found = append(found, unchecked("pull-secrets", info("not checked, because you may not read them: the pull Secrets %s", few(unread))).WithFix(askAdministrator))
 	}
 	if len(found) == 0 {
 		found = append(found, okay("no pull Secret is missing; pods name %s", quantity.Count(len(names), "Secret")))
@@ -101,7 +101,7 @@ func (s *snapshot) pullSecretUsers(ctx context.Context) (map[types.NamespacedNam
 			add("the control plane", pod.Namespace, pod.Spec.ImagePullSecrets)
 		}
 	}
-	workloads, err := s.appWorkloads(ctx)
+	workloads, err := s.appWorkloads()
 	if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ func checkScheduler(ctx context.Context, s *snapshot) ([]Finding, error) {
 		pods = int(*set.Spec.Replicas)
 	}
 	store, moving := jobstore.Configured(set)
-	jobs, _ := jobstore.Read(ctx, s.Client.Clientset, s.namespace) // a scheduler on the wrong store also fails the check of its pods
+	jobs, err := jobstore.Read(ctx, s.Client.Clientset, s.namespace)
 	switch loss := s.Client.SchedulerLoss(ctx, s.namespace); {
 	case moving:
 		return []Finding{warn("the move of the scheduler's jobs to %s is not finished", store).WithEffect("the scheduler needs both etcd and PostgreSQL to start").
@@ -42,6 +42,8 @@ func checkScheduler(ctx context.Context, s *snapshot) ([]Finding, error) {
 		return []Finding{problem("%s is scaled to %d, but needs %s", set.Name, pods, quantity.Count(members, "pod")).
 			WithEffect("jobs and reminders fire only while most of its members run, and further pods cannot join them").
 			WithFix("kubectl scale statefulset/%s -n %s --replicas=%d", set.Name, s.namespace, members)}, nil
+	case err != nil:
+		return nil, err
 	case loss != "" && !kubernetes.SchedulerInMemory(set):
 		return []Finding{warn("%s", loss).WithEffect("sidecars restore the timers of workflows, but not jobs and the reminders of actors").
 			WithFix(`dapr scheduler import -k --keep-existing -f BACKUP, or let the apps create them again; then: kubectl patch configmap %s -n %s -p '{"data":{"%s":null}}'`,

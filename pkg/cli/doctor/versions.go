@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagetag"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -38,21 +40,26 @@ func checkSkew(_ context.Context, s *snapshot) ([]Finding, error) {
 	return append(found, s.oldSidecars(versions[len(versions)-1])...), nil
 }
 
-// oldSidecars finds pods whose sidecar has another version than the control plane. It
+// oldSidecars finds pods whose sidecar has another version or source build than the control plane. It
 // ignores pods that have ended, and those whose annotations choose the image.
 func (s *snapshot) oldSidecars(current string) []Finding {
+	current = s.injectedBuild(current)
 	pods := make(map[string][]*corev1.Pod) // by version
 	for i := range s.pods {
 		pod := &s.pods[i]
-		tag, has := kubernetes.SidecarVersion(pod)
-		if has && tag != current && podinfo.Active(pod) && pod.Annotations[inject.Prefix+"sidecar-image"] == "" {
+		sidecar := containerOf(pod, inject.ContainerName)
+		if sidecar == nil {
+			continue
+		}
+		tag := imagetag.InReference(sidecar.Image)
+		if tag != current && podinfo.Active(pod) && pod.Annotations[inject.Prefix+"sidecar-image"] == "" {
 			pods[tag] = append(pods[tag], pod)
 		}
 	}
 	var found []Finding
 	for _, tag := range slices.Sorted(maps.Keys(pods)) {
 		level, why := Info, "they get the new version when they are created again"
-		if !version.Compatible(tag, current) {
+		if !version.Compatible(imagetag.Version(tag), imagetag.Version(current)) {
 			level, why = Warning, "they are more than one minor version apart, and may not work together"
 		}
 		var commands, names []string
@@ -69,6 +76,47 @@ func (s *snapshot) oldSidecars(current string) []Finding {
 			[]any{quantity.Count(len(names), "pod"), tag, current, few(names)}).WithEffect(why).WithFix("%s", strings.Join(commands, "; ")))
 	}
 	return found
+}
+
+// injectedBuild returns the image tag that new sidecars of a version get. All builds from source have the same version,
+// and differ only in their tags.
+func (s *snapshot) injectedBuild(current string) string {
+	for _, service := range []string{injector, "dapr-operator"} {
+		pods := s.podsOf(service)
+		if len(pods) == 0 {
+			continue
+		}
+		newest := slices.MaxFunc(pods, func(a, b *corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
+		c := containerOf(newest, service)
+		if c == nil {
+			continue
+		}
+		image := c.Image
+		if i := slices.IndexFunc(c.Env, func(v corev1.EnvVar) bool { return v.Name == "SIDECAR_IMAGE" }); i >= 0 {
+			image = c.Env[i].Value
+		}
+		if tag := imagetag.InReference(image); imagetag.Version(tag) == current {
+			return tag
+		}
+	}
+	return current
+}
+
+// checkRunningBuilds finds the sidecars of this machine that are older than the installed daprd.
+func checkRunningBuilds(_ context.Context, m *Machine) ([]Finding, error) {
+	daprd, err := os.Stat(m.Layout.Daprd())
+	if err != nil {
+		return nil, nil //nolint:nilerr // checkPrograms reports it
+	}
+	running, err := m.alive()
+	var found []Finding
+	for _, i := range running {
+		if !i.Started.IsZero() && i.Started.Before(daprd.ModTime()) {
+			found = append(found, info("the sidecar of %s (process %d) started before the current build was installed", i.AppID, i.PID).
+				WithFix("dapr stop --app-id %s, and run it again", i.AppID))
+		}
+	}
+	return found, err
 }
 
 // checkDefinitions compares the CustomResourceDefinitions with those of this

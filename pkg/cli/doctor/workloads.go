@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
 )
@@ -23,7 +23,7 @@ func checkWorkloads(ctx context.Context, s *snapshot) ([]Finding, error) {
 		found, absent = append(found, s.distrust(ctx)...), "crash loops, wrong ports, misplaced annotations or old root certificates"
 	}
 	misplaced, err := s.misplacedAnnotations(ctx)
-	if found = append(found, misplaced...); len(found) == 0 {
+	if found = append(found, misplaced...); len(found) == 0 && err == nil {
 		found = append(found, okay("no %s in pods with a sidecar", absent))
 	}
 	return found, err
@@ -34,7 +34,7 @@ func (s *snapshot) crashes() []Finding {
 	var found []Finding
 	for i := range s.pods {
 		pod := &s.pods[i]
-		if !inject.Enabled(pod.Annotations) || pod.DeletionTimestamp != nil {
+		if !inject.Enabled(pod.Annotations) || !podinfo.Active(pod) {
 			continue
 		}
 		for _, status := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
@@ -44,6 +44,7 @@ func (s *snapshot) crashes() []Finding {
 			found = append(found, Finding{
 				Level: Error,
 				Found: fmt.Sprintf("the container %s of the pod %s/%s crashes after each start; it has restarted %d times", status.Name, pod.Namespace, pod.Name, status.RestartCount),
+				Why:   s.effectOf(pod, ""),
 				Fix:   fmt.Sprintf("read the reason in its log: kubectl logs %s -n %s -c %s --previous", pod.Name, pod.Namespace, status.Name),
 			})
 		}
@@ -58,7 +59,7 @@ func (s *snapshot) wrongPorts() []Finding {
 	for i := range s.pods {
 		pod := &s.pods[i]
 		port, err := strconv.ParseInt(pod.Annotations[inject.Prefix+"app-port"], 10, 32)
-		if err != nil || !inject.Enabled(pod.Annotations) || pod.DeletionTimestamp != nil || sidecarReady(pod) {
+		if err != nil || !inject.Enabled(pod.Annotations) || !podinfo.Active(pod) || sidecarReady(pod) || s.isStarting(pod) {
 			continue
 		}
 		var declared []string
@@ -106,27 +107,19 @@ func (s *snapshot) misplacedAnnotations(ctx context.Context) ([]Finding, error) 
 	apps := s.Client.Clientset.AppsV1()
 	deployments, err := apps.Deployments(s.only).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil, ignoreForbidden("list the Deployments", err)
+		return nil, fmt.Errorf("list the Deployments: %w", err)
 	}
 	for i := range deployments.Items {
 		check("Deployment", deployments.Items[i].ObjectMeta, deployments.Items[i].Spec.Template)
 	}
 	sets, err := apps.StatefulSets(s.only).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return found, ignoreForbidden("list the StatefulSets", err)
+		return found, fmt.Errorf("list the StatefulSets: %w", err)
 	}
 	for i := range sets.Items {
 		check("StatefulSet", sets.Items[i].ObjectMeta, sets.Items[i].Spec.Template)
 	}
 	return found, nil
-}
-
-// ignoreForbidden returns nil if the user lacks a permission that only some checks need.
-func ignoreForbidden(operation string, err error) error {
-	if apierrors.IsForbidden(err) {
-		return nil
-	}
-	return fmt.Errorf("%s: %w", operation, err)
 }
 
 // distrust finds sidecars that do not trust the certificates that are signed now. Errors are

@@ -30,8 +30,10 @@ type App struct {
 	Port    string
 	Created time.Time
 
-	ended, running, ending, ready, hasScheduler, joinable bool
-	metricsPort                                           string
+	apiToken podinfo.Variable
+
+	ended, succeeded, running, ending, ready, hasScheduler, joinable bool
+	metricsPort                                                      string
 }
 
 // MetricsPort returns the port of the sidecar's metrics, or 0 if it serves none.
@@ -48,6 +50,12 @@ func (a App) Ending() bool { return a.ending }
 
 // Ended reports whether no container of the pod will run again.
 func (a App) Ended() bool { return a.ended }
+
+// Succeeded reports whether the pod has ended without a failure, like that of a completed Job.
+func (a App) Succeeded() bool { return a.succeeded }
+
+// APIToken says where the sidecar gets its API token. It is zero if the sidecar demands none.
+func (a App) APIToken() podinfo.Variable { return a.apiToken }
 
 // Ready reports whether the sidecar's container is ready.
 func (a App) Ready() bool { return a.ready }
@@ -108,6 +116,8 @@ func AppOf(pod *corev1.Pod) (App, bool) {
 		Namespace: pod.Namespace, Pod: pod.Name, Created: pod.CreationTimestamp.Time,
 		ID: argument(args, "--app-id"), Port: argument(args, "--app-port"), ended: podinfo.Ended(pod),
 		running: pod.Status.Phase == corev1.PodRunning, ending: pod.DeletionTimestamp != nil, metricsPort: argument(args, "--metrics-port"),
+		succeeded:    pod.Status.Phase == corev1.PodSucceeded,
+		apiToken:     podinfo.SidecarVariable(pod, "DAPR_API_TOKEN"),
 		hasScheduler: strings.TrimSpace(argument(args, "--scheduler-host-address")) != "",
 		joinable:     runs && slices.ContainsFunc(container.Env, func(v corev1.EnvVar) bool { return v.Name == joinapi.Variable }),
 		ready: slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), func(s corev1.ContainerStatus) bool {

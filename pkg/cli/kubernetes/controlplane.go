@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -202,12 +201,7 @@ func ServiceVersion(pod *corev1.Pod) string {
 
 // tagOf returns the tag of an image reference, or "" when it has none. The tag of a build from
 // source becomes its version.
-func tagOf(image string) string {
-	image, _, _ = strings.Cut(image, "@")
-	name := image[strings.LastIndex(image, "/")+1:] // a registry's port has a colon too
-	_, tag, _ := strings.Cut(name, ":")
-	return imagetag.Version(tag)
-}
+func tagOf(image string) string { return imagetag.Version(imagetag.InReference(image)) }
 
 // Versions returns the distinct versions of the services, sorted. An unfinished upgrade
 // leaves more than one. Images referenced by digest have no version.

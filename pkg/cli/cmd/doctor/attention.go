@@ -8,11 +8,11 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/sourceflags"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
 	"github.com/hyperdapr/dapr/pkg/credential"
-	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 )
 
 const (
@@ -22,10 +22,10 @@ const (
 	attentionTimeout = 30 * time.Second
 )
 
-// attention returns what needs attention in each namespace with apps. None of it is an error, because the exit code
-// tells scripts whether the installation works.
+// attention returns what needs attention in each namespace with apps. Only an app without a ready replica is an
+// error, because the exit code tells scripts whether the installation works.
 func (opts *doctorOptions) attention(ctx context.Context) (found []doctor.Finding) {
-	ctx, cancel := context.WithTimeout(introspection.Mark(ctx), attentionTimeout)
+	ctx, cancel := context.WithTimeout(ctx, attentionTimeout)
 	defer cancel()
 	flags := sourceflags.Options{
 		Factory: opts.Factory, Kubernetes: opts.kubernetes, Namespace: cmp.Or(opts.namespace, "default"), NamespaceGiven: opts.namespace != "",
@@ -38,6 +38,7 @@ func (opts *doctorOptions) attention(ctx context.Context) (found []doctor.Findin
 		src.KeepEnded = true
 		src.Scheduler = nil // it would start the local service
 	}
+	src.PodTokens = new(sidecars.PodTokens)
 	namespaces := []string{src.Namespace}
 	if !flags.NamespaceGiven {
 		namespaces, _ = src.Namespaces(ctx) // without the right to list them, it returns the user's own
@@ -53,6 +54,9 @@ func (opts *doctorOptions) attention(ctx context.Context) (found []doctor.Findin
 			hasApps = true
 			items, _ = s.List(ctx, src)
 		}
+		if !src.InCluster() { // The check of a cluster uses the status of pods, which needs fewer permissions.
+			found = append(found, outages(s.Rows, src)...)
+		}
 		for _, item := range items {
 			found = append(found, findingOf(item, src))
 		}
@@ -63,10 +67,24 @@ func (opts *doctorOptions) attention(ctx context.Context) (found []doctor.Findin
 	return found
 }
 
+func outages(apps []attention.App, src source.Source) (found []doctor.Finding) {
+	for _, app := range apps {
+		if app.Down {
+			logs := attention.Place{View: "logs", Query: []string{"id", app.ID}}
+			f := findingOf(attention.Item{Title: "the app " + app.ID + " has no ready replica", Text: app.Health.Why, Place: logs}, src)
+			f.Check, f.Level = "apps", doctor.Error
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
 func findingOf(item attention.Item, src source.Source) doctor.Finding {
 	f := doctor.Finding{Check: attentionCheck, Level: doctor.Warning, Found: item.Title, Why: credential.Mask(item.Text), Fix: item.Command(src)}
 	if item.Unknown { // the user may only lack a token or a right
 		f.Level = doctor.Info
+		f.NotChecked = item.Unread
+		f.Found = "Could not read " + item.Unread
 	}
 	if src.Namespace != "default" {
 		f.Found += " (namespace " + src.Namespace + ")"

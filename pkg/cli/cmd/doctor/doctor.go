@@ -4,6 +4,7 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/version"
@@ -54,7 +56,11 @@ Each finding names the problem, its effect and a fix. With --fix, the command
 makes the fixes that cannot lose data, and checks again. Without it, nothing is
 changed.
 
-The exit code is 1 when there are errors. Warnings do not change it.`,
+The exit code is 1 when there are errors, such as an app without a ready replica.
+Warnings do not change it. The last line names what could not be checked.
+
+In a cluster, the command waits about a minute for apps that are starting. It reads
+each pod's API token from its Secret if you may, and otherwise uses DAPR_API_TOKEN.`,
 		Example: `  dapr doctor
   dapr doctor --fix
 
@@ -90,6 +96,7 @@ type report struct {
 }
 
 func doctorRun(ctx context.Context, opts *doctorOptions) error {
+	ctx = introspection.Mark(ctx)
 	scope, examine, err := opts.target()
 	if err != nil {
 		return err
@@ -144,9 +151,15 @@ func (opts *doctorOptions) examineCluster() func(context.Context) []doctor.Findi
 	}
 	cluster := &doctor.Cluster{
 		Client: client, ControlPlane: installer.New(client), Version: version.Version(), Now: opts.Now,
-		Namespace: opts.namespace, Token: opts.Env.Get("DAPR_API_TOKEN"), Production: opts.production,
+		Namespace: opts.namespace, Token: opts.Env.Get("DAPR_API_TOKEN"), Production: opts.production, OnWait: opts.announceWait,
 	}
 	return cluster.Examine
+}
+
+func (opts *doctorOptions) announceWait(apps string) {
+	if opts.output == "" {
+		opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Info, "Waiting for the first ready replica of %s", apps)
+	}
 }
 
 func (opts *doctorOptions) show(r report) error {
@@ -170,7 +183,7 @@ func (opts *doctorOptions) show(r report) error {
 	for _, f := range r.Findings {
 		opts.line(kinds[f.Level], "%s: %s%s%s", f.Check, opts.joined(f.Found), opts.more("", f.Why), opts.more("fix: ", f.Fix))
 	}
-	opts.line(verdict(r.Summary), "%s", sentence(r.Summary, opts.fix))
+	opts.line(verdict(r.Summary), "%s%s", sentence(r.Summary, opts.fix), notChecked(r.Findings))
 	return nil
 }
 
@@ -224,6 +237,26 @@ func sentence(s doctor.Summary, fixed bool) string {
 		text += fmt.Sprintf("; --fix can fix %d of them", s.Fixable)
 	}
 	return text
+}
+
+// maxNotChecked is the number of names in the last line.
+const maxNotChecked = 25
+
+// notChecked returns the end of the last line, or "" if everything was checked.
+func notChecked(findings []doctor.Finding) string {
+	var names []string
+	for _, f := range findings {
+		if f.NotChecked != "" && !slices.Contains(names, f.NotChecked) {
+			names = append(names, f.NotChecked)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	if more := len(names) - maxNotChecked; more > 0 {
+		names = append(names[:maxNotChecked], fmt.Sprintf("and %d more", more))
+	}
+	return "; not checked: " + strings.Join(names, ", ")
 }
 
 func number(n int, noun string) string {

@@ -97,3 +97,13 @@ func TestProductionNeedsACluster(t *testing.T) {
 	require.EqualError(t, doctorRun(t.Context(), opts), "--production checks a cluster: add --kubernetes")
 	require.Empty(t, out.String())
 }
+
+func TestTheLastLineNamesWhatWasNotChecked(t *testing.T) {
+	opts, out, _ := newOptions(false)
+	var found []doctor.Finding
+	for _, what := range []string{"encryption", "", "encryption", "the app shop"} {
+		found = append(found, doctor.Finding{Level: doctor.Info, NotChecked: what})
+	}
+	require.NoError(t, opts.show(report{Findings: found}))
+	require.Regexp(t, `No problems found; not checked: encryption, the app shop\n$`, out.String())
+}

@@ -52,7 +52,10 @@ func (s Sidecar) Connect(ctx context.Context) (c sidecarapi.Client, stop func(),
 		}
 		c, stop = sidecarapi.Through(forward.To(portforward.SidecarPort)), forward.Close
 	}
-	c.Token = s.finder.Token
+	if c.Token, err = s.token(ctx, c); err != nil {
+		stop()
+		return c, nil, err
+	}
 	return c, stop, nil
 }
 

@@ -23,6 +23,8 @@ type Finder struct {
 	Layout  layout.Layout
 	// Token is the API token of the sidecars, or "".
 	Token string
+	// PodTokens, unless it is nil, gives each pod the token from its own Secret if the user may read that.
+	PodTokens *PodTokens
 	// KeepEnded leaves the registry entries of killed sidecars in place, which a search removes otherwise.
 	KeepEnded bool
 }

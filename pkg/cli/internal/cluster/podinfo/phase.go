@@ -1,4 +1,4 @@
-// Package podinfo reads from a pod whether the pod is meant to run, and which volumes its sidecar has.
+// Package podinfo reads from a pod whether the pod is meant to run, and which volumes and variables its sidecar has.
 package podinfo
 
 import corev1 "k8s.io/api/core/v1"

@@ -74,7 +74,12 @@ type Sidecar struct {
 // Sidecars asks the sidecars of a namespace for their connections. It leaves out pods that end or have ended.
 // token is their API token, or "".
 func Sidecars(ctx context.Context, cluster *kubernetes.Client, namespace, token string) ([]Sidecar, error) {
-	apps, err := Apps(ctx, cluster, namespace)
+	return SidecarsOf(ctx, sidecars.Finder{Cluster: cluster, Token: token}, namespace)
+}
+
+// SidecarsOf is like Sidecars, with the cluster and the tokens of a finder.
+func SidecarsOf(ctx context.Context, finder sidecars.Finder, namespace string) ([]Sidecar, error) {
+	apps, err := Apps(ctx, finder.Cluster, namespace)
 	apps = slices.DeleteFunc(apps, func(app kubernetes.App) bool { return app.Ending() || app.Ended() })
 	all := make([]Sidecar, len(apps))
 	var group panics.Group
@@ -85,7 +90,7 @@ func Sidecars(ctx context.Context, cluster *kubernetes.Client, namespace, token 
 			continue
 		}
 		group.Go(func() error {
-			if err := all[i].ask(ctx, cluster, token); app.Ready() {
+			if err := all[i].ask(ctx, finder); app.Ready() {
 				all[i].Err = err
 			}
 			return nil
@@ -95,10 +100,10 @@ func Sidecars(ctx context.Context, cluster *kubernetes.Client, namespace, token 
 	return all, err
 }
 
-func (s *Sidecar) ask(ctx context.Context, cluster *kubernetes.Client, token string) error {
+func (s *Sidecar) ask(ctx context.Context, finder sidecars.Finder) error {
 	ctx, cancel := context.WithTimeout(sidecarapi.Untraced(ctx), askTimeout)
 	defer cancel()
-	c, stop, err := sidecars.Finder{Cluster: cluster, Token: token}.OfPod(s.App).Connect(ctx)
+	c, stop, err := finder.OfPod(s.App).Connect(ctx)
 	if err != nil {
 		return err
 	}

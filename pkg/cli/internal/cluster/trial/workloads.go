@@ -40,6 +40,9 @@ func (w Workload) String() string {
 // Stopped reports whether it creates no pods until somebody scales or resumes it.
 func (w Workload) Stopped() bool { return !w.needsPods && !w.scheduled }
 
+// NeedsPods reports whether it should have a pod at all times.
+func (w Workload) NeedsPods() bool { return w.needsPods }
+
 // Workloads returns those of a namespace, or of all if it is "".
 func Workloads(ctx context.Context, cluster *kubernetes.Client, namespace string) ([]Workload, error) {
 	var all []Workload

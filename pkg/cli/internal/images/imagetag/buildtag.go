@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"regexp"
+	"strings"
 )
 
 const (
@@ -39,6 +40,14 @@ func OfContent(version string, content []byte) string {
 	}
 	sum := sha256.Sum256(content)
 	return fmt.Sprintf("%s-%x", edge, sum[:6])
+}
+
+// InReference returns the tag of an image reference, or "" when it has none.
+func InReference(image string) string {
+	image, _, _ = strings.Cut(image, "@")
+	name := image[strings.LastIndex(image, "/")+1:] // a registry's port has a colon too
+	_, tag, _ := strings.Cut(name, ":")
+	return tag
 }
 
 // Version returns the version of the programs in an image with this tag.

@@ -7,9 +7,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
@@ -79,13 +79,9 @@ func (a access) apiToken(ctx context.Context, pod *corev1.Pod, given string) (st
 
 // token returns the value of a variable of a pod's sidecar, which may be in a Secret.
 func (a access) token(ctx context.Context, pod *corev1.Pod, name string) (string, error) {
-	v := variable(pod, name)
-	if v.ValueFrom == nil || v.ValueFrom.SecretKeyRef == nil {
-		return v.Value, nil
-	}
-	secret, err := a.core().Secrets(a.namespace).Get(ctx, v.ValueFrom.SecretKeyRef.Name, metav1.GetOptions{})
+	token, err := podinfo.SidecarVariable(pod, name).Read(ctx, a.core().Secrets(a.namespace))
 	if err != nil {
 		return "", fmt.Errorf("read %s of the pod %s: %w", name, pod.Name, a.failed(err, getSecrets))
 	}
-	return string(secret.Data[v.ValueFrom.SecretKeyRef.Key]), nil
+	return token, nil
 }

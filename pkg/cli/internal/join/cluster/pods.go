@@ -145,13 +145,3 @@ func sidecarState(pod *corev1.Pod) corev1.ContainerState {
 
 // sidecarRuns ignores the app's container: a developer may join because it crashes.
 func sidecarRuns(pod *corev1.Pod) bool { return sidecarState(pod).Running != nil }
-
-// variable returns a variable of a pod's sidecar. It is empty if there is none.
-func variable(pod *corev1.Pod, name string) corev1.EnvVar {
-	for _, c := range slices.Concat(pod.Spec.Containers, pod.Spec.InitContainers) {
-		if i := slices.IndexFunc(c.Env, func(v corev1.EnvVar) bool { return v.Name == name }); i >= 0 && c.Name == inject.ContainerName {
-			return c.Env[i]
-		}
-	}
-	return corev1.EnvVar{}
-}

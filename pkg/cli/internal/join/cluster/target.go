@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
@@ -210,7 +211,7 @@ func (t *Target) refusal(pod *corev1.Pod) error {
 	switch config, _ := inject.Read(pod.Annotations); {
 	case config.UnixDomainSocketPath != "":
 		return fmt.Errorf("the sidecar of the pod %s listens on a unix socket, which a port forward cannot reach; remove the annotation %sunix-domain-socket-path", pod.Name, inject.Prefix)
-	case variable(pod, joinapi.Variable).Value != "":
+	case podinfo.SidecarVariable(pod, joinapi.Variable).Value != "":
 		return nil
 	case isHolder(*pod):
 		return fmt.Errorf(`the control plane has not given the pod %s a sidecar for joining. It is too old, or its injector does not work: ask the cluster's admin for "dapr upgrade -k" or "dapr doctor -k"`, pod.Name)

@@ -31,6 +31,8 @@ const onlyCalled = "Other apps call it."
 func HealthOf(s traffic.Sidecar) Health {
 	young := isRecent(s.Started)
 	switch {
+	case s.Finished && s.Down == source.PodNotRunning:
+		return Health{"done", "Finished", "Its pod has completed."}
 	case young && s.Down == source.PodNotRunning:
 		return Health{"", starting, ""}
 	case s.Down != "":
@@ -56,6 +58,8 @@ type App struct {
 	traffic.App
 	Now    traffic.Point
 	Health Health
+	// Down means that it should run, and that none of its replicas is ready or starting.
+	Down bool
 	// Startable means that its "dapr run -f" can start it.
 	Startable bool
 	// Asleep means that it is scaled to zero. Demand then describes the work that waits for it.
@@ -83,7 +87,30 @@ func NewApp(a traffic.App, now time.Time) App {
 			row.Health = h
 		}
 	}
+	isBroken := row.Health.Tone == "warn" || row.Health.Tone == "bad"
+	if isBroken && slices.ContainsFunc(a.Sidecars, serves) {
+		row.Health.Why = strings.TrimSpace(othersServe + " " + row.Health.Why)
+	}
+	row.Down = !slices.ContainsFunc(a.Sidecars, func(s traffic.Sidecar) bool { return !isDown(s) })
 	return row
+}
+
+const othersServe = "Other replicas serve."
+
+func serves(s traffic.Sidecar) bool { return HealthOf(s).Tone == "ok" && !isDown(s) }
+
+// isDown reports whether a replica has failed, or is known not to be ready after its time to start.
+func isDown(s traffic.Sidecar) bool {
+	if s.Down != "" {
+		return !s.Finished && HealthOf(s).Label != starting
+	}
+	appIsDown := s.Report != nil && slices.ContainsFunc(s.Report.Symptoms, func(one symptom.Symptom) bool { return one.Kind == symptom.AppDown })
+	return !isRecent(s.Started) && (s.Unready != "" || appIsDown)
+}
+
+// isUnread reports whether a running sidecar of the app has not told its subscriptions and symptoms.
+func (a App) isUnread() bool {
+	return slices.ContainsFunc(a.Sidecars, func(s traffic.Sidecar) bool { return s.Down == "" && (s.Silent != "" || s.Refuses) })
 }
 
 // Absent returns the apps without a sidecar whose "dapr run -f" goes on. A cluster has none.
@@ -149,7 +176,8 @@ func WithMissing(rows []App, announced []inactiveapps.App, seen map[string]strin
 		missing[id] = App{Health: Health{cmp.Or(missing[id].Health.Tone, "warn"), "Not running", "It was last seen " + ago + "."}}
 	}
 	for _, a := range announced {
-		missing[a.ID] = App{Health: HealthOfAbsent(a), Startable: len(a.WaitsFor) == 0, waitsSince: a.WaitsSince}
+		hasFailed := a.Broken || !a.Stopped && a.ExitCode != 0
+		missing[a.ID] = App{Health: HealthOfAbsent(a), Down: hasFailed, Startable: len(a.WaitsFor) == 0, waitsSince: a.WaitsSince}
 	}
 	for _, row := range rows {
 		delete(missing, row.ID)

@@ -28,6 +28,8 @@ type Item struct {
 	Start string
 	// Unknown says that something could not be read, which need not be wrong.
 	Unknown bool
+	// Unread names what could not be read.
+	Unread string
 	// NoSuchApp says that the item is about the ID of an app that nobody has seen, and which may be misspelled.
 	NoSuchApp bool
 }
@@ -51,7 +53,7 @@ func place(view string, query ...string) Place { return Place{view, query} }
 
 // Unread returns the item for something that could not be read.
 func Unread(what string, cause any, at Place) Item {
-	return Item{Tone: "warn", Icon: "alert", Title: "Could not read " + what, Text: fmt.Sprint(cause), Place: at, Unknown: true}
+	return Item{Tone: "warn", Icon: "alert", Title: "Could not read " + what, Text: fmt.Sprint(cause), Place: at, Unknown: true, Unread: what}
 }
 
 // Sort puts errors before warnings, and otherwise keeps the order.
@@ -73,6 +75,9 @@ func OfApps(rows []App) (found []Item, pending bool) {
 			c.Start = row.ID
 		}
 		c.Unknown, c.NoSuchApp = row.Health.Label == unreachable, row.Health.Why == onlyCalled
+		if c.Unknown {
+			c.Unread = "the app " + row.ID
+		}
 		if c.Tone == "bad" || c.Tone == "warn" {
 			found = append(found, c)
 		}
@@ -114,7 +119,8 @@ func counts(r traffic.Rate) string { return Number(r.Failed) + " of " + Number(r
 func failingInMetrics(rows []App, edges map[traffic.Edge]traffic.Rate) (found []Item) {
 	reports := make(map[string]bool)
 	for _, row := range rows {
-		reports[row.ID] = row.reports()
+		// One sample does not tell when its failures happened, so it cannot replace symptoms that were only withheld.
+		reports[row.ID] = row.reports() || row.isUnread() && !row.Now.Known
 	}
 	explained := make(map[traffic.Node]bool)
 	for _, e := range slices.SortedFunc(maps.Keys(edges), CompareEdges) {

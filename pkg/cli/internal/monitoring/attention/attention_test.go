@@ -198,3 +198,27 @@ func TestLackOfMemoryBlamesNoComponent(t *testing.T) {
 	assert.Equal(t, "The sidecar of shop is short of memory, and has refused 2 calls", item.Title)
 	assert.NotContains(t, item.Text, "connection pool")
 }
+
+func TestAnAppIsDownOnlyIfAllItsReplicasAre(t *testing.T) {
+	healthy := traffic.Sidecar{Asked: true}
+	broken := traffic.Sidecar{Asked: true, Unready: "no database"}
+	young := traffic.Sidecar{Replica: source.Replica{Started: time.Now()}, Asked: true, Unready: "no database"}
+	finished := traffic.Sidecar{Replica: source.Replica{Down: source.PodNotRunning, Finished: true}}
+	of := func(all ...traffic.Sidecar) App { return NewApp(traffic.App{ID: "shop", Sidecars: all}, time.Now()) }
+
+	assert.True(t, of(broken, broken).Down)
+	for _, other := range []traffic.Sidecar{healthy, young, finished, {Asked: true, Silent: "no permission"}} {
+		assert.False(t, of(broken, other).Down)
+	}
+	assert.Equal(t, "Other replicas serve. no database", of(broken, healthy).Health.Why)
+	items, _ := OfApps([]App{of(finished)})
+	assert.Empty(t, items)
+}
+
+func TestAMissingTokenTurnsNoOldFailureIntoAnItem(t *testing.T) {
+	app := shop(nil)
+	app.Sidecars[0].Refuses = true
+	app.Now.Failing = true
+	items, _ := System{Rows: []App{app}}.Items()
+	assert.Empty(t, items)
+}

@@ -125,6 +125,9 @@ func (s System) whyStopped(src source.Source, sub topics.Subscriber) string {
 // misspelledTopics returns the topics that get events and have no subscription, if one with nearly the same name has
 // never got an event.
 func (s System) misspelledTopics() (found []Item) {
+	if slices.ContainsFunc(s.Rows, App.isUnread) {
+		return nil // That app may be the subscriber.
+	}
 	edges := slices.SortedFunc(maps.Keys(s.Edges), CompareEdges)
 	received := make(map[traffic.Node]int)
 	for _, e := range edges {

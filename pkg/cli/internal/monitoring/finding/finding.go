@@ -32,6 +32,8 @@ type Finding struct {
 	Fix string `json:"fix,omitempty"`
 	// Fixable tells that doctor.Repair can make the fix.
 	Fixable bool `json:"fixable"`
+	// NotChecked names what the check could not examine, or is "".
+	NotChecked string `json:"notChecked,omitempty"`
 
 	repair func(context.Context) (done string, err error)
 	// interruption describes the timeout or the cancellation from which the check has concluded this, or is "".

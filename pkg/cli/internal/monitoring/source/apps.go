@@ -34,6 +34,8 @@ type Replica struct {
 	AppPort, HTTPPort, GRPCPort, MetricsPort int
 	// Down says why the app does not run, or is "".
 	Down string
+	// Finished means that it is down without a failure, like the pod of a completed Job.
+	Finished bool
 	// PodUnready means that Kubernetes sends the pod no requests, although it runs.
 	PodUnready bool
 	// OfRunFile means that "dapr run -f" has started it.
@@ -63,8 +65,7 @@ func (s Source) Replicas(ctx context.Context) ([]Replica, error) {
 	}
 	var all []Replica
 	for _, sidecar := range found {
-		replaces := func(other sidecars.Sidecar) bool { return other.AppID == sidecar.AppID && !other.Pod.Ending() }
-		if sidecar.Pod.Ending() && slices.ContainsFunc(found, replaces) {
+		if slices.ContainsFunc(found, func(other sidecars.Sidecar) bool { return replaces(other.Pod, sidecar.Pod) }) {
 			continue // Its sidecar may have exited, which is no fault of the app.
 		}
 		var r Replica
@@ -78,6 +79,17 @@ func (s Source) Replicas(ctx context.Context) ([]Replica, error) {
 		all = append(all, r)
 	}
 	return all, err
+}
+
+// replaces reports whether a pod stands for its app in place of one that terminates or has ended.
+func replaces(pod, old kubernetes.App) bool {
+	switch {
+	case pod.ID != old.ID, pod.Ending():
+		return false
+	case old.Ended():
+		return !pod.Ended() || pod.Created.After(old.Created)
+	}
+	return old.Ending()
 }
 
 // AppIDs returns the apps that have a sidecar, sorted.
@@ -94,6 +106,7 @@ func ofInstance(i instances.Instance) Replica {
 	}
 	if code, exited := i.AppExitCode(); exited {
 		r.Down = "Exited with code " + strconv.Itoa(code)
+		r.Finished = code == 0
 	}
 	for _, c := range i.Components {
 		if !c.Open {
@@ -123,6 +136,7 @@ func (s Source) ofPod(pod kubernetes.App) Replica {
 	r.AppPort, _ = strconv.Atoi(pod.Port) // 0 without a port
 	if !pod.Running() {
 		r.Down = PodNotRunning
+		r.Finished = pod.Succeeded()
 	}
 	r.PodUnready = pod.Running() && !pod.Ready() && !pod.Ending()
 	r.metrics = func(ctx context.Context) ([]byte, error) {

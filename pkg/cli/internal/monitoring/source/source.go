@@ -31,6 +31,8 @@ type Source struct {
 	Namespace string
 	// Token is the API token of the sidecars, or "".
 	Token string
+	// PodTokens, unless it is nil, gives each pod the token from its own Secret if the user may read that.
+	PodTokens *sidecars.PodTokens
 	// Flags make a command use the same runtime directory or kubeconfig.
 	Flags []string
 
@@ -60,7 +62,7 @@ func (s Source) Explain(ctx context.Context, message, appID string, what instanc
 }
 
 func (s Source) finder() sidecars.Finder {
-	return sidecars.Finder{Cluster: s.Cluster, Layout: s.Layout, Token: s.Token, KeepEnded: s.KeepEnded}
+	return sidecars.Finder{Cluster: s.Cluster, Layout: s.Layout, Token: s.Token, PodTokens: s.PodTokens, KeepEnded: s.KeepEnded}
 }
 
 // Namespaces returns the source's own namespace and those that have sidecars or sleeping apps, sorted. With an

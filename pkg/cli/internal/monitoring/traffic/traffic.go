@@ -63,6 +63,8 @@ type Sidecar struct {
 	// metrics.
 	Silent, Unready, Missing string
 	Metadata                 sidecarapi.Metadata
+	// Refuses means that it responds, but withholds its metadata, as it does without the API token.
+	Refuses bool
 	// Workflows is empty without a connected worker.
 	Workflows workflowapi.Settings
 	// Report is nil if the sidecar is of a release without symptoms.
@@ -210,6 +212,7 @@ func ask(ctx context.Context, r source.Replica) Sidecar {
 	}
 	var noMetadata error
 	s.Metadata, noMetadata = c.Metadata(ctx)
+	s.Refuses = noMetadata != nil
 	s.sessions, _ = r.Sessions(ctx, c) // an older sidecar has none, and other causes fail the metadata too
 	if s.Metadata.Workflows.ConnectedWorkers > 0 {
 		_ = c.Workflows(ctx, http.MethodGet, workflowapi.SettingsPath, nil, &s.Workflows) // as for the sessions
