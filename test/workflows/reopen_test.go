@@ -52,3 +52,30 @@ func TestARetryContinuesSignedRelativesInTwoApps(t *testing.T) {
 	assert.NotEmpty(t, shop.history("i"), "reading a history verifies it")
 	assert.NotEmpty(t, bank.history("child"))
 }
+
+func TestASignedInstanceSavesALateResult(t *testing.T) {
+	t.Parallel()
+	m := rig.NewMachine(t)
+	shop := startApp(m, "shop", withMTLS(m, rig.Given{Config: configuration("{features: [{name: WorkflowHistorySigning, enabled: true}]}")}))
+	order := failingCode(1)
+	order.workflows["approval"] = func(c *task.WorkflowContext) (any, error) { return "yes", c.WaitForSingleEvent("go", -1).Await(nil) }
+	order.workflows["order"] = func(c *task.WorkflowContext) (any, error) {
+		approval := c.CallChildWorkflow("approval", task.WithChildWorkflowInstanceID("child"))
+		if err := c.CallActivity("pay").Await(nil); err != nil {
+			return nil, err
+		}
+		return "shipped", approval.Await(nil)
+	}
+	shop.work(order)
+	require.Contains(t, shop.result(shop.run("order", api.WithInstanceID("i"))), "the bank is down")
+	// A dry run waits until the child is started, and a purge until the parent has the child's result.
+	retry := workflowapi.InstancePath("i", workflowapi.Retry)
+	require.Equal(t, http.StatusOK, shop.Call(http.MethodPost, retry, `{"dryRun": true}`).Status)
+	require.Equal(t, http.StatusAccepted, shop.Call(http.MethodPost, "/v1.0/workflows/dapr/child/raiseEvent/go", "1").Status)
+	require.Equal(t, `COMPLETED "yes"`, shop.result("child"))
+	require.Equal(t, http.StatusAccepted, shop.Call(http.MethodPost, "/v1.0/workflows/dapr/child/purge", "").Status)
+
+	assert.NotEmpty(t, shop.history("i"), "reading a history verifies the inbox")
+	assert.JSONEq(t, `{"runtimeStatus": "RUNNING", "activities": ["pay"]}`, shop.Call(http.MethodPost, retry, "").Body)
+	assert.Equal(t, `COMPLETED "shipped"`, shop.result("i"))
+}
