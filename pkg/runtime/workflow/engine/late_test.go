@@ -63,6 +63,8 @@ func TestARetryGetsAnEventThatArrivedDuringTheFailingTurn(t *testing.T) {
 		}
 		env.afterOutage("w", "fail")
 		env.assertStillFailed(env.get("i"))
+		_, _, err := env.engine().RerunFromFailure(t.Context(), "i", "", false)
+		require.ErrorContains(t, err, "would miss an event")
 		require.Empty(t, env.retry("i").Message)
 		assert.Equal(t, `"charge,1"`, env.output("i"))
 	})

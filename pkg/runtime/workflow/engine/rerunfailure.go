@@ -132,7 +132,10 @@ func (e *Engine) failedSource(ctx context.Context, source *record.Instance) reru
 		}
 		return child.History, nil
 	}
-	return rerun.Failed{ID: source.ID, History: raised.ForRerun(source.History), Replay: e.replayer(ctx, source), ChildHistory: childHistory}
+	return rerun.Failed{
+		ID: source.ID, History: raised.ForRerun(source.History), HasLateSignal: raised.HasLateSignal(source.Inbox),
+		Replay: e.replayer(ctx, source), ChildHistory: childHistory,
+	}
 }
 
 // CanRerunFromFailure reports whether RerunFromFailure would accept an instance without force, unless that has a rerun.

@@ -23,6 +23,8 @@ import (
 type Failed struct {
 	ID      string
 	History []*protos.HistoryEvent
+	// HasLateSignal says that an event or a termination has arrived since the failure. A rerun does not get it.
+	HasLateSignal bool
 	// Replay returns a worker's response to some events. It may block. If it is nil, the history alone decides.
 	Replay func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error)
 	// ChildHistory returns all events of the child that an event has created, or nil if they are unknown. It may be nil.
@@ -50,6 +52,9 @@ func (f Failed) Rerun(newID string, force bool, now time.Time) (history, inbox [
 		return nil, nil, status.Errorf(codes.FailedPrecondition, "the history of the instance %q has lost its start: start the workflow again", f.ID)
 	case parent != nil:
 		return nil, nil, status.Errorf(codes.InvalidArgument, `the instance %q is a child workflow: use "dapr workflow retry", or rerun its parent %q`, f.ID, parent.GetWorkflowInstance().GetInstanceId())
+	case f.HasLateSignal && !force:
+		return nil, nil, status.Errorf(codes.FailedPrecondition,
+			`a rerun of %q would miss an event or a termination that has arrived since its failure: use "dapr workflow retry", or add --force`, f.ID)
 	}
 	plan, err := f.plan(end.GetFailureDetails(), force, now)
 	if err == nil && !force {

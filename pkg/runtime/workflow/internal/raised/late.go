@@ -87,6 +87,11 @@ func VetoOf(inbox []*event) string {
 	return ""
 }
 
+// HasLateSignal reports whether the inbox of a failed instance has a late raised event or a veto.
+func HasLateSignal(inbox []*event) bool {
+	return VetoOf(inbox) != "" || slices.ContainsFunc(inbox, func(e *event) bool { return e.GetEventRaised() != nil && !IsPassedOn(e) })
+}
+
 // Suspension returns the suspension that the inbox of a failed instance needs beside its late events, if it lacks one.
 // It tells sidecars of every release that those events are no unfinished work. A retry removes it.
 func Suspension(inbox []*event) []*event {
