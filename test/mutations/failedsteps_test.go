@@ -14,7 +14,7 @@ var failedStepBugs = []bug{
 	},
 	{
 		name: "a failed step keeps its failure after a retry", file: "runtime/workflow/internal/reopen/reopen.go", flags: withFailedSteps,
-		old: "p.History, p.Inbox = t.without(removed)", new: "p.History, p.Inbox = t.without(removed); if BUG { p.Inbox = in.Inbox }",
+		old: "p.History, p.Inbox = t.without(removed)", new: "p.History, p.Inbox = t.without(removed); if BUG { p.Inbox = t.Inbox }",
 	},
 	{
 		name: "a retried parent does not continue its child", file: "runtime/workflow/engine/transaction.go", flags: withFailedSteps,

@@ -28,6 +28,9 @@ type Reopening struct {
 	// Children has the open children that existed at the time, by the IDs of their steps. The value identifies the failure
 	// from which the child must continue, or is 0.
 	Children map[int32]int64 `json:"children,omitempty"`
+	// Abandoned has the open activities for which the code did not wait, by the IDs of their steps. The value counts their failed
+	// attempts. The attempt after those is not sent again.
+	Abandoned map[int32]int `json:"abandoned,omitempty"`
 }
 
 // ReopenedStep is an activity or a child workflow whose failure a retry has removed.

@@ -54,9 +54,22 @@ func relatives() map[string]task.Workflow {
 		},
 		"aboveSaga": func(c *task.WorkflowContext) (any, error) { return nil, child(c, "saga", "1").Await(nil) },
 		"catches":   func(c *task.WorkflowContext) (any, error) { return child(c, "order", "1").Await(nil) == nil, nil },
+		"patient": func(c *task.WorkflowContext) (any, error) {
+			order := child(c, "order", "1")
+			return nil, errors.Join(c.CreateTimer(time.Second).Await(nil), call(c, "remind").Await(nil), order.Await(nil))
+		},
 		"impatient": func(c *task.WorkflowContext) (any, error) {
 			child(c, "order", "1")
 			return nil, errors.Join(c.CreateTimer(time.Second).Await(nil), call(c, "cancel").Await(nil))
+		},
+		"comesBack": func(c *task.WorkflowContext) (any, error) {
+			other := call(c, "install")
+			if call(c, "charge").Await(nil) != nil {
+				if err := call(c, "charge").Await(nil); err != nil {
+					return nil, err
+				}
+			}
+			return nil, other.Await(nil)
 		},
 		"slow":           following("sleep late")["w"],
 		"besideChild":    beside(func(c *task.WorkflowContext) task.Task { return child(c, "slow", "1") }),
@@ -140,6 +153,31 @@ func TestARetryAwaitsTheStepsThatWereOpen(t *testing.T) {
 			require.Empty(t, env.retry("i").Message, c)
 			assert.Equal(t, "COMPLETED", env.status("i", time.Hour), c)
 			assert.Equal(t, c.runs, env.runsOf(c.activity), c)
+		})
+	}
+}
+
+func TestAnAbandonedActivityRunsOnlyOnceTheCodeWaitsForIt(t *testing.T) {
+	withSDK(t, goSDK, relatives(), func(t *testing.T, env *environment) {
+		env.afterOutage("comesBack", "fail")
+		env.restart()
+		require.Equal(t, "FAILED", env.status("i", time.Second))
+		assert.Equal(t, []string{"charge"}, env.retry("i").Activities)
+		env.restart()
+		require.Equal(t, "RUNNING", env.status("i", time.Hour))
+		assert.Equal(t, 1, env.runsOf("install i"))
+		assert.Equal(t, []string{"install"}, env.retry("i").Activities)
+		assert.Equal(t, workflowapi.RefusedNothing, env.retry("i").Refused)
+		assert.Equal(t, "COMPLETED", env.status("i", time.Hour))
+	})
+}
+
+func TestAChildContinuesIfItsParentWaitsForItAfterATimer(t *testing.T) {
+	for _, onFailure := range []string{"fail", "stall"} {
+		withEachSDK(t, relatives(), func(t *testing.T, env *environment) {
+			env.afterOutage("patient", onFailure)
+			require.Empty(t, env.retry("i1").Message)
+			assert.Equal(t, "COMPLETED", env.status("i", time.Minute))
 		})
 	}
 }

@@ -15,6 +15,8 @@ type Record struct {
 	History  []*protos.HistoryEvent
 	Steps    *workflowhistory.Steps
 	Attempts failures.Attempts
+	// Abandoned comes from the last workflowhistory.Reopening.
+	Abandoned map[int32]int
 	// Waiting returns the events that no turn has taken.
 	Waiting func() []*protos.HistoryEvent
 }
@@ -117,7 +119,7 @@ func (r Record) affectedBy(c Change) (open []int) {
 	return slices.Compact(open)
 }
 
-// Pending returns the indexes of the open steps of a kind that are not paused, and whose results do not wait for a turn.
+// Pending returns the indexes of the open steps of a kind that are neither paused nor abandoned, and whose results do not wait for a turn.
 // The kind is Activity, Child or Event.
 func (r Record) Pending(k Kind) []int {
 	return slices.DeleteFunc(r.pending(r.Steps.Open()), func(at int) bool {
@@ -139,6 +141,7 @@ func (r Record) pending(open []int) []int {
 	return slices.DeleteFunc(open, func(at int) bool {
 		_, isSent := kindOf(r.History[at])
 		id := r.History[at].GetEventId()
-		return !isSent || arrived[id] || r.Attempts[id].Paused()
+		failed, isAbandoned := r.Abandoned[id]
+		return !isSent || arrived[id] || r.Attempts[id].Paused() || isAbandoned && r.Attempts[id].Failed <= failed
 	})
 }

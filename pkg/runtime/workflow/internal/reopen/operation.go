@@ -171,7 +171,7 @@ func (o *operation) visit(rec Record) (*Commit, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.children = slices.DeleteFunc(slices.Concat(plan.Failed, plan.Open), func(s Step) bool { return s.Begun.GetTaskScheduled() != nil })
+	o.children = slices.DeleteFunc(slices.Concat(plan.Failed, plan.Open), Step.isActivity)
 	if err := o.checkWaitsForCaller(); err != nil || o.awaitsRelatives() {
 		return nil, err
 	}
@@ -186,6 +186,11 @@ func (o *operation) visit(rec Record) (*Commit, error) {
 func (o *operation) isCommitted(rec Record, now state) bool {
 	if o.commit == nil || o.commit.Reopening != nil {
 		return o.commit != nil && now.retries > o.state.retries
+	}
+	for id, a := range o.commit.Attempts {
+		if rec.Attempts[id].Failed < a.Failed {
+			return false
+		}
 	}
 	return rec.Attempts.FirstDue().IsZero()
 }
@@ -210,7 +215,7 @@ func (o *operation) plan(rec Record, p workflowhistory.Progress) (Plan, error) {
 	if o.state.hasError {
 		return Decide(rec.Instance)
 	}
-	return Plan{Open: openChildren(rec.Instance)}, nil
+	return planRunning(rec.Instance, func(s Step) bool { return o.From != FromChild || s.Begun.GetEventId() == o.Step }), nil
 }
 
 // commitOf returns the commit for a plan, or nil, and notes its activities.
@@ -221,9 +226,17 @@ func (o *operation) commitOf(rec Record, progress workflowhistory.Progress, p Pl
 			c.Attempts[s.Begun.GetEventId()] = rec.Attempts[s.Begun.GetEventId()].Next(s.Failure)
 		}
 	}
+	for _, s := range p.Resumed {
+		id, all := s.Begun.GetEventId(), workflowhistory.Reopenings(rec.History...)
+		if failed := all[len(all)-1].Abandoned[id]; rec.Attempts[id].Failed <= failed {
+			c.Attempts[id] = failures.Attempt{Failed: failed + 1, Exempt: failed + 1}
+		}
+	}
 	sent := maps.Clone(c.Attempts)
 	for _, s := range p.Open {
-		if progress.Ended != nil {
+		if s.Abandoned {
+			delete(sent, s.Begun.GetEventId())
+		} else if progress.Ended != nil {
 			sent[s.Begun.GetEventId()] = failures.Attempt{}
 		}
 	}
@@ -233,7 +246,7 @@ func (o *operation) commitOf(rec Record, progress workflowhistory.Progress, p Pl
 		}
 	}
 	if o.state.hasError {
-		c.Reopening = o.reopening(rec.Now, UncaughtError(progress), p).Event()
+		c.Reopening = o.reopening(rec, UncaughtError(progress), p).Event()
 	} else if len(c.Attempts) == 0 {
 		return nil
 	}
@@ -248,11 +261,16 @@ func (o *operation) addActivities(names ...string) {
 	}
 }
 
-func (o *operation) reopening(now time.Time, fatal *protos.TaskFailureDetails, p Plan) workflowhistory.Reopening {
+func (o *operation) reopening(rec Record, fatal *protos.TaskFailureDetails, p Plan) workflowhistory.Reopening {
 	short := func(text string) string { return fmt.Sprintf("%.*s", maxRecordedText, text) }
 	r := workflowhistory.Reopening{
-		Time: now, ErrorType: short(fatal.GetErrorType()), Error: short(fatal.GetErrorMessage()), Count: len(p.Failed),
-		Ahead: p.Ahead, Children: make(map[int32]int64),
+		Time: rec.Now, ErrorType: short(fatal.GetErrorType()), Error: short(fatal.GetErrorMessage()), Count: len(p.Failed),
+		Ahead: p.Ahead, Children: make(map[int32]int64), Abandoned: make(map[int32]int),
+	}
+	for _, s := range p.Open {
+		if id := s.Begun.GetEventId(); s.Abandoned && s.isActivity() {
+			r.Abandoned[id] = rec.Attempts[id].Failed
+		}
 	}
 	for _, s := range p.Failed[:min(len(p.Failed), maxRecordedSteps)] {
 		r.Steps = append(r.Steps, workflowhistory.ReopenedStep{

@@ -40,6 +40,8 @@ type Plan struct {
 	Failed []Step
 	// Open has the activities and children that have no recorded result.
 	Open []Step
+	// Resumed has the activities that an earlier retry has abandoned, and for which a running instance waits.
+	Resumed []Step
 	// Ahead says that History records steps of a sliding window earlier than the code asks for them.
 	Ahead bool
 }
@@ -48,7 +50,7 @@ type Plan struct {
 type Step struct {
 	// Begun is the event that has begun it, and Failure its result or nil.
 	Begun, Failure *protos.HistoryEvent
-	// Abandoned marks an open child for which the workflow may no longer wait. It must not be retried.
+	// Abandoned marks an open step for which the workflow may no longer wait. It must not run again.
 	Abandoned bool
 }
 
@@ -56,6 +58,10 @@ type Step struct {
 func (s Step) Name() string {
 	return cmp.Or(s.Begun.GetTaskScheduled().GetName(), s.Begun.GetChildWorkflowInstanceCreated().GetName())
 }
+
+func (s Step) isActivity() bool { return s.Begun.GetTaskScheduled() != nil }
+
+func (s Step) isChild() bool { return s.Begun.GetChildWorkflowInstanceCreated() != nil }
 
 // Details returns the error of the step, or nil.
 func (s Step) Details() *protos.TaskFailureDetails {
@@ -85,8 +91,8 @@ func UncaughtError(p workflowhistory.Progress) *protos.TaskFailureDetails {
 	return workflowhistory.FailureOf(p.Stall.GetExecutionStalled())
 }
 
-// Decide returns the plan for an instance. The error is a *Refusal, ErrNeedsReplay, or that of Instance.Replay. If nothing
-// but results has followed the failures, it needs no replay.
+// Decide returns the plan for an instance. The error is a *Refusal, ErrNeedsReplay, or that of Instance.Replay. A plain
+// sequence needs no replay, and a plain fan-out at most two.
 func Decide(in Instance) (Plan, error) {
 	t := newTimeline(in)
 	if t.fatal == nil {
@@ -98,29 +104,31 @@ func Decide(in Instance) (Plan, error) {
 	if err := t.keepCauses(); err != nil {
 		return Plan{}, err
 	}
+	if !t.isPlain() {
+		if err := t.askCode(); err != nil {
+			return Plan{}, err
+		}
+	}
+	return t.planWithout(t.removable()), nil
+}
+
+// planWithout returns the plan that removes the failures of some calls.
+func (t *timeline) planWithout(removed []call) Plan {
 	p := Plan{Ahead: t.ahead}
 	for _, s := range t.open {
-		isChild := s.Begun.GetChildWorkflowInstanceCreated() != nil
-		s.Abandoned = t.isOvertaken(s)
-		if s.Abandoned && !isChild { // A child runs whether or not its parent continues.
-			return Plan{}, t.refusal(s)
-		}
+		s.Abandoned = t.left[s.Begun]
 		if !t.isPause(s.Begun) {
 			p.Open = append(p.Open, s.Step)
 		}
 	}
-	removed := t.removable()
 	for _, s := range removed {
 		p.Failed = append(p.Failed, s.Step)
 	}
 	p.History, p.Inbox = t.without(removed)
 	if len(removed) == 0 && t.progress.Ended != nil {
-		p.undoLastTurn(in.Now)
+		p.undoLastTurn(t.Now)
 	}
-	if err := t.checkOutcome(p); err != nil {
-		return Plan{}, err
-	}
-	return p, nil
+	return p
 }
 
 // undoLastTurn returns the events of the turn that has failed to the inbox. Fixed code then gets them as new events, with
@@ -139,20 +147,4 @@ func (p *Plan) undoLastTurn(now time.Time) {
 	if len(p.Inbox) == 0 {
 		p.Inbox = []*event{turnAt(now)}
 	}
-}
-
-// openChildren returns the children without a result of an instance that has no uncaught error.
-func openChildren(in Instance) (children []Step) {
-	t := newTimeline(in)
-	for _, s := range t.failed {
-		if s.endedAt < t.lastMove {
-			t.fence = max(t.fence, s.endedAt)
-		}
-	}
-	for _, s := range t.open {
-		if s.Begun.GetChildWorkflowInstanceCreated() != nil {
-			children = append(children, Step{Begun: s.Begun, Abandoned: t.isOvertaken(s)})
-		}
-	}
-	return children
 }

@@ -42,11 +42,8 @@ func (r *run) respond(past, events []*event) *protos.WorkflowResponse {
 func (r *run) turn(t *testing.T, events ...*event) {
 	t.Helper()
 	progress := workflowhistory.ProgressOf(r.History)
-	if progress.Ended != nil {
-		return
-	}
 	r.Inbox = append(r.Inbox, events...)
-	if progress.Stall != nil {
+	if progress.Ended != nil || progress.Stall != nil {
 		return
 	}
 	began := &event{EventId: -1, Timestamp: timestamppb.New(r.Now), EventType: &protos.HistoryEvent_WorkflowStarted{WorkflowStarted: &protos.WorkflowStartedEvent{}}}
@@ -107,7 +104,8 @@ func start(t *testing.T, c code, stalls bool, script string) *run {
 	return r
 }
 
-// retry returns the reason of the refusal, or else applies the plan and returns the numbers of its failed steps.
+// retry returns the reason of the refusal, or else applies the plan and returns the numbers of its failed steps and of
+// the first abandoned one.
 func (r *run) retry(t *testing.T) string {
 	t.Helper()
 	p, err := reopen.Decide(r.Instance)
@@ -121,7 +119,13 @@ func (r *run) retry(t *testing.T) string {
 	for _, s := range p.Failed {
 		ids = append(ids, s.Begun.GetEventId())
 	}
-	return fmt.Sprint(ids)
+	result := fmt.Sprint(ids)
+	for _, s := range p.Open {
+		if s.Abandoned {
+			return fmt.Sprint(result, " without ", s.Begun.GetEventId())
+		}
+	}
+	return result
 }
 
 func (r *run) hasCompleted() bool {
@@ -207,6 +211,27 @@ func saga(try, undo code) code {
 	}
 }
 
+// during begins a step, and awaits it after some others.
+func during(step code, others ...code) code {
+	return func(c *dotnet.Context) error {
+		begun := branches(c, step)
+		if err := sequence(others...)(c); err != nil {
+			return err
+		}
+		return c.WhenAll(begun...)
+	}
+}
+
+// poll wakes up every hour until its charge has a result.
+func poll(c *dotnet.Context) error {
+	step := c.CallActivity("charge", "1")
+	for {
+		if c.WhenAny(step, c.CreateTimer(time.Hour)) == step {
+			return c.WhenAll(step)
+		}
+	}
+}
+
 // window runs five activities, two at a time.
 func window(c *dotnet.Context) error {
 	next := 0
@@ -220,7 +245,7 @@ func window(c *dotnet.Context) error {
 	return parallel(slot, slot)(c)
 }
 
-var charge, ship, refund = do("charge", "1"), do("ship", "1"), do("refund", "1")
+var check, charge, ship, refund = do("check", "1"), do("charge", "1"), do("ship", "1"), do("refund", "1")
 
 func TestDecide(t *testing.T) {
 	transfer := func(who string) code { return sequence(do("debit", who), do("credit", who)) }
@@ -235,8 +260,8 @@ func TestDecide(t *testing.T) {
 		noReplay bool
 	}{
 		"a sequence":                    {code: sequence(charge, ship), script: "+0 -1 late", want: "[1]", rest: "+1", noReplay: true},
-		"a fan-out":                     {code: parallel(charge, charge, charge), script: "-2 +1 -0", want: "[2 0]", rest: "+0 +2", noReplay: true},
-		"a fan-out that fails early":    {code: failFast(charge, charge), script: "-1 -0", want: "[1]", stalled: "[1 0]", rest: "+0 +1", noReplay: true},
+		"a fan-out":                     {code: parallel(charge, charge, charge), script: "+1 -2 -0", want: "[2 0]", rest: "+0 +2", noReplay: true},
+		"a fan-out that fails early":    {code: failFast(charge, charge), script: "-1 -0", want: "[1 0]", rest: "+0 +1", noReplay: true},
 		"a caught failure before":       {code: sequence(catch(charge, sequence()), ship), script: "-0 -1", want: "[1]", rest: "+1", noReplay: true},
 		"a loop of attempts":            {code: catch(charge, sequence(sleep, charge)), script: "-0 t1 -2", want: "[2]", rest: "+2", noReplay: true},
 		"a retry policy":                {code: withPolicy("1"), script: "-0 t1 -2", want: "[2]", rest: "+2", noReplay: true},
@@ -254,24 +279,44 @@ func TestDecide(t *testing.T) {
 		"a failed refund of a fan-out":  {code: saga(failFast(charge, charge), refund), script: "-0 -1 -2", want: "[2]"},
 		"a failed cancellation":         {code: race(charge, sleep, refund), script: "t1 -0 -2", want: "[2]", rest: "+2"},
 
-		"a refund":                       {code: saga(ship, refund), script: "-0 +1", want: "compensated"},
-		"a refund after a fan-out":       {code: saga(parallel(charge, charge), refund), script: "-0 +1 +2", want: "compensated"},
-		"a refund with the same name":    {code: saga(parallel(charge, charge), do("charge", "-1")), script: "-0 +1 +2", want: "compensated"},
-		"a refund beside an open step":   {code: saga(failFast(charge, charge), refund), script: "-0 -2", want: "compensated"},
-		"a refund by an event":           {code: saga(ship, send), script: "-0", want: "compensated", stalled: "[0]"},
-		"a refund in one branch":         {code: parallel(saga(ship, refund), transfer("2")), script: "-0,+1 +2 +3", want: "compensated"},
-		"another input after a failure":  {code: sequence(inputByOutcome, throw), script: "-0,+1 +2", want: "still_fails"},
-		"a window that failures block":   {code: window, script: "-0 -1 +2 +3 +4", want: "compensated"},
-		"a deadline that has passed":     {code: race(charge, sleep, refund), script: "-0 late", want: "overtaken"},
-		"a deadline that has fired":      {code: race(charge, sleep, refund), script: "-0 late t1", want: "overtaken"},
-		"a deadline that has won":        {code: race(charge, sleep, throw), script: "t1", want: "overtaken"},
-		"a deadline before a wait":       {code: race(charge, sleep, wait("go")), script: "-0 late", want: "overtaken"},
-		"a deadline beside an open step": {code: race(charge, sleep, refund), script: "t1 -2", want: "overtaken"},
-		"a deadline during a pause":      {code: race(withPolicy("1"), sleep, refund), script: "-0 t1 -3", want: "overtaken"},
-		"an event that cancels":          {code: race(charge, wait("cancel"), refund), script: "-0,cancel", want: "overtaken"},
-		"a decision to give up":          {code: catch(charge, sequence(wait("cancel"), throw)), script: "-0 cancel", want: "overtaken"},
-		"a bug":                          {code: sequence(charge, throw), script: "+0", want: "still_fails"},
-		"no error":                       {code: charge, script: "+0", want: "nothing"},
+		"a refund beside an open step":   {code: saga(failFast(charge, charge), refund), script: "-0 -2", want: "[2] without 1", stalled: "[2]"},
+		"a deadline beside an open step": {code: race(charge, sleep, refund), script: "t1 -2", want: "[2] without 0", stalled: "[2]", rest: "+2"},
+		"a hedge":                        {code: race(charge, charge, ship), script: "+1 -0 -2", want: "[2]", rest: "+2"},
+		"a hedge that fails late":        {code: race(charge, charge, ship), script: "+1 -2 -0", want: "[2]", rest: "+2"},
+		"a hedge that is open":           {code: race(charge, charge, ship), script: "+1 -2", want: "overtaken", stalled: "[2]"},
+		"a failed refund after a check":  {code: during(charge, check, refund, throw), script: "-0 +1 -2", want: "[2]"},
+		"a sleep beside a step":          {code: during(charge, sleep, ship), script: "t1 +2 -0", want: "[0]", rest: "+0"},
+		"a sleep beside an open step":    {code: during(charge, sleep, ship), script: "t1 -2", want: "overtaken", stalled: "[2]"},
+		"a sleep after a failure":        {code: during(charge, sleep), script: "-0 t1", want: "[0]", rest: "+0"},
+		"an approval beside a step":      {code: during(charge, wait("go"), ship), script: "-0 go +1", want: "[0]", rest: "+0"},
+		"an early approval":              {code: sequence(during(charge, check, ship), wait("go")), script: "go +1 +2 -0", want: "[0]", rest: "+0"},
+		"a fallback beside a step":       {code: during(charge, catch(check, ship)), script: "-1 +2 -0", want: "[0]", rest: "+0"},
+		"a paced fan-out":                {code: parallel(charge, sequence(sleep, parallel(charge, sequence(sleep, ship)))), script: "t1 -0 t3 +4 -2", want: "[0 2]", rest: "+0 +2"},
+		"a deadline in one branch":       {code: parallel(charge, race(charge, sleep, refund)), script: "t2 +3 -1 -0", want: "[0]", rest: "+0"},
+		"a poll":                         {code: poll, script: "t1 -0 late", want: "[0]", rest: "t2 +0"},
+
+		"a check that rejects":          {code: during(charge, check, throw), script: "-0 +1", want: "still_fails"},
+		"a check that refunds":          {code: during(charge, check, refund, throw), script: "-0 +1 +2", want: "still_fails"},
+		"a check that wins":             {code: race(charge, check, sequence(refund, throw)), script: "+1 -0 +2", want: "still_fails"},
+		"a hedge that pays late":        {code: race(charge, charge, ship), script: "-0 +1", want: "overtaken"},
+		"a late cancellation":           {code: race(charge, wait("cancel"), sequence()), script: "-0 cancel", want: "overtaken"},
+		"a decision to rethrow":         {code: saga(charge, wait("reject")), script: "-0 reject", want: "overtaken"},
+		"a refund":                      {code: saga(ship, refund), script: "-0 +1", want: "compensated"},
+		"a refund after a fan-out":      {code: saga(parallel(charge, charge), refund), script: "-0 +1 +2", want: "compensated"},
+		"a refund with the same name":   {code: saga(parallel(charge, charge), do("charge", "-1")), script: "-0 +1 +2", want: "compensated"},
+		"a refund by an event":          {code: saga(ship, send), script: "-0", want: "compensated", stalled: "[0]"},
+		"a refund in one branch":        {code: parallel(saga(ship, refund), transfer("2")), script: "-0,+1 +2 +3", want: "compensated"},
+		"another input after a failure": {code: sequence(inputByOutcome, throw), script: "-0,+1 +2", want: "still_fails"},
+		"a window that failures block":  {code: window, script: "-0 -1 +2 +3 +4", want: "compensated"},
+		"a deadline that has passed":    {code: race(charge, sleep, refund), script: "-0 late", want: "overtaken"},
+		"a deadline that has fired":     {code: race(charge, sleep, refund), script: "-0 late t1", want: "overtaken"},
+		"a deadline that has won":       {code: race(charge, sleep, throw), script: "t1", want: "overtaken"},
+		"a deadline before a wait":      {code: race(charge, sleep, wait("go")), script: "-0 late", want: "overtaken"},
+		"a deadline during a pause":     {code: race(withPolicy("1"), sleep, refund), script: "-0 t1 -3", want: "overtaken"},
+		"an event that cancels":         {code: race(charge, wait("cancel"), refund), script: "-0,cancel", want: "overtaken"},
+		"a decision to give up":         {code: catch(charge, sequence(wait("cancel"), throw)), script: "-0 cancel", want: "overtaken"},
+		"a bug":                         {code: sequence(charge, throw), script: "+0", want: "still_fails"},
+		"no error":                      {code: charge, script: "+0", want: "nothing"},
 	} {
 		for stalls, want := range map[bool]string{false: c.want, true: cmp.Or(c.stalled, c.want)} {
 			t.Run(fmt.Sprint(name, " stalls=", stalls), func(t *testing.T) {
@@ -298,6 +343,25 @@ func inputByOutcome(c *dotnet.Context) error {
 	branches(c, catch(charge, func(*dotnet.Context) error { amount = "0"; return nil }))
 	_ = ship(c)
 	return do("invoice", amount)(c)
+}
+
+func TestAFanOutNeedsFewReplays(t *testing.T) {
+	for want, fanOut := range map[int]func(...code) code{1: parallel, 2: failFast} {
+		r := start(t, fanOut(charge, charge, charge, charge), false, "-2 +1 -0 -3")
+		assert.Equal(t, "[2 0 3]", r.retry(t))
+		assert.Equal(t, want, r.replays)
+	}
+}
+
+func TestAFailureStaysUntilTheCodeWaitsForItsStep(t *testing.T) {
+	for _, stalls := range []bool{false, true} {
+		r := start(t, during(charge, check, ship), stalls, "+1 -2 -0")
+		require.Equal(t, "[2]", r.retry(t))
+		r.play(t, "+2")
+		require.Equal(t, "[0]", r.retry(t))
+		r.play(t, "+0")
+		assert.True(t, r.hasCompleted())
+	}
 }
 
 func TestFixedCodeGetsATurn(t *testing.T) {
@@ -340,7 +404,7 @@ func TestARefusalNamesACompensationWhoseFailureWasCaught(t *testing.T) {
 }
 
 func TestReceiptsFollowTheirEvents(t *testing.T) {
-	r := start(t, parallel(charge, wait("go"), ship), false, "-0 go +1")
+	r := start(t, parallel(charge, sequence(wait("go"), ship)), false, "-0 go +1")
 	isRaised := func(e *event) bool { return e.GetEventRaised() != nil }
 	at := slices.IndexFunc(r.History, isRaised)
 	turn := r.History[at-1]

@@ -1,6 +1,7 @@
 package reopen
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -16,7 +17,7 @@ import (
 // keepCauses moves the fence past each failure without which the code does not ask for the recorded steps.
 func (t *timeline) keepCauses() error {
 	for cause := t.lastEvidentCause(); cause >= 0; {
-		t.moveFence(cause)
+		t.fence = cause
 		var err error
 		if cause, err = t.firstCause(t.removable()); err != nil {
 			return err
@@ -87,6 +88,8 @@ func (t *timeline) replay(past, events []*event) (*protos.WorkflowResponse, erro
 type outcome struct {
 	// actions is 0 if the code only waits.
 	actions replay.Digest
+	// calls counts the activities and children that it begins.
+	calls   int
 	ends    bool
 	failure *protos.TaskFailureDetails
 }
@@ -107,6 +110,9 @@ func (t *timeline) try(history []*event, inbox ...[]*event) (o outcome, _ error)
 	response, err := t.replay(history, events)
 	o.actions = o.actions.Add(response)
 	for _, a := range response.GetActions() {
+		if a.GetScheduleTask() != nil || a.GetCreateChildWorkflow() != nil {
+			o.calls++
+		}
 		end := a.GetCompleteWorkflow()
 		o.ends = o.ends || end != nil
 		if end.GetWorkflowStatus() == protos.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED {
@@ -128,89 +134,82 @@ func (t *timeline) dueTimers() (fired []*event) {
 	return fired
 }
 
-// checkOutcome refuses a plan after which the code fails again, or does not wait for the steps that run again.
-func (t *timeline) checkOutcome(p Plan) error {
-	due := t.dueTimers()
-	signals := slices.DeleteFunc(slices.Concat(t.events[t.lastMove:], due), func(e *event) bool { return !t.isSignal(e) })
-	keepsLateFailure := slices.ContainsFunc(t.failed, func(c call) bool { return t.isOvertaken(c) && c.endedAt > t.lastMove })
-	if len(p.Failed) > 0 && len(signals) == 0 && !keepsLateFailure {
-		return nil
+// askCode sets left. It refuses if the code fails again, or does not wait for the steps that run again.
+func (t *timeline) askCode() error {
+	if c, ok := t.fatalCall(t.fatal); ok && t.Replay == nil && len(t.removable()) == 0 {
+		return t.refusal(c)
 	}
-	if t.Replay == nil && len(p.Failed) == 0 {
-		if c, ok := t.fatalCall(t.fatal); ok {
-			return t.refusal(c)
-		}
-	}
-	next, err := t.try(p.History, p.Inbox, due)
+	p, err := t.keepUnawaited()
 	if err != nil {
 		return err
 	}
-	repeated := slices.DeleteFunc(slices.Concat(p.Failed, p.Open), func(s Step) bool { return s.Abandoned })
-	if len(signals) > 0 && len(repeated) > 0 {
-		decides, err := t.signalsDecide(p, signals, due, next)
-		if err != nil {
+	if p.idle.failure != nil {
+		return t.stillFails(p.idle.failure)
+	}
+	if removed := t.removable(); len(removed) > 0 {
+		if ignores, err := p.ignores(removed); err != nil || ignores {
+			return cmp.Or(err, t.overtaken(removed[0]))
+		}
+	}
+	for _, c := range t.open {
+		if t.left[c.Begun], err = p.abandons(c); err != nil {
 			return err
 		}
-		if decides {
-			return t.overtakenBy(signals[len(signals)-1], describe(repeated[0].Begun))
-		}
 	}
-	if next.failure == nil {
-		return nil
-	}
-	if c, ok := t.fatalCall(next.failure); ok {
-		return t.refusal(c)
-	}
-	if len(t.failed) > 0 && t.isOvertaken(t.failed[0]) {
-		// The error may be the workflow's own word for a failure that it has compensated.
-		return Refuse(workflowapi.RefusedStillFails, "its code still fails with %.300q, and %v", next.failure.GetErrorMessage(), t.refusal(t.failed[0]))
-	}
-	return Refuse(workflowapi.RefusedStillFails, "its code still fails with %.300q", next.failure.GetErrorMessage())
+	return nil
 }
 
-// fatalCall returns the overtaken call whose failure an error quotes.
+// stillFails returns the refusal for code that fails again without waiting for any step.
+func (t *timeline) stillFails(failure *protos.TaskFailureDetails) error {
+	if c, ok := t.fatalCall(failure); ok {
+		return t.refusal(c)
+	}
+	unfinished := slices.DeleteFunc(slices.Concat(t.failed, t.open), t.isPassed)
+	if len(unfinished) > 0 && len(t.lateSignals()) > 0 {
+		return t.overtaken(unfinished[0])
+	}
+	if len(t.failed) > 0 && t.stays(t.failed[0]) {
+		// The error may be the workflow's own word for a failure that it has compensated.
+		return Refuse(workflowapi.RefusedStillFails, "its code still fails with %.300q, and %v", failure.GetErrorMessage(), t.refusal(t.failed[0]))
+	}
+	return Refuse(workflowapi.RefusedStillFails, "its code still fails with %.300q", failure.GetErrorMessage())
+}
+
+// fatalCall returns the call whose failure an error quotes, if that failure stays.
 func (t *timeline) fatalCall(fatal *protos.TaskFailureDetails) (call, bool) {
 	cause := failures.Cause(fatal, t.events)
 	for _, c := range t.failed {
 		if c.Failure == cause {
-			return c, t.isOvertaken(c)
+			return c, t.stays(c)
 		}
 	}
 	return call{}, false
 }
 
-// signalsDecide reports whether the code reacts to the signals that have come since its last step. A timer that has lost an
-// earlier race causes no reaction, nor does an event for a later wait. next is the outcome of the plan with the signals.
-func (t *timeline) signalsDecide(p Plan, signals, due []*event, next outcome) (bool, error) {
-	isLate := make(map[*event]bool)
-	for _, e := range signals {
-		isLate[e] = true
+// ignores reports whether something else than some failures decides how the code goes on. Some SDKs do not record a wait for
+// an event, so the code may have reached such a wait without a step.
+func (p *probe) ignores(removed []call) (bool, error) {
+	isLast := !p.hasSucceededSince(p.recorded) && !p.keepsLateFailure() && len(p.lateSignals()) == 0
+	if p.idle.ends || isLast {
+		return p.idle.ends, nil
 	}
-	quiet := func(events []*event) []*event {
-		return slices.DeleteFunc(slices.Clone(events), func(e *event) bool { return isLate[e] })
-	}
-	if next.actions != 0 {
-		without, err := t.try(quiet(p.History), quiet(p.Inbox))
-		if err != nil || without.actions != next.actions {
-			return true, err
-		}
-	}
-	if len(p.Failed) == 0 || next.ends {
-		return false, nil
-	}
-	// Some SDKs do not record a wait for an event. Code that has gone on to such a wait ignores the failures.
-	var results []*event
-	for _, s := range p.Failed {
-		results = append(results, s.Failure)
-	}
-	failsLater, err := t.try(p.History, p.Inbox, due, results)
-	if err != nil || failsLater.actions == next.actions {
+	if failsLater, err := p.failing(removed...); err != nil || failsLater.actions == p.idle.actions {
 		return true, err
 	}
-	if failures.Cause(t.fatal, t.events) != nil {
+	// The code may have caught a failure, and have ended on the decision that a signal has brought. A timer or a recorded wait
+	// has begun regardless of the failure, so it only counts if the error is the workflow's own.
+	decisions := make(map[*event]bool)
+	for _, e := range p.events[max(removed[0].endedAt, p.lastMove):] {
+		if p.isSignal(e) && (p.quoted < 0 || e.GetEventRaised() != nil && !p.answers[e]) {
+			decisions[e] = true
+		}
+	}
+	if len(decisions) == 0 {
 		return false, nil
 	}
-	// The code may have caught the failure, and have ended on the decision that an event has brought.
-	undecided, err := t.try(quiet(t.events[:t.recorded]), quiet(t.events[t.recorded:]))
+	quiet := func(events []*event) []*event {
+		return slices.DeleteFunc(slices.Clone(events), func(e *event) bool { return decisions[e] })
+	}
+	undecided, err := p.try(quiet(p.events[:p.recorded]), quiet(p.events[p.recorded:]))
 	return undecided.actions == 0, err
 }

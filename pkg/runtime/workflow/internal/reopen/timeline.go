@@ -27,10 +27,20 @@ type timeline struct {
 	// failed has the calls whose last attempt has failed, in the order of those failures. open has those without a result.
 	failed, open []call
 	// lastMove is the last step that is neither a pause nor a further attempt of a retry policy.
-	lastMove int
-	// fence is the last event that may have ended a race: a timer or a raised event before lastMove, or a failure that
-	// stays. The workflow may no longer wait for a call that has begun before it.
+	// lastTurn is the start of its turn.
+	lastMove, lastTurn int
+	// rivals has the signals and the failures before lastMove, each of which may have ended a race.
+	rivals []int
+	// answers has the raised events for which a wait was recorded.
+	answers map[*event]bool
+	// quoted is the failure that the fatal error quotes, or -1.
+	quoted int
+	// fence is the last failure that has caused a step. It stays, and so do those before it.
 	fence int
+	// left marks the calls for which replays have shown no wait, by Step.Begun.
+	left map[*event]bool
+	// abandoned comes from the last retry.
+	abandoned map[int32]int
 	// ahead says that reopenWindow has moved the fence back.
 	ahead bool
 }
@@ -51,16 +61,20 @@ func turnAt(now time.Time) *event {
 }
 
 func newTimeline(in Instance) *timeline {
-	t := &timeline{Instance: in, progress: workflowhistory.ProgressOf(in.History)}
+	t := &timeline{Instance: in, progress: workflowhistory.ProgressOf(in.History), answers: make(map[*event]bool), left: make(map[*event]bool)}
 	t.fatal = UncaughtError(t.progress)
-	var signals []int
 	add := func(e *event) {
 		// The timeout of a wait that an event has answered decides nothing.
 		timer, _ := t.steps.Get(e.GetTimerFired().GetTimerId())
 		if t.isSignal(e) && (e.GetTimerFired() == nil || !timer.Done) {
-			signals = append(signals, len(t.events))
+			t.rivals = append(t.rivals, len(t.events))
 		}
-		t.steps.Add(e)
+		for _, r := range workflowhistory.Reopenings(e) {
+			t.abandoned = r.Abandoned
+		}
+		if _, endsWait := t.steps.Add(e); endsWait {
+			t.answers[e] = true
+		}
 		t.events = append(t.events, e)
 	}
 	for _, e := range in.History {
@@ -78,9 +92,17 @@ func newTimeline(in Instance) *timeline {
 	if t.progress.Ended != nil && t.fatal == nil {
 		t.lastMove = t.recorded
 	}
-	if n, _ := slices.BinarySearch(signals, t.lastMove); n > 0 {
-		t.fence = signals[n-1]
+	for at, e := range t.events[:t.lastMove] {
+		if e.GetWorkflowStarted() != nil {
+			t.lastTurn = at
+		}
 	}
+	for _, c := range t.failed {
+		t.rivals = append(t.rivals, c.endedAt)
+	}
+	t.rivals = slices.DeleteFunc(t.rivals, func(at int) bool { return at >= t.lastMove })
+	slices.Sort(t.rivals)
+	t.quoted = slices.Index(t.events, failures.Cause(t.fatal, t.events))
 	return t
 }
 
@@ -162,21 +184,54 @@ func (t *timeline) isSignal(e *event) bool {
 	return e.GetEventRaised() != nil || e.GetTimerFired() != nil && !t.isPause(t.stepOf(e))
 }
 
-func (t *timeline) isOvertaken(c call) bool { return c.beganAt < t.fence }
-
-// moveFence moves the fence to at least a position. The failure of each overtaken call stays, and may move it further.
-func (t *timeline) moveFence(to int) {
-	t.fence = max(t.fence, to)
-	for _, c := range t.failed {
-		if t.isOvertaken(c) && c.endedAt < t.lastMove {
-			t.fence = max(t.fence, c.endedAt)
-		}
-	}
+// lateSignals returns the signals since the last step, and the firings of due timers.
+func (t *timeline) lateSignals() []*event {
+	return slices.DeleteFunc(slices.Concat(t.events[t.lastMove:], t.dueTimers()), func(e *event) bool { return !t.isSignal(e) })
 }
 
-// removable returns the failed calls that have begun after the fence.
+// isPassed reports whether the workflow has begun a step in a later turn than a call.
+func (t *timeline) isPassed(c call) bool { return c.beganAt < t.lastTurn }
+
+// rivalOf returns the first of the rivals since a call began, or -1.
+func (t *timeline) rivalOf(c call) int {
+	if i, _ := slices.BinarySearch(t.rivals, c.beganAt); i < len(t.rivals) {
+		return t.rivals[i]
+	}
+	return -1
+}
+
+func (t *timeline) hasSucceededSince(at int) bool {
+	return slices.ContainsFunc(t.events[at:], func(e *event) bool {
+		return e.GetTaskCompleted() != nil || e.GetChildWorkflowInstanceCompleted() != nil
+	})
+}
+
+// stays reports whether a call keeps its failure. A compensation may also have undone the calls that ran beside the failed
+// one, unless the workflow has ended with a later error.
+func (t *timeline) stays(c call) bool {
+	return t.left[c.Begun] || c.endedAt <= t.fence || c.beganAt < t.fence && t.quoted <= t.fence
+}
+
+// removable returns the failed calls that can run again.
 func (t *timeline) removable() []call {
-	return slices.DeleteFunc(slices.Clone(t.failed), t.isOvertaken)
+	return slices.DeleteFunc(slices.Clone(t.failed), t.stays)
+}
+
+// isPlain reports whether the last steps have failed, and nothing else can have ended the wait for them.
+func (t *timeline) isPlain() bool {
+	removed := t.removable()
+	if len(removed) == 0 || len(t.abandoned) > 0 || len(t.lateSignals()) > 0 || slices.ContainsFunc(slices.Concat(removed, t.open), t.isPassed) {
+		return false
+	}
+	since := t.lastMove
+	if t.quoted >= removed[0].endedAt {
+		since = removed[0].endedAt // The code has still waited after the earlier results.
+	}
+	return !t.hasSucceededSince(since) && !t.keepsLateFailure()
+}
+
+func (t *timeline) keepsLateFailure() bool {
+	return slices.ContainsFunc(t.failed, func(c call) bool { return t.stays(c) && c.endedAt > t.lastMove })
 }
 
 // without returns the history and the inbox without the failures of some calls.
@@ -191,14 +246,17 @@ func (t *timeline) without(removed []call) (history, inbox []*event) {
 	return all[:n:n], all[n:]
 }
 
-// refusal says why an overtaken call cannot run again.
+// refusal says why a call cannot run again.
 func (t *timeline) refusal(c call) error {
+	if c.beganAt >= t.fence {
+		return t.overtaken(c)
+	}
 	cause := t.events[t.fence]
 	if c.Failure != nil && c.endedAt < t.fence {
 		cause = c.Failure
 	}
 	if !failures.Is(cause) {
-		return t.overtakenBy(cause, describe(t.events[c.beganAt]))
+		return t.overtaken(c)
 	}
 	later := t.events[slices.Index(t.events, cause):]
 	next := "another step"
@@ -206,7 +264,7 @@ func (t *timeline) refusal(c call) error {
 		next = describe(later[i])
 	}
 	why := fmt.Sprintf("it has begun %s after %s failed, which may be a compensation", next, describe(t.stepOf(cause)))
-	if last := t.failed[len(t.failed)-1]; last.Failure != cause && t.isOvertaken(last) {
+	if last := t.failed[len(t.failed)-1]; last.Failure != cause && t.stays(last) {
 		why += "; " + describe(last.Begun) + " has failed too, and the workflow has gone on without it"
 	} else if c.Failure == nil {
 		why += "; " + describe(t.events[c.beganAt]) + " was still running then, and has no result"
@@ -214,10 +272,18 @@ func (t *timeline) refusal(c call) error {
 	return &Refusal{workflowapi.RefusedCompensated, why}
 }
 
-func (t *timeline) overtakenBy(signal *event, step string) error {
-	what := fmt.Sprintf("the event %.100q has arrived", signal.GetEventRaised().GetName())
-	if signal.GetTimerFired() != nil {
-		what = "its deadline of " + t.stepOf(signal).GetTimerCreated().GetFireAt().AsTime().Format(time.RFC3339) + " has passed"
+// overtaken refuses a call for which the code shows no wait, and names the last signal since it began.
+func (t *timeline) overtaken(c call) error {
+	what, step := "it has gone on after the result of another step", describe(t.events[c.beganAt])
+	for _, e := range slices.Concat(t.events[c.beganAt:], t.dueTimers()) {
+		if e.GetEventRaised() != nil {
+			what = fmt.Sprintf("the event %.100q has arrived", e.GetEventRaised().GetName())
+		} else if t.isSignal(e) {
+			what = "its deadline of " + t.stepOf(e).GetTimerCreated().GetFireAt().AsTime().Format(time.RFC3339) + " has passed"
+		}
+	}
+	if c.Failure == nil {
+		step += ", which has no result yet"
 	}
 	return Refuse(workflowapi.RefusedOvertaken, "%s, so it may no longer wait for %s", what, step)
 }

@@ -1,0 +1,165 @@
+package reopen
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/protobuf/types/known/timestamppb"
+)
+
+// No SDK records what its code waits for. So a replay gives the code the failure of a call, and shows whether it reacts.
+// It never invents a success, because an impossible result may crash a worker. Thus it cannot tell a call that the code has
+// abandoned from one that it would await after another success. Neither runs again until a later retry finds it awaited.
+
+// probe asks which of some calls the code waits for, after events that have no results of them.
+type probe struct {
+	*timeline
+	history, inbox []*event
+	calls          []call
+	// idle is the outcome without further results. allFailed is nil until a replay with all failures has run.
+	idle      outcome
+	allFailed *outcome
+}
+
+// probeWithout returns a probe for the open calls, and for some whose failures it removes.
+func (t *timeline) probeWithout(removed []call) (p *probe, err error) {
+	p = &probe{timeline: t, calls: slices.Concat(removed, t.open)}
+	plan := t.planWithout(removed)
+	p.history, p.inbox = plan.History, slices.Concat(plan.Inbox, t.dueTimers())
+	p.idle, err = p.failing()
+	return p, err
+}
+
+func (p *probe) failing(calls ...call) (outcome, error) {
+	return p.try(p.history, p.inbox, p.failuresOf(calls...))
+}
+
+// failuresOf returns the failures of some calls, and invents those of open ones. A call in a pause has none.
+func (t *timeline) failuresOf(calls ...call) (all []*event) {
+	details := &protos.TaskFailureDetails{ErrorType: "RetryProbe", ErrorMessage: "a replay tests whether the workflow waits for this step", IsNonRetriable: true}
+	for _, c := range calls {
+		e := &event{EventId: -1, Timestamp: timestamppb.New(t.Now)}
+		switch id := c.Begun.GetEventId(); {
+		case c.isActivity():
+			e.EventType = &protos.HistoryEvent_TaskFailed{TaskFailed: &protos.TaskFailedEvent{TaskScheduledId: id, FailureDetails: details}}
+		case c.isChild():
+			e.EventType = &protos.HistoryEvent_ChildWorkflowInstanceFailed{
+				ChildWorkflowInstanceFailed: &protos.ChildWorkflowInstanceFailedEvent{TaskScheduledId: id, FailureDetails: details}}
+		default:
+			continue
+		}
+		all = append(all, cmp.Or(c.Failure, e))
+	}
+	return all
+}
+
+// waitsFor reports whether the code reacts to the failure of a call, alone or as the last one of a fan-out.
+func (p *probe) waitsFor(c call) (bool, error) {
+	if p.idle.ends {
+		return false, nil
+	}
+	alone, err := p.failing(c)
+	if reacts := p.reacts(p.idle, alone); err != nil || reacts || len(p.calls) == 1 {
+		return reacts, err
+	}
+	if p.allFailed == nil {
+		all, err := p.failing(p.calls...)
+		if err != nil {
+			return false, err
+		}
+		p.allFailed = &all
+	}
+	others, err := p.failing(slices.DeleteFunc(slices.Clone(p.calls), func(other call) bool { return other == c })...)
+	return p.reacts(others, *p.allFailed), err
+}
+
+// reacts compares the outcomes without and with a failure. If the instance has an error, only the end counts, because a
+// branch that has lost a race still begins steps.
+func (p *probe) reacts(without, with outcome) bool {
+	return !without.ends && (with.ends || p.fatal == nil && with.calls > without.calls)
+}
+
+// mayHaveLeft reports whether the code has gone on since it began a call, or does so in its next turn.
+func (p *probe) mayHaveLeft(c call) bool {
+	return !p.ahead && (p.isPassed(c) || p.idle.actions != 0)
+}
+
+// keepUnawaited keeps the failures of the calls that the code may have left, unless it waits for them. It returns the probe
+// without the other failures.
+func (t *timeline) keepUnawaited() (*probe, error) {
+	removed := t.removable()
+	p, err := t.probeWithout(removed)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range removed {
+		if p.mayHaveLeft(c) {
+			waits, err := p.waitsFor(c)
+			if err != nil {
+				return nil, err
+			}
+			t.left[c.Begun] = !waits
+		}
+	}
+	if rest := t.removable(); len(rest) < len(removed) {
+		return t.probeWithout(rest)
+	}
+	return p, nil
+}
+
+// abandons reports whether an open call must not run again. It refuses if the code may either need or have left the call.
+func (p *probe) abandons(c call) (bool, error) {
+	_, wasAbandoned := p.abandoned[c.Begun.GetEventId()]
+	rival := p.rivalOf(c)
+	// The steps of a stalled instance have never stopped, so a retry does not repeat them.
+	stillRuns := p.progress.Ended == nil && (c.isActivity() || !c.isChild() && rival < 0)
+	if !wasAbandoned && (stillRuns || !p.mayHaveLeft(c)) {
+		return false, nil
+	}
+	switch waits, err := p.waitsFor(c); {
+	case err != nil || waits:
+		return false, err
+	case wasAbandoned || c.isChild() || p.idle.ends:
+		return true, nil
+	case rival < 0 && !p.hasSucceededSince(c.beganAt) && len(p.lateSignals()) == 0:
+		return false, nil // Nothing can have made the code leave it.
+	case rival < 0 || !c.isActivity():
+		return false, p.refusal(c)
+	case c.beganAt < p.fence:
+		return true, nil
+	}
+	// It has lost a race if the code waited for it until the rival came.
+	before, err := p.try(p.events[:rival], p.failuresOf(c))
+	if err == nil && before.actions == 0 {
+		err = p.refusal(c)
+	}
+	return true, err
+}
+
+// planRunning returns the plan for an instance without an uncaught error, and looks only at the steps that match. Open has its
+// children, and Resumed the activities that an earlier retry has abandoned although the code has come to wait for them.
+func planRunning(in Instance, matches func(Step) bool) (plan Plan) {
+	t := newTimeline(in)
+	ask := sync.OnceValues(func() (*probe, error) { return t.probeWithout(nil) })
+	// Without a worker, there is no evidence.
+	isAwaited := func(c call) (waits bool) {
+		p, err := ask()
+		if err == nil {
+			waits, err = p.waitsFor(c)
+		}
+		return waits && err == nil
+	}
+	for _, c := range t.open {
+		switch _, wasAbandoned := t.abandoned[c.Begun.GetEventId()]; {
+		case !matches(c.Step):
+		case c.isChild():
+			c.Abandoned = t.rivalOf(c) >= 0 && (t.progress.Ended != nil || !isAwaited(c))
+			plan.Open = append(plan.Open, c.Step)
+		case wasAbandoned && isAwaited(c):
+			plan.Resumed = append(plan.Resumed, c.Step)
+		}
+	}
+	return plan
+}
