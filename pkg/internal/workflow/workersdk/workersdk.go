@@ -103,3 +103,6 @@ func ChangedStepErrors() (patterns []*regexp.Regexp) {
 	}
 	return patterns
 }
+
+// IsRejectedResult reports whether a workflow has failed because the JavaScript SDK accepts no result for a fan-out that has failed.
+func IsRejectedResult(message string) bool { return message == "Task is already completed" }

@@ -104,6 +104,10 @@ func Decide(in Instance) (Plan, error) {
 	if err := t.keepCauses(); err != nil {
 		return Plan{}, err
 	}
+	t, err := t.withoutRejected()
+	if err != nil {
+		return Plan{}, err
+	}
 	if !t.isPlain() {
 		if err := t.askCode(); err != nil {
 			return Plan{}, err

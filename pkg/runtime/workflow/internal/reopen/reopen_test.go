@@ -364,6 +364,17 @@ func TestAFailureStaysUntilTheCodeWaitsForItsStep(t *testing.T) {
 	}
 }
 
+func TestJavaScriptRefundsAfterAFanOut(t *testing.T) {
+	// Its SDK fails at any further result of a fan-out that has failed.
+	rejects := func(*dotnet.Context) error { return errors.New("Task is already completed") }
+	for _, script := range []string{"-0 -2", "-0 -2 +1", "-0 -2 -1"} {
+		r := start(t, race(catch(charge, refund), charge, rejects), false, script)
+		require.Equal(t, "[2] without 1", r.retry(t), script)
+		r.play(t, "+2")
+		assert.True(t, r.hasCompleted())
+	}
+}
+
 func TestFixedCodeGetsATurn(t *testing.T) {
 	unawaited := func(c *dotnet.Context) error { c.CreateTimer(time.Hour); return nil }
 	for script, before := range map[string]code{"": sequence(), "+0": charge, "go": sequence(wait("go"), unawaited)} {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
@@ -92,6 +93,8 @@ type outcome struct {
 	calls   int
 	ends    bool
 	failure *protos.TaskFailureDetails
+	// rejects says that the failure comes from the SDK, which does not accept a result.
+	rejects bool
 }
 
 // try runs a turn that is not committed.
@@ -116,6 +119,7 @@ func (t *timeline) try(history []*event, inbox ...[]*event) (o outcome, _ error)
 		end := a.GetCompleteWorkflow()
 		o.ends = o.ends || end != nil
 		if end.GetWorkflowStatus() == protos.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED {
+			o.rejects = workersdk.IsRejectedResult(end.GetFailureDetails().GetErrorMessage())
 			o.failure = &protos.TaskFailureDetails{ErrorMessage: workflowhistory.FailureText(end.GetFailureDetails())}
 		}
 	}

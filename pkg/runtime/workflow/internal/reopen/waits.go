@@ -2,10 +2,12 @@ package reopen
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 
 	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
@@ -78,12 +80,46 @@ func (p *probe) waitsFor(c call) (bool, error) {
 // reacts compares the outcomes without and with a failure. If the instance has an error, only the end counts, because a
 // branch that has lost a race still begins steps.
 func (p *probe) reacts(without, with outcome) bool {
-	return !without.ends && (with.ends || p.fatal == nil && with.calls > without.calls)
+	return !without.ends && !with.rejects && (with.ends || p.fatal == nil && with.calls > without.calls)
 }
 
 // mayHaveLeft reports whether the code has gone on since it began a call, or does so in its next turn.
 func (p *probe) mayHaveLeft(c call) bool {
 	return !p.ahead && (p.isPassed(c) || p.idle.actions != 0)
+}
+
+// withoutRejected abandons the calls whose late results the SDK rejects, and drops those from the inbox. They would end the
+// instance before its compensation.
+func (t *timeline) withoutRejected() (*timeline, error) {
+	removed := t.removable()
+	history, _ := t.without(removed)
+	rejected := make(map[int32]int)
+	for _, e := range t.events[t.recorded:] {
+		kind, id, isResult := dedup.Of(e)
+		if step, _ := t.steps.Get(id); !isResult || kind == dedup.KindTimer || step.At >= t.fence || len(removed) == 0 {
+			continue
+		}
+		o, err := t.try(history, []*event{e})
+		if err != nil {
+			return nil, err
+		}
+		if o.rejects {
+			rejected[id] = 0
+		}
+	}
+	if len(rejected) == 0 {
+		return t, nil
+	}
+	in := t.Instance
+	in.Inbox = slices.DeleteFunc(slices.Clone(in.Inbox), func(e *event) bool {
+		_, id, isResult := dedup.Of(e)
+		_, isRejected := rejected[id]
+		return isResult && isRejected
+	})
+	maps.Copy(rejected, t.abandoned)
+	rest := newTimeline(in)
+	rest.fence, rest.ahead, rest.abandoned = t.fence, t.ahead, rejected
+	return rest, nil
 }
 
 // keepUnawaited keeps the failures of the calls that the code may have left, unless it waits for them. It returns the probe
