@@ -16,6 +16,7 @@ import (
 	"github.com/spiffe/go-spiffe/v2/spiffeid"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/security/revoked"
 	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
@@ -138,6 +139,7 @@ func (a *Anchors) set(part *[]*x509.Certificate, certs []*x509.Certificate) {
 			union = append(union, c)
 		}
 	}
+	union = revoked.WithoutOriginals(union) // The file may lag behind the certificate authority, or the reverse.
 	if slices.EqualFunc(union, a.current, (*x509.Certificate).Equal) {
 		return
 	}

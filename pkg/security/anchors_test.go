@@ -56,3 +56,14 @@ func TestAnchorsFromLateFile(t *testing.T) {
 	cancel()
 	require.NoError(t, <-done)
 }
+
+func TestOriginalOfARevokedRootIsNotTrusted(t *testing.T) {
+	old := newBundle(t)
+	next, err := authority.KeepRoots(old, newBundle(t), time.Now())
+	require.NoError(t, err)
+	next, err = authority.Revoke(next, old, time.Now())
+	require.NoError(t, err)
+	a, err := security.NewAnchors(append(old.Anchors, next.Anchors...))
+	require.NoError(t, err)
+	require.Equal(t, next.Anchors, a.PEM())
+}

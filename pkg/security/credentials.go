@@ -4,12 +4,15 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"slices"
 
 	"github.com/spiffe/go-spiffe/v2/bundle/x509bundle"
 	"github.com/spiffe/go-spiffe/v2/spiffeid"
 	"github.com/spiffe/go-spiffe/v2/spiffetls/tlsconfig"
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
 	"google.golang.org/grpc/credentials"
+
+	"github.com/hyperdapr/dapr/pkg/internal/security/revoked"
 )
 
 // Expect checks the identity of a server.
@@ -80,9 +83,32 @@ func strict(c *tls.Config) *tls.Config {
 	return c
 }
 
-// ServerCredentials returns ServerConfig for a gRPC server.
+// ServerCredentials returns ServerConfig for a gRPC server. A probe of a revocation causes a Refresh.
 func (p *Provider) ServerCredentials() credentials.TransportCredentials {
-	return credentials.NewTLS(ServerConfig(p, p.o.Anchors))
+	return credentials.NewTLS(p.probedConfig(anyone))
+}
+
+// AcceptProbes lets a revocation probe a server with OpenServerConfig.
+func (p *Provider) AcceptProbes(server *tls.Config) {
+	probed := p.probedConfig(func(client ID) error { return fmt.Errorf("the client %s is not a probe", client) })
+	server.GetConfigForClient = func(hello *tls.ClientHelloInfo) (config *tls.Config, _ error) {
+		if hello.ServerName == revoked.ProbeName {
+			config = probed
+		}
+		return config, nil
+	}
+}
+
+// probedConfig accepts probes, and the clients that e accepts.
+func (p *Provider) probedConfig(e Expect) *tls.Config {
+	return strict(tlsconfig.MTLSServerConfig(p, p.o.Anchors, func(id spiffeid.ID, verified [][]*x509.Certificate) error {
+		// Sentry never signs that name, so only a holder of the issuer's key can cause requests.
+		if slices.Contains(verified[0][0].DNSNames, revoked.ProbeName) {
+			p.Refresh()
+			return nil
+		}
+		return e.authorize(id, verified)
+	}))
 }
 
 // ClientCredentials returns ClientConfig for a gRPC client.

@@ -41,6 +41,7 @@ type Options struct {
 type Provider struct {
 	o       Options
 	ready   chan struct{} // closed when there is a certificate
+	refresh chan struct{} // holds a pending call of Refresh
 	current atomic.Pointer[identity]
 	now     func() time.Time // wallClock, except in tests
 }
@@ -65,7 +66,7 @@ func NewProvider(o Options) (*Provider, error) {
 	if o.SentryAddress == "" {
 		return nil, errors.New("the address of the certificate authority is missing: set --sentry-address")
 	}
-	return &Provider{o: o, ready: make(chan struct{}), now: wallClock}, nil
+	return &Provider{o: o, ready: make(chan struct{}), refresh: make(chan struct{}, 1), now: wallClock}, nil
 }
 
 // How long to wait after failed requests: at first, and at most.
@@ -114,13 +115,25 @@ func (p *Provider) renewals(ctx context.Context) error {
 	}
 }
 
+// refreshDelay limits the rate of the requests that Refresh causes.
+const refreshDelay = 250 * time.Millisecond
+
+// Refresh makes Run request a certificate and the current anchors now. It does not block.
+func (p *Provider) Refresh() {
+	select {
+	case p.refresh <- struct{}{}:
+	default:
+	}
+}
+
 // clockCheck is how often pause reads the wall clock.
 const clockCheck = time.Minute
 
-// pause waits until the time is over or shortly after the anchors have changed. It reads the wall
+// pause waits until the time is over, or until shortly after Refresh or a change of the anchors. It reads the wall
 // clock, because timers stop while a laptop sleeps, but certificates expire all the same.
 func (p *Provider) pause(ctx context.Context, wait time.Duration, anchorsChanged <-chan struct{}) error {
 	until := p.now().Add(wait)
+	refresh := p.refresh
 	for {
 		left := until.Sub(p.now())
 		if left <= 0 {
@@ -130,6 +143,9 @@ func (p *Provider) pause(ctx context.Context, wait time.Duration, anchorsChanged
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-time.After(min(left, clockCheck)):
+		case <-refresh:
+			until = p.now().Add(min(left, refreshDelay))
+			refresh, anchorsChanged = nil, nil
 		case <-anchorsChanged:
 			// The root certificate is being replaced, so request a certificate of the new one.
 			// Wait a random time, because all sidecars do this now.

@@ -16,6 +16,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -27,6 +29,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
+	testauthority "github.com/hyperdapr/dapr/test/helpers/authority"
+	"github.com/hyperdapr/dapr/test/helpers/rig"
 )
 
 var rolesAnywhereSignature = regexp.MustCompile(`^AWS4-X509-ECDSA-SHA256 Credential=(\d+)/(\S+), SignedHeaders=(\S+), Signature=(\w+)$`)
@@ -75,6 +79,8 @@ func (c *mockCloud) verifyChain(list string) (leaf *x509.Certificate, _ error) {
 		intermediates.AddCert(certificate)
 	}
 	switch {
+	case strings.Count(list, ",") > 5:
+		return nil, errors.New("the chain has more than five issuers")
 	case len(leaf.URIs) != 1 || leaf.URIs[0].String() != appSPIFFEID:
 		return nil, fmt.Errorf("the certificate is for %v", leaf.URIs)
 	case leaf.IsCA, leaf.KeyUsage&x509.KeyUsageDigitalSignature == 0, leaf.Subject.String() == "":
@@ -165,5 +171,40 @@ func TestRolesAnywhereAfterRotations(t *testing.T) {
 	require.NoError(t, logIn(firstRoot(second), third), "the old issuer has signed the new one")
 	for _, b := range []authority.Bundle{second, third} {
 		require.NoError(t, logIn(slices.Concat(firstRoot(third), firstRoot(second)), b))
+	}
+}
+
+func TestRolesAnywhereDriverAfterRenewals(t *testing.T) {
+	t.Parallel()
+	o := authority.Options{ID: security.ID{TrustDomain: "localhost", Namespace: "default", AppID: security.Sentry}, Now: time.Now().AddDate(0, -7, 0)}
+	first, err := authority.New(o)
+	require.NoError(t, err)
+	o.Lifetime = authority.RootLifetime
+	previous, rotated := first, first
+	for range 3 {
+		previous = rotated
+		rotated, err = authority.Rotate(previous, o)
+		require.NoError(t, err)
+	}
+	for name, c := range map[string]struct{ stored, atAWS authority.Bundle }{
+		"sentry renews at its start":        {first, first},
+		"rotations, with the previous root": {rotated, previous},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			for name, text := range map[string][]byte{authority.AnchorsKey: c.stored.Anchors, authority.IssuerKey: c.stored.Issuer, authority.SecretKey: c.stored.Key} {
+				require.NoError(t, os.WriteFile(filepath.Join(dir, name), text, 0o600))
+			}
+			ca, wait, err := testauthority.Start(t.Context(), t.TempDir(), "{}", "--issuer-credentials", dir)
+			require.NoError(t, err)
+			t.Cleanup(func() { require.NoError(t, wait()) })
+			require.Greater(t, strings.Count(ca.Env, "BEGIN"), 1, "the authority is renewed")
+			root, _ := pem.Decode(c.atAWS.Anchors)
+			cloud := startMockCloud(t, sentryKeys{anchors: string(pem.EncodeToMemory(root))})
+			user := cloudUser{name: "manager", typ: "secretstores.aws.secretmanager", call: getSecret, principal: "role", settings: settings{
+				"region": "eu-west-1", "trustAnchorArn": "anchor", "trustProfileArn": "profile", "assumeRoleArn": "role",
+			}}
+			cloud.expect(cloud.startSidecar(t, rig.Given{Args: ca.Args, Env: []string{ca.Env}}, user), firstSVID, user)
+		})
 	}
 }

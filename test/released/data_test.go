@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	kitpem "github.com/dapr/kit/crypto/pem"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -117,12 +118,15 @@ func (m *machine) isValid(certificates string) bool {
 	return time.Now().After(c.NotBefore) && time.Until(c.NotAfter) > time.Hour
 }
 
-// checkAuthority checks that the local service uses the roots that it had.
+// checkAuthority checks that the local service keeps the roots that it had, and has a long-lived one.
 func (m *machine) checkAuthority(anchors string) {
 	if m.isValid(anchors) {
 		var a localservice.Authority
 		require.NoError(m.t, m.service().Call(m.t.Context(), http.MethodPut, "/authority", &a))
-		assert.Equal(m.t, anchors, a.Anchors)
+		assert.Contains(m.t, a.Anchors, anchors)
+		newest, err := kitpem.DecodePEMCertificates([]byte(a.Anchors))
+		require.NoError(m.t, err)
+		assert.True(m.t, newest[0].NotAfter.After(time.Now().AddDate(4, 0, 0)), "the first root expires at %s", newest[0].NotAfter)
 	}
 }
 

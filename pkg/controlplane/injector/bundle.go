@@ -5,6 +5,10 @@ import (
 	"encoding/pem"
 	"slices"
 	"time"
+
+	kitpem "github.com/dapr/kit/crypto/pem"
+
+	"github.com/hyperdapr/dapr/pkg/internal/security/revoked"
 )
 
 // foreignTime is how long the webhook configuration keeps trust anchors that this injector does not
@@ -33,6 +37,11 @@ func (f foreignAnchors) merge(own, current []byte, now time.Time) []byte {
 			anchors = append(anchors, anchor)
 		}
 	}
+	all, _ := kitpem.DecodePEMCertificates(bytes.Join(anchors, nil)) // Unreadable anchors revoke nothing.
+	anchors = slices.DeleteFunc(anchors, func(anchor []byte) bool {
+		root, err := kitpem.DecodePEMCertificates(anchor)
+		return err == nil && revoked.Replaced(root[0], all)
+	})
 	slices.SortFunc(anchors, bytes.Compare)
 	return bytes.Join(anchors, nil)
 }

@@ -83,6 +83,7 @@ func run(ctx context.Context, p *service.Process, o *options, config *rest.Confi
 	if o.clientCAs != nil {
 		serverConfig.ClientAuth, serverConfig.ClientCAs = tls.RequireAndVerifyClientCert, o.clientCAs
 	}
+	identity.AcceptProbes(serverConfig)
 	hook := &webhook{
 		log: p.Log, metrics: newMetrics(p.Metrics), requesters: o.requesters,
 		settings: reconciler.Settings, record: recorder.record, allowsJoining: cluster.allowsJoining, hasLimitRange: cluster.hasLimitRange,
@@ -96,6 +97,10 @@ func run(ctx context.Context, p *service.Process, o *options, config *rest.Confi
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return p.RunIdentity(ctx, identity) })
 	g.Go(func() error { return reconciler.run(ctx) })
+	g.Go(func() error {
+		awaitExtension(ctx, identity)
+		return nil
+	})
 	g.Go(func() error { return recorder.run(ctx) })
 	g.Go(func() error {
 		serving, end := context.WithCancel(context.WithoutCancel(ctx))

@@ -74,7 +74,7 @@ func (o jwtOptions) complete(keyPEM, set []byte) (newKey, newSet []byte, changed
 			return nil, nil, false, fmt.Errorf("%s is not a JSON web key set: %w", o.names.jwks, err)
 		}
 	}
-	if keys.has(key.KeyID) {
+	if keys.has(key.Public()) {
 		return keyPEM, set, changed, nil
 	}
 	public, err := json.Marshal(key.Public())

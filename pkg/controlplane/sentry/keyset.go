@@ -3,7 +3,9 @@ package sentry
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 
+	"github.com/dapr/kit/crypto/pem"
 	"github.com/go-jose/go-jose/v4"
 )
 
@@ -31,16 +33,12 @@ func parseKeySet(data []byte) (keySet, error) {
 	return s, nil
 }
 
-func (s keySet) has(id string) bool {
-	for _, key := range s.Keys {
-		var named struct {
-			ID string `json:"kid"`
-		}
-		if json.Unmarshal(key, &named) == nil && named.ID == id {
-			return true
-		}
-	}
-	return false
+// has compares the keys too, because --jwt-key-id gives a new key the ID of its predecessor.
+func (s keySet) has(public jose.JSONWebKey) bool {
+	return slices.ContainsFunc(s.publicKeys(), func(key jose.JSONWebKey) bool {
+		same, err := pem.PublicKeysEqual(key.Key, public.Key)
+		return err == nil && same && key.KeyID == public.KeyID
+	})
 }
 
 // publicKeys returns the keys that can verify signatures of tokens. It skips keys for

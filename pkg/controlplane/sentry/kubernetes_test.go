@@ -143,7 +143,7 @@ func TestReplicasThatStartTogetherAgree(t *testing.T) {
 }
 
 func TestSecretOverridesConfigMap(t *testing.T) {
-	b, err := authority.New(authority.Options{ID: clusterSelf, Now: time.Now()})
+	b, err := authority.New(authority.Options{ID: clusterSelf, Now: time.Now(), Lifetime: authority.RootLifetime})
 	require.NoError(t, err)
 	c := startCluster(t,
 		&corev1.Secret{ObjectMeta: inControlPlane(), Data: map[string][]byte{"ca.crt": b.Anchors, "issuer.crt": b.Issuer, "issuer.key": b.Key}},

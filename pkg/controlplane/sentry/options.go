@@ -69,7 +69,7 @@ func newOptions(fs *pflag.FlagSet, env service.LookupEnv) *options {
 	fs.StringVar(&o.names.anchors, "issuer-ca-filename", authority.AnchorsKey, "name of the file with the root certificates")
 	fs.StringVar(&o.names.issuer, "issuer-certificate-filename", authority.IssuerKey, "name of the file with the issuer certificate")
 	fs.StringVar(&o.names.key, "issuer-key-filename", authority.SecretKey, "name of the file with the issuer key")
-	fs.DurationVar(&o.lifetime, "issuer-ttl", authority.Lifetime, "lifetime of the root and issuer certificates that sentry creates or renews")
+	fs.DurationVar(&o.lifetime, "issuer-ttl", authority.RootLifetime, "lifetime of the root and issuer certificates that sentry creates or renews")
 	fs.StringVar(&o.trustDomain, "trust-domain", "localhost", "trust domain of the control plane")
 	o.port = service.Port(fs, "port", 50001, "port of the API")
 	fs.StringVar(&o.listenAddress, "listen-address", "", "address of the API (default: all addresses, or 127.0.0.1 without token validators)")

@@ -52,10 +52,14 @@ func (r renewal) obstacle(b authority.Bundle) string {
 func (c *ca) loadRenewed(ctx context.Context, complete func(material) (material, bool, error)) (material, error) {
 	o := c.generator.options
 	o.Now = c.generator.now()
+	// The pods that are created after an upgrade must get a long-lived root. Later on, an outdated authority comes from an
+	// older CLI, which waits until exactly its roots are published.
+	upgrading := c.current.Load() == nil && o.Lifetime >= authority.RootLifetime
 	var extended bool
 	m, err := c.store.load(ctx, func(have material) (material, bool, error) {
 		extended = false // another replica may have been faster than the previous attempt
-		if have.Due(o) && c.generator.renewal.obstacle(have.Bundle) == "" {
+		due := have.Due(o) || upgrading && have.Outdated()
+		if due && c.generator.renewal.obstacle(have.Bundle) == "" {
 			next, err := authority.Extend(have.Bundle, o)
 			if err != nil {
 				return have, false, err

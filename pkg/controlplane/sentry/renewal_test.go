@@ -115,3 +115,18 @@ func TestServerCertificateAfterTheClockIsSetBack(t *testing.T) {
 		require.WithinRange(t, now, svid.Certificates[0].NotBefore, svid.Certificates[0].NotAfter)
 	}
 }
+
+func TestRootsLastTenYearsAlsoAfterAnUpgrade(t *testing.T) {
+	for name, c := range map[string]struct {
+		stored authority.Bundle
+		days   int
+	}{
+		"a new authority":                   {days: 3650},
+		"the default of an earlier release": {aged(t, 1, authority.Options{}), 3650},
+		"a year that the user has chosen":   {aged(t, 1, authority.Options{Lifetime: authority.Lifetime}), 364},
+	} {
+		dir := inDirectory(t, c.stored)
+		standalone(t, dir).ready()
+		require.WithinDuration(t, time.Now().AddDate(0, 0, c.days), anchorsOf(t, dir).Certificates()[0].NotAfter, 2*time.Hour, name)
+	}
+}

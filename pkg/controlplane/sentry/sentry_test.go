@@ -235,7 +235,7 @@ func TestCertificatesOnOneMachine(t *testing.T) {
 	require.ErrorContains(t, call(t, strangerAt, caller.ClientCredentials(security.App("default", "server"))), "certificate signed by unknown authority")
 
 	require.Regexp(t, `dapr_sentry_cert_sign_success_total [2-9]`, r.metrics()) // a slow request is repeated
-	require.Contains(t, r.metrics(), "dapr_sentry_issuercert_expiry_timestamp 1.")
+	require.Contains(t, r.metrics(), "dapr_sentry_issuercert_expiry_timestamp 2.")
 	info, err := os.Stat(filepath.Join(dir, authority.SecretKey))
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o600), info.Mode().Perm())

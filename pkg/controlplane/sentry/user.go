@@ -44,7 +44,7 @@ func NewUser(p *service.Process, dir string) (*User, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &options{mode: modeStandalone}
+	o := &options{mode: modeStandalone, lifetime: authority.RootLifetime}
 	if o.renewal, err = newRenewal(p.Env, true); err != nil {
 		return nil, err
 	}

@@ -1,15 +1,18 @@
 package authority
 
 import (
+	"crypto/x509"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/dapr/kit/crypto/pem"
+
+	"github.com/hyperdapr/dapr/pkg/internal/security/revoked"
 )
 
 // Adopt replaces the bundle old by given. Like Rotate it keeps the old roots,
-// and cross-signs the new issuer if the old one may do so.
+// and cross-signs the new root if the old issuer may do so.
 func Adopt(old, given Bundle, o Options) (Bundle, error) {
 	a, err := Parse(old, o.Now)
 	if err != nil {
@@ -19,12 +22,37 @@ func Adopt(old, given Bundle, o Options) (Bundle, error) {
 	if err != nil {
 		return Bundle{}, err
 	}
-	crossSigned, err := a.crossSign(next.chain[0], next.key, o)
-	if err != nil {
+	if next.chain, err = a.chainFor(next, o.Now); err != nil {
 		return Bundle{}, err
 	}
-	next.chain = append(next.chain, crossSigned...)
+	next.chain = trim(next.chain, slices.Concat(next.anchors, a.anchors), o.Now)
 	return next.withRootsOf(old)
+}
+
+// chainFor returns a chain of the next authority that this one's roots verify, or next's own chain if they allow none.
+func (a *Authority) chainFor(next *Authority, now time.Time) ([]*x509.Certificate, error) {
+	linked, err := a.link(next.path)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := next.paths(linked, a.anchors, now); err == nil {
+		return linked, nil
+	}
+	// A limit of the path length may leave room for the next issuer, but not for a bridge above it.
+	own, root := splitRoot(next.path)
+	bridge, err := next.crossSign(root)
+	if err != nil {
+		return nil, err
+	}
+	issuer, err := a.crossSign(own[0])
+	if err != nil {
+		return nil, err
+	}
+	linked = append(append(own, bridge, issuer), a.chain...)
+	if _, err := next.paths(linked, a.anchors, now); err == nil {
+		return linked, nil
+	}
+	return next.chain, nil
 }
 
 // KeepRoots replaces the bundle old, which may be expired or damaged, by next, which must be valid now. The old roots
@@ -49,6 +77,10 @@ func (a *Authority) withRootsOf(old Bundle) (Bundle, error) {
 			anchors = append(anchors, c)
 		}
 	}
+	if _, root := splitRoot(a.path); revoked.Replaced(root, anchors) {
+		return Bundle{}, fmt.Errorf("the root %q has been revoked: use one with a new key", root.Subject)
+	}
+	anchors = revoked.WithoutOriginals(anchors)
 	if len(anchors) > maxRoots {
 		return Bundle{}, fmt.Errorf("%s would have more than %d roots: remove the oldest from its end, and purge the workflows that are signed under them", AnchorsKey, maxRoots)
 	}

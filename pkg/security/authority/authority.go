@@ -30,7 +30,11 @@ const (
 	SecretKey  = "issuer.key"
 )
 
-// Lifetime is the default lifetime of the root and issuer certificates.
+// RootLifetime is the default lifetime of the root and issuer certificates of sentry and the CLI. A renewal keeps the key,
+// so a shorter one would protect nothing, and would break whatever holds an old copy of the root.
+const RootLifetime = 3650 * 24 * time.Hour
+
+// Lifetime applies if Options has none. Such an authority is Outdated.
 const Lifetime = 365 * 24 * time.Hour
 
 // Bundle holds the certificates and the key as PEM.
@@ -92,7 +96,7 @@ func New(o Options) (Bundle, error) {
 }
 
 // Rotate creates a new root and a new issuer, and keeps the old roots; see KeepRoots. The
-// old issuer cross-signs the new one, so that processes that only know an old root trust the new
+// old issuer cross-signs the new root, so that processes that only know an old root trust the new
 // issuer, also after several rotations in a row. When no process and no signed history needs the
 // old roots, use Prune.
 func Rotate(old Bundle, o Options) (Bundle, error) {
@@ -101,15 +105,6 @@ func Rotate(old Bundle, o Options) (Bundle, error) {
 		return Bundle{}, err
 	}
 	return Adopt(old, next, o)
-}
-
-// maxOldRoots limits the old roots that a new issuer has a chain to, and with them the length of all chains.
-const maxOldRoots = 4
-
-// validRoots returns the newest roots that have not expired.
-func (a *Authority) validRoots(now time.Time) []*x509.Certificate {
-	valid := slices.DeleteFunc(slices.Clone(a.anchors), func(c *x509.Certificate) bool { return !c.NotAfter.After(now) })
-	return valid[:min(len(valid), maxOldRoots)]
 }
 
 // Prune removes the roots and intermediates that the issuer does not need.
@@ -167,10 +162,22 @@ func subject(trustDomain, role string) pkix.Name {
 	return pkix.Name{Organization: []string{trustDomain}, CommonName: trustDomain + " " + role}
 }
 
+// A serial number has randomBits random bits. chosenLifetimeBit tells a year that the user has chosen from the default of
+// earlier releases. The names cannot carry that mark, because those releases recognize an authority by them.
+const (
+	randomBits        = 127
+	chosenLifetimeBit = 128
+)
+
 // template returns a certificate authority. It does not limit the authorities below it, because
 // every issuer cross-signs its successor.
 func (o Options) template(role string) *x509.Certificate {
+	serial := new(big.Int)
+	if o.Lifetime != 0 {
+		serial.SetBit(serial, chosenLifetimeBit, 1)
+	}
 	return &x509.Certificate{
+		SerialNumber:          serial,
 		Subject:               subject(o.ID.TrustDomain, role),
 		NotBefore:             o.Now.Add(-o.ClockSkew),
 		NotAfter:              o.Now.Add(o.lifetime()),
@@ -182,9 +189,12 @@ func (o Options) template(role string) *x509.Certificate {
 
 // sign creates a certificate. Without a parent it is self-signed.
 func sign(template, parent *x509.Certificate, public crypto.PublicKey, key crypto.Signer) (*x509.Certificate, error) {
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
+	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), randomBits))
 	if err != nil {
 		return nil, err
+	}
+	if template.SerialNumber != nil {
+		serial.SetBit(serial, chosenLifetimeBit, template.SerialNumber.Bit(chosenLifetimeBit))
 	}
 	template.SerialNumber = serial
 	if parent == nil {

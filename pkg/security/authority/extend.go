@@ -42,6 +42,17 @@ func (b Bundle) Due(o Options) bool {
 	return issuer.NotAfter.Sub(o.Now) < lifetime/2
 }
 
+// Outdated reports whether the issuer has the default lifetime of earlier releases, which is a year plus the clock skew.
+func (b Bundle) Outdated() bool {
+	issuer, err := b.issuer()
+	if err != nil || issuer.SerialNumber.Bit(chosenLifetimeBit) == 1 {
+		return false
+	}
+	// An extension keeps the start of the validity, so the span can be longer.
+	span := issuer.NotAfter.Sub(issuer.NotBefore)
+	return span >= Lifetime && span < RootLifetime/2
+}
+
 func (b Bundle) issuer() (*x509.Certificate, error) {
 	chain, err := pem.DecodePEMCertificates(b.Issuer)
 	if err != nil {
@@ -85,14 +96,15 @@ func Extend(old Bundle, o Options) (Bundle, error) {
 		return Bundle{}, fmt.Errorf("issuer certificate: %w", err)
 	}
 
-	anchors := slices.DeleteFunc(a.anchors, func(c *x509.Certificate) bool { return rootKey.PublicKey.Equal(c.PublicKey) })
-	// The other issuer certificates serve processes that only know an older root. They stay for one more extension
-	// after their expiry, in case the clock is ahead.
+	chain, err := a.link([]*x509.Certificate{issuer, root})
+	if err != nil {
+		return Bundle{}, err
+	}
+	anchors := slices.DeleteFunc(a.anchors, func(c *x509.Certificate) bool { return sameKey(c, root) })
+	anchors = slices.Insert(anchors, 0, root)
+	// The chains to older roots stay for one more extension after their expiry, in case the clock is ahead.
 	lastExtension := earlier(o.Now, previous.NotAfter.Add(-o.lifetime()))
-	chain := slices.DeleteFunc(a.chain, func(c *x509.Certificate) bool {
-		return c.CheckSignatureFrom(root) == nil || c.NotAfter.Before(lastExtension)
-	})
-	next, err := encode(slices.Insert(anchors, 0, root), slices.Insert(chain, 0, issuer), a.key)
+	next, err := encode(anchors, trim(chain, anchors, lastExtension), a.key)
 	next.Key = old.Key // in its original encoding
 	return next, err
 }

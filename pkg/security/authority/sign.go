@@ -20,7 +20,8 @@ import (
 type Authority struct {
 	bundle  Bundle
 	anchors []*x509.Certificate
-	chain   []*x509.Certificate // the issuer first
+	chain   []*x509.Certificate // linear, with the issuer first
+	path    []*x509.Certificate // from the issuer to its own root, with both
 	key     crypto.Signer
 }
 
@@ -54,8 +55,15 @@ func Parse(b Bundle, now time.Time) (*Authority, error) {
 	if now.After(issuer.NotAfter) {
 		return nil, fmt.Errorf("%w at %s", ErrExpired, issuer.NotAfter.UTC().Format(time.RFC3339))
 	}
-	if _, err = a.verify(issuer, a.anchors, now); err != nil {
+	paths, err := verify(issuer, a.chain, a.anchors, now)
+	if err != nil {
 		return nil, fmt.Errorf("%s is not signed by a root in %s: %w", IssuerKey, AnchorsKey, err)
+	}
+	a.path = paths[0]
+	if !isLinear(a.chain) {
+		if a.chain, err = a.linearize(now); err != nil {
+			return nil, fmt.Errorf("%s: %w", IssuerKey, err)
+		}
 	}
 	return a, nil
 }
@@ -86,13 +94,6 @@ func ParseKey(data []byte) (crypto.Signer, error) {
 
 var errNoKey = errors.New("not a private key in PEM")
 
-// verify returns the chains from a certificate to the roots.
-func (a *Authority) verify(c *x509.Certificate, roots []*x509.Certificate, now time.Time, more ...*x509.Certificate) ([][]*x509.Certificate, error) {
-	return c.Verify(x509.VerifyOptions{
-		Roots: pool(roots), Intermediates: pool(slices.Concat(a.chain, more)), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
-	})
-}
-
 // Bundle returns the bundle of this authority.
 func (a *Authority) Bundle() Bundle { return a.bundle }
 
@@ -114,7 +115,7 @@ type Request struct {
 	ClockSkew, TTL time.Duration
 }
 
-// Sign creates a certificate. It returns the certificate and the chain to a root.
+// Sign creates a certificate. It returns the certificate and its chain, in which each one is signed by the next.
 func (a *Authority) Sign(r Request) ([]*x509.Certificate, error) {
 	if err := r.ID.Validate(); err != nil {
 		return nil, err
@@ -136,42 +137,7 @@ func (a *Authority) Sign(r Request) ([]*x509.Certificate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sign the certificate of %s: %w", r.ID, err)
 	}
-	return slices.Concat([]*x509.Certificate{leaf}, a.chain), nil
-}
-
-// crossSign signs the certificate of the next issuer. It returns the chains from there to the valid
-// roots of this authority, or nothing if this authority's issuer may not sign other issuers.
-func (a *Authority) crossSign(next *x509.Certificate, key crypto.Signer, o Options) ([]*x509.Certificate, error) {
-	cross, err := sign(&x509.Certificate{
-		Subject:               next.Subject,
-		URIs:                  next.URIs,
-		NotBefore:             next.NotBefore,
-		NotAfter:              earlier(next.NotAfter, a.Expires()),
-		KeyUsage:              next.KeyUsage,
-		BasicConstraintsValid: true,
-		IsCA:                  true,
-	}, a.chain[0], next.PublicKey, a.key)
-	if err != nil {
-		return nil, fmt.Errorf("cross-sign the next issuer: %w", err)
-	}
-	// Check whether a certificate of the next issuer would be valid.
-	probe, err := sign(&x509.Certificate{NotBefore: o.Now, NotAfter: cross.NotAfter}, cross, key.Public(), key)
-	if err != nil {
-		return nil, fmt.Errorf("cross-sign the next issuer: %w", err)
-	}
-	paths, err := a.verify(probe, a.validRoots(o.Now), o.Now, cross)
-	if err != nil {
-		return nil, nil //nolint:nilerr // not allowed to sign issuers, which is not an error
-	}
-	var between []*x509.Certificate
-	for _, path := range paths {
-		for _, c := range path[1 : len(path)-1] {
-			if !slices.ContainsFunc(between, c.Equal) {
-				between = append(between, c)
-			}
-		}
-	}
-	return between, nil
+	return slices.Concat([]*x509.Certificate{leaf}, trim(a.chain, a.anchors, r.Now)), nil
 }
 
 func earlier(a, b time.Time) time.Time {

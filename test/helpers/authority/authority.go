@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/sentry"
@@ -33,7 +34,10 @@ func Start(ctx context.Context, dir, mtls string, flags ...string) (a Authority,
 	if err := os.WriteFile(config, []byte("apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: daprsystem}\nspec: {mtls: "+mtls+"}\n"), 0o600); err != nil {
 		return a, nil, err
 	}
-	if err := os.Mkdir(credentials, 0o700); err != nil {
+	if at := slices.Index(flags, "--issuer-credentials"); at >= 0 {
+		credentials = flags[at+1]
+	}
+	if err := os.MkdirAll(credentials, 0o700); err != nil {
 		return a, nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)

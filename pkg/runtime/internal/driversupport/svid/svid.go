@@ -32,7 +32,7 @@ type Source struct {
 func New(p Provider) *Source {
 	return &Source{
 		provider:  p,
-		x509Value: spiffecontext.WithX509(context.Background(), p).Value,
+		x509Value: spiffecontext.WithX509(context.Background(), x509Source{p}).Value,
 		jwtValue:  spiffecontext.WithJWT(context.Background(), jwtSource{p}).Value,
 	}
 }
@@ -80,6 +80,23 @@ func (a *attached) Value(key any) any {
 		return jwts
 	}
 	return a.Context.Value(key)
+}
+
+// maxChain is the number of certificates that AWS IAM Roles Anywhere accepts: the app's, and five issuers. Further ones
+// only lead to the roots of earlier rotations.
+const maxChain = 6
+
+type x509Source struct{ provider Provider }
+
+// GetX509SVID implements x509svid.Source.
+func (s x509Source) GetX509SVID() (*x509svid.SVID, error) {
+	svid, err := s.provider.GetX509SVID()
+	if err != nil || len(svid.Certificates) <= maxChain {
+		return svid, err
+	}
+	short := *svid
+	short.Certificates = svid.Certificates[:maxChain]
+	return &short, nil
 }
 
 type jwtSource struct{ provider Provider }
