@@ -155,7 +155,7 @@ func (s *Signer) trust(chain []byte, scheduled *protos.HistoryEvent) error {
 			return errors.New("the certificate of the attestation is missing or damaged")
 		}
 		from, until := validity(certs)
-		if err := s.verifier.VerifyCertChainOfTrust(chain, from); err != nil {
+		if err := s.verifyChain(chain, from); err != nil {
 			return err
 		}
 		t = trustedChain{certs[0], until, anchors}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/backend/historysigning"
+	"github.com/dapr/kit/crypto/spiffe/signer"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -58,8 +59,16 @@ func (s *Signer) Verify(events [][]byte, c Chain) error {
 	if err != nil {
 		return failed("the history", err)
 	}
-	used, err := historysigning.VerifyChain(historysigning.VerifyChainOptions{
-		RawSignatures: c.Signatures, Certs: certs, AllRawEvents: events, Signer: s.verifier,
+	chains := make([][]byte, len(certs))
+	for i, cert := range certs {
+		chains[i] = cert.GetCertificate()
+	}
+	var used map[uint64]struct{}
+	err = s.verifyUnderRoots(chains, func(verifier *signer.Signer) (err error) {
+		used, err = historysigning.VerifyChain(historysigning.VerifyChainOptions{
+			RawSignatures: c.Signatures, Certs: certs, AllRawEvents: events, Signer: verifier,
+		})
+		return err
 	})
 	if err != nil {
 		return failed("the history", err)

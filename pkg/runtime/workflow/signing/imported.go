@@ -26,7 +26,7 @@ func (s *Signer) CheckCertificate(row []byte) error {
 			"import into that namespace, or let the signed instances end and purge them before the export", id.AppID, id.Namespace)
 	}
 	from, _ := validity(chain)
-	if errors.As(s.verifier.VerifyCertChainOfTrust(stored.GetCertificate(), from), new(x509.UnknownAuthorityError)) {
+	if errors.Is(s.verifyChain(stored.GetCertificate(), from), errUntrusted) {
 		return errors.New("its history is signed under a root certificate that the target does not trust: " +
 			"add the source's root to the target's trust anchors, or let the signed instances end and purge them before the export")
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/backend/historysigning"
+	"github.com/dapr/kit/crypto/spiffe/signer"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -77,11 +78,21 @@ func (s *Signer) VerifyPropagated(h *protos.PropagatedHistory) ([][]byte, error)
 		}
 		return nil, nil
 	}
-	verified, err := historysigning.VerifyPropagatedHistory(historysigning.VerifyPropagationOptions{
-		History: h, Signer: s.verifier, ExpectedNamespace: s.namespace,
+	var chains, signers [][]byte
+	for _, chunk := range h.GetChunks() {
+		chains = append(chains, chunk.GetSigningCertChains()...)
+	}
+	err := s.verifyUnderRoots(chains, func(verifier *signer.Signer) error {
+		verified, err := historysigning.VerifyPropagatedHistory(historysigning.VerifyPropagationOptions{
+			History: h, Signer: verifier, ExpectedNamespace: s.namespace,
+		})
+		if err == nil {
+			signers = slices.SortedFunc(maps.Values(verified.VerifiedCerts), slices.Compare)
+		}
+		return err
 	})
 	if err != nil {
 		return nil, failed("the propagated history", err)
 	}
-	return slices.SortedFunc(maps.Values(verified.VerifiedCerts), slices.Compare), nil
+	return signers, nil
 }

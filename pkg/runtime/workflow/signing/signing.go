@@ -15,9 +15,6 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/kit/crypto/spiffe/signer"
-	"github.com/dapr/kit/crypto/spiffe/trustanchors"
-	"github.com/spiffe/go-spiffe/v2/bundle/x509bundle"
-	"github.com/spiffe/go-spiffe/v2/spiffeid"
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"k8s.io/utils/lru"
@@ -79,7 +76,7 @@ func New(o Options) *Signer {
 		s.namespace = "default"
 	}
 	if o.Identity != nil {
-		s.verifier = signer.New(nil, roots{from: o.Identity.Anchors()})
+		s.verifier = signer.New(nil, roots{list: o.Identity.Anchors().Certificates})
 	}
 	return s
 }
@@ -105,16 +102,6 @@ func (s *Signer) Able() bool { return s != nil && s.o.Identity != nil }
 
 // On reports whether the Signer signs and verifies.
 func (s *Signer) On() bool { return s.Able() && s.wanted.Load() }
-
-// roots gives the library the one method of its interface that a verification calls.
-type roots struct {
-	trustanchors.Interface
-	from x509bundle.Source
-}
-
-func (r roots) GetX509BundleForTrustDomain(td spiffeid.TrustDomain) (*x509bundle.Bundle, error) {
-	return r.from.GetX509BundleForTrustDomain(td)
-}
 
 // key is one certificate of the sidecar, so that a renewal cannot come between two steps of a signature.
 type key struct{ svid *x509svid.SVID }
@@ -161,14 +148,4 @@ func validity(chain []*x509.Certificate) (from, until time.Time) {
 		}
 	}
 	return from, chain[0].NotAfter
-}
-
-// failed classifies an error of the verification of something stored. An unknown root is much more
-// often a replaced one than a forged one, and must not end every instance of the app for good.
-func failed(what string, err error) error {
-	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
-		return fmt.Errorf("%w: %s is signed under a root certificate that the sidecar does not trust; "+
-			"add that root to the trust anchors again, or purge the instance", ErrSetup, what)
-	}
-	return fmt.Errorf("%w for %s: %w", ErrTampered, what, err)
 }

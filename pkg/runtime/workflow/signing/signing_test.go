@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/dapr/kit/crypto/pem"
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -317,4 +318,44 @@ func TestCheckCertificatePredictsTheVerification(t *testing.T) {
 	require.NoError(t, target.CheckCertificate([]byte("damaged")))
 	h.add(target, raised(time.Now()))
 	require.NoError(t, target.Verify(h.events, h.Chain))
+}
+
+func TestOnlyAWrongSignatureIsTampering(t *testing.T) {
+	expired, err := authority.New(caOptions(time.Now().Add(-400 * day)))
+	require.NoError(t, err)
+	renewed, err := authority.Extend(expired, caOptions(time.Now().Add(-day)))
+	require.NoError(t, err)
+	shop := newSidecar(t, renewed, "default", "shop")
+	// Earlier releases kept the expired issuer in the chain.
+	issuers, err := pem.DecodePEMCertificates(expired.Issuer)
+	require.NoError(t, err)
+	shop.svid.Certificates = append(shop.svid.Certificates, issuers...)
+	var h stored
+	h.add(shop, raised(time.Now()))
+
+	crowded := newBundle(t) // Package x509 gives up after 100 candidates.
+	for range 100 {
+		crowded.Anchors = append(crowded.Anchors, newBundle(t).Anchors...)
+	}
+	for _, b := range []authority.Bundle{newBundle(t), crowded} {
+		other := newSidecar(t, b, "default", "shop")
+		require.ErrorIs(t, other.Verify(h.events, h.Chain), signing.ErrSetup)
+		require.ErrorContains(t, other.CheckCertificate(h.Certificates[0]), "does not trust")
+		require.ErrorIs(t, other.Verify(append(h.events, h.events[0]), h.Chain), signing.ErrTampered)
+	}
+}
+
+func TestHistoriesUnderARevokedRoot(t *testing.T) {
+	old := newBundle(t)
+	var h stored
+	h.add(newSidecar(t, old, "default", "shop"), raised(time.Now()))
+	next, err := authority.Rotate(old, caOptions(time.Now().Add(-10*day)))
+	require.NoError(t, err)
+	for signedAfter, want := range map[time.Duration]error{-day: nil, time.Hour: nil, 2 * day: signing.ErrSetup} {
+		b, err := authority.Revoke(next, old, time.Now().Add(-signedAfter))
+		require.NoError(t, err)
+		shop := newSidecar(t, b, "default", "shop")
+		require.ErrorIs(t, shop.Verify(h.events, h.Chain), want, signedAfter)
+		require.Equal(t, want == nil, shop.CheckCertificate(h.Certificates[0]) == nil, "an import")
+	}
 }
