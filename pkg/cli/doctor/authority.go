@@ -12,6 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/internal/security/revoked"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
 	"github.com/hyperdapr/dapr/pkg/textfile"
 )
@@ -32,7 +34,15 @@ func checkAuthority(_ context.Context, m *Machine) ([]Finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	return []Finding{m.expiry(path, issuer, Warning, "start an app with mTLS and without DAPR_SENTRY_AUTO_RENEW=false, which renews the authority")}, nil
+	found := []Finding{m.expiry(path, issuer, Warning, "start an app with mTLS and without DAPR_SENTRY_AUTO_RENEW=false, which renews the authority")}
+	if layout.Exists(filepath.Join(filepath.Dir(path), revoked.RecordName)) {
+		found = append(found, unfinishedRevocation("dapr mtls renew-certificate --revoke"))
+	}
+	return found, nil
+}
+
+func unfinishedRevocation(command string) Finding {
+	return warn("the revocation of the certificate authority's old key is unfinished").WithEffect("sidecars may still accept that key").WithFix("%s", command)
 }
 
 // expiry describes the certificates from a file or a variable. expired is the level for a time after their expiry.
@@ -60,23 +70,22 @@ func lastExpiry(text []byte) (time.Time, error) {
 	return slices.MaxFunc(all, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter, nil
 }
 
-// staleAnchors warns of a pod that was created before a renewal, and whose root certificates expire soon. Its sidecar
+// staleAnchors finds a pod that was created with root certificates which expire soon, or have been revoked. Its sidecar
 // has the current ones only in memory.
 func (s *snapshot) staleAnchors(pod *corev1.Pod, current []byte) []Finding {
 	renewedUntil, err := lastExpiry(current)
 	if err != nil || !podinfo.Active(pod) {
 		return nil
 	}
-	for _, container := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
-		at := slices.IndexFunc(container.Env, func(e corev1.EnvVar) bool { return e.Name == anchorsVariable })
-		if at < 0 {
-			continue
-		}
-		end, err := lastExpiry([]byte(container.Env[at].Value))
-		if err == nil && end.Before(renewedUntil) && end.Sub(s.Now()) < authority.ExpiresSoon {
-			return []Finding{warn("the pod %s/%s was created with root certificates that are valid until %s", pod.Namespace, pod.Name, date(end)).
-				WithEffect("if its sidecar's container restarts after that time, it gets no certificate").WithFix("%s", restart(pod))}
-		}
+	given := podinfo.Anchors(pod)
+	end, err := lastExpiry(given)
+	if err == nil && end.Before(renewedUntil) && end.Sub(s.Now()) < authority.ExpiresSoon {
+		return []Finding{warn("the pod %s/%s was created with root certificates that are valid until %s", pod.Namespace, pod.Name, date(end)).
+			WithEffect("if its sidecar's container restarts after that time, it gets no certificate").WithFix("%s", restart(pod))}
+	}
+	if all, _ := certificates(slices.Concat(given, []byte("\n"), current)); len(revoked.WithoutOriginals(all)) < len(all) {
+		return []Finding{info("the pod %s/%s was created with a root certificate that has been revoked", pod.Namespace, pod.Name).
+			WithEffect("if its sidecar's container restarts, it trusts that root until it has reached sentry").WithFix("%s", restart(pod))}
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hyperdapr/dapr/pkg/internal/security/revoked"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
 )
 
@@ -53,4 +54,14 @@ func TestPodFromBeforeARenewal(t *testing.T) {
 			return f.Level == Warning && strings.Contains(f.Found, "the pod shop/orders-5d4-x was created with root certificates")
 		}), lifetime)
 	}
+}
+
+func TestUnfinishedRevocation(t *testing.T) {
+	m := healthy(t)
+	dir := filepath.Join(m.Layout.LocalService(), "authority")
+	write(t, filepath.Join(dir, authority.IssuerKey), string(bundle(t, authority.RootLifetime).Issuer))
+	write(t, filepath.Join(dir, revoked.RecordName), "{}")
+	found, err := checkAuthority(t.Context(), m)
+	require.NoError(t, err)
+	require.Contains(t, found, unfinishedRevocation("dapr mtls renew-certificate --revoke"))
 }

@@ -40,6 +40,9 @@ func checkCertificates(ctx context.Context, s *snapshot) ([]Finding, error) {
 		}
 		return append(found, problem("%v", err).WithFix(renewSentry, s.namespace)), nil
 	}
+	if bundle.Revoking() {
+		found = append(found, unfinishedRevocation("dapr mtls renew-certificate -k --revoke"))
+	}
 	roots, err := certificates(bundle.Anchors)
 	if err != nil {
 		return append(found, problem("the root certificates cannot be read: %v", err).WithFix(renew)), nil

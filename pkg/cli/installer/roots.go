@@ -38,7 +38,7 @@ func (c *ControlPlane) rootWarnings(ctx context.Context, o InstallOptions) []str
 		roots[authority.AnchorsKey] = []byte(given)
 	}
 	others := slices.DeleteFunc(pods.Items, func(pod corev1.Pod) bool {
-		anchors := anchorsOf(&pod)
+		anchors := podinfo.Anchors(&pod)
 		return !podinfo.Active(&pod) || len(anchors) == 0 || installation.SharesRoot(roots, anchors)
 	})
 	if len(others) == 0 {
@@ -50,16 +50,4 @@ func (c *ControlPlane) rootWarnings(ctx context.Context, o InstallOptions) []str
 			quantity.Count(len(others), "running sidecar"), others[0].Namespace, others[0].Name),
 		`If a file of "dapr backup" has that root, run "dapr uninstall -k", and then "dapr init -k --from-backup FILE"`,
 	}
-}
-
-// anchorsOf returns the root certificates with which a pod's sidecar has started.
-func anchorsOf(pod *corev1.Pod) []byte {
-	for _, container := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
-		for _, variable := range container.Env {
-			if variable.Name == "DAPR_TRUST_ANCHORS" {
-				return []byte(variable.Value)
-			}
-		}
-	}
-	return nil
 }

@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
+	"github.com/hyperdapr/dapr/pkg/internal/security/revoked"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
@@ -124,6 +125,11 @@ func (c *Client) TrustBundle(ctx context.Context, namespace string) (*TrustBundl
 		return nil, fmt.Errorf("the Secret %s in the namespace %s has no %s yet: dapr-sentry writes it when it starts; check it with \"dapr status -k\"", trustBundle, namespace, part)
 	}
 	return bundle, nil
+}
+
+// Revoking reports whether a revocation of the previous key is unfinished.
+func (b *TrustBundle) Revoking() bool {
+	return b.secret != nil && len(b.secret.Data[revoked.RecordName]) > 0
 }
 
 // PublishedAnchors returns the root certificates published in the ConfigMap, in PEM.

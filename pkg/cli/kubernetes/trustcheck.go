@@ -84,6 +84,12 @@ func (t *TrustCheck) Trusts(pod *corev1.Pod) bool {
 	return learned && t.verify(t.current)
 }
 
+// TrustedUnder reports whether a process with these root certificates, in PEM, trusts the certificates.
+func (t *TrustCheck) TrustedUnder(anchors []byte) bool {
+	roots, err := pem.DecodePEMCertificates(anchors)
+	return err == nil && t.verify(roots)
+}
+
 func (t *TrustCheck) verify(roots []*x509.Certificate) bool {
 	trusted, between := x509.NewCertPool(), x509.NewCertPool()
 	for _, c := range roots {

@@ -129,7 +129,7 @@ func exportRun(ctx context.Context, opts *mtlsOptions) error {
 	for _, file := range []struct {
 		name string
 		data []byte
-	}{{authority.AnchorsKey, bundle.Anchors}, {authority.IssuerKey, bundle.Issuer}, {authority.SecretKey, bundle.Key}} {
+	}{{authority.AnchorsKey, bundle.Anchors}, {authority.IssuerKey, bundle.Portable(opts.Now()).Issuer}, {authority.SecretKey, bundle.Key}} {
 		if err := atomicfile.WriteFile(filepath.Join(opts.out, file.name), file.data, 0o600); err != nil {
 			return err
 		}

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/mtls/internal/revocation"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/security"
@@ -24,6 +26,10 @@ type renewOptions struct {
 	lifetime time.Duration
 	restart  bool
 	force    bool
+	revoke   bool
+	// credentials is the directory of a self-hosted sentry, and peers are the addresses of its clients.
+	credentials string
+	peers       []string
 	// timeout is in seconds.
 	timeout int
 }
@@ -34,18 +40,26 @@ func NewCmdRenew(f *cmdutil.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "renew-certificate",
 		Aliases: []string{"renew-cert", "rnc"},
-		Short:   "Replace the certificate authority of a cluster",
+		Short:   "Replace the certificate authority, or revoke its key",
 		Long: `Replace the root certificate and the issuer certificate of a Kubernetes cluster with
 new ones, or with your own from three files. An authority that Hyperdapr created
 renews itself with the same key, and needs this command only to get a new key.
 
 Apps need no restart: sidecars trust the old root until it expires, and get the new root
-when they renew their own certificates. The old root cross-signs the new issuer, so that
+when they renew their own certificates. The old issuer cross-signs the new root, so that
 sidecars with either root trust each other in the meantime.
 
 Your own issuer certificate may not allow cross-signing. The command then names the pods
-that must be restarted first, and changes nothing.`,
-		Example: `  dapr mtls renew-certificate --kubernetes --valid-until 365
+that must be restarted first, and changes nothing.
+
+Use --revoke if the key or a backup has leaked. It also replaces the key for JWTs, gives
+all running sidecars new certificates, and waits until they refuse the old key. Signed
+workflow histories stay readable. If the command is interrupted, repeat it. Without
+--kubernetes, it revokes the key of the authority that "dapr run" uses.`,
+		Example: `  dapr mtls renew-certificate --kubernetes
+
+  # Revoke a leaked key
+  dapr mtls renew-certificate --kubernetes --revoke
 
   # Create the new root with your own private key
   dapr mtls renew-certificate --kubernetes --private-key root.key
@@ -54,7 +68,7 @@ that must be restarted first, and changes nothing.`,
   dapr mtls renew-certificate --kubernetes --ca-root-certificate ca.crt --issuer-public-certificate issuer.crt --issuer-private-key issuer.key`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := needsCluster(opts.kubernetes); err != nil {
+			if err := opts.checkMode(); err != nil {
 				return err
 			}
 			if err := opts.check(); err != nil {
@@ -67,13 +81,17 @@ that must be restarted first, and changes nothing.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Change the current Kubernetes cluster (required)")
+	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Change the current Kubernetes cluster (required without --revoke)")
 	opts.ca.Define(cmd)
 	flags.StringVar(&opts.rootKey, "private-key", "", "File with the private key of the new root (default: a new key, which is not kept)")
-	flags.DurationVar(&opts.lifetime, "valid-until", 365*day, "Time until the new certificates expire, such as 52w; a plain number means days")
-	flags.Lookup("valid-until").DefValue = "365"
+	flags.DurationVar(&opts.lifetime, "valid-until", authority.RootLifetime, "Time until the new certificates expire, such as 52w; a plain number means days")
+	flags.Lookup("valid-until").DefValue = strconv.Itoa(int(authority.RootLifetime / day))
 	flags.BoolVar(&opts.restart, "restart", false, "Also restart the control plane, and wait until it is ready")
 	flags.BoolVar(&opts.force, "force", false, "Renew even if some running sidecars will not trust the new certificates")
+	flags.BoolVar(&opts.revoke, "revoke", false, "Also revoke all earlier keys, including that for JWTs")
+	flags.StringVar(&opts.credentials, "issuer-credentials", "", "Directory of your own self-hosted sentry, for --revoke")
+	_ = cmd.MarkFlagDirname("issuer-credentials") // fails only for an undefined flag
+	flags.StringSliceVar(&opts.peers, "peer", nil, "HOST:PORT of a self-hosted service, or of a sidecar's internal gRPC port, that --revoke must wait for; can be repeated")
 	flags.IntVar(&opts.timeout, "timeout", 300, "Timeout in seconds")
 	cmdutil.DefineIgnored(flags, ignored)
 	cmdutil.ClusterFlags(cmd, f)
@@ -100,31 +118,13 @@ func (opts *renewOptions) check() error {
 func renewRun(ctx context.Context, opts *renewOptions) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(opts.timeout)*time.Second)
 	defer cancel()
-	cluster, m, old, err := opts.bundle(ctx)
+	renew := opts.revokeSelfHosted
+	if opts.kubernetes {
+		renew = opts.renewCluster
+	}
+	next, err := renew(ctx)
 	if err != nil {
 		return err
-	}
-	next, err := opts.next(m, old.Bundle)
-	if err != nil {
-		return err
-	}
-	if err := opts.checkPods(ctx, cluster, m, old.Bundle, next); err != nil {
-		return err
-	}
-	done := opts.Status.Spin("Replacing the certificates of " + cluster.String())
-	err = cluster.ReplaceTrust(ctx, old, next)
-	done(err)
-	if err != nil {
-		return err
-	}
-	if opts.restart {
-		err := cluster.Restart(ctx, m.Namespace, opts.Now(), kubernetes.Progress{
-			Begin:   func(w kubernetes.Workload) func(error) { return opts.Status.Spin("Restarting " + w.Name) },
-			Problem: func(t kubernetes.Problem) { opts.Status.Warning("%s", t) },
-		})
-		if err != nil {
-			return err
-		}
 	}
 	at, err := (&kubernetes.TrustBundle{Bundle: next}).RootExpiry()
 	if err != nil {
@@ -132,6 +132,46 @@ func renewRun(ctx context.Context, opts *renewOptions) error {
 	}
 	opts.Status.Success("Certificate rotation is successful! Your new certificate is valid through %s", at.UTC().Format(time.RFC1123))
 	return nil
+}
+
+func (opts *renewOptions) renewCluster(ctx context.Context) (authority.Bundle, error) {
+	cluster, m, old, err := opts.bundle(ctx)
+	if err != nil {
+		return authority.Bundle{}, err
+	}
+	next, err := opts.replace(ctx, cluster, m, old)
+	if err != nil || !opts.restart {
+		return next, err
+	}
+	return next, cluster.Restart(ctx, m.Namespace, opts.Now(), kubernetes.Progress{
+		Begin:   func(w kubernetes.Workload) func(error) { return opts.Status.Spin("Restarting " + w.Name) },
+		Problem: func(t kubernetes.Problem) { opts.Status.Warning("%s", t) },
+	})
+}
+
+func (opts *renewOptions) replace(ctx context.Context, cluster *kubernetes.Client, m kubernetes.MTLS, stored *kubernetes.TrustBundle) (authority.Bundle, error) {
+	successor := func(old authority.Bundle) (authority.Bundle, error) {
+		next, err := opts.next(m, old)
+		if err != nil {
+			return next, err
+		}
+		return next, opts.checkPods(ctx, cluster, m, old, next)
+	}
+	if opts.revoke {
+		in, err := revocation.InCluster(ctx, cluster, m)
+		if err != nil {
+			return authority.Bundle{}, err
+		}
+		return opts.revokeIn(ctx, in, successor)
+	}
+	next, err := successor(stored.Bundle)
+	if err != nil {
+		return next, err
+	}
+	done := opts.Status.Spin("Replacing the certificates of " + cluster.String())
+	err = cluster.ReplaceTrust(ctx, stored, next)
+	done(err)
+	return next, err
 }
 
 // checkPods returns an error that names the pods whose sidecars would not trust the new

@@ -1,0 +1,137 @@
+package revocation
+
+import (
+	"context"
+	"encoding/pem"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/retry"
+
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/security"
+)
+
+// secretReload exceeds the interval at which sentry reads its Secret.
+const secretReload = 15 * time.Second
+
+// servicePorts are the names of the TLS ports of the control plane's pods, by their label "app".
+var servicePorts = map[string]string{
+	security.Sentry: "grpc", "dapr-sidecar-injector": "https", "dapr-operator": "api", "dapr-placement-server": "api", kubernetes.Scheduler: "api",
+}
+
+type cluster struct {
+	*kubernetes.Client
+
+	mtls kubernetes.MTLS
+}
+
+// InCluster returns the authority of a cluster. Its processes are the control plane and the sidecars of all namespaces.
+func InCluster(ctx context.Context, client *kubernetes.Client, m kubernetes.MTLS) (*Installation, error) {
+	sentry, err := client.Clientset.AppsV1().Deployments(m.Namespace).Get(ctx, security.Sentry, metav1.GetOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("read the Deployment %s: %w", security.Sentry, err)
+	}
+	if sentry.Status.ReadyReplicas == 0 {
+		return nil, fmt.Errorf(`%s is not ready, so no sidecar would get a new certificate; run "dapr doctor -k"`, security.Sentry)
+	}
+	flag := func(name, byDefault string) string {
+		for _, container := range sentry.Spec.Template.Spec.Containers {
+			for _, arg := range container.Args {
+				if value, ok := strings.CutPrefix(arg, name+"="); ok {
+					return value
+				}
+			}
+		}
+		return byDefault
+	}
+	c := cluster{client, m}
+	return &Installation{
+		Sentry: security.ID{TrustDomain: m.TrustDomain, Namespace: m.Namespace, AppID: security.Sentry},
+		jwtKey: flag("--jwt-key-filename", defaultJWTKey), jwks: flag("--jwks-filename", defaultJWKS),
+		update: c.update, peers: c.peers, reload: secretReload,
+	}, nil
+}
+
+func (c cluster) update(ctx context.Context, change func(files) error) error {
+	secrets := c.Clientset.CoreV1().Secrets(c.mtls.Namespace)
+	return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+		secret, err := secrets.Get(ctx, installation.TrustBundle, metav1.GetOptions{})
+		if err != nil {
+			return fmt.Errorf("read the Secret %s: %w", installation.TrustBundle, err)
+		}
+		if len(secret.Data) == 0 {
+			return fmt.Errorf("the Secret %s is empty", installation.TrustBundle)
+		}
+		if err := change(secret.Data); err != nil {
+			return err
+		}
+		if _, err := secrets.Update(ctx, secret, metav1.UpdateOptions{FieldManager: kubernetes.FieldManager}); err != nil {
+			return fmt.Errorf("write the Secret %s: %w", installation.TrustBundle, err)
+		}
+		return nil
+	})
+}
+
+func (c cluster) peers(ctx context.Context, r record) (all []peer, _ error) {
+	services, err := c.Clientset.CoreV1().Pods(c.mtls.Namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list the pods of the control plane: %w", err)
+	}
+	for _, pod := range services.Items {
+		if p, ok := c.peerIn(&pod, servicePorts[pod.Labels["app"]]); ok {
+			p.sentry = pod.Labels["app"] == security.Sentry
+			all = append(all, p)
+		}
+	}
+	apps, err := c.Clientset.CoreV1().Pods("").List(ctx, metav1.ListOptions{LabelSelector: inject.LabelInjected + "=true"})
+	if err != nil {
+		return nil, fmt.Errorf("list the pods with a sidecar: %w", err)
+	}
+	// Without mTLS, a sidecar still has a certificate for the operator.
+	allRenewed := time.Since(r.Started) > secretReload+c.mtls.WorkloadTTL/2
+	for _, pod := range apps.Items {
+		if p, ok := c.peerIn(&pod, "dapr-internal"); ok {
+			p.mayHideOld = !allRenewed && !createdWithFirstRoot(&pod, r.Next.Anchors)
+			all = append(all, p)
+		}
+	}
+	return all, nil
+}
+
+func createdWithFirstRoot(pod *corev1.Pod, anchors []byte) bool {
+	root, _ := pem.Decode(anchors)
+	return root != nil && strings.Contains(string(podinfo.Anchors(pod)), string(pem.EncodeToMemory(root)))
+}
+
+// peerIn returns the running container with the named port. One that starts later gets the current certificates.
+func (c cluster) peerIn(pod *corev1.Pod, portName string) (peer, bool) {
+	if portName == "" || podinfo.Ended(pod) {
+		return peer{}, false
+	}
+	statuses := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
+	for _, container := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+		at := slices.IndexFunc(container.Ports, func(p corev1.ContainerPort) bool { return p.Name == portName })
+		runs := slices.ContainsFunc(statuses, func(s corev1.ContainerStatus) bool { return s.Name == container.Name && s.State.Running != nil })
+		if at < 0 || !runs {
+			continue
+		}
+		return peer{name: pod.Namespace + "/" + pod.Name, dial: func(ctx context.Context) (net.Conn, error) {
+			forward, err := portforward.Open(ctx, c.Config(), pod.Namespace, pod.Name)
+			if err != nil {
+				return nil, err
+			}
+			return forward.Dial(ctx, int(container.Ports[at].ContainerPort))
+		}}, true
+	}
+	return peer{}, false
+}
