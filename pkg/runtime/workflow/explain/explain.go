@@ -122,6 +122,7 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 	races := f.races()
 	lost := races.Lost()
 	retries := f.retries()
+	leftOut := f.leftOutByRetry()
 	open, timeouts := f.openSteps()
 	open = slices.DeleteFunc(open, func(e *event) bool {
 		_, troubled := troubles[e.GetEventId()] // A wrong guess must not hide why an instance hangs.
@@ -131,6 +132,10 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 		w := f.ofStep(e, retries.Of(e.GetEventId()))
 		if attempt, ok := f.Attempts[e.GetEventId()]; ok {
 			w = f.ofAttempt(w, attempt, progress.Stall != nil)
+		}
+		if leftOut[e.GetEventId()] {
+			w.What += " (the last retry has left it out, because the workflow did not wait for it)"
+			w.Remedy = "if the workflow needs its result after all: " + Command("retry", f.ID)
 		}
 		t, troubled := troubles[e.GetEventId()]
 		// An activity is also queued while its app has no replica, which is no matter of slots.

@@ -5,10 +5,22 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/explain"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps/stepstest"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
+
+func TestAnActivityThatARetryLeftOutSaysSo(t *testing.T) {
+	history := stepstest.History(t, `workflowStarted{}`, `executionStarted{name:"order"}`, `eventId:0 taskScheduled{name:"ship"}`)
+	facts := explain.Facts{ID: "i", History: append(history, workflowhistory.Reopening{Abandoned: map[int32]int{0: 0}}.Event())}
+	waits, _ := explain.Waits(facts)
+	assert.Contains(t, waits[0].Remedy, "dapr workflow retry i")
+
+	facts.Attempts = map[int32]workflowapi.Attempt{0: {Number: 2}}
+	waits, _ = explain.Waits(facts)
+	assert.NotContains(t, waits[0].What, "left it out")
+}
 
 func TestARemedyRecommendsOnlyWhatWillWork(t *testing.T) {
 	const (
