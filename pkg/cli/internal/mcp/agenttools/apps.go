@@ -190,6 +190,9 @@ func examine(ctx context.Context, c *call, in paged) (response, error) {
 		long:  true, whole: `"dapr doctor" prints them.`, omitted: `the checks that passed. "dapr doctor" prints them.`,
 		next: `Apply the fix of each problem, and call again. "lint" checks the project's files.`,
 	}
+	if n := len(found.NotChecked); n > 0 {
+		a.title += fmt.Sprintf(` %s could not be completed, and "dapr doctor" says why.`, quantity.Count(n, "check"))
+	}
 	if len(found.Problems) == 0 {
 		a.next = `"attention" checks the running apps, and "lint" the project's files.`
 	}

@@ -1,6 +1,7 @@
 package attention
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/finding"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
@@ -221,4 +223,10 @@ func TestAMissingTokenTurnsNoOldFailureIntoAnItem(t *testing.T) {
 	app.Now.Failing = true
 	items, _ := System{Rows: []App{app}}.Items()
 	assert.Empty(t, items)
+}
+
+func TestWhatWasNotCheckedHasNotPassed(t *testing.T) {
+	skipped := []finding.Finding{{Level: finding.Info, NotChecked: "certificates"}}
+	src := source.Source{Examine: func(context.Context) []finding.Finding { return skipped }}
+	assert.Equal(t, &Findings{NotChecked: skipped}, Examine(t.Context(), src, "dapr doctor"))
 }

@@ -129,15 +129,18 @@ func HasDeadLetters(s topics.Subscriber) bool {
 }
 
 // Findings are the results of "dapr doctor".
-type Findings struct{ Problems, Passed []finding.Finding }
+type Findings struct{ Problems, NotChecked, Passed []finding.Finding }
 
 // Examine runs the checks of "dapr doctor". command is the line that runs them without a time limit.
 func Examine(ctx context.Context, src source.Source, command string) *Findings {
 	f := &Findings{}
 	for _, found := range src.Examine(ctx) {
-		if found.Level == finding.Warning || found.Level == finding.Error {
+		switch {
+		case found.Level == finding.Warning, found.Level == finding.Error:
 			f.Problems = append(f.Problems, found)
-		} else {
+		case found.NotChecked != "":
+			f.NotChecked = append(f.NotChecked, found)
+		default:
 			f.Passed = append(f.Passed, found)
 		}
 	}
