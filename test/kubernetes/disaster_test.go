@@ -27,6 +27,8 @@ func TestDisasterRecovery(t *testing.T) {
 	m := &moving{}
 	m.run(t, []step{
 		{name: "one command installs the production values", do: m.installForProduction},
+		{name: "the key is revoked under traffic", do: m.revokeKeyUnderTraffic, optional: true},
+		{name: "a sidecar restarts in a pod from before a renewal", do: m.restartSidecarInOldPod, optional: true},
 		{name: "the apps are deleted before the control plane", do: m.loseAppsFirst},
 		{name: "a restore beside the old scheduler stops", do: restoreBesideOldScheduler, optional: true},
 		{name: "the jobs of the database go on", do: m.restoreOntoDatabase},
