@@ -121,7 +121,12 @@ func (c Cluster) CheckReplacement(ctx context.Context, h *Header, former func() 
 		return err
 	}
 	file := former()
-	if file == nil || len(file.Jobs.Records) == 0 || file.SchedulerData == h.SchedulerData {
+	if file == nil || len(file.Jobs.Records) == 0 {
+		return nil
+	}
+	// A restored database keeps the identity of its data. An unreadable time counts as long ago.
+	lost, _ := time.Parse(time.RFC3339, known[recovery.LostKey])
+	if file.SchedulerData == h.SchedulerData && !file.Created.Before(lost) {
 		return nil
 	}
 	return fmt.Errorf(`the existing file has %s, and the scheduler has lost its data since; choose another file, or import them with %q `+

@@ -3,6 +3,7 @@ package clusterbackup_test
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -71,7 +72,8 @@ func TestJobsInPostgreSQL(t *testing.T) {
 		}
 		require.ErrorContains(t, replace("today", "new", file), "the existing file has 1 job")
 		require.NoError(t, replace("", "new", file))
-		require.NoError(t, replace("before the file", "old", file))
+		require.NoError(t, replace(file.Created.Add(-time.Hour).Format(time.RFC3339), "old", file))
+		require.ErrorContains(t, replace(file.Created.Add(time.Hour).Format(time.RFC3339), "old", file), "the existing file has 1 job")
 		require.NoError(t, replace("today", "new", withoutJobs))
 		require.NoError(t, replace("today", "new", nil))
 	})

@@ -44,12 +44,16 @@ func (e *exporter) checkScheduler(ctx context.Context) error {
 
 // keepFormerEntries returns an error if the export may lack entries that the one at path has. Force does not override it.
 func (e *exporter) keepFormerEntries(ctx context.Context, path string) error {
-	if e.relation == statetransfer.SameScheduler && !e.unknownStore || !hasFrame(path, entriesFrame) {
+	if e.hasOwnScheduler() && e.summary.Origin.LostWrites.IsZero() || !hasFrame(path, entriesFrame) {
 		return nil
 	}
 	former := readSummary(ctx, path)
 	if former.AppID != e.AppID || former.Scheduler.irreplaceable() == 0 {
 		return context.Cause(ctx) // An interrupted read proves nothing.
+	}
+	if e.summary.Origin.LostWrites.After(former.Origin.LostWrites) {
+		return fmt.Errorf("the scheduler's database has lost writes since the export in %s, so it stays: "+
+			`name another file, or follow the advice of "dapr doctor" first`, path)
 	}
 	if lacks, err := e.mayLackEntriesOf(ctx, &former); err != nil || !lacks {
 		return err
@@ -58,7 +62,14 @@ func (e *exporter) keepFormerEntries(ctx context.Context, path string) error {
 		"name another file, or export the actor store %s", path, whereTheAppRuns)
 }
 
+func (e *exporter) hasOwnScheduler() bool {
+	return e.relation == statetransfer.SameScheduler && !e.unknownStore
+}
+
 func (e *exporter) mayLackEntriesOf(ctx context.Context, former *Summary) (bool, error) {
+	if e.hasOwnScheduler() {
+		return false, nil
+	}
 	if e.summary.Scheduler == nil || e.relation != statetransfer.NotCompared {
 		return true, nil
 	}

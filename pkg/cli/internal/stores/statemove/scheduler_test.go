@@ -26,9 +26,12 @@ func TestAnExportOfAnotherSchedulerReplacesNoGoodOne(t *testing.T) {
 	for _, c := range []struct {
 		toStore, toFile statetransfer.Relation
 		force           bool
+		lost            time.Time
 		replaces, want  string
 	}{
 		{toStore: statetransfer.SameScheduler, replaces: path, want: "<nil>"},
+		{toStore: statetransfer.SameScheduler, lost: time.Now(), replaces: path, want: "has lost writes"},
+		{toStore: statetransfer.SameScheduler, lost: time.Now(), want: "<nil>"},
 		{toStore: statetransfer.OtherScheduler, want: "remembers another scheduler"},
 		{toStore: statetransfer.SplitScheduler, want: "remembers another scheduler"},
 		{toStore: statetransfer.OtherScheduler, force: true, want: "<nil>"},
@@ -41,7 +44,7 @@ func TestAnExportOfAnotherSchedulerReplacesNoGoodOne(t *testing.T) {
 		site := newFakeSite(t)
 		site.responses["entries/read"] = nil
 		site.responses["scheduler"] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			match := statetransfer.SchedulerMatch{Relation: c.toStore}
+			match := statetransfer.SchedulerMatch{Relation: c.toStore, Origin: statetransfer.Origin{LostWrites: c.lost}}
 			if hasOrigin := r.ContentLength > int64(len("{}")); hasOrigin {
 				match.Relation = c.toFile
 			}
