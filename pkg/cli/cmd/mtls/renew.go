@@ -162,7 +162,7 @@ func (opts *renewOptions) replace(ctx context.Context, cluster *kubernetes.Clien
 		if err != nil {
 			return authority.Bundle{}, err
 		}
-		return opts.revokeIn(ctx, in, successor)
+		return opts.revokeIn(ctx, in, cluster.String(), successor)
 	}
 	next, err := successor(stored.Bundle)
 	if err != nil {

@@ -51,7 +51,7 @@ func (opts *renewOptions) revokeSelfHosted(ctx context.Context) (authority.Bundl
 		return authority.Bundle{}, err
 	}
 	m := kubernetes.MTLS{TrustDomain: in.Sentry.TrustDomain, Namespace: in.Sentry.Namespace, ClockSkew: time.Duration(resource.NewConfiguration().Spec.MTLS.AllowedClockSkew)}
-	return opts.revokeIn(ctx, in, func(old authority.Bundle) (authority.Bundle, error) {
+	return opts.revokeIn(ctx, in, "the self-hosted authority in "+dir, func(old authority.Bundle) (authority.Bundle, error) {
 		next, err := opts.next(m, old)
 		if err != nil || opts.force {
 			return next, err
@@ -64,12 +64,15 @@ func (opts *renewOptions) revokeSelfHosted(ctx context.Context) (authority.Bundl
 	})
 }
 
-func (opts *renewOptions) revokeIn(ctx context.Context, in *revocation.Installation, successor func(authority.Bundle) (authority.Bundle, error)) (authority.Bundle, error) {
+func (opts *renewOptions) revokeIn(ctx context.Context, in *revocation.Installation, name string, successor func(authority.Bundle) (authority.Bundle, error)) (authority.Bundle, error) {
 	result, err := in.Run(ctx, revocation.Options{Successor: successor, Force: opts.force, Now: opts.Now, Status: opts.Status})
 	if err != nil {
 		return authority.Bundle{}, err
 	}
-	opts.Status.Success("The old keys are revoked. Running sidecars and services that were checked, and refuse them: %d", result.Refusing)
+	opts.Status.Success("The old keys of %s are revoked. Running sidecars and services that were checked, and refuse them: %d", name, result.Refusing)
+	if !opts.kubernetes {
+		opts.Status.Info("No cluster was changed. To revoke a cluster's key, add --kubernetes (-k)")
+	}
 	opts.Status.Info("Back up the new authority, because an earlier backup would restore the old keys. Replace other copies of the root, as in AWS IAM Roles Anywhere")
 	opts.Status.Info("Open connections stay open. If somebody may have used the old key, also restart the apps and the control plane")
 	return result.Bundle, nil
