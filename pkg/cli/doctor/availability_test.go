@@ -36,7 +36,7 @@ func (w *world) addDeployment() {
 	}}
 }
 
-// TestWhatFailsTheGate has the states that last only a moment in a real cluster. test/kubernetes runs the advised commands.
+// TestWhatFailsTheGate has the states that last only a moment in a real cluster.
 func TestWhatFailsTheGate(t *testing.T) {
 	const down, starting = "error apps: the app shop/orders has no ready replica", `info apps: .*is starting.*\[the app shop/orders]`
 	// An app need not declare the port that its sidecar calls.

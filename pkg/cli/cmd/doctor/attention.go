@@ -69,6 +69,11 @@ func (opts *doctorOptions) attention(ctx context.Context) (found []doctor.Findin
 
 func outages(apps []attention.App, src source.Source) (found []doctor.Finding) {
 	for _, app := range apps {
+		if app.Starting {
+			found = append(found, doctor.Finding{
+				Check: "apps", Level: doctor.Info, Found: "the app " + app.ID + " is still starting", NotChecked: "the app " + app.ID,
+			})
+		}
 		if app.Down {
 			logs := attention.Place{View: "logs", Query: []string{"id", app.ID}}
 			f := findingOf(attention.Item{Title: "the app " + app.ID + " has no ready replica", Text: app.Health.Why, Place: logs}, src)

@@ -60,6 +60,8 @@ type App struct {
 	Health Health
 	// Down means that it should run, and that none of its replicas is ready or starting.
 	Down bool
+	// Starting means that it would be Down, except that a replica has just started.
+	Starting bool
 	// Startable means that its "dapr run -f" can start it.
 	Startable bool
 	// Asleep means that it is scaled to zero. Demand then describes the work that waits for it.
@@ -92,6 +94,7 @@ func NewApp(a traffic.App, now time.Time) App {
 		row.Health.Why = strings.TrimSpace(othersServe + " " + row.Health.Why)
 	}
 	row.Down = !slices.ContainsFunc(a.Sidecars, func(s traffic.Sidecar) bool { return !isDown(s) })
+	row.Starting = !row.Down && !slices.ContainsFunc(a.Sidecars, func(s traffic.Sidecar) bool { return !isDown(s) && !isUnready(s) })
 	return row
 }
 
@@ -104,8 +107,12 @@ func isDown(s traffic.Sidecar) bool {
 	if s.Down != "" {
 		return !s.Finished && HealthOf(s).Label != starting
 	}
+	return !isRecent(s.Started) && isUnready(s)
+}
+
+func isUnready(s traffic.Sidecar) bool {
 	appIsDown := s.Report != nil && slices.ContainsFunc(s.Report.Symptoms, func(one symptom.Symptom) bool { return one.Kind == symptom.AppDown })
-	return !isRecent(s.Started) && (s.Unready != "" || appIsDown)
+	return s.Unready != "" || appIsDown
 }
 
 // isUnread reports whether a running sidecar of the app has not told its subscriptions and symptoms.

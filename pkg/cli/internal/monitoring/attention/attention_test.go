@@ -209,6 +209,8 @@ func TestAnAppIsDownOnlyIfAllItsReplicasAre(t *testing.T) {
 	of := func(all ...traffic.Sidecar) App { return NewApp(traffic.App{ID: "shop", Sidecars: all}, time.Now()) }
 
 	assert.True(t, of(broken, broken).Down)
+	assert.True(t, of(broken, young).Starting)
+	assert.False(t, of(healthy, young).Starting)
 	for _, other := range []traffic.Sidecar{healthy, young, finished, {Asked: true, Silent: "no permission"}} {
 		assert.False(t, of(broken, other).Down)
 	}
