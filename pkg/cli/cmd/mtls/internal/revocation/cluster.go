@@ -1,6 +1,7 @@
 package revocation
 
 import (
+	"bytes"
 	"context"
 	"encoding/pem"
 	"fmt"
@@ -110,7 +111,7 @@ func (c cluster) peers(ctx context.Context, r record) (all []peer, _ error) {
 
 func createdWithFirstRoot(pod *corev1.Pod, anchors []byte) bool {
 	root, _ := pem.Decode(anchors)
-	return root != nil && strings.Contains(string(podinfo.Anchors(pod)), string(pem.EncodeToMemory(root)))
+	return root != nil && bytes.Contains(podinfo.Anchors(pod), pem.EncodeToMemory(root))
 }
 
 // peerIn returns the running container with the named port. One that starts later gets the current certificates.
