@@ -305,7 +305,7 @@ type Retried struct {
 	// Activities are the names of the activities that were sent again, each name once.
 	Activities []string `json:"activities,omitempty"`
 	// Children are the IDs of the first 100 descendants that continue. Parent is the ID of the topmost ancestor that
-	// continues, or empty. With a Parent, the two lists are those of that ancestor.
+	// continues, or empty. With a Parent, Activities and Children list all that continues with that ancestor.
 	Children []string `json:"children,omitempty"`
 	Parent   string   `json:"parent,omitempty"`
 	// Refused is a reason such as RefusedCompensated, and Message explains it. Only the response to a dry run has them.

@@ -25,7 +25,7 @@ type wait struct {
 	// workers is Workers.Changes at the last turn. until is when forBackoff or forCode ends by itself, or zero.
 	workers uint64
 	until   time.Time
-	// permit is that of the current turn, or with forPermit and hasPermit that of the next one. It may be nil.
+	// permit reserves memory for the current turn or, with forPermit and hasPermit, for the next one. It may be nil.
 	permit *budget.Permit
 	reason waitReason
 

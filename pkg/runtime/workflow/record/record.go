@@ -206,7 +206,8 @@ type Summary struct {
 	FirstCreated time.Time
 	// FromDapr says that Dapr has made the last write. Its timers and activities were jobs of Dapr's scheduler.
 	FromDapr bool
-	// Working, Expires, Alarm, Ticket and Rerun are those of Change. A write of Dapr or of an older sidecar may clear them.
+	// Working says that the instance has unfinished work, Expires when it is purged, and Alarm when it must wake. Ticket is its
+	// place in the queues, and Rerun the instance that has taken over its work. A write of Dapr or of an older sidecar may clear them.
 	Working bool
 	Expires time.Time
 	Alarm   Alarm

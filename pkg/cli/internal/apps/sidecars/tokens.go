@@ -38,7 +38,7 @@ func (s Sidecar) token(ctx context.Context, c sidecarapi.Client) (string, error)
 	case given == "", given == own:
 		return own, nil
 	}
-	// Either the user's token is that of another app, or the Secret has changed since the sidecar started.
+	// Either the user's token belongs to another app, or the Secret has changed since the sidecar started.
 	c.Token = own
 	if _, err := c.Metadata(ctx); err == nil {
 		return own, nil

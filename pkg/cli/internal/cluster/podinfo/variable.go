@@ -33,7 +33,7 @@ type Secrets interface {
 	Get(ctx context.Context, name string, options metav1.GetOptions) (*corev1.Secret, error)
 }
 
-// Read returns the value that a container would get if it started now. An error is that of the API server.
+// Read returns the value that a container would get if it started now. It fails if the Secret cannot be read.
 func (v Variable) Read(ctx context.Context, secrets Secrets) (string, error) {
 	if v.Secret == "" {
 		return v.Value, nil

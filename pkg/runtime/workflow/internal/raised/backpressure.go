@@ -28,7 +28,7 @@ const (
 	minThrottleDelay  = 10 * time.Second
 )
 
-// Volume measures raised events. The zero value is that of none.
+// Volume measures raised events. The zero value has no events.
 type Volume struct{ Events, Bytes int }
 
 // Add estimates the size, because each commit measures the whole inbox, and proto.Size would take most of its time.
@@ -57,7 +57,7 @@ type unconsumedName struct {
 // currentTurn describes the turn to which the next event of the history belongs.
 type currentTurn struct {
 	began time.Time
-	// If the turn has raised events, name is that of the first, and bytes measures the unconsumed ones of that name up to the first.
+	// If the turn has raised events, name is the first event's name, and bytes measures the unconsumed events of that name up to it.
 	hasRaised bool
 	name      string
 	bytes     int
