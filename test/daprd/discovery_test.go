@@ -150,6 +150,13 @@ func TestSidecarsOfTwoUsers(t *testing.T) {
 		t.Skip("multicast does not work on this machine")
 	}
 	eventually.True(t, found, "the app is found") // one search takes only a second
+
+	start(t, id, rig.Given{Env: []string{anyUser}, Args: []string{"--app-port", named(t, "replica")}})
+	caller = start(t, id+"-caller", rig.Given{})
+	eventually.True(t, func() bool {
+		turns := fmt.Sprint(found(), found(), found(), found())
+		return turns == "true false true false" || turns == "false true false true"
+	}, "the replicas take turns")
 }
 
 // multicastWorks reports whether a multicast message reaches this machine itself.
@@ -208,6 +215,18 @@ func TestMDNS(t *testing.T) {
 		t.Skip("multicast does not work on this machine; the driver was opened: " + a.Body)
 	}
 	require.Equal(t, "found", a.Body)
+}
+
+func TestPrivateSidecarsWithAnotherNameResolution(t *testing.T) {
+	t.Parallel()
+	home := t.TempDir()
+	config := configuration("  nameResolution:\n    component: sqlite\n    configuration:\n      connectionString: " + home + "/names.db\n")
+	callee := start(t, "callee", rig.Given{Home: home, Config: config, Args: []string{"--app-port", named(t, "found")}})
+	require.NotEmpty(t, callee.Secret)
+	caller := start(t, "caller", rig.Given{Home: home, Config: config})
+	require.Equal(t, "found", caller.Call(http.MethodGet, "/v1.0/invoke/callee/method/x", "").Body)
+	stranger := start(t, "stranger", rig.Given{Config: config})
+	require.Contains(t, stranger.Call(http.MethodGet, "/v1.0/invoke/callee/method/x", "").Body, anyUser)
 }
 
 func TestAnUnknownNameResolution(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -53,6 +54,8 @@ type Options struct {
 	// OpenResolver opens the name resolution that the Configuration chooses. It finds
 	// other sidecars. The block closes it.
 	OpenResolver func(context.Context, resource.NameResolution) (nameresolution.Resolver, error)
+	// Registry is the directory with the secrets of this user's sidecars (see package instances). It may be empty.
+	Registry string
 	// InternalPort is the internal port of other sidecars if the resolver finds only
 	// their host, as DNS does.
 	InternalPort int
@@ -95,6 +98,7 @@ type Block struct {
 	endpoints *component.Set[*endpoint]
 	chains    chains
 	tunnels   tunnels
+	private   privateSidecars
 	access    atomic.Pointer[security.Policy]
 	pipeline  atomic.Pointer[httpapi.Pipeline] // nil without middleware
 	resolvers *component.Set[nameresolution.Resolver]
@@ -133,6 +137,7 @@ func New(o Options) *Block {
 		endpoints: component.NewSet(component.Kind[*endpoint]{Log: o.Log}),
 		chains:    chains{running: make(map[string]*chain)},
 		resolvers: component.NewSet(component.Kind[nameresolution.Resolver]{Log: o.Log}),
+		private:   privateSidecars{registry: o.Registry},
 		external:  newTransport(nil),
 		toSidecar: outbound.Target{Retry: resiliency.ServiceRetries()},
 		metrics:   newMetrics(o.Metrics),
@@ -378,6 +383,9 @@ type failedTry struct {
 
 // ServeInvoke handles a call from another sidecar. It implements peer.Handler.
 func (b *Block) ServeInvoke(ctx context.Context, req *app.Request) (*app.Response, error) {
+	if err := b.refuseIfMisdirected(slices.Concat(req.Header["Destination-App-Id"], req.Header["Dapr-Callee-App-Id"])); err != nil {
+		return nil, err
+	}
 	if err := b.refuseIfStopping(req.Header, failoverHeader, lastResortHeader); err != nil {
 		return nil, err
 	}

@@ -121,6 +121,11 @@ func (b *Block) ProxyFromPeer(_ any, in grpc.ServerStream) error {
 	if len(targets) == 0 {
 		return status.Errorf(codes.Unimplemented, "unknown method %s", method)
 	}
+	if canFailOver := md[capability.Failover.Key] != nil; canFailOver {
+		if err := b.refuseIfMisdirected(targets); err != nil {
+			return err
+		}
+	}
 	for _, target := range targets {
 		if c, err := b.parse(target); err != nil || c != b.self() {
 			return status.Errorf(codes.PermissionDenied, "this is the sidecar of %s in the namespace %s, not of %.200q", b.o.AppID, b.o.Namespace, target)

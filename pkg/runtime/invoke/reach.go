@@ -163,7 +163,10 @@ func (b *Block) resolve(ctx context.Context, c callee) (peer.Target, error) {
 	}
 	defer resolver.Release()
 	found, err := nameresolution.Resolve(ctx, resolver.Component, contrib.ResolveRequest{ID: c.appID, Namespace: c.namespace, Port: b.o.InternalPort})
-	return peer.Target{Address: found.Address, Secret: found.Secret, AppID: c.appID, Namespace: c.namespace}, err
+	if err != nil {
+		return peer.Target{}, err
+	}
+	return b.private.complete(ctx, peer.Target{Address: found.Address, Secret: found.Secret, AppID: c.appID, Namespace: c.namespace}), nil
 }
 
 // handleUnavailable makes the next call resolve the sidecar again, if it or its app could not be reached, or if it

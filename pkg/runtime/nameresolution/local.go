@@ -41,6 +41,9 @@ const (
 	poll       = 20 * time.Millisecond
 )
 
+// adviceForOthers follows the error about an app that is not found.
+const adviceForOthers = "; for another user, machine or container, add DAPR_SAME_USER_ONLY=false and --dapr-listen-addresses"
+
 var (
 	errNotFound = errors.New("no running app has this ID")
 	multicast   = component.Spec{Name: "mdns", Type: "nameresolution.mdns"}
@@ -50,17 +53,23 @@ var (
 // registry of this machine (see package instances). Apps that are not there are
 // searched by multicast DNS, as Dapr does: they may belong to another user or run on
 // another machine. It returns the instances of an app in turn.
-func NewLocal(log *slog.Logger) Resolver { return &local{log: log, clock: time.Now} }
+func NewLocal(log *slog.Logger) Resolver { return newLocal(log) }
+
+func newLocal(log *slog.Logger) *local {
+	return &local{log: log, clock: time.Now, browse: browseNetwork}
+}
 
 type local struct {
 	dir       string // empty if the user has no home directory
 	log       *slog.Logger
 	clock     func() time.Time
+	browse    browser
 	announcer Resolver // nil if this sidecar is not announced by multicast
 	// onlyRegistry turns multicast off.
 	onlyRegistry bool
 
-	cache    sync.Map // of key to *sidecars
+	cache    sync.Map   // of key to *sidecars
+	writing  sync.Mutex // orders the changes of cache
 	searches singleflight.Group
 }
 
@@ -68,9 +77,10 @@ type key struct{ namespace, appID string }
 
 // sidecars are the sidecars of one app.
 type sidecars struct {
-	found   []Sidecar
-	expires time.Time
-	turn    atomic.Uint32
+	found       []Sidecar
+	expires     time.Time
+	turn        atomic.Uint32
+	byMulticast bool
 }
 
 func (s *sidecars) next() Sidecar { return s.found[int(s.turn.Add(1))%len(s.found)] }
@@ -122,10 +132,8 @@ func (r *local) ResolveID(ctx context.Context, req contrib.ResolveRequest) (stri
 // Resolve returns a sidecar of the app. It searches for up to one second.
 func (r *local) Resolve(ctx context.Context, req contrib.ResolveRequest) (Sidecar, error) {
 	k := key{req.Namespace, req.ID}
-	if v, ok := r.cache.Load(k); ok {
-		if s := v.(*sidecars); r.clock().Before(s.expires) {
-			return s.next(), nil
-		}
+	if s := r.cached(k); s != nil && len(s.found) > 0 && r.clock().Before(s.expires) {
+		return s.next(), nil
 	}
 	// Concurrent calls share one search. It continues when one of them is cancelled.
 	result := r.searches.DoChan(k.namespace+"/"+k.appID, func() (any, error) { return r.search(k) })
@@ -141,42 +149,68 @@ func (r *local) Resolve(ctx context.Context, req contrib.ResolveRequest) (Sideca
 }
 
 func (r *local) search(k key) (*sidecars, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), searchTime)
-	defer cancel()
-	before, known := r.cache.Load(k)
-	var byMulticast chan []Sidecar // started when the first registry lookup finds nothing
+	timeout := time.After(searchTime)
+	responses := new(gathering) // started when the first registry lookup finds nothing
 	for {
 		found, err := r.registered(k)
-		expires := r.clock().Add(cacheTime)
-		if len(found) == 0 {
-			if byMulticast == nil && !r.onlyRegistry {
-				byMulticast = make(chan []Sidecar, 1)
-				go func() { byMulticast <- r.browse(ctx, k.appID) }()
-			}
-			select {
-			case found = <-byMulticast:
-				expires = r.clock().Add(multicastCacheTime)
-			case <-time.After(poll):
-			case <-ctx.Done():
-				if err == nil {
-					err = errNotFound
-				}
-				err = fmt.Errorf("couldn't find service: %s: %w: start it with `dapr run --app-id %[1]s`", k.appID, err)
-				if known && errors.Is(err, errNotFound) { // the code lets the caller try again, because the app may restart
-					err = status.Error(codes.Unavailable, err.Error())
-				}
-				return nil, err
-			}
-		}
 		if len(found) > 0 {
-			s := &sidecars{found: found, expires: expires}
-			if known { // otherwise, all calls of an app that seldom calls would go to the same sidecar
-				s.turn.Store(before.(*sidecars).turn.Load())
-			}
-			r.cache.Store(k, s)
+			return r.store(k, &sidecars{found: found, expires: r.clock().Add(cacheTime)}), nil
+		}
+		if responses.ready == nil && !r.onlyRegistry {
+			responses = r.gather(k.appID, r.lastResponders(k))
+		}
+		select {
+		case <-time.After(poll):
+			continue
+		case <-responses.ready:
+		case <-timeout:
+		}
+		if s := r.publish(k, responses); s != nil {
 			return s, nil
 		}
+		err = fmt.Errorf("couldn't find service: %s: %w: start it with `dapr run --app-id %[1]s`"+adviceForOthers, k.appID, cmp.Or(err, errNotFound))
+		if r.cached(k) != nil && errors.Is(err, errNotFound) { // the code lets the caller try again, because the app may restart
+			err = status.Error(codes.Unavailable, err.Error())
+		}
+		return nil, err
 	}
+}
+
+// cached returns nil for an app that was never found. The result may be expired or empty.
+func (r *local) cached(k key) *sidecars {
+	v, _ := r.cache.Load(k)
+	s, _ := v.(*sidecars)
+	return s
+}
+
+// store caches s, and returns it.
+func (r *local) store(k key, s *sidecars) *sidecars {
+	r.writing.Lock()
+	defer r.writing.Unlock()
+	r.replace(k, s)
+	return s
+}
+
+// edit changes a copy of the cached sidecars of an app, and caches that.
+func (r *local) edit(k key, change func([]Sidecar) []Sidecar) {
+	r.writing.Lock()
+	defer r.writing.Unlock()
+	if s := r.cached(k); s != nil {
+		r.replace(k, &sidecars{found: change(slices.Clone(s.found)), expires: s.expires, byMulticast: s.byMulticast})
+	}
+}
+
+// replace keeps the order and the turn. Otherwise, all calls of an app that seldom calls could go to the same sidecar.
+// The caller holds writing.
+func (r *local) replace(k key, s *sidecars) {
+	if s.byMulticast {
+		slices.SortFunc(s.found, func(a, b Sidecar) int { return cmp.Compare(a.Address, b.Address) })
+		s.found = slices.Compact(s.found)
+	}
+	if before := r.cached(k); before != nil {
+		s.turn.Store(before.turn.Load())
+	}
+	r.cache.Store(k, s)
 }
 
 // registered returns the sidecars of the app in the registry: those in the namespace,
@@ -201,37 +235,11 @@ func (r *local) registered(k key) ([]Sidecar, error) {
 	return same, err
 }
 
-// browse searches by multicast. Each search has a new resolver, because a resolver keeps
-// the addresses of stopped sidecars for a minute.
-func (r *local) browse(ctx context.Context, appID string) []Sidecar {
-	resolver, err := Drivers.New(multicast, r.log)
-	if err != nil {
-		return nil
-	}
-	defer resolver.Close()
-	found, err := Resolve(ctx, resolver, contrib.ResolveRequest{ID: appID})
-	if err != nil {
-		return nil
-	}
-	return []Sidecar{found}
-}
-
 // Invalidate implements Invalidator.
 func (r *local) Invalidate(appID, namespace, address string) {
-	k := key{namespace, appID}
-	v, ok := r.cache.Load(k)
-	if !ok {
-		return
-	}
-	cached := v.(*sidecars)
-	others := slices.DeleteFunc(slices.Clone(cached.found), func(s Sidecar) bool { return s.Address == address })
-	switch len(others) {
-	case len(cached.found): // another call has removed it
-	case 0:
-		r.cache.CompareAndSwap(k, cached, &sidecars{}) // it has expired, but says that the app is known
-	default:
-		r.cache.CompareAndSwap(k, cached, &sidecars{found: others, expires: cached.expires})
-	}
+	r.edit(key{namespace, appID}, func(found []Sidecar) []Sidecar {
+		return slices.DeleteFunc(found, func(s Sidecar) bool { return s.Address == address })
+	})
 }
 
 // Close implements io.Closer.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"strings"
 
 	contrib "github.com/dapr/components-contrib/nameresolution"
 
@@ -85,6 +86,11 @@ func Open(ctx context.Context, o Options, l *slog.Logger) (Resolver, error) {
 	}
 	if err := r.Init(ctx, md); err != nil {
 		return nil, fmt.Errorf("name resolution %s: %w", o.Driver, err)
+	}
+	if strings.EqualFold(spec.Type, multicast.Type) { // the driver only announces; package mdnsquery says why
+		withoutRegistry := newLocal(l)
+		withoutRegistry.announcer = r
+		return withoutRegistry, nil
 	}
 	return r, nil
 }

@@ -2,7 +2,6 @@ package nameresolution
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 	"strconv"
@@ -21,15 +20,22 @@ import (
 )
 
 func init() {
-	Drivers.Register("nameresolution.local", NewLocal)
+	Drivers.Register("nameresolution.local", func(log *slog.Logger) Resolver {
+		r := newLocal(log)
+		r.browse = func(_ context.Context, appID string, _ []string, found func(string)) {
+			if address, ok := onNetwork.Load(appID); ok {
+				found(address.(string))
+			}
+		}
+		return r
+	})
 	Drivers.Register("nameresolution.mdns", func(*slog.Logger) Resolver { return &network{} })
 }
 
-// network is a fake of multicast DNS. It finds the sidecars that were announced. Like
-// the real driver on a busy machine, it returns nothing the first time.
+// network is a fake of the driver that announces a sidecar by multicast DNS.
 type network struct {
+	Resolver
 	announced string
-	asked     bool
 }
 
 var onNetwork sync.Map // app ID to address
@@ -39,17 +45,6 @@ func (n *network) Init(_ context.Context, md contrib.Metadata) error {
 		onNetwork.Store(n.announced, md.Instance.Address)
 	}
 	return nil
-}
-
-func (n *network) ResolveID(_ context.Context, req contrib.ResolveRequest) (string, error) {
-	if address, ok := onNetwork.Load(req.ID); ok {
-		if !n.asked {
-			n.asked = true
-			return "", nil
-		}
-		return address.(string), nil
-	}
-	return "", errors.New("not on the network")
 }
 
 func (n *network) Close() error {
@@ -78,6 +73,44 @@ func TestLocalMulticast(t *testing.T) {
 		require.NoError(t, public.Close())
 		_, found := onNetwork.Load("public")
 		require.False(t, found)
+	})
+}
+
+func TestCallsAreSpreadOverAllReplicasThatRespond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := open(t, "")
+		respond := func(delays map[string]time.Duration) {
+			time.Sleep(multicastCacheTime)
+			r.browse = func(_ context.Context, _ string, _ []string, found func(string)) {
+				for address, delay := range delays {
+					time.AfterFunc(delay, func() { found(address) })
+					time.AfterFunc(delay+searchTime/2, func() { found(address) })
+				}
+			}
+		}
+		burst := func() map[string]int {
+			seen := map[string]int{}
+			for range 6 {
+				seen[resolve(t, r, "", "orders")]++
+			}
+			synctest.Wait()
+			return seen
+		}
+		respond(map[string]time.Duration{"a": 0, "b": gatherTime / 2, "slow": 2 * gatherTime})
+		require.Equal(t, map[string]int{"a": 3, "b": 3}, burst())
+		r.Invalidate("orders", "", "b")
+		time.Sleep(searchTime)
+		require.Equal(t, map[string]int{"a": 3, "slow": 3}, burst())
+
+		respond(map[string]time.Duration{"a": 0, "new": 0})
+		require.Equal(t, map[string]int{"a": 3, "new": 3}, burst())
+		respond(nil)
+		require.Equal(t, map[string]int{"a": 3, "new": 3}, burst(), "the packets are lost")
+
+		respond(map[string]time.Duration{"a": 0, "new": 0})
+		began := time.Now()
+		burst()
+		require.Zero(t, time.Since(began), "no call waits after the known replicas have responded")
 	})
 }
 

@@ -33,7 +33,7 @@ func RequireSecret(want string) []grpc.ServerOption {
 		md, _ := metadata.FromIncomingContext(ctx)
 		got := md.Get(secretKey)
 		if len(got) != 1 || subtle.ConstantTimeCompare([]byte(got[0]), []byte(want)) != 1 {
-			return nil, status.Error(codes.Unauthenticated, "this sidecar accepts only calls from sidecars of the user who started it")
+			return nil, status.Error(codes.Unauthenticated, "this sidecar accepts only calls from sidecars of the user who started it: to accept others, start it with DAPR_SAME_USER_ONLY=false")
 		}
 		md = md.Copy()
 		md.Delete(secretKey) // proxied calls must not carry it to the app

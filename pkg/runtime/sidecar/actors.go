@@ -36,7 +36,7 @@ func (s *Sidecar) newActors(states *state.Block, rules *resiliency.Rules) *actor
 	case s.secret != "" || len(s.o.PlacementAddresses) == 0: // the other sidecars are on this machine
 		o.Address = s.internalAddress()
 	default:
-		o.Address = net.JoinHostPort(s.announcedAddress(), strconv.Itoa(portOf(s.listeners.internal)))
+		o.Address = net.JoinHostPort(s.actorHostAddress(), strconv.Itoa(portOf(s.listeners.internal)))
 	}
 	return actor.New(o)
 }

@@ -5,10 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
-	"net"
 	"os"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -259,41 +256,12 @@ func (s *Sidecar) registry() string {
 	return instances.Folder(dir)
 }
 
-// internalAddress is the address for other sidecars on this machine.
-func (s *Sidecar) internalAddress() string {
-	host := s.o.InternalAddress
-	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		host = "127.0.0.1"
+// peerRegistry returns the registry in which the secrets of other sidecars are, or "".
+func (s *Sidecar) peerRegistry() string {
+	if s.o.Mode != ModeStandalone {
+		return ""
 	}
-	return net.JoinHostPort(host, strconv.Itoa(portOf(s.listeners.internal)))
-}
-
-// announcedAddress is the IP address that name resolutions announce to other
-// sidecars: the one on which the internal server listens, if it is not all.
-func (s *Sidecar) announcedAddress() string {
-	host := s.o.InternalAddress
-	if host == "localhost" {
-		return "127.0.0.1"
-	}
-	if ip := net.ParseIP(host); ip != nil && !ip.IsUnspecified() {
-		return host
-	}
-	return s.hostAddress()
-}
-
-// hostAddress is the address for other machines: DAPR_HOST_IP, or the address
-// of the default route, or 127.0.0.1.
-func (s *Sidecar) hostAddress() string {
-	if ip := s.lookupEnv.get("DAPR_HOST_IP"); ip != "" {
-		return strings.Trim(ip, "[]")
-	}
-	// Connecting a UDP socket sends nothing. It only selects a source address.
-	conn, err := net.Dial("udp", "192.0.2.1:9") // reserved for documentation by RFC 5737
-	if err != nil {
-		return "127.0.0.1"
-	}
-	defer conn.Close()
-	return conn.LocalAddr().(*net.UDPAddr).IP.String()
+	return s.registry()
 }
 
 // Close closes the ports and removes the sidecar from the registry.
