@@ -66,6 +66,8 @@ type Options struct {
 	Round time.Duration
 	// Address is HOST:PORT at which other sidecars reach this one.
 	Address string
+	// Replica identifies the app's process across restarts of its sidecar. If it is empty, Address does.
+	Replica string
 	// Peers configures the connections to other sidecars. Registry is the directory with the secrets of local sidecars.
 	Peers    peer.ClientOptions
 	Registry string
@@ -147,7 +149,7 @@ func New(o Options) *Block {
 		o.Clock = clock.RealClock{}
 	}
 	b := &Block{
-		o: o, log: telemetry.Scope(o.Log, "dapr.runtime.actors"), store: fenced.NewAt(o.Store, o.Address),
+		o: o, log: telemetry.Scope(o.Log, "dapr.runtime.actors"), store: fenced.NewFor(o.Store, o.Address, o.Replica),
 		configTried: make(chan struct{}), used: make(chan struct{}), left: make(chan struct{}), updating: make(chan struct{}, 1),
 		unknownType: make(chan chan struct{}), refused: make(chan time.Time, 1),
 	}

@@ -2,9 +2,12 @@ package sidecar
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -15,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
 func (s *Sidecar) newActors(states *state.Block, rules *resiliency.Rules) *actor.Block {
@@ -38,7 +42,25 @@ func (s *Sidecar) newActors(states *state.Block, rules *resiliency.Rules) *actor
 	default:
 		o.Address = net.JoinHostPort(s.actorHostAddress(), strconv.Itoa(portOf(s.listeners.internal)))
 	}
+	if s.o.Mode == ModeStandalone { // a pod keeps its address
+		o.Replica = s.replicaName(o.Address)
+	}
 	return actor.New(o)
+}
+
+// replicaName identifies the app by where it meets its sidecar, which cannot change while the app runs. address is the
+// sidecar's own.
+func (s *Sidecar) replicaName(address string) string {
+	machine, _ := os.Hostname()
+	ip, _, _ := net.SplitHostPort(address) // containers can share a host name
+	switch appHost := strings.Trim(s.o.AppChannelAddress, "[]"); {
+	case s.o.AppPort == 0: // the app hosts its actors on a stream
+		return fmt.Sprintln(machine, ip, portOf(s.listeners.grpc...), s.o.UnixDomainSocket)
+	case appHost == "" || freeport.IsLoopback(appHost):
+		return fmt.Sprintln(machine, ip, s.o.AppPort)
+	default: // the sidecar may get a new container, and each Docker host may have an app of this name
+		return fmt.Sprintln(s.lookupEnv.get(hostIPVariable), appHost, s.o.AppPort)
+	}
 }
 
 // leaveActors drains the app's actors within the grace period, and hands them to other sidecars. If there are

@@ -12,6 +12,8 @@ package fenced
 import (
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -54,8 +56,17 @@ func New(b Backend) *Store { return &Store{backend: b} }
 
 // NewAt returns a Store for the actors of an app that can outlive its sidecar. The app's next sidecar has the same
 // address, and refuses the writes of instances that have missed those of another host.
-func NewAt(b Backend, address string) *Store {
-	return &Store{backend: b, self: sidecar{Address: address, Run: rand.Text()[:10]}}
+func NewAt(b Backend, address string) *Store { return NewFor(b, address, "") }
+
+// NewFor is NewAt for an app whose next sidecar may have another address. replica is a text that all sidecars of this
+// app process have, and those of no other replica. If it is empty, the address counts.
+func NewFor(b Backend, address, replica string) *Store {
+	self := sidecar{Address: address, Run: rand.Text()[:10]}
+	if replica != "" {
+		sum := sha256.Sum256([]byte(replica))
+		self.Replica = hex.EncodeToString(sum[:8])
+	}
+	return &Store{backend: b, self: self}
 }
 
 // Get reads a key without an activation. The value may be outdated at once. If the key has no value, the item's

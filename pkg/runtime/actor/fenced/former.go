@@ -10,7 +10,7 @@ import (
 // A sidecar that is killed deactivates nothing, so its app keeps instances which the next sidecar does not know. The
 // next sidecar cannot deactivate them as a precaution, because an SDK may crash on the deactivation of an actor which
 // it does not have. So whoever takes over a claim that was not released lists its sidecar in the owner key. A later
-// sidecar at a listed address lets the activation write only the keys that it has read.
+// sidecar of a listed replica lets the activation write only the keys that it has read.
 
 const (
 	// maxFormer limits the sidecars that an owner key lists.
@@ -23,9 +23,16 @@ const (
 type sidecar struct {
 	Address string `json:"address"`
 	Run     string `json:"run"`
+	// Replica identifies the app beside the sidecar. Pods have none, and older sidecars neither write nor keep it.
+	Replica string `json:"replica,omitempty"`
 }
 
-func (s sidecar) sameApp(other sidecar) bool { return s.Address == other.Address }
+func (s sidecar) sameApp(other sidecar) bool {
+	if s.Replica != "" && other.Replica != "" {
+		return s.Replica == other.Replica
+	}
+	return s.Address == other.Address
+}
 
 // formerAfter returns the list of the owner key with which the activation replaces o.
 func (s *State) formerAfter(o owner) []sidecar {
@@ -37,7 +44,7 @@ func (s *State) formerAfter(o owner) []sidecar {
 	case !o.Host.sameApp(self):
 		former = append(slices.DeleteFunc(former, o.Host.sameApp), o.Host)
 	}
-	former = slices.DeleteFunc(former, func(other sidecar) bool { return other == self })
+	former = slices.DeleteFunc(former, func(other sidecar) bool { return other.Run == self.Run })
 	return former[max(len(former)-maxFormer, 0):]
 }
 

@@ -116,3 +116,25 @@ func TestAnAppThatOutlivesItsSidecar(t *testing.T) {
 		}
 	})
 }
+
+func TestASidecarThatRestartsAtAnotherAddress(t *testing.T) {
+	type host struct{ address, replica string }
+	for name, tt := range map[string]struct {
+		hosts []host // each is killed after its write
+		want  error  // for the write of the last one
+	}{
+		"its app has missed a write":          {[]host{{"1", "a"}, {"2", "b"}, {"3", "a"}}, fenced.ErrLost},
+		"the replicas have swapped addresses": {[]host{{"1", "a"}, {"1", "b"}, {"2", "a"}}, fenced.ErrLost},
+		"it was of an older release":          {[]host{{"1", ""}, {"2", "b"}, {"1", "a"}}, fenced.ErrLost},
+		"its app has missed nothing":          {[]host{{"1", "a"}, {"2", "a"}}, nil},
+		"a new replica has the old address":   {[]host{{"1", "a"}, {"2", "b"}, {"1", "c"}}, nil},
+	} {
+		b := shared(t)
+		var err error
+		for _, h := range tt.hosts {
+			require.NoError(t, err, name)
+			err = set(t, fenced.NewFor(b, h.address, h.replica).Activate("cart", "1", placed), "1")
+		}
+		require.ErrorIs(t, err, tt.want, name)
+	}
+}
