@@ -84,6 +84,9 @@ type Options struct {
 	// PortIsTaken, if set, is called before each connection to a local app. While it reports that another program has
 	// the app's port, the port counts as closed.
 	PortIsTaken func() bool
+	// MayBeProxied says that a proxy may keep the port open while the app is stopped. Calls then wait in the sidecar until
+	// a server responds on that port.
+	MayBeProxied bool
 	// MaxConcurrency is the number of calls that may run at the same time. 0 or less
 	// means no limit.
 	MaxConcurrency int
@@ -103,6 +106,9 @@ type Options struct {
 	Work *workload.Tracker
 	// Logger may be nil.
 	Logger *slog.Logger
+
+	// connect is the result of dialer, which the parts of a channel share.
+	connect dialer
 }
 
 func (o *Options) setDefaults() error {
@@ -157,6 +163,7 @@ type Channel struct {
 	changed  signal // fires when State may have changed, except through gate
 	port     portState
 	protocol protocolState
+	presence presence
 	// awayBehindProxy is set while the port closes each connection at once.
 	awayBehindProxy atomic.Bool
 	// discovered is set once WaitListening has logged that the app listens.
@@ -170,12 +177,17 @@ func New(o Options) (*Channel, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
 	}
+	o.connect = o.dialer()
 	c := &Channel{options: o, address: net.JoinHostPort(o.Host, strconv.Itoa(o.Port)), endWork: o.Work.End}
 	c.unreachableLog.Interval = time.Minute
 	c.protocol.probing = make(chan struct{}, 1)
 	c.port.suspect = make(chan struct{}, 1)
 	c.port.polling = make(chan struct{}, 1)
+	c.presence.probing = make(chan struct{}, 1)
 	if o.Protocol.IsHTTP() {
+		if o.MayBeProxied && !o.Protocol.secure() {
+			o.connect = c.dialPresent
+		}
 		c.app = newHTTPApp(o, c.address)
 	} else {
 		a, err := newGRPCApp(o, c.address, c.confirmProtocol)

@@ -5,11 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"syscall"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/internal/network/sockerr"
 )
 
 // rejectedWithin is how soon a call must fail for a protocol mismatch to be the cause. During a longer call, another
@@ -38,6 +39,7 @@ func (c *Channel) send(ctx context.Context, req *Request) (*Response, error) {
 	a := c.newAttempt()
 	resp, err := c.app.invoke(ctx, req)
 	if err != nil {
+		c.presence.assumed.Store(false)
 		return nil, a.explain(ctx, err)
 	}
 	if !a.looksRejected(req, resp) {
@@ -109,10 +111,7 @@ func (a attempt) diagnose(ctx context.Context, err error, unsent bool) error {
 	case a.grpc == nil && a.options.Dial == nil && wasCutOff(err): // the dialer of a remote app knows whether that listens
 		cause = a.probe(ctx, staysOpen)
 	}
-	if errors.Is(cause, errHangsUp) {
-		a.awayBehindProxy.Store(true)
-		a.NoteRestart()
-	}
+	a.noteIfHangsUp(cause)
 	if cause != nil || errors.As(err, new(reusedError)) {
 		return cause
 	}
@@ -122,9 +121,5 @@ func (a attempt) diagnose(ctx context.Context, err error, unsent bool) error {
 func isMismatch(err error) bool { return errors.As(err, new(*mismatchError)) }
 
 func wasCutOff(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || isReset(err)
-}
-
-func isReset(err error) bool {
-	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || sockerr.IsReset(err)
 }

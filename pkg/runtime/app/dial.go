@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/internal/network/sockerr"
 	"github.com/hyperdapr/dapr/pkg/system/socket"
 )
 
@@ -20,24 +22,19 @@ const (
 	maxIdle = 500 * time.Millisecond
 )
 
-// dial connects to the app. It tries ::1 after 127.0.0.1, because an app that
-// listens on "localhost" may listen only on IPv6.
+// dial connects to one address.
 func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	d := net.Dialer{Timeout: dialTimeout}
 	conn, err := d.DialContext(ctx, network, address)
-	if err == nil || !errors.Is(err, connectionRefused) {
-		deadpeer.WatchRemote(conn)
-		return socket.Conn(conn), err
-	}
-	host, port, splitErr := net.SplitHostPort(address)
-	if splitErr != nil || host != loopback {
+	if err != nil {
 		return nil, err
 	}
-	if conn, err6 := d.DialContext(ctx, network, net.JoinHostPort(loopbackIPv6, port)); err6 == nil {
-		return socket.Conn(conn), nil
-	}
-	return nil, err
+	deadpeer.WatchRemote(conn)
+	return socket.Conn(conn), nil
 }
+
+// dialError returns an error for which DialFailed is true.
+func dialError(cause error) error { return &net.OpError{Op: "dial", Net: "tcp", Err: cause} }
 
 // remoteIdle is how long an idle connection to an app behind Options.Dial is kept, which is on another machine. Servers
 // close theirs after as little as 2 seconds, and a request that races with the close is lost.
@@ -47,19 +44,26 @@ const remoteIdle = 1500 * time.Millisecond
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
 func (o *Options) dialer() dialer {
+	if o.connect != nil {
+		return o.connect
+	}
 	if remote := o.Dial; remote != nil {
 		return func(ctx context.Context, _, _ string) (net.Conn, error) { return remote(ctx) }
+	}
+	connect := dial
+	if o.Host == loopback {
+		connect = (&loopbackDialer{port: o.Port, connect: dial, closedPortsHang: sync.OnceValue(closedPortsHang), hasListener: hasListener}).dial
 	}
 	isTaken := o.PortIsTaken
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		if isTaken != nil && isTaken() {
-			return nil, &net.OpError{Op: "dial", Net: network, Err: connectionRefused}
+			return nil, dialError(sockerr.Refused)
 		}
-		return dial(ctx, network, address)
+		return connect(ctx, network, address)
 	}
 }
 
 // isRefused reports whether the error means that nothing listens on the app's port.
 func isRefused(err error) bool {
-	return errors.Is(err, connectionRefused) || errors.Is(err, ErrNotListening)
+	return errors.Is(err, sockerr.Refused) || errors.Is(err, ErrNotListening)
 }

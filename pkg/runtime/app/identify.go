@@ -20,6 +20,8 @@ const (
 	// guessTimeout limits the probe of another protocol. That may be the first request which reaches the app, and
 	// frameworks such as ASP.NET Core compile their routes then.
 	guessTimeout = 6 * time.Second
+	// probeExpectation is the header Expect of a probe. Many servers respond to it with 417, without calling the app's code.
+	probeExpectation = "dapr-protocol-probe"
 	// maxComplaint is how many bytes of a response are searched for protocolComplaint.
 	maxComplaint = 1 << 10
 )
@@ -117,7 +119,7 @@ func greeting(ctx context.Context, p Protocol, address string) (*http.Request, e
 	}
 	if p.IsHTTP() {
 		req.URL.Path = "*"
-		req.Header.Set("Expect", "dapr-protocol-probe") // many servers then respond with 417, without calling the app's code
+		req.Header.Set("Expect", probeExpectation)
 		return req, nil
 	}
 	const emptyMessage = "\x00\x00\x00\x00\x00"

@@ -31,6 +31,7 @@ func (s *Sidecar) newApp() (*app.Channel, error) {
 	s.ready.Set(health.TargetApp, fmt.Sprintf("not listening on port %d yet", o.AppPort))
 	options := s.appOptions()
 	options.Work = s.work
+	options.MayBeProxied = o.restartCheck == app.CheckPeriodically
 	options.Dial = o.appDialer()
 	if o.takenPortFile != "" {
 		options.PortIsTaken = func() bool {

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"syscall"
 
+	"github.com/hyperdapr/dapr/pkg/internal/network/sockerr"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/prestop"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/pkg/system/unixsocket"
@@ -41,7 +41,7 @@ func bind(o *Options, inherited *freeport.Inherited) (l *listeners, err error) {
 		}
 		for _, host := range hosts {
 			h, err := listen("http", host, o.HTTPPort, "--dapr-http-port")
-			if errors.Is(err, syscall.EADDRNOTAVAIL) && len(hosts) > 1 {
+			if errors.Is(err, sockerr.NoSuchAddress) && len(hosts) > 1 {
 				continue // such as ::1 on a machine without IPv6
 			}
 			if err != nil {

@@ -1,7 +1,0 @@
-//go:build !windows
-
-package app
-
-import "syscall"
-
-const connectionRefused = syscall.ECONNREFUSED
