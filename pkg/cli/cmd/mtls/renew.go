@@ -89,6 +89,7 @@ workflow histories stay readable. If the command is interrupted, repeat it. With
 	flags.BoolVar(&opts.restart, "restart", false, "Also restart the control plane, and wait until it is ready")
 	flags.BoolVar(&opts.force, "force", false, "Renew even if some running sidecars will not trust the new certificates")
 	flags.BoolVar(&opts.revoke, "revoke", false, "Also revoke all earlier keys, including that for JWTs")
+	cmdutil.CommandLineOnly(flags, "revoke")
 	flags.StringVar(&opts.credentials, "issuer-credentials", "", "Directory of your own self-hosted sentry, for --revoke")
 	_ = cmd.MarkFlagDirname("issuer-credentials") // fails only for an undefined flag
 	flags.StringSliceVar(&opts.peers, "peer", nil, "HOST:PORT of a self-hosted service, or of a sidecar's internal gRPC port, that --revoke must wait for; can be repeated")
