@@ -59,5 +59,5 @@ func postgresImage(t *testing.T) string {
 	f.add("../../LICENSE", "/app/LICENSE")       // creates the working directory
 	return f.save("localhost/postgres:1", "/bin/sh", "-ec", bin+`/initdb --pgdata /data/db --auth trust --encoding UTF8 --no-sync
 		echo 'host all all all trust' >> /data/db/pg_hba.conf
-		exec `+bin+`/postgres -D /data/db -h '*' -k '' -F`)
+		exec `+bin+`/postgres -D /data/db -h '*' -k '' -F "$@"`)
 }
