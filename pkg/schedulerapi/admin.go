@@ -95,6 +95,9 @@ type Page struct {
 	Damaged []string `json:"damaged,omitempty"`
 	// Next is empty on the last page.
 	Next string `json:"next,omitempty"`
+	// Epoch is when the scheduler's data was last created, or may have been restored. Only the first page of a listing
+	// of all jobs with their data has it, and none of an older scheduler.
+	Epoch time.Time `json:"epoch,omitzero"`
 }
 
 // A DeleteRequest names jobs by their keys, and by prefixes of keys, which must not be empty.

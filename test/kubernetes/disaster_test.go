@@ -33,6 +33,7 @@ func TestDisasterRecovery(t *testing.T) {
 		{name: "a restore beside the old scheduler stops", do: restoreBesideOldScheduler, optional: true},
 		{name: "the jobs of the database go on", do: m.restoreOntoDatabase},
 		{name: "the apps are deleted after the control plane and its tables", do: m.loseAppsLast},
+		{name: "backups after lost writes keep the former files", do: m.backUpAfterLostWrites, optional: true},
 		{name: "the command of the doctor deletes jobs without a namespace", do: deleteOrphanedJobs},
 	})
 }
@@ -91,6 +92,23 @@ func (m *moving) loseAppsLast(t *testing.T, c cluster) {
 	c.lose(t, moveNamespace)
 	require.Regexp(t, `(?s)[1-9]\d* imported.*created after \S+ may be missing`, c.followPage(t, recoveryGuide, "Restore a lost cluster"))
 	m.requireWorkGoesOn(t, c, "file")
+}
+
+// backUpAfterLostWrites loses one of the shop's jobs, as a failover to a standby would.
+func (m *moving) backUpAfterLostWrites(t *testing.T, c cluster) {
+	backUp := func(keeps bool) {
+		for file, command := range map[string][]string{
+			"nightly.state": ofShop("state", "export", "--live"), "nightly.jobs": {"scheduler", "export"}, "nightly.backup": {"backup"},
+		} {
+			out := c.dapr(t, append(command, "-k", "-o", file)...)
+			require.Equal(t, keeps, strings.Contains(out, "kept as "+file+".previous"))
+		}
+	}
+	m.admin.kubectl(t, inShop("deployment/shop", `await post("jobs/latest", { dueTime: "1h" });`)...)
+	backUp(false)
+	c.sql(t, "DELETE FROM dapr_scheduler_jobs WHERE key LIKE '%latest'; UPDATE dapr_scheduler_lease SET revision = 0")
+	c.waitForFinding(t, "scheduler", "warning", "has lost writes")
+	backUp(true)
 }
 
 func deleteOrphanedJobs(t *testing.T, c cluster) {

@@ -35,8 +35,12 @@ func TestDoctorReportsARestoredSchedulerDatabase(t *testing.T) {
 	m.sh("rm .dapr/components/*; echo '{apiVersion: dapr.io/v1alpha1, kind: Configuration, metadata: {name: plain}}' > .dapr/config.yaml")
 	m.start("controlplane scheduler --listen-address=127.0.0.1 --healthz-port=0 --metrics-port=0 --port="+port+" --admin-port="+admin, "uses PostgreSQL")
 	m.start("dapr run --app-id shop --dapr-http-port "+api+" --scheduler-host-address 127.0.0.1:"+port, "up and running")
-	m.await(`curl -s -w '%{http_code}' -H "dapr-api-token: $DAPR_API_TOKEN" -d '{"dueTime": "720h", "overwrite": true}' 127.0.0.1:`+api+"/v1.0/jobs/bill", "^204")
-	m.sh("dapr scheduler export -o jobs.backup --admin-port " + admin)
+	schedule := func(name string) {
+		m.await(`curl -s -w '%{http_code}' -H "dapr-api-token: $DAPR_API_TOKEN" -d '{"dueTime": "720h", "overwrite": true}' 127.0.0.1:`+api+"/v1.0/jobs/"+name, "^204")
+	}
+	schedule("bill")
+	export := "dapr scheduler export -o jobs.backup --admin-port " + admin
+	m.sh(export)
 
 	const loss = "Reminders and jobs of shop may be missing"
 	require.NotContains(t, m.sh("dapr doctor"), loss)
@@ -49,6 +53,9 @@ func TestDoctorReportsARestoredSchedulerDatabase(t *testing.T) {
 			m.sh(advice[1] + " " + admin + " -f jobs.backup")
 		} else {
 			m.query(advice[2])
+			// Backups notice a loss that is dismissed, also if the scheduler has jobs again.
+			schedule("other")
+			require.Contains(t, m.sh(export+" 2>&1"), "kept as jobs.backup.previous")
 		}
 		m.await("dapr doctor", "nothing that was read of the running apps needs attention")
 	}

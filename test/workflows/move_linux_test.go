@@ -397,7 +397,8 @@ func TestARestoreChangesOnlyWhatIsItsOwn(t *testing.T) {
 		return exits(p.transfer(append([]string{"import", "-f", file, "--replace", "--yes"}, flags...)...), code)
 	}
 	elsewhere := place{rig.NewMachine(t), own.flags}
-	assert.Contains(t, exits(elsewhere.transfer("export", "-o", file, "--force"), 1), "so it stays")
+	assert.Contains(t, exits(elsewhere.transfer("export", "-o", file, "--force"), 0), "is kept as")
+	require.NoError(t, os.Rename(file+".previous", file))
 	for range 2 {
 		assert.Regexp(t, `(?s)remembers another scheduler.*and read it back`, restore(elsewhere, 0))
 	}

@@ -40,6 +40,11 @@ func (a admin) List(ctx context.Context, req schedulerapi.ListRequest) (schedule
 	}
 	limit := min(cmp.Or(max(req.Limit, 0), schedulerapi.MaxPageJobs), schedulerapi.MaxPageJobs)
 	var page schedulerapi.Page
+	if beginsExport := req.WithData && req.Prefix == "" && req.After == ""; beginsExport {
+		if page.Epoch, err = e.epoch(ctx); err != nil {
+			return page, status.Errorf(codes.Unavailable, "find out since when the scheduler has its data: %v", err)
+		}
+	}
 	var last string
 	size := 0
 	for job := range e.scan(req.Prefix, req.After) {

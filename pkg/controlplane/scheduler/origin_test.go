@@ -1,11 +1,14 @@
 package scheduler_test
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/jobexport"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
@@ -38,5 +41,21 @@ func TestTheOriginOfAnAppLastsAsLongAsItsEntries(t *testing.T) {
 		_, err := w.Admin().Import(t.Context(), schedulerapi.ImportRequest{})
 		require.NoError(t, err)
 		require.NotZero(t, origin(true).Imported)
+	}
+}
+
+func TestAllBackupsGetTheEpochOfTheData(t *testing.T) {
+	notes := &memoryNotes{values: map[string]string{}}
+	w := start(t, newStore(), scheduler.Options{Notes: notes})
+	for i, note := range []string{recovery.CreatedNote, recovery.RestoredNote} {
+		at := time.Date(2030+i, 1, 1, 0, 0, 0, 0, time.UTC)
+		require.NoError(t, notes.SetNote(t.Context(), note, at.Format(time.RFC3339)))
+		origin, err := tryEntries[statetransfer.Origin](w, schedulerext.EntriesOrigin, statetransfer.OriginCall{Owner: shopWith(""), Used: true})
+		require.NoError(t, err)
+		require.Equal(t, at, origin.Epoch)
+		var export strings.Builder
+		_, err = jobexport.Write(t.Context(), w.Admin(), &export)
+		require.NoError(t, err)
+		require.Contains(t, export.String(), `"epoch":"`+at.Format(time.RFC3339))
 	}
 }

@@ -6,14 +6,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/formerbackup"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
@@ -79,38 +77,11 @@ func (opts *options) export(ctx context.Context, export func(context.Context, io
 	return nil
 }
 
-// keepFormer copies the export at path if it has jobs or reminders, and the next one has none. The command reads no actor
-// store, so it cannot tell a lost or wrong scheduler from one whose jobs have all fired.
+// keepFormer copies the export at path if the next one must not replace it.
 func (opts *options) keepFormer(path string, next []byte) error {
-	if hasIrreplaceable(next) {
-		return nil
-	}
-	former := readRegular(path)
-	if !hasIrreplaceable(former) {
-		return nil
-	}
-	kept := path + ".previous"
-	if err := atomicfile.WriteFile(kept, former, 0o600); err != nil {
-		return fmt.Errorf("keep the earlier export, whose jobs the scheduler lacks: %w", err)
-	}
-	opts.Status.Line(opts.IOStreams.ErrOut, cmdutil.Warning, "The scheduler has no jobs or actor reminders, so the earlier export is kept as "+kept)
-	return nil
-}
-
-// readRegular returns nil unless path is a regular file that can be read. Reading a pipe would block.
-func readRegular(path string) []byte {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return nil
-	}
-	data, _ := os.ReadFile(path)
-	return data
-}
-
-// hasIrreplaceable reports whether an export has more than the timers that workflows restore by themselves.
-func hasIrreplaceable(export []byte) bool {
-	backup, err := schedules.Read(bytes.NewReader(export))
-	return err == nil && slices.ContainsFunc(backup.Records, func(r schedulerapi.Record) bool {
-		return !reservedactor.Is(r.Key.ActorType) || reservedactor.IsKind(r.Key.ActorType, reservedactor.Delayed)
+	read := func(former *os.File) (formerbackup.Jobs, error) { return formerbackup.OfExport(former), nil }
+	return formerbackup.Keep(path, new(formerbackup.OfExport(bytes.NewReader(next))), read, func(format string, args ...any) {
+		opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, format, args...)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -55,7 +56,9 @@ func TestAnExportWithoutRemindersKeepsTheFormerOne(t *testing.T) {
 	require.NoFileExists(t, path+".previous")
 	for range 2 {
 		export("dapr.internal.default.shop.workflow")
-		require.Contains(t, string(readRegular(path+".previous")), "Account")
+		kept, err := os.ReadFile(path + ".previous")
+		require.NoError(t, err)
+		require.Contains(t, string(kept), "Account")
 	}
 	require.Contains(t, errOut.String(), "jobs.backup.previous")
 }

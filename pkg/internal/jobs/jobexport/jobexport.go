@@ -9,6 +9,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -27,6 +28,8 @@ const BackupAppID = "dapr-scheduler-backup"
 type Header struct {
 	Format  string `json:"format"`
 	Version int    `json:"version"`
+	// Epoch is when the scheduler's data was last created or restored. Older releases neither write nor read it.
+	Epoch time.Time `json:"epoch,omitzero"`
 }
 
 // Line is any further line. It has one of its fields.
@@ -40,18 +43,23 @@ type Line struct {
 func Write(ctx context.Context, admin schedulerapi.Admin, w io.Writer) (int, error) {
 	buffer := bufio.NewWriter(w)
 	lines := json.NewEncoder(buffer)
-	if err := lines.Encode(Header{Format, Version}); err != nil {
-		return 0, err
-	}
 	total := 0
-	for r, err := range schedulerapi.All(ctx, admin, schedulerapi.ListRequest{WithData: true}) {
+	for req := (schedulerapi.ListRequest{WithData: true}); ; {
+		page, err := admin.List(ctx, req)
+		if err == nil && req.After == "" {
+			err = lines.Encode(Header{Format, Version, page.Epoch})
+		}
+		for i := 0; err == nil && i < len(page.Records); i++ {
+			err = lines.Encode(Line{Record: &page.Records[i]})
+		}
 		if err != nil {
 			return 0, err
 		}
-		if err := lines.Encode(Line{Record: &r}); err != nil {
-			return 0, err
+		total += len(page.Records)
+		if page.Next == "" {
+			break
 		}
-		total++
+		req.After = page.Next
 	}
 	if err := lines.Encode(Line{Total: &total}); err != nil {
 		return 0, err

@@ -2,6 +2,7 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/clusterbackup"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/formerbackup"
 )
 
 type options struct {
@@ -92,12 +94,9 @@ func (opts *options) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := cluster.CheckReplacement(ctx, header, opts.formerFile); err != nil {
-		return err
-	}
 	var jobs int
 	err = transferio.Write(opts.IOStreams, opts.path, func(w io.Writer) (err error) {
-		jobs, err = cluster.Save(ctx, header, w)
+		jobs, err = opts.save(ctx, cluster, header, w)
 		return err
 	})
 	if err != nil {
@@ -110,18 +109,18 @@ func (opts *options) run(ctx context.Context) error {
 	return nil
 }
 
-// formerFile returns the backup that the command would replace, or nil.
-func (opts *options) formerFile() *clusterbackup.File {
-	if info, err := os.Stat(opts.path); err != nil || !info.Mode().IsRegular() {
-		return nil
+// save writes the backup, and copies the former file if this one must not replace it.
+func (opts *options) save(ctx context.Context, cluster clusterbackup.Cluster, h *clusterbackup.Header, w io.Writer) (jobs int, err error) {
+	if opts.path == transferio.Standard {
+		return cluster.Save(ctx, h, w)
 	}
-	file, err := os.Open(opts.path)
-	if err != nil {
-		return nil
+	var compressed bytes.Buffer
+	if jobs, err = cluster.Save(ctx, h, io.MultiWriter(w, &compressed)); err != nil {
+		return 0, err
 	}
-	defer file.Close()
-	former, _ := clusterbackup.Read(file) // A damaged file has nothing to protect.
-	return former
+	read := func(former *os.File) (formerbackup.Jobs, error) { return clusterbackup.JobsOf(former), nil }
+	warn := func(format string, args ...any) { opts.say(cmdutil.Warning, format, args...) }
+	return jobs, formerbackup.Keep(opts.path, new(clusterbackup.JobsOf(&compressed)), read, warn)
 }
 
 func (opts *options) report(h *clusterbackup.Header, jobs int, missing []string) {

@@ -80,3 +80,12 @@ func FuzzRead(f *testing.F) {
 		require.Error(t, err)
 	})
 }
+
+func TestJobsOfReadsTheExportInABackup(t *testing.T) {
+	text := strings.Replace(withJobs, `"version":1}`, `"version":1,"epoch":"2030-01-01T00:00:00Z"}`+"\n"+`{"record":{"key":{"name":"bill"}}}`, 1)
+	jobs := clusterbackup.JobsOf(bytes.NewReader(compress(text)))
+	require.Equal(t, 2030, jobs.Epoch.Year())
+	require.False(t, jobs.MayBeIncomplete)
+	require.True(t, clusterbackup.JobsOf(bytes.NewReader(compress(withoutJobs))).MayBeIncomplete)
+	require.Zero(t, clusterbackup.JobsOf(strings.NewReader(text)))
+}

@@ -1,9 +1,11 @@
 package clusterbackup
 
 import (
+	"bufio"
+	"compress/gzip"
 	"context"
 	"errors"
-	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"sync"
@@ -12,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/jobstore"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/formerbackup"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -113,22 +116,15 @@ func (r *Restore) reportSurvival(ctx context.Context, admin schedulerapi.Admin, 
 	return nil
 }
 
-// CheckReplacement refuses to replace a file whose jobs the scheduler reports as lost. former returns that file, or nil.
-func (c Cluster) CheckReplacement(ctx context.Context, h *Header, former func() *File) error {
-	known, err := c.schedulerRecord(ctx)
-	inMemory, _ := h.Values.Lookup("dapr_scheduler", "cluster", "inMemoryStorage")
-	if err != nil || known[recovery.LostKey] == "" || inMemory == true {
-		return err
+// JobsOf identifies the jobs of a backup, without holding them in memory. Any other file has none.
+func JobsOf(backup io.Reader) formerbackup.Jobs {
+	plain, err := gzip.NewReader(backup)
+	if err != nil {
+		return formerbackup.Jobs{}
 	}
-	file := former()
-	if file == nil || len(file.Jobs.Records) == 0 {
-		return nil
+	start := bufio.NewReader(io.LimitReader(plain, maxHeader))
+	if _, err := start.ReadBytes('\n'); err != nil {
+		return formerbackup.Jobs{}
 	}
-	// A restored database keeps the identity of its data. An unreadable time counts as long ago.
-	lost, _ := time.Parse(time.RFC3339, known[recovery.LostKey])
-	if file.SchedulerData == h.SchedulerData && !file.Created.Before(lost) {
-		return nil
-	}
-	return fmt.Errorf(`the existing file has %s, and the scheduler has lost its data since; choose another file, or import them with %q `+
-		`and dismiss the loss as "dapr doctor -k" says`, quantity.Count(len(file.Jobs.Records), "job"), importAdvice)
+	return formerbackup.OfExport(io.MultiReader(start, plain))
 }

@@ -3,7 +3,6 @@ package clusterbackup_test
 import (
 	"context"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -64,18 +63,6 @@ func TestJobsInPostgreSQL(t *testing.T) {
 		restore := s.restore(file)
 		restore.Installer = unready{s}
 		require.ErrorContains(t, restore.Run(t.Context()), "another installation still runs")
-	})
-	t.Run("a backup after a loss", func(t *testing.T) {
-		replace := func(lost, data string, former *clusterbackup.File) error {
-			return siteWithRecord(t, recovery.LostKey, lost).
-				CheckReplacement(t.Context(), &clusterbackup.Header{SchedulerData: data}, func() *clusterbackup.File { return former })
-		}
-		require.ErrorContains(t, replace("today", "new", file), "the existing file has 1 job")
-		require.NoError(t, replace("", "new", file))
-		require.NoError(t, replace(file.Created.Add(-time.Hour).Format(time.RFC3339), "old", file))
-		require.ErrorContains(t, replace(file.Created.Add(time.Hour).Format(time.RFC3339), "old", file), "the existing file has 1 job")
-		require.NoError(t, replace("today", "new", withoutJobs))
-		require.NoError(t, replace("today", "new", nil))
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/formerbackup"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
@@ -65,6 +66,8 @@ type exporter struct {
 	skippedActorRows int
 	// entries has the entries that a live export has written.
 	entries entrySet
+	// jobs identifies the written entries, for the comparison with the former file.
+	jobs formerbackup.Jobs
 	// unknownStore is true if the scheduler keeps the reminders of another actor store.
 	unknownStore bool
 	// relation compares the scheduler with the one that the actor store remembers.
@@ -166,6 +169,7 @@ func (e *exporter) exportEntries(ctx context.Context) error {
 		}
 		for i := range page.Entries {
 			e.summary.Scheduler.add(&page.Entries[i])
+			e.jobs.Add(&page.Entries[i])
 		}
 		if len(page.Entries) > 0 {
 			if err := e.out.writeJSON(entriesFrame, statetransfer.EntriesBatch{Entries: page.Entries}); err != nil {

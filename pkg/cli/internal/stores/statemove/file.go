@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 )
 
 // file is an export whose frames have all been verified. An import reads it several times.
@@ -131,4 +132,15 @@ func (f *file) each(ctx context.Context, s section, goroutines int, visit func(c
 		})
 	}
 	return group.Wait()
+}
+
+// eachEntries calls visit with one batch of the scheduler's entries after the other.
+func (f *file) eachEntries(ctx context.Context, visit func(context.Context, statetransfer.EntriesBatch) error) error {
+	return f.each(ctx, f.sections[0], 1, func(ctx context.Context, payload []byte) error {
+		var batch statetransfer.EntriesBatch
+		if err := json.Unmarshal(payload, &batch); err != nil {
+			return errDamaged
+		}
+		return visit(ctx, batch)
+	})
 }

@@ -2,7 +2,6 @@ package statemove
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -98,11 +97,7 @@ func isOverdue(e statetransfer.Entry) bool { return isStateless(&e) && e.Next.Be
 
 // eachEntries calls visit for each batch of the export's entries, without those of skipped actors.
 func (im *importer) eachEntries(ctx context.Context, visit func(ctx context.Context, batch statetransfer.EntriesBatch, skipped int) error) error {
-	return im.file.each(ctx, im.file.sections[0], 1, func(ctx context.Context, payload []byte) error {
-		var batch statetransfer.EntriesBatch
-		if err := json.Unmarshal(payload, &batch); err != nil {
-			return errDamaged
-		}
+	return im.file.eachEntries(ctx, func(ctx context.Context, batch statetransfer.EntriesBatch) error {
 		all := len(batch.Entries)
 		batch.Entries = slices.DeleteFunc(batch.Entries, func(e statetransfer.Entry) bool { return im.skip.skipsEntry(&im.file.summary, &e) })
 		return visit(ctx, batch, all-len(batch.Entries))

@@ -3,8 +3,9 @@ package statemove
 import (
 	"context"
 	"errors"
-	"fmt"
+	"os"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/formerbackup"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 )
@@ -42,42 +43,46 @@ func (e *exporter) checkScheduler(ctx context.Context) error {
 	return nil
 }
 
-// keepFormerEntries returns an error if the export may lack entries that the one at path has. Force does not override it.
+// keepFormerEntries copies the export at path if this one must not replace it.
 func (e *exporter) keepFormerEntries(ctx context.Context, path string) error {
-	if e.hasOwnScheduler() && e.summary.Origin.LostWrites.IsZero() || !hasFrame(path, entriesFrame) {
+	if !hasFrame(path, entriesFrame) {
 		return nil
 	}
-	former := readSummary(ctx, path)
-	if former.AppID != e.AppID || former.Scheduler.irreplaceable() == 0 {
-		return context.Cause(ctx) // An interrupted read proves nothing.
-	}
-	if e.summary.Origin.LostWrites.After(former.Origin.LostWrites) {
-		return fmt.Errorf("the scheduler's database has lost writes since the export in %s, so it stays: "+
-			`name another file, or follow the advice of "dapr doctor" first`, path)
-	}
-	if lacks, err := e.mayLackEntriesOf(ctx, &former); err != nil || !lacks {
-		return err
-	}
-	return fmt.Errorf("the export in %s has reminders, jobs or delayed events that this one may lack, so it stays: "+
-		"name another file, or export the actor store %s", path, whereTheAppRuns)
+	return formerbackup.Keep(path, &e.jobs, func(in *os.File) (formerbackup.Jobs, error) {
+		former := file{data: in}
+		isWhole := former.verify(ctx, in, new(Progress)) == nil
+		if !isWhole || former.summary.AppID != e.AppID {
+			return formerbackup.Jobs{}, context.Cause(ctx) // An interrupted read proves nothing.
+		}
+		if err := e.relateTo(ctx, former.summary.Origin); err != nil {
+			return formerbackup.Jobs{}, err
+		}
+		return former.jobs(ctx)
+	}, e.Warn)
 }
 
-func (e *exporter) hasOwnScheduler() bool {
-	return e.relation == statetransfer.SameScheduler && !e.unknownStore
+// relateTo completes e.jobs for the comparison with an export of another origin.
+func (e *exporter) relateTo(ctx context.Context, former statetransfer.Origin) error {
+	if e.summary.Scheduler == nil {
+		e.jobs.MayBeIncomplete = true
+		return nil
+	}
+	// An app without entries and without an actor store has an origin only in comparison with another.
+	match, err := e.matchScheduler(ctx, former)
+	e.jobs.Epoch = match.Origin.Epoch
+	e.jobs.MayBeIncomplete = e.unknownStore || match.Relation.LacksEntries() || match.Relation.IsAnother()
+	return err
 }
 
-func (e *exporter) mayLackEntriesOf(ctx context.Context, former *Summary) (bool, error) {
-	if e.hasOwnScheduler() {
-		return false, nil
-	}
-	if e.summary.Scheduler == nil || e.relation != statetransfer.NotCompared {
-		return true, nil
-	}
-	match, err := e.matchScheduler(ctx, former.Origin)
-	if match.Relation == statetransfer.NotCompared { // The file or a program is of an older release.
-		return former.Scheduler.Reminders > 0 && e.summary.Scheduler.irreplaceable() == 0, err
-	}
-	return match.Relation.LacksEntries(), err
+func (f *file) jobs(ctx context.Context) (formerbackup.Jobs, error) {
+	jobs := formerbackup.Jobs{Epoch: f.summary.Origin.Epoch}
+	err := f.eachEntries(ctx, func(_ context.Context, batch statetransfer.EntriesBatch) error {
+		for i := range batch.Entries {
+			jobs.Add(&batch.Entries[i])
+		}
+		return nil
+	})
+	return jobs, err
 }
 
 // checkScheduler only warns, because a recovery from a disaster has another scheduler too.

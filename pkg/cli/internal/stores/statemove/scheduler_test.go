@@ -1,6 +1,8 @@
 package statemove
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -17,43 +19,44 @@ import (
 )
 
 func TestAnExportOfAnotherSchedulerReplacesNoGoodOne(t *testing.T) {
-	source := newFakeSite(t)
-	source.responses["scheduler"] = statetransfer.SchedulerMatch{Origin: statetransfer.Origin{Since: time.Now()}}
+	source, epoch := newFakeSite(t), time.Now()
+	source.responses["scheduler"] = statetransfer.SchedulerMatch{Origin: statetransfer.Origin{Since: epoch, Epoch: epoch}}
 	good, err := source.export(source.options())
 	require.NoError(t, err)
-	path := filepath.Join(t.TempDir(), "shop.state")
-	require.NoError(t, os.WriteFile(path, good, 0o600))
+	const refusal = "remembers another scheduler"
 	for _, c := range []struct {
 		toStore, toFile statetransfer.Relation
-		force           bool
-		lost            time.Time
-		replaces, want  string
+		force, kept     bool
+		restoredAfter   time.Duration
+		failure         string
 	}{
-		{toStore: statetransfer.SameScheduler, replaces: path, want: "<nil>"},
-		{toStore: statetransfer.SameScheduler, lost: time.Now(), replaces: path, want: "has lost writes"},
-		{toStore: statetransfer.SameScheduler, lost: time.Now(), want: "<nil>"},
-		{toStore: statetransfer.OtherScheduler, want: "remembers another scheduler"},
-		{toStore: statetransfer.SplitScheduler, want: "remembers another scheduler"},
-		{toStore: statetransfer.OtherScheduler, force: true, want: "<nil>"},
-		{toStore: statetransfer.OtherScheduler, force: true, replaces: path, want: "so it stays"},
-		{toStore: statetransfer.RestoredScheduler, want: "<nil>"},
-		{toStore: statetransfer.RestoredScheduler, replaces: path, want: "so it stays"},
-		{toFile: statetransfer.SameScheduler, replaces: path, want: "<nil>"},
-		{toFile: statetransfer.OtherScheduler, replaces: path, want: "so it stays"},
+		{toStore: statetransfer.SameScheduler},
+		{toStore: statetransfer.SameScheduler, restoredAfter: time.Hour, kept: true},
+		{toStore: statetransfer.OtherScheduler, failure: refusal},
+		{toStore: statetransfer.SplitScheduler, failure: refusal},
+		{toStore: statetransfer.OtherScheduler, force: true, kept: true},
+		{toStore: statetransfer.SplitScheduler, force: true, kept: true},
+		{toStore: statetransfer.RestoredScheduler, kept: true},
+		{toFile: statetransfer.SameScheduler},
+		{toFile: statetransfer.OtherScheduler, kept: true},
 	} {
+		path := filepath.Join(t.TempDir(), "shop.state")
+		require.NoError(t, os.WriteFile(path, good, 0o600))
 		site := newFakeSite(t)
 		site.responses["entries/read"] = nil
 		site.responses["scheduler"] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			match := statetransfer.SchedulerMatch{Relation: c.toStore, Origin: statetransfer.Origin{LostWrites: c.lost}}
+			match := statetransfer.SchedulerMatch{Relation: c.toStore, Origin: statetransfer.Origin{Epoch: epoch.Add(c.restoredAfter)}}
 			if hasOrigin := r.ContentLength > int64(len("{}")); hasOrigin {
-				match.Relation = c.toFile
+				match.Relation = cmp.Or(c.toStore, c.toFile)
 			}
 			assert.NoError(t, json.NewEncoder(w).Encode(match))
 		})
-		o := ExportOptions{Options: site.options(), Replaces: c.replaces}
+		o := ExportOptions{Options: site.options(), Replaces: path}
 		o.Force = c.force
 		_, err := Export(t.Context(), site, io.Discard, time.Now(), o)
-		require.Contains(t, fmt.Sprint(err), c.want, "%+v", c)
+		require.Contains(t, fmt.Sprint(err), cmp.Or(c.failure, "<nil>"), "%+v", c)
+		kept, _ := os.ReadFile(path + ".previous")
+		require.Equal(t, c.kept, bytes.Equal(good, kept), "%+v", c)
 	}
 }
 

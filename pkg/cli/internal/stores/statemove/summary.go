@@ -84,14 +84,6 @@ func (c *EntryCounts) add(e *statetransfer.Entry) {
 
 func (c *EntryCounts) total() int { return c.Jobs + c.Reminders + c.DelayedEvents + c.Timers }
 
-// irreplaceable counts the entries that no workflow's history restores. c may be nil.
-func (c *EntryCounts) irreplaceable() int {
-	if c == nil {
-		return 0
-	}
-	return c.total() - c.Timers
-}
-
 // Result describes an import that has succeeded. Its Summary has the names and types of the target. The counts add up
 // rows and entries. The JSON is a contract with scripts.
 type Result struct {

@@ -113,17 +113,3 @@ func hasFrame(path string, wanted byte) bool {
 	}
 	return err == nil && kind == wanted
 }
-
-// readSummary returns zero unless the regular file at path is a whole export.
-func readSummary(ctx context.Context, path string) Summary {
-	in, err := os.Open(path)
-	if err != nil {
-		return Summary{}
-	}
-	defer in.Close()
-	var f file
-	if f.verify(ctx, in, new(Progress)) != nil {
-		return Summary{}
-	}
-	return f.summary
-}

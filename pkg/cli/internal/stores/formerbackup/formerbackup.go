@@ -1,0 +1,74 @@
+// Package formerbackup keeps a backup from replacing the only file that has some jobs or reminders. It has the one rule
+// of "dapr state export", "dapr scheduler export" and "dapr backup".
+//
+// The former file is copied, and the new one is still written, so that a loss in the scheduler stops no nightly backup.
+package formerbackup
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
+)
+
+const suffix = ".previous"
+
+// Keep copies the backup at path if it has jobs that next lacks, and the scheduler may have lost them. read returns the
+// jobs of that backup, and may update next. Call Keep when the next backup is complete, and before it replaces the file.
+func Keep(path string, next *Jobs, read func(*os.File) (Jobs, error), warn func(format string, args ...any)) error {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() { // Opening a pipe would block.
+		return nil //nolint:nilerr // There is no backup to keep.
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		warn("The earlier backup is replaced without a comparison of its jobs: %v", err)
+		return nil
+	}
+	defer file.Close()
+	former, err := read(file)
+	if err != nil {
+		return err
+	}
+	missing := former.countMissingIn(next)
+	if missing == 0 || next.continues(former.Epoch, info.ModTime()) {
+		return nil
+	}
+	kept := freeName(path + suffix)
+	err = atomicfile.WriteStream(kept, func(w io.Writer) error {
+		_, err := io.Copy(w, io.NewSectionReader(file, 0, info.Size()))
+		return err
+	}, 0o600)
+	if err != nil {
+		return fmt.Errorf("keep the earlier backup, which has jobs or reminders that this one lacks: %w", err)
+	}
+	warn("This backup lacks %s of the earlier one, counting reminders and delayed events, and the scheduler may have lost data or be another one. "+
+		"The earlier backup is kept as %s: restore from it, or delete it", quantity.Count(missing, "job"), kept)
+	return nil
+}
+
+// continues reports whether the jobs come from the same data as an earlier backup, so that the missing ones have ended
+// or were deleted.
+func (j *Jobs) continues(epoch, written time.Time) bool {
+	switch {
+	case j.MayBeIncomplete:
+		return false
+	case epoch.IsZero() || j.Epoch.IsZero(): // The file or a program is of an older release.
+		return len(j.hashes) > 0 && !j.Epoch.After(written)
+	}
+	return j.Epoch.Equal(epoch)
+}
+
+// freeName numbers the name if it is taken, because a second loss must not replace the backup from before the first.
+func freeName(name string) string {
+	free := name
+	for n := 2; ; n++ {
+		if _, err := os.Lstat(free); err != nil {
+			return free
+		}
+		free = fmt.Sprintf("%s-%d", name, n)
+	}
+}
