@@ -90,10 +90,14 @@ func (im *importer) checkScheduler(ctx context.Context) error {
 	if !im.movesWork() {
 		return nil
 	}
-	match, err := im.matchScheduler(ctx, statetransfer.Origin{})
+	var exported statetransfer.Origin
+	if export := &im.file.summary; export.AppID == im.AppID && export.Namespace == im.Namespace {
+		exported = export.Origin
+	}
+	match, err := im.matchScheduler(ctx, exported)
 	im.result.OtherScheduler = match.Relation.IsAnother()
 	if im.result.OtherScheduler {
-		im.Warn("The app's actor store remembers another scheduler than the one that gets the reminders and jobs. "+
+		im.Warn("The app's actor store or the export remembers another scheduler than the one that gets the reminders and jobs. "+
 			"That is right if the former one is lost, or the app moves. Otherwise, import %s", whereTheAppRuns)
 	}
 	return err

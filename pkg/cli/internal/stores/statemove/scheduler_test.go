@@ -18,6 +18,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 )
 
+func hasOrigin(r *http.Request) bool { return r.ContentLength > int64(len("{}")) }
+
 func TestAnExportOfAnotherSchedulerReplacesNoGoodOne(t *testing.T) {
 	source, epoch := newFakeSite(t), time.Now()
 	source.responses["scheduler"] = statetransfer.SchedulerMatch{Origin: statetransfer.Origin{Since: epoch, Epoch: epoch}}
@@ -46,7 +48,7 @@ func TestAnExportOfAnotherSchedulerReplacesNoGoodOne(t *testing.T) {
 		site.responses["entries/read"] = nil
 		site.responses["scheduler"] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			match := statetransfer.SchedulerMatch{Relation: c.toStore, Origin: statetransfer.Origin{Epoch: epoch.Add(c.restoredAfter)}}
-			if hasOrigin := r.ContentLength > int64(len("{}")); hasOrigin {
+			if hasOrigin(r) {
 				match.Relation = cmp.Or(c.toStore, c.toFile)
 			}
 			assert.NoError(t, json.NewEncoder(w).Encode(match))
@@ -70,6 +72,28 @@ func TestAnImportIntoAnotherSchedulerSucceedsAndSaysSo(t *testing.T) {
 		result, err := site.importVersion1(ImportOptions{Options: site.options()})
 		require.NoError(t, err)
 		require.Equal(t, other, result.OtherScheduler, relation)
+	}
+}
+
+func TestAnImportComparesWithTheExportedSchedulerInItsNamespace(t *testing.T) {
+	source := newFakeSite(t)
+	source.responses["scheduler"] = statetransfer.SchedulerMatch{Origin: statetransfer.Origin{Since: time.Now()}}
+	data, err := source.export(source.options())
+	require.NoError(t, err)
+	for namespace, compares := range map[string]bool{"default": true, "drill": false} {
+		site := newFakeSite(t)
+		site.responses["scheduler"] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			var match statetransfer.SchedulerMatch
+			if hasOrigin(r) {
+				match.Relation = statetransfer.OtherScheduler
+			}
+			assert.NoError(t, json.NewEncoder(w).Encode(match))
+		})
+		o := ImportOptions{Options: site.options()}
+		o.Namespace = namespace
+		result, err := Import(t.Context(), site, bytes.NewReader(data), o)
+		require.NoError(t, err)
+		require.Equal(t, compares, result.OtherScheduler, namespace)
 	}
 }
 

@@ -105,7 +105,7 @@ type Result struct {
 	SkippedKeys []string `json:"skippedKeys,omitempty"`
 	// Signed counts the workflows whose unsigned histories the import has signed.
 	Signed int `json:"signed,omitempty"`
-	// OtherScheduler is true if the actor store remembers another scheduler than the import's.
+	// OtherScheduler is true if the actor store, or else the export, remembers another scheduler than the import's.
 	OtherScheduler bool `json:"otherScheduler,omitempty"`
 	// DryRun is true if the counts only say what an import would do.
 	DryRun bool `json:"dryRun,omitempty"`
