@@ -237,6 +237,12 @@ func TestImportNeverMixesTwoVersionsOfAnActor(t *testing.T) {
 	require.Contains(t, result.Refusals[0], `key "coupon" of "cart||1": the store has this row of another version`)
 }
 
+func TestImportCountsMissingRowsWithoutANamespace(t *testing.T) {
+	file := transfertest.FileOf(statetransfer.Row{Key: "deleted", Value: []byte("v")})
+	require.Equal(t, 1, newSide(t).Check(file).MissingUnscoped)
+	require.Zero(t, newSide(t, "keyPrefix=own").Check(file).MissingUnscoped)
+}
+
 func TestImportComparesExpiry(t *testing.T) {
 	target := newSide(t)
 	target.set("stays", "v")

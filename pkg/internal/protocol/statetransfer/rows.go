@@ -123,6 +123,8 @@ type RowsResult struct {
 	SharedLeftovers int `json:"sharedLeftovers,omitempty"`
 	// Unscoped counts the rows that a replacement would overwrite or delete, and whose keys name no namespace.
 	Unscoped int `json:"unscoped,omitempty"`
+	// MissingUnscoped counts the Missing rows whose keys name no namespace.
+	MissingUnscoped int `json:"missingUnscoped,omitempty"`
 
 	// MissingKeys and DifferentKeys are examples, in the form of Row.String.
 	MissingKeys   []string `json:"missingKeys,omitempty"`
@@ -149,6 +151,7 @@ func (r *RowsResult) Add(other RowsResult) {
 	r.Refused += other.Refused
 	r.DifferentShared += other.DifferentShared
 	r.Unscoped += other.Unscoped
+	r.MissingUnscoped += other.MissingUnscoped
 	r.Leftovers += other.Leftovers
 	r.LeftoverValues += other.LeftoverValues
 	r.LeftoverWorkflows += other.LeftoverWorkflows

@@ -109,7 +109,8 @@ type target struct {
 	refused [][]byte
 	// otherNamespaces has those in which the app ID has used the table too, according to the listing.
 	otherNamespaces []string
-	// changesUnscoped is true if the import would overwrite or delete a row whose key names no namespace.
+	// changesUnscoped is true if the import would overwrite or delete a row whose key names no namespace, or add
+	// one that otherNamespaces may have deleted.
 	changesUnscoped bool
 }
 

@@ -68,7 +68,8 @@ func (im *importer) sendRows(ctx context.Context, p pass, t *target, found *stat
 		mu.Lock()
 		defer mu.Unlock()
 		found.Add(result)
-		if result.Unscoped > 0 {
+		mayUndoDeletion := result.MissingUnscoped > 0 && len(t.otherNamespaces) > 0
+		if result.Unscoped > 0 || mayUndoDeletion {
 			t.changesUnscoped = true
 		}
 		im.result.Skipped += skipped

@@ -108,7 +108,11 @@ func TestReplaceWritesNothingWithoutConsent(t *testing.T) {
 			s.counts.OtherNamespaces = []string{"production"}
 			s.responses["stores/main/leftovers"] = statetransfer.RowsResult{Unscoped: 1}
 		},
-		"lets namespaces share": func(s *fakeSite, _ *ImportOptions) {
+		"in the namespace live": func(s *fakeSite, _ *ImportOptions) {
+			s.counts.OtherNamespaces = []string{"live"}
+			s.responses["stores/main/check"] = statetransfer.RowsResult{Missing: 1, MissingUnscoped: 1}
+		},
+		"lets namespaces share the table. No other namespace was found": func(s *fakeSite, _ *ImportOptions) {
 			s.responses["stores"].([]statetransfer.Store)[0].Prefix = "default.shop||"
 			s.responses["stores/main/check"] = statetransfer.RowsResult{Different: 1, Unscoped: 1}
 		},

@@ -80,22 +80,19 @@ func (im *importer) checkNamespace(t *target) error {
 		"If the app has left that namespace, or the table is a copy, add --allow-other-namespace", t.Name, problem)
 }
 
-// checkOwnership refuses to overwrite or delete rows that may belong to the same app ID in another namespace.
+// checkOwnership refuses to change rows that may belong to the same app ID in another namespace.
 func (im *importer) checkOwnership() error {
+	const problem = "the import would change rows of the store %s whose keys name no namespace, as those of actors, and "
 	for _, t := range im.targets {
-		var evidence string
 		switch {
 		case !t.changesUnscoped || im.o.AllowOtherNamespace:
-			continue
 		case len(t.otherNamespaces) > 0:
-			evidence = "the app has also used its table in the namespace " + strings.Join(t.otherNamespaces, " and ")
-		case t.Prefix == im.Namespace+"."+im.AppID+"||": // Dapr and older sidecars leave no note of their namespace.
-			evidence = "its keyPrefix lets namespaces share the table"
-		default:
-			continue
+			return fmt.Errorf(problem+"the app has also used its table in the namespace %s. --skip-actors leaves all actors as they are. "+
+				"If no other namespace needs these rows, add --allow-other-namespace", t.Name, strings.Join(t.otherNamespaces, " and "))
+		case t.Prefix == im.Namespace+"."+im.AppID+"||":
+			return fmt.Errorf(problem+"its keyPrefix lets namespaces share the table. No other namespace was found, but older sidecars leave no note of theirs. "+
+				"If the app uses this table only in %s, add --allow-other-namespace. Otherwise, --skip-actors leaves all actors as they are", t.Name, im.Namespace)
 		}
-		return fmt.Errorf("the import would overwrite or delete rows of the store %s whose keys name no namespace, as those of actors, and %s. "+
-			"--skip-actors leaves all actors as they are. If no other namespace needs these rows, add --allow-other-namespace", t.Name, evidence)
 	}
 	return nil
 }

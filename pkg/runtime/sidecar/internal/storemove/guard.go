@@ -1,6 +1,7 @@
 package storemove
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -145,8 +146,9 @@ func (g *Guard) releaseIfRemoved() {
 func (g *Guard) marksStore() bool { return g.o.InCluster || g.app.Scope != nil }
 
 // noteNamespace protects the app's actors from an import in another namespace. It retries until ctx ends.
+// An app with a namespace of its own leaves the note with any scheduler, because it probably has a twin.
 func (g *Guard) noteNamespace(ctx context.Context) {
-	if !g.marksStore() {
+	if !g.marksStore() && cmp.Or(g.app.Namespace, "default") == "default" {
 		return
 	}
 	delays := backoff.Doubling{First: time.Second, Longest: time.Hour, Jitter: true}

@@ -30,8 +30,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
+// lastDriver is the driver of the newest site.
+var lastDriver contrib.Store
+
 func init() {
-	state.Drivers.Register("state.durable", func(l *slog.Logger) contrib.Store { return inmemory.New(telemetry.ForDriver(l)) })
+	state.Drivers.Register("state.durable", func(l *slog.Logger) contrib.Store {
+		lastDriver = inmemory.New(telemetry.ForDriver(l))
+		return lastDriver
+	})
 }
 
 // site is an actor store that outlives its schedulers and sidecars. It also plays the scheduler.

@@ -147,9 +147,6 @@ func (t *transfer) compareRows(ctx context.Context, s *store.Store, step string,
 			if s.Shared && row.ActorType == "" {
 				result.DifferentShared++
 			}
-			if !s.IsScoped(&row.AppRow) {
-				result.Unscoped++
-			}
 			result.DifferentKeys = withExample(result.DifferentKeys, row.source)
 		case written && expiresBy(row.source, soon): // The database's clock may be ahead.
 			result.Expired++
@@ -162,7 +159,18 @@ func (t *transfer) compareRows(ctx context.Context, s *store.Store, step string,
 	}
 	result.Missing = len(missing)
 	result.Different = len(different)
+	result.MissingUnscoped = countUnscoped(s, missing)
+	result.Unscoped = countUnscoped(s, different)
 	return missing, different, nil
+}
+
+func countUnscoped(s *store.Store, rows []*importedRow) (n int) {
+	for _, row := range rows {
+		if !s.IsScoped(&row.AppRow) {
+			n++
+		}
+	}
+	return n
 }
 
 // writeRows writes the changed rows of a batch, and has the index of instances rebuilt where no trigger does that.
