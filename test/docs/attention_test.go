@@ -296,7 +296,7 @@ type entry struct{ Check, Level, Found, Why, Fix string }
 // doctor returns the entries of the list.
 func (c *checkout) doctor() []entry {
 	c.t.Helper()
-	out, _ := c.command("dapr doctor -o json").Output() // another check may have found the mistake too
+	out, _ := c.command("dapr doctor --no-wait -o json").Output() // another check may have found the mistake too
 	var report struct{ Findings []entry }
 	require.NoError(c.t, json.Unmarshal(out, &report), "%s", out)
 	return slices.DeleteFunc(report.Findings, func(e entry) bool { return e.Check != "attention" || e.Level != "warning" })

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/sourceflags"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
@@ -13,11 +14,16 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
 	"github.com/hyperdapr/dapr/pkg/credential"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 )
 
 const (
 	// attentionCheck is the name of the findings that come from the list of what needs attention.
 	attentionCheck = "attention"
+	// appsCheck is the name of the findings about apps without a ready replica.
+	appsCheck = "apps"
+	// startPoll is the pause between two checks of self-hosted apps that are starting.
+	startPoll = time.Second
 	// attentionTimeout limits the time for the apps of all namespaces.
 	attentionTimeout = 30 * time.Second
 )
@@ -71,14 +77,38 @@ func outages(apps []attention.App, src source.Source) (found []doctor.Finding) {
 	for _, app := range apps {
 		if app.Starting {
 			found = append(found, doctor.Finding{
-				Check: "apps", Level: doctor.Info, Found: "the app " + app.ID + " is still starting", NotChecked: "the app " + app.ID,
+				Check: appsCheck, Level: doctor.Info, Found: "the app " + app.ID + " is still starting", NotChecked: "the app " + app.ID,
 			})
 		}
 		if app.Down {
 			logs := attention.Place{View: "logs", Query: []string{"id", app.ID}}
 			f := findingOf(attention.Item{Title: "the app " + app.ID + " has no ready replica", Text: app.Health.Why, Place: logs}, src)
-			f.Check, f.Level = "apps", doctor.Error
+			f.Check, f.Level = appsCheck, doctor.Error
 			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// startingApps names the apps for which outages has no verdict yet.
+func startingApps(found []doctor.Finding) (apps []string) {
+	for _, f := range found {
+		if f.Check == appsCheck && f.NotChecked != "" {
+			apps = append(apps, f.NotChecked)
+		}
+	}
+	return apps
+}
+
+// awaitStarts repeats check until each app that is starting is ready, or has used up its time. A gate runs in just those
+// seconds, and would otherwise pass an app that never becomes ready.
+func awaitStarts(ctx context.Context, check func(context.Context) []doctor.Finding) (found []doctor.Finding) {
+	deadline := time.Now().Add(symptom.Patience)
+	for backoff.Sleep(ctx, startPoll) {
+		isLast := time.Now().After(deadline)
+		found = check(ctx)
+		if isLast || len(startingApps(found)) == 0 {
+			break
 		}
 	}
 	return found

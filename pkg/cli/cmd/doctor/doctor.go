@@ -25,6 +25,7 @@ type doctorOptions struct {
 	kubernetes bool
 	production bool
 	fix        bool
+	noWait     bool
 	namespace  string
 	output     string
 }
@@ -59,8 +60,9 @@ changed.
 The exit code is 1 when there are errors, such as an app without a ready replica.
 Warnings do not change it. The last line names what could not be checked.
 
-In a cluster, the command waits about a minute for apps that are starting. It reads
-each pod's API token from its Secret if you may, and otherwise uses DAPR_API_TOKEN.`,
+The command waits for apps that are starting: up to 30 seconds, or about a minute in a
+cluster. There it reads each pod's API token from its Secret if you may, and otherwise
+uses DAPR_API_TOKEN.`,
 		Example: `  dapr doctor
   dapr doctor --fix
 
@@ -78,6 +80,7 @@ each pod's API token from its Secret if you may, and otherwise uses DAPR_API_TOK
 	cmd.Flags().BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Check the current Kubernetes cluster")
 	cmd.Flags().BoolVar(&opts.production, "production", false, "With -k: also check the cluster against the production guide")
 	cmd.Flags().BoolVar(&opts.fix, "fix", false, "Make the fixes that cannot lose data, and check again")
+	cmd.Flags().BoolVar(&opts.noWait, "no-wait", false, "Report apps that are starting as not checked, instead of waiting for them")
 	cmd.Flags().StringVarP(&opts.namespace, "namespace", "n", "", "With -k: your namespace, if you may not see the whole cluster (default: that of the context)")
 	cmdutil.ClusterFlags(cmd, f)
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml", "table")
@@ -109,7 +112,13 @@ func doctorRun(ctx context.Context, opts *doctorOptions) error {
 			r.Repaired = []doctor.Repaired{}
 		}
 	}
-	r.Findings = append(r.Findings, opts.attention(ctx)...)
+	ofApps := opts.attention(ctx)
+	if apps := startingApps(ofApps); len(apps) > 0 && !opts.noWait {
+		opts.announceWait(strings.Join(apps, ", "))
+		ofApps = awaitStarts(ctx, opts.attention)
+		r.Findings = examine(ctx)
+	}
+	r.Findings = append(r.Findings, ofApps...)
 	if err := ctx.Err(); err != nil {
 		return err // an incomplete report would look like a complete one
 	}
@@ -151,7 +160,10 @@ func (opts *doctorOptions) examineCluster() func(context.Context) []doctor.Findi
 	}
 	cluster := &doctor.Cluster{
 		Client: client, ControlPlane: installer.New(client), Version: version.Version(), Now: opts.Now,
-		Namespace: opts.namespace, Token: opts.Env.Get("DAPR_API_TOKEN"), Production: opts.production, OnWait: opts.announceWait,
+		Namespace: opts.namespace, Token: opts.Env.Get("DAPR_API_TOKEN"), Production: opts.production,
+	}
+	if !opts.noWait {
+		cluster.OnWait = opts.announceWait
 	}
 	return cluster.Examine
 }
