@@ -36,7 +36,7 @@ func (w *world) addDeployment() {
 	}}
 }
 
-// TestWhatFailsTheGate has the states that last only a moment in a real cluster.
+// TestWhatFailsTheGate has the states that last only a moment in a real cluster. test/kubernetes runs the advised commands.
 func TestWhatFailsTheGate(t *testing.T) {
 	const down, starting = "error apps: the app shop/orders has no ready replica", `info apps: .*is starting.*\[the app shop/orders]`
 	// An app need not declare the port that its sidecar calls.
@@ -94,6 +94,11 @@ func TestWhatFailsTheGate(t *testing.T) {
 				w.servicePod(kubernetes.Scheduler + n).Spec.Containers[0].Args = []string{jobstore.ConnectionFlag + "=file"}
 			}
 		}, nil},
+		"the user may list the Deployment that has no pod": {func(w *world) {
+			w.forbidden = []string{"replicasets", "daemonsets", "cronjobs"}
+			w.addDeployment()
+			w.app().Status.Phase = corev1.PodFailed
+		}, []string{down, "info apps: not checked"}},
 		"the user may not list all workloads": {func(w *world) { w.forbidden = []string{"cronjobs"} }, []string{`info apps: not checked.*\[apps without pods]`}},
 	} {
 		t.Run(name, func(t *testing.T) {

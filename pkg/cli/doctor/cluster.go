@@ -62,7 +62,7 @@ type snapshot struct {
 	pods []corev1.Pod
 	// replicas is the result of replicasByApp.
 	replicas map[string][]*corev1.Pod
-	// workloads request a sidecar. noWorkloads says why they could not be listed.
+	// workloads request a sidecar. noWorkloads says why some could not be listed.
 	workloads   []trial.Workload
 	noWorkloads error
 	tokens      sidecars.PodTokens

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
@@ -43,7 +44,7 @@ func (w Workload) Stopped() bool { return !w.needsPods && !w.scheduled }
 // NeedsPods reports whether it should have a pod at all times.
 func (w Workload) NeedsPods() bool { return w.needsPods }
 
-// Workloads returns those of a namespace, or of all if it is "".
+// Workloads returns those of a namespace, or of all if it is "". With an error, it still returns the kinds that it could list.
 func Workloads(ctx context.Context, cluster *kubernetes.Client, namespace string) ([]Workload, error) {
 	var all []Workload
 	add := func(kind string, own metav1.ObjectMeta, template corev1.PodTemplateSpec, selector *metav1.LabelSelector, replicas *int32, claims ...corev1.PersistentVolumeClaim) {
@@ -56,18 +57,22 @@ func Workloads(ctx context.Context, cluster *kubernetes.Client, namespace string
 			Replicated: replicas != nil && *replicas > 1, Selector: selector, needsPods: replicas == nil || *replicas > 0,
 		})
 	}
+	// The client returns an empty list with an error. A missing permission, which callers excuse, must not hide another error.
+	var failure error
+	note := func(kinds string, err error) {
+		isWorse := apierrors.IsForbidden(failure) && !apierrors.IsForbidden(err)
+		if err != nil && (failure == nil || isWorse) {
+			failure = fmt.Errorf("list %s: %w", kinds, err)
+		}
+	}
 	api, every := cluster.Clientset.AppsV1(), metav1.ListOptions{}
 	deployments, err := api.Deployments(namespace).List(ctx, every)
-	if err != nil {
-		return nil, fmt.Errorf("list Deployments: %w", err)
-	}
+	note("Deployments", err)
 	for _, d := range deployments.Items {
 		add("Deployment", d.ObjectMeta, d.Spec.Template, d.Spec.Selector, d.Spec.Replicas)
 	}
 	replicaSets, err := api.ReplicaSets(namespace).List(ctx, every)
-	if err != nil {
-		return nil, fmt.Errorf("list ReplicaSets: %w", err)
-	}
+	note("ReplicaSets", err)
 	for _, r := range replicaSets.Items { // such as those of Argo Rollouts
 		owner := metav1.GetControllerOf(&r)
 		ofDeployment := owner != nil && owner.Kind == "Deployment"
@@ -76,9 +81,7 @@ func Workloads(ctx context.Context, cluster *kubernetes.Client, namespace string
 		}
 	}
 	statefulSets, err := api.StatefulSets(namespace).List(ctx, every)
-	if err != nil {
-		return nil, fmt.Errorf("list StatefulSets: %w", err)
-	}
+	note("StatefulSets", err)
 	for _, s := range statefulSets.Items {
 		for _, claim := range s.Spec.VolumeClaimTemplates {
 			source := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name + "-" + s.Name + "-0"}
@@ -88,25 +91,21 @@ func Workloads(ctx context.Context, cluster *kubernetes.Client, namespace string
 		add("StatefulSet", s.ObjectMeta, s.Spec.Template, s.Spec.Selector, s.Spec.Replicas, s.Spec.VolumeClaimTemplates...)
 	}
 	daemonSets, err := api.DaemonSets(namespace).List(ctx, every)
-	if err != nil {
-		return nil, fmt.Errorf("list DaemonSets: %w", err)
-	}
+	note("DaemonSets", err)
 	for _, d := range daemonSets.Items {
 		if d.Status.DesiredNumberScheduled > 0 {
 			add("DaemonSet", d.ObjectMeta, d.Spec.Template, d.Spec.Selector, &d.Status.DesiredNumberScheduled)
 		}
 	}
 	cronJobs, err := cluster.Clientset.BatchV1().CronJobs(namespace).List(ctx, every)
-	if err != nil {
-		return nil, fmt.Errorf("list CronJobs: %w", err)
-	}
+	note("CronJobs", err)
 	for _, c := range cronJobs.Items {
 		if template := c.Spec.JobTemplate.Spec.Template; inject.Enabled(template.Annotations) {
 			add("CronJob", c.ObjectMeta, template, nil, new(int32(0)))
 			all[len(all)-1].scheduled = c.Spec.Suspend == nil || !*c.Spec.Suspend
 		}
 	}
-	return all, nil
+	return all, failure
 }
 
 // PullSecrets returns those that its next pod has before the injector adds any. Kubernetes gives a pod without pull
