@@ -111,6 +111,13 @@ type httpCallbacks struct {
 // .NET SDK passes to methods as their CancellationToken.
 func serverCancelsMethods(header http.Header) bool { return header.Get("Server") == "Kestrel" }
 
+// forgetsOutlived reports whether a type belongs to a self-hosted app on ASP.NET Core. The .NET SDK accepts the deactivation
+// of an actor that it does not have, on which other SDKs can crash.
+func (b *Block) forgetsOutlived(actorType string) bool {
+	isKestrel := b.cancelsMethods.Load()
+	return isKestrel && b.o.Replica != "" && b.declares(actorType)
+}
+
 func (h httpCallbacks) invoke(ctx context.Context, actor Ref, req *app.Request) (*app.Response, error) {
 	return h.turn(ctx, actor, req, h.cancelsMethods.Load())
 }

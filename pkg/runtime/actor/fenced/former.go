@@ -1,6 +1,7 @@
 package fenced
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -8,7 +9,7 @@ import (
 )
 
 // A sidecar that is killed deactivates nothing, so its app keeps instances which the next sidecar does not know. The
-// next sidecar cannot deactivate them as a precaution, because an SDK may crash on the deactivation of an actor which
+// next sidecar cannot always deactivate them as a precaution, because an SDK may crash on the deactivation of an actor which
 // it does not have. So whoever takes over a claim that was not released lists its sidecar in the owner key. A later
 // sidecar of a listed replica lets the activation write only the keys that it has read.
 
@@ -32,6 +33,14 @@ func (s sidecar) sameApp(other sidecar) bool {
 		return s.Replica == other.Replica
 	}
 	return s.Address == other.Address
+}
+
+// Outlived reports whether the app may have an instance from an earlier sidecar, which has missed the writes of another
+// host. It returns false if the store fails, because the writes of such an instance are checked anyway.
+func (s *Store) Outlived(ctx context.Context, actorType, id string) bool {
+	o, err := s.readOwner(ctx, actorType, id)
+	isEarlier := func(other sidecar) bool { return s.self.sameApp(other) && other.Run != s.self.Run }
+	return err == nil && o.Host != s.self && slices.ContainsFunc(o.Former, isEarlier)
 }
 
 // formerAfter returns the list of the owner key with which the activation replaces o.

@@ -1,6 +1,7 @@
 package host_test
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -87,7 +88,7 @@ var _ placementext.Mover = (*sidecar)(nil)
 // add returns a host of the type "cart", which other hosts cannot reach.
 func (c *cluster) add(s host.Settings, o host.Options) *sidecar {
 	added := &sidecar{cluster: c}
-	o.AppID, o.Placement, o.State = "shop", added, fenced.New(c.states)
+	o.AppID, o.Placement, o.State = "shop", added, cmp.Or(o.State, fenced.New(c.states))
 	added.Host = host.New(o)
 	added.Register("cart", s, handler{added})
 	c.tb.Cleanup(func() { require.NoError(c.tb, added.Close(context.WithoutCancel(c.tb.Context()))) })

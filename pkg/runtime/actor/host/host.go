@@ -135,6 +135,9 @@ type Options struct {
 	// Authorize may refuse a call of an actor of this sidecar, before it enters the mailbox. It must not change the
 	// call. It may be nil.
 	Authorize func(ctx context.Context, c *Call) error
+	// ForgetsOutlived reports whether an actor of the type is deactivated before its first turn, if the app may have it from
+	// an earlier sidecar. That costs each activation a read. It must not block, and may be nil.
+	ForgetsOutlived func(actorType string) bool
 	// Unanswered is called when a call of another sidecar has ended without a response. It must not block, and may be nil.
 	Unanswered func(placementclient.Host)
 	// Rules are the declared policies. They may be nil.

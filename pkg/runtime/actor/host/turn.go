@@ -139,6 +139,7 @@ func (h *Host) activate(caller, ctx context.Context, a Actor, t *turn) error {
 	}
 	m := t.in
 	h.awaitPredecessors(caller, ctx, a)
+	h.noteOutlived(ctx, a, m)
 	if err := caller.Err(); err != nil {
 		return err
 	}
