@@ -242,7 +242,7 @@ var all = []Component{
 	{Type: "bindings.cron", Version: "v1", Title: "Cron", Required: []string{
 		"schedule",
 	}, Settings: []string{
-		"direction", "route", "schedule",
+		"collapseMissed", "direction", "oncePerApp", "route", "schedule",
 	}, AlsoRead: []string{
 		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},

@@ -112,6 +112,7 @@ func TestFaultsRecordsAndReset(t *testing.T) {
 	t.Run("a reset waits for the app", a.resetBusy)
 	t.Run("a reset waits for an activity", a.resetActivity)
 	t.Run("a new sidecar has the faults, and no event from before a reset", a.lateSidecar)
+	t.Run("a cron binding fires once for two replicas, also after a reset", a.cronOncePerApp)
 }
 
 // payApp notes each request as "pay METHOD" or "pay TOPIC DATA".

@@ -122,6 +122,19 @@ func (a tested) lateSidecar(t *testing.T) {
 	assert.Equal(t, []string{"late /tick", "late /tick"}, a.take())
 }
 
+// Its job stays, so it must be the last test of its world.
+func (a tested) cronOncePerApp(t *testing.T) {
+	a.begin(t)
+	for range 2 {
+		a.start(t, given{id: "twins", resources: component("tick", "bindings.cron", "schedule=@every 2h", "oncePerApp=true")})
+	}
+	for range 2 {
+		a.advance(t, 2*time.Hour+time.Minute)
+		assert.Equal(t, []string{"twins /tick"}, a.take())
+		a.reset(t)
+	}
+}
+
 func (a tested) resetTrouble(t *testing.T) {
 	a.begin(t)
 	a.inject(t, testapi.Fault{App: "shop", Name: "ordered", Kind: testapi.Error, Rate: 1})

@@ -39,6 +39,11 @@ func (s Scheduler) ExportForDapr(ctx context.Context, w io.Writer) (int, error) 
 		if reservedactor.InNamespace(r.Key.Namespace, r.Key.ActorType) {
 			continue
 		}
+		if binding, ok := strings.CutPrefix(r.Key.Name, schedulerext.CronPrefix); ok {
+			s.warn(fmt.Sprintf("Left out: the cron binding %q of the app %q in namespace %q has oncePerApp, but Dapr fires it in every replica; use a job",
+				binding, r.Key.AppID, r.Key.Namespace))
+			continue
+		}
 		if workflow, _ := schedulerext.WorkflowOf(r.Job); workflow != nil {
 			s.warn(fmt.Sprintf("Left out: the job %q in namespace %q starts the workflow %q, which Dapr's jobs cannot; start it from a job's handler",
 				Name(r.Key), r.Key.Namespace, workflow.Name))

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
@@ -46,17 +47,14 @@ func (j *testJobs) Drain(ctx context.Context) (int, error) {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if len(j.names) == 0 {
-		return scheduler.Admin().Delete(ctx, schedulerapi.DeleteRequest{
-			Prefixes: []string{schedulerapi.Prefix(schedulerapi.Job), schedulerapi.Prefix(schedulerapi.Reminder)},
-		})
-	}
 	var keys []schedulerapi.Key // a prefix would also delete a job that is added after the listing
 	for r, err := range schedulerapi.All(ctx, scheduler.Admin(), schedulerapi.ListRequest{WithData: true}) {
 		if err != nil {
 			return 0, err
 		}
-		if keys = append(keys, r.Key); slices.Contains(j.names, r.Key.Name) && !reservedactor.Is(r.Key.ActorType) {
+		keys = append(keys, r.Key)
+		isNamed := slices.Contains(j.names, r.Key.Name) && !reservedactor.Is(r.Key.ActorType)
+		if isNamed || schedulerext.IsCron(r.Key.Name) { // a reset removes no component
 			j.aside[r.Key] = r
 		}
 	}

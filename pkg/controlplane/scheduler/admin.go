@@ -111,7 +111,7 @@ func (a admin) Delete(ctx context.Context, req schedulerapi.DeleteRequest) (int,
 	deleted, err := e.deleteKeys(ctx, keys...)
 	for i := 0; err == nil && i < len(req.Prefixes); i++ {
 		var n int
-		n, err = e.deletePrefix(ctx, req.Prefixes[i])
+		n, err = e.deletePrefix(ctx, req.Prefixes[i], nil)
 		deleted += n
 	}
 	return deleted, err

@@ -46,8 +46,10 @@ func (s *Scheduler) origin(ctx context.Context, call statetransfer.OriginCall) (
 
 // hasIrreplaceable reports whether the app has a job, a delayed event, or a reminder of one of its own actor types.
 func (a appEntries) hasIrreplaceable() bool {
-	for range a.engine.scan(appKey{a.Namespace, a.AppID}.prefix(), "") {
-		return true
+	for job := range a.engine.scan(appKey{a.Namespace, a.AppID}.prefix(), "") {
+		if !isCron(job.key) {
+			return true
+		}
 	}
 	return a.hasRemindersOf(func(t typeOwner) bool { return t.neutral == neutralDelayed || !reservedactor.Is(t.neutral) })
 }

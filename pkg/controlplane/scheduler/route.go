@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -50,6 +51,7 @@ func (m *member) hasRoom() bool { return m.bytes < maxUnansweredBytes && !m.stre
 type stream struct {
 	app        *app
 	sidecar    string // its name in reports, or empty if it sends none
+	crons      schedulerext.Crons
 	members    []*member
 	unanswered map[uint64]*firing
 	unsent     []*firing
@@ -109,13 +111,16 @@ func (r *route) setLimits() {
 }
 
 // leastBusy picks round-robin among the members with the fewest unacknowledged firings, so a stuck one gets almost
-// none.
+// none. Unless cron is empty, only the members that read the cron binding with this job count.
 // It returns the index of the member, or -1.
-func (r *route) leastBusy() int {
+func (r *route) leastBusy(cron string) int {
 	best, fewest := -1, schedulerapi.MaxUnanswered
 	for n := 0; n < len(r.members) && fewest > 0; n++ {
-		if i := (r.turn + n) % len(r.members); r.members[i].running < fewest && r.members[i].hasRoom() {
-			best, fewest = i, r.members[i].running
+		i := (r.turn + n) % len(r.members)
+		m := r.members[i]
+		eligible := cron == "" || m.stream.readsCron(cron)
+		if eligible && m.running < fewest && m.hasRoom() {
+			best, fewest = i, m.running
 		}
 	}
 	return best
@@ -203,7 +208,7 @@ func (e *engine) dispatch(r *route) {
 		if job == nil {
 			return
 		}
-		i := r.leastBusy()
+		i := r.memberFor(job)
 		if i < 0 {
 			return
 		}
@@ -258,10 +263,10 @@ func (f *firing) putBack() *route {
 }
 
 // join opens a stream for routes, which are given by their keys, with the stream's limits for each.
-func (e *engine) join(of appKey, sidecar string, routes map[string]map[string]int) *stream {
+func (e *engine) join(of appKey, sidecar string, crons schedulerext.Crons, routes map[string]map[string]int) *stream {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	s := &stream{app: e.app(of), sidecar: sidecar, unanswered: map[uint64]*firing{}, hasUnsent: make(chan struct{}, 1)}
+	s := &stream{app: e.app(of), sidecar: sidecar, crons: crons, unanswered: map[uint64]*firing{}, hasUnsent: make(chan struct{}, 1)}
 	s.app.streams[s] = struct{}{}
 	s.app.notify()
 	e.streams++

@@ -44,7 +44,8 @@ func (e *engine) create(ctx context.Context, key schedulerapi.Key, req *schedule
 	if key.ActorType == "" && req.GetJob().GetTtl() != "" && req.GetJob().GetSchedule() == "" {
 		return status.Error(codes.InvalidArgument, "ttl: only a job with a schedule can expire; leave it out")
 	}
-	w := &write{key: job.key, job: job, overwrite: req.GetOverwrite(), optional: schedulerext.Optional(req)}
+	overwrite := req.GetOverwrite() || e.isOutdatedCron(job.key)
+	w := &write{key: job.key, job: job, overwrite: overwrite, optional: schedulerext.Optional(req)}
 	if w.overwrite && key.ActorType == "" {
 		w.repeats = e.repeatedBy(job)
 	}
@@ -112,7 +113,8 @@ func (s *Scheduler) DeleteJob(ctx context.Context, req *schedulerv1.DeleteJobReq
 	return &schedulerv1.DeleteJobResponse{}, nil
 }
 
-// ListJobs returns the jobs of an app, or the reminders of an actor or, without an id, of an actor type.
+// ListJobs returns the jobs of an app, or the reminders of an actor or, without an id, of an actor type. The jobs of
+// cron bindings belong to the sidecar, so neither this list nor a bulk deletion includes them.
 func (s *Scheduler) ListJobs(ctx context.Context, req *schedulerv1.ListJobsRequest) (*schedulerv1.ListJobsResponse, error) {
 	e, key, err := s.admit(ctx, "", req.GetMetadata())
 	if err != nil {
@@ -126,6 +128,9 @@ func (s *Scheduler) ListJobs(ctx context.Context, req *schedulerv1.ListJobsReque
 	}
 	response, size := &schedulerv1.ListJobsResponse{}, 0
 	for job := range e.scan(prefixOf(key), "") {
+		if isCron(job.key) {
+			continue
+		}
 		if size += job.size(); size > schedulerapi.MaxListSize {
 			return nil, status.Errorf(codes.ResourceExhausted, `the list has more than %d bytes; use "dapr scheduler list"`, schedulerapi.MaxListSize)
 		}
@@ -152,7 +157,7 @@ func (s *Scheduler) DeleteByNamePrefix(ctx context.Context, req *schedulerv1.Del
 	if err := s.guardAll(ctx, e, key, prefix); err != nil {
 		return nil, err
 	}
-	if _, err := e.deletePrefix(ctx, prefix); err != nil {
+	if _, err := e.deletePrefix(ctx, prefix, isCron); err != nil {
 		return nil, err
 	}
 	s.metrics.bulkDeleted.Inc()
@@ -182,7 +187,7 @@ func (s *Scheduler) DeleteByMetadata(ctx context.Context, req *schedulerv1.Delet
 		return nil, err
 	}
 	for _, prefix := range prefixes {
-		if _, err := e.deletePrefix(ctx, prefix); err != nil {
+		if _, err := e.deletePrefix(ctx, prefix, isCron); err != nil {
 			return nil, err
 		}
 	}

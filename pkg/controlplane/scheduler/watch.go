@@ -76,7 +76,7 @@ func (s *Scheduler) receive(e *engine, call schedulerv1.Scheduler_WatchJobsServe
 	if err != nil {
 		return err
 	}
-	stream := e.join(appKey{initial.GetNamespace(), initial.GetAppId()}, schedulerext.SidecarOf(initial), routes)
+	stream := e.join(appKey{initial.GetNamespace(), initial.GetAppId()}, schedulerext.SidecarOf(initial), schedulerext.CronsOf(initial), routes)
 	defer e.leave(stream)
 	go func() { ended <- e.send(stream, call) }()
 	for {
@@ -118,7 +118,7 @@ func (e *engine) send(s *stream, call schedulerv1.Scheduler_WatchJobsServer) err
 		}
 		firing := &schedulerv1.WatchJobsResponse{Id: id, Name: r.Key.Name, Data: r.Job.GetData(), Metadata: metadataOf(r)}
 		schedulerext.SetStamp(firing, schedulerext.NewStamp(job.encoded))
-		if workflow := job.definition().workflow; workflow != "" {
+		if workflow := job.definition().workflow; workflow != "" || isCron(job.key) {
 			schedulerext.SetWorkflow(firing, workflow)
 			schedulerext.SetPlanned(firing, job.planned.time())
 		}

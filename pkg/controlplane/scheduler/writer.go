@@ -124,8 +124,8 @@ func (e *engine) deleteKeys(ctx context.Context, keys ...string) (deleted int, e
 	return deleted, err
 }
 
-// deletePrefix deletes one batch at a time, so that the writes of others get their turn.
-func (e *engine) deletePrefix(ctx context.Context, prefix string) (deleted int, err error) {
+// deletePrefix deletes one batch at a time, so that the writes of others get their turn. spare may be nil.
+func (e *engine) deletePrefix(ctx context.Context, prefix string, spare func(key string) bool) (deleted int, err error) {
 	var keys []string
 	for job := range e.scan(prefix, "") {
 		keys = append(keys, job.key)
@@ -138,6 +138,9 @@ func (e *engine) deletePrefix(ctx context.Context, prefix string) (deleted int, 
 		}
 	}
 	e.mu.Unlock()
+	if spare != nil {
+		keys = slices.DeleteFunc(keys, spare)
+	}
 	for part := range slices.Chunk(keys, MaxBatchChanges) {
 		n, err := e.deleteKeys(ctx, part...)
 		if deleted += n; err != nil {

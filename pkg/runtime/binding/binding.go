@@ -23,6 +23,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/binding/internal/cronjob"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
@@ -33,6 +34,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/pkg/testapi"
@@ -79,6 +81,9 @@ var Drivers = component.Registry[Driver]{Settings: []string{"direction", "route"
 type Options struct {
 	// App receives the events. It is nil if the app takes no calls.
 	App *app.Channel
+	// Scheduler is nil if the sidecar has none. A cron binding with oncePerApp then fails with the text WhyNoScheduler.
+	Scheduler      *schedulerclient.Client
+	WhyNoScheduler string
 	// Sessions are those of "dapr run --join". It is nil unless the sidecar has opted in.
 	Sessions *sessions.Registry
 	// SaveState saves what a gRPC app returns as its response to an event.
@@ -118,6 +123,7 @@ type Block struct {
 	events   *telemetry.ComponentMetrics
 	bindings *component.Set[*binding]
 	statuses receiving.List
+	crons    *cronjob.Jobs // nil without a scheduler
 	// successors has the last Successor of each name.
 	successors sync.Map
 	// omittedLog rate-limits the warnings about metadata that does not reach the app.
@@ -148,6 +154,9 @@ func New(o Options) *Block {
 	b.bindings = component.NewSet(component.Kind[*binding]{
 		Category: "bindings", Check: Drivers.Check, Open: b.openBinding, Capabilities: (*binding).capabilities, Log: b.log,
 	})
+	if o.Scheduler != nil {
+		b.crons = cronjob.New(o.Scheduler, b.mayReadCron, b.log)
+	}
 	return b
 }
 

@@ -6,12 +6,17 @@ import (
 
 	contrib "github.com/dapr/components-contrib/bindings"
 	"github.com/dapr/kit/cron"
+	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/cronzone"
+	"github.com/hyperdapr/dapr/pkg/runtime/binding/internal/cronjob"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 )
 
 const cronType = "bindings.cron"
+
+// NewCron returns the driver of bindings.cron.
+func NewCron(log logger.Logger) Driver { return cronjob.NewDriver(log) }
 
 // replaceCron replaces the input of a cron binding. The library's driver has checked the schedule, but would
 // miscalculate it on days without a midnight.
@@ -21,9 +26,17 @@ func (b *Block) replaceCron(opened *binding) error {
 	}
 	text, _ := opened.spec.Property("schedule")
 	schedule, err := parseCron(text)
-	if b.o.Hooks != nil {
+	if err != nil {
+		return err
+	}
+	mode, err := cronjob.ModeOf(opened.spec.Metadata)
+	switch {
+	case err != nil:
+	case mode.OncePerApp:
+		opened.input, err = b.newAppCron(opened, text, mode)
+	case b.o.Hooks != nil:
 		opened.input = &testCron{InputBinding: opened.input, hooks: b.o.Hooks, schedule: schedule}
-	} else {
+	default:
 		opened.input = wallCron{opened.input, schedule}
 	}
 	return err

@@ -31,6 +31,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
@@ -103,7 +104,9 @@ func (b *Block) read(ctx context.Context, name string, in *binding, state *recei
 	defer cut()
 	defer context.AfterFunc(ctx, func() { b.o.AfterGrace(b.o.Grace+time.Second, cut) })()
 	err := outbound.Do(ctx, &outbound.Target{Retry: resiliency.Persistent}, 0, func(context.Context) error {
-		err := in.input.Read(b.reportingDrops(ctx, name, in), func(_ context.Context, event *contrib.ReadResponse) ([]byte, error) {
+		err := in.input.Read(b.reportingDrops(ctx, name, in), func(source context.Context, event *contrib.ReadResponse) ([]byte, error) {
+			eventCtx, release := in.eventContext(eventCtx, source)
+			defer release()
 			var response []byte
 			err := r.events.Process(func() (err error) {
 				response, err = r.handle(ctx, eventCtx, event)
@@ -124,6 +127,20 @@ func (b *Block) read(ctx context.Context, name string, in *binding, state *recei
 		<-ctx.Done()
 	}
 	r.events.End()
+}
+
+// eventContext returns the context of one event. Most drivers end theirs with the subscription, which running events
+// outlive. A tick must end with its firing, or it would run in two replicas at once.
+func (b *binding) eventContext(ctx, source context.Context) (_ context.Context, release func()) {
+	if _, isJob := b.input.(*appCron); !isJob {
+		return ctx, func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(source, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
 
 // receiver receives the events of one binding.
@@ -188,9 +205,11 @@ func (r *receiver) deliver(ctx, eventCtx context.Context, event *contrib.ReadRes
 
 // callApp calls send for the pod's app. An event that cannot reach the app, or fails during an overload, waits and is sent
 // again, because brokers count each failure, and some give an event up after ten. The events of a timer would only pile
-// up.
+// up, and the tick of a job goes back to the scheduler, for another replica.
 func (r *receiver) callApp(ctx, eventCtx context.Context, send func(context.Context) ([]byte, error)) ([]byte, error) {
 	load := r.block.o.Rules.Admission()
+	_, isJob := r.in.input.(*appCron)
+	isTimer := r.in.spec.Type == cronType && !isJob
 	var excuses admission.Excuses
 	for attempt := 1; ; attempt++ {
 		pass, err := r.window.Enter(ctx)
@@ -205,7 +224,10 @@ func (r *receiver) callApp(ctx, eventCtx context.Context, send func(context.Cont
 		pass.Leave(err != nil)
 		unseen := app.NotSent(err) || errors.Is(err, resiliency.ErrRefused)
 		overloaded := err != nil && !unseen && pass.Overloaded() && excuses.Cover(admission.ErrOverloaded) // in any declared attempt
-		if !unseen && !overloaded || r.in.spec.Type == cronType {
+		if unseen && isJob {
+			return nil, fmt.Errorf("%w: %w", schedulerclient.ErrNotDelivered, err)
+		}
+		if !unseen && !overloaded || isTimer {
 			return response, err
 		}
 		r.waitingLog.Do(func() { r.block.log.Warn("events wait for the app", "component", r.name, "error", err) })

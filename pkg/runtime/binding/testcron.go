@@ -73,12 +73,16 @@ func (b *Block) Probe(_ context.Context, p testhooks.Probe, s *testhooks.Status)
 		if err != nil {
 			continue
 		}
-		c, ok := open.Component.input.(*testCron)
+		input := open.Component.input
 		open.Release()
+		what := "the cron binding " + name
+		if c, ok := input.(*appCron); ok && c.isStarting() { // the scheduler reports its ticks
+			s.Add(testhooks.Running, what+" is not ready")
+		}
+		c, ok := input.(*testCron)
 		if !ok {
 			continue
 		}
-		what := "the cron binding " + name
 		switch next := c.next.Load(); {
 		case next == nil:
 			s.Add(testhooks.Running, what+" is not ready")

@@ -93,6 +93,8 @@ func (r *switchedReader) markIfIdle() {
 	switch input := r.in.input.(type) {
 	case *testCron:
 		input.next.Store(new(time.Time))
+	case *appCron:
+		input.idle.Store(true)
 	case *testMock:
 		input.handler.Store(new(contrib.Handler))
 	}

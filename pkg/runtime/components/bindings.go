@@ -3,7 +3,6 @@ package components
 import (
 	"log/slog"
 
-	"github.com/dapr/components-contrib/bindings/cron"
 	"github.com/dapr/components-contrib/bindings/localstorage"
 	kitlogger "github.com/dapr/kit/logger"
 
@@ -17,7 +16,7 @@ import (
 
 func init() {
 	r := &binding.Drivers
-	r.Register("bindings.cron", LibraryBinding(cron.NewCron))
+	r.Register("bindings.cron", LibraryBinding(binding.NewCron))
 	r.Register("bindings.http", LibraryBinding(webservice.New))
 	r.Register("bindings.kubernetes", LibraryBinding(kubernetes.New))
 	r.Register("bindings.localstorage", LibraryBinding(localstorage.NewLocalStorage))

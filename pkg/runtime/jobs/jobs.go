@@ -116,6 +116,8 @@ func (b *Block) Schedule(ctx context.Context, job Job, overwrite bool) error {
 		return b.errEmpty("Name", codeNameEmpty)
 	case isBlank(job.GetSchedule()) && isBlank(job.GetDueTime()):
 		return b.errEmpty("Schedule", codeScheduleEmpty)
+	case schedulerext.IsCron(job.GetName()):
+		return b.errName("names that begin with " + schedulerext.CronPrefix + " are reserved for cron bindings; use another one")
 	}
 	if err := schedulerapi.ValidateName(job.GetName()); err != nil {
 		return b.errName(err.Error())

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -95,7 +96,9 @@ type Client struct {
 	jobs, reminders *receiver
 	starts          *receiver // for the jobs that start workflows
 	delayed         *receiver // for delayed events
-	types           []string  // sorted; empty without reminders
+	ticks           *receiver // for the jobs of cron bindings
+	crons           schedulerext.Crons
+	types           []string // sorted; empty without reminders
 	scope           scope
 	noScope         error // why it is not known yet
 	hold            Hold

@@ -3,6 +3,7 @@ package schedulerclient
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -88,7 +89,7 @@ func (c *Client) change(edit func()) {
 	defer c.mu.Unlock()
 	before := c.offerLocked()
 	edit()
-	if after := c.offerLocked(); before.jobs != after.jobs || before.delayed != after.delayed || !slices.Equal(before.types, after.types) {
+	if !before.equal(c.offerLocked()) {
 		close(c.offerChanged)
 		c.offerChanged = make(chan struct{})
 	}
@@ -99,6 +100,11 @@ type offer struct {
 	jobs, delayed, starts bool
 	types                 []string
 	scope                 scope
+	crons                 schedulerext.Crons
+}
+
+func (o offer) equal(other offer) bool {
+	return o.jobs == other.jobs && o.delayed == other.delayed && slices.Equal(o.types, other.types) && maps.Equal(o.crons, other.crons)
 }
 
 func (c *Client) offer() (now offer, changed <-chan struct{}) {
@@ -112,7 +118,7 @@ func (c *Client) offerLocked() offer {
 		return offer{}
 	}
 	types := c.typesLocked()
-	return offer{c.jobs != nil, c.delayed != nil, c.startsLocked(types) != nil, types, c.scope}
+	return offer{c.jobs != nil, c.delayed != nil, c.startsLocked(types) != nil, types, c.scope, c.crons}
 }
 
 // receives reports whether the client takes the reminders of an actor type.
@@ -130,6 +136,9 @@ func (c *Client) admit(firing *schedulerv1.WatchJobsResponse, from scope) *recei
 	}
 	types := c.typesLocked()
 	r := c.jobs
+	if r != nil && schedulerext.IsCron(firing.GetName()) {
+		r = c.ticks
+	}
 	if schedulerext.HasWorkflow(firing) {
 		r = c.startsLocked(types)
 	}
@@ -206,6 +215,7 @@ func (s *stream) run(ctx context.Context, h *host, o offer) {
 		initial.ActorTypes = append(initial.ActorTypes, o.scope.add(actorType))
 	}
 	if o.jobs {
+		schedulerext.SetCrons(initial, o.crons)
 		initial.AcceptJobTypes = append(initial.AcceptJobTypes, schedulerv1.JobTargetType_JOB_TARGET_TYPE_JOB)
 	}
 	if o.delayed {

@@ -118,6 +118,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		events,
 		states,
 		binding.New(binding.Options{
+			Scheduler: s.scheduler, WhyNoScheduler: s.o.whyNoScheduler(),
 			App: s.app, SaveState: states.SaveItems, DiscoveryTimeout: s.o.BindingOptionsTimeout, Grace: eventGrace, AfterGrace: s.afterGrace, Sessions: s.sessions,
 			Symptoms: s.symptoms, Namespace: s.o.Namespace, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks,
 		}),

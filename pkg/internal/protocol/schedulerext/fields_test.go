@@ -53,6 +53,7 @@ func TestFieldsNeverChange(t *testing.T) {
 		{with(new(schedulerv1.ListJobsRequest), SetBrief, 7), 10010, protowire.Fixed32Type, "\x07\x00\x00\x00"},
 		{with(new(schedulerv1.NamedJob), SetOmitted, 7), 10010, protowire.Fixed32Type, "\x07\x00\x00\x00"},
 		{optional, 10011, protowire.VarintType, "\x01"},
+		{with(new(schedulerv1.WatchJobsRequestInitial), SetCrons, Crons{"a": {"@daily", true}}), 10012, protowire.BytesType, "\x2b" + `{"a":{"schedule":"@daily","collapse":true}}`},
 	} {
 		at := place{proto.MessageName(tt.message), tt.number}
 		pinned[at] = true

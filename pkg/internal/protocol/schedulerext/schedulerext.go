@@ -24,6 +24,7 @@ const (
 	plannedField
 	briefField
 	optionalField
+	cronsField
 )
 
 // The messages that have fields of ours.
@@ -55,6 +56,7 @@ var fields = [...]struct {
 	plannedField:   {10004, protowire.VarintType, []protoreflect.FullName{watchResponse}},
 	briefField:     {10010, protowire.Fixed32Type, []protoreflect.FullName{listRequest, namedJob}},
 	optionalField:  {10011, protowire.VarintType, []protoreflect.FullName{scheduleRequest}},
+	cronsField:     {10012, protowire.BytesType, []protoreflect.FullName{watchInitial}},
 }
 
 // The values that we add to Dapr's enums.
