@@ -144,6 +144,9 @@ func TestBrokenMiddlewareRefusesRequests(t *testing.T) {
 			require.Contains(t, a.Body, `"errorCode":"ERR_MIDDLEWARE_NOT_READY"`)
 			require.Contains(t, a.Body, tt.reason)
 			s.WaitLog("code=ERR_MIDDLEWARE_NOT_READY")
+			health := s.Call(http.MethodGet, "/v1.0/healthz", "")
+			require.Equal(t, http.StatusInternalServerError, health.Status)
+			require.Contains(t, health.Body, "middleware login (middleware.http.bearer) in the Configuration's spec.httpPipeline: ")
 			if name == "no component" {
 				s.WaitLog("did you mean logni? Requests to the HTTP API fail")
 				s.WaitFor("/v1.0/healthz/outbound") // a missing component never becomes ready

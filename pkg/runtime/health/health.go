@@ -22,8 +22,8 @@ import (
 // Readiness records which parts are not ready, each with a reason. It is safe for concurrent use.
 type Readiness struct {
 	appID string
-	// notReceiving may be nil.
-	notReceiving func() []string
+	// notReceiving and missingMiddleware may be nil.
+	notReceiving, missingMiddleware func() []string
 
 	mu      sync.RWMutex
 	reasons map[string]string
@@ -58,6 +58,11 @@ func New(appID string) *Readiness {
 // reasons. It must be called before the routes are served. They fail only a check with events=true: an outage of a broker
 // concerns all replicas, and a readiness probe would take the app's other work out of service with them.
 func (r *Readiness) SetNotReceiving(list func() []string) { r.notReceiving = list }
+
+// SetMissingMiddleware sets the function that lists the middleware without which requests fail, with the reasons. It must
+// be called before the routes are served. The list fails the readiness probe, which stops a rollout. It does not fail the
+// outbound check, so the app starts, and its first call tells it the reason.
+func (r *Readiness) SetMissingMiddleware(list func() []string) { r.missingMiddleware = list }
 
 // Set records why a target is not ready. An empty reason means that it is
 // ready.
@@ -170,6 +175,9 @@ func (r *Readiness) Routes() []httpapi.Route {
 
 func (r *Readiness) getHealthz(w http.ResponseWriter, req *http.Request) error {
 	missing := r.Missing()
+	if r.missingMiddleware != nil {
+		missing = append(missing, r.missingMiddleware()...)
+	}
 	if r.notReceiving != nil && httpapi.Query(req, "events") == "true" {
 		missing = append(missing, r.notReceiving()...)
 	}

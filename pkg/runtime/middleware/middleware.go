@@ -13,6 +13,7 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/middleware"
 
+	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -26,6 +27,8 @@ type Block struct {
 	log      *slog.Logger
 	handlers *component.Set[*handler]
 	strict   atomic.Bool // spec.wasm.strictSandbox
+	// configuration is nil before the first Apply.
+	configuration atomic.Pointer[resource.Configuration]
 }
 
 var (

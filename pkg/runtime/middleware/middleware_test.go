@@ -150,3 +150,16 @@ func TestChangedBody(t *testing.T) {
 		require.Equal(t, body, r.Body)
 	})))
 }
+
+func TestOnlyAPipelineInUseCanMissItsMiddleware(t *testing.T) {
+	b := middleware.New(telemetry.Discard())
+	c := resource.NewConfiguration()
+	c.Spec.AppHTTPPipeline = listing("upper").Spec.HTTPPipeline
+	require.NoError(t, b.Apply(t.Context(), &resource.Settings{Configuration: c}))
+	require.Empty(t, b.Missing(false))
+	require.Len(t, b.Missing(true), 1)
+	open(t, b, "upper", "uppercase", "")
+	require.Empty(t, b.Missing(true))
+	require.NoError(t, b.Components().Close(t.Context(), "upper"))
+	require.Len(t, b.Missing(true), 1)
+}

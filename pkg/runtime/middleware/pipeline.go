@@ -42,20 +42,54 @@ func (b *Block) pipeline(field string, handlers []resource.Handler) httpapi.Pipe
 		p := &passage{handlers: make([]*component.Instance[*handler], 0, len(handlers)), next: next}
 		defer p.release()
 		for _, h := range handlers {
-			open, err := b.handlers.Get(h.Name)
+			open, err := b.get(h)
 			if err != nil {
-				return errNotOpen(field, h, reason(err))
+				return errNotOpen(field, h, err)
 			}
 			p.handlers = append(p.handlers, open)
-			if spec := open.Component.spec; !matches(h, spec.Type, spec.Version) {
-				return errNotOpen(field, h, fmt.Errorf("the component has the type %s/%s", spec.Type, spec.Version))
-			}
 		}
 		r = r.WithContext(context.WithValue(r.Context(), passageKey{}, p))
 		r.Body = &originalBody{r.Body}
 		p.ServeHTTP(w, r)
 		return nil
 	}
+}
+
+// get returns the component of a handler, which the caller releases.
+func (b *Block) get(h resource.Handler) (*component.Instance[*handler], error) {
+	open, err := b.handlers.Get(h.Name)
+	if err != nil {
+		return nil, reason(err)
+	}
+	if spec := open.Component.spec; !matches(h, spec.Type, spec.Version) {
+		open.Release()
+		return nil, fmt.Errorf("the component has the type %s/%s", spec.Type, spec.Version)
+	}
+	return open, nil
+}
+
+// Missing returns the handlers because of which a pipeline refuses all requests, each with its reason. The pipeline for
+// calls of the app counts only if the app takes them over HTTP. Missing does not block.
+func (b *Block) Missing(hasHTTPApp bool) (missing []string) {
+	c := b.configuration.Load()
+	if c == nil {
+		return nil
+	}
+	check := func(field string, handlers []resource.Handler) {
+		for _, h := range handlers {
+			open, err := b.get(h)
+			if err != nil {
+				missing = append(missing, fmt.Sprintf("middleware %s in the Configuration's %s: %v", describe(h), field, err))
+				continue
+			}
+			open.Release()
+		}
+	}
+	check(apiField, c.Spec.HTTPPipeline.Handlers)
+	if hasHTTPApp {
+		check(appField, c.Spec.AppHTTPPipeline.Handlers)
+	}
+	return missing
 }
 
 // matches reports whether a handler of the Configuration means a component of the type.
@@ -128,6 +162,7 @@ func proceed(w http.ResponseWriter, r *http.Request) {
 // Apply takes the other settings of the Configuration. It logs an error for each handler that has no
 // component.
 func (b *Block) Apply(_ context.Context, s *resource.Settings) error {
+	b.configuration.Store(s.Configuration)
 	b.strict.Store(s.Configuration.Spec.WASM.StrictSandbox)
 	components := resource.Select[*resource.Component](s.Resources)
 	var names []string

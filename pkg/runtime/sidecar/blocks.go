@@ -68,6 +68,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	})
 	s.secrets = secret.New(secret.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics})
 	s.middleware = middleware.New(s.base)
+	s.ready.SetMissingMiddleware(func() []string { return s.middleware.Missing(s.app != nil && s.app.Protocol().IsHTTP()) })
 	s.invoke = invoke.New(invoke.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, Gate: &s.drain.gate, Middleware: s.middleware.ForApp, OpenResolver: s.openResolver, InternalPort: portOf(s.listeners.internal),
 		HostAddress: s.hostAddress(), Credentials: s.identity.peers(), DisableDirect: s.o.DisableDirect, MaxBodySize: s.o.messageLimit(), Rules: rules, Metrics: s.metrics, Tracer: s.tracer, Log: s.log,
