@@ -64,6 +64,7 @@ func TestOutbox(t *testing.T) {
 	require.Equal(t, 500, failed.Status)
 	failed = transact("wrong", upsert("3", `1`, ""))
 	require.Contains(t, failed.Body, "topic other is not allowed for app id shop")
+	require.Contains(t, failed.Body, `"errorCode":"ERR_PUBLISH_OUTBOX"`)
 
 	// Messages that somebody else puts into the internal topic have no effect.
 	for _, forged := range []string{`{"id":"shop||2"}`, `{"id":"shop||2","specversion":"1.0","data":{"forged":true}}`, `5`} {

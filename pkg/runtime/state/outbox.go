@@ -160,15 +160,17 @@ func (b *Block) transactAndPublish(ctx context.Context, s *storeComponent, opera
 		}
 		a.Events = append(a.Events, data)
 	}
-	err = b.broker.MayPublish(a.Pubsub, a.Topic)
-	if err == nil {
-		err = s.Target.CheckRoom(ctx)
+	if err := b.broker.MayPublish(a.Pubsub, a.Topic); err != nil {
+		return stateerr.Outbox(s.Name, a.Pubsub, err)
 	}
-	if err == nil {
-		err = b.announce(ctx, s, &a)
-	}
-	if err != nil {
+	if err := s.Target.CheckRoom(ctx); err != nil {
 		return stateerr.Transaction(s.Name, err)
+	}
+	if a.Database, err = s.databaseID(ctx); err != nil {
+		return stateerr.Transaction(s.Name, err)
+	}
+	if err := b.announce(ctx, s, &a); err != nil {
+		return stateerr.Outbox(s.Name, s.outbox.shared.pubsub, err)
 	}
 	create := Operation{Type: string(contrib.OperationUpsert), SaveRequest: createMarker(&a, store.MarkerSaved)}
 	if err := s.Transact(ctx, append(operations, create), metadata); err != nil {

@@ -80,10 +80,7 @@ func (o *outbox) own(database string) topicName {
 }
 
 // announce sends the events of a transaction to the internal topic.
-func (b *Block) announce(ctx context.Context, s *storeComponent, a *announcement) (err error) {
-	if a.Database, err = s.databaseID(ctx); err != nil {
-		return err
-	}
+func (b *Block) announce(ctx context.Context, s *storeComponent, a *announcement) error {
 	send := func(to topicName) error {
 		a.Time = time.Now()
 		data, err := json.Marshal(a)
@@ -101,7 +98,8 @@ func (b *Block) announce(ctx context.Context, s *storeComponent, a *announcement
 		return ownErr
 	}
 	// If the caller's deadline has passed, only the next transaction can use the other topic.
-	if err = send(o.shared); err != nil && ctx.Err() == nil {
+	err := send(o.shared)
+	if err != nil && ctx.Err() == nil {
 		return err
 	}
 	if !o.ownFails.Swap(true) {

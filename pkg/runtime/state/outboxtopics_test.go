@@ -15,6 +15,7 @@ import (
 	library "github.com/dapr/components-contrib/state/in-memory"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventdrop"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
@@ -297,4 +298,18 @@ func TestOutboxWithAnotherBrokerForItsMessages(t *testing.T) {
 	}})
 	_, message := s.transact(t, `"a"`)
 	require.Contains(t, string(message), `"pubsub":"pubsub"`)
+}
+
+func TestOutboxBlamesTheBroker(t *testing.T) {
+	broker := newTopics()
+	broker.only = "another"
+	s := broker.sidecar(t, filepath.Join(t.TempDir(), "a.db"), map[string]string{"outboxPubsub": "inner"})
+	err := s.block.Transact(t.Context(), "s", []state.Operation{{Type: "upsert", SaveRequest: save("k", "1")[0]}}, nil)
+	var failed *apierror.Error
+	require.ErrorAs(t, err, &failed)
+	require.Equal(t, "ERR_PUBLISH_OUTBOX", failed.Code)
+	require.ErrorContains(t, err, "pub/sub inner, so nothing was saved")
+	item, err := s.block.Get(t.Context(), "s", state.GetRequest{Key: "k"})
+	require.NoError(t, err)
+	require.Empty(t, item.Data)
 }

@@ -30,6 +30,7 @@ const (
 	codeDelete           = "ERR_STATE_DELETE"
 	codeBulkDelete       = "ERR_STATE_BULK_DELETE"
 	codeTransaction      = "ERR_STATE_TRANSACTION"
+	codeOutbox           = "ERR_PUBLISH_OUTBOX"
 	codeQuery            = "ERR_STATE_QUERY"
 	codeKeys             = "ERR_STATE_KEYS"
 )
@@ -201,6 +202,12 @@ func DeleteBulk(store string, err error) *apierror.Error {
 func Transaction(store string, err error) *apierror.Error {
 	return orKeyRule(store, orRich(apierror.New(codeTransaction, http.StatusInternalServerError, codes.Internal,
 		"failed to execute the transaction in state store %s: %w", store, err)))
+}
+
+// Outbox says that a transaction has not begun, because a pub/sub component does not take its events.
+func Outbox(store, pubsub string, err error) *apierror.Error {
+	return apierror.New(codeOutbox, http.StatusInternalServerError, codes.Internal,
+		"failed to publish the outbox message to pub/sub %s, so nothing was saved in state store %s: %w", pubsub, store, err)
 }
 
 // Query wraps the error of a query.
