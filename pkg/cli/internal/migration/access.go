@@ -15,8 +15,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
-// checkAccess names the apps that could no longer call actors, because Dapr does not apply access rules to those.
-func (m *Migration) checkAccess(ctx context.Context, p *Plan, resources []resource.Resource) error {
+// checkWorkloads compares each app with its Configuration. It names the apps that lack middleware, and those that could no
+// longer call actors, because Dapr does not apply access rules to those.
+func (m *Migration) checkWorkloads(ctx context.Context, p *Plan, resources []resource.Resource) error {
 	workloads, err := trial.Workloads(ctx, m.cluster, m.record.Scope)
 	if err != nil {
 		return err
@@ -26,6 +27,7 @@ func (m *Migration) checkAccess(ctx context.Context, p *Plan, resources []resour
 		callers = append(callers, App{Namespace: w.Pod.Namespace, ID: inject.AppID(w.Pod.Annotations), annotations: w.Pod.Annotations})
 	}
 	callers = append(callers, p.Apps...)
+	checkMiddleware(callers, resources, &p.Findings)
 	mtls := !isSetTo(p.values, false, "global", "mtls", "enabled")
 	for _, host := range p.Apps {
 		checkCallers(host, callers, resources, mtls, &p.Findings)
@@ -33,13 +35,26 @@ func (m *Migration) checkAccess(ctx context.Context, p *Plan, resources []resour
 	return nil
 }
 
-// accessControl returns the rules of an app's Configuration, and its name.
-func (a App) accessControl(resources []resource.Resource) (rules resource.AccessControl, name string) {
+// configuration returns the app's Configuration, or nil.
+func (a App) configuration(resources []resource.Resource) *resource.Configuration {
 	config, _ := inject.Read(a.annotations)
 	for _, c := range resource.Select[*resource.Configuration](resources) {
 		if c.Namespace() == a.Namespace && c.Name() == config.Configuration {
-			return c.Spec.AccessControl, c.Name()
+			return c
 		}
+	}
+	return nil
+}
+
+func (a App) speaksHTTP() bool {
+	config, _ := inject.Read(a.annotations)
+	return !strings.HasPrefix(strings.ToLower(config.AppProtocol), "grpc")
+}
+
+// accessControl returns the rules of an app's Configuration, and its name.
+func (a App) accessControl(resources []resource.Resource) (rules resource.AccessControl, name string) {
+	if c := a.configuration(resources); c != nil {
+		return c.Spec.AccessControl, c.Name()
 	}
 	return rules, ""
 }
@@ -47,8 +62,7 @@ func (a App) accessControl(resources []resource.Resource) (rules resource.Access
 // checkCallers asks the policy that the host's sidecar would have. Any app of its namespace may be calling its actors.
 func checkCallers(host App, apps []App, resources []resource.Resource, mtls bool, f *Findings) {
 	rules, configuration := host.accessControl(resources)
-	config, _ := inject.Read(host.annotations)
-	policy, err := accessrules.Policy(rules, !strings.HasPrefix(strings.ToLower(config.AppProtocol), "grpc"))
+	policy, err := accessrules.Policy(rules, host.speaksHTTP())
 	if err != nil {
 		f.problem("app %s: Configuration %s: %v", host, configuration, err)
 		return

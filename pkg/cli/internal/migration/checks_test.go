@@ -57,6 +57,7 @@ func TestResourcesThatBehaveOtherwise(t *testing.T) {
 		{resource: component("pubsub.mqtt3", broker), problem: "set clientID"},
 		{resource: component("pubsub.mqtt3", broker+", {name: clientID, secretKeyRef: {name: id}}")},
 		{resource: component("state.in-memory", "{name: outboxPublishTopic, value: t}, {name: outboxPublishPubsub, value: p}"), warning: "Dapr's outbox"},
+		{resource: component("state.in-memory", "{name: primaryEncryptionKey, secretKeyRef: {name: key}}"), warning: "JSON quotes"},
 		{resource: component("state.in-memory", "{name: keyPrefx, value: x}"), warning: "keyPrefix"},
 		{resource: ofDapr("Configuration", "spec: {httpPipeline: {handlers: [{name: h, type: middleware.http.uppercase, selector: {fields: [{field: a, value: b}]}}]}}"), problem: "selector"},
 		{resource: ofDapr("Configuration", "spec: {nameResolution: {component: aws.cloudmap}}"), problem: `"aws.cloudmap"`},
@@ -71,6 +72,40 @@ func TestResourcesThatBehaveOtherwise(t *testing.T) {
 			require.Contains(t, strings.Join(got, "\n"), *want, c.resource)
 		}
 	}
+}
+
+func TestMiddlewareThatDaprSkips(t *testing.T) {
+	upper := component("middleware.http.uppercase", "")
+	scoped := upper + "\nscopes: [gateway]"
+	for name, c := range map[string]struct {
+		pipeline, middleware, port, protocol string
+		problems                             int
+	}{
+		"present":           {pipeline: "httpPipeline", middleware: upper},
+		"out of scope":      {pipeline: "httpPipeline", middleware: scoped, problems: 1},
+		"another type":      {pipeline: "httpPipeline", middleware: component("middleware.http.ratelimit", ""), problems: 1},
+		"another namespace": {pipeline: "httpPipeline", middleware: strings.Replace(upper, "shop", "bank", 1), problems: 1},
+		"an HTTP app":       {pipeline: "appHttpPipeline", middleware: scoped, port: "80", problems: 1},
+		"a gRPC app":        {pipeline: "appHttpPipeline", middleware: scoped, port: "80", protocol: "grpc"},
+		"no port":           {pipeline: "appHttpPipeline", middleware: scoped},
+	} {
+		configuration := ofDapr("Configuration", "spec: {"+c.pipeline+": {handlers: [{name: x, type: middleware.http.uppercase}]}}")
+		resources := checkResources(objects(t, configuration, c.middleware), new(Findings))
+		app := App{Namespace: "shop", ID: "cart", annotations: map[string]string{"dapr.io/config": "x", "dapr.io/app-port": c.port, "dapr.io/app-protocol": c.protocol}}
+		var f Findings
+		checkMiddleware([]App{app, app}, resources, &f)
+		require.Len(t, f.Problems, c.problems, name)
+	}
+}
+
+func TestOnlyHostsOfActorsAreWarnedOfAPlus(t *testing.T) {
+	var f Findings
+	web := App{Namespace: "shop", ID: "web"}
+	checkActorIDs([]App{web}, &f)
+	require.Empty(t, f.Warnings)
+	checkActorIDs([]App{web, {Namespace: "shop", ID: "phones", Actors: true}}, &f)
+	require.Len(t, f.Warnings, 1)
+	require.Contains(t, f.Warnings[0], `actors of shop/phones: Dapr reads "+"`)
 }
 
 func TestHowAppsMove(t *testing.T) {

@@ -91,6 +91,7 @@ func (m *Migration) Check(ctx context.Context) (*Plan, error) {
 	if p.Apps, err = m.survey(ctx, resources, &p.Findings); err != nil {
 		return nil, err
 	}
+	checkActorIDs(p.Apps, &p.Findings)
 	members, err := m.checkJobs(ctx, p)
 	if err != nil {
 		return nil, err
@@ -98,7 +99,7 @@ func (m *Migration) Check(ctx context.Context) (*Plan, error) {
 	if err := m.checkValues(ctx, p, members); err != nil {
 		return nil, err
 	}
-	if err := m.checkAccess(ctx, p, resources); err != nil {
+	if err := m.checkWorkloads(ctx, p, resources); err != nil {
 		return nil, err
 	}
 	return p, m.estimate(ctx, p)

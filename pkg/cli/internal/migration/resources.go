@@ -130,6 +130,10 @@ func checkComponent(subject string, c *resource.Component, f *Findings) {
 	if strings.HasPrefix(catalog.Canonical(c.Spec.Type), "pubsub.mqtt") && !hasClient {
 		f.problem("%s: each topic would get a new session, without the events in Dapr's; set clientID to the consumerID, which is the app's id by default", subject)
 	}
+	if _, encrypts := setting(c, "primaryEncryptionKey"); encrypts {
+		f.warn("%s: a text that an app saves over HTTP comes back with its JSON quotes, which Dapr drops in an encrypted store; "+
+			"texts that Dapr has saved stay bare, so let readers accept both", subject)
+	}
 	if _, hasOutbox := setting(c, "outboxPublishTopic"); hasOutbox {
 		f.warn("%s: events that are in Dapr's outbox when an app's last old sidecar ends are not published; avoid transactions on this store while its apps restart", subject)
 	}
