@@ -1,6 +1,8 @@
 package cmdutil
 
 import (
+	"slices"
+
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/instances"
@@ -22,6 +24,6 @@ func CompleteAppIDs(f *Factory) cobra.CompletionFunc {
 		for _, i := range running {
 			ids = append(ids, printable.Line(i.AppID))
 		}
-		return ids, cobra.ShellCompDirectiveNoFileComp
+		return slices.Compact(ids), cobra.ShellCompDirectiveNoFileComp
 	}
 }

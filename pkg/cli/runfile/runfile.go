@@ -30,7 +30,8 @@ type File struct {
 	Path string
 	// Name is the name set in the file, or "".
 	Name string
-	// Apps lists each app after its dependencies, and otherwise in the order of the file.
+	// Apps lists each app after its dependencies, and otherwise in the order of the file. Those with the same ID are
+	// replicas.
 	Apps []App
 	// Warnings are about the file and its envFiles, such as unknown fields. The apps can run despite them.
 	Warnings []*resource.Error
@@ -131,6 +132,7 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 		}
 		file.Apps = append(file.Apps, app)
 	}
+	r.checkReplicas(name, file.Apps, content.Apps)
 	r.distinct(file.Apps, check != nil)
 	r.oneTerminal(file.Apps)
 	r.unusedResources(name, content.Common.ResourcesPaths, file.Apps)
@@ -192,26 +194,23 @@ func (s Source) open() (path string, text []byte, err error) {
 // maxApps is the largest number of apps in a run file.
 const maxApps = 1000
 
-// distinct reports duplicate app IDs and, in self-hosted mode, duplicate ports.
+// distinct reports duplicate ports in self-hosted mode, and among replicas, which run only there.
 func (r *reader) distinct(apps []App, selfHosted bool) {
-	ids, ports := make(map[string]int), make(map[int]string)
+	ports, owners := make(map[int]string), make(map[int]string)
 	for i, app := range apps {
 		field := fmt.Sprintf("apps[%d].", i)
-		if first, taken := ids[app.AppID]; taken && app.AppID != "" {
-			r.Problem(field+"appID", "%q is also the id of apps[%d]", app.AppID, first)
-		} else {
-			ids[app.AppID] = i
-		}
 		for flag, port := range app.ChosenPorts() {
 			key := field + keyOf(flag)
 			first, taken := ports[port]
+			sameMachine := selfHosted || owners[port] == app.AppID
 			switch {
 			case !selfHosted && port > 65535:
 				r.Problem(key, "%d is out of range: use a port from 1 to 65535", port)
-			case selfHosted && taken && !strings.HasPrefix(first, field):
+			case sameMachine && taken && !strings.HasPrefix(first, field):
 				r.Problem(key, "%d is also %s", port, first)
 			case !taken:
 				ports[port] = key
+				owners[port] = app.AppID
 			}
 		}
 	}
@@ -230,35 +229,37 @@ func (r *reader) oneTerminal(apps []App) {
 // order sorts the apps so that each comes after its dependencies. It reports unknown dependencies and dependency
 // cycles.
 func (r *reader) order(apps []App) []App {
-	index := make(map[string]int)
+	index := make(map[string][]int)
 	for i, app := range apps {
-		index[app.AppID] = i
+		index[app.AppID] = append(index[app.AppID], i)
 	}
 	var ordered []App
 	const visiting, done = 1, 2
 	state := make([]int, len(apps))
 	var visit func(i int)
 	visit = func(i int) {
+		if state[i] == done {
+			return
+		}
 		state[i] = visiting
 		field := fmt.Sprintf("apps[%d].dependsOn", i)
 		for _, id := range slices.Sorted(maps.Keys(apps[i].DependsOn)) {
-			other, known := index[id]
-			switch {
-			case !known:
+			switch replicas := index[id]; {
+			case len(replicas) == 0:
 				r.Problem(field+"."+id, "there is no app %s in this file", id)
-			case state[other] == visiting:
+			case slices.ContainsFunc(replicas, func(other int) bool { return state[other] == visiting }):
 				r.Problem(field+"."+id, "%s also waits for %s: remove one of the two", id, apps[i].AppID)
-			case state[other] != done:
-				visit(other)
+			default:
+				for _, other := range replicas {
+					visit(other)
+				}
 			}
 		}
 		state[i] = done
 		ordered = append(ordered, apps[i])
 	}
 	for i := range apps {
-		if state[i] == 0 {
-			visit(i)
-		}
+		visit(i)
 	}
 	return ordered
 }

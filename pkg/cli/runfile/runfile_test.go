@@ -191,7 +191,7 @@ apps:
 dapr.yaml:4: common.resourcesPaths[0]: FOLDER/none does not exist
 dapr.yaml:6: apps[0]: appProtocol "htp" is not known: did you mean http? (use grpc, grpcs, http, https, h2c)
 dapr.yaml:9: apps[0].comand: unknown field; did you mean command?
-dapr.yaml:10: apps[1].appID: "node" is also the id of apps[0]
+dapr.yaml:10: apps[1].appID: "node" is also the id of apps[0]: set appID, to the same ID for a replica
 dapr.yaml:11: apps[1].daprHTTPPort: 3000 is also apps[0].appPort
 dapr.yaml:12: apps[1].appLogDestination: "nowhere" is not one of fileAndConsole, file, console
 dapr.yaml:13: apps[2].appDirPath: FOLDER/missing does not exist

@@ -45,7 +45,8 @@ func fileRun(ctx context.Context, opts *logsOptions) error {
 		return err
 	}
 	var ids []string
-	for _, app := range file.Apps {
+	apps, _ := file.WithoutReplicas()
+	for _, app := range apps {
 		ids = append(ids, app.AppID)
 	}
 	if opts.kubernetes {

@@ -66,6 +66,9 @@ func clusterRun(ctx context.Context, opts *runOptions) (err error) {
 	if err != nil {
 		return err
 	}
+	if _, replicated := file.WithoutReplicas(); len(replicated) > 0 {
+		return fmt.Errorf(`the run file lists %s several times, which works only on this machine: keep one entry, and add pods with "kubectl scale"`, replicated[0])
+	}
 	cluster, err := kube.Connect(opts.Factory)
 	if err != nil {
 		return err

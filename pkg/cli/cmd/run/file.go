@@ -26,7 +26,8 @@ func (opts *runOptions) readRunFile(check func(*runfile.App) error) (*runfile.Fi
 		return file, err
 	}
 	var ids []string
-	for _, app := range file.Apps {
+	distinct, _ := file.WithoutReplicas()
+	for _, app := range distinct {
 		ids = append(ids, app.AppID)
 	}
 	for _, id := range opts.only {

@@ -34,7 +34,8 @@ func (opts *runOptions) checkTerminal(cmd *cobra.Command) error {
 
 // applyFlags applies the flags that work with --run-file to the file's apps.
 func (opts *runOptions) applyFlags(all []runfile.App) error {
-	if opts.terminal != "" && !slices.ContainsFunc(all, func(app runfile.App) bool { return app.AppID == opts.terminal && len(app.Command) > 0 }) {
+	withTerminal := slices.IndexFunc(all, func(app runfile.App) bool { return app.AppID == opts.terminal && len(app.Command) > 0 })
+	if opts.terminal != "" && withTerminal < 0 {
 		return cmdutil.FlagErrorf("--terminal %s: no app with this id and a command is among those that run", opts.terminal)
 	}
 	for _, pattern := range opts.run.WatchIgnore {
@@ -46,7 +47,7 @@ func (opts *runOptions) applyFlags(all []runfile.App) error {
 		app := &all[i]
 		app.WatchIgnore = slices.Concat(app.WatchIgnore, opts.run.WatchIgnore)
 		if opts.terminal != "" {
-			app.Terminal = app.AppID == opts.terminal
+			app.Terminal = i == withTerminal
 		}
 	}
 	return nil

@@ -33,7 +33,8 @@ func clusterRun(ctx context.Context, opts *stopOptions) error {
 	if _, err := cluster.ServerVersion(ctx); err != nil {
 		return err
 	}
-	for _, app := range file.Apps {
+	apps, _ := file.WithoutReplicas()
+	for _, app := range apps {
 		if opts.namespace.Only {
 			app.ClusterNamespace = opts.namespace.Name
 		}

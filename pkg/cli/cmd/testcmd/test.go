@@ -291,7 +291,11 @@ func (opts *options) fileApps(l layout.Layout) (apps []runner.RunOptions, err er
 		for _, w := range file.Warnings {
 			opts.world.Warn("%s", w)
 		}
-		for _, app := range file.Apps {
+		distinct, replicated := file.WithoutReplicas()
+		if len(replicated) > 0 && err == nil {
+			opts.world.Info("A test runs only the first replica of %s", strings.Join(replicated, ", "))
+		}
+		for _, app := range distinct {
 			app.Isolation.RunFile = file.Path
 			apps = append(apps, app.RunOptions)
 		}

@@ -19,8 +19,8 @@ import (
 const RestartTimeout = 2 * time.Minute
 
 // Restart ends an app after its running work, starts it again, and waits until it can be called. Its sidecar keeps
-// running. Several runs of the app restart one after the other. The error wraps sidecarapi.ErrAppNotFound if the app
-// does not run.
+// running. Several runs of the app restart one after the other, and then its replicas that have ended start again. The
+// error wraps sidecarapi.ErrAppNotFound if the app does not run.
 func Restart(ctx context.Context, l layout.Layout, appID string) error {
 	return RestartIn(ctx, l, sidecarapi.Namespace{}, appID)
 }
@@ -36,7 +36,7 @@ func RestartIn(ctx context.Context, l layout.Layout, namespace sidecarapi.Namesp
 			return fmt.Errorf("restart the app %s: %w", appID, err)
 		}
 	}
-	return nil
+	return startEndedReplicas(ctx, l, appID, found[0].Namespace)
 }
 
 func (i Instance) restart(ctx context.Context, l layout.Layout) error {
@@ -52,12 +52,8 @@ func (i Instance) restart(ctx context.Context, l layout.Layout) error {
 	case err != nil:
 		return err
 	}
-	deadline, limited := ctx.Deadline()
-	if !limited {
-		deadline = time.Now().Add(RestartTimeout)
-	}
 	up := false
-	err = process.Poll(ctx, deadline, func() (done bool, err error) {
+	err = process.Poll(ctx, restartDeadline(ctx), func() (done bool, err error) {
 		up, err = i.restarted(l, request)
 		return up, err
 	})
@@ -70,6 +66,13 @@ func (i Instance) restart(ctx context.Context, l layout.Layout) error {
 		return fmt.Errorf(`it does not listen on port %d in time; nothing was stopped, see "dapr logs %s"`, i.AppPort, i.AppID)
 	}
 	return fmt.Errorf(`it has not started in time; nothing was stopped, see "dapr logs %s"`, i.AppID)
+}
+
+func restartDeadline(ctx context.Context) time.Time {
+	if deadline, limited := ctx.Deadline(); limited {
+		return deadline
+	}
+	return time.Now().Add(RestartTimeout)
 }
 
 // restarted reports whether the app can be called after a request. It returns an error if that will not happen.

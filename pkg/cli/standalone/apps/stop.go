@@ -97,7 +97,7 @@ func stopWhole(ctx context.Context, l layout.Layout, found []instances.Instance)
 	}
 	// The apps finish their running work together, and end one after the other.
 	limit := pauseTime + stopTimeout + time.Duration(len(found)-1)*endTime
-	return stopped, stop(ctx, l, found, limit, func(i Instance) int {
+	return slices.Compact(stopped), stop(ctx, l, found, limit, func(i Instance) int {
 		if i.CLIPID > 0 && !i.abandoned() {
 			return i.CLIPID
 		}

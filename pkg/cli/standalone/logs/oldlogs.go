@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
@@ -69,6 +70,10 @@ func removeOldLogs(dir string, running []instances.Instance) {
 // creates its logs, waits for the local service, and then starts the sidecar.
 func isRunning(running []instances.Instance, appID, stamp string) bool {
 	return slices.ContainsFunc(running, func(i instances.Instance) bool {
+		// A replica can start long after the first, whose logs it shares.
+		if strings.HasSuffix(i.Extended[instances.KeySidecarLog], appID+"_daprd_"+stamp+".log") {
+			return true
+		}
 		// Started has the time zone of the sidecar, which has the environment of its CLI.
 		return inFileName.Replace(i.AppID) == appID && stamp <= i.Started.Format(logTime) && stamp >= i.Started.Add(-local.Timeout-sidecarapi.AnswerTimeout).Format(logTime)
 	})

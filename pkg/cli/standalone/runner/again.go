@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +18,8 @@ func (t *together) announceAbsence(ctx context.Context, o *RunOptions, a inactiv
 		return ctx, func() {}
 	}
 	a.ID, a.RunFile = o.AppID, t.runFile
+	a.CLIPID = os.Getpid()
+	a.Replica = o.replica.number
 	for _, variable := range o.Env {
 		if value, ok := strings.CutPrefix(variable, "NAMESPACE="); ok {
 			a.Namespace = value
@@ -70,7 +73,7 @@ func (t *together) startOnRequest(ctx, over context.Context, index int, finish f
 			if t.running.Add(-1) == 0 {
 				finish()
 			}
-			t.announcer.notStarted(m.options.AppID, err)
+			t.announcer.notStarted(m.options.displayName(), err)
 			m.result = result{code: 1, err: err}
 			close(m.ended)
 			continue

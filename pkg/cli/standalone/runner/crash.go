@@ -85,9 +85,9 @@ func (t *together) planRestart(m *member) bool {
 	}
 	m.crashes = slices.DeleteFunc(append(m.crashes, time.Now()), func(at time.Time) bool { return time.Since(at) > crashWindow })
 	if len(m.crashes) == maxSidecarCrashes {
-		t.console.Say(t.Report.Warning, "%s: its sidecar has failed %d times within a minute, so it does not start again", m.options.AppID, maxSidecarCrashes)
+		t.console.Say(t.Report.Warning, "%s: its sidecar has failed %d times within a minute, so it does not start again", m.options.displayName(), maxSidecarCrashes)
 		return false
 	}
-	t.console.Say(t.Report.Warning, "%s: the app starts again, with a new sidecar", m.options.AppID)
+	t.console.Say(t.Report.Warning, "%s: the app starts again, with a new sidecar", m.options.displayName())
 	return true
 }

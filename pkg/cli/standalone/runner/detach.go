@@ -165,6 +165,6 @@ func (r *run) giveUpUnlessUp() {
 // giveUp makes Detach fail, and prints the reason. All apps keep running.
 func (r *run) giveUp(reason string) {
 	r.say(r.Report.Failure, "The app %s is not ready after a minute: %s. Nothing was stopped. To see the logs: dapr logs %s. To stop: %s",
-		r.AppID, reason, r.AppID, r.stopCommand)
+		r.displayName(), reason, r.AppID, r.stopCommand)
 	r.Background.leave(gaveUp)
 }

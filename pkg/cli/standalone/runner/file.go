@@ -41,6 +41,7 @@ func RunTogether(ctx context.Context, f RunFile, s Streams) (code int, err error
 	if err := f.checkNotRunning(s.Report); err != nil {
 		return 1, err
 	}
+	numberReplicas(f.Apps)
 	c := &logs.Console{Color: s.Color}
 	t := &together{Streams: s, console: c, announcer: fileAnnouncer{f, s, c}, stopFiles: true, runFile: f.Path}
 	if err := t.run(ctx, f.Apps); err != nil || slices.ContainsFunc(slices.Concat(t.members, t.latest), (*member).failedForGood) {
@@ -80,7 +81,9 @@ func (f *RunFile) checkNotRunning(report Reporter) error {
 func (f *RunFile) appIDs() []string {
 	var ids []string
 	for _, app := range f.Apps {
-		ids = append(ids, app.AppID)
+		if !slices.Contains(ids, app.AppID) {
+			ids = append(ids, app.AppID)
+		}
 	}
 	return ids
 }
@@ -94,9 +97,9 @@ type fileAnnouncer struct {
 
 func (v fileAnnouncer) introduce(r *run, index int) {
 	style := appStyles[index%len(appStyles)]
-	r.label, r.stopCommand = r.AppID+": ", "dapr stop -f "+v.Path
-	r.appPrefix, r.appStyle = "== APP - "+r.AppID+" == ", style+";1"
-	r.sidecarPrefix, r.sidecarStyle = "== DAPR - "+r.AppID+" == ", style
+	r.label, r.stopCommand = r.displayName()+": ", "dapr stop -f "+v.Path
+	r.appPrefix, r.appStyle = "== APP - "+r.displayName()+" == ", style+";1"
+	r.sidecarPrefix, r.sidecarStyle = "== DAPR - "+r.displayName()+" == ", style
 	r.record[instances.KeyRunFile] = v.Path
 	if v.Name != "" {
 		r.record[instances.KeyRunName] = v.Name
@@ -139,13 +142,13 @@ func (fileAnnouncer) ended(r *run, result result, request *stopRequest) {
 	}
 	switch {
 	case result.err != nil:
-		r.say(r.Report.Failure, "App %s: %v", r.AppID, result.err)
+		r.say(r.Report.Failure, "App %s: %v", r.displayName(), result.err)
 	case !result.complete: // stopped before it started
 	case result.code == 0:
 		r.say(r.Report.Success, "%sExited App successfully", r.label)
 	case request != nil:
-		r.say(r.Report.Failure, "App %s exited with code %d", r.AppID, result.code)
+		r.say(r.Report.Failure, "App %s exited with code %d", r.displayName(), result.code)
 	default:
-		r.say(r.Report.Failure, "App %s exited with code %d%s", r.AppID, result.code, r.tail())
+		r.say(r.Report.Failure, "App %s exited with code %d%s", r.displayName(), result.code, r.tail())
 	}
 }

@@ -123,6 +123,7 @@ type RunOptions struct {
 	// Isolation is set for a run that has its own runtime directory.
 	Isolation Isolation
 
+	replica replica
 	// components are those that the app uses.
 	components []*resource.Component
 	// ignore has the parsed patterns of WatchIgnore.

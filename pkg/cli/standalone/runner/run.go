@@ -152,7 +152,7 @@ func newRun(o RunOptions, s Streams, p ports, session *process.Session, c *logs.
 	var err error
 	if o.noLogs {
 		r.logs = new(logs.Files)
-	} else if r.logs, err = logs.Create(files, time.Now()); err != nil {
+	} else if r.logs, err = logs.Create(files, o.logTime()); err != nil {
 		return nil, errors.Join(err, p.close())
 	}
 	network, address := o.apiAddress(r.ports)

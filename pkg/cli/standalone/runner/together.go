@@ -190,7 +190,7 @@ func (t *together) live(m *member, i int, finish func()) {
 		r, err = newRun(m.options, t.Streams, m.ports, t.session, t.console)
 	}
 	if err != nil {
-		t.announcer.notStarted(m.options.AppID, err)
+		t.announcer.notStarted(m.options.displayName(), err)
 		m.result = result{code: 1, err: err}
 		abort()
 		return
@@ -281,7 +281,7 @@ func (t *together) await(m *member) error {
 	for _, other := range t.members {
 		stage, depends := m.options.DependsOn[other.options.AppID]
 		if depends && !other.reaches(m.stopCtx, stage) {
-			return fmt.Errorf("it depends on the app %s, which ended without reaching the state %q", other.options.AppID, stage)
+			return fmt.Errorf("it depends on the app %s, which ended without reaching the state %q", other.options.displayName(), stage)
 		}
 	}
 	return nil

@@ -48,19 +48,32 @@ func Absent(src source.Source, id string) (a inactiveapps.App, ok bool) {
 	return all[i], true
 }
 
-// Start asks the "dapr run -f" of an app to start it. It waits until the app is ready, or has ended again.
+// Start asks the "dapr run -f" of an app to start it, with all its replicas. It waits until the app is ready, or has ended
+// again.
 func Start(ctx context.Context, src source.Source, a inactiveapps.App) error {
 	if ids, err := src.AppIDs(ctx); err != nil {
 		return err
 	} else if slices.Contains(ids, a.ID) {
 		return fmt.Errorf("%s is already running", a.ID)
 	}
-	if err := a.AskToStart(); err != nil {
+	asked, err := inactiveapps.EndedReplicas(src.Layout.Instances(), a.ID, a.Namespace)
+	if err != nil {
 		return err
 	}
+	if !slices.ContainsFunc(asked, a.Same) {
+		asked = []inactiveapps.App{a}
+	}
+	for _, replica := range asked {
+		if replica.CLIPID != a.CLIPID {
+			continue
+		}
+		if err := replica.AskToStart(); err != nil {
+			return err
+		}
+	}
 	done := false
-	err := process.Poll(ctx, time.Now().Add(startTimeout), func() (bool, error) {
-		if again, ok := Absent(src, a.ID); ok && !again.Same(a) {
+	err = process.Poll(ctx, time.Now().Add(startTimeout), func() (bool, error) {
+		if again, ok := Absent(src, a.ID); ok && !slices.ContainsFunc(asked, again.Same) {
 			if h := attention.HealthOfAbsent(again); h.Tone != "done" {
 				return false, fmt.Errorf("%s has ended again: %s. %s", a.ID, strings.ToLower(h.Label), h.Why)
 			}

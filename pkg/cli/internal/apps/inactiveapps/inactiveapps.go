@@ -6,6 +6,7 @@
 package inactiveapps
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -14,6 +15,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +35,10 @@ type App struct {
 	ID        string `json:"appId"`
 	Namespace string `json:"namespace"`
 	RunFile   string `json:"runFile"`
+	// CLIPID is the process of the run. The runs of older releases do not set it.
+	CLIPID int `json:"cliPid,omitempty"`
+	// Replica counts from 1 if the run file lists the app several times, and is otherwise 0.
+	Replica int `json:"replica,omitempty"`
 	// WaitsFor names the apps that it depends on, if it has not started yet. Otherwise, it has ended.
 	WaitsFor []string `json:"waitsFor,omitempty"`
 	// WaitsSince is when that wait began. The runs of older releases do not set it.
@@ -122,3 +128,12 @@ func (a App) AskToStart() error {
 
 // Same reports whether two results of List are the same announcement.
 func (a App) Same(other App) bool { return a.path == other.path }
+
+// EndedReplicas returns the replicas of an app that have ended while their runs go on.
+func EndedReplicas(dir, id, namespace string) ([]App, error) {
+	all, err := List(dir)
+	return slices.DeleteFunc(all, func(a App) bool {
+		sameApp := a.ID == id && cmp.Or(a.Namespace, "default") == cmp.Or(namespace, "default")
+		return !sameApp || a.Replica == 0 || len(a.WaitsFor) > 0
+	}), err
+}

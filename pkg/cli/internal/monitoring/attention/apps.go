@@ -183,11 +183,11 @@ func WithMissing(rows []App, announced []inactiveapps.App, seen map[string]strin
 		missing[id] = App{Health: Health{cmp.Or(missing[id].Health.Tone, "warn"), "Not running", "It was last seen " + ago + "."}}
 	}
 	for _, a := range announced {
-		hasFailed := a.Broken || !a.Stopped && a.ExitCode != 0
-		missing[a.ID] = App{Health: HealthOfAbsent(a), Down: hasFailed, Startable: len(a.WaitsFor) == 0, waitsSince: a.WaitsSince}
+		missing[a.ID] = App{Health: HealthOfAbsent(a), Down: hasFailed(a), Startable: len(a.WaitsFor) == 0, waitsSince: a.WaitsSince}
 	}
-	for _, row := range rows {
+	for i, row := range rows {
 		delete(missing, row.ID)
+		rows[i].noteFailedReplicas(announced)
 	}
 	for id, row := range missing {
 		row.ID = id
@@ -202,6 +202,18 @@ func WithMissing(rows []App, announced []inactiveapps.App, seen map[string]strin
 	}
 	slices.SortFunc(rows, func(a, b App) int { return cmp.Compare(a.ID, b.ID) })
 	return rows
+}
+
+func hasFailed(a inactiveapps.App) bool { return a.Broken || !a.Stopped && a.ExitCode != 0 }
+
+// noteFailedReplicas keeps an app from looking healthy after it has lost a replica of its run file.
+func (a *App) noteFailedReplicas(announced []inactiveapps.App) {
+	for _, ended := range announced {
+		isReplica := ended.ID == a.ID && ended.Replica > 0
+		if isReplica && hasFailed(ended) && a.Health.Tone == "ok" {
+			a.Health = Health{"warn", "Degraded", fmt.Sprintf(`Replica %d has failed. %s "dapr restart %s" starts it again.`, ended.Replica, othersServe, a.ID)}
+		}
+	}
 }
 
 // External reports whether the target of a call is an app of another namespace, a URL, or the empty label that stands

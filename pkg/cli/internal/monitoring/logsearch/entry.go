@@ -13,6 +13,8 @@ import (
 // Entry is a whole line of a log, for programs. The JSON names are a contract with them. What is unknown is left out.
 type Entry struct {
 	App string `json:"app"`
+	// Replica counts from 1 if a run file lists the app several times.
+	Replica int `json:"replica,omitempty"`
 	// Source is "app", "sidecar", or "service" for the control plane.
 	Source string    `json:"source,omitempty"`
 	Pod    string    `json:"pod,omitempty"`
@@ -25,9 +27,11 @@ type Entry struct {
 	Fields map[string]any `json:"fields,omitempty"`
 }
 
+var replicaPrefix = regexp.MustCompile(`^== \w+ - \S+#(\d+) == `)
+
 // Parser makes entries of lines. The zero value is ready. It is not safe for concurrent use.
 type Parser struct {
-	// levels has that of the last line of each app, source and pod.
+	// levels has that of the last line of each app, source and replica.
 	levels map[[3]string]string
 }
 
@@ -36,6 +40,9 @@ type Parser struct {
 func (p *Parser) Parse(e Entry, line string) Entry {
 	text := strings.TrimRight(line, "\r\n")
 	if e.Source == "" {
+		if m := replicaPrefix.FindStringSubmatch(text); m != nil {
+			e.Replica, _ = strconv.Atoi(m[1]) // It has only digits.
+		}
 		e.Source, text = cutPrefix(text)
 	}
 	e.Message, e.Level, e.TraceID = text, levelName(text), Line{Before: text}.TraceID()
@@ -47,7 +54,7 @@ func (p *Parser) Parse(e Entry, line string) Entry {
 	if p.levels == nil {
 		p.levels = map[[3]string]string{}
 	}
-	stream := [3]string{e.App, e.Source, e.Pod}
+	stream := [3]string{e.App, e.Source, cmp.Or(e.Pod, strconv.Itoa(e.Replica))}
 	if isContinuation(text) {
 		e.Level = cmp.Or(p.levels[stream], e.Level)
 	}
