@@ -179,7 +179,7 @@ func readConfig(cmd *cobra.Command, path string) (*viper.Viper, error) {
 
 // guarded are the flags whose loss would send a command to another cluster or namespace, or would drop a
 // restriction or an encryption.
-var guarded = strings.Fields(`app-ssl context enable-mtls kubeconfig kubernetes namespace read-only unix-domain-socket`)
+var guarded = strings.Fields(`app-ssl context enable-mtls kubeconfig kubernetes namespace read-only sidecars unix-domain-socket`)
 
 // checkKeys reports the keys that are neither a flag nor a command. They are errors only if a guarded flag would get lost.
 func checkKeys(cmd *cobra.Command, settings map[string]any, at []string, warn func(string)) error {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/addressed"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
@@ -30,6 +31,8 @@ type Factory struct {
 	// Kubeconfig and KubeContext are set by the flags of ClusterFlags.
 	Kubeconfig  string
 	KubeContext string
+	// Addresses is set by --sidecars. Unless it is nil, its sidecars replace those of this machine.
+	Addresses *addressed.List
 
 	// Layout returns the runtime directory: below --runtime-path, else below
 	// DAPR_RUNTIME_PATH, else below the home directory.

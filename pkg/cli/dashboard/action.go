@@ -76,7 +76,7 @@ func (s *Server) action(path string, prepare func(*request) (plan, error)) {
 func (s *Server) act(r *http.Request, req *request, prepare func(*request) (plan, error)) (d dialog, status int) {
 	if req.ReadOnly {
 		advice := "start it without --read-only"
-		if req.Source.InCluster() {
+		if !req.Source.OnMachine() {
 			advice = "start it with --allow-changes"
 		}
 		return dialog{Err: errors.New("this dashboard is read-only: " + advice)}, http.StatusForbidden

@@ -60,7 +60,7 @@ func loadActors(ctx context.Context, r *request) (any, error) {
 		return nil, cmp.Or[error](failed, &notice{
 			Icon: "actors", Title: "No app hosts actors",
 			Text: sidecars.Explain("An app declares its actor types in its response to /dapr/config, and needs a state store with actorStateStore.",
-				instances.DefaultActorState) + " This command lists the stores:",
+				instances.DefaultActorState),
 			Command: r.PlainCommand("components"),
 		})
 	}

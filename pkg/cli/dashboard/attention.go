@@ -45,7 +45,7 @@ type namespaceState struct {
 // background, and the more slowly, the less often.
 func (a *attentionList) survey(ctx context.Context, r *request, state *namespaceState, s attention.System) (found []attention.Item) {
 	every := surveyEvery
-	if r.Source.InCluster() {
+	if !r.Source.OnMachine() {
 		every = surveyClusterEvery
 	}
 	for i, survey := range attention.Surveys {

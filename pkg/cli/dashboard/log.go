@@ -38,7 +38,7 @@ func (s *Server) addLogs() {
 
 // appsWithLogs includes the stopped apps of this machine.
 func (r *request) appsWithLogs(ctx context.Context) ([]string, error) {
-	if r.Source.InCluster() {
+	if !r.Source.OnMachine() {
 		return r.Source.AppIDs(ctx)
 	}
 	return logs.AppsWithLogs(r.Source.Layout)
@@ -78,6 +78,9 @@ func (r *request) logTail(filter *logsearch.Filter) int {
 
 // followLog sends the end of the logs and then their new lines, also those of later runs and new apps.
 func followLog(ctx context.Context, r *request, send func(any)) error {
+	if r.Source.ByAddress() {
+		return &notice{Icon: "logs", Title: "A sidecar's API has no logs", Text: `Read them where it runs, for example with "docker compose logs" or journalctl.`}
+	}
 	filter, err := newLogFilter(r)
 	if err != nil {
 		return err

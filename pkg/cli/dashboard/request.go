@@ -120,6 +120,12 @@ func (r *request) Submit(label, icon, class string) template.HTML {
 
 // noApps is the notice of a view that needs a sidecar, if there is none.
 func (r *request) noApps() *notice {
+	if r.Source.ByAddress() {
+		return &notice{
+			Icon: "app", Title: "No address has a sidecar of the namespace " + r.Source.Namespace,
+			Text: "This page knows only the sidecars that --sidecars names. This command lists them:", Command: r.PlainCommand("list"),
+		}
+	}
 	if r.Source.InCluster() {
 		return &notice{
 			Icon: "app", Title: "No pod in the namespace " + r.Source.Namespace + " has a sidecar",
@@ -146,7 +152,9 @@ func (r *request) notRunning(ctx context.Context, id string) *notice {
 		if len(a.WaitsFor) == 0 {
 			n.Button = r.Button("Start", "play", "primary", link("app-start", "id", id))
 		}
-	} else if !r.Source.InCluster() {
+	} else if r.Source.ByAddress() {
+		n.Title = "No address has a sidecar of " + id
+	} else if r.Source.OnMachine() {
 		n.Text, n.Command = "If it belongs to a run file, start it in that file's directory:", r.PlainCommand("run", "-f", ".", id)
 	}
 	return n

@@ -278,6 +278,8 @@ func firstMatch(spans []zipkin.Span, q local.TraceQuery) int64 {
 // noTraces explains an error, or an empty list if err is nil.
 func (r *request) noTraces(ctx context.Context, err error, q local.TraceQuery) error {
 	switch why := r.Source.Explain(ctx, "", q.AppID, instances.DefaultTraces); {
+	case r.Source.ByAddress():
+		return &notice{Icon: "traces", Title: "A sidecar's API has no traces", Text: "Open the collector that spec.tracing names in the Configuration of the apps."}
 	case errors.Is(err, source.ErrNoZipkin):
 		return &notice{
 			Icon: "traces", Title: "This namespace sends no traces to a Zipkin in the cluster",

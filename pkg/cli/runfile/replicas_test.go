@@ -26,6 +26,12 @@ func TestAnAppComesAfterAllReplicasOfItsDependency(t *testing.T) {
 	require.Equal(t, []string{"a"}, replicated)
 }
 
+func TestAnAliasIsAReplica(t *testing.T) {
+	file, err := readApps(t, "&a {DIR, appID: a, appPort: 0}, *a")
+	require.NoError(t, err)
+	require.Len(t, file.Apps, 2)
+}
+
 func TestMistakesOfReplicas(t *testing.T) {
 	for _, c := range []struct{ apps, want string }{
 		{"{DIR, appID: a, appPort: 1}, {DIR, appID: a, appPort: 1}", "apps[1].appPort: 1 is also apps[0].appPort"},

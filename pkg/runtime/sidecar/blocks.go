@@ -142,7 +142,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		search.New(search.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks}),
 		vector.New(vector.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks}),
 		s.ready,
-		symptomsBlock{s.symptoms},
+		s.symptomsBlock(),
 		about,
 		stop,
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/processinfo"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/notreceiving"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -19,7 +20,10 @@ import (
 )
 
 // symptomsBlock serves the Recorder. That cannot import the servers, because outbound imports it.
-type symptomsBlock struct{ *diagnostics.Recorder }
+type symptomsBlock struct {
+	*diagnostics.Recorder
+	process processinfo.Info
+}
 
 var (
 	_ block.HTTP   = symptomsBlock{}
@@ -30,8 +34,19 @@ var (
 func (b symptomsBlock) Routes() []httpapi.Route {
 	return []httpapi.Route{{
 		Methods: []string{http.MethodGet}, Path: symptom.Path, Group: "metadata", Version: "v1alpha1", Extends: "v1", ErrorCategory: "common",
-		Name: "GetSymptoms", Handler: b.ServeReport, YieldsToApp: true, Untraced: true,
+		Name: "GetSymptoms", Handler: b.serve, YieldsToApp: true, Untraced: true,
 	}}
+}
+
+func (b symptomsBlock) serve(w http.ResponseWriter, r *http.Request) error {
+	if r.URL.RawQuery == processinfo.Query {
+		return httpapi.WriteJSON(w, http.StatusOK, b.process)
+	}
+	return b.ServeReport(w, r)
+}
+
+func (s *Sidecar) symptomsBlock() symptomsBlock {
+	return symptomsBlock{s.symptoms, processinfo.Info{Namespace: s.o.Namespace, Started: s.started}}
 }
 
 // recordAbsent notes a call of a component that the app does not have.

@@ -43,6 +43,9 @@ nobody can use the page.
 With --kubernetes, show a cluster with the permissions of your kubeconfig. Nothing is
 installed there. That page is read-only, unless --allow-changes is given.
 
+With --sidecars, show the sidecars at those addresses, without traffic, logs and traces.
+That page is read-only in the same way.
+
 Calls to the sidecars carry the API token in DAPR_API_TOKEN.`,
 		Example: `  dapr dashboard
   dapr dashboard --port 9999
@@ -72,7 +75,7 @@ Calls to the sidecars carry the API token in DAPR_API_TOKEN.`,
 	flags.BoolVarP(&opts.Kubernetes, "kubernetes", "k", false, "Show the current Kubernetes cluster")
 	flags.StringVarP(&opts.Namespace, "namespace", "n", "default", "Namespace of the apps that the page shows first")
 	sourceflags.SchedulerFlag(flags, &opts.SchedulerNamespace)
-	flags.BoolVar(&opts.allowChanges, "allow-changes", false, "With -k: allow the actions that change apps or their data")
+	flags.BoolVar(&opts.allowChanges, "allow-changes", false, "With -k or --sidecars: allow the actions that change apps or their data")
 	flags.BoolVar(&opts.readOnly, "read-only", false, "Reject the actions that change apps or their data")
 	flags.BoolVar(&opts.kept, "kept", false, "Also show the stored data of stopped apps, by starting a sidecar for each")
 	flags.BoolVar(&opts.noBrowser, "no-browser", false, "Only print the address")
@@ -118,7 +121,7 @@ func dashboardRun(ctx context.Context, opts *options) error {
 		}
 		defer stop()
 	}
-	readOnly := opts.readOnly || opts.Kubernetes && !opts.allowChanges
+	readOnly := opts.readOnly || !src.OnMachine() && !opts.allowChanges
 	server := dashboard.New(src, dashboard.Options{ReadOnly: readOnly})
 
 	// The name localhost may lead a browser to ::1, where another program can have the same port.
@@ -136,6 +139,9 @@ func dashboardRun(ctx context.Context, opts *options) error {
 	}
 	if opts.Kubernetes && !opts.allowChanges {
 		opts.Status.Info("It shows %s, and is read-only without --allow-changes.", src.Cluster)
+	}
+	if src.ByAddress() && !opts.allowChanges {
+		opts.Status.Info("It shows the sidecars at %s, and is read-only without --allow-changes.", src.Addresses)
 	}
 	opts.Status.Info("Press Ctrl-C to stop it.")
 	if !opts.noBrowser && opts.IOStreams.IsStdoutTTY() {

@@ -46,7 +46,7 @@ func (opts *doctorOptions) attention(ctx context.Context) (found []doctor.Findin
 	}
 	src.PodTokens = new(sidecars.PodTokens)
 	namespaces := []string{src.Namespace}
-	if !flags.NamespaceGiven {
+	if !flags.NamespaceGiven || src.ByAddress() {
 		namespaces, _ = src.Namespaces(ctx) // without the right to list them, it returns the user's own
 	}
 	hasApps := false

@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -45,7 +46,9 @@ certificates, CustomResourceDefinitions, whether pods get their sidecars, and th
 secrets and stores that components use. If you may not see the whole cluster,
 check your namespace.
 
-In both modes, the command also lists what needs attention in the running apps, as the
+With --sidecars, check that each address has a sidecar, such as one in a container.
+
+In all modes, the command also lists what needs attention in the running apps, as the
 dashboard does: work that keeps failing, stopped backlogs, and lost or unconsumed events.
 These findings are warnings.
 
@@ -90,7 +93,7 @@ uses DAPR_API_TOKEN.`,
 // report is the command's output. The JSON names are a contract with the tools that
 // read it.
 type report struct {
-	// Scope is "machine" or "cluster".
+	// Scope is "machine", "cluster" or "sidecars".
 	Scope    string           `json:"scope"`
 	Findings []doctor.Finding `json:"findings"`
 	// Repaired lists the fixes of --fix. They were made before the findings.
@@ -140,15 +143,18 @@ func (opts *doctorOptions) target() (scope string, examine func(context.Context)
 	if opts.production {
 		return "", nil, cmdutil.FlagErrorf("--production checks a cluster: add --kubernetes")
 	}
+	if opts.Addresses != nil {
+		return "sidecars", source.AtAddresses(opts.Addresses, "").Examine, nil
+	}
 	l, err := opts.Layout()
 	if err != nil {
 		return "", nil, err
 	}
-	source, err := opts.Source()
+	programs, err := opts.Source()
 	if err != nil {
 		return "", nil, err
 	}
-	return "machine", doctor.ThisMachine(l, source, opts.Env, opts.Env.Get, opts.Now).Examine, nil
+	return "machine", doctor.ThisMachine(l, programs, opts.Env, opts.Env.Get, opts.Now).Examine, nil
 }
 
 // examineCluster returns the function that checks the cluster. Without a usable

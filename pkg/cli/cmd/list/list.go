@@ -32,6 +32,8 @@ func NewCmdList(f *cmdutil.Factory) *cobra.Command {
 something else started it. On a terminal, the list has the most important columns. With
 --output table, it has all.
 
+With --sidecars, list the sidecars at those addresses, such as the ones in containers.
+
 With --kubernetes, list the pods in a cluster that have a sidecar. If you may not list
 those of all namespaces, list those in the namespace of the kubeconfig's context. If
 somebody has joined an app with "dapr run --join", the list shows the sessions too.
@@ -67,6 +69,9 @@ only with --include-asleep.`,
 func listRun(ctx context.Context, opts *listOptions) error {
 	if opts.kubernetes {
 		return clusterRun(ctx, opts)
+	}
+	if opts.Addresses != nil {
+		return addressesRun(ctx, opts)
 	}
 	l, err := opts.Layout()
 	if err != nil {

@@ -86,6 +86,9 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 				return err
 			}
 			f.Status.SetFormat(chosenFormat(cmd))
+			if err := useAddresses(cmd, f); err != nil {
+				return err
+			}
 			followContext(cmd, args, f)
 			return nil
 		},
@@ -153,6 +156,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 	)
 	cmd.AddCommand(completion.NewCmdCompletion(f), watchdog.NewCmdWatchdog(f))
 	addCommonForms(cmd, f)
+	addSidecarsFlag(cmd)
 	return cmd
 }
 

@@ -37,7 +37,7 @@ retries, and the events that no step has consumed. --output json has long values
 				if cmdutil.IsData(output) {
 					return cmdutil.WriteData(opts.IOStreams.Out, output, e)
 				}
-				_, err = fmt.Fprint(opts.IOStreams.Out, opts.explanation(e, sameApp(cmd)))
+				_, err = fmt.Fprint(opts.IOStreams.Out, opts.explanation(e, opts.sameApp(cmd)))
 				return err
 			})
 		},
@@ -47,8 +47,11 @@ retries, and the events that no step has consumed. --output json has long values
 }
 
 // sameApp returns the flags with which cmd has chosen its app, each with a space after it.
-func sameApp(cmd *cobra.Command) string {
+func (opts *options) sameApp(cmd *cobra.Command) string {
 	var b strings.Builder
+	if opts.Addresses != nil {
+		b.WriteString("--sidecars=" + opts.Addresses.String() + " ")
+	}
 	for _, name := range []string{"kubernetes", "kubeconfig", "context", "namespace", "app-id"} {
 		switch f := cmd.Flag(name); {
 		case !f.Changed || f.Value.String() == "":

@@ -3,6 +3,7 @@ package sidecarapi
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
@@ -66,6 +67,13 @@ func (c Client) lacking(err error, defaults ...instances.Default) error {
 
 // At returns a client of the sidecar whose HTTP API is at a host and port.
 func At(address string) Client { return Client{Network: "tcp", Address: address, host: address} }
+
+// AtTLS is like At, for a sidecar behind a proxy that terminates TLS. It trusts the roots of the system.
+func AtTLS(address string) Client {
+	c := Through(func(ctx context.Context) (net.Conn, error) { return new(tls.Dialer).DialContext(ctx, "tcp", address) })
+	c.host = address
+	return c
+}
 
 // Through returns a client of the sidecar whose HTTP API dial connects to.
 func Through(dial func(context.Context) (net.Conn, error)) Client { return Client{through: &dial} }

@@ -29,8 +29,11 @@ type Options struct {
 	Kubernetes, NamespaceGiven    bool
 }
 
-// Open returns the cluster or the machine that the flags choose.
+// Open returns the cluster, the addresses or the machine that the flags choose.
 func (opts *Options) Open(ctx context.Context) (source.Source, error) {
+	if opts.Addresses != nil {
+		return source.AtAddresses(opts.Addresses, opts.Namespace), nil
+	}
 	s := source.Source{Namespace: opts.Namespace, Token: opts.Env.Get("DAPR_API_TOKEN")}
 	if opts.Kubernetes {
 		return opts.cluster(ctx, s)

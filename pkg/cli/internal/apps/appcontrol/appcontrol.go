@@ -3,6 +3,7 @@ package appcontrol
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,16 +22,24 @@ import (
 // startTimeout is how long Start waits for the app.
 const startTimeout = time.Minute
 
+var errByAddress = errors.New("a sidecar's API cannot stop or restart its app: use the tool that has started it, such as Docker Compose or systemd")
+
 // Restart restarts a running app. In a cluster, Kubernetes replaces all its pods.
 func Restart(ctx context.Context, src source.Source, id string) error {
 	if src.InCluster() {
 		return src.Cluster.RestartApp(ctx, src.Namespace, id, time.Now())
+	}
+	if src.ByAddress() {
+		return errByAddress
 	}
 	return apps.RestartIn(ctx, src.Layout, onlyNamespace(src), id)
 }
 
 // Stop stops an app of this machine.
 func Stop(ctx context.Context, src source.Source, id string) error {
+	if src.ByAddress() {
+		return errByAddress
+	}
 	return apps.StopIn(ctx, src.Layout, onlyNamespace(src), id)
 }
 
@@ -104,11 +113,17 @@ func ready(ctx context.Context, src source.Source, id string) bool {
 
 // Scheduler connects to the scheduler or, for a user who may not, to the sidecars. It calls note with what these leave out.
 func Scheduler(ctx context.Context, src source.Source, note func(string)) (s schedules.Scheduler, stop func(), err error) {
+	leftOut := func(err error) { note("Also left out: " + err.Error()) }
+	if src.ByAddress() {
+		note("Only the named sidecars were asked. Left out: the progress of jobs, the timers of workflows, and other apps")
+		found, err := src.Sidecars(ctx, "")
+		return tenant.SchedulerOf(found.Set, src.Namespace, leftOut), func() {}, err
+	}
 	conn, stop, err := src.Scheduler(ctx)
 	if !tenant.Forbidden(err) {
 		return schedules.New(conn).WithWarnings(note), stop, err
 	}
 	note(tenant.JobsNote)
-	s, err = tenant.Scheduler(ctx, src.Cluster, src.Namespace, src.Token, func(err error) { note("Also left out: " + err.Error()) })
+	s, err = tenant.Scheduler(ctx, src.Cluster, src.Namespace, src.Token, leftOut)
 	return s, func() {}, err
 }

@@ -27,11 +27,12 @@ const recheckTimeout = 5 * time.Second
 // Host names a sidecar.
 type Host struct {
 	AppID string `json:"appId"`
-	// Name is the pod or, on one machine, the process id of the sidecar.
+	// Name is the pod, the given address or, on one machine, the process id of the sidecar.
 	Name string `json:"host"`
 }
 
-// Sidecar is one sidecar. It has a Pod in a cluster, and an Instance on this machine.
+// Sidecar is one sidecar. It has a Pod in a cluster, and an Instance on this machine. At a given address, the Instance
+// has only what the sidecar tells.
 type Sidecar struct {
 	Host
 	Namespace string
@@ -39,10 +40,15 @@ type Sidecar struct {
 	Instance  instances.Instance
 
 	finder Finder
+	// client is set for a sidecar at a given address.
+	client sidecarapi.Client
 }
 
 // Connect returns a client that works until stop is called. It reaches a pod through the cluster's API server.
 func (s Sidecar) Connect(ctx context.Context) (c sidecarapi.Client, stop func(), err error) {
+	if s.finder.Addresses != nil {
+		return s.client, func() {}, nil
+	}
 	if s.finder.Cluster == nil {
 		c, stop = sidecarapi.Of(s.Instance), func() {}
 	} else {

@@ -1,4 +1,4 @@
-// Package sidecars finds the sidecars of this machine or of a cluster, and connects to their HTTP API.
+// Package sidecars finds the sidecars of this machine, of a cluster or at given addresses, and connects to their HTTP API.
 package sidecars
 
 import (
@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/addressed"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
@@ -17,10 +18,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
-// Finder looks for sidecars in a cluster or, if Cluster is nil, in the registry of a runtime directory.
+// Finder looks for sidecars in a cluster, at addresses or, if both are nil, in the registry of a runtime directory.
 type Finder struct {
-	Cluster *kubernetes.Client
-	Layout  layout.Layout
+	Cluster   *kubernetes.Client
+	Addresses *addressed.List
+	Layout    layout.Layout
 	// Token is the API token of the sidecars, or "".
 	Token string
 	// PodTokens, unless it is nil, gives each pod the token from its own Secret if the user may read that.
@@ -46,8 +48,8 @@ func (f Finder) running() (all []instances.Instance, err error) {
 
 // NewFinder returns the finder of a command, with the API token from its environment. cluster is nil for this machine.
 func NewFinder(f *cmdutil.Factory, cluster *kubernetes.Client) (finder Finder, err error) {
-	finder = Finder{Cluster: cluster, Token: f.Env.Get("DAPR_API_TOKEN")}
-	if cluster == nil {
+	finder = Finder{Cluster: cluster, Addresses: f.Addresses, Token: f.Env.Get("DAPR_API_TOKEN")}
+	if cluster == nil && f.Addresses == nil {
 		finder.Layout, err = f.Layout()
 	}
 	return finder, err
@@ -63,9 +65,16 @@ func (f Finder) List(ctx context.Context, namespace string) (Set, error) {
 		}
 		return all, err
 	}
-	running, err := f.running()
-	all = f.ofInstances(running)
+	all, err := f.selfHosted(ctx)
 	return slices.DeleteFunc(all, func(s Sidecar) bool { return namespace != "" && s.Namespace != namespace }), err
+}
+
+func (f Finder) selfHosted(ctx context.Context) (Set, error) {
+	if f.Addresses != nil {
+		return f.atAddresses(ctx)
+	}
+	running, err := f.running()
+	return f.ofInstances(running), err
 }
 
 // Find returns the running sidecars of an app, or of all apps if appID is "". If there are none, the error says
@@ -73,6 +82,9 @@ func (f Finder) List(ctx context.Context, namespace string) (Set, error) {
 func (f Finder) Find(ctx context.Context, namespace, appID string) (Set, error) {
 	if f.Cluster != nil {
 		return f.findPods(ctx, namespace, appID)
+	}
+	if f.Addresses != nil {
+		return f.findAtAddresses(ctx, namespace, appID)
 	}
 	running, err := f.running()
 	if err != nil {
@@ -100,6 +112,8 @@ func Connect(ctx context.Context, command *cmdutil.Factory, cluster *kubernetes.
 	case err != nil:
 	case f.Cluster != nil:
 		found, err = f.findPods(ctx, call.Namespace.Name, call.AppID)
+	case f.Addresses != nil:
+		found, err = f.findAtAddresses(ctx, call.Namespace.Name, call.AppID)
 	case call.SocketDir != "":
 		found = f.ofInstances([]instances.Instance{{AppID: call.AppID, SocketDir: call.SocketDir}})
 	default:

@@ -41,24 +41,32 @@ var ErrWorkflows = fmt.Errorf(`the timers and activities of workflows need %w, o
 // know, and calls leftOut for each of them.
 func Scheduler(ctx context.Context, cluster *kubernetes.Client, namespace, token string, leftOut func(error)) (schedules.Scheduler, error) {
 	pods, err := Apps(ctx, cluster, namespace)
-	j := jobs{cluster: cluster, namespace: namespace, token: token, leftOut: leftOut, apps: make(map[string]kubernetes.App)}
+	j := jobs{namespace: namespace, leftOut: leftOut, apps: make(map[string]sidecars.Sidecar)}
 	serves := func(pod kubernetes.App) bool { return pod.Ready() && !pod.Ending() }
 	for _, pod := range pods {
-		if pod.Running() && !serves(j.apps[pod.ID]) {
-			j.apps[pod.ID] = pod
+		if pod.Running() && !serves(j.apps[pod.ID].Pod) {
+			j.apps[pod.ID] = sidecars.Finder{Cluster: cluster, Token: token}.OfPod(pod)
 		}
 	}
 	return schedules.Of(j), err
 }
 
+// SchedulerOf is like Scheduler, for sidecars of a namespace that are already found.
+func SchedulerOf(found sidecars.Set, namespace string, leftOut func(error)) schedules.Scheduler {
+	j := jobs{namespace: namespace, leftOut: leftOut, apps: make(map[string]sidecars.Sidecar)}
+	for _, s := range found {
+		j.apps[s.AppID] = s
+	}
+	return schedules.Of(j)
+}
+
 // jobs implements schedulerapi.Admin. The scheduler authorizes each sidecar as its app, so no key or prefix reaches
 // another namespace.
 type jobs struct {
-	cluster          *kubernetes.Client
-	namespace, token string
-	leftOut          func(error)
-	// apps has one pod for each app id.
-	apps map[string]kubernetes.App
+	namespace string
+	leftOut   func(error)
+	// apps has one sidecar for each app id.
+	apps map[string]sidecars.Sidecar
 }
 
 // List returns all records if the request has no limit, because sidecars have no pages.
@@ -139,8 +147,7 @@ func (jobs) Import(context.Context, schedulerapi.ImportRequest) (schedulerapi.Im
 
 // call calls the sidecar of an app. The error names it.
 func (j jobs) call(ctx context.Context, app string, do func(sidecarapi.Client) error) error {
-	sidecar := sidecars.Finder{Cluster: j.cluster, Token: j.token}.OfPod(j.apps[app])
-	_, err := sidecars.Ask(ctx, sidecar, func(c sidecarapi.Client) (any, error) {
+	_, err := sidecars.Ask(ctx, j.apps[app], func(c sidecarapi.Client) (any, error) {
 		c, release := c.KeepAlive(1)
 		defer release()
 		return nil, do(c)

@@ -30,7 +30,7 @@ const OuterPathEnv = "DAPR_TEST_OUTER_PATH"
 // outerVariables would lead an app, a sidecar or a "dapr" in a test out of the environment.
 var outerVariables = []string{
 	"APP_PORT", "DAPR_HTTP_ENDPOINT", "DAPR_GRPC_ENDPOINT", "DAPR_HOST", "DAPR_HOST_IP", "DAPR_RUNTIME_HOST", "DAPR_RUNTIME_PATH",
-	"DAPR_PLACEMENT_HOST_ADDRESS", "DAPR_SCHEDULER_HOST_ADDRESS", "DAPR_KUBERNETES", "DAPR_UNIX_DOMAIN_SOCKET",
+	"DAPR_PLACEMENT_HOST_ADDRESS", "DAPR_SCHEDULER_HOST_ADDRESS", "DAPR_KUBERNETES", "DAPR_SIDECARS", "DAPR_UNIX_DOMAIN_SOCKET",
 	"DAPR_GRPC_HOST", "DAPR_SIDECAR_IP", "DAPR_SCHEDULER_HOST_ADDRESS_DNS_A", localservice.FolderEnv, localservice.StarterEnv, localservice.ProviderEnv,
 	"DAPR_CLIENT_HTTPENDPOINT", "DAPR_CLIENT_GRPCENDPOINT", "DAPR_CLIENT_HTTPPORT", "DAPR_CLIENT_GRPCPORT", // of Spring Boot
 	local.BrokerURLEnv, local.BrokerKeyEnv, testapi.Env, URLEnv, TokenEnv,

@@ -120,9 +120,9 @@ func (a App) isUnread() bool {
 	return slices.ContainsFunc(a.Sidecars, func(s traffic.Sidecar) bool { return s.Down == "" && (s.Silent != "" || s.Refuses) })
 }
 
-// Absent returns the apps without a sidecar whose "dapr run -f" goes on. A cluster has none.
+// Absent returns the apps without a sidecar whose "dapr run -f" goes on. Only this machine has any.
 func Absent(src source.Source) ([]inactiveapps.App, error) {
-	if src.InCluster() {
+	if !src.OnMachine() {
 		return nil, nil
 	}
 	all, err := inactiveapps.List(src.Layout.Instances())

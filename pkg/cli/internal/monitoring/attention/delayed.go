@@ -29,7 +29,7 @@ func WhyOverdue(src source.Source, t delayedevents.Topic) string {
 		return t.Problem
 	case late < overdueAfter:
 		return ""
-	case !src.InCluster() && layout.Exists(keptapp.Folder(src.Layout.Root)): // a test run that has ended publishes nothing
+	case src.OnMachine() && layout.Exists(keptapp.Folder(src.Layout.Root)): // a test run that has ended publishes nothing
 		return ""
 	case t.Instances == 0:
 		return "No sidecar of " + t.AppID + " publishes them. They wait until one starts."

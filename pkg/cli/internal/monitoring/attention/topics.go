@@ -93,9 +93,9 @@ func (s System) whyStopped(src source.Source, sub topics.Subscriber) string {
 		return ""
 	case row.Asleep, row.Health.Label == waiting, len(row.Sidecars) > 0 && !row.reports():
 		return ""
-	case row.ID == "" && src.InCluster(): // the apps of other namespaces can share the broker
+	case row.ID == "" && !src.OnMachine(): // apps that the source does not show can share the broker
 		return ""
-	case !src.InCluster() && layout.Exists(keptapp.Folder(src.Layout.Root)): // a test run that has ended delivers nothing
+	case src.OnMachine() && layout.Exists(keptapp.Folder(src.Layout.Root)): // a test run that has ended delivers nothing
 		return ""
 	}
 	explained := slices.ContainsFunc(row.symptoms(), func(one symptom.Symptom) bool {

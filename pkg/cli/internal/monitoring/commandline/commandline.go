@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/addressed"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
@@ -27,7 +28,8 @@ func Arguments(words string, operands []string, flags ...string) []string {
 	return slices.Concat(strings.Fields(words), operands, given)
 }
 
-// For returns a command line of dapr for a shell, with the flags that choose the cluster and the namespace.
+// For returns a command line of dapr for a shell, with the flags that choose the cluster and the namespace. It returns
+// "" if the command cannot reach the source.
 func For(src source.Source, args ...string) string {
 	var flags []string
 	if src.InCluster() {
@@ -36,19 +38,22 @@ func For(src source.Source, args ...string) string {
 	if src.Namespace != "default" {
 		flags = append(flags, "--namespace", src.Namespace)
 	}
-	return commandLine(args, slices.Concat(flags, src.Flags))
+	return commandLine(src, args, slices.Concat(flags, src.Flags))
 }
 
 // Plain is like For, for commands that know no namespace.
 func Plain(src source.Source, args ...string) string {
 	if src.InCluster() {
-		return commandLine(args, slices.Concat([]string{"-k"}, src.Flags))
+		return commandLine(src, args, slices.Concat([]string{"-k"}, src.Flags))
 	}
-	return commandLine(args, src.Flags)
+	return commandLine(src, args, src.Flags)
 }
 
 // commandLine puts the flags at the end of the arguments, or before "--".
-func commandLine(args, flags []string) string {
+func commandLine(src source.Source, args, flags []string) string {
+	if src.ByAddress() && !addressed.Supports(args) {
+		return ""
+	}
 	at := slices.Index(args, "--")
 	if at < 0 {
 		at = len(args)

@@ -27,7 +27,7 @@ const PodNotRunning = "Pod not running"
 // Replica is one sidecar with its app. It has no secret, so all of it may be shown.
 type Replica struct {
 	AppID string
-	// Name is the pod or, on this machine, the process id of the sidecar.
+	// Name is the pod, the given address or, on this machine, the process id of the sidecar.
 	Name    string
 	Started time.Time
 	// The ports are 0 if there are none, or if they are not known.
@@ -40,6 +40,8 @@ type Replica struct {
 	PodUnready bool
 	// OfRunFile means that "dapr run -f" has started it.
 	OfRunFile bool
+	// OnlyAPI means that nothing but its HTTP API can be reached, so that it has no metrics.
+	OnlyAPI bool
 	// Closed names the components that the sidecar cannot open. Only this machine knows them.
 	Closed []string
 	// joinable is set if the sidecar can have sessions.
@@ -76,6 +78,7 @@ func (s Source) Replicas(ctx context.Context) ([]Replica, error) {
 		}
 		r.AppID, r.Name, r.connect = sidecar.AppID, sidecar.Name, sidecar.Connect
 		r.locate = locate
+		r.OnlyAPI = s.ByAddress()
 		all = append(all, r)
 	}
 	return all, err

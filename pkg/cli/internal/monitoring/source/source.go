@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/addressed"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/finding"
@@ -18,11 +19,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
-// Source is one namespace of this machine or of a cluster. Goroutines may share it.
+// Source is one namespace of this machine, of a cluster, or of the sidecars at given addresses. Goroutines may share it.
 type Source struct {
-	// Cluster is nil for this machine.
-	Cluster *kubernetes.Client
-	// Layout is the runtime directory, and Env the environment of the local service. A cluster needs neither.
+	// Cluster and Addresses are nil for this machine.
+	Cluster   *kubernetes.Client
+	Addresses *addressed.List
+	// Layout is the runtime directory, and Env the environment of the local service. Only this machine has them.
 	Layout layout.Layout
 	Env    []string
 	// KeepEnded leaves the registry entries of killed sidecars in place.
@@ -38,12 +40,18 @@ type Source struct {
 
 	// Examine runs the checks of "dapr doctor".
 	Examine func(context.Context) []finding.Finding
-	// Scheduler connects to the scheduler, until stop is called.
+	// Scheduler connects to the scheduler, until stop is called. It is nil with Addresses.
 	Scheduler func(context.Context) (conn *grpc.ClientConn, stop func(), err error)
 }
 
 // InCluster reports whether the source is a cluster.
 func (s Source) InCluster() bool { return s.Cluster != nil }
+
+// ByAddress reports whether the source has nothing but the HTTP API of the sidecars that the user has named.
+func (s Source) ByAddress() bool { return s.Addresses != nil }
+
+// OnMachine reports whether the source is the runtime directory of this machine.
+func (s Source) OnMachine() bool { return !s.InCluster() && !s.ByAddress() }
 
 // Sidecars returns those of an app, or of all apps if appID is "". It is an error if there are none.
 func (s Source) Sidecars(ctx context.Context, appID string) (actors.Sidecars, error) {
@@ -54,7 +62,7 @@ func (s Source) Sidecars(ctx context.Context, appID string) (actors.Sidecars, er
 // Explain adds to a message about an empty result why an app on this machine lacks a default, and how to get it back.
 // An appID of "" means all apps.
 func (s Source) Explain(ctx context.Context, message, appID string, what instances.Default) string {
-	if s.InCluster() {
+	if !s.OnMachine() {
 		return message
 	}
 	found, _ := s.finder().Find(ctx, s.Namespace, appID) // without sidecars, there is nothing to add
@@ -62,7 +70,7 @@ func (s Source) Explain(ctx context.Context, message, appID string, what instanc
 }
 
 func (s Source) finder() sidecars.Finder {
-	return sidecars.Finder{Cluster: s.Cluster, Layout: s.Layout, Token: s.Token, PodTokens: s.PodTokens, KeepEnded: s.KeepEnded}
+	return sidecars.Finder{Cluster: s.Cluster, Addresses: s.Addresses, Layout: s.Layout, Token: s.Token, PodTokens: s.PodTokens, KeepEnded: s.KeepEnded}
 }
 
 // Namespaces returns the source's own namespace and those that have sidecars or sleeping apps, sorted. With an

@@ -25,7 +25,7 @@ var ErrNoZipkin = errors.New("no Zipkin is configured")
 
 // Traces returns the spans of the newest traces. A cluster's come from its Zipkin.
 func (s Source) Traces(ctx context.Context, q local.TraceQuery) (traces [][]zipkin.Span, err error) {
-	if !s.InCluster() {
+	if s.OnMachine() {
 		return local.Traces(ctx, s.Layout, s.Env, q)
 	}
 	err = s.askZipkin(ctx, "traces", q.Values(), &traces)
@@ -34,7 +34,7 @@ func (s Source) Traces(ctx context.Context, q local.TraceQuery) (traces [][]zipk
 
 // Trace returns the spans of one trace, whose id must be hexadecimal.
 func (s Source) Trace(ctx context.Context, id string) (spans []zipkin.Span, err error) {
-	if !s.InCluster() {
+	if s.OnMachine() {
 		return local.Trace(ctx, s.Layout, s.Env, id)
 	}
 	err = s.askZipkin(ctx, "trace/"+id, nil, &spans)
@@ -43,7 +43,7 @@ func (s Source) Trace(ctx context.Context, id string) (spans []zipkin.Span, err 
 
 // TracedApps returns the apps that have spans.
 func (s Source) TracedApps(ctx context.Context) (ids []string, err error) {
-	if !s.InCluster() {
+	if s.OnMachine() {
 		return local.TracedApps(ctx, s.Layout, s.Env)
 	}
 	err = s.askZipkin(ctx, "services", nil, &ids)
@@ -52,6 +52,9 @@ func (s Source) TracedApps(ctx context.Context) (ids []string, err error) {
 
 // askZipkin goes through the API server's proxy for Services.
 func (s Source) askZipkin(ctx context.Context, path string, query url.Values, result any) error {
+	if s.ByAddress() {
+		return ErrNoZipkin
+	}
 	configurations, err := s.Cluster.Resources(ctx, kubernetes.Configurations, s.Namespace)
 	if err != nil {
 		return err

@@ -226,6 +226,8 @@ func ask(ctx context.Context, r source.Replica) Sidecar {
 		if now, err = parse(r.AppID, text); err == nil {
 			s.samples = []sample{{time.Now(), now.withCallees(func(id string) string { return r.Callee(ctx, id) })}}
 		}
+	} else if r.OnlyAPI {
+		err = nil // The diagnostics say so once, for all apps.
 	}
 	if err := errors.Join(noMetadata, err); err != nil {
 		s.Missing = err.Error()
