@@ -18,7 +18,7 @@ var failedStepBugs = []bug{
 	},
 	{
 		name: "a retried parent does not continue its child", file: "runtime/workflow/engine/transaction.go", flags: withFailedSteps,
-		old: "Reopens: c.Past != nil", new: "Reopens: !BUG && c.Past != nil",
+		old: "Reopens: reopens", new: "Reopens: !BUG && reopens",
 	},
 	{
 		name: "a retry removes the result of a completed step", file: "runtime/workflow/internal/reopen/timeline.go", flags: withFailedSteps,

@@ -96,7 +96,7 @@ func (tx *transaction) planAttempts(d *mutableState, sent failures.Attempts) {
 		maps.Copy(tx.attempts, d.unsavedAttempts)
 		tx.paused, tx.owed.Attempts = d.unsavedAttempts, sent
 	}
-	if tx.Past != nil {
+	if tx.owed.Reopens {
 		tx.attempts.Renew()
 	}
 	for _, e := range tx.History {

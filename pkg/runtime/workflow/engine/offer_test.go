@@ -40,10 +40,14 @@ func eachOnce(size int) map[string]int {
 	return runs
 }
 
-func oneThenAnew(c *task.WorkflowContext) (any, error) {
-	_, _ = one(c)
-	c.ContinueAsNew(nil, task.WithKeepUnprocessedEvents())
-	return nil, nil
+var oneThenAnew = thenAnew(one)
+
+func thenAnew(w task.Workflow) task.Workflow {
+	return func(c *task.WorkflowContext) (any, error) {
+		_, _ = w(c)
+		c.ContinueAsNew(nil, task.WithKeepUnprocessedEvents())
+		return nil, nil
+	}
 }
 
 func TestABacklogIsHandledInOrderAtLinearCost(t *testing.T) {
@@ -52,6 +56,7 @@ func TestABacklogIsHandledInOrderAtLinearCost(t *testing.T) {
 		workflow task.Workflow
 	}{
 		"Go, runs": {goSDK, one}, "Go, anew": {goSDK, oneThenAnew}, "Go, final sleep": {goSDK, commands(1)},
+		"Go, batches":      {goSDK, thenAnew(commands(3))},
 		"JavaScript, runs": {javaScriptSDK, one}, "JavaScript, anew": {javaScriptSDK, oneThenAnew},
 	} {
 		cost := func(size int) (sent, written int) {
@@ -62,9 +67,10 @@ func TestABacklogIsHandledInOrderAtLinearCost(t *testing.T) {
 					if isReplay := len(req.GetNewEvents()) == 1; !isReplay || strings.HasSuffix(name, "anew") {
 						events.Add(int64(len(req.GetPastEvents()) + len(req.GetNewEvents())))
 					}
-					for _, e := range req.GetPastEvents() {
+					for _, e := range slices.Backward(req.GetPastEvents()) {
 						if n, err := strconv.ParseInt(e.GetTaskScheduled().GetInput().GetValue(), 10, 64); err == nil {
 							assert.LessOrEqual(t, last.Swap(n), n, name)
+							break
 						}
 					}
 				}
@@ -134,6 +140,9 @@ func TestAPollThatIgnoresEventsFindsAWholeBacklog(t *testing.T) {
 		"at once":                   {auction(1, 99, false), []string{"40"}},
 		"with a later effect":       {auction(1, 99, true), []string{"40"}},
 		"after runs without a poll": {auction(3, 99, false), []string{"1", "2", "40"}},
+		"both":                      {auction(3, 99, true), []string{"1", "2", "40"}},
+		"both, anew":                {thenAnew(auction(3, 99, true)), []string{"1", "2", "40"}},
+		"both, in batches":          {auction(3, 19, true), []string{"1", "2", "16", "32", "40"}}, // Ignored bids at the end of a batch are passed on.
 		"in batches":                {auction(1, 8, true), []string{"8", "16", "24", "32", "40"}},
 	} {
 		withSDKs(t, bufferingSDKs, map[string]task.Workflow{"w": c.workflow}, func(t *testing.T, env *environment) {
@@ -141,6 +150,38 @@ func TestAPollThatIgnoresEventsFindsAWholeBacklog(t *testing.T) {
 			assert.ElementsMatch(t, append(c.sales, "0"), env.echoed(), name)
 		})
 	}
+}
+
+func TestEventsThatALaterExecutionIgnoresAreConsumed(t *testing.T) {
+	for _, timeout := range []time.Duration{0, time.Minute} {
+		w := thenAnew(func(c *task.WorkflowContext) (any, error) {
+			var n int
+			_ = c.WaitForSingleEvent("go", -1).Await(&n)
+			_ = echo(c, n).Await(nil)
+			for n > 1 && c.WaitForSingleEvent("go", timeout).Await(nil) == nil {
+				continue
+			}
+			return nil, c.CreateTimer(time.Second).Await(nil)
+		})
+		withSDK(t, goSDK, map[string]task.Workflow{"w": w}, func(t *testing.T, env *environment) {
+			env.drain(40)
+			assert.Equal(t, eachOnce(2), env.runsByInput())
+		})
+	}
+}
+
+func TestALatePollSurvivesAFaultAtEveryWrite(t *testing.T) {
+	tier.Second(t, "drains dozens of backlogs")
+	atEveryWrite(t, 10, []fault{responseLost, killedBefore}, func(t *testing.T, arm func(*environment)) {
+		withSDK(t, goSDK, map[string]task.Workflow{"w": auction(2, 99, true)}, func(t *testing.T, env *environment) {
+			env.maxOperations.Store(14)
+			env.pileUp(16)
+			arm(env)
+			insist(t, func() error { return env.resume("a") })
+			time.Sleep(time.Hour)
+			assert.ElementsMatch(t, []string{"0", "1", "16"}, env.echoed())
+		})
+	})
 }
 
 func TestABacklogDoesNotKeepAnotherEventFromItsWait(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
 // This file applies the rules of package raised to an instance and its turns.
@@ -50,17 +51,23 @@ func (in *instance) checkBackpressure(e *event) error {
 // errNeedsBacklog says that a turn must be repeated with the events that its results have overtaken.
 var errNeedsBacklog = errors.New("the turn depends on the backlog")
 
-// checkOvertaking returns nil if a turn whose results have overtaken a backlog may be committed. Any goroutine may call it.
-func (e *Engine) checkOvertaking(ctx context.Context, o raised.Offer, t raised.Turn) error {
+// checkOvertaking returns no error if a turn whose results have overtaken a backlog may be committed. Any goroutine may call it.
+func (e *Engine) checkOvertaking(ctx context.Context, o raised.Offer, t raised.Turn) (confirmed bool, _ error) {
 	suffices, err := o.Suffices(t, e.replayOf(ctx, t.Request))
 	if !suffices && err == nil {
-		return errNeedsBacklog
+		return false, errNeedsBacklog
 	}
 	if permanent.FromWorker(err) {
 		// No history could hold this backlog, and a stall would keep it from ever shrinking.
-		return nil
+		return false, nil
 	}
-	return err
+	return err == nil, err
+}
+
+// restoreOvertaken moves the events that earlier turns have overtaken from the inbox to their places in the history.
+func (r *turnRunner) restoreOvertaken(o raised.Offer) error {
+	r.abort()
+	return r.committer.commit(change{Change: record.Change{Past: o.Restored(r.data.rec.History)}, taken: o.Overtaken()})
 }
 
 // findReceipts finds out which starting events a turn has consumed. Any goroutine may call it.

@@ -112,7 +112,8 @@ func plan(d *mutableState, c change) transaction {
 	before := tx.past.Progress
 	tx.ended = ends || before.Ended != nil
 	tx.Ticket = ticketAfter(d, &tx)
-	tx.owed = owed.Change{From: owed.Running, To: owed.PhaseOf(before.After(tx.History), tx.Ticket), Events: tx.History, Reopens: c.Past != nil}
+	reopens := c.Past != nil && slices.ContainsFunc(c.History, workflowhistory.IsReopening)
+	tx.owed = owed.Change{From: owed.Running, To: owed.PhaseOf(before.After(tx.History), tx.Ticket), Events: tx.History, Reopens: reopens}
 	if before != (workflowhistory.Progress{}) {
 		tx.owed.From = d.phase()
 	}

@@ -48,6 +48,8 @@ type turn struct {
 	// hasStarting says that the request has starting events, and receipts which of them the response has consumed.
 	hasStarting bool
 	receipts    []workflowhistory.Receipt
+	// overtakes says that the response is the same as with the backlog that its results have overtaken.
+	overtakes bool
 	// discarded are the starting events that the executions in continued have neither consumed nor carried over.
 	discarded []*event
 }
@@ -85,6 +87,9 @@ func (r *turnRunner) begin(now time.Time) error {
 		waiting = waiting[:1]
 	}
 	o := d.index.execution(d.rec.History).Offer(waiting)
+	if o.MustRestore() {
+		return r.restoreOvertaken(o)
+	}
 	events := d.index.newEvents(o.Events())
 	if len(events) == 0 && d.index.Stall == nil {
 		return r.committer.commit(take(o))
@@ -123,8 +128,9 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 		response, err := r.engine.opts.Workers.RunWorkflow(t.ctx, t.request)
 		r.engine.openTurns.Add(-1)
 		ran := raised.Turn{Request: t.request, Response: response, CustomStatus: customStatus}
+		var overtakes bool
 		if err == nil && t.offer.Overtakes() && len(t.continued) == 0 {
-			err = r.engine.checkOvertaking(t.ctx, t.offer, ran)
+			overtakes, err = r.engine.checkOvertaking(t.ctx, t.offer, ran)
 		}
 		var receipts []workflowhistory.Receipt
 		if err == nil && t.hasStarting {
@@ -134,6 +140,7 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 			t.ready = true
 			t.response = response
 			t.receipts = receipts
+			t.overtakes = overtakes
 			t.err = err
 		})
 	})
@@ -159,6 +166,8 @@ func (r *turnRunner) handleResponse() error {
 	var d decision
 	mismatch, isMismatch := errors.AsType[*matching.Error](t.err)
 	switch {
+	case errors.Is(t.err, errNeedsBacklog) && t.offer.Overtaken() > 0:
+		return r.restoreOvertaken(t.offer)
 	case errors.Is(t.err, errNeedsBacklog):
 		t.offer = t.offer.Whole()
 		r.send(t, t.request.GetPastEvents(), t.past.newEvents(t.offer.Events()), t.request.GetPropagatedHistory())
@@ -209,6 +218,9 @@ func (r *turnRunner) carryOut(t *turn, d decision) error {
 	r.abort()
 	if d.stall != nil {
 		return r.stall(d.stall)
+	}
+	if t.overtakes {
+		d.events = t.offer.WithPositions(t.request.GetPastEvents(), d.events)
 	}
 	// Each turn replays the code that sets the custom status, so a response without one clears it.
 	customStatus := wrapperspb.String(t.response.GetCustomStatus().GetValue())

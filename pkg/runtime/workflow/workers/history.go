@@ -6,6 +6,7 @@ import (
 	"weak"
 
 	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
@@ -21,14 +22,26 @@ type keptHistory struct {
 	// worker has these events, or is nil.
 	worker      *worker
 	count, size int
-	// execution and lastTime tell them from those of another history with the same instance ID.
+	// execution and last tell them from those of another history with the same instance ID.
 	execution string
-	lastTime  int64
+	last      eventKey
 	// encoded is these events as fields of a request. The next collection frees it, so only quick turns find it.
 	encoded weak.Pointer[[]byte]
 }
 
-func timeOf(e *protos.HistoryEvent) int64 { return e.GetTimestamp().AsTime().UnixNano() }
+// eventKey distinguishes the events of a history, also those of one instant, which an insertion before them may have shifted.
+type eventKey struct {
+	nanos         int64
+	id, endedStep int32
+}
+
+func keyOfEvent(e *protos.HistoryEvent) eventKey {
+	_, step, isResult := dedup.Of(e)
+	if !isResult {
+		step = -1
+	}
+	return eventKey{e.GetTimestamp().AsTime().UnixNano(), e.GetEventId(), step}
+}
 
 // measure describes the past events of the last turn, if this one continues them, and those of this one. It reads
 // only the events that were added.
@@ -37,9 +50,9 @@ func (p *Pool) measure(req *protos.WorkflowRequest, started *protos.ExecutionSta
 	if len(past) == 0 {
 		return old, now
 	}
-	now = keptHistory{count: len(past), execution: started.GetWorkflowInstance().GetExecutionId().GetValue(), lastTime: timeOf(past[len(past)-1])}
+	now = keptHistory{count: len(past), execution: started.GetWorkflowInstance().GetExecutionId().GetValue(), last: keyOfEvent(past[len(past)-1])}
 	if value, ok := p.kept.Get(req.GetInstanceId()); ok {
-		if k := value.(*keptHistory); k.count <= now.count && k.execution == now.execution && k.lastTime == timeOf(past[k.count-1]) {
+		if k := value.(*keptHistory); k.count <= now.count && k.execution == now.execution && k.last == keyOfEvent(past[k.count-1]) {
 			old = *k
 		}
 	}

@@ -339,6 +339,7 @@ func TestWorkerThatKeepsHistoriesGetsOnlyNewEvents(t *testing.T) {
 		check(history("two", 9), 1, "\x4a\x02\x08\x08", &protos.WorkflowAction{
 			WorkflowActionType: &protos.WorkflowAction_CompleteWorkflow{CompleteWorkflow: new(protos.CompleteWorkflowAction)},
 		})
+		check(append(history("two", 9), &protos.HistoryEvent{EventId: 77, Timestamp: history("two", 10)[9].GetTimestamp()}), 10, "")
 		check(history("two", 10), 10, "")
 		check(append(history("two", 10), workflowhistory.Reopening{}.Event()), 11, "")
 

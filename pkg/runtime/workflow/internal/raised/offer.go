@@ -48,11 +48,13 @@ type Offer struct {
 	// gets the results behind them.
 	inOrder   int
 	overtakes bool
+	// overtaken counts the first waiting events, which belong before results in the history.
+	overtaken int
 }
 
 // Offer returns what the next turn gets of the waiting events, which are in the order of their arrival.
 func (x Execution) Offer(waiting []*event) Offer {
-	o := Offer{waiting: waiting, inOrder: len(waiting)}
+	o := Offer{waiting: waiting, inOrder: len(waiting), overtaken: x.countOvertaken(waiting)}
 	if !IsBacklog(waiting) {
 		return o
 	}
@@ -63,13 +65,16 @@ func (x Execution) Offer(waiting []*event) Offer {
 	}
 	d := demandOf(x)
 	resultWaits := slices.ContainsFunc(waiting[oldest:], isResult)
-	consumedEarlier, isSurplus := surplusOf(waiting[oldest])
-	switch needed := d.firstNeeded(waiting[oldest:]); {
+	consumedEarlier, isSurplus := surplusOf(waiting)
+	switch needed := d.firstNeeded(waiting[oldest+o.overtaken:]); {
+	case needed < 0 && o.overtaken > 0:
+		o.inOrder = 0
+		o.overtakes = resultWaits
 	case resultWaits && !isSurplus:
 		return o
 	case needed < 0 && resultWaits:
-		// A poll for a limited number of events must find as many as in the earlier execution.
-		o.inOrder = oldest + max(consumedEarlier-d.given, 0)
+		// The workflow is likely to consume as many events as an earlier execution.
+		o.inOrder = oldest + max(consumedEarlier+lookahead-d.given, 0)
 		o.overtakes = true
 	case needed < 0:
 		o.inOrder = oldest

@@ -135,10 +135,8 @@ func leftBy(history string) []*event {
 
 func TestAResultOvertakesOnlyWhatAnEarlierExecutionHasLeft(t *testing.T) {
 	for earlier, want := range map[string]string{
-		"a " + backlog + " result":         "result",
-		"a a a a a " + backlog + " result": "a1 a2 result",
-		"a result " + backlog + " result":  backlog + " result",
-		"a " + backlog:                     backlog + " result",
+		"a " + backlog + " result":     "result",
+		"a a a " + backlog + " result": "a1 a2 result",
 	} {
 		assert.Equal(t, want, format(execution(busy).Offer(leftBy(earlier)).Events()), earlier)
 	}
@@ -149,7 +147,8 @@ func TestAReplayConfirmsThatAResultMayOvertake(t *testing.T) {
 		code              reader
 		suffices, replays bool
 	}{
-		"an event is carried over": {reader{reads: 1, taken: 1}, true, false},
+		"an event is carried over": {reader{reads: 1, taken: 1, continues: true}, true, false},
+		"none is carried over":     {reader{reads: 1, taken: 99, continues: true}, false, false},
 		"the buffer is enough":     {reader{reads: 3, taken: 99}, true, true},
 		"a poll reads on":          {reader{reads: 4, taken: 99}, false, true},
 	} {
@@ -160,6 +159,31 @@ func TestAReplayConfirmsThatAResultMayOvertake(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, c.suffices, suffices, name)
 		assert.Equal(t, c.replays, c.code.runs > 0, name)
+	}
+}
+
+func TestOvertakenEventsReturnToTheirPlaces(t *testing.T) {
+	x := execution(busy)
+	waiting := leftBy(backlog)
+	for _, later := range []string{"a12 result a13", ""} {
+		offer := x.Offer(waiting)
+		require.False(t, offer.MustRestore())
+		x.History = append(x.History, offer.WithPositions(x.History, offer.Events())...)
+		waiting = append(slices.DeleteFunc(waiting, raised.IsSuccess), parse(later)...)
+	}
+	waiting = append(waiting, parse("b")...)
+	offer := x.Offer(waiting)
+	require.True(t, offer.MustRestore())
+	restored := offer.Restored(x.History)
+	assert.Equal(t, "a a a "+backlog+" result a12 result", format(restored))
+
+	for name, c := range map[string]struct{ history, waiting []*event }{
+		"restored":                      {restored, waiting[offer.Overtaken():]},
+		"after an older sidecar's turn": {slices.Concat(x.History, parse("turn result")), waiting},
+		"in a rerun":                    {x.History, parse(backlog + " " + backlog)},
+	} {
+		x.History = c.history
+		assert.Zero(t, x.Offer(c.waiting).Overtaken(), name)
 	}
 }
 
@@ -193,12 +217,19 @@ func TestCarriedEventsGetTheirOrderAndMarksBack(t *testing.T) {
 
 // reader is a workflow that reads so many events, and continues as new with them as its input. It carries over all but the
 // first taken ones.
-type reader struct{ reads, taken, runs int }
+type reader struct {
+	reads, taken, runs int
+	// continues gives its response the status of continue-as-new.
+	continues bool
+}
 
 func (r *reader) run(past, events []*event) (*protos.WorkflowResponse, error) {
 	r.runs++
 	all := slices.DeleteFunc(slices.Concat(past, events), func(e *event) bool { return e.GetEventRaised() == nil })
 	end := &protos.CompleteWorkflowAction{Result: wrapperspb.String(format(all[:min(r.reads, len(all))])), CarryoverEvents: all[min(r.taken, len(all)):]}
+	if r.continues {
+		end.WorkflowStatus = protos.OrchestrationStatus_ORCHESTRATION_STATUS_CONTINUED_AS_NEW
+	}
 	return &protos.WorkflowResponse{Actions: []*protos.WorkflowAction{{WorkflowActionType: &protos.WorkflowAction_CompleteWorkflow{CompleteWorkflow: end}}}}, nil
 }
 

@@ -68,8 +68,3 @@ func hasNoEffect(events []*event, customStatus string, response *protos.Workflow
 	keepsStatus := response.GetCustomStatus().GetValue() == customStatus && (len(events) == 1 || customStatus == "")
 	return onlyRaised && keepsStatus && len(response.GetActions()) == 0
 }
-
-func hasNameOf(events []*event, raised *event) bool {
-	name := raised.GetEventRaised().GetName()
-	return slices.ContainsFunc(events, func(e *event) bool { return e.GetEventRaised().GetName() == name })
-}
