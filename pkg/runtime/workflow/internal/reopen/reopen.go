@@ -92,7 +92,7 @@ func UncaughtError(p workflowhistory.Progress) *protos.TaskFailureDetails {
 }
 
 // Decide returns the plan for an instance. The error is a *Refusal, ErrNeedsReplay, or that of Instance.Replay. A plain
-// sequence needs no replay, and a plain fan-out at most two.
+// sequence needs no replay, and a plain fan-out a few, whatever its size.
 func Decide(in Instance) (Plan, error) {
 	t := newTimeline(in)
 	if t.fatal == nil {

@@ -260,7 +260,7 @@ func TestDecide(t *testing.T) {
 		noReplay bool
 	}{
 		"a sequence":                    {code: sequence(charge, ship), script: "+0 -1 late", want: "[1]", rest: "+1", noReplay: true},
-		"a fan-out":                     {code: parallel(charge, charge, charge), script: "+1 -2 -0", want: "[2 0]", rest: "+0 +2", noReplay: true},
+		"a fan-out":                     {code: parallel(charge, charge, charge), script: "+1 -2 -0", want: "[2 0]", rest: "+0 +2"},
 		"a fan-out that fails early":    {code: failFast(charge, charge), script: "-1 -0", want: "[1 0]", rest: "+0 +1", noReplay: true},
 		"a caught failure before":       {code: sequence(catch(charge, sequence()), ship), script: "-0 -1", want: "[1]", rest: "+1", noReplay: true},
 		"a loop of attempts":            {code: catch(charge, sequence(sleep, charge)), script: "-0 t1 -2", want: "[2]", rest: "+2", noReplay: true},
@@ -283,6 +283,10 @@ func TestDecide(t *testing.T) {
 		"a deadline beside an open step": {code: race(charge, sleep, refund), script: "t1 -2", want: "[2] without 0", stalled: "[2]", rest: "+2"},
 		"a hedge":                        {code: race(charge, charge, ship), script: "+1 -0 -2", want: "[2]", rest: "+2"},
 		"a hedge that fails late":        {code: race(charge, charge, ship), script: "+1 -2 -0", want: "[2]", rest: "+2"},
+		"a hedge in the last turn":       {code: during(ship, race(charge, charge, sequence())), script: "+2 -1 -0", want: "[0]", rest: "+0"},
+		"an open hedge in the last turn": {code: during(ship, race(charge, charge, sequence())), script: "+2 -0", want: "[0] without 1", stalled: "[0]", rest: "+0"},
+		"a deadline in the last turn":    {code: parallel(ship, ship, race(charge, sleep, sequence())), script: "t3 -2 -0 -1", want: "[0 1]", rest: "+0 +1"},
+		"a fan-out awaited in turn":      {code: during(charge, during(charge, during(charge, charge))), script: "+0 +3 -1 -2", want: "[1 2]", rest: "+1 +2"},
 		"a hedge that is open":           {code: race(charge, charge, ship), script: "+1 -2", want: "overtaken", stalled: "[2]"},
 		"a failed refund after a check":  {code: during(charge, check, refund, throw), script: "-0 +1 -2", want: "[2]"},
 		"a sleep beside a step":          {code: during(charge, sleep, ship), script: "t1 +2 -0", want: "[0]", rest: "+0"},
@@ -346,7 +350,7 @@ func inputByOutcome(c *dotnet.Context) error {
 }
 
 func TestAFanOutNeedsFewReplays(t *testing.T) {
-	for want, fanOut := range map[int]func(...code) code{1: parallel, 2: failFast} {
+	for want, fanOut := range map[int]func(...code) code{3: parallel, 4: failFast} {
 		r := start(t, fanOut(charge, charge, charge, charge), false, "-2 +1 -0 -3")
 		assert.Equal(t, "[2 0 3]", r.retry(t))
 		assert.Equal(t, want, r.replays)

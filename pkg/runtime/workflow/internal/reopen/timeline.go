@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
@@ -43,6 +44,8 @@ type timeline struct {
 	abandoned map[int32]int
 	// ahead says that reopenWindow has moved the fence back.
 	ahead bool
+	// raced says that a call of the last turn may have lost a race.
+	raced bool
 }
 
 // call is an activity or a child across the attempts of a retry policy. Its Step is the last attempt or pause.
@@ -201,9 +204,7 @@ func (t *timeline) rivalOf(c call) int {
 }
 
 func (t *timeline) hasSucceededSince(at int) bool {
-	return slices.ContainsFunc(t.events[at:], func(e *event) bool {
-		return e.GetTaskCompleted() != nil || e.GetChildWorkflowInstanceCompleted() != nil
-	})
+	return slices.ContainsFunc(t.events[at:], raised.IsSuccess)
 }
 
 // stays reports whether a call keeps its failure. A compensation may also have undone the calls that ran beside the failed
@@ -224,7 +225,7 @@ func (t *timeline) isPlain() bool {
 		return false
 	}
 	since := t.lastMove
-	if t.quoted >= removed[0].endedAt {
+	if len(removed)+len(t.open) == 1 && t.quoted >= removed[0].endedAt {
 		since = removed[0].endedAt // The code has still waited after the earlier results.
 	}
 	return !t.hasSucceededSince(since) && !t.keepsLateFailure()

@@ -85,7 +85,7 @@ func (p *probe) reacts(without, with outcome) bool {
 
 // mayHaveLeft reports whether the code has gone on since it began a call, or does so in its next turn.
 func (p *probe) mayHaveLeft(c call) bool {
-	return !p.ahead && (p.isPassed(c) || p.idle.actions != 0)
+	return !p.ahead && (p.isPassed(c) || p.raced || p.idle.actions != 0)
 }
 
 // withoutRejected abandons the calls whose late results the SDK rejects, and drops those from the inbox. They would end the
@@ -130,6 +130,9 @@ func (t *timeline) keepUnawaited() (*probe, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := p.findRace(removed); err != nil {
+		return nil, err
+	}
 	for _, c := range removed {
 		if p.mayHaveLeft(c) {
 			waits, err := p.waitsFor(c)
@@ -157,7 +160,7 @@ func (p *probe) abandons(c call) (bool, error) {
 	switch waits, err := p.waitsFor(c); {
 	case err != nil || waits:
 		return false, err
-	case wasAbandoned || c.isChild() || p.idle.ends:
+	case wasAbandoned || c.isChild() || p.idle.ends, p.raced && !p.isPassed(c):
 		return true, nil
 	case rival < 0 && !p.hasSucceededSince(c.beganAt) && len(p.lateSignals()) == 0:
 		return false, nil // Nothing can have made the code leave it.
