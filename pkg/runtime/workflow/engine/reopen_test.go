@@ -12,6 +12,8 @@ import (
 	"github.com/dapr/durabletask-go/task"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -271,6 +273,35 @@ func TestRelativesRefuseARetry(t *testing.T) {
 			forced, err := env.engine().Reopen(t.Context(), c.id, workflowapi.ActionRequest{Force: true})
 			require.NoError(t, err)
 			assert.Equal(t, c.onFailure == "stall", forced.Refused == "")
+		})
+	}
+}
+
+func TestAStalledInstanceNeedsNothingOfItsOpenChild(t *testing.T) {
+	withSDK(t, goSDK, relatives(), func(t *testing.T, env *environment) {
+		env.intercept = func(ctx context.Context, c host.Call, deliver func(context.Context) (*app.Response, error)) (*app.Response, error) {
+			if c.ID == "i1" && strings.Contains(string(c.Request.Data), `"caller"`) {
+				return nil, status.Error(codes.Unimplemented, "an older sidecar")
+			}
+			return deliver(ctx)
+		}
+		env.afterOutage("besideChild", "stall")
+		require.Empty(t, env.retry("i").Message)
+		time.Sleep(time.Second)
+		assert.Equal(t, workflowapi.RefusedNothing, env.retry("i").Refused)
+		assert.Equal(t, "COMPLETED", env.status("i", time.Hour))
+	})
+}
+
+func TestAStalledInstanceKeepsTheFailureOfAChildThatItAwaitsLater(t *testing.T) {
+	for workflow, want := range map[string]string{"besideChild": "", "pair": workflowapi.RefusedChild} {
+		withSDK(t, goSDK, relatives(), func(t *testing.T, env *environment) {
+			env.afterOutage(workflow, "stall")
+			for _, id := range []string{"i1", "i2"} {
+				_ = env.engine().TerminateByForce(t.Context(), &protos.TerminateRequest{InstanceId: id})
+			}
+			require.Equal(t, "STALLED", env.status("i", time.Minute))
+			assert.Equal(t, want, env.retry("i").Refused)
 		})
 	}
 }

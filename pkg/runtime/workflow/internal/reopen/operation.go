@@ -64,6 +64,8 @@ type operation struct {
 	children []Step
 	// checked has the dry runs of the children that exist, by the IDs of their steps. It is nil until they are over.
 	checked map[int32]Response
+	// final becomes Instance.final.
+	final map[int32]error
 	// commit is the last one that was tried, or that a dry run would try.
 	commit *Commit
 	done   workflowapi.Retried
@@ -213,6 +215,7 @@ func (o *operation) plan(rec Record, p workflowhistory.Progress) (Plan, error) {
 		}
 	}
 	if o.state.hasError {
+		rec.final = o.final
 		return Decide(rec.Instance)
 	}
 	return planRunning(rec.Instance, func(s Step) bool { return o.From != FromChild || s.Begun.GetEventId() == o.Step }), nil

@@ -93,6 +93,9 @@ func ContinueChild(ctx context.Context, owner Owner, execution string, step *pro
 	s := Step{Begun: step}
 	req := Request{From: FromOutbox, Execution: execution, Step: step.GetEventId(), Failure: failureID}
 	res, err := owner.Call(ctx, step.GetRouter().GetTargetAppID(), s.childID(), req)
+	if failureID == 0 && status.Code(err) != codes.NotFound && unavailable(err) != "" {
+		return nil, nil // The child has not failed, so it reports its result without this request.
+	}
 	isRefused := res.Refused != "" && res.Refused != workflowapi.RefusedNothing
 	if !isRefused && status.Code(err) != codes.NotFound {
 		return nil, err
@@ -193,14 +196,27 @@ func (o *operation) callChildren(ctx context.Context, children []Step, dryRun bo
 	return group.Wait()
 }
 
-// checkChildren makes a dry run at each child. An instance with an error is refused if a child can give no new result.
+// checkChildren makes a dry run at each child. A failed instance is refused if a child can give no new result. A stalled one
+// has missed no result, so it needs nothing of its open children, and may handle the error of a failed one later.
 func (o *operation) checkChildren(ctx context.Context) error {
 	checked := make(map[int32]Response)
+	o.final = make(map[int32]error)
+	isStalled := o.state.hasError && o.state.failure == 0
+	refuse := func(s Step, why string) error {
+		if !isStalled || s.Failure == nil {
+			return s.refusal(why)
+		}
+		o.final[s.Begun.GetEventId()] = s.refusal(why)
+		return nil
+	}
 	err := o.callChildren(ctx, o.children, true, func(s Step, res Response, err error) error {
 		isOver := res.Status == "FAILED" || res.Status == "TERMINATED"
+		isUnreachable := err != nil && status.Code(err) != codes.NotFound
+		isCaller := o.From == FromChild && s.Begun.GetEventId() == o.Step
 		switch why := unavailable(err); {
+		case isStalled && s.Failure == nil && isUnreachable && !isCaller:
 		case why != "" && o.state.hasError && !s.wasNotStarted():
-			return s.refusal(why)
+			return refuse(s, why)
 		case why != "":
 		case err != nil:
 			return err
@@ -210,7 +226,7 @@ func (o *operation) checkChildren(ctx context.Context) error {
 		case s.Abandoned:
 			checked[s.Begun.GetEventId()] = Response{Retried: res.Retried}
 		case res.Refused != "" && isOver && o.state.hasError:
-			return s.refusal(res.Message)
+			return refuse(s, res.Message)
 		default:
 			checked[s.Begun.GetEventId()] = res
 		}

@@ -30,6 +30,10 @@ type Instance struct {
 	Now time.Time
 	// Replay returns a worker's response to some events, which it must not change. It may block, and may be nil.
 	Replay func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error)
+
+	// final has the refusals of the failed children that cannot continue, by the IDs of their steps. Such a child keeps its
+	// failure, and its refusal applies if the code waits for it.
+	final map[int32]error
 }
 
 // Plan says how an instance continues. It shares events with the Instance.

@@ -295,6 +295,7 @@ func TestDecide(t *testing.T) {
 		"an approval beside a step":      {code: during(charge, wait("go"), ship), script: "-0 go +1", want: "[0]", rest: "+0"},
 		"an early approval":              {code: sequence(during(charge, check, ship), wait("go")), script: "go +1 +2 -0", want: "[0]", rest: "+0"},
 		"a fallback beside a step":       {code: during(charge, catch(check, ship)), script: "-1 +2 -0", want: "[0]", rest: "+0"},
+		"a fallback and a wrapped error": {code: catch(during(charge, catch(check, ship)), throw), script: "-1 +2 -0", want: "still_fails", stalled: "[0]"},
 		"a paced fan-out":                {code: parallel(charge, sequence(sleep, parallel(charge, sequence(sleep, ship)))), script: "t1 -0 t3 +4 -2", want: "[0 2]", rest: "+0 +2"},
 		"a deadline in one branch":       {code: parallel(charge, race(charge, sleep, refund)), script: "t2 +3 -1 -0", want: "[0]", rest: "+0"},
 		"a poll":                         {code: poll, script: "t1 -0 late", want: "[0]", rest: "t2 +0"},

@@ -208,9 +208,11 @@ func (t *timeline) hasSucceededSince(at int) bool {
 }
 
 // stays reports whether a call keeps its failure. A compensation may also have undone the calls that ran beside the failed
-// one, unless the workflow has ended with a later error.
+// one, unless the workflow has ended with a later error, or has stalled with an error of its own before it has taken that failure.
 func (t *timeline) stays(c call) bool {
-	return t.left[c.Begun] || c.endedAt <= t.fence || c.beganAt < t.fence && t.quoted <= t.fence
+	hasStalledOnIt := t.progress.Ended == nil && t.quoted < 0 && c.endedAt >= t.recorded
+	mayBeUndone := c.beganAt < t.fence && t.quoted <= t.fence && !hasStalledOnIt
+	return t.left[c.Begun] || c.endedAt <= t.fence || mayBeUndone
 }
 
 // removable returns the failed calls that can run again.
@@ -221,7 +223,7 @@ func (t *timeline) removable() []call {
 // isPlain reports whether the last steps have failed, and nothing else can have ended the wait for them.
 func (t *timeline) isPlain() bool {
 	removed := t.removable()
-	if len(removed) == 0 || len(t.abandoned) > 0 || len(t.lateSignals()) > 0 || slices.ContainsFunc(slices.Concat(removed, t.open), t.isPassed) {
+	if len(removed) == 0 || len(t.abandoned)+len(t.final) > 0 || len(t.lateSignals()) > 0 || slices.ContainsFunc(slices.Concat(removed, t.open), t.isPassed) {
 		return false
 	}
 	since := t.lastMove

@@ -134,10 +134,13 @@ func (t *timeline) keepUnawaited() (*probe, error) {
 		return nil, err
 	}
 	for _, c := range removed {
-		if p.mayHaveLeft(c) {
+		if refusal := t.final[c.Begun.GetEventId()]; refusal != nil || p.mayHaveLeft(c) {
 			waits, err := p.waitsFor(c)
 			if err != nil {
 				return nil, err
+			}
+			if waits && refusal != nil {
+				return nil, refusal
 			}
 			t.left[c.Begun] = !waits
 		}
