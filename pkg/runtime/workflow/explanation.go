@@ -8,6 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workersdk"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
@@ -110,6 +113,9 @@ func (b *Block) tryRetry(ctx context.Context, facts *explain.Facts, summary reco
 		return
 	}
 	dryRun, err := b.engine.CheckRetry(ctx, facts.ID)
+	if status.Code(err) == codes.FailedPrecondition {
+		facts.RetryUnknown = status.Convert(err).Message()
+	}
 	if err != nil {
 		return
 	}

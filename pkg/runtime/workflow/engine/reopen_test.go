@@ -395,3 +395,22 @@ func TestWhatHasDependedOnTheEndRefusesARetry(t *testing.T) {
 		assert.Equal(t, `"1,charge"`, env.output("entity"))
 	})
 }
+
+func TestOnlyTheCheckOfARetryHasABudgetOfReplays(t *testing.T) {
+	w := func(c *task.WorkflowContext) (any, error) {
+		charge := c.CallActivity("charge", task.WithActivityInput("charge"))
+		for range 70 {
+			_ = c.CreateTimer(time.Second).Await(nil)
+		}
+		return nil, charge.Await(nil)
+	}
+	withSDK(t, goSDK, map[string]task.Workflow{"w": w}, func(t *testing.T, env *environment) {
+		env.afterOutage("w", "fail")
+		require.Equal(t, "FAILED", env.status("i", time.Hour))
+		_, err := env.engine().CheckRetry(t.Context(), "i")
+		require.ErrorContains(t, err, "more than 50 replays")
+		assert.Equal(t, codes.FailedPrecondition, status.Code(err))
+		_, err = env.engine().Retry(t.Context(), "i", false)
+		require.NoError(t, err)
+	})
+}

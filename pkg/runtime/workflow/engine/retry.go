@@ -70,14 +70,19 @@ func (e *Engine) Retry(ctx context.Context, id string, giveUp bool) (workflowapi
 	return done, err
 }
 
-// CheckRetry returns what Retry would do, or why it would refuse the instance.
+// CheckRetry returns what Retry would do, or why it would refuse the instance. The error has the code FailedPrecondition
+// if that cannot be told at the moment, or only with many replays.
 func (e *Engine) CheckRetry(ctx context.Context, id string) (workflowapi.Retried, error) {
-	return e.Reopen(ctx, id, workflowapi.ActionRequest{DryRun: true})
+	return e.requestRetry(ctx, id, reopen.Request{DryRun: true, Brief: true})
 }
 
 // Reopen is Retry with the arguments DryRun and Force. A refusal is part of its result, and no error.
 func (e *Engine) Reopen(ctx context.Context, id string, req workflowapi.ActionRequest) (workflowapi.Retried, error) {
-	res, err := retryOwner{e: e}.Call(ctx, "", id, reopen.Request{DryRun: req.DryRun, Force: req.Force})
+	return e.requestRetry(ctx, id, reopen.Request{DryRun: req.DryRun, Force: req.Force})
+}
+
+func (e *Engine) requestRetry(ctx context.Context, id string, req reopen.Request) (workflowapi.Retried, error) {
+	res, err := retryOwner{e: e}.Call(ctx, "", id, req)
 	if status.Code(err) == codes.Unimplemented && !req.DryRun {
 		// An older owner can continue any instance but a failed one, for which it would recommend a rerun.
 		if s, _ := e.summary(ctx, id); s.Status != failed {

@@ -73,6 +73,8 @@ type Facts struct {
 	Attempts map[int32]workflowapi.Attempt
 	// Retry is the result of a dry run of a retry, or nil if that is unknown.
 	Retry *workflowapi.Retried
+	// RetryUnknown says why that dry run has no result although a worker is connected, or is "".
+	RetryUnknown string
 	// CanRerun says that a rerun from the failure would accept an instance that a retry refuses.
 	CanRerun bool
 }

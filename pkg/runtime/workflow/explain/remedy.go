@@ -47,7 +47,7 @@ func (f *Facts) Refusal() (reason, message string) {
 	return "", ""
 }
 
-// Remedy says what would move an instance with an error. It recommends a retry only if a dry run has accepted that.
+// Remedy says what would move an instance with an error. It promises a retry only if a dry run has accepted that.
 func (f *Facts) Remedy() string {
 	progress := workflowhistory.ProgressOf(f.History)
 	start := progress.Start(f.Inbox)
@@ -80,6 +80,8 @@ func (f *Facts) Remedy() string {
 		return refusal + ". If the parent fails with this error later, retry the parent, which continues this instance too"
 	case reason != "":
 		return refusal + ". Check what its steps have done, and start a new instance if you still need one"
+	case f.RetryUnknown != "":
+		return "whether a retry can continue it is unknown, because " + f.RetryUnknown + ". A refused retry changes nothing: " + retry + orGiveUp
 	case f.Retry == nil:
 		return "whether a retry can continue it is unknown; once a worker responds, ask again: " + Command("explain", f.ID)
 	}

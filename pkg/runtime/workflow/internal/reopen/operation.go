@@ -10,7 +10,10 @@ import (
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
@@ -19,6 +22,9 @@ import (
 // The record of a retry is sent with every later turn, so it names at most maxRecordedSteps, and has at most
 // maxRecordedText characters of each text.
 const maxRecordedSteps, maxRecordedText = 20, 300
+
+// maxBriefReplays limits a visit for an explanation, because the instance serves nothing else meanwhile.
+const maxBriefReplays = 50
 
 // Owner is the sidecar that owns the instance of a request.
 type Owner interface {
@@ -169,6 +175,9 @@ func (o *operation) visit(rec Record) (*Commit, error) {
 		}
 		return nil, Refuse(workflowapi.RefusedNothing, "it has changed during the request, as by another retry")
 	}
+	if o.Brief && o.state.hasError {
+		rec.Replay = briefly(rec.Replay)
+	}
 	plan, err := o.plan(rec, progress)
 	if err != nil {
 		return nil, err
@@ -182,6 +191,18 @@ func (o *operation) visit(rec Record) (*Commit, error) {
 		return nil, nil
 	}
 	return o.commit, nil
+}
+
+// briefly returns a function that fails after maxBriefReplays.
+func briefly(run replay.Run) replay.Run {
+	count := 0
+	return func(past, events []*event) (*protos.WorkflowResponse, error) {
+		count++
+		if count > maxBriefReplays {
+			return nil, status.Errorf(codes.FailedPrecondition, "the decision takes more than %d replays", maxBriefReplays)
+		}
+		return run(past, events)
+	}
 }
 
 // isCommitted reports whether the store has applied a write of the request that seemed to fail.

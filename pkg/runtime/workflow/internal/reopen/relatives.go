@@ -47,6 +47,8 @@ const (
 // Request asks for a retry. Sidecars exchange its JSON, and that of a Response.
 type Request struct {
 	DryRun bool `json:"dryRun,omitempty"`
+	// Brief makes a dry run fail with FailedPrecondition where it would need more than maxBriefReplays at one instance.
+	Brief bool `json:"brief,omitempty"`
 	// Force continues a child that has not failed, even if its parent may no longer wait for it.
 	Force bool   `json:"force,omitempty"`
 	From  Sender `json:"from,omitempty"`
@@ -149,7 +151,7 @@ func unavailable(err error) string {
 // askParent returns nil if the instance may continue. It sets done.Parent if an ancestor has continued it already.
 func (o *operation) askParent(ctx context.Context) error {
 	parent := o.parent.GetWorkflowInstance()
-	req := Request{DryRun: o.DryRun, From: FromChild, Execution: parent.GetExecutionId().GetValue(), Step: o.parent.GetTaskScheduledId()}
+	req := Request{DryRun: o.DryRun, Brief: o.Brief, From: FromChild, Execution: parent.GetExecutionId().GetValue(), Step: o.parent.GetTaskScheduledId()}
 	res, err := o.owner.Call(ctx, o.parent.GetAppID(), parent.GetInstanceId(), req)
 	why := cmp.Or(unavailable(err), res.Message)
 	// The parent of an instance that has not failed has seen no error.
@@ -185,7 +187,7 @@ func (o *operation) callChildren(ctx context.Context, children []Step, dryRun bo
 	group.SetLimit(maxCalls)
 	for _, s := range children {
 		id := s.Begun.GetEventId()
-		req := Request{DryRun: dryRun, From: FromParent, Execution: o.state.execution, Step: id, Failure: o.checked[id].Failure}
+		req := Request{DryRun: dryRun, Brief: o.Brief, From: FromParent, Execution: o.state.execution, Step: id, Failure: o.checked[id].Failure}
 		group.Go(func() error {
 			res, err := o.owner.Call(ctx, s.Begun.GetRouter().GetTargetAppID(), s.childID(), req)
 			mu.Lock()
