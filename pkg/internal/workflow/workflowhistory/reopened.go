@@ -27,10 +27,26 @@ type Reopening struct {
 	Ahead bool `json:"ahead,omitempty"`
 	// Children has the open children that existed at the time, by the IDs of their steps. The value identifies the failure
 	// from which the child must continue, or is 0.
-	Children map[int32]int64 `json:"children,omitempty"`
-	// Abandoned has the open activities for which the code did not wait, by the IDs of their steps. The value counts their failed
-	// attempts. The attempt after those is not sent again.
-	Abandoned map[int32]int `json:"abandoned,omitempty"`
+	Children  map[int32]int64 `json:"children,omitempty"`
+	Abandoned Abandoned       `json:"abandoned,omitempty"`
+}
+
+// Abandoned has the open activities for which the code did not wait at a retry, by the IDs of their steps. The value counts
+// their failed attempts.
+type Abandoned map[int32]int
+
+// LastAbandoned returns what the last retry of a history has abandoned.
+func LastAbandoned(history []*protos.HistoryEvent) (last Abandoned) {
+	for _, r := range Reopenings(history...) {
+		last = r.Abandoned
+	}
+	return last
+}
+
+// LeavesOut reports whether an activity with so many failed attempts is abandoned, and no attempt has begun since.
+func (a Abandoned) LeavesOut(id int32, failed int) bool {
+	then, ok := a[id]
+	return ok && failed <= then
 }
 
 // ReopenedStep is an activity or a child workflow whose failure a retry has removed.

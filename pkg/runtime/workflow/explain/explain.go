@@ -124,7 +124,7 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 	races := f.races()
 	lost := races.Lost()
 	retries := f.retries()
-	leftOut := f.leftOutByRetry()
+	abandoned := workflowhistory.LastAbandoned(f.History)
 	open, timeouts := f.openSteps()
 	open = slices.DeleteFunc(open, func(e *event) bool {
 		_, troubled := troubles[e.GetEventId()] // A wrong guess must not hide why an instance hangs.
@@ -135,7 +135,7 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 		if attempt, ok := f.Attempts[e.GetEventId()]; ok {
 			w = f.ofAttempt(w, attempt, progress.Stall != nil)
 		}
-		if leftOut[e.GetEventId()] {
+		if abandoned.LeavesOut(e.GetEventId(), f.Attempts[e.GetEventId()].Number-1) {
 			w.What += " (the last retry has left it out, because the workflow did not wait for it)"
 			w.Remedy = "if the workflow needs its result after all: " + Command("retry", f.ID)
 		}

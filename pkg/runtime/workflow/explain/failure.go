@@ -42,17 +42,6 @@ func (f *Facts) ofAttempt(w wait, a workflowapi.Attempt, stalled bool) wait {
 	return w
 }
 
-// leftOutByRetry returns the IDs of the open activities that the last retry has abandoned, unless an attempt has begun since.
-func (f *Facts) leftOutByRetry() map[int32]bool {
-	leftOut := make(map[int32]bool)
-	if all := workflowhistory.Reopenings(f.History...); len(all) > 0 {
-		for id, failed := range all[len(all)-1].Abandoned {
-			leftOut[id] = f.Attempts[id].Number <= failed+1
-		}
-	}
-	return leftOut
-}
-
 // ofHeldFailures returns a wait for each activity whose failure a retry would discard.
 func (f *Facts) ofHeldFailures() (waits []wait) {
 	held := make(map[int32]*event)

@@ -16,7 +16,7 @@ type Record struct {
 	Steps    *workflowhistory.Steps
 	Attempts failures.Attempts
 	// Abandoned comes from the last workflowhistory.Reopening.
-	Abandoned map[int32]int
+	Abandoned workflowhistory.Abandoned
 	// Waiting returns the events that no turn has taken.
 	Waiting func() []*protos.HistoryEvent
 }
@@ -141,7 +141,6 @@ func (r Record) pending(open []int) []int {
 	return slices.DeleteFunc(open, func(at int) bool {
 		_, isSent := kindOf(r.History[at])
 		id := r.History[at].GetEventId()
-		failed, isAbandoned := r.Abandoned[id]
-		return !isSent || arrived[id] || r.Attempts[id].Paused() || isAbandoned && r.Attempts[id].Failed <= failed
+		return !isSent || arrived[id] || r.Attempts[id].Paused() || r.Abandoned.LeavesOut(id, r.Attempts[id].Failed)
 	})
 }

@@ -250,10 +250,10 @@ func (o *operation) commitOf(rec Record, progress workflowhistory.Progress, p Pl
 			c.Attempts[s.Begun.GetEventId()] = rec.Attempts[s.Begun.GetEventId()].Next(s.Failure)
 		}
 	}
+	abandoned := workflowhistory.LastAbandoned(rec.History)
 	for _, s := range p.Resumed {
-		id, all := s.Begun.GetEventId(), workflowhistory.Reopenings(rec.History...)
-		if failed := all[len(all)-1].Abandoned[id]; rec.Attempts[id].Failed <= failed {
-			c.Attempts[id] = failures.Attempt{Failed: failed + 1, Exempt: failed + 1}
+		if id := s.Begun.GetEventId(); abandoned.LeavesOut(id, rec.Attempts[id].Failed) {
+			c.Attempts[id] = failures.Attempt{Failed: abandoned[id] + 1, Exempt: abandoned[id] + 1}
 		}
 	}
 	sent := maps.Clone(c.Attempts)
