@@ -41,6 +41,9 @@ func (w *Workflow) validateFailures(d *decoder) {
 		if slices.ContainsFunc(w.ActivityRetries[:i], func(other ActivityRetry) bool { return other.Name == r.Name }) {
 			d.problem(item+".name", repeated)
 		}
+		if r.Name == "" && d.header.Has(item+".name") {
+			d.warn(item+".name", "is empty: name an activity, or remove the field to retry all activities")
+		}
 		if strings.ContainsAny(r.Name, ",;") || r.Name != strings.TrimSpace(r.Name) {
 			d.warn(item+".name", "%.200q is not one name: give each activity an entry, without spaces around its name", r.Name)
 		}

@@ -162,6 +162,8 @@ func TestADoubtfulEntryAllowsNoRetries(t *testing.T) {
 		"{name: charge, maxRetries: 0}" + general:                {1, 7},
 		"{name: charge, maxAttempts: 5, exept: [A]}" + general:   {1, 7},
 		"{name: charge, maxAttempts: 1, maxAttempts: 5}":         {1},
+		"{name: , maxAttempts: 5}":                               {1},
+		"{name: '', maxAttempts: 5}":                             {1},
 		"{activity: mail, maxAttempts: 5}":                       {1},
 		"null":                                                   {1},
 		"{name: 'charge, refund', maxAttempts: 1}" + general:     {1, 1},
