@@ -260,9 +260,7 @@ func (a *App) applyTogether(ctx context.Context, c Change, instances []workflowa
 			case code == workflowapi.CodeConflict && c.Action == workflowapi.Retry && i.Status == "RUNNING":
 				r = Result{ID: i.ID, Skipped: "no activity waits for its next attempt"}
 			case code == workflowapi.CodeConflict:
-				if now, err := a.Get(ctx, i.ID); err == nil && now.Status != i.Status {
-					r = Result{ID: i.ID, Skipped: "it has become " + now.Status}
-				}
+				r = a.skipIfChanged(ctx, r, i)
 			}
 			if c.retries() {
 				r = skipRefusal(r, i)
@@ -275,4 +273,16 @@ func (a *App) applyTogether(ctx context.Context, c Change, instances []workflowa
 		})
 	}
 	return group.Wait()
+}
+
+// skipIfChanged turns a conflict into a skip if the instance has changed since it was selected.
+func (a *App) skipIfChanged(ctx context.Context, conflict Result, i workflowapi.Instance) Result {
+	switch now, err := a.Get(ctx, i.ID); {
+	case err != nil:
+	case now.Status != i.Status:
+		return Result{ID: i.ID, Skipped: "it has become " + now.Status}
+	case now.Status == "FAILED" && now.Updated.After(i.Updated): // as after the retry of a sibling
+		return Result{ID: i.ID, Skipped: "it was retried meanwhile, and has failed again"}
+	}
+	return conflict
 }

@@ -52,9 +52,10 @@ func isRefusedRetry(err error) bool {
 }
 
 // skipRefusal turns the refusal to retry a selected FAILED instance into a skip. Many instances fail for good, such as an
-// order that was refunded, and would otherwise fail each later command for all instances.
+// order that was refunded, and would otherwise fail each later command for all instances. A conflict stays an error,
+// because it passes, as with an older sidecar or a suspended parent.
 func skipRefusal(r Result, i workflowapi.Instance) Result {
-	if i.Status != "FAILED" || !isRefusedRetry(r.Err) {
+	if i.Status != "FAILED" || !isRefusedRetry(r.Err) || sidecarapi.ErrorCode(r.Err) == workflowapi.CodeConflict {
 		return r
 	}
 	return Result{ID: i.ID, Skipped: r.Err.Error(), Hint: `Some instances were not retried. "dapr workflow explain" shows what would help each of them.`}

@@ -116,3 +116,10 @@ func TestAChangeWithoutAnEffectReportsNoSuccess(t *testing.T) {
 		assert.Regexp(t, want, out+errOut, line)
 	}
 }
+
+func TestABulkRetryFailsOnATemporaryConflict(t *testing.T) {
+	h := &workflowHost{instances: []workflowapi.Instance{{ID: "a", Status: "FAILED"}}, refusals: map[string]string{"a": workflowapi.CodeConflict}}
+	out, _, code := withWorkflows(t, h).run("workflow", "-k", "retry", "--all")
+	assert.NotZero(t, code)
+	assert.NotContains(t, out, "Skipped")
+}
