@@ -43,6 +43,10 @@ func (c Change) reruns() bool {
 
 func (c Change) retries() bool { return c.Action == workflowapi.Retry && !c.GiveUp }
 
+// takesFailed reports whether the change has an effect on a FAILED instance, as well as on unfinished ones. A termination
+// forbids its retry.
+func (c Change) takesFailed() bool { return c.retries() || c.Action == workflowapi.Terminate }
+
 // statuses returns those of the instances on which the action has an effect.
 func (c Change) statuses() []string {
 	switch c.Action {
@@ -67,13 +71,13 @@ func (c Change) statuses() []string {
 
 // Narrow limits a query to the instances on which the change has an effect. It is an error if the query names
 // another status. A forced purge takes any status, but selects an unfinished instance only if the query names its
-// status. Likewise, Retry ends the pauses of running instances only if the query names that status.
+// status. Likewise, Retry takes running instances, and Terminate failed ones, only if the query names that status.
 func (c Change) Narrow(q workflowapi.Query) (workflowapi.Query, error) {
 	for _, status := range q.Statuses {
 		switch {
 		case slices.Contains(c.statuses(), status):
 		case c.Action == workflowapi.Purge && c.Force:
-		case c.retries() && status == "RUNNING":
+		case c.retries() && status == "RUNNING", c.takesFailed() && status == "FAILED":
 		case c.Action == workflowapi.Purge:
 			return q, fmt.Errorf("an instance that is %s has not ended: terminate it first, or purge it with --force", status)
 		default:
@@ -150,8 +154,8 @@ func (a *App) apply(ctx context.Context, c Change, id string) Result {
 		return a.sendAndJudge(ctx, c, i)
 	case c.Action == workflowapi.Raise:
 		return Result{ID: id, Err: endedError{fmt.Errorf("the instance %q is %s, and takes no more events", id, i.Status)}}
-	case c.retries() && i.Status == "FAILED":
-		return a.send(ctx, c, id)
+	case c.takesFailed() && i.Status == "FAILED":
+		return a.sendAndJudge(ctx, c, i)
 	}
 	return Result{ID: id, Skipped: "it is " + i.Status, Hint: c.hint(i)}
 }

@@ -59,9 +59,11 @@ func (c Change) isFutile(e workflowapi.Explanation) bool {
 	return !waitsFor("recovery")
 }
 
-// hint returns Result.Hint for the actions that sound as if they continued a failed or stalled instance.
+// hint returns Result.Hint for the actions that sound as if they changed the status of a failed or stalled instance.
 func (c Change) hint(i workflowapi.Instance) string {
 	switch {
+	case c.Action == workflowapi.Terminate && i.Status == "FAILED":
+		return "A failed instance keeps its status, but cannot be retried after its termination."
 	case c.Action != workflowapi.Resume && c.Action != workflowapi.Recover:
 	case i.Status == "FAILED" || i.StallReason == workflowapi.StallFailure:
 		return RetryHint

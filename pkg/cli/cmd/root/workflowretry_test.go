@@ -123,3 +123,14 @@ func TestABulkRetryFailsOnATemporaryConflict(t *testing.T) {
 	assert.NotZero(t, code)
 	assert.NotContains(t, out, "Skipped")
 }
+
+func TestTerminateGivesUpAFailedInstanceOnlyOnRequest(t *testing.T) {
+	h := &workflowHost{instances: []workflowapi.Instance{{ID: "a", Status: "FAILED"}}}
+	p := withWorkflows(t, h)
+	for selector, want := range map[string]int{"a": 1, "--filter-status=FAILED": 1, "--all": 0} {
+		out, errOut, code := p.run("workflow", "-k", "terminate", selector)
+		assert.Zero(t, code, errOut)
+		assert.Len(t, h.taken(), want, selector)
+		assert.Equal(t, want, strings.Count(out+errOut, "cannot be retried"), selector)
+	}
+}

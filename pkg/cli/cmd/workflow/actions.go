@@ -85,7 +85,8 @@ func newCmdTerminate(opts *options) *cobra.Command {
 		Use:   "terminate [ID...]",
 		Short: "Terminate workflow instances",
 		Long: `Terminate workflow instances and their children. No more of their code runs, including
-compensation steps. Running activities continue, and the histories are kept.`,
+compensation steps. Running activities continue, and the histories are kept.
+A failed instance, selected by its ID or its status, stays FAILED and cannot be retried.`,
 		Example: `  dapr workflow terminate a1 --output '{"reason":"withdrawn"}'
   dapr workflow terminate --filter-name order --filter-min-age 30d --dry-run`,
 	})
