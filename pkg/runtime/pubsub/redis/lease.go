@@ -97,12 +97,7 @@ func (s *session) offer(ctx context.Context, byFailures map[int][]string) error 
 
 // claimAll gives those events of a consumer to another one that choose returns true for, and returns their IDs.
 func (s *session) claimAll(ctx context.Context, from, to string, idle time.Duration, choose func(redis.XPendingExt) bool, options ...any) (all []string, err error) {
-	for start := "-"; ; {
-		args := &redis.XPendingExtArgs{Stream: s.topic, Group: s.group, Consumer: from, Start: start, End: "+", Count: page}
-		pending, err := send(ctx, s.reader.commands, s.server, func(p redis.Pipeliner) *redis.XPendingExtCmd { return p.XPendingExt(ctx, args) })
-		if err != nil && !errors.Is(err, redis.Nil) {
-			return nil, err
-		}
+	err = s.eachPage(ctx, from, func(pending []redis.XPendingExt) error {
 		var chosen []string
 		for _, p := range pending {
 			if choose(p) {
@@ -111,8 +106,21 @@ func (s *session) claimAll(ctx context.Context, from, to string, idle time.Durat
 		}
 		claimed, err := s.claim(ctx, to, idle, chosen, options...)
 		all = append(all, claimed...)
-		if err != nil || len(pending) < page {
-			return all, err
+		return err
+	})
+	return all, err
+}
+
+// eachPage passes the unacknowledged events of a consumer to visit, oldest first, until that fails.
+func (s *session) eachPage(ctx context.Context, consumer string, visit func([]redis.XPendingExt) error) error {
+	for start := "-"; ; {
+		args := &redis.XPendingExtArgs{Stream: s.topic, Group: s.group, Consumer: consumer, Start: start, End: "+", Count: page}
+		pending, err := send(ctx, s.reader.commands, s.server, func(p redis.Pipeliner) *redis.XPendingExtCmd { return p.XPendingExt(ctx, args) })
+		if err != nil && !errors.Is(err, redis.Nil) {
+			return err
+		}
+		if err := visit(pending); err != nil || len(pending) < page {
+			return err
 		}
 		at, number := splitID(pending[len(pending)-1].ID)
 		start = fmt.Sprintf("%d-%d", at, number+1)
@@ -198,7 +206,12 @@ func (s *session) reclaim(ctx context.Context, waiting bool, recent time.Duratio
 			lease = min(lease, longestLease)
 		}
 		if idle < lease {
-			unsure = unsure || idle > recent
+			if waiting && !unsure {
+				unsure, err = s.lacksHeartbeat(ctx, consumer, recent)
+			}
+			if err != nil {
+				return nil, false, err
+			}
 			continue
 		}
 		failures := make(map[string]int)
@@ -218,6 +231,18 @@ func (s *session) reclaim(ctx context.Context, waiting bool, recent time.Duratio
 		}
 	}
 	return reclaimed, unsure, nil
+}
+
+// lacksHeartbeat reports whether the consumer has events, and has read or claimed none of them in the recent time. The
+// consumer's own idle time proves no life, because Redis resets that time when it loads its append-only file.
+func (s *session) lacksHeartbeat(ctx context.Context, consumer string, recent time.Duration) (bool, error) {
+	var hasEvents, alive bool
+	err := s.eachPage(ctx, consumer, func(pending []redis.XPendingExt) error {
+		hasEvents = hasEvents || len(pending) > 0
+		alive = alive || slices.ContainsFunc(pending, func(p redis.XPendingExt) bool { return p.Idle <= recent })
+		return nil
+	})
+	return hasEvents && !alive, err
 }
 
 // unknown is the idle time of a consumer for whose events only their own idle time counts.

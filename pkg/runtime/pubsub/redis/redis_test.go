@@ -193,6 +193,28 @@ func TestEventsOfAKilledInstance(t *testing.T) {
 	}
 }
 
+// At its start, Redis replays the last XCLAIM of a killed consumer. The event keeps its idle time, but the consumer does not.
+func TestARestartOfRedisIsNoHeartbeat(t *testing.T) {
+	t.Parallel()
+	d := open(t, servers.Redis(t), "1m")
+	publish(t, d, "x")
+	other, err := d.newSession(t.Context(), contrib.SubscribeRequest{Topic: "t"})
+	require.NoError(t, err)
+	events, err := other.readNew(t.Context())
+	require.NoError(t, err)
+	successor, err := d.newSession(t.Context(), contrib.SubscribeRequest{Topic: "t"})
+	require.NoError(t, err)
+	overtakes := func(idle time.Duration) bool {
+		_, err := other.claim(t.Context(), other.name, 0, []string{events[0].ID}, "IDLE", idle.Milliseconds())
+		require.NoError(t, err)
+		reclaimed, unsure, err := successor.reclaim(t.Context(), true, time.Minute)
+		require.NoError(t, err)
+		return !unsure && len(reclaimed) == 0
+	}
+	require.False(t, overtakes(time.Hour))
+	require.True(t, overtakes(0), "nobody waits for a consumer that is alive")
+}
+
 // owners returns how many events each consumer has.
 func owners(t *testing.T, server string) map[string]int64 {
 	t.Helper()
