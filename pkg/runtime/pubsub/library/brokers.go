@@ -125,6 +125,10 @@ var Pulsar = Description{newBatcher: newPulsarBatcher, Behaviour: func(settings 
 	if kind := strings.ToLower(pubsub.Setting(settings, "subscribeType")); kind != "exclusive" && kind != "failover" {
 		b.Delays = pulsarDelays
 	}
+	// The driver declares BULK_SUBSCRIBE_IMMEDIATE in both modes, although batches can fill in the mode async.
+	b.Serial = func(metadata map[string]string) bool {
+		return strings.EqualFold(cmp.Or(metadata["processMode"], pubsub.Setting(settings, "processMode")), "sync")
+	}
 	b.Redelivery = pubsub.Uncounted
 	b.CheckTopic = rule(`^[^/[:cntrl:]]{1,255}$`, `^__`, "a topic in Pulsar has at most 255 characters, no slash and no control character, and does not begin with __")
 	return b

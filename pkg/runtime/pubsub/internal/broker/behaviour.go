@@ -61,6 +61,10 @@ type Behaviour struct {
 	// OrderedReason is set if a single unacknowledged event can make the broker stop sending to a subscription with
 	// orderedBy, as with MQTT, which needs acknowledgments in order. The text explains that stall to the user.
 	OrderedReason string
+	// Serial reports whether the driver may hold back the next event of a subscription with this metadata until the last
+	// one is acknowledged. A bulk subscription then does not wait for a batch to fill. If Serial is nil, the feature
+	// BULK_SUBSCRIBE_IMMEDIATE decides.
+	Serial func(metadata map[string]string) bool
 
 	// BatchLen returns how many of the first entries of a bulk publish the driver can send in one round trip, at most
 	// len(entries). For a result below 2, the sidecar calls Publish with the first entry. BatchLen must not block. If

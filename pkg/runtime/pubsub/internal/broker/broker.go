@@ -136,6 +136,14 @@ func (br *Broker) DeclaredRetries() *resiliency.Policy {
 // Has reports whether the driver declares the feature.
 func (br *Broker) Has(f contrib.Feature) bool { return slices.Contains(br.features, f) }
 
+// IsSerial reports whether a subscription with the metadata may get no further event before it has acknowledged the last.
+func (br *Broker) IsSerial(metadata map[string]string) bool {
+	if br.Serial != nil {
+		return br.Serial(metadata)
+	}
+	return br.Has(contrib.FeatureBulkSubscribeImmediate)
+}
+
 // Capabilities returns the driver's features for the metadata API.
 func (br *Broker) Capabilities() []string {
 	names := make([]string, 0, len(br.features))

@@ -20,6 +20,10 @@ import (
 // event with the same key comes only after the app's response.
 const orderedWait = 5 * time.Millisecond
 
+// serialWait is how long a batch waits for more events of a serial broker. Only events that have arrived together, as from
+// several partitions, can join it.
+const serialWait = time.Millisecond
+
 // memoryCheck is how often a batch checks whether the events that it awaits lack memory.
 const memoryCheck = 50 * time.Millisecond
 
@@ -30,6 +34,8 @@ type batcher struct {
 	// unacknowledged, because a larger batch would never fill. The limit does not apply to events that the driver
 	// already delivers as a batch. mu guards the field.
 	maxSize int
+	// serial says that the broker may send the next event only after the app's response.
+	serial bool
 
 	mu      sync.Mutex
 	pending map[batchKey]*batch
@@ -67,7 +73,7 @@ type entry struct {
 }
 
 func (a *appCaller) newBatcher(br *broker.Broker, s *subscription.Subscription) *batcher {
-	q := &batcher{call: a.callHTTP, pending: make(map[batchKey]*batch)}
+	q := &batcher{call: a.callHTTP, serial: br.IsSerial(s.Metadata), pending: make(map[batchKey]*batch)}
 	q.resize(br, s)
 	if !a.app.Protocol().IsHTTP() {
 		q.call = a.callGRPC
@@ -150,7 +156,7 @@ func (q *batcher) add(s *subscription.Subscription, key batchKey, e *entry) (b *
 	defer q.mu.Unlock()
 	b = q.pending[key]
 	if b == nil {
-		b = newBatch(s, key.source)
+		b = q.newBatch(s, key.source)
 		q.pending[key] = b
 		first = true
 	}
@@ -164,13 +170,15 @@ func (q *batcher) add(s *subscription.Subscription, key batchKey, e *entry) (b *
 }
 
 // newBatch returns an empty batch. The caller holds the batcher's lock.
-func newBatch(s *subscription.Subscription, source *broker.DriverBatch) *batch {
+func (q *batcher) newBatch(s *subscription.Subscription, source *broker.DriverBatch) *batch {
 	b := &batch{full: make(chan struct{}), done: make(chan struct{}), wait: s.BatchWait()}
 	if source != nil {
 		b.after = source.LastDone
 		source.LastDone = b.done
 	}
 	switch {
+	case q.serial && source == nil:
+		b.wait = min(b.wait, serialWait)
 	case s.OrderedBy != nil:
 		b.wait = min(b.wait, orderedWait)
 	case source != nil && len(source.Missing) > 0:

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/envelope"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
@@ -163,5 +164,30 @@ func TestABulkRequestInOrderHardlyWaits(t *testing.T) {
 		start := time.Now()
 		require.NoError(t, q.send(t.Context(), s, "/", Arrival{CloudEvent: new(envelope.CloudEvent)}))
 		require.Equal(t, orderedWait, time.Since(start))
+	})
+}
+
+// immediate is a driver that declares that batches cannot fill.
+type immediate struct{ recordingDriver }
+
+func (*immediate) Features() []contrib.Feature {
+	return []contrib.Feature{contrib.FeatureBulkSubscribeImmediate}
+}
+
+func TestABatchDoesNotWaitForASerialBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		br, err := broker.Open(t.Context(), new(immediate), component.Spec{Name: "pubsub", Type: "pubsub.fake"}, broker.Options{})
+		require.NoError(t, err)
+		s := subscribed(t, resource.SubscriptionSpec{Routes: resource.Routes{Default: "/t"}, BulkSubscribe: resource.BulkSubscribe{Enabled: true}})
+		wait := func() time.Duration {
+			c := managerWith(Options{App: new(app.Channel)}, telemetry.Discard()).newAppConsumer(br, s)
+			c.batcher.call = func(context.Context, *subscription.Subscription, string, []*entry) error { return nil }
+			start := time.Now()
+			require.True(t, handle(t.Context(), t, c, "{}"))
+			return time.Since(start)
+		}
+		require.Equal(t, time.Millisecond, wait())
+		br.Serial = func(map[string]string) bool { return false }
+		require.Equal(t, time.Second, wait(), "the driver knows that the batches of this subscription can fill")
 	})
 }
