@@ -26,7 +26,7 @@ import (
 )
 
 var (
-	measuredProgram = flag.String("daprd-all", "../../bin/daprd-all", "the sidecar that BenchmarkKafka measures")
+	measuredProgram = flag.String("daprd-all", "../../bin/daprd-all", "the sidecar that BenchmarkKafka and BenchmarkBroadcast measure")
 	baselineProgram = flag.String("baseline", "", "another build of daprd-all, with which BenchmarkKafka compares it")
 )
 
@@ -42,8 +42,8 @@ metadata: {name: bulk}
 spec: {pubsubname: distant, topic: %[1]s-bulk, routes: {default: /orders}, bulkSubscribe: {enabled: true, maxMessagesCount: 500, maxAwaitDurationMs: 10}}
 `
 
-// kafkaSidecar is one of the compared builds, with an app and topics of its own.
-type kafkaSidecar struct {
+// eventSidecar is one of two compared sidecars, with an app and topics of its own.
+type eventSidecar struct {
 	*process
 	name    string
 	client  runtimev1.DaprClient
@@ -58,11 +58,11 @@ func BenchmarkKafka(b *testing.B) {
 	}
 	cable := servers.ApacheKafka(b)
 	require.NoError(b, within(b.Context(), options{}, io.Discard, func(ctx context.Context, run *bench) error {
-		pair := []*kafkaSidecar{
+		pair := []*eventSidecar{
 			startKafkaSidecar(ctx, b, run, "baseline", *baselineProgram, cable.Address),
 			startKafkaSidecar(ctx, b, run, "measured", *measuredProgram, cable.Address),
 		}
-		for _, load := range []kafkaLoad{
+		for _, load := range []eventLoad{
 			{name: "publish-1-caller", events: 500, callers: 1},
 			{name: "publish-32-callers", events: 3200, callers: 32},
 			{name: "publish-32-callers-distant", events: 1600, callers: 32, delay: serverDelay},
@@ -77,7 +77,7 @@ func BenchmarkKafka(b *testing.B) {
 	}))
 }
 
-type kafkaLoad struct {
+type eventLoad struct {
 	name   string
 	events int
 	// callers publish single events. Without any, one caller publishes in bulk.
@@ -87,7 +87,7 @@ type kafkaLoad struct {
 	delay        time.Duration // of the broker's responses
 }
 
-func (l kafkaLoad) run(b *testing.B, s *kafkaSidecar) {
+func (l eventLoad) run(b *testing.B, s *eventSidecar) {
 	b.Helper()
 	switch {
 	case l.callers > 0:
@@ -99,7 +99,8 @@ func (l kafkaLoad) run(b *testing.B, s *kafkaSidecar) {
 	}
 }
 
-func (l kafkaLoad) compare(b *testing.B, pair []*kafkaSidecar) {
+// compare reports the medians of both sidecars, and returns them by unit.
+func (l eventLoad) compare(b *testing.B, pair []*eventSidecar) map[string]float64 {
 	b.Helper()
 	for _, s := range pair {
 		l.run(b, s) // this creates the topics, and warms the broker up
@@ -121,23 +122,37 @@ func (l kafkaLoad) compare(b *testing.B, pair []*kafkaSidecar) {
 		}
 	}
 	b.ReportMetric(0, "ns/op")
+	medians := make(map[string]float64)
 	for unit, all := range figures {
 		slices.Sort(all)
-		b.ReportMetric(all[len(all)/2], unit)
+		medians[unit] = all[len(all)/2]
+		b.ReportMetric(medians[unit], unit)
 	}
+	return medians
 }
 
-func startKafkaSidecar(ctx context.Context, b *testing.B, run *bench, name, program, broker string) *kafkaSidecar {
+func startKafkaSidecar(ctx context.Context, b *testing.B, run *bench, name, program, broker string) *eventSidecar {
 	b.Helper()
-	s := &kafkaSidecar{name: name, arrived: make(chan struct{}, 100_000)}
+	dir, err := run.component(distantName, "pubsub.kafka", kafkaSettings(broker))
+	require.NoError(b, err)
+	return startEventSidecar(ctx, b, run, name, program, dir, fmt.Sprintf(kafkaSubscriptions, name))
+}
+
+func kafkaSettings(broker string) map[string]string {
+	return map[string]string{"brokers": broker, "authType": "none", "initialOffset": "oldest", "readTimeout": "1m"}
+}
+
+// startEventSidecar adds the subscriptions to the resources in dir, and starts a sidecar with its app.
+func startEventSidecar(ctx context.Context, b *testing.B, run *bench, name, program, dir, subscriptions string) *eventSidecar {
+	b.Helper()
+	s := &eventSidecar{name: name, arrived: make(chan struct{}, 100_000)}
 	routes := http.NewServeMux()
 	routes.Handle("/orders", acceptBatches(s.arrived))
 	routes.HandleFunc("/single", func(http.ResponseWriter, *http.Request) { s.arrived <- struct{}{} })
 	app := httptest.NewServer(routes)
 	b.Cleanup(app.Close)
-	dir, err := run.component(distantName, "pubsub.kafka", map[string]string{"brokers": broker, "authType": "none", "initialOffset": "oldest", "readTimeout": "1m"})
+	err := os.WriteFile(filepath.Join(dir, "subscriptions.yaml"), []byte(subscriptions), 0o600)
 	require.NoError(b, err)
-	require.NoError(b, os.WriteFile(filepath.Join(dir, "subscriptions.yaml"), fmt.Appendf(nil, kafkaSubscriptions, name), 0o600))
 	s.process, _, err = run.sidecarOf(ctx, program, "", name, "--resources-path", dir, "--app-port", fmt.Sprint(app.Listener.Addr().(*net.TCPAddr).Port))
 	require.NoError(b, err)
 	b.Cleanup(s.stop)
@@ -148,7 +163,7 @@ func startKafkaSidecar(ctx context.Context, b *testing.B, run *bench, name, prog
 	return s
 }
 
-func (s *kafkaSidecar) publish(b *testing.B, events, callers int) {
+func (s *eventSidecar) publish(b *testing.B, events, callers int) {
 	b.Helper()
 	request := &runtimev1.PublishEventRequest{PubsubName: distantName, Topic: s.name + "-unread", Data: []byte(value), DataContentType: "application/json"}
 	var group sync.WaitGroup
@@ -164,7 +179,7 @@ func (s *kafkaSidecar) publish(b *testing.B, events, callers int) {
 }
 
 // bulkPublish gives all events one key, so that one partition has a backlog while the others are idle.
-func (s *kafkaSidecar) bulkPublish(b *testing.B, topic string, events int) {
+func (s *eventSidecar) bulkPublish(b *testing.B, topic string, events int) {
 	b.Helper()
 	request := &runtimev1.BulkPublishRequest{PubsubName: distantName, Topic: s.name + "-" + topic, Metadata: map[string]string{"partitionKey": "same"}}
 	for i := range batchSize {
@@ -177,7 +192,7 @@ func (s *kafkaSidecar) bulkPublish(b *testing.B, topic string, events int) {
 	}
 }
 
-func (s *kafkaSidecar) deliver(b *testing.B, topic string, events int) {
+func (s *eventSidecar) deliver(b *testing.B, topic string, events int) {
 	b.Helper()
 	s.bulkPublish(b, topic, events)
 	limit := time.After(2 * time.Minute)

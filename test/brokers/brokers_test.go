@@ -39,6 +39,7 @@ func TestInMemory(t *testing.T) {
 	for _, mode := range []string{"", "single", "parallel"} {
 		b := broker("pubsub.in-memory", map[string]string{"concurrencyMode": mode})
 		b.Forgets, b.Copies, b.Blocks, b.Wildcard, b.Separator = true, true, mode == "single", "wild.*", "."
+		b.BroadcastHasGaps = true
 		b.Unbatched = mode == "single"
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()

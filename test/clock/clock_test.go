@@ -42,6 +42,8 @@ spec:
 
 const ordered = `{"pubsubname": "events", "topic": "ordered", "route": "/ordered", "metadata": {"orderedBy": "source"}}`
 
+const broadcast = `{"pubsubname": "events", "topic": "news", "route": "/news", "metadata": {"broadcast": "true"}}`
+
 // apps are two apps in one world, which all cases share. Each case leaves nothing that fires.
 type apps struct {
 	*world
@@ -59,7 +61,7 @@ func TestWorld(t *testing.T) {
 	w := newWorld(t)
 	a := &apps{
 		world: w, proceed: make(chan struct{}),
-		shop: w.start(t, given{id: "shop", subscriptions: subscriptions("ping") + "," + ordered}),
+		shop: w.start(t, given{id: "shop", subscriptions: subscriptions("ping") + "," + ordered + "," + broadcast}),
 		mail: w.start(t, given{id: "mail", subscriptions: subscriptions("pong", "saved", "failing", "expiring"), resources: retries}),
 	}
 	a.work(t)
@@ -75,6 +77,7 @@ func TestWorld(t *testing.T) {
 		{"refused jumps change nothing", a.refusals},
 		{"frequent firings are skipped, and others are not", a.frequent},
 		{"quiet follows events through both apps", a.relay},
+		{"quiet waits for a broadcast", a.broadcast},
 		{"quiet waits for an outbox", a.outbox},
 		{"quiet waits for a streaming subscriber", a.streaming},
 		{"retries do not sleep", a.retries},
@@ -294,6 +297,14 @@ func (a *apps) relay(t *testing.T) {
 		do(t, a.mail, "POST", "/v1.0/publish/events/ping", "1")
 		a.quiet(t)
 		require.Len(t, a.take(), hops)
+	}
+}
+
+func (a *apps) broadcast(t *testing.T) {
+	for range 20 {
+		do(t, a.mail, "POST", "/v1.0/publish/events/news", "1")
+		a.quiet(t)
+		require.Equal(t, []string{"shop /news"}, a.take())
 	}
 }
 

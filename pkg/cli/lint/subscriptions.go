@@ -9,6 +9,7 @@ import (
 	kitstrings "github.com/dapr/kit/strings"
 
 	"github.com/hyperdapr/dapr/pkg/catalog"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/broadcast"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -17,6 +18,12 @@ import (
 func (c *checker) checkSubscription(s *resource.Subscription) {
 	h := s.Head()
 	c.checkProtections(s)
+	if err := c.broadcastError(s); err != nil {
+		c.problem(h, "spec.metadata", "%v", err)
+	}
+	if broadcast.HasConsumerID(s.Spec.Metadata) {
+		c.warning(h, "spec.metadata", "the subscription %s", broadcast.IgnoredConsumerID)
+	}
 	if _, err := eventrule.ParseLimits(s.Spec.Metadata); err != nil {
 		c.problem(h, "spec.metadata", "%v", err)
 	}
@@ -64,6 +71,32 @@ func (c *checker) checkProtections(s *resource.Subscription) {
 			return
 		}
 	}
+}
+
+// broadcastError returns why a sidecar would refuse the broadcast that the subscription asks for, or nil.
+func (c *checker) broadcastError(s *resource.Subscription) error {
+	if wanted, err := broadcast.Wanted(s.Spec.Metadata); !wanted {
+		return err
+	}
+	for _, app := range c.readersOf(s.Head()) {
+		broker := c.componentsOf(app, "pubsub")[s.Spec.PubsubName]
+		if broker == nil {
+			continue
+		}
+		if !broadcast.Supports(broker.Spec.Type) {
+			return fmt.Errorf("%s is of the type %s, and %w", broker.Name(), broker.Spec.Type, broadcast.ErrUnsupported)
+		}
+		settings := make(map[string]string)
+		for _, item := range broker.Spec.Metadata {
+			if item.Value != nil {
+				settings[item.Name] = string(*item.Value)
+			}
+		}
+		if err := broadcast.CheckComponent(broker.Spec.Type, settings); err != nil {
+			return err
+		}
+	}
+	return broadcast.CheckSubscription(&s.Spec)
 }
 
 // appsOf returns the apps of the run files that load the resource.

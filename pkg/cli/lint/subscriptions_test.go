@@ -49,3 +49,29 @@ func TestTargetsOfSubscriptions(t *testing.T) {
 		}
 	}
 }
+
+func TestBroadcastSubscriptions(t *testing.T) {
+	lint := func(spec, broker string) string {
+		const head = "apiVersion: dapr.io/v2alpha1\nkind: Subscription\nmetadata: {name: s}\nspec: {pubsubname: p, topic: t, "
+		return check(t, map[string]string{"s.yaml": head + spec + "}\n---\n" + broker})
+	}
+	const route = "routes: {default: /a}, "
+	const plain = route + "metadata: {broadcast: true}"
+	memory := component("p", "pubsub.in-memory", "[]", "")
+	require.Empty(t, lint(plain, memory))
+	require.Empty(t, lint(route+"deadLetterTopic: d, metadata: {broadcast: false}", memory))
+	for _, tt := range []struct{ spec, broker, want string }{
+		{route + "metadata: {broadcast: all}", memory, `broadcast is "all"; write true or false`},
+		{plain + ", deadLetterTopic: d", memory, "broadcast cannot be combined with deadLetterTopic"},
+		{"routes: {rules: [{startWorkflow: {name: w}}]}, metadata: {broadcast: true}", memory, "combined with a rule for an actor or a workflow"},
+		{route + "metadata: {broadcast: true, queueName: q}", memory, "combined with queueName"},
+		{route + "metadata: {broadcast: true, queueType: quorum}", memory, "combined with queueType quorum"},
+		{route + "metadata: {broadcast: true, singleActiveConsumer: true}", memory, "combined with singleActiveConsumer"},
+		{plain, component("p", "pubsub.pulsar", "[]", ""), "pubsub.pulsar, and this broker does not support broadcast"},
+		{plain, component("p", "pubsub.rabbitmq", "[{name: queueDeclareMode, value: passive}]", ""), "the component's queueDeclareMode"},
+		{plain, component("p", "pubsub.rabbitmq", "[{name: exchangeKind, value: x-consistent-hash}]", ""), "the component's exchangeKind"},
+		{route + "metadata: {consumerId: a}", memory, "warning: s.yaml:4: spec.metadata: the subscription has a consumerID"},
+	} {
+		require.Contains(t, lint(tt.spec, tt.broker), tt.want)
+	}
+}

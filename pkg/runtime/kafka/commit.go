@@ -26,6 +26,9 @@ func (m *member) commitRegularly(ctx context.Context) {
 
 // commit stores the positions that have changed, each with the origin of its topic. The next call repeats those that fail.
 func (m *member) commit(ctx context.Context) {
+	if m.settings.groupless {
+		return
+	}
 	m.committing.Lock()
 	defer m.committing.Unlock()
 	changed := make(map[partitionID]*partition)

@@ -53,7 +53,8 @@ func (d *driver) open(ctx context.Context, properties map[string]string) error {
 	d.settings = s
 	d.codec = newCodec(s)
 	d.producer = p
-	d.receiver = startReceiver(c, p.sender, s, d.codec, d.log)
+	d.receiver = newReceiver(c, p.sender, s, d.codec, d.log)
+	d.receiver.start()
 	return nil
 }
 
@@ -169,6 +170,7 @@ func (d *pubSub) Behaviour() block.Behaviour {
 	return block.Behaviour{
 		Durable: true, KeepsOrder: true, CheckTopic: checkTopic, Window: 1,
 		MaxSize: func() int { return d.settings.MaxMessageBytes }, MessageID: messageID,
+		Broadcast:    d.newTail,
 		WindowReason: "an event fails or is slow, and Kafka has one position for each partition, so the later events of its partition wait; a deadLetterTopic avoids this",
 	}
 }

@@ -30,7 +30,7 @@ const (
 )
 
 // member is a member of the consumer group. Its protocols are eager, as those of the component library are: each
-// rebalance revokes all its partitions.
+// rebalance revokes all its partitions. The member of a tail joins no group, and has all partitions of one topic.
 type member struct {
 	log       logger.Logger
 	settings  *settings
@@ -71,16 +71,21 @@ func newMember(r *receiver) (*member, error) {
 	alive, abort := context.WithCancel(context.Background())
 	d := r.cluster.newDialer()
 	d.suitsAnyBroker = func(context.Context) bool { return d.respondedAt.Load() == nil } // until then it knows only the bootstrap servers
-	client, err := r.cluster.newClient(d, memberRefreshPause,
+	options := []kgo.Opt{
 		kgo.WithContext(alive), kgo.RetryBackoffFn(m.retryPause),
-		kgo.ConsumerGroup(s.ConsumerGroup), kgo.Balancers(remembering{s.balancer, m}),
-		kgo.HeartbeatInterval(s.HeartbeatInterval), kgo.SessionTimeout(s.SessionTimeout), kgo.RebalanceTimeout(rebalanceTimeout),
 		kgo.FetchMinBytes(s.FetchMin), kgo.FetchMaxPartitionBytes(s.FetchDefault), kgo.FetchMaxWait(fetchWait), kgo.FetchIsolationLevel(s.isolation),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), // initialOffset is only for a new group
 		kgo.KeepControlRecords(),                          // the position must pass the markers of transactions, or they would count as lag
-		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
-		kgo.OnPartitionsAssigned(m.joined), kgo.AdjustFetchOffsetsFn(m.assign), kgo.OnPartitionsRevoked(m.revoked), kgo.OnPartitionsLost(m.lost),
-	)
+	}
+	if !s.groupless {
+		options = append(options,
+			kgo.ConsumerGroup(s.ConsumerGroup), kgo.Balancers(remembering{s.balancer, m}),
+			kgo.HeartbeatInterval(s.HeartbeatInterval), kgo.SessionTimeout(s.SessionTimeout), kgo.RebalanceTimeout(rebalanceTimeout),
+			kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+			kgo.OnPartitionsAssigned(m.joined), kgo.AdjustFetchOffsetsFn(m.assign), kgo.OnPartitionsRevoked(m.revoked), kgo.OnPartitionsLost(m.lost),
+		)
+	}
+	client, err := r.cluster.newClient(d, memberRefreshPause, options...)
 	if err != nil {
 		abort()
 		return nil, err
@@ -90,7 +95,9 @@ func newMember(r *receiver) (*member, error) {
 	m.abort = abort
 	m.stop = stop
 	m.loops.Go(func() { m.poll(ctx) })
-	m.loops.Go(func() { m.commitRegularly(ctx) })
+	if !s.groupless {
+		m.loops.Go(func() { m.commitRegularly(ctx) })
+	}
 	return m, nil
 }
 
@@ -104,7 +111,9 @@ func (m *member) add(subscriptions map[string]*subscription) {
 	m.mu.Lock()
 	maps.Copy(m.subscriptions, subscriptions)
 	m.mu.Unlock()
-	m.client.AddConsumeTopics(slices.Collect(maps.Keys(subscriptions))...)
+	if !m.settings.groupless {
+		m.client.AddConsumeTopics(slices.Collect(maps.Keys(subscriptions))...)
+	}
 }
 
 // remove starts a rebalance, which commits and revokes the topic's partitions.

@@ -66,14 +66,18 @@ type topic struct {
 	err error
 }
 
-func startReceiver(c *cluster, sender *sender, s *settings, codec *codec, log logger.Logger) *receiver {
-	ctx, cancel := context.WithCancel(context.Background())
-	r := &receiver{
-		log: log, settings: s, codec: codec, cluster: c, sender: sender, memory: newMemory(), cancel: cancel,
+func newReceiver(c *cluster, sender *sender, s *settings, codec *codec, log logger.Logger) *receiver {
+	return &receiver{
+		log: log, settings: s, codec: codec, cluster: c, sender: sender, memory: newMemory(),
 		wake: make(chan struct{}, 1), wanted: make(map[string]*subscription), topics: make(map[string]*topic),
 	}
+}
+
+// start follows the subscriptions until stop is called.
+func (r *receiver) start() {
+	ctx, cancel := context.WithCancel(context.Background())
+	r.cancel = cancel
 	r.running.Go(func() { r.run(ctx) })
-	return r
 }
 
 // stop leaves the group, and waits until no handler runs.
@@ -85,7 +89,7 @@ func (r *receiver) stop() {
 
 // subscribe replaces other subscriptions to the topics. The subscription ends with the context.
 func (r *receiver) subscribe(ctx context.Context, s *subscription, topics ...string) error {
-	if r.settings.ConsumerGroup == "" {
+	if r.settings.ConsumerGroup == "" && !r.settings.groupless {
 		return errors.New("the component cannot receive events without the setting consumerGroup")
 	}
 	s.ctx = ctx
@@ -237,7 +241,8 @@ func (r *receiver) update(name string, t *topic, description kmsg.MetadataRespon
 	if t.err != nil {
 		// One broker's response can be outdated, so a topic is given up only if the next one agrees.
 		if !t.consumed || errors.Is(previous, t.err) {
-			if isMissing(t.err) {
+			// A tail has no commits that would undo a mistaken restart, so it waits for another ID of the topic.
+			if isMissing(t.err) && !r.settings.groupless {
 				r.memory.restart(name)
 			}
 			r.stopConsuming(name, t)
@@ -250,6 +255,9 @@ func (r *receiver) update(name string, t *topic, description kmsg.MetadataRespon
 	}
 	if t.consumed && len(description.Partitions) != t.partitions {
 		r.member.client.ForceMetadataRefresh()
+		if r.settings.groupless { // no rebalance would add the new partitions
+			r.leave()
+		}
 	}
 	t.partitions = len(description.Partitions)
 }
@@ -288,10 +296,16 @@ func (r *receiver) consumeReadable() {
 	for name := range added {
 		r.topics[name].err = err
 		r.topics[name].consumed = err == nil
+		if err == nil && r.settings.groupless {
+			r.member.assignAll(name, r.topics[name].partitions)
+		}
 	}
 }
 
 func (r *receiver) stopConsuming(name string, t *topic) {
+	if r.settings.groupless { // the member has no other topic
+		r.leave()
+	}
 	if t.consumed {
 		r.member.remove(name)
 		t.consumed = false

@@ -88,6 +88,7 @@ type settings struct {
 	given     map[string]string
 	versions  *kversion.Versions // nil for the newest ones that a broker has
 	oldest    bool
+	groupless bool // set only in the copy of a tail
 	balancer  kgo.GroupBalancer
 	isolation kgo.IsolationLevel
 	acks      kgo.Acks

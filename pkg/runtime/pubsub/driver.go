@@ -24,6 +24,8 @@ type (
 	Receiver = broker.Receiver
 	// Ordered is implemented by drivers whose Subscribe does not keep the order of events, and that are no Receiver.
 	Ordered = broker.Ordered
+	// Tail reads a topic for a subscription that reaches every replica.
+	Tail = broker.Tail
 	// Delivery is an event that the block settles with Acknowledge, Postpone or Reject.
 	Delivery = broker.Delivery
 	// Unsettler is implemented by drivers that can tell "dapr test" how many events are on their way to the app.

@@ -76,6 +76,9 @@ func (b *Block) streamSubscription(in *runtimev1.SubscribeTopicEventsRequestInit
 	if err := subscription.CheckNames(open.Component, s); err != nil {
 		return nil, errTopic(s.PubsubName, s.Topic, err)
 	}
+	if err := subscription.CheckBroadcast(open.Component, s); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
 	if refusal := subscription.Refusal(open.Component, s); refusal != "" {
 		return nil, status.Error(codes.PermissionDenied, "not subscribed to topic "+s.Topic+": "+refusal)
 	}
@@ -99,6 +102,8 @@ func (b *Block) serve(server runtimev1.Dapr_SubscribeTopicEventsAlpha1Server, s 
 	defer stopWatching()
 	removeSubscription := b.subscriptions.AddStreaming(s)
 	defer removeSubscription()
+	defer b.delivery.EndStream(s)
+	b.warnOfStream(s)
 	start := sync.OnceFunc(func() {
 		if err := stream.Start(); err != nil {
 			stop(err)

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/broadcast"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
@@ -21,6 +22,8 @@ type ignoredWarnings struct {
 	// brokers has the names of the pub/sub components in the settings. The open components would not do, because
 	// components open after Apply.
 	brokers map[string]bool
+	// ofStreams limits the warning about streaming subscriptions, which an app may open again and again.
+	ofStreams sync.Once
 }
 
 func (w *ignoredWarnings) setBrokers(set *resource.Settings) {
@@ -33,7 +36,7 @@ func (w *ignoredWarnings) setBrokers(set *resource.Settings) {
 }
 
 // warnIgnored logs one warning for each subscription that gets no events. A subscription with targets but without scopes
-// also gets a warning, because each app would deliver the same event to the target.
+// also gets a warning, because each app would deliver the same event to the target. So does metadata that has no effect.
 func (b *Block) warnIgnored() {
 	b.ignored.mu.Lock()
 	defer b.ignored.mu.Unlock()
@@ -50,6 +53,10 @@ func (b *Block) warnIgnored() {
 			problem = "gets no events, because " + reason
 		case s.Unscoped && s.HasTargets():
 			problem = "has no scopes, so each app that loads it delivers every event to the target: add scopes with the one app that should"
+		case s.Broadcast && !used[s.TopicName()].Broadcast:
+			problem = fmt.Sprintf("does not reach every replica, because another one counts (%s): add broadcast to that one", used[s.TopicName()].Label())
+		case broadcast.HasConsumerID(s.Metadata):
+			problem = broadcast.IgnoredConsumerID
 		default:
 			continue
 		}
@@ -60,6 +67,15 @@ func (b *Block) warnIgnored() {
 		current[text] = true
 	}
 	b.ignored.last = current
+}
+
+// warnOfStream logs the first streaming subscription whose metadata has a consumerID.
+func (b *Block) warnOfStream(s *subscription.Subscription) {
+	if broadcast.HasConsumerID(s.Metadata) {
+		b.ignored.ofStreams.Do(func() {
+			b.log.Warn("a streaming subscription "+broadcast.IgnoredConsumerID, "component", s.PubsubName, "topic", s.Topic)
+		})
+	}
 }
 
 // whyIgnored says why s gets no events and what to do, or returns "". used is the subscription that counts for the topic.

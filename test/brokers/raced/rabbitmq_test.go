@@ -66,6 +66,7 @@ func rabbitMQSettings(t *testing.T, address string) {
 		"changes of the server":        r.recovery,
 		"a queue in use":               r.queueInUse,
 		"a loss while the app is busy": r.lossWhileBusy,
+		"the queue of a broadcast":     r.broadcastQueue,
 		"the delivery limit":           r.deliveryLimit,
 	} {
 		group.Go(func() { t.Run(name, test) })

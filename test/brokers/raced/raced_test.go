@@ -32,6 +32,7 @@ func TestRabbitMQ(t *testing.T) {
 	t.Run("existing queues", func(t *testing.T) { existingQueues(t, cable.Address) })
 	b := broker("pubsub.rabbitmq", map[string]string{"connectionString": "amqp://guest:guest@" + cable.Address, "deletedWhenUnused": "false", "reconnectWaitSeconds": "1"})
 	b.Disconnect, b.Durable = cable.Replug, true
+	b.BroadcastHasGaps = true
 	b.Meter = cable
 	silent := servers.NewCable(t, server)
 	url := "amqp://guest:guest@" + silent.Address + "?connection_timeout=60000"

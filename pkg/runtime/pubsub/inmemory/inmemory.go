@@ -37,6 +37,7 @@ const (
 
 // driver delivers each event to every subscriber of its topic.
 type driver struct {
+	log  logger.Logger           // may be nil
 	mode contrib.ConcurrencyMode // empty if the component has none
 
 	mu          sync.RWMutex
@@ -56,8 +57,8 @@ type subscriber struct {
 }
 
 // New returns a broker that has no events.
-func New(logger.Logger) contrib.PubSub {
-	d := new(driver)
+func New(l logger.Logger) contrib.PubSub {
+	d := &driver{log: l}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	return d
 }
@@ -73,6 +74,7 @@ func (d *driver) Init(_ context.Context, m contrib.Metadata) error {
 // Behaviour implements pubsub.Declarer. By default, quick events stay in order.
 func (d *driver) Behaviour() pubsub.Behaviour {
 	b := pubsub.Behaviour{Redelivery: pubsub.Counted, Volatile: true, KeepsOrder: true, Parallel: 1, Matches: matches, ReportsWildcard: true}
+	b.Broadcast = func(req contrib.SubscribeRequest) pubsub.Tail { return &tail{driver: d, req: req} }
 	switch d.mode {
 	case contrib.Single:
 		b.ParallelSetting = contrib.ConcurrencyKey
@@ -193,6 +195,22 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 		defer d.mu.Unlock()
 		d.subscribers = slices.DeleteFunc(slices.Clone(d.subscribers), func(other *subscriber) bool { return other == s })
 	}, nil
+}
+
+// tail is an ordinary subscription, because each of those gets all new events.
+type tail struct {
+	driver *driver
+	req    contrib.SubscribeRequest
+	begun  bool
+}
+
+// Receive implements pubsub.Tail.
+func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+	if t.begun && t.driver.log != nil {
+		t.driver.log.Warnf("this replica may have missed events of the topic %s, because the in-memory broker keeps none while a subscription is paused", t.req.Topic)
+	}
+	t.begun = true
+	return t.driver.Receive(ctx, t.req, true)
 }
 
 // Close implements contrib.PubSub.

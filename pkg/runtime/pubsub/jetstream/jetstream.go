@@ -110,6 +110,7 @@ func (d *driver) Behaviour() pubsub.Behaviour {
 	s := &d.settings
 	b := pubsub.Behaviour{Redelivery: pubsub.Counted, IgnoresKnownIDs: true, KeepsOrder: true, Parallel: batch, CheckTopic: s.checkTopic, Matches: matches}
 	b.ReportsWildcard = true
+	b.Broadcast = func(req contrib.SubscribeRequest) pubsub.Tail { return &tail{driver: d, req: req} }
 	b.CheckMetadata = func(metadata map[string]string) error {
 		_, err := pack(metadata)
 		return err

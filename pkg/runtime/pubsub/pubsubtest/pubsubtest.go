@@ -32,6 +32,7 @@ import (
 // topics itself.
 var Topics = slices.Concat([]string{
 	"batch", "batch-unread", "bulk", "silent", "targets", "targets-dead", "metadata", "metadata-dead", "large", "large-dead",
+	"broadcast", "broadcast-paused", "broadcast-failing", "broadcast-cut",
 	"poison", "poison-declared", "counted", "counted-dead", "hanging", "ahead", "away", "again", "replicas", "replicas-ordered", "bytes", "raw", "names", "wild.open", "wild.secret",
 }, usualTopics, manyTopics)
 
@@ -86,6 +87,8 @@ type Broker struct {
 	Unbatched bool
 	// OrderedBatches says that a bulk subscription gets the events with the same partitionKey in their order.
 	OrderedBatches bool
+	// BroadcastHasGaps says that a broadcast subscription misses the events of an interruption, so that the log must say so.
+	BroadcastHasGaps bool
 }
 
 // Run tests the driver of the broker.
@@ -128,6 +131,7 @@ func Run(t *testing.T, b Broker) {
 			f.disconnected(t, b.Disconnect)
 		})
 	}
+	t.Run("broadcast", b.broadcast)
 	b.runIsolated(t)
 }
 

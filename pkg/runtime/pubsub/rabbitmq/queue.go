@@ -112,24 +112,9 @@ func (s *session) declareQueue(ctx context.Context, req contrib.SubscribeRequest
 			return fmt.Errorf("metadata routingKey is %.40q, but with exchangeKind %s it is the weight of the queue: write one number from 1, such as 20", key, consistentHash)
 		}
 	}
-	args := amqp.Table{amqp.QueueTypeArg: kind}
-	s.limitLength(args)
-	for setting, arg := range map[string]string{"maxLen": amqp.QueueMaxLenArg, "maxLenBytes": amqp.QueueMaxLenBytesArg, "maxPriority": maxPriorityArg} {
-		given := req.Metadata[setting]
-		if given == "" {
-			continue
-		}
-		n, err := strconv.ParseInt(given, 10, 64)
-		if err != nil || n < 0 {
-			return fmt.Errorf("metadata %s is %q: write a number", setting, given)
-		}
-		args[arg] = n
-		if setting == "maxPriority" {
-			args[arg] = uint8(min(n, math.MaxUint8))
-		}
-	}
-	if singleConsumer(req) {
-		args[amqp.SingleActiveConsumerArg] = true
+	args, err := s.queueArgs(req, kind)
+	if err != nil {
+		return err
 	}
 	if err := s.declareTopic(ctx, s.receiving, s.topic); err != nil {
 		return err
@@ -147,6 +132,30 @@ func (s *session) declareQueue(ctx context.Context, req contrib.SubscribeRequest
 	warnOfQueue(s.log, s.queue, difference)
 	s.queueDiffers = difference != nil
 	return s.bind(req)
+}
+
+// queueArgs returns the arguments that the component and the subscription give to a queue.
+func (s *session) queueArgs(req contrib.SubscribeRequest, kind string) (amqp.Table, error) {
+	args := amqp.Table{amqp.QueueTypeArg: kind}
+	s.limitLength(args)
+	for setting, arg := range map[string]string{"maxLen": amqp.QueueMaxLenArg, "maxLenBytes": amqp.QueueMaxLenBytesArg, "maxPriority": maxPriorityArg} {
+		given := req.Metadata[setting]
+		if given == "" {
+			continue
+		}
+		n, err := strconv.ParseInt(given, 10, 64)
+		if err != nil || n < 0 {
+			return nil, fmt.Errorf("metadata %s is %q: write a number", setting, given)
+		}
+		args[arg] = n
+		if setting == "maxPriority" {
+			args[arg] = uint8(min(n, math.MaxUint8))
+		}
+	}
+	if singleConsumer(req) {
+		args[amqp.SingleActiveConsumerArg] = true
+	}
+	return args, nil
 }
 
 // declareOwn declares a queue that the session consumes.

@@ -74,6 +74,7 @@ func (d *driver) Behaviour() pubsub.Behaviour {
 		_, err := pack(metadata)
 		return err
 	}
+	b.Broadcast = func(req contrib.SubscribeRequest) pubsub.Tail { return &tail{driver: d, req: req} }
 	keepsQueues := !d.DeletedWhenUnused || d.QueueDeclareMode == passiveMode
 	b.Durable = keepsQueues && !d.AutoAck
 	if !d.RequeueInFailure {

@@ -42,18 +42,25 @@ type session struct {
 	// interruptible has the queues whose consumer may be canceled at any time. An auto-delete queue would vanish, and a quorum
 	// queue may send messages after the confirmation, which the client discards.
 	interruptible []string
+	// exclusive says that the queue is for a broadcast, and ends with the session.
+	exclusive bool
 }
 
 // Receive implements pubsub.Receiver.
 func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
-	if at := d.reconnectAt.Load(); at != nil {
+	queue := d.queueName(req)
+	s := &session{driver: d, topic: req.Topic, queue: queue, retryQueue: derive(queue, ".retry-"), memory: eventmemory.Of(ctx)}
+	return s.receive(ctx, req)
+}
+
+// receive subscribes, and returns the session's events.
+func (s *session) receive(ctx context.Context, req contrib.SubscribeRequest) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+	if at := s.reconnectAt.Load(); at != nil {
 		backoff.Sleep(ctx, time.Until(*at))
 	}
 	if ctx.Err() != nil {
 		return nil, nil, ctx.Err()
 	}
-	queue := d.queueName(req)
-	s := &session{driver: d, topic: req.Topic, queue: queue, retryQueue: derive(queue, ".retry-"), memory: eventmemory.Of(ctx)}
 	// The client cannot interrupt a request, and other topics need the connection. So the response may come after Receive has returned.
 	opened := make(chan error)
 	go func(ctx context.Context) {
@@ -107,6 +114,9 @@ func (d *driver) delayReconnect(ctx context.Context) {
 
 // subscribe declares both queues, and begins to consume them.
 func (s *session) subscribe(ctx context.Context, req contrib.SubscribeRequest) error {
+	if s.exclusive {
+		return s.subscribeExclusively(ctx, req)
+	}
 	kind, err := s.queueType(req)
 	if err != nil {
 		return err
@@ -212,7 +222,7 @@ func (s *session) read(ctx context.Context, running *sync.WaitGroup, req contrib
 		others := s.renewer.filter(ctx, running, from.queue, from.most, from.messages(ctx, running), restart)
 		running.Go(func() { forEach(ctx, others, f) })
 	}
-	each(s.fresh, func(m *amqp.Delivery) { send(&incoming{Delivery: *m, acknowledged: s.AutoAck}) })
+	each(s.fresh, func(m *amqp.Delivery) { send(&incoming{Delivery: *m, acknowledged: s.AutoAck || s.exclusive}) })
 	if s.failed == nil {
 		return pubsub.Channel(ctx, deliveries, lost)
 	}

@@ -53,17 +53,11 @@ func (s *session) sleep(ctx context.Context) ([]*pubsub.Delivery, error) {
 	if err != nil {
 		return nil, err
 	}
-	last, err := send(ctx, s.reader.reads, s.server, func(p redis.Pipeliner) *redis.XMessageSliceCmd {
-		return p.XRevRangeN(ctx, s.topic, "+", "-", 1)
-	})
+	after, err := s.lastID(ctx)
 	done()
 	if err != nil {
 		w.stopIfForbidden(err)
 		return nil, nil // the next read shows whether the session can go on
-	}
-	after := "0-0"
-	for _, m := range last {
-		after = m.ID
 	}
 	sleeper := w.add(s.topic, after)
 	if sleeper == nil {
@@ -84,6 +78,20 @@ func (s *session) sleep(ctx context.Context) ([]*pubsub.Delivery, error) {
 	case <-ctx.Done():
 	}
 	return nil, ctx.Err()
+}
+
+// lastID returns the ID of the stream's newest event, or one before all IDs if there is no event.
+func (s *session) lastID(ctx context.Context) (string, error) {
+	last, err := send(ctx, s.reader.reads, s.server, func(p redis.Pipeliner) *redis.XMessageSliceCmd {
+		return p.XRevRangeN(ctx, s.topic, "+", "-", 1)
+	})
+	if err != nil {
+		return "", err
+	}
+	if len(last) == 0 {
+		return "0-0", nil
+	}
+	return last[0].ID, nil
 }
 
 // read waits at the server for new events. If all connections for that are in use, it polls with the pause.
@@ -108,7 +116,7 @@ func (s *session) read(ctx context.Context, pause time.Duration) ([]*pubsub.Deli
 		defer idle.Stop()
 	}
 	// The read must be over before end looks for the events of the session.
-	streams, err := s.server.XReadGroup(context.WithoutCancel(ctx), s.readArgs(count, readWait)).Result()
+	streams, err := s.readCommand(context.WithoutCancel(ctx), s.server, count, readWait).Result()
 	return s.holdNew(ctx, streams, err)
 }
 
@@ -120,7 +128,7 @@ func (s *session) poll(ctx context.Context, pause time.Duration) ([]*pubsub.Deli
 		return nil, err
 	}
 	streams, err := send(context.WithoutCancel(ctx), s.reader.reads, s.server, func(p redis.Pipeliner) *redis.XStreamSliceCmd {
-		return p.XReadGroup(ctx, s.readArgs(count, noBlock))
+		return s.readCommand(ctx, p, count, noBlock)
 	})
 	all, err := s.holdNew(ctx, streams, err)
 	done()
@@ -131,11 +139,14 @@ func (s *session) poll(ctx context.Context, pause time.Duration) ([]*pubsub.Deli
 	return nil, ctx.Err()
 }
 
-func (s *session) readArgs(count int, block time.Duration) *redis.XReadGroupArgs {
-	return &redis.XReadGroupArgs{Group: s.group, Consumer: s.name, Streams: []string{s.topic, ">"}, Count: int64(count), Block: block}
+func (s *session) readCommand(ctx context.Context, to redis.StreamCmdable, count int, block time.Duration) *redis.XStreamSliceCmd {
+	if s.tail != nil {
+		return to.XRead(ctx, &redis.XReadArgs{Streams: []string{s.topic, s.tail.after}, Count: int64(count), Block: block})
+	}
+	return to.XReadGroup(ctx, &redis.XReadGroupArgs{Group: s.group, Consumer: s.name, Streams: []string{s.topic, ">"}, Count: int64(count), Block: block})
 }
 
-// holdNew converts the result of XREADGROUP.
+// holdNew converts the result of readCommand.
 func (s *session) holdNew(ctx context.Context, streams []redis.XStream, err error) (all []*pubsub.Delivery, _ error) {
 	if err != nil && !errors.Is(err, redis.Nil) {
 		return nil, err

@@ -87,6 +87,7 @@ func (d *driver) Features() []contrib.Feature { return nil }
 // Behaviour implements pubsub.Declarer.
 func (d *driver) Behaviour() pubsub.Behaviour {
 	b := pubsub.Behaviour{Redelivery: pubsub.Counted, Durable: true, KeepsOrder: true, Parallel: cmp.Or(d.concurrency, standardConcurrency), CheckTopic: checkTopic}
+	b.Broadcast = func(req contrib.SubscribeRequest) pubsub.Tail { return &tail{driver: d, req: req} }
 	switch {
 	case d.concurrency > 0:
 		b.ParallelSetting = "concurrency"

@@ -316,3 +316,21 @@ func TestRedisCountsTheEventsOfAStoppedApp(t *testing.T) {
 	publish(4)
 	requireCounts(4, 0)
 }
+
+func TestABroadcastStoresNothing(t *testing.T) {
+	t.Parallel()
+	d := open(t, servers.Redis(t), "1m")
+	events, end, err := d.Behaviour().Broadcast(contrib.SubscribeRequest{Topic: "t"}).Receive(t.Context())
+	require.NoError(t, err)
+	defer end()
+	require.Empty(t, d.client.Keys(t.Context(), "*").Val())
+	publish(t, d, "x")
+	for event, err := range events {
+		require.NoError(t, err)
+		require.Equal(t, "x", string(event.Data))
+		break
+	}
+	groups, err := d.client.XInfoGroups(t.Context(), "t").Result()
+	require.NoError(t, err)
+	require.Empty(t, groups)
+}

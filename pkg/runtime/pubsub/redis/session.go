@@ -31,6 +31,8 @@ type session struct {
 	topic, group, name string
 	batch              int // how many events it reads at a time, if they fit into memory
 	memory             *eventmemory.Account
+	// tail is set for a broadcast. Such a session has no group, and only reads new events.
+	tail *tail
 	// reclaimWanted has a value if other consumers may have events.
 	reclaimWanted chan struct{}
 	// trimWanted has a value if the stream may have acknowledged entries. It is nil for a topic of the app.
@@ -163,9 +165,14 @@ func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest) (
 	}
 	return &session{
 		driver: d, server: server, topic: req.Topic, group: d.consumerID, name: d.consumerID + "-" + uuid.NewString(),
-		batch:         cmp.Or(d.queueDepth, max(standardQueueDepth, min(req.BulkSubscribeConfig.MaxMessagesCount, page))),
+		batch:         d.batchOf(req),
 		reclaimWanted: make(chan struct{}, 1), postponed: delay.New[entry](), memory: eventmemory.Of(ctx),
 	}, nil
+}
+
+// batchOf returns how many events a subscription reads at a time.
+func (d *driver) batchOf(req contrib.SubscribeRequest) int {
+	return cmp.Or(d.queueDepth, max(standardQueueDepth, min(req.BulkSubscribeConfig.MaxMessagesCount, page)))
 }
 
 func (s *session) acknowledge(ctx context.Context, ids ...string) error {
@@ -177,10 +184,13 @@ func (s *session) acknowledge(ctx context.Context, ids ...string) error {
 func (s *session) hold(ctx context.Context, m redis.XMessage, e entry) *pubsub.Delivery {
 	id := e.id
 	failures := e.failures
-	s.held.Store(id, true)
 	converted := message(s.topic, m)
 	s.memory.Arrived(len(converted.Data))
 	delete(converted.Metadata, pubsub.OriginKey) // it is not for the subscribers of a dead-letter topic
+	if s.tail != nil {
+		return &pubsub.Delivery{NewMessage: converted, ID: id}
+	}
+	s.held.Store(id, true)
 	postpone := func(pause time.Duration) {
 		s.held.Delete(id)
 		s.postponed.Add(entry{id: id, failures: failures + 1, since: e.since, due: time.Now().Add(pause)}, pause)

@@ -32,6 +32,9 @@ type Behaviour struct {
 	// KeepsOrder says that the driver can deliver events in the order of their topic. Without KeepsOrder, the sidecar
 	// refuses a subscription that has the metadata orderedBy.
 	KeepsOrder bool
+	// Broadcast returns the reader for a subscription that reaches every replica. It does no I/O. If Broadcast is nil, the
+	// sidecar refuses such a subscription.
+	Broadcast func(req contrib.SubscribeRequest) Tail
 
 	// NoReadAhead turns prefetching off: the sidecar fetches the next event only when the app can take one more. A
 	// pull-based driver sets NoReadAhead if its broker limits the deliveries of an event, as JetStream does with

@@ -17,6 +17,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 
 	"github.com/hyperdapr/dapr/pkg/credential"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/broadcast"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -50,7 +51,9 @@ type Broker struct {
 	NATSURL string
 	// VirtualTime says that "dapr test" has started this broker, so retries wait on the test's virtual clock.
 	VirtualTime bool
-	observe     Observer
+	// broadcastConflict names the setting of the component that contradicts a broadcast subscription, or is nil.
+	broadcastConflict error
+	observe           Observer
 	Behaviour
 }
 
@@ -86,6 +89,7 @@ func Open(ctx context.Context, driver contrib.PubSub, spec component.Spec, o Opt
 		AppTarget: outbound.FromComponent(o.Rules, spec, nil), Secrets: spec.Hider(),
 		features: driver.Features(), Scopes: newScopes(spec, o.AppID), ConsumerID: Setting(properties, contrib.RuntimeConsumerIDKey),
 		AppID: o.AppID, Hooks: o.Hooks, observe: o.Observe, NATSURL: Setting(properties, "natsURL"),
+		broadcastConflict: broadcast.CheckComponent(spec.Type, properties),
 	}
 	if d, ok := driver.(Declarer); ok {
 		br.Behaviour = d.Behaviour()
@@ -123,6 +127,14 @@ func (br *Broker) ValidateTopic(topic string, subscribe bool) error {
 		return nil
 	}
 	return br.CheckTopic(br.Prefix+topic, subscribe)
+}
+
+// CheckBroadcast returns why the component cannot serve a subscription that reaches every replica, or nil.
+func (br *Broker) CheckBroadcast() error {
+	if br.Broadcast == nil {
+		return broadcast.ErrUnsupported
+	}
+	return br.broadcastConflict
 }
 
 // DeclaredRetries returns the retry policy that the user's Resiliency resource sets for deliveries to the app, or nil.

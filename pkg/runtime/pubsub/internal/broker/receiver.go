@@ -28,6 +28,18 @@ type Ordered interface {
 	Events(ctx context.Context, topic string) (events iter.Seq2[*Delivery, error], end func(), err error)
 }
 
+// Tail reads a topic for one replica, without a consumer group. Only the Tail knows its position. It may implement
+// Unsettler, and then counts the events that it has not passed on.
+type Tail interface {
+	// Receive returns the events in the order of the topic, until ctx ends or an error occurs. The first successful call
+	// begins after the newest event. A later call, which follows the end of the last, continues after the last event that
+	// was passed on, or logs that events may be missing. After end, or a crash, the broker keeps nothing for the Tail.
+	//
+	// The sidecar keeps each event until the app is done with it, so a Delivery needs only its message and ID. The events
+	// of Pull and PullBatches are an exception: the driver delivers those again until they are acknowledged.
+	Receive(ctx context.Context) (events iter.Seq2[*Delivery, error], end func(), err error)
+}
+
 // Delivery is an event that the sidecar has received from a broker. The sidecar settles the event by calling
 // Acknowledge, Postpone or Reject, at any time and from any goroutine. Until then, no other instance of the app gets
 // the event.

@@ -58,6 +58,8 @@ type event struct {
 	// leftToPod says that a session of "dapr run --join" has no route for the event, so the pod's own app gets the
 	// event.
 	leftToPod bool
+	// settled says that the event was handled, dead-lettered or dropped.
+	settled bool
 }
 
 // slowResponse is how long the app may take to respond before the sidecar logs a warning.

@@ -35,6 +35,8 @@ type Consumer struct {
 	send    Sender
 	// batcher groups events into one request to the app, and is nil without bulkSubscribe.
 	batcher *batcher
+	// broadcast is set by Run if the subscription reaches every replica.
+	broadcast *broadcast
 	// current is the subscription for the next attempt. A reload can replace the subscription while events are
 	// processed.
 	current atomic.Pointer[subscription.Subscription]
@@ -134,6 +136,7 @@ func (c *Consumer) Subscription() *subscription.Subscription { return c.current.
 // result of each attempt to subscribe. After a failure, Run subscribes again, and the broker starts with the
 // unacknowledged events.
 func (c *Consumer) Run(ctx context.Context, tried func(error)) {
+	c.broadcast = c.manager.broadcasts.of(ctx, c)
 	removeSubscriber := c.manager.o.Tap.AddSubscriber(broker.TopicName{PubSub: c.broker.Name, Topic: c.topic})
 	defer removeSubscriber()
 	c.progress.move()
@@ -161,7 +164,7 @@ func (c *Consumer) consume(ctx context.Context, status *receiving.Status, tried 
 	var events iter.Seq2[*broker.Delivery, error]
 	var end func()
 	err := outbound.Do(subscriptionCtx, &outbound.Target{Retry: resiliency.Persistent}, 0, func(context.Context) (err error) {
-		events, end, err = openSubscription(subscriptionCtx, c.broker, c.current.Load())
+		events, end, err = c.subscribe(subscriptionCtx)
 		err = c.broker.Secrets.Err(err)
 		if err != nil && ctx.Err() == nil {
 			c.report.Log.Error("cannot subscribe; trying again", "component", c.broker.Name, "topic", c.topic, "error", err)
@@ -212,6 +215,7 @@ func (c *Consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc,
 		}
 		release := c.reserveMemory(ctx, d)
 		if release == nil {
+			c.broadcast.takeBack(c.delivered.Add(1), d)
 			break
 		}
 		e, err := c.newEvent(d)
@@ -225,6 +229,9 @@ func (c *Consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc,
 			defer c.tracker.remove(e)
 			defer release()
 			e.process(ctx)
+			if !e.settled {
+				c.broadcast.takeBack(e.number, d)
+			}
 		}
 		if by := c.current.Load().OrderedBy; by != nil {
 			byKey.add(string(e.At(by...)), process)
@@ -293,12 +300,30 @@ func (c *Consumer) ReportedWildcard(topic string) string {
 	return ""
 }
 
-// openSubscription subscribes to a topic through the most capable interface that the driver implements.
-func openSubscription(ctx context.Context, br *broker.Broker, s *subscription.Subscription) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
+// subscribe begins to read the consumer's topic.
+func (c *Consumer) subscribe(ctx context.Context) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
+	if c.broadcast != nil {
+		return c.broadcast.receive(ctx)
+	}
+	s := c.current.Load()
+	// A reload can give an open stream another component.
+	if err := subscription.CheckBroadcast(c.broker, s); err != nil {
+		return nil, nil, err
+	}
+	return openSubscription(ctx, c.broker, s)
+}
+
+func subscribeRequest(br *broker.Broker, s *subscription.Subscription) contrib.SubscribeRequest {
 	req := contrib.SubscribeRequest{Topic: br.Prefix + s.Topic, Metadata: s.Metadata}
 	if s.BulkSubscribe.Enabled {
 		req.BulkSubscribeConfig = contrib.BulkSubscribeConfig{MaxMessagesCount: s.BatchSize(), MaxAwaitDurationMs: int(s.BatchWait().Milliseconds())}
 	}
+	return req
+}
+
+// openSubscription subscribes to a topic through the most capable interface that the driver implements.
+func openSubscription(ctx context.Context, br *broker.Broker, s *subscription.Subscription) (events iter.Seq2[*broker.Delivery, error], end func(), err error) {
+	req := subscribeRequest(br, s)
 	if t, ok := br.PubSub.(broker.Trimmer); ok && s.Internal {
 		return t.ReceiveAndTrim(ctx, req)
 	}

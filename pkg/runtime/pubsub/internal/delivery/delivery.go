@@ -66,11 +66,12 @@ type Tap interface {
 
 // Manager creates the consumers of a sidecar, and knows the running ones. It is safe for concurrent use.
 type Manager struct {
-	o        Options
-	caller   *appCaller
-	running  runningConsumers
-	statuses receiving.List
-	trackers trackers
+	o          Options
+	caller     *appCaller
+	running    runningConsumers
+	statuses   receiving.List
+	trackers   trackers
+	broadcasts broadcasts
 	// memory is shared by the events of all consumers. It is nil without a memory limit.
 	memory *eventmemory.Pool
 	// spelling warns of misspelled names in the metadata of a subscription.
@@ -84,7 +85,7 @@ func NewManager(o Options) *Manager {
 	}
 	return &Manager{
 		o: o, caller: newAppCaller(o.App, o.Report.Log), spelling: nearmiss.New(o.Report.Log, subscription.MetadataNames),
-		memory: eventmemory.NewPool(o.Load.Share(memory.Events)),
+		memory: eventmemory.NewPool(o.Load.Share(memory.Events)), broadcasts: broadcasts{all: make(map[broadcastKey]*broadcast)},
 	}
 }
 

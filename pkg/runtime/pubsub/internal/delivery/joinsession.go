@@ -149,6 +149,8 @@ func joinWarning(driver broker.Behaviour, s *subscription.Subscription) string {
 		return "the pod's app receives it over a streaming subscription, so no event of it reaches this session"
 	case s.OnlyTargets():
 		return "its events go to actors and workflows, so none of them reaches this session"
+	case s.Broadcast:
+		return "it is a broadcast, so each pod passes its own copy of your events to this session, and not to its app"
 	case driver.Window == 1:
 		return "a breakpoint also holds other people's events, because the broker sends the next event only after the last one is acknowledged"
 	case s.OrderedBy != nil && driver.OrderedReason != "":

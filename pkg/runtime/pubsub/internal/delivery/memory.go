@@ -75,6 +75,9 @@ func (c *Consumer) reserveMemory(ctx context.Context, d *broker.Delivery) (relea
 // limit. reason explains the limit in the warning that the topic is blocked.
 func (c *Consumer) window(d *broker.Delivery) (size int, reason string) {
 	s := c.current.Load()
+	if s.Broadcast && broker.HandlerOf(d) != nil {
+		return c.broker.Window, "an event fails or is slow, and later events wait for it; a retry policy with maxRetries drops a failing broadcast event"
+	}
 	if c.broker.OrderedReason != "" && s.OrderedBy != nil {
 		return 1, c.broker.OrderedReason
 	}
@@ -88,6 +91,9 @@ func (c *Consumer) window(d *broker.Delivery) (size int, reason string) {
 
 // windowOf returns the number of unacknowledged events after which the broker stops sending to the subscription, or 0.
 func windowOf(br *broker.Broker, s *subscription.Subscription) int {
+	if s.Broadcast {
+		return 0
+	}
 	if br.WindowGrows && s.BulkSubscribe.Enabled {
 		return max(br.Window, 2*s.BatchSize())
 	}

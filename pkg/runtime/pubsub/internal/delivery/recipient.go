@@ -71,7 +71,8 @@ func (ownApp) waitInOutage(ctx context.Context, e *event, err error) {
 	// an endless loop, and the broker would count each round as a delivery.
 	portIsAway := errors.Is(err, app.ErrNotListening) || app.DialFailed(err)
 	lasts := e.consumer.manager.o.App.State().Rules().Events == app.LastResort || time.Since(e.outage.since) >= longOutage
-	if e.consumer.broker.Durable && portIsAway && lasts {
+	othersTakeOver := e.consumer.broker.Durable && !e.consumer.Subscription().Broadcast
+	if othersTakeOver && portIsAway && lasts {
 		e.unsubscribe(errAppUnavailable)
 	}
 	backoff.Sleep(ctx, resiliency.Persistent.Wait(e.outage.attempts))

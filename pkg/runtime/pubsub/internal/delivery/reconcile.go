@@ -73,6 +73,11 @@ func (r *reconciler) apply(ctx context.Context, wanted map[string]*subscription.
 		r.start(ctx, topic, s, &attempts)
 		topicsChanged = true
 	}
+	r.manager.broadcasts.forget(func(key broadcastKey) bool {
+		t := r.tasks[key.Topic]
+		continues := t != nil && t.Subscription().Broadcast
+		return key.PubSub == r.broker.Name && key.stream == nil && !continues
+	})
 	if topicsChanged || r.logged == nil {
 		r.announce(ctx, topicsChanged, &attempts)
 	}

@@ -36,11 +36,16 @@ type failure struct {
 // newFailure describes an attempt that has failed with err. count is how often the event has failed, including this
 // attempt.
 func newFailure(br *broker.Broker, s *subscription.Subscription, err error, count int) failure {
-	return failure{
+	f := failure{
 		err: err, count: count, declared: br.DeclaredRetries(),
 		deadLetters: s.DeadLetterTopic != "", ordered: s.OrderedBy != nil,
 		redelivery: br.Redelivery, volatile: br.Volatile,
 	}
+	if s.Broadcast { // the broker stores nothing for this replica
+		f.redelivery = broker.Never
+		f.volatile = true
+	}
+	return f
 }
 
 // action is what happens to an event after an attempt.

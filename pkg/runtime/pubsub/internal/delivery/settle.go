@@ -57,6 +57,7 @@ func (e *event) settle(ctx context.Context, o outcome, start time.Time) {
 	if status == statusRetry {
 		return
 	}
+	e.settled = true
 	e.recordSettled()
 	if err := acknowledge(); err != nil {
 		e.warn("cannot acknowledge an event, which will arrive again", "error", c.broker.Secrets.Err(err))

@@ -178,11 +178,16 @@ func (t *tracker) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Sta
 	topic := fmt.Sprintf("the topic %s of %s", c.topic, c.broker.Name)
 	var unsettled int
 	var err error
-	if u, ok := c.broker.PubSub.(broker.Unsettler); ok {
+	if c.broadcast != nil {
+		unsettled, err = c.broadcast.Unsettled(ctx, c.broker.Prefix+c.topic)
+	} else if u, ok := c.broker.PubSub.(broker.Unsettler); ok {
 		unsettled, err = u.Unsettled(ctx, c.broker.Prefix+c.topic)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if c.broadcast != nil { // its count lacks the events that the consumer has
+		unsettled += len(t.events)
+	}
 	switch {
 	case !t.subscribed:
 		s.Add(testhooks.Running, "the subscription to "+topic+" is not ready")

@@ -15,6 +15,10 @@ import (
 func Status(ctx context.Context, c *delivery.Consumer) topicapi.Subscription {
 	s := c.Subscription()
 	status := topicapi.Subscription{PubSub: c.Broker().Name, Topic: c.Topic(), Consumer: c.Broker().ConsumerID, DeadLetterTopic: s.DeadLetterTopic, Internal: s.Internal}
+	if s.Broadcast {
+		status.Problem = "the broker does not count the waiting events of the broadcast subscription to " + c.Topic()
+		return status
+	}
 	in, ok := c.Broker().PubSub.(broker.Inspector)
 	if !ok {
 		status.Problem = CannotInspect

@@ -1,16 +1,18 @@
 package subscription
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/hyperdapr/dapr/pkg/catalog"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/broadcast"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 )
 
 // Refusal returns why the sidecar refuses to start the subscription, such as a topic that the component's scopes
 // forbid. It returns "" if the subscription is acceptable.
 func Refusal(br *broker.Broker, s *Subscription) string {
-	if err := CheckNames(br, s); err != nil {
+	if err := cmp.Or(CheckNames(br, s), CheckBroadcast(br, s)); err != nil {
 		return err.Error()
 	}
 	switch {
@@ -24,6 +26,14 @@ func Refusal(br *broker.Broker, s *Subscription) string {
 		return "it has no route: write the path that receives the events"
 	}
 	return ""
+}
+
+// CheckBroadcast returns an error if the subscription asks for a broadcast that the broker or a setting rules out.
+func CheckBroadcast(br *broker.Broker, s *Subscription) error {
+	if !s.Broadcast {
+		return nil
+	}
+	return cmp.Or(br.CheckBroadcast(), broadcast.CheckSubscription(&s.SubscriptionSpec))
 }
 
 // CheckNames returns an error if the subscription's topic or dead-letter topic is not a valid name for the broker. It

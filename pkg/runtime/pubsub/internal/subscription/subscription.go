@@ -12,6 +12,7 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/broadcast"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/nearmiss"
@@ -39,6 +40,8 @@ type Subscription struct {
 	Internal bool
 	// Raw says that the messages of the topic are not CloudEvents.
 	Raw bool
+	// Broadcast says that every replica of the app gets each event.
+	Broadcast bool
 	// OrderedBy is the path of a field, such as data.orderId. Events with the same value in that field stay in order.
 	// OrderedBy is nil if events can arrive in any order.
 	OrderedBy []string
@@ -52,7 +55,7 @@ const OrderedByKey = "orderedBy"
 // of one of them causes a warning.
 var MetadataNames = nearmiss.Names{
 	Of:    "the metadata of a subscription",
-	Exact: []string{contribmetadata.RawPayloadKey, "isRawPayload", OrderedByKey, eventrule.MaxConcurrentKey, eventrule.RateKey},
+	Exact: []string{contribmetadata.RawPayloadKey, "isRawPayload", OrderedByKey, broadcast.Key, eventrule.MaxConcurrentKey, eventrule.RateKey},
 }
 
 // FieldError names an invalid field of a subscription, such as spec.metadata, and says what is wrong with it.
@@ -92,6 +95,9 @@ func New(spec resource.SubscriptionSpec, typ runtimev1.PubsubSubscriptionType) (
 		}
 	}
 	var err error
+	if s.Broadcast, err = broadcast.Wanted(spec.Metadata); err != nil {
+		return nil, &FieldError{"spec.metadata", err.Error()}
+	}
 	if s.Limits, err = eventrule.ParseLimits(spec.Metadata); err != nil {
 		return nil, &FieldError{"spec.metadata", err.Error()}
 	}

@@ -1,0 +1,60 @@
+package redis
+
+import (
+	"context"
+	"fmt"
+	"iter"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+)
+
+// tail reads a stream with XREAD, which stores nothing in Redis.
+type tail struct {
+	driver *driver
+	req    contrib.SubscribeRequest
+	// after is the ID after which the next read begins. It is empty until Receive has succeeded.
+	after string
+}
+
+// Receive implements pubsub.Tail.
+func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+	d := t.driver
+	server, err := d.reader.client.Primary(ctx, t.req.Topic)
+	if err != nil {
+		return nil, nil, err
+	}
+	s := &session{driver: d, server: server, topic: t.req.Topic, batch: d.batchOf(t.req), memory: eventmemory.Of(ctx), tail: t}
+	newest, err := s.lastID(ctx)
+	if err != nil {
+		return nil, nil, t.failed(ctx, err)
+	}
+	// After a failover, the stream can end before the position, and a server with a slower clock would add events there.
+	if t.after == "" || compareIDs(newest, t.after) < 0 {
+		t.after = newest
+	}
+	return func(yield func(*pubsub.Delivery, error) bool) {
+		for ctx.Err() == nil {
+			all, err := s.readNew(ctx)
+			if err != nil && ctx.Err() == nil {
+				yield(nil, t.failed(ctx, err))
+				return
+			}
+			for i := 0; i < len(all) && ctx.Err() == nil; i++ {
+				event := all[i]
+				all[i] = nil // A settled event must not stay in memory for the rest of its batch.
+				t.after = event.ID
+				if !yield(event, nil) {
+					return
+				}
+			}
+		}
+	}, func() {}, nil
+}
+
+func (t *tail) failed(ctx context.Context, err error) error {
+	t.driver.reader.noteFailure(ctx)
+	return fmt.Errorf("read the stream %s: %w", t.req.Topic, err)
+}
