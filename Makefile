@@ -219,7 +219,7 @@ bench: build ## measure latency, throughput, CPU time and memory; PEERS=DIRECTOR
 	@.ci/deps test servers bench baseline regressions
 	$(SETTINGS) $(TEST) -run '^$$' -bench Files -benchtime 5x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Batches -benchtime 9x ./test/bench
-	$(SETTINGS) $(TEST) -run '^$$' -bench Broadcast -benchtime 21x ./test/bench
+	$(SETTINGS) $(TEST) -run '^$$' -bench Broadcast -benchtime 9x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench 'Overload|Backlog|Distant|LoneCaller|CPUTime' -benchtime 1x -timeout 3h ./test/bench $(if $(BACKLOG),-backlog $(BACKLOG))
 	$(SETTINGS) $(TEST) -run '^$$' -bench Entity -benchtime 1x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench 'RetryAll|Engine' -benchtime 1x -timeout 1h ./test/bench -previous ../../.cache/regressions/release
