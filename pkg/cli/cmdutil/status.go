@@ -40,7 +40,7 @@ type Printer struct {
 	streams *iostreams.IOStreams
 	now     func() time.Time
 	asJSON  func() bool
-	// format is that of the command's output.
+	// format is the command's output format, such as "json".
 	format string
 	mu     sync.Mutex
 }
@@ -91,7 +91,7 @@ type statusLine struct {
 	Time   time.Time `json:"time"`
 	Status Status    `json:"status"`
 	Msg    string    `json:"msg"`
-	// ErrorCode is that of the sidecar's error, and ExitCode is in the command's last line. Only -o json has them.
+	// ErrorCode is the code of the sidecar's error, and ExitCode is in the command's last line. Only -o json has them.
 	ErrorCode string `json:"errorCode,omitempty"`
 	ExitCode  int    `json:"exitCode,omitempty"`
 }

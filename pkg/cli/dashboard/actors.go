@@ -31,7 +31,7 @@ func (s *Server) addActors() {
 
 type actorList struct {
 	Types []actorType
-	// Type is that of the active actors.
+	// Type is the selected actor type, whose actors Active lists.
 	Type          string
 	Active        []activeActor
 	Total         int

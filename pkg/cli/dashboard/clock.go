@@ -7,7 +7,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
-// timeline is that of the real time, unless the runtime directory is one of "dapr test".
+// timeline returns the clock jumps of a "dapr test" run. In any other runtime directory it follows the real time.
 func (r *request) timeline() testapi.Timeline { return testclock.TimelineOf(r.Source.Layout) }
 
 // now returns the time of jobs, workflows and state.

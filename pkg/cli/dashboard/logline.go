@@ -53,7 +53,7 @@ func newLogFilter(r *request) (f *logsearch.Filter, err error) {
 // LogContext returns the number of lines to show around a match.
 func (r *request) LogContext() string { return cmp.Or(r.Get("context"), strconv.Itoa(defaultContext)) }
 
-// Tone is that of the level.
+// Tone returns the style for the line's level: "warn", "bad" or "".
 func (l logLine) Tone() string { return [...]string{"", "warn", "bad"}[l.Level] }
 
 // Hue is the colour of the app.

@@ -79,7 +79,7 @@ type span struct {
 	Failed     bool
 	Chosen     bool
 	Bar        stretch
-	// Call is nil unless the span is that of a model or a tool. Content is nil until it is read.
+	// Call is nil unless the span records a call of a model or a tool. Content is nil until it is read.
 	Call    *tracetree.Call
 	Content *tracetree.Content
 }

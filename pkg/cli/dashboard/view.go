@@ -26,7 +26,7 @@ type view struct {
 	path string
 	// template is the content of the page. It gets a *page.
 	template string
-	// title is that of the browser's tab. The value of "id" in the query is added to it.
+	// title is the text in the browser's tab. The value of "id" in the query is added to it.
 	title string
 	// icon puts the view into the menu. A view without one marks the entry whose path is under.
 	icon, under string
@@ -35,7 +35,7 @@ type view struct {
 
 // part is a piece of a view that has its own data.
 type part struct {
-	// name is that of its template, which gets a loaded. It is unique among all views.
+	// name identifies the part's template, which gets a loaded. It is unique among all views.
 	name string
 	// load returns the data. An error replaces the part: a *notice as an empty state, any other as a failure.
 	// With an error of the type incomplete, the part shows the data below a warning.

@@ -54,7 +54,7 @@ type instance struct {
 	now time.Time
 }
 
-// Tone is that of the status.
+// Tone returns the style for the instance's status: "info", "ok", "warn", "bad" or "".
 func (i instance) Tone() string {
 	return map[string]string{"RUNNING": "info", "PENDING": "info", "COMPLETED": "ok", "FAILED": "bad", "SUSPENDED": "warn", "STALLED": "warn"}[i.Status]
 }
@@ -99,7 +99,7 @@ type workflowCourse struct {
 	Unconsumed   []workflowapi.UnconsumedEvent
 	// LastFailedRun, RunOf and EventsOf link the instances that raise-or-start has made of one ID. Each may be "".
 	LastFailedRun, RunOf, EventsOf string
-	// Cause is the step that has made the instance fail, or nil. StackTrace is that of the workflow's own error.
+	// Cause is the step that has made the instance fail, or nil. StackTrace belongs to the workflow's own error.
 	Cause      *workflowapi.FailedStep
 	StackTrace string
 	// Remedy says how a failed instance can go on. RetryRefused is "", or the word for why a retry would not help.

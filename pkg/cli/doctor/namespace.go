@@ -7,7 +7,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
 
-// namespaceChecks are those for a user who may not see the whole cluster.
+// namespaceChecks are the checks for a user who may not see the whole cluster.
 var namespaceChecks = []check[*snapshot]{
 	{"cluster", checkNamespace},
 	{"injection", func(ctx context.Context, s *snapshot) ([]Finding, error) { return s.tryInjection(ctx, s.only) }},

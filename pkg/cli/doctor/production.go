@@ -34,7 +34,7 @@ var productionChecks = []check[*snapshot]{
 	{"backup", checkBackup},
 }
 
-// namespaceProductionChecks are those for a user who may not see the whole cluster.
+// namespaceProductionChecks are the production checks for a user who may not see the whole cluster.
 var namespaceProductionChecks = []check[*snapshot]{
 	{"sizes", func(context.Context, *snapshot) ([]Finding, error) {
 		return []Finding{unchecked("the control plane and other namespaces", info("the control plane is not checked against the production guide, because you may not see it")).

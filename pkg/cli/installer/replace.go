@@ -13,7 +13,7 @@ import (
 
 // Replacement is the revision that follows a release of Dapr's chart.
 type Replacement struct {
-	// Objects are those of the new revision.
+	// Objects are the Kubernetes objects of the new revision.
 	Objects []*unstructured.Unstructured
 	// Warnings are about the values and the images.
 	Warnings []string

@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/podinfo"
 )
 
-// IsService reports whether a name is that of a service of the control plane, as
+// IsService reports whether a name identifies a service of the control plane, as
 // "dapr status -k" prints it.
 func IsService(name string) bool { return slices.Contains(installation.Services, name) }
 

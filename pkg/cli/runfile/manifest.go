@@ -68,7 +68,7 @@ func (a App) WriteManifests(configuration string) ([]*unstructured.Unstructured,
 // deployment returns a Deployment with one pod, which has a sidecar.
 func (a App) deployment(configuration string) *unstructured.Unstructured {
 	annotations := map[string]any{"dapr.io/enabled": "true", "dapr.io/app-id": a.AppID}
-	// The addresses, the other ports and the paths in the file are those of the user's machine.
+	// The addresses, the other ports and the paths in the file apply only to the user's machine.
 	for name, value := range map[string]any{
 		"app-port": a.AppPort, "app-protocol": a.AppProtocol, "app-ssl": a.AppSSL, "app-max-concurrency": a.AppMaxConcurrency,
 		"enable-app-health-check": a.EnableAppHealthCheck, "app-health-check-path": a.AppHealthCheckPath,

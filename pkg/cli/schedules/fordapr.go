@@ -28,7 +28,7 @@ import (
 // and the delayed events.
 func (s Scheduler) ExportForDapr(ctx context.Context, w io.Writer) (int, error) {
 	file := daprsFile{map[string][]byte{}, map[string][]byte{}}
-	events := make(map[schedulerapi.Key]int) // by a key without a name, which is that of a topic
+	events := make(map[schedulerapi.Key]int) // by a key without a name, which identifies a topic
 	for r, err := range schedulerapi.All(ctx, s.admin, schedulerapi.ListRequest{WithData: true}) {
 		if err != nil {
 			return 0, explain(err)

@@ -122,7 +122,7 @@ func TestReadOurs(t *testing.T) {
 
 var begin = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// message encodes protobuf: the values are those of the fields 1, 2, 3 and so on, and nil leaves one out.
+// message encodes protobuf: the values fill the fields 1, 2, 3 and so on, and nil leaves one out.
 func message(tb testing.TB, values ...any) (b []byte) {
 	tb.Helper()
 	for i, value := range values {

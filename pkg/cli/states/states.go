@@ -87,7 +87,7 @@ type Query struct {
 	Prefix string
 	// Limit is the size of the page; 0 means all keys.
 	Limit int
-	// Token is that of the page before, or "".
+	// Token is the continuation token from the previous page, or "" for the first page.
 	Token string
 }
 

@@ -28,14 +28,14 @@ type Event struct {
 	// Play counts the turns of the workflow up to this event.
 	Play int    `json:"play"`
 	Type string `json:"type"`
-	// Name is that of the workflow, activity, timer or raised event. A result has the name of its task.
+	// Name identifies the workflow, activity, timer or raised event. A result has the name of its task.
 	Name string `json:"name,omitempty"`
 	// ID numbers the tasks that the workflow has begun. A rerun starts from one of them.
 	ID        *int32    `json:"eventId,omitempty"`
 	Timestamp time.Time `json:"timestamp"`
 	// Elapsed is the time since the task began for a result, else since the previous event.
 	Elapsed string `json:"elapsed"`
-	// Status is that of the instance after the event.
+	// Status is the instance's runtime status after the event.
 	Status string `json:"status"`
 	// Details has the main facts as "name=value" with spaces between them.
 	Details string `json:"details,omitempty"`

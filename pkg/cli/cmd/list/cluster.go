@@ -21,9 +21,9 @@ type clusterApp struct {
 	AppPort   int    `json:"appPort"`
 	Age       string `json:"age"`
 	Created   string `json:"created"`
-	// Sessions are those of "dapr run --join".
+	// Sessions lists the app's "dapr run --join" sessions.
 	Sessions []joinapi.Info `json:"sessions,omitempty"`
-	// Asleep marks an app without pods. Its age is that of its Workload, and its Demand is nil if it is not known.
+	// Asleep marks an app without pods. Its age counts from its Workload's creation, and its Demand is nil if it is not known.
 	Asleep   bool                 `json:"asleep,omitempty"`
 	Workload string               `json:"workload,omitempty"`
 	Demand   *scaledtozero.Demand `json:"demand,omitempty"`

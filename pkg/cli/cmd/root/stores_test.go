@@ -63,7 +63,7 @@ func TestStoredTextCannotControlTheTerminal(t *testing.T) {
 	}
 }
 
-// The responses are those of cf984108.
+// The responses imitate a sidecar of cf984108.
 func TestExportFromSidecarWithoutListings(t *testing.T) {
 	p := newPerson(t)
 	withSidecar(t, p, func(w http.ResponseWriter, r *http.Request) {

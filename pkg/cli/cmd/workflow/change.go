@@ -56,7 +56,7 @@ them and changes nothing.`
 	cmd.Flags().BoolVar(&c.all, "all", false, "Select all instances to which the command applies")
 	cmdutil.CommandLineOnly(cmd.Flags(), "all")
 	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "List the instances, and change nothing")
-	if c.change.Action != workflowapi.Terminate { // its --output is that of the instance
+	if c.change.Action != workflowapi.Terminate { // its --output sets the instance's output
 		cmdutil.TypedOutputFlag(cmd, &c.output, "json", "yaml")
 	}
 	return cmd

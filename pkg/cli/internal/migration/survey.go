@@ -59,7 +59,7 @@ type App struct {
 	// Gap means that even a rolling update leaves the app without a pod.
 	Gap bool `json:"-"`
 
-	// annotations are those of one of its pods, and actorTypes what its sidecars host.
+	// annotations come from one of the app's pods. actorTypes lists what its sidecars host.
 	annotations map[string]string
 	actorTypes  []string
 	versions    sidecarVersions

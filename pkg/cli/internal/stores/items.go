@@ -6,12 +6,12 @@ import (
 	"net/http"
 )
 
-// Item is a document of an index, or a record of a collection. Its JSON is that of the HTTP API.
+// Item is a document of an index, or a record of a collection. Its JSON matches the HTTP API.
 type Item struct {
 	ID string `json:"id"`
 	// Content is the JSON object of a document.
 	Content []byte `json:"content,omitzero"`
-	// Values and Payload are those of a record.
+	// Values is a record's vector, and Payload the bytes stored with it. A document has neither.
 	Values  []float32 `json:"values,omitempty"`
 	Payload []byte    `json:"payload,omitzero"`
 	// Metadata is a JSON object, or nil. That of a document has only strings.

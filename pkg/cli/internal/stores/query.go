@@ -17,7 +17,7 @@ type Query struct {
 	Text string
 	// Highlight names the fields for Hit.Highlights.
 	Highlight []string
-	// Token is that of the result before, or "".
+	// Token is the continuation token from the previous Result, or "" for the first page.
 	Token string
 
 	// Values is the vector to compare a collection's records with. ByID names a record whose vector takes its place.
@@ -34,7 +34,7 @@ type Result struct {
 	Exact bool
 	// Token leads to the next page of documents. It is "" on the last one.
 	Token string
-	// Metric is that of the scores of records.
+	// Metric names the distance metric by which records were scored.
 	Metric string
 }
 

@@ -87,7 +87,7 @@ func (a App) Store(ctx context.Context, kind Kind, name string) (Store, error) {
 type Store struct {
 	Kind Kind   `json:"-"`
 	Name string `json:"name"`
-	// Type is that of the component. Only App.Stores sets it.
+	// Type is the component's type. Only App.Stores sets it.
 	Type string `json:"type"`
 
 	client sidecarapi.Client
@@ -98,7 +98,7 @@ type Page struct {
 	// Size is the most items to return, up to MaxPage; 0 means the sidecar's default. A page that is not the last can
 	// have fewer items, or none.
 	Size int `json:"pageSize,omitempty"`
-	// Token is that of the page before, or "".
+	// Token is the continuation token from the previous page, or "" for the first page.
 	Token string `json:"continuationToken,omitempty"`
 }
 

@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
 )
 
-// conditions are those of the programs by name.
+// conditions returns the condition of each program, by name.
 func conditions(t *testing.T, l layout.Layout, s Source) map[string]Condition {
 	t.Helper()
 	found, err := Inspect(l, s)

@@ -151,7 +151,7 @@ func (s Source) Open(name string) (io.ReadCloser, error) {
 	return program, err
 }
 
-// isCurrent reports whether the installed programs are those of the manifest. It compares the
+// isCurrent reports whether the installed programs match the manifest. It compares the
 // hashes in the inventory, not the content.
 func isCurrent(l layout.Layout, inv inventory, m *embed.Manifest) bool {
 	for _, p := range m.Programs {

@@ -11,7 +11,7 @@ import (
 )
 
 // Scheduler connects to the scheduler of the local service, which has schedulerapi.Admin, until stop is called.
-// It starts the service if necessary: program is that of the control plane, and env its environment.
+// It starts the service if necessary: program is the control plane's executable, and env its environment.
 func Scheduler(ctx context.Context, l layout.Layout, program string, env []string) (conn *grpc.ClientConn, stop func(), err error) {
 	start := func(ctx context.Context) error { return startHosting(ctx, l, program, env) }
 	if err := start(ctx); err != nil { // gRPC would bury the reason in its own words

@@ -89,7 +89,7 @@ func (r *logReader) eachLine(visit func(Line) error) (total int64, err error) {
 }
 
 // readLines passes the complete lines from an offset on to visit, until that returns false. It returns the offset
-// after the last one. path is that of the log, of which file may be the older part.
+// after the last one. path names the log, of which file may be the older part.
 func readLines(file *os.File, path string, offset int64, visit func(Line) bool) (end int64, err error) {
 	info, err := file.Stat()
 	if err != nil || info.Size() <= offset {

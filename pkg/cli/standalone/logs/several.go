@@ -85,7 +85,7 @@ type appLog struct {
 	partial []byte
 }
 
-// openLatest goes on with the app's last run, if that is another one. tail is as in ShowOptions.
+// openLatest switches to the app's last run, if that is another one. It reads tail past lines, or all if tail is negative.
 func (a *appLog) openLatest(l layout.Layout, tail int) error {
 	path, _ := latestLog(l.Logs(), a.id) // an app may not have started yet
 	if path == "" || a.reader != nil && a.reader.path == path {

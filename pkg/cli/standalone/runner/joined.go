@@ -114,7 +114,7 @@ type joinedAnnouncer struct{ singleAnnouncer }
 func (joinedAnnouncer) introduce(r *run, _ int) {
 	r.stopCommand = "dapr stop " + r.AppID
 	r.appPrefix, r.appStyle, r.sidecarPrefix = "== APP == ", "92;1", "== DAPR == "
-	// restartApp keeps the first output, which is that of the sidecar.
+	// restartApp keeps the first output, which belongs to the sidecar.
 	r.outputs = append(r.outputs, &logs.Output{Console: r.console})
 }
 

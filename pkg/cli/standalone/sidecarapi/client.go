@@ -20,7 +20,7 @@ const AnswerTimeout = time.Minute
 
 // Client calls the HTTP API of one sidecar.
 type Client struct {
-	// Network and Address are as for net.Dial.
+	// Network ("tcp" or "unix") and Address locate the sidecar's HTTP API.
 	Network, Address string
 	// Token is the API token of the sidecar, or "".
 	Token string

@@ -9,7 +9,7 @@ import (
 // Metadata is a part of what a sidecar says about itself. It leaves out everything that could hold a secret: the
 // settings of subscriptions, and the extended metadata with the app's command line.
 type Metadata struct {
-	// Version is that of the sidecar's program, not of the protocol.
+	// Version is the release of the sidecar's program, not of the protocol.
 	Version string `json:"runtimeVersion"`
 	// DaprVersion is the release of Dapr that the sidecar is, or implements.
 	DaprVersion string `json:"-"`

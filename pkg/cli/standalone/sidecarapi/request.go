@@ -125,7 +125,7 @@ func (c Client) call(ctx context.Context, r request, resp any) (response, error)
 }
 
 // Stream sends a request whose body, which may be nil, has size bytes, or -1 if that is unknown. It has no timeout, and
-// returns a successful response, whose body the caller closes. group is that of the route in the API lists. The error
+// returns a successful response, whose body the caller closes. group is the route's group in the API lists. The error
 // wraps ErrNoRoute if the sidecar lacks the route.
 func (c Client) Stream(ctx context.Context, group, method, path string, body io.Reader, size int64) (*http.Response, error) {
 	r := request{method: method, path: path, stream: body, size: size, group: group}

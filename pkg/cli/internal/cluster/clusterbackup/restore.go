@@ -32,7 +32,7 @@ type Restore struct {
 	File      *File
 	Installer Installer
 	Report    installer.Reporter
-	// Values are those of the file, with the user's changes.
+	// Values are the Helm values from the backup file, with the user's changes.
 	Values helm.Values
 	// Timeout limits the installation, and then the import of the jobs.
 	Timeout time.Duration

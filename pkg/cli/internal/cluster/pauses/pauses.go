@@ -28,7 +28,7 @@ type Upgrade struct {
 	New []*unstructured.Unstructured
 	// Recreated names the StatefulSets whose pods are replaced even if their template stays the same.
 	Recreated []string
-	// Pods are those of the control plane. Without any, the replicas in Old count as ready.
+	// Pods are the control plane's pods. Without any, the replicas in Old count as ready.
 	Pods []corev1.Pod
 }
 

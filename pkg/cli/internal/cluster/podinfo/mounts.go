@@ -9,7 +9,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/settings/podstorage"
 )
 
-// SidecarMounts describes a pod that has a sidecar or requests one. claimTemplates are those of its StatefulSet.
+// SidecarMounts describes a pod that has a sidecar or requests one. claimTemplates come from its StatefulSet.
 func SidecarMounts(pod *corev1.Pod, claimTemplates []corev1.PersistentVolumeClaim, replicated bool) *podstorage.Pod {
 	config, _ := inject.Read(pod.Annotations) // the injector reports mistakes
 	described := &podstorage.Pod{AppID: config.AppID, Replicated: replicated}

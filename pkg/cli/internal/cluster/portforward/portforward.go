@@ -36,7 +36,8 @@ func New(config *rest.Config, namespace, pod string) *Forward {
 	return f
 }
 
-// Open returns a forward that has reached the pod, and works until Close or the end of ctx. Its errors are those of Dial.
+// Open returns a forward that has reached the pod, and works until Close or the end of ctx. If the user lacks the
+// permission, apierrors.IsForbidden is true for the error.
 func Open(ctx context.Context, config *rest.Config, namespace, pod string) (*Forward, error) {
 	f := New(config, namespace, pod)
 	unbind := context.AfterFunc(ctx, f.Close)

@@ -164,7 +164,7 @@ func (u *upgrader) plainSPDY(req *http.Request) (net.Conn, error) {
 type refusalError struct {
 	code int
 	text string
-	// status is nil unless the response is that of the API server itself.
+	// status is nil unless the response comes from the API server itself.
 	status *apierrors.StatusError
 }
 

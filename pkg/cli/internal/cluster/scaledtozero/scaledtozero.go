@@ -94,7 +94,7 @@ func Refuse(ctx context.Context, client appsv1.AppsV1Interface, namespace, id st
 	return &Error{apps[0]}
 }
 
-// Error is that of an operation that needs a sidecar of a sleeping app.
+// Error reports that an operation needs a sidecar of a sleeping app.
 type Error struct{ App App }
 
 func (e *Error) Error() string {

@@ -23,7 +23,8 @@ const (
 // droppedAnnotations would open further ports, take the API off its port, delay the sidecar's end, or attract calls.
 var droppedAnnotations = []string{"enable-debug", "enable-profiling", "unix-domain-socket-path", "block-shutdown-duration", "wake-on-call"}
 
-// podOf returns the pod of a workload's transfer sidecar, whose API needs the token. services are those of the namespace.
+// podOf returns the pod of a workload's transfer sidecar, whose API needs the token. services lists the namespace's
+// Services.
 func podOf(w trial.Workload, services []corev1.Service, token string) *corev1.Pod {
 	whole := w.Pod.DeepCopy()
 	config, _ := inject.Read(whole.Annotations) // the injector reports mistakes

@@ -34,7 +34,7 @@ type Site struct {
 	Options
 	cluster  *kubernetes.Client
 	workload trial.Workload
-	// components are those of the namespace.
+	// components are the Component resources in the namespace.
 	components []*resource.Component
 
 	// job is nil until Start has created it. running is true once its sidecar has been ready.

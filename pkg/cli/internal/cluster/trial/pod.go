@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/inject"
 )
 
-// name is that of the container, and begins those of the Job and its pod.
+// name is the container's name, and the prefix of the names of the Job and its pod.
 const name = "dapr-trial"
 
 // reduce returns a pod that needs the same of the cluster as a whole one, but runs only c. It has the whole pod's service

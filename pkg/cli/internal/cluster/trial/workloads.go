@@ -21,7 +21,7 @@ type Workload struct {
 	Kind, Name string
 	// Pod is the next one that it would create.
 	Pod *corev1.Pod
-	// Replicated is true if it wants more than one pod, and ClaimTemplates are those of a StatefulSet.
+	// Replicated is true if it wants more than one pod. ClaimTemplates are a StatefulSet's volumeClaimTemplates.
 	Replicated     bool
 	ClaimTemplates []corev1.PersistentVolumeClaim
 

@@ -30,14 +30,14 @@ type Answer struct {
 
 	// Status is an HTTP status, or for a gRPC app also a gRPC code. 0 means 200. A binding, a model and a tool fail from 400 on.
 	Status int `json:"status,omitempty"`
-	// Headers are those of an app or an endpoint, and Metadata is that of a binding.
+	// Headers are the response headers of an app or an endpoint. Metadata is a binding's response metadata.
 	Headers  map[string]string `json:"headers,omitempty"`
 	Metadata map[string]string `json:"metadata,omitempty"`
 	Payload
 	// Delay is a duration of Go: the real time that passes before the answer.
 	Delay string `json:"delay,omitempty"`
 
-	// ToolCalls, FinishReason and Usage are those of a model.
+	// ToolCalls, FinishReason and Usage describe a model's response. Only the mock of a model may have them.
 	ToolCalls    []mockapi.ToolCall `json:"toolCalls,omitempty"`
 	FinishReason string             `json:"finishReason,omitempty"`
 	Usage        *mockapi.Usage     `json:"usage,omitempty"`

@@ -194,21 +194,21 @@ func (s *Set) Reset() {
 
 // Request is what a mock has received.
 type Request struct {
-	// Time is that of the environment.
+	// Time is when the mock got the request, on the environment's clock.
 	Time time.Time `json:"time"`
 	Mock string    `json:"mock"`
 	// From is the calling app. It is empty for an event or a job.
 	From string `json:"from,omitempty"`
-	// Verb, Method, Query and Headers are those of a call of an app or an endpoint. The names of headers are in lower case.
+	// Verb, Method, Query and Headers describe a call of an app or an endpoint. The names of headers are in lower case.
 	Verb    string            `json:"verb,omitempty"`
 	Method  string            `json:"method,omitempty"`
 	Query   string            `json:"query,omitempty"`
 	Headers map[string]string `json:"headers,omitempty"`
-	// Operation and Metadata are those of a call of a binding.
+	// Operation and Metadata describe a call of a binding.
 	Operation string            `json:"operation,omitempty"`
 	Metadata  map[string]string `json:"metadata,omitempty"`
 	Content
-	// Prompt is that of a model.
+	// Prompt is the request for a model. It is empty for other mocks.
 	mockapi.Prompt
 	// Unanswered says that the request has failed, because no answer matched.
 	Unanswered bool `json:"unanswered,omitempty"`

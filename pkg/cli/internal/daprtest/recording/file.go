@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// version is that of the format of the files.
+	// version is the format version of recording files.
 	version = 1
 	// maxIndented limits indented JSON, in bytes, so that indentation does not make a file too large.
 	maxIndented = 1 << 20
@@ -29,7 +29,7 @@ const (
 // file has one request and its responses.
 type file struct {
 	Version int `yaml:"version"`
-	// Name is that of the model, the MCPServer or the HTTPEndpoint.
+	// Name identifies the model, the MCPServer or the HTTPEndpoint.
 	Name      string           `yaml:"name"`
 	Request   mockapi.Question `yaml:"request"`
 	Responses []response       `yaml:"responses"`

@@ -39,7 +39,7 @@ type Folder struct {
 type entry struct {
 	file
 	path string
-	// lines are those of the normal request, and literal those of the canonical one.
+	// lines holds the normalized request line by line, and literal the canonical request.
 	lines, literal []string
 }
 

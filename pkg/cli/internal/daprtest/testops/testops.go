@@ -33,7 +33,7 @@ type Ops struct {
 // New returns the operations on a world with its clock.
 func New(w *testapi.World, c *testclock.Clock) *Ops { return &Ops{world: w, clock: c} }
 
-// processes are those of a world that run.
+// processes lists the running processes of a world.
 type processes struct{ sidecars, service []testapi.Process }
 
 func (o *Ops) processes() (processes, error) {

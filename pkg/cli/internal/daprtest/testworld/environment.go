@@ -28,7 +28,7 @@ import (
 // environment is one isolated copy of the apps. Its parts are nil until they have started.
 type environment struct {
 	run *run
-	// opts are those of the run. A further environment has a copy with its own mocks and output.
+	// opts are the run's options. A further environment has a copy with its own mocks and output.
 	opts *Options
 	// isFirst tells that the run has started this environment itself, and ends with it.
 	isFirst bool

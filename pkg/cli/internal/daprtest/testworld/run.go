@@ -45,7 +45,7 @@ type run struct {
 	started int
 	// owners has those of the further environments that run.
 	owners map[*owner]bool
-	// reports and errs are those of the further environments that have ended.
+	// reports and errs collect the results of the further environments that have ended.
 	reports        [][]Section
 	droppedReports int
 	errs           []error

@@ -154,7 +154,7 @@ func (c *checker) read(ctx context.Context, n int) (History, error) {
 	return h, err
 }
 
-// compare replays a history in the current process. An error is that of ask.
+// compare replays a history in the current process. It fails only if ask fails.
 func (c *checker) compare(workflow string, events []*protos.HistoryEvent, ask func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error)) (o outcome, lost error) {
 	var (
 		comparison replay.Comparison

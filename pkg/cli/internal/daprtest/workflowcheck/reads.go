@@ -43,7 +43,7 @@ type reads struct {
 
 // miss is a read that could not get the app's data.
 type miss struct {
-	// cause and detail are those of the finding. example has what differs between instances.
+	// cause and detail tell the finding why the read failed, and where. example has what differs between instances.
 	cause           replay.Cause
 	detail, example string
 }

@@ -31,13 +31,13 @@ const requestTimeout = 20 * time.Second
 
 // Options choose the app. Only AppID is required.
 type Options struct {
-	// Namespace is that of the kubeconfig's context by default.
+	// Namespace is the app's namespace. The default comes from the kubeconfig's context.
 	Namespace string
 	AppID     string
 	// AppProtocol is the local app's protocol, or empty if it has no port. Config names a Configuration. Only a
 	// holder uses them.
 	AppProtocol, Config string
-	// ServiceAccount is that of a holder, and gives it a cloud's workload identity. Empty means the default.
+	// ServiceAccount runs a holder's pod, and gives it a cloud's workload identity. Empty means the default.
 	ServiceAccount string
 	// APIToken replaces the token in the pods' Secret.
 	APIToken string

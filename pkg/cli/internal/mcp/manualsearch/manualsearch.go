@@ -106,7 +106,7 @@ func resolveLinks(page, line string) string {
 // searchable returns the form of a text in which the words of a query are looked for.
 func searchable(text string) string { return directories.Replace(strings.ToLower(text)) }
 
-// belongsTo reports whether the name is that of the section or of its page.
+// belongsTo reports whether the name identifies the section or its page.
 func (s Section) belongsTo(name string) bool {
 	return s.Name == name || strings.HasPrefix(s.Name, name+"#")
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 )
 
-// Health is the state of an app or a sidecar. The tone "done" is that of an app that has done its work, or sleeps. Why is "" if there is nothing to explain.
+// Health is the state of an app or a sidecar. The tone "done" marks an app that has done its work, or sleeps. Why is "" if there is nothing to explain.
 type Health struct{ Tone, Label, Why string }
 
 // starting and waiting are the labels of an app that is not ready yet, and of one that depends on such an app.

@@ -67,7 +67,7 @@ func levelName(text string) string {
 // levelWord returns the Level of an Entry for a logger's own word, or "".
 func levelWord(word string) string {
 	switch strings.ToLower(word) {
-	case "trace", "debug", "10", "20": // the numbers are those of pino and bunyan
+	case "trace", "debug", "10", "20": // the numbers are the log levels of pino and bunyan
 		return "debug"
 	case "info", "information", "30":
 		return "info"

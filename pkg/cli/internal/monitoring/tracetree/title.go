@@ -51,7 +51,7 @@ var (
 	capital    = regexp.MustCompile(`\B[A-Z]`)
 )
 
-// grpcTitle returns "" unless the span is that of a call of the gRPC API.
+// grpcTitle returns "" unless the span records a call of the gRPC API.
 func grpcTitle(s zipkin.Span) string {
 	m := daprMethod.FindStringSubmatch(s.Tags["dapr.api"])
 	if m == nil {
@@ -67,7 +67,7 @@ func grpcTitle(s zipkin.Span) string {
 	return title
 }
 
-// httpTitle returns "" unless the span is that of a call of the HTTP API, whose path is /v1.0/API/COMPONENT/REST.
+// httpTitle returns "" unless the span records a call of the HTTP API, whose path is /v1.0/API/COMPONENT/REST.
 func httpTitle(s zipkin.Span) string {
 	verb, path, _ := strings.Cut(s.Tags["dapr.api"], " ")
 	parts := strings.SplitN(path, "/", 5)

@@ -18,7 +18,7 @@ type Line struct {
 	Uses []string
 }
 
-// lines are those of one app.
+// lines collects one app's traffic, with a Line for each edge.
 type lines struct {
 	app    Node
 	byEdge map[Edge]Line

@@ -21,7 +21,7 @@ type Summary struct {
 	Live bool `json:"live,omitempty"`
 	// Torn is true if the app may have written while the rows were read.
 	Torn bool `json:"possiblyTorn,omitempty"`
-	// Warnings are those of the export: what it has left out, and what an import may refuse.
+	// Warnings say what the export has left out, and what an import may refuse.
 	Warnings []string `json:"warnings,omitempty"`
 }
 

@@ -34,7 +34,7 @@ type entry struct {
 	Chunk []byte       `json:"chunk,omitempty"`
 	End   *totals      `json:"end,omitempty"`
 
-	// length is that of the line, in bytes.
+	// length is the size of the line, in bytes.
 	length int
 }
 
