@@ -33,7 +33,7 @@ type Settings struct {
 	// ImagePullSecrets name Secrets in the pod's namespace. They are added to the pod's own.
 	ImagePullSecrets []string
 
-	// Namespace and TrustDomain are those of the control plane. ClusterDomain is the DNS
+	// Namespace and TrustDomain identify the control plane. ClusterDomain is the DNS
 	// domain of the cluster.
 	Namespace     string
 	ClusterDomain string
@@ -72,7 +72,7 @@ type Settings struct {
 	// their sidecar gets a command instead.
 	CommandTolerations []corev1.Toleration
 
-	// Components are those in the pod's namespace. They are only needed for the annotation
+	// Components lists the components in the pod's namespace. They are only needed for the annotation
 	// inject-pluggable-components.
 	Components []Component
 	// Join is set if the pod's namespace allows "dapr run --join".

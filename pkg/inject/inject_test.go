@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/golden"
 )
 
-// settings are those in the golden files.
+// settings returns the settings with which the golden files were written.
 func settings(name string) Settings {
 	s := Defaults("registry.example/daprd:1", "dapr-system")
 	s.TrustAnchors = "-----BEGIN CERTIFICATE-----\n"

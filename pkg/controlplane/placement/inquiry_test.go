@@ -23,7 +23,7 @@ import (
 // alarm 1, and the drain 2.
 const handOver = 9 * time.Second
 
-// faults are those of the network, by the names of sidecars. Names have one letter.
+// faults holds the injected network faults, by the names of sidecars. Names have one letter.
 type faults struct {
 	store, scheduler string
 	// cuts has pairs such as "ab", which means that a cannot reach b.

@@ -22,7 +22,7 @@ type namespace struct {
 	absent map[*member]struct{}
 	// inquiries has the running ones, by app id.
 	inquiries map[string]*inquiry
-	// version is that of the valid tables. It is 0 before the first round and only grows.
+	// version numbers the valid tables. It is 0 before the first round and only grows.
 	version uint64
 	tables  tables
 	updates *updates // for these tables

@@ -13,7 +13,7 @@ type metrics struct {
 	throttled       *prometheus.CounterVec // by limit
 }
 
-// counters are those for jobs, or for reminders.
+// counters holds the metrics of either jobs or reminders.
 type counters struct {
 	created, createFailed, deleted, triggered, failed, undelivered prometheus.Counter
 	latency                                                        prometheus.Observer

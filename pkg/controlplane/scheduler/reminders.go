@@ -17,7 +17,7 @@ import (
 // changed, calls can arrive before the stream that names the actor types.
 const hostWait = 5 * time.Second
 
-// isDaprsResult reports whether a key is that of the reminder with which a sidecar of Dapr returns the result of an
+// isDaprsResult reports whether a key identifies the reminder with which a sidecar of Dapr returns the result of an
 // activity, also to another app. Our sidecars take no result from a reminder.
 func isDaprsResult(key schedulerapi.Key) bool {
 	return reservedactor.IsKind(key.ActorType, reservedactor.Workflow) && strings.HasPrefix(key.Name, "activity-result")

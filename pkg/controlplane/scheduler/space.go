@@ -121,7 +121,7 @@ func (e *engine) fitsReserve(job *entry, excess int64) bool {
 	return taken+excess <= size-size/4 || taken+excess <= e.limitOf(job, size)
 }
 
-// isAlarm reports whether a workflow's reminder is that for its timers, which has another name while an activity pauses.
+// isAlarm reports whether a workflow's reminder fires its timers. That reminder has another name while an activity pauses.
 func isAlarm(name string) bool {
 	return strings.HasPrefix(name, reservedactor.TimerPrefix) || strings.HasPrefix(name, reservedactor.AttemptPrefix)
 }

@@ -92,7 +92,7 @@ func (s *Server) Client() *kubeapi.Client {
 	return c
 }
 
-// Add stores an object. path is that of its kind, such as
+// Add stores an object. path is the collection URL of its kind, such as
 // /apis/apps/v1/namespaces/shop/deployments.
 func (s *Server) Add(path string, object any) {
 	s.t.Helper()

@@ -221,7 +221,7 @@ func (s *Store) clean(ctx context.Context, added int) error {
 
 // Query selects traces. The zero value selects all.
 type Query struct {
-	// Service and Name are those of a span in the trace.
+	// Service and Name select traces by a span's service and name. Empty matches all.
 	Service, Name string
 	// Failed selects traces with an error.
 	Failed bool

@@ -106,7 +106,7 @@ func (Metrics) Collect(out chan<- prometheus.Metric) {
 		registry.Collect(all)
 	}()
 	for metric := range all {
-		// The others are those of Go and the process, which every service has already.
+		// The others are the metrics of Go and the process, which every service has already.
 		if text := metric.Desc().String(); strings.Contains(text, `fqName: "etcd_`) || strings.Contains(text, `fqName: "grpc_`) {
 			out <- metric
 		}

@@ -48,7 +48,7 @@ type Candidate struct {
 // announcement is the value of a candidate's key.
 type announcement struct {
 	Candidate
-	// Full is that of its Member.
+	// Full says why the candidate's etcd member should store nothing more. It is empty while there is room.
 	Full string `json:"full,omitempty"`
 }
 
@@ -82,7 +82,7 @@ type session struct {
 }
 
 // Campaign takes part in the election until ctx ends, and then returns nil. Its only error is ErrFormat: it waits
-// for an etcd that does not respond. member is nil unless client is that of an etcd member in this process.
+// for an etcd that does not respond. member is nil unless client belongs to an etcd member in this process.
 //
 // It calls lead for each term of this scheduler, with a context that ends with ctx or the term. The store works
 // until lead returns, which ends the term. So a batch whose result is unknown cannot arrive in a later term.

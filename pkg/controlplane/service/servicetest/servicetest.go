@@ -28,7 +28,7 @@ import (
 type CA struct {
 	sentryv1.UnimplementedCAServer
 
-	// Address is that of its gRPC server.
+	// Address is the host:port of the CA's gRPC server.
 	Address string
 	// Anchors are its root certificates, and AnchorsFile a file with them.
 	Anchors     []byte

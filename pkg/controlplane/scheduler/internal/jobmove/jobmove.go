@@ -49,7 +49,7 @@ type sealer interface {
 	SetSeal(ctx context.Context, sealed bool, note, value string) error
 }
 
-// A Mark is a store's part in its last move. The zero value is that of a store that was never part of one.
+// A Mark is a store's part in its last move. The zero value means that the store was never part of one.
 type Mark struct{ state, id string }
 
 func parseMark(note string) Mark {
