@@ -24,17 +24,17 @@ func Statuses() []string {
 type Query struct {
 	// Statuses are alternatives. Their case does not matter.
 	Statuses []string
-	// Name is that of the workflow.
+	// Name selects the instances of one workflow. Empty means all.
 	Name                        string
 	CreatedAfter, CreatedBefore time.Time
 	// Limit is the most instances in the page. 0 means DefaultLimit.
 	Limit int
-	// Token is that of the last Page of the same query.
+	// Token continues after the previous Page of the same query. It is "" for the first page.
 	Token string
 	// Reindex first compares all instances with the store's index, and repairs that.
 	Reindex bool
-	// Key is that of the instances, and IDPrefix begins their IDs. An older sidecar ignores both, so check the page with
-	// Honored.
+	// Key selects the instances with this key, and IDPrefix those whose IDs begin with it. An older sidecar ignores both,
+	// so check the page with Honored.
 	Key, IDPrefix string
 }
 

@@ -123,10 +123,10 @@ type Instance struct {
 	RerunAs string `json:"rerunAs,omitempty"`
 	// Parent is the id of the instance that has started this one.
 	Parent string `json:"parentInstanceID,omitempty"`
-	// Key is that of the instance, such as its tenant, or "".
+	// Key is the key that groups the instance, such as its tenant, or "".
 	Key string `json:"key,omitempty"`
-	// OrderingKey is that of the start, or "". Queue is nil unless the instance waits in a queue. Only a Page and an
-	// Explanation have these two.
+	// OrderingKey is the ordering key that the instance was started with, or "". Queue is nil unless the instance waits in
+	// a queue. Only a Page and an Explanation have these two.
 	OrderingKey string      `json:"orderingKey,omitempty"`
 	Queue       *QueuePlace `json:"queue,omitempty"`
 	// Input and Output are as the SDK has serialized them. A Page lacks them.
@@ -232,7 +232,7 @@ type FailedStep struct {
 	// AppID names the other app of the step, and InstanceID the child.
 	AppID      string `json:"appID,omitempty"`
 	InstanceID string `json:"instanceID,omitempty"`
-	// Attempts counts the failures. The event's ID, the time and the error are those of the last one.
+	// Attempts counts the failures. The event's ID, the time and the error describe the last one.
 	Attempts int       `json:"attempts"`
 	EventID  int32     `json:"eventId"`
 	Time     time.Time `json:"time"`
@@ -249,7 +249,7 @@ type FailedStep struct {
 type Wait struct {
 	// Kind is a word such as "timer", "event", "activity", "child", "worker", "queue", "backlog", "suspended", "stalled" or "error".
 	Kind string `json:"kind"`
-	// Name is that of the event, the activity or the child's workflow.
+	// Name identifies the event, the activity or the child's workflow.
 	Name string `json:"name,omitempty"`
 	// What describes the wait, and Remedy what would end it. Both are for people.
 	What   string `json:"what"`
@@ -260,7 +260,7 @@ type Wait struct {
 	// Limit describes the concurrency limit or the rate for which a turn or an activity has waited since Queued.
 	Limit  string    `json:"limit,omitempty"`
 	Queued time.Time `json:"queued,omitzero"`
-	// EventID is that of the event that has begun the wait.
+	// EventID identifies the history event that has begun the wait.
 	EventID *int32 `json:"eventId,omitempty"`
 	// AppID names the other app of an activity or a child, and InstanceID the child.
 	AppID      string `json:"appID,omitempty"`
@@ -274,7 +274,7 @@ type Attempt struct {
 	// Number is 2 after the first failure, and 0 if only Retry starts another. Max is the number of the last attempt, or 0 without a limit.
 	Number int `json:"number"`
 	Max    int `json:"max,omitempty"`
-	// LastErrorType and LastError are those of the attempt before, which has failed at LastFailed.
+	// LastErrorType and LastError describe the previous attempt, which has failed at LastFailed.
 	LastErrorType string    `json:"lastErrorType,omitempty"`
 	LastError     string    `json:"lastError,omitempty"`
 	LastFailed    time.Time `json:"lastFailed,omitzero"`
@@ -319,7 +319,7 @@ type ActionRequest struct {
 	Reason string `json:"reason,omitempty"`
 	// Event is the name of the event for Raise.
 	Event string `json:"event,omitempty"`
-	// Data is that of the event for Raise, the output for Terminate, and the new input for Rerun.
+	// Data is the event's payload for Raise, the output for Terminate, and the new input for Rerun.
 	Data *string `json:"data,omitempty"`
 	// KeepChildren keeps Terminate and Purge from acting on the instance's children too.
 	KeepChildren bool `json:"keepChildren,omitempty"`

@@ -25,7 +25,7 @@ const (
 type latestRun struct {
 	Version    int    `json:"version"`
 	InstanceID string `json:"instanceID"`
-	// Chosen is when the start of the instance began, and Sender is that of the start. It is text, because some stores round numbers.
+	// Chosen is when the instance's start began, and Sender who sent it, or 0. Sender is text, as some stores round numbers.
 	Chosen time.Time `json:"chosen"`
 	Sender uint64    `json:"sender,string"`
 }

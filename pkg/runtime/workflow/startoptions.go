@@ -33,7 +33,7 @@ const (
 var (
 	startOptions = []string{startTimeOption, orderingKeyOption, orderingPolicyOption}
 	startParams  = jsonbody.Params(startOptions, "instanceID", "appID")
-	// instancesParams are those of the route with which the CLI starts an instance.
+	// instancesParams are the query parameters of the route with which the CLI starts an instance.
 	instancesParams = jsonbody.Params(startOptions)
 	// orStartParams has the options too, so that a misspelled one is refused like the option itself.
 	orStartParams = jsonbody.Params(startOptions, "input", "eventID", "appID")

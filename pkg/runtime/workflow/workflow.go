@@ -60,7 +60,7 @@ const group, errorCategory = "workflows", "workflow"
 
 // Options configures a Block. AppID, Store, Actors, Gate, Log and Metrics are required.
 type Options struct {
-	// AppID and Namespace are those of this sidecar. An empty Namespace means "default".
+	// AppID and Namespace identify this sidecar's app. An empty Namespace means "default".
 	AppID, Namespace string
 	Store            record.Backend
 	// Actors places the instances and the activities.

@@ -14,7 +14,7 @@ type Reference struct {
 	Store   string `json:"store"`
 	// File is PREFIX/INSTANCE/SHA256. The app chooses the prefix, and the instance may be another one.
 	File string `json:"key"`
-	// Size is that of the file, in bytes.
+	// Size is the length of the file, in bytes.
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
 	// Stages are the transformations between the payload and the file, such as a compression.

@@ -9,7 +9,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 )
 
-// Progress has the events of a history that decide the status. The zero value is that of an empty history, and a copy
+// Progress has the events of a history that decide the status. The zero value represents an empty history, and a copy
 // is independent.
 type Progress struct {
 	// Started is the first ExecutionStarted, and Ended the first ExecutionCompleted. Like the other fields, each is nil

@@ -10,7 +10,7 @@ import (
 )
 
 // Races infers which open timers a workflow no longer waits for. No SDK records a when_any or cancels its losers, so
-// the response is a likely one: show it to people, and never delete a timer because of it. The zero value is that of an
+// the response is a likely one: show it to people, and never delete a timer because of it. The zero value represents an
 // empty history. It is not safe for concurrent use.
 type Races struct {
 	waits   Waits

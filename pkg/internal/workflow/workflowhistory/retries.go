@@ -12,13 +12,13 @@ import (
 type Call struct {
 	// Attempt is the event that has begun the latest attempt.
 	Attempt *protos.HistoryEvent
-	// Failure is that of the latest attempt that has failed, or nil.
+	// Failure is the error of the latest attempt that has failed, or nil.
 	Failure *protos.TaskFailureDetails
 }
 
 // Retries groups the attempts and the pauses of retry policies into calls. The timer of a pause names an origin: the
 // execution ID of an activity, or the instance ID of a child. That alone does not link the attempts, because the .NET SDK
-// gives each attempt a new ID. The zero value is that of an empty history. It is not safe for concurrent use.
+// gives each attempt a new ID. The zero value represents an empty history. It is not safe for concurrent use.
 type Retries struct {
 	byStep   map[int32]*Call
 	byOrigin map[string]*Call

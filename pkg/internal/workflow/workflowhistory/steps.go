@@ -51,7 +51,7 @@ func Endless(e *protos.HistoryEvent) bool {
 	return e.GetTimerCreated() != nil && e.GetTimerCreated().GetFireAt().AsTime().Year() >= never
 }
 
-// Steps has the steps of a history. The zero value is that of an empty history. It is not safe for concurrent use.
+// Steps has the steps of a history. The zero value represents an empty history. It is not safe for concurrent use.
 type Steps struct {
 	byID map[int32]Step
 	// timeouts has the ids of the timers of waits for events, the oldest first, by the event's name in upper case.

@@ -11,7 +11,7 @@ import (
 // Waits is Steps that also ends a recorded wait whose event comes before it in the history. Every SDK records such a wait
 // if it begins and ends in one turn, and the .NET SDK also if it takes the event from its buffer. An unrecorded wait may
 // have consumed that event instead, so the response is a likely one: show it to people, and never delete a timer because
-// of it. The zero value is that of an empty history. It is not safe for concurrent use.
+// of it. The zero value represents an empty history. It is not safe for concurrent use.
 type Waits struct {
 	Steps
 	// buffered counts the events that no wait seems to have consumed, by their names in upper case. fresh counts those of

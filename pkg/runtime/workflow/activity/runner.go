@@ -81,7 +81,7 @@ func (r *Runner) Close() {
 // An activity that can never run, because it is denied or too large, gets a TaskFailed.
 func (r *Runner) Start(t Task) { r.dispatcher.add(t) }
 
-// Settled says that an instance has the result of a task. If the task is queued or held, the result is that of a run
+// Settled says that an instance has the result of a task. If the task is queued or held, the result comes from a run
 // which a former owner has started, and the task does not run again.
 func (r *Runner) Settled(instanceID, executionID string, generation uint64, taskID int32) {
 	r.dispatcher.settled(instanceID, executionID, generation, taskID)

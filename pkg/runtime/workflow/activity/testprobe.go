@@ -38,7 +38,7 @@ func (d *dispatcher) probe(ctx context.Context, s *testhooks.Status) {
 			s.Add(testhooks.Workflow, what)
 		}
 	}
-	// mu stays locked, so that the starts and the runs are those of one moment. Otherwise a task could be missed in both.
+	// mu stays locked, so that the starts and the runs are read at one moment. Otherwise a task could be missed in both.
 	d.local.eachUnfinished(func(k key, name string) {
 		// Another sidecar owns the instance, the instance was terminated, or a former owner has started the task.
 		if own := d.startOf(k); k.appID != d.o.AppID || own == nil || own.held {

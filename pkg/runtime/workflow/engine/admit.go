@@ -261,7 +261,7 @@ func (in *instance) admitStart(r *request, start *event, received *protos.Propag
 	})
 }
 
-// hasContinued reports whether a client's start is that of the first execution, which has since continued as new. Only
+// hasContinued reports whether a client's start has created the first execution, which has since continued as new. Only
 // its time is left of it. In a test, different starts can have the same time.
 func (in *instance) hasContinued(start *event) bool {
 	first := in.data.rec.Summary().FirstCreated

@@ -47,7 +47,7 @@ func (in *instance) absorbFailure(r *request, failed *event) bool {
 	return true
 }
 
-// isOutdated reports whether a TaskFailed is that of an attempt before the current one. Another app may have a sidecar of
+// isOutdated reports whether a TaskFailed belongs to an attempt before the current one. Another app may have a sidecar of
 // Dapr, whose results never name their attempt, so only their time tells.
 func isOutdated(failed *event, current failures.Attempt, fromOtherApp bool) bool {
 	attempt := failures.AttemptOf(failed)

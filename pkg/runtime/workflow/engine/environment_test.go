@@ -73,7 +73,7 @@ const (
 	pausedBefore
 )
 
-// environment has a store, a scheduler, and one sidecar after the other, with a worker. Its time is that
+// environment has a store, a scheduler, and one sidecar after the other, with a worker. It runs in the virtual time
 // of package synctest.
 type environment struct {
 	t        *testing.T

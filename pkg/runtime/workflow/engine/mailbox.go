@@ -48,7 +48,7 @@ type request struct {
 	// usedBy is the start that a write with the event would have stored, if that write has an unknown outcome. The new history
 	// may lack the event, so only this shows that it is committed. Another attempt's start has the same ID, but another time.
 	usedBy *event
-	// version is that of the mutableState when the instance got the request.
+	// version is the count of loads and writes when the instance got the request.
 	version uint64
 	// tries counts the failures of the store or the scheduler that the request has seen.
 	tries int
@@ -78,7 +78,7 @@ const (
 	mailboxNotified
 	// mailboxRunning has a goroutine, and nothing new. It leads to one of the other states.
 	mailboxRunning
-	// mailboxClosed is that of an instance that was removed. It starts no goroutine, and is final.
+	// mailboxClosed marks an instance that was removed. It starts no goroutine, and is final.
 	mailboxClosed
 )
 

@@ -24,13 +24,13 @@ type mutableState struct {
 	verifyErr error
 	// unsaved are the requests whose events are not in the store. Their callers have no response yet.
 	unsaved []*request
-	// attempts are those of the record. The next commit adds unsavedAttempts, whose failures are not acknowledged yet.
+	// attempts are the stored activity retries. The next commit adds unsavedAttempts, whose failures are not acknowledged yet.
 	attempts, unsavedAttempts failures.Attempts
 	// gate belongs to the ticket gateOf.
 	gate   gateState
 	gateOf record.Ticket
-	// firedAlarm is the last alarm that has fired here, version counts the loads and the writes, and revision is that of
-	// the record after the last of them. These outlast unload.
+	// firedAlarm is the last alarm that has fired here, version counts the loads and the writes, and revision is the
+	// record's checksum after the last of them. These outlast unload.
 	firedAlarm record.Alarm
 	version    uint64
 	revision   uint32

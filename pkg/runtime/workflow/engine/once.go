@@ -162,7 +162,7 @@ func (e *Engine) RaiseOnce(ctx context.Context, req *protos.RaiseEventRequest, k
 
 // DeliverStart starts an instance of this app, unless one of the same workflow has the id, even one that has ended. It
 // returns once either is stored. The key tells a repetition from a new start. Its error has the code AlreadyExists if
-// the id is that of another workflow's instance, and Unimplemented if the owner is a sidecar of an earlier release.
+// the id belongs to another workflow's instance, and Unimplemented if the owner is a sidecar of an earlier release.
 func (e *Engine) DeliverStart(ctx context.Context, req *protos.CreateInstanceRequest, key string) (Effect, error) {
 	id := req.GetInstanceId()
 	if err := checkIDLength(id, maxNewID); err != nil {

@@ -217,7 +217,7 @@ func TestAnEventDoesNotReplaceAnotherWorkflow(t *testing.T) {
 func TestAnotherAppNeedsBothOperationsToRaiseOrStart(t *testing.T) {
 	start, err := proto.Marshal(&protos.CreateInstanceRequest{Name: "await"})
 	require.NoError(t, err)
-	// The fields are those of docs/contributing/storage-formats.md.
+	// The fields are described in docs/contributing/storage-formats.md.
 	fields := protowire.AppendBytes(protowire.AppendTag(nil, 10003, protowire.BytesType), []byte("\x01twelve bytes"))
 	fields = protowire.AppendBytes(protowire.AppendTag(fields, 10005, protowire.BytesType), append([]byte{1}, start...))
 	raised := &protos.HistoryEvent{EventType: &protos.HistoryEvent_EventRaised{EventRaised: &protos.EventRaisedEvent{Name: "go", Input: text("1")}}}

@@ -25,10 +25,10 @@ const (
 
 // Trouble is something that an instance tries again and again.
 type Trouble struct {
-	// EventID is that of the step, such as a child. It is nil for the instance's own turns and writes, for its
+	// EventID identifies the step, such as a child. It is nil for the instance's own turns and writes, for its
 	// result on the way to its parent, for the termination of a child, and for a lifecycle event.
 	EventID *int32 `json:"eventId,omitempty"`
-	// Error is that of the last attempt, and Since the time of the first.
+	// Error says why the last attempt has failed, and Since is the time of the first.
 	Error string    `json:"error"`
 	Since time.Time `json:"since"`
 	// Remedy is empty if the sidecar tries again by itself.

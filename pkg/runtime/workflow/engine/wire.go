@@ -113,7 +113,7 @@ type expectation struct {
 	caller string
 }
 
-// matches reports whether an ExecutionStarted, which may be nil, is that of the expected instance.
+// matches reports whether an ExecutionStarted, which may be nil, belongs to the expected instance.
 func (x expectation) matches(started *event) bool {
 	executionMatches := x.execution == "" || x.execution == executionOf(started)
 	parent := parentOf(started).GetWorkflowInstance()

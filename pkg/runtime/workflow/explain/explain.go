@@ -81,7 +81,7 @@ type Facts struct {
 
 // Trouble is something that fails and is tried again, or is held back.
 type Trouble struct {
-	// EventID is that of the event that has begun the step. It is nil for a trouble of the whole instance.
+	// EventID identifies the event that has begun the step. It is nil for a trouble of the whole instance.
 	EventID *int32
 	Error   string
 	Since   time.Time

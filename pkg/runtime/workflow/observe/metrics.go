@@ -25,7 +25,7 @@ const (
 // ratios are the buckets for the size of a work item, as a share of its limit.
 var ratios = []float64{0.1, 0.25, 0.5, 0.75, 0.9, 0.95, 0.99, 1, 1.5, 2}
 
-// metrics are those for one set of buckets.
+// metrics holds the collectors for one set of histogram buckets.
 type metrics struct {
 	buckets    []float64
 	collectors []prometheus.Collector

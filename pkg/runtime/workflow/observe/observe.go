@@ -242,7 +242,7 @@ func spanOf(started *protos.HistoryEvent) tracing.Long {
 	return tracing.Long{Caller: linkOf(e.GetParentTraceContext()), Key: instance.GetInstanceId() + "/" + instance.GetExecutionId().GetValue()}
 }
 
-// attributes returns those of a span. key is that of the instance, or "".
+// attributes returns a span's attributes. key is the instance's key, such as its tenant, or "".
 func attributes(kind, name, id, key string, more ...attribute.KeyValue) []attribute.KeyValue {
 	if key != "" {
 		more = append(more, attribute.String("dapr.workflow.key", key))

@@ -381,7 +381,7 @@ func (w *writer) withDeletes(next *metadata, operations []state.Operation) []sta
 	return operations
 }
 
-// Purge deletes all rows of an instance and empties in. Its errors are those of Commit.
+// Purge deletes all rows of an instance and empties in. With ErrConflict, another writer came first.
 //
 // If that takes several transactions, the instance ends with the first. A purge that is interrupted after it leaves
 // rows behind: Load gives ErrNotFound, and Purge or Commit of the Instance that comes with it deletes them.

@@ -36,7 +36,7 @@ type Query struct {
 	Statuses []protos.OrchestrationStatus
 	// Name is the workflow's name. Empty means all.
 	Name string
-	// Key is that of the instances, and IDPrefix begins their IDs. Empty means all.
+	// Key selects the instances with this key, and IDPrefix those whose IDs begin with it. Empty means all.
 	Key, IDPrefix string
 	// CreatedAfter and CreatedBefore limit both Summary.Created and Summary.FirstCreated, and exclude the time itself.
 	// A zero time is no limit.
@@ -47,7 +47,7 @@ type Query struct {
 	Reindex bool
 	// Limit is the size of the page. Below 1 means DefaultLimit.
 	Limit int
-	// Token is that of the page before. It stays valid when instances are created and purged.
+	// Token continues after the previous page, or is "". It stays valid when instances are created and purged.
 	Token string
 }
 
@@ -64,7 +64,7 @@ type Page struct {
 	Token string
 }
 
-// List returns the instances that match the query. With an index that is up to date, its cost is that of the page,
+// List returns the instances that match the query. With an index that is up to date, its cost depends on the page size,
 // unless the query has an IDPrefix.
 // It fails if the store cannot list keys. The error of a wrong token wraps ErrInvalid. An instance in a newer format is
 // listed as STALLED, with its id and Damage.

@@ -62,14 +62,14 @@ type metadata struct {
 	name             string
 	status           protos.OrchestrationStatus
 	created, updated int64 // Unix time in nanoseconds
-	// key is that of the start event. knowsKey is false for the row of a sidecar that knows no keys.
+	// key is the instance's key, from its start event. knowsKey is false for the row of a sidecar that knows no keys.
 	key      string
 	knowsKey bool
 	// firstCreated is created of the first execution if the instance has continued as new, and otherwise 0.
 	firstCreated int64
 	// first and last are the positions of ExecutionStarted and ExecutionCompleted in the history, from 1, or 0.
 	first, last int
-	// working and expires are those of Change. expires is Unix time in nanoseconds, or 0.
+	// working marks unfinished work. expires is when retention purges the instance, in Unix nanoseconds, or 0.
 	working bool
 	expires int64
 	alarm   Alarm
@@ -86,7 +86,7 @@ type metadata struct {
 // format is the version of our field.
 const format = 1
 
-// Dapr's fields are those of lengthField and generationField.
+// These are protobuf field numbers of the metadata row. Dapr defines generationField and the numbers in lengthField.
 const generationField, ownField = 3, 1000
 
 var lengthField = [tables]protowire.Number{history: 2, inbox: 1, signatures: 4, certificates: 5, externalCertificates: 6}

@@ -33,7 +33,7 @@ var (
 // DamagedError says that a row of an instance is missing, or cannot be decoded or decrypted.
 type DamagedError struct {
 	ID string
-	// Key is that of the first such row, such as "history-000004".
+	// Key names the first such row, such as "history-000004".
 	Key string
 	// Cause is nil if the row is missing.
 	Cause error
@@ -132,7 +132,7 @@ type stored struct {
 	meta metadata
 	// row is the value of the metadata, or nil if there is none. No two writes have the same.
 	row []byte
-	// etag is that of row. It is empty if it has yet to be read.
+	// etag is the store's ETag for row. It is empty if it has yet to be read.
 	etag string
 	// unread counts the events at the end of the inbox that Load has left out.
 	unread int
@@ -196,9 +196,9 @@ func (in *Instance) Summary() Summary { return in.meta.summary(in.ID) }
 type Summary struct {
 	ID, Name string
 	Status   protos.OrchestrationStatus
-	// Key is that of the instance, or "". After a write of an older sidecar, it is one of the details.
+	// Key is the instance's key, or "". After a write of an older sidecar, it is one of the details.
 	Key string
-	// Created is the time of the event ExecutionStarted. Updated is that of the history's last event, or Created.
+	// Created is the time of the event ExecutionStarted. Updated is the time of the history's last event, or Created.
 	// A raised event never moves it back.
 	Created, Updated time.Time
 	// FirstCreated is Created of the first execution if the instance has continued as new, and otherwise zero. A write of

@@ -259,7 +259,7 @@ func (w *writer) learnETag(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case !bytes.Equal(item.Data, in.row): // The ETag is that of another writer's row.
+	case !bytes.Equal(item.Data, in.row): // The ETag belongs to another writer's row.
 		return ErrConflict
 	case item.ETag == "":
 		return fmt.Errorf("%w: the state store %s gives no etags: use another store for actors", ErrInvalid, w.store.Name)
@@ -280,7 +280,7 @@ func (w *writer) outcome(ctx context.Context, row []byte, failure error) error {
 		return failure
 	}
 	shouldExist := row != nil
-	// No two writes have the same row, so an equal one is that of this transaction.
+	// No two writes have the same row, so an equal one comes from this transaction.
 	tookEffect := found(item) == shouldExist && bytes.Equal(item.Data, row)
 	if tookEffect {
 		return nil

@@ -139,7 +139,7 @@ func (k key) date(e *protos.HistoryEvent) bool {
 	return true
 }
 
-// validity returns the time in which a chain is valid. Its end is that of the leaf, because a chain may
+// validity returns the time in which a chain is valid. It ends when the leaf expires, because a chain may
 // also have cross-signed issuers that expire sooner and are not needed.
 func validity(chain []*x509.Certificate) (from, until time.Time) {
 	for _, c := range chain {

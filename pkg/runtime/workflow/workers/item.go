@@ -46,7 +46,7 @@ type item struct {
 	abandoned bool
 	// order is its place among all items of its worker.
 	order uint64
-	// position is that of an activity among those of its worker. mayWait says that it is in worker.mayWait, and overdue
+	// position is an activity's sequence number on its worker. mayWait says that it is in worker.mayWait, and overdue
 	// that it has timed out.
 	position         uint64
 	mayWait, overdue bool

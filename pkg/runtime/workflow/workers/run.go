@@ -132,8 +132,8 @@ func (p *Pool) assignTurn(ctx context.Context, it *item, preferred *worker, want
 }
 
 // RunActivity sends an activity to a worker, when the concurrency limits allow it, and waits for the result. ctx ends
-// only the wait before that: nothing can stop an activity that a worker has. The errors are those of RunWorkflow,
-// and that of a time limit which the workflow block has put into ctx.
+// only the wait before that: nothing can stop an activity that a worker has. The error is ErrNoWorker, ErrWorkerGone or
+// a *TooLargeError, or comes from ctx, the scheduler, or a timeout which the workflow block has put into ctx.
 func (p *Pool) RunActivity(ctx context.Context, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
 	if size := proto.Size(req); size > p.MaxPayload() {
 		return nil, &TooLargeError{What: fmt.Sprintf("the activity %q", req.GetName()), Size: size, Limit: p.MaxPayload()}

@@ -220,7 +220,7 @@ const CrashRemedy = "look for the cause of the crash in the worker's log, such a
 
 // Crash describes a turn or an activity that probably crashes its workers.
 type Crash struct {
-	// Name is that of the workflow or the activity.
+	// Name identifies the workflow or the activity.
 	InstanceID, Name string
 	// TaskID is the number of the activity, unless this is a Turn.
 	Turn   bool

@@ -17,7 +17,7 @@ func Is(e *protos.HistoryEvent) bool {
 }
 
 // Cause returns the TaskFailed or ChildWorkflowInstanceFailed with whose error a workflow has failed, or nil. events are
-// those of the instance, oldest first.
+// the instance's history, oldest first.
 func Cause(fatal *protos.TaskFailureDetails, events ...[]*protos.HistoryEvent) *protos.HistoryEvent {
 	history := slices.Concat(events...)
 	failures, _ := lastFailures(history)

@@ -35,7 +35,7 @@ type Data struct {
 	Key              string `json:"key,omitempty"`
 	ParentAppID      string `json:"parentAppId,omitempty"`
 	ParentInstanceID string `json:"parentInstanceId,omitempty"`
-	// ErrorType is that of a failure, and Reason that of a stall.
+	// ErrorType classifies a failure, and Reason says why an instance has stalled.
 	ErrorType string `json:"errorType,omitempty"`
 	Reason    string `json:"reason,omitempty"`
 }
@@ -45,7 +45,7 @@ type Payloads struct {
 	Input        Payload `json:"input,omitempty"`
 	Output       Payload `json:"output,omitempty"`
 	CustomStatus Payload `json:"customStatus,omitempty"`
-	// Message is that of a failure, or the description of a stall.
+	// Message is the error message of a failure, or the description of a stall.
 	Message string `json:"message,omitempty"`
 }
 

@@ -31,8 +31,8 @@ type Error struct{ replay.Mismatch }
 // Error implements error.
 func (e *Error) Error() string { return e.String() }
 
-// Workers are those of this sidecar. *workers.Pool implements it. The Matcher calls it from many goroutines, and only
-// RunWorkflowOn may block.
+// Workers runs turns on this sidecar's workers. *workers.Pool implements it. The Matcher calls it from many goroutines,
+// and only RunWorkflowOn may block.
 type Workers interface {
 	// RunWorkflowOn gives a turn to a worker, and blocks until that responds or ctx ends. It returns the response, which
 	// belongs to the caller, and the id of the worker. It must not change the request, or use it after it has returned.

@@ -42,7 +42,7 @@ type protection struct {
 	firings int32
 }
 
-// IsReminder reports whether a name is that of a recovery reminder.
+// IsReminder reports whether a name identifies a recovery reminder.
 func IsReminder(name string) bool { return strings.HasPrefix(name, reservedactor.RecoveryPrefix) }
 
 // IsLegacyReminder reports whether a crash-recovery reminder is named as in older releases. Those releases may not set

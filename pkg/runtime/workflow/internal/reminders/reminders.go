@@ -151,5 +151,5 @@ func NewAlarm(due time.Time, endsPause bool) record.Alarm {
 	return record.Alarm{ID: rand.Uint64() | 1, Due: due}
 }
 
-// EndsPause reports whether an alarm is that of an instance with paused activities.
+// EndsPause reports whether an alarm belongs to an instance with paused activities.
 func EndsPause(a record.Alarm) bool { return !a.IsZero() && a.ID%2 == 0 }

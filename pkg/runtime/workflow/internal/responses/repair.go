@@ -46,7 +46,7 @@ func repair(data []byte, message protoreflect.MessageDescriptor, depth int) []by
 }
 
 // salvage replaces a response by the fields that name its task, as far as they can be found. It keeps no others in
-// memory. The error is that of body.
+// memory. It fails only if reading body fails.
 func salvage(body io.Reader, response proto.Message) error {
 	proto.Reset(response)
 	r := bufio.NewReaderSize(body, maxSalvaged)

@@ -11,7 +11,7 @@ type Claim struct {
 	// AppID is the instance's app, unless that is the sidecar's.
 	AppID, Instance string
 	TaskID          int32
-	// Key is that of the instance, if its owner has sent one.
+	// Key is the instance's key for per-key limits, if its owner has sent one.
 	Key string
 	// Wait ends when the activity must stop waiting. Its cause is the error to return.
 	Wait context.Context //nolint:containedctx // it ends the waits of a run, but not the run

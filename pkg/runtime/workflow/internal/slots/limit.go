@@ -36,7 +36,7 @@ type Limit struct {
 	Period time.Duration `json:"period,omitempty"`
 	// PerKey says that each key of instances has the whole limit.
 	PerKey bool `json:"perKey,omitempty"`
-	// Shared says that the slots are those of all replicas together.
+	// Shared says that the limit applies to all replicas together.
 	Shared bool `json:"shared,omitempty"`
 	// InWorker says that the limit is the SDK's own. A worker has the tasks that wait for it, and they hold all other slots.
 	InWorker bool `json:"inWorker,omitempty"`
@@ -84,12 +84,12 @@ func SameLimits(a, b *resource.Workflow) bool {
 		slices.Equal(a.WorkflowConcurrencyLimits, b.WorkflowConcurrencyLimits)
 }
 
-// Semaphore returns the limit for a limiter. key is that of the instance, and matters only with PerKey.
+// Semaphore returns the limit for a limiter. key is the instance's key, and matters only with PerKey.
 func (l Limit) Semaphore(key string) limiter.Limit {
 	return limiter.Limit{Key: l.name(key), Size: l.Size, Period: l.Period, Shared: l.Shared}
 }
 
-// name is that of the semaphore. The scheduler has those of shared limits, so all releases must agree on them.
+// name returns the semaphore's name. The scheduler knows shared limits by name, so all releases must agree on it.
 func (l Limit) name(key string) string {
 	switch {
 	case l.PerKey:

@@ -65,7 +65,7 @@ type Report struct {
 	// Running also has the tasks that wait inside a worker.
 	Running []Group `json:"running,omitempty"`
 	Waiting []Group `json:"waiting,omitempty"`
-	// Tasks are those of one instance that wait for this sidecar's slots, and Queued those that wait here for any replica's.
+	// Tasks are one instance's tasks that wait for this sidecar's slots, and Queued those that wait here for any replica's.
 	Tasks  []Group `json:"tasks,omitempty"`
 	Queued []Group `json:"queued,omitempty"`
 	// Shared has the limits of activities that apply to all replicas together.

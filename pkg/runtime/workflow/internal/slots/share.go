@@ -12,7 +12,7 @@ import (
 type Share struct {
 	mu      sync.Mutex
 	permits limiter.Permits
-	// key is that of the instance. The limits for each key apply only with hasKey.
+	// key is the instance's key, such as its tenant. The limits for each key apply only with hasKey.
 	key              string
 	hasKey, released bool
 }

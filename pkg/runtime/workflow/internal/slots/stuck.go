@@ -13,7 +13,7 @@ const stuckAfter = time.Minute
 // Queue is work that waits at this sidecar. In an owner's queue, Since is when that last moved.
 type Queue struct {
 	Group
-	// Target is the app that is to run the work, and Replica is as for CauseOf.
+	// Target is the app that is to run the work. Replica indexes that app's reports: the replica where the work waits.
 	Target  string
 	Replica int
 	// Err is why no replica can be asked for a slot, or nil.

@@ -12,7 +12,7 @@ const StartWait = 30 * time.Second
 // Role says what the workers of a replica get.
 type Role int
 
-// The roles. All but Regular are those of an app that is not ready.
+// The roles. All but Regular apply to an app that is not ready.
 const (
 	// Regular workers get their share of the work.
 	Regular Role = iota
@@ -37,7 +37,7 @@ type Facts struct {
 	Known, ReadyElsewhere bool
 }
 
-// Status is the result of the last decision. The zero value is that of a ready app.
+// Status is the result of the last decision. The zero value means that the app is ready.
 type Status struct {
 	Role Role
 	// WaitingSince is when StartWait has begun, or zero.

@@ -15,7 +15,7 @@ import (
 // maxNames limits a set of names, and maxLength a name in bytes. Callers of the API choose them.
 const maxNames, maxLength = 1000, 256
 
-// Names are those of the workflows, activities or events that workers were given. Its zero value works. It is safe
+// Names records the names of the workflows, activities or events that workers were given. Its zero value works. It is safe
 // for concurrent use.
 type Names struct {
 	mu sync.RWMutex
