@@ -40,11 +40,11 @@ type Ref = host.Actor
 
 // Options configures a Block. AppID, Store, WaitApp, SetReady, CheckAccess, Log and Metrics are required.
 type Options struct {
-	// AppID and Namespace are those of this sidecar. An empty Namespace means "default".
+	// AppID and Namespace identify this sidecar's app. An empty Namespace means "default".
 	AppID, Namespace string
 	// App is nil if the app takes no calls. It can still host actors on a stream.
 	App *app.Channel
-	// Gate is that of App. While it is closed and does not drain, only the app itself can call its actors. It may be nil.
+	// Gate admits calls to App. While it is closed and does not drain, only the app itself can call its actors. It may be nil.
 	Gate *app.Gate
 	// SkipConfig keeps the block from requesting the actor types of an HTTP app.
 	SkipConfig bool

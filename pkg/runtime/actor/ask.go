@@ -168,7 +168,7 @@ func (b *Block) applyConfig(ctx context.Context, body []byte, failure error) {
 	b.started()
 }
 
-// declarationsOf returns a declaration for each type of an HTTP app. A type whose settings are those of the last
+// declarationsOf returns a declaration for each type of an HTTP app. A type whose settings are unchanged since the last
 // response keeps its declaration, and so its actors and timers. The caller holds mu.
 func (b *Block) declarationsOf(types map[string]settings) (all []*declaration) {
 	for name, s := range types {

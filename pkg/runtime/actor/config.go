@@ -35,7 +35,7 @@ const (
 // errNoConfig means that a response to GET /dapr/config is not about actors, such as a web page.
 var errNoConfig = errors.New("the response is not a JSON object")
 
-// settings are those of one actor type.
+// settings holds an actor type's idle timeout, drain timeout and reentrancy depth.
 type settings struct {
 	idle time.Duration
 	// drain is 0 if running calls are cancelled at once when their actor moves.

@@ -30,7 +30,7 @@ type hosting struct {
 	alive, suspended, leaving bool
 	// yielded has the types that are left to other replicas while the app's port is closed.
 	yielded []string
-	// declarations are those of the open streams, the oldest first, or of the last response of an HTTP app.
+	// declarations come from the open streams, the oldest first, or from the last response of an HTTP app.
 	declarations []*declaration
 	// stopDiscovery is set while an HTTP app is up. Until the app has responded, its last declaration is outdated.
 	stopDiscovery context.CancelFunc

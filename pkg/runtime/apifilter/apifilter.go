@@ -63,7 +63,7 @@ func (f Filter) Allows(op Operation) bool {
 }
 
 // Validate returns an error for a rule with a mistake, and for a deny rule that
-// would deny nothing. operations are those of the API. later are groups that may
+// would deny nothing. operations lists all that the API offers. later are groups that may
 // have such a rule: those that it does not have yet, and those for Widen.
 func (f Filter) Validate(operations []Operation, later []string) error {
 	groups := slices.Clone(later)

@@ -43,7 +43,7 @@ func (c *Channel) Watch(ctx context.Context, check RestartCheck) {
 	defer group.Wait()
 	group.Go(func() { c.WatchRestarts(ctx, check) })
 	if c.health != nil {
-		group.Go(func() { _ = c.health.Run(ctx) }) // The error is that of ctx.
+		group.Go(func() { _ = c.health.Run(ctx) }) // Run fails only when ctx ends.
 	}
 	for backoff.Sleep(ctx, fastPoll) { // The pause limits the probes that a burst of failed calls causes.
 		select {
@@ -55,7 +55,7 @@ func (c *Channel) Watch(ctx context.Context, check RestartCheck) {
 }
 
 // WaitListening waits until the app accepts connections on its port. After its first return, it also waits for the end
-// of a ProtocolMismatch. The error is that of ctx.
+// of a ProtocolMismatch. It fails only if ctx ends.
 func (c *Channel) WaitListening(ctx context.Context) error {
 	for c.discovered.Load() && c.ProtocolMismatch(ctx) != nil {
 		if !backoff.Sleep(ctx, mismatchPoll) {

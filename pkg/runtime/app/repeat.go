@@ -43,7 +43,7 @@ func interrupted(cause string) error {
 	return unavailableError{fmt.Errorf("%s; %w", cause, ErrInterrupted)}
 }
 
-// DialFailed reports whether the error is that of a connection which could not be opened.
+// DialFailed reports whether the error means that a connection could not be opened.
 func DialFailed(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "dial"

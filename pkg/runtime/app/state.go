@@ -40,8 +40,8 @@ type Rules struct {
 	Invocations Rule
 	// Actors includes their timers and reminders.
 	Actors Rule
-	// Events are those of subscriptions and input bindings, and the firings of jobs. As a last resort, a replica stays
-	// subscribed to the brokers that could lose events without a consumer.
+	// Events covers the deliveries of subscriptions and input bindings, and the firings of jobs. As a last resort, a
+	// replica stays subscribed to the brokers that could lose events without a consumer.
 	Events Rule
 	// Workflows are turns and activities. A worker needs no port, so no state refuses them.
 	Workflows Rule
@@ -79,7 +79,7 @@ func (c *Channel) State() State {
 	return Up
 }
 
-// Await returns as soon as the state meets a condition. It may miss a short state. The error is that of ctx.
+// Await returns as soon as the state meets a condition. It may miss a short state. It fails only if ctx ends.
 func (c *Channel) Await(ctx context.Context, condition func(State) bool) error {
 	for ctx.Err() == nil {
 		var changed, gateChanged <-chan struct{}

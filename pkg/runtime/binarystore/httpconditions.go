@@ -10,13 +10,13 @@ import (
 // protects, or replace a file with a part of it. So each is either honoured or refused.
 
 var (
-	// conditionHeaders are those of RFC 9110, WebDAV, and the services of the drivers. RFC 9110 tells a server to ignore
-	// If-Modified-Since, If-Range and Range in a write.
+	// conditionHeaders make a write conditional in RFC 9110, WebDAV, and the services of the drivers. RFC 9110 tells a
+	// server to ignore If-Modified-Since, If-Range and Range in a write.
 	conditionHeaders = []string{
 		"If-Match", "If-None-Match", "If-Unmodified-Since", "If",
 		"X-Amz-If-Match-Last-Modified-Time", "X-Amz-If-Match-Size", "X-Goog-If-Generation-Match", "X-Goog-If-Metageneration-Match", "X-Ms-If-Tags",
 	}
-	// partHeaders are those of RFC 9110, resumable uploads, SabreDAV, and the services of the drivers.
+	// partHeaders mark a partial write in RFC 9110, resumable uploads, SabreDAV, and the services of the drivers.
 	partHeaders = []string{"Content-Range", "Upload-Offset", "Upload-Complete", "X-Update-Range", "X-Amz-Write-Offset-Bytes", "X-Ms-Range"}
 )
 

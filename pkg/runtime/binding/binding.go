@@ -84,7 +84,7 @@ type Options struct {
 	// Scheduler is nil if the sidecar has none. A cron binding with oncePerApp then fails with the text WhyNoScheduler.
 	Scheduler      *schedulerclient.Client
 	WhyNoScheduler string
-	// Sessions are those of "dapr run --join". It is nil unless the sidecar has opted in.
+	// Sessions tracks the "dapr run --join" sessions. It is nil unless the sidecar has opted in.
 	Sessions *sessions.Registry
 	// SaveState saves what a gRPC app returns as its response to an event.
 	SaveState func(ctx context.Context, store string, items []*commonv1.StateItem) error

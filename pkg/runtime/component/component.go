@@ -80,8 +80,8 @@ func (r *Registry[T]) ObeysContext(s Spec) bool {
 // are not known here, so the driver gets every type that no other driver has. It must obey its context.
 func (r *Registry[T]) RegisterPluggable(f func(Spec, *slog.Logger) T) { r.pluggable = f }
 
-// New returns a new driver for the component. Its errors are those of Check, or the end of a dry run that the
-// driver does not support.
+// New returns a new driver for the component. It fails for an unknown type or version, or a protective setting that the
+// driver ignores. A dry run that the driver does not support gives dryrun.ErrStopped.
 func (r *Registry[T]) New(s Spec, l *slog.Logger) (T, error) {
 	if err := r.Check(s); err != nil {
 		var zero T

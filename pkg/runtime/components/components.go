@@ -31,7 +31,7 @@ type Registry interface {
 	MetadataNames(spec component.Spec) []string
 }
 
-// Registries are those of all building blocks with components.
+// Registries lists the driver registries of all building blocks with components.
 var Registries = []Registry{
 	&binarystore.Drivers,
 	&binding.Drivers, &configuration.Drivers, &conversation.Drivers, &crypto.Drivers, &lock.Drivers, &middleware.Drivers, &pubsub.Drivers, &secret.Drivers,

@@ -48,7 +48,7 @@ func (r Request) id() string {
 	return strings.Join(append(keys, r.Store), "\x00")
 }
 
-// subscriptions are those of all clients.
+// subscriptions tracks the open subscriptions of all clients.
 type subscriptions struct {
 	ending context.Context //nolint:containedctx // it ends when all subscriptions must end
 	end    context.CancelFunc
@@ -136,7 +136,7 @@ func (b *Block) EndStreams() { b.subscriptions.end() }
 // item that has changed. If send is slow, it gets only the newest version of an item. The
 // subscription outlives a replaced store and lost connections. Then send gets all items again,
 // because some may have changed. The context of send ends with the subscription. Subscribe
-// returns nil after Unsubscribe. Other errors are that of send or of the context, or an
+// returns nil after Unsubscribe. Other errors come from send or the context, or are an
 // *apierror.Error.
 func (b *Block) Subscribe(ctx context.Context, r Request, send func(ctx context.Context, id string, items Items) error) error {
 	s, err := b.subscriptions.add(ctx, r)

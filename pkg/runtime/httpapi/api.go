@@ -115,7 +115,7 @@ func (a *api) dispatch(rec *recorder, r *http.Request) {
 	if err != nil {
 		a.fail(rec, r, route, err)
 	}
-	// A 404 that the fallback has written is that of another app.
+	// A 404 that the fallback has written comes from another app.
 	if route == &a.fallback && rec.status == http.StatusNotFound && (err != nil || route.Name == notFoundName) {
 		a.explainNoRoute(rec, r)
 	}

@@ -41,7 +41,7 @@ type Options struct {
 	Workflows eventtarget.Workflows
 	// Names says why the name of a workflow looks like a mistake, or returns "". It is required with Symptoms.
 	Names interface{ Misspelled(workflow string) string }
-	// Sessions are those of "dapr run --join". It is nil unless the sidecar has opted in.
+	// Sessions tracks the "dapr run --join" sessions. It is nil unless the sidecar has opted in.
 	Sessions *sessions.Registry
 	Tracer   *tracing.Tracer
 	Log      *slog.Logger

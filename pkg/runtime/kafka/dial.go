@@ -170,7 +170,7 @@ func (d *dialer) explain(broker int32, err error) error {
 type connection struct {
 	net.Conn
 	dialer *dialer
-	// attempt is that of the first record in the request that has opened the connection. It is nil for other requests.
+	// attempt tracks the first record of the publish that has opened the connection. It is nil for other requests.
 	attempt *attempt
 	// firstResponseBy is zero if only readTimeout applies.
 	firstResponseBy time.Time

@@ -23,7 +23,7 @@ import (
 	block "github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
-// settings are those of a component. docs/reference/settings.md explains the exported fields, from which readSettings derives the others.
+// settings holds the parsed metadata. docs/reference/settings.md explains the exported fields; the others are derived from them.
 type settings struct {
 	Brokers  string `mapstructure:"brokers"`
 	Version  string `mapstructure:"version"`

@@ -90,7 +90,7 @@ func (d *database) keepBusy(ctx context.Context, callers int) (stop func() int64
 	}
 }
 
-// call makes one call. Unless ctx is that of a request, the call is stored work.
+// call makes one call. Unless ctx belongs to a request, the call is stored work.
 func (d *database) call(ctx context.Context) error {
 	return outbound.Do(ctx, d.target, 0, func(ctx context.Context) error {
 		select {

@@ -42,7 +42,7 @@ func WithActors(h Handler, actors ActorHandler) Handler {
 const callbackKey = "dapr-timer-callback-bin"
 
 // CallActor calls a method of an actor that another sidecar hosts. req.Path is the method, and req has no
-// Body. Errors are those of Invoke.
+// Body. Errors are gRPC statuses, from the other sidecar or from the connection.
 func (c *Client) CallActor(ctx context.Context, t Target, actor Actor, req *app.Request) (*app.Response, error) {
 	wire.ValidUTF8(req.Header)
 	conn, err := c.pool.get(t)
@@ -67,7 +67,7 @@ func (c *Client) CallActor(ctx context.Context, t Target, actor Actor, req *app.
 }
 
 // CallReminder delivers a reminder or a timer to the sidecar that hosts its actor. callback names a timer's
-// callback. Errors are those of Invoke.
+// callback. Errors are gRPC statuses, from the other sidecar or from the connection.
 func (c *Client) CallReminder(ctx context.Context, t Target, r *internalsv1.Reminder, callback string) error {
 	conn, err := c.pool.get(t)
 	if err != nil {

@@ -18,7 +18,7 @@ type Handler interface {
 type Target struct {
 	// Address is "host:port", or any other target of grpc.NewClient.
 	Address string
-	// AppID and Namespace are those of the app. With mTLS the certificate of the
+	// AppID and Namespace identify the app to call. With mTLS the certificate of the
 	// sidecar must name them.
 	AppID, Namespace string
 	// Secret is sent with each call, if the sidecar requires one (see RequireSecret).

@@ -26,7 +26,7 @@ func (c *Client) Hosts(ctx context.Context, actorType string) ([]Host, error) {
 // AwaitHosted returns when valid tables show that a type has a host, or with hosted false that it has none, or when ctx ends.
 func (c *Client) AwaitHosted(ctx context.Context, actorType string, hosted bool) {
 	c.Connect()
-	_ = c.wait(ctx, func(v *view) bool { // The error is that of ctx.
+	_ = c.wait(ctx, func(v *view) bool { // wait fails only when ctx ends.
 		hasHost := len(c.hostsIn(v.tables, actorType)) > 0
 		return v.valid() == nil && hasHost == hosted
 	})

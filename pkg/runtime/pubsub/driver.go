@@ -77,7 +77,7 @@ func Channel(ctx context.Context, deliveries <-chan *Delivery, failed <-chan err
 	return broker.Channel(ctx, deliveries, failed)
 }
 
-// Era returns a text that a driver with Behaviour.IgnoresKnownIDs adds to the ID of an event. ctx is that of Publish.
+// Era returns a text that a driver with Behaviour.IgnoresKnownIDs adds to the ID of an event. Pass the ctx that Publish got.
 func Era(ctx context.Context) string { return broker.Era(ctx) }
 
 // FailedBy returns a text that is the same for the dead letters of one subscription, and "" for other events.

@@ -57,7 +57,7 @@ type Options struct {
 	AppConcurrency int
 	// Targets reaches the actors and workflows that rules name. It may be nil.
 	Targets eventtarget.Routes
-	// Sessions are those of "dapr run --join". It is nil unless the sidecar has opted in.
+	// Sessions tracks the "dapr run --join" sessions. It is nil unless the sidecar has opted in.
 	Sessions *sessions.Registry
 	// MaxBodySize limits the app's list of subscriptions, in bytes.
 	MaxBodySize int

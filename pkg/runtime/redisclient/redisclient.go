@@ -29,7 +29,7 @@ import (
 // Client is a pool of connections. It is safe for concurrent use.
 type Client struct {
 	redis.UniversalClient
-	// Settings are those of the component.
+	// Settings holds the connection options from the component's metadata.
 	Settings library.Settings
 
 	connections staleconn.Group

@@ -8,7 +8,7 @@ const (
 	actorBreakers = 5000
 )
 
-// ForActor returns the policies for calls of an actor, or nil if there are none. They are those of its type,
+// ForActor returns the policies for calls of an actor, or nil if there are none. They come from its type,
 // but the circuit breaker may be the actor's own.
 func (r *Rules) ForActor(actorType, id string) *Policies {
 	p := r.For(ToActor(actorType))

@@ -20,8 +20,8 @@ const (
 	failing
 )
 
-// ForMethod returns the policies for calls of a method of an app or an HTTP endpoint, or nil if there are none. They are
-// those of the app, but the circuit breaker is the method's own. It also refuses calls while the whole app is down.
+// ForMethod returns the policies for calls of a method of an app or an HTTP endpoint, or nil if there are none. They
+// come from the app, but the circuit breaker is the method's own. It also refuses calls while the whole app is down.
 func (r *Rules) ForMethod(app, method string) *Policies {
 	p := r.For(ToApp(app))
 	if p == nil || p.Breaker == nil {

@@ -119,7 +119,7 @@ type declared struct {
 	named, others telemetry.Cache[Target, *Policies]
 }
 
-// NewRules returns Rules without policies. The namespace is that of the app.
+// NewRules returns Rules without policies. namespace is where the app runs.
 func NewRules(namespace string, reg *telemetry.Metrics, log *slog.Logger) *Rules {
 	return &Rules{log: log, metrics: newMetrics(namespace, reg), breakers: make(map[breakerKey]*Breaker)}
 }

@@ -44,8 +44,8 @@ func (c *Client) AcquirePermit(ctx context.Context, p schedulerapi.Permit) (rele
 	return release, nil
 }
 
-// Hold retries schedulerapi.Hold for a permit of this app while no scheduler is available. Its errors are those of
-// Acquire.
+// Hold retries schedulerapi.Hold for a permit of this app while no scheduler is available. The error is
+// errors.ErrUnsupported with Dapr's scheduler.
 func (c *Client) Hold(ctx context.Context, p schedulerapi.Permit) (lost func(), err error) {
 	p.Namespace, p.AppID = c.o.Namespace, c.o.AppID
 	c.want()

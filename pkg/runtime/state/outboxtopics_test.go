@@ -236,7 +236,7 @@ func TestOutboxInASharedTopic(t *testing.T) {
 
 const anID = "3f2b8c1e-5d0a-4a6e-9a43-0c6a3f1f8f11"
 
-// The message and the marker are those of a sidecar that knows no IDs of databases.
+// The message and the marker come from a sidecar that knows no IDs of databases.
 func TestOutboxPublishesMessagesWithoutADatabase(t *testing.T) {
 	broker := newTopics()
 	s := broker.sidecar(t, filepath.Join(t.TempDir(), "a.db"), nil)

@@ -106,7 +106,7 @@ type Query struct {
 
 // Result responds to one query.
 type Result struct {
-	// Metric is that of the scores.
+	// Metric is the distance metric by which the matches were scored.
 	Metric Metric
 	// Matches may have any order. The Block sorts them, and applies the score threshold.
 	Matches []Match

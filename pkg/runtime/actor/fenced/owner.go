@@ -113,5 +113,5 @@ func lasting(key string, value []byte) state.Operation {
 // has reports whether the owner key has the activation's token, and not from an attempt that was given up.
 func (s *State) has(o owner) bool { return o.Token == s.token.String() && o.Write >= s.claim }
 
-// wrote reports whether the owner key is that of the activation's last write.
+// wrote reports whether the owner key comes from the activation's last write.
 func (s *State) wrote(o owner) bool { return s.has(o) && o.Write == s.writes }

@@ -139,7 +139,7 @@ func (b *inSlot) GetActorKey(ctx context.Context, actorType, id, _ string) (stat
 	return item, err
 }
 
-// TransactActorKeys implements Backend. The first operation is that for the owner key.
+// TransactActorKeys implements Backend. The first operation applies to the owner key.
 func (b *inSlot) TransactActorKeys(ctx context.Context, actorType, id string, operations []state.Operation) error {
 	operations = slices.Clone(operations)
 	operations[0].Key = b.ownerKey

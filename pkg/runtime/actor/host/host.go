@@ -29,7 +29,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
-// Defaults of Settings, which are those of Dapr.
+// Defaults of Settings, which match Dapr's.
 const (
 	DefaultIdleTimeout = time.Hour
 	DefaultMaxDepth    = 32
@@ -83,7 +83,7 @@ type Handler interface {
 	Deactivate(ctx context.Context, a Actor, why Reason) error
 }
 
-// Settings are those of an actor type.
+// Settings configures an actor type.
 type Settings struct {
 	// IdleTimeout is the time after an actor's last turn at which it is deactivated. 0 means DefaultIdleTimeout.
 	IdleTimeout time.Duration
@@ -123,7 +123,7 @@ var _ Placement = (*placementclient.Client)(nil)
 
 // Options configure a Host. AppID, Placement and State are required.
 type Options struct {
-	// AppID and Namespace are those of this sidecar. An empty Namespace means "default".
+	// AppID and Namespace identify this sidecar's app. An empty Namespace means "default".
 	AppID, Namespace string
 	Placement        Placement
 	State            *fenced.Store

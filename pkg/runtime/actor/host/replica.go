@@ -11,7 +11,7 @@ import (
 )
 
 // CallAt calls a method of a type with Settings.Unplaced on another sidecar. It makes one attempt, which lasts while
-// that sidecar hosts the type. Its errors are those of Call.
+// that sidecar hosts the type. An error comes from that sidecar, the connection or ctx, or says that the host is gone.
 func (h *Host) CallAt(ctx context.Context, to placementclient.Host, c Call) (*app.Response, error) {
 	header := c.header()
 	header[callerHeader], header[callerNamespaceHeader] = h.caller, h.callerNamespace

@@ -68,7 +68,7 @@ func InTurn(ctx context.Context, turn, tracestate []string) context.Context {
 	return context.WithValue(ctx, turnKey{}, name)
 }
 
-// turnIn returns the name that InTurn has put into the context, or "" unless it is that of a turn of the actor.
+// turnIn returns the name that InTurn has put into the context, or "" unless it identifies a turn of the actor.
 func turnIn(ctx context.Context, a Actor) string {
 	if name, ok := ctx.Value(turnKey{}).(string); ok && isTurnOf(a, name) {
 		return name
@@ -141,8 +141,8 @@ const (
 	omitsTurns
 )
 
-// noteNaming learns from a request for an actor's state whether the app names its turns. name is that of turnIn. A read
-// without a name shows nothing, because tools send such reads too.
+// noteNaming learns from a request for an actor's state whether the app names its turns. name is the turn that the
+// request names, or "". A read without a name shows nothing, because tools send such reads too.
 func (h *Host) noteNaming(a Actor, name string, isWrite bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

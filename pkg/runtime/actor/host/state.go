@@ -9,8 +9,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
-// GetState reads a key of an actor: for its activation on this sidecar, or else without one. If the key has no
-// value, the item's Data is empty. Errors are those of package fenced, or wrap ErrInvalid.
+// GetState reads a key of an actor: for its activation on this sidecar, or else without one. If the key has no value, the
+// item's Data is empty. The error wraps ErrInvalid for a bad actor, and fenced.ErrLost if the activation has lost it.
 func (h *Host) GetState(ctx context.Context, a Actor, key string) (state.Item, error) {
 	if err := CheckActor(a); err != nil {
 		return state.Item{}, err

@@ -30,7 +30,7 @@ func (h *Host) turnName(a Actor, number uint64) string {
 	return string(strconv.AppendUint(name, number, 36))
 }
 
-// isTurnOf reports whether a name is that of a turn of the actor, on any sidecar.
+// isTurnOf reports whether a name identifies a turn of the actor, on any sidecar.
 func isTurnOf(a Actor, name string) bool {
 	return strings.HasPrefix(name, string(appendActorTag(nil, a)))
 }

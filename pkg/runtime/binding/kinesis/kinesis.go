@@ -68,7 +68,7 @@ type progress struct {
 	firstRead func() time.Time
 	// reading lets a Read begin only after the one before it has released its shards.
 	reading sync.Mutex
-	// positions are those of the mode extended.
+	// positions keeps each shard's read position in memory, for the mode extended.
 	positions memory
 }
 

@@ -25,7 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
-// validSettings has NAME=VALUE for each type with a dry run. HOST and PORT are those of the test's server, so that no
+// validSettings has NAME=VALUE for each type with a dry run. HOST and PORT stand for the test's server, so that no
 // driver uses a default address or looks for the credentials of a cloud. The first matching pattern counts.
 var validSettings = [][2]string{
 	{"binarystore.aws.s3", "bucket=b endpoint=http://HOST:PORT region=r accessKey=a secretKey=s"},

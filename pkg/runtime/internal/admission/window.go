@@ -61,7 +61,7 @@ func (l *Load) NewWindow() *Window {
 	return &Window{load: l}
 }
 
-// Enter waits until the app may run another handler, in the order of arrival. The only error is that of ctx. Otherwise
+// Enter waits until the app may run another handler, in the order of arrival. It fails only if ctx ends. Otherwise
 // the caller calls Leave once.
 func (w *Window) Enter(ctx context.Context) (*Pass, error) {
 	if w == nil {

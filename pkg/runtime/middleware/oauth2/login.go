@@ -89,7 +89,7 @@ type login struct {
 	sessions map[string]*session
 }
 
-// session is that of a user who has logged in.
+// session holds the tokens of a user who has logged in.
 type session struct {
 	tokens oauth2.TokenSource // gets a new token when the last one has expired
 	used   time.Time

@@ -29,7 +29,7 @@ type authority struct {
 	asked   atomic.Int64 // for tokens
 	expires atomic.Int64 // seconds that a token is valid
 	refuse  atomic.Bool
-	// challenge is that of the last login. The server demands PKCE.
+	// challenge is the code challenge of the last login. The server demands PKCE.
 	challenge atomic.Value
 }
 

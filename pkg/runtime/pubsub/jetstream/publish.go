@@ -28,7 +28,7 @@ var _ contrib.BulkPublisher = (*driver)(nil)
 // outgoing is an event on its way to the server.
 type outgoing struct {
 	*nats.Msg
-	// id and source are those of a CloudEvent.
+	// id and source are the attributes that identify a CloudEvent.
 	id, source string
 }
 

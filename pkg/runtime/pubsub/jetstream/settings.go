@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
-// settings are those of the component.
+// settings holds the component's parsed metadata.
 type settings struct {
 	NatsURL       string
 	Name          string

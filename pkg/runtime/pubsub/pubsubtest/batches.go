@@ -22,7 +22,7 @@ type Meter interface {
 	Connections() int
 }
 
-// manyTopics are those of an app with many subscriptions.
+// manyTopics are the topics for an app with many subscriptions.
 var manyTopics = numbered("many", 30)
 
 func numbered(prefix string, n int) []string {

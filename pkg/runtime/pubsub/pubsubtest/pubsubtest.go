@@ -36,7 +36,7 @@ var Topics = slices.Concat([]string{
 	"poison", "poison-declared", "counted", "counted-dead", "hanging", "ahead", "away", "again", "replicas", "replicas-ordered", "bytes", "raw", "names", "wild.open", "wild.secret",
 }, usualTopics, manyTopics)
 
-// usualTopics are those of the app that most tests share.
+// usualTopics are the subscribed topics of the app that most tests share.
 var usualTopics = []string{"orders", "failing", "dead", "kept", "ordered", "cut", "shared", "slow"}
 
 // patience is long, because a busy machine must not make a test fail.

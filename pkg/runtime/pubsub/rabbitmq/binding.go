@@ -121,7 +121,7 @@ func (b *binding) configure(properties map[string]string) error {
 	if err := checkPrefetch(s.PrefetchCount); err != nil {
 		return err
 	}
-	// The arguments are those of Dapr, so that both can declare the queue.
+	// The arguments match Dapr's, so that both can declare the queue.
 	b.queueArgs = amqp.Table{}
 	ttl, expires, err := metadata.TryGetTTL(properties)
 	if err != nil {

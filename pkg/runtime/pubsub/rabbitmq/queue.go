@@ -101,7 +101,7 @@ func (d *driver) declareTopic(ctx context.Context, p *pool, topic string) error 
 	return err
 }
 
-// declareQueue declares the queue of a subscription. Its arguments are those of Dapr, so that both can declare it.
+// declareQueue declares the queue of a subscription. Its arguments match Dapr's, so that both can declare it.
 func (s *session) declareQueue(ctx context.Context, req contrib.SubscribeRequest, kind string) error {
 	if s.QueueDeclareMode == passiveMode {
 		return s.findQueue(ctx, req)

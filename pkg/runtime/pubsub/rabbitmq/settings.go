@@ -65,7 +65,7 @@ type settings struct {
 	MaxLen, MaxLenBytes                int64
 	PublishMessagePropertiesToMetadata bool
 
-	// expiration is that of events without one, in milliseconds. It may be empty.
+	// expiration is the TTL of events without one, in milliseconds. It may be empty.
 	expiration string
 	// prefetchChosen says that the user has set PrefetchCount.
 	prefetchChosen bool

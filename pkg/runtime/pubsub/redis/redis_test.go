@@ -171,7 +171,7 @@ func TestEventsOfAnInstanceThatRuns(t *testing.T) {
 	}
 }
 
-// The events of a killed sidecar come first. The consumer "app" is that of Dapr and of our first release.
+// The events of a killed sidecar come first. The consumer "app" is used by Dapr and by our first release.
 //
 // Settings of pubsub.redis: processingTimeout.
 func TestEventsOfAKilledInstance(t *testing.T) {

@@ -19,7 +19,7 @@ const (
 	standardQueueDepth  = 20
 )
 
-// settings are those of the broker. Package redisclient reads those of the connection.
+// settings holds the component's pub/sub options. Package redisclient reads the connection options.
 type settings struct {
 	consumerID string
 	// timeout and interval are processingTimeout and redeliverInterval.

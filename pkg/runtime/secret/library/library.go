@@ -117,7 +117,7 @@ func NewAWSSecretsManager(l logger.Logger) secretstores.SecretStore {
 	}, paidRefresh}
 }
 
-// isARNOf reports whether arn is that of a secret. AWS adds a hyphen and six characters to the
+// isARNOf reports whether arn identifies the named secret. AWS adds a hyphen and six characters to the
 // name, and also finds the secret without them.
 func isARNOf(arn, name string) bool {
 	_, resource, _ := strings.Cut(arn, ":secret:")

@@ -44,7 +44,7 @@ func orBusy(err error, repeats bool) bool {
 	return repeats || busy && !canceledFor(err, "ConditionalCheckFailed", "ValidationError")
 }
 
-// canceledFor reports whether err is that of a transaction, one of whose operations has failed with one of the codes.
+// canceledFor reports whether err comes from a transaction, one of whose operations has failed with one of the codes.
 func canceledFor(err error, codes ...string) bool {
 	canceled, ok := errors.AsType[*types.TransactionCanceledException](err)
 	return ok && slices.ContainsFunc(canceled.CancellationReasons, func(r types.CancellationReason) bool {

@@ -10,7 +10,7 @@ import (
 
 // Checker is a driver whose database cannot take every key.
 type Checker interface {
-	// CheckKey returns an error that states the rule if the key breaks it. The key is that in the
+	// CheckKey returns an error that states the rule if the key breaks it. The key is given as stored in the
 	// database, with its prefix. The building block calls CheckKey after Init, concurrently, for all keys
 	// of a request before it executes any part of it. CheckKey must not block.
 	CheckKey(key string) error

@@ -30,7 +30,7 @@ const exactField = "_exact_v1"
 
 // exactValue is beside a decoded value that has lost digits or characters.
 type exactValue struct {
-	// ETag is that of the document. It differs after Dapr has changed the value, which leaves this field.
+	// ETag is the document's ETag at this write. It goes stale when Dapr changes the value, which leaves this field.
 	ETag string `bson:"etag"`
 	JSON []byte `bson:"json"`
 }

@@ -37,7 +37,7 @@ type Watcher interface {
 type row struct {
 	value []byte
 	etag  string
-	// entry is that of the index, if the row is the metadata of an instance.
+	// entry is the row's entry in the instance index, if the row is the metadata of an instance.
 	entry *instanceindex.Entry
 	// mark is the version of the entry's mark, or 0.
 	mark int64

@@ -34,7 +34,7 @@ func (s *store) List(ctx context.Context, name, cursor string, limit int) (recor
 	return records, next, err
 }
 
-// A position is that of a record in the order of the writes, which is about that of the file's pages.
+// A position is a record's place in the order of the writes, which roughly follows the file's pages.
 type position struct{ revision, row int64 }
 
 // DeleteMatching examines one page of the records. It locks the file only if some of them match.

@@ -16,7 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
 )
 
-// Values are those of one request. Their zero values select the model's defaults.
+// Values are the model parameters of one request. Their zero values select the model's defaults.
 type Values struct {
 	// Effort is not checked, because each model has its own levels.
 	Effort      string

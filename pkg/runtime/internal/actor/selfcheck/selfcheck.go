@@ -110,7 +110,7 @@ func (c *Checker) LacksStore(ctx context.Context) bool {
 
 // Link is what Serve needs of a stream to placement.
 type Link struct {
-	// AppID and Address are those of this sidecar.
+	// AppID and Address identify this sidecar.
 	AppID, Address string
 	// Replicated reports whether an app has several hosts. If not, there is nothing to hand over, and so no alarm.
 	Replicated func(appID string) bool

@@ -78,8 +78,8 @@ type target struct {
 	value any
 }
 
-// Unmarshal is json.Unmarshal for the body of a request. v is a pointer, or a result of Form.Of. The error is that of
-// encoding/json, or an *Error.
+// Unmarshal is json.Unmarshal for the body of a request. v is a pointer, or a result of Form.Of. The error comes from
+// encoding/json, or is an *Error.
 func Unmarshal(r *http.Request, body []byte, v any) error {
 	t, hasForm := v.(target)
 	if !hasForm {

@@ -37,7 +37,7 @@ func truncate(text []byte) string {
 	return strings.ToValidUTF8(string(text[:min(len(text), maxName)]), "")
 }
 
-// value passes the next value, which is that of f. outer is the position of the enclosing object.
+// value passes the next value, which belongs to the field f. outer is the position of the enclosing object.
 func (w *walk) value(f *field, outer int) *Error {
 	switch c := w.peek(); {
 	case c == '{' && f.fields != nil:

@@ -1,4 +1,4 @@
-// Package proto119 declares what Dapr 1.19 adds to the protocol, because the module that we link is that of 1.18.
+// Package proto119 declares what Dapr 1.19 adds to the protocol, because the module that we link is version 1.18.
 //
 // A message that both versions have is declared here with its new fields only. The linked message carries them as
 // unknown fields: Read decodes them, and Write encodes them. Unary serves a new method of the service Dapr.

@@ -36,7 +36,7 @@ type Hooks interface {
 	// RecordEvent notes an event that a broker has accepted. It copies the JSON.
 	RecordEvent(e Event)
 
-	// OwnsBroker reports whether a URL is that of the run's own broker, and not of one that --real keeps.
+	// OwnsBroker reports whether a URL points to the run's own broker, and not to one that --real keeps.
 	OwnsBroker(url string) bool
 	// Drops reports whether a reset runs that drops the events of the broker with the URL.
 	Drops(url string) bool

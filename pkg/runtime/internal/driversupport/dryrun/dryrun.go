@@ -27,7 +27,7 @@ func Context(parent context.Context) context.Context {
 	return ctx
 }
 
-// Active reports whether ctx is that of a dry run.
+// Active reports whether ctx belongs to a dry run.
 func Active(ctx context.Context) bool { return ctx.Value(key{}) != nil }
 
 // Stop returns ErrStopped in a dry run, and nil otherwise. The driver returns this error, and is then closed.

@@ -48,7 +48,7 @@ type webClient struct {
 	headers map[string]string
 	// jwt may be nil.
 	jwt func() (header, value string, err error)
-	// version is that of the protocol, once the server has named it.
+	// version is the MCP protocol version, once the server has named it.
 	version atomic.Pointer[string]
 
 	mu    sync.Mutex

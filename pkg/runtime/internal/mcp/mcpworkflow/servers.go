@@ -178,8 +178,8 @@ func (s *Servers) acquire(ctx context.Context, name string, patience time.Durati
 	}
 }
 
-// Run runs an activity whose name is Reserved. history is the stored one of the request's instance, if there is one. The
-// error is that of ctx.
+// Run runs an activity whose name is Reserved. history is the stored one of the request's instance, if there is one. It
+// fails only if ctx ends.
 func (s *Servers) Run(ctx context.Context, history []*protos.HistoryEvent, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
 	output, err := s.perform(ctx, read(history), req)
 	if ctx.Err() != nil {

@@ -187,7 +187,7 @@ func (q *queue) precedes(other *queue) bool {
 type Backlog struct {
 	Class
 	Count int
-	// ID is that of the oldest.
+	// ID identifies the oldest waiter.
 	ID string
 	// Unmoved is for how long none has been granted.
 	Unmoved time.Duration

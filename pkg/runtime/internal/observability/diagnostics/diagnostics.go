@@ -47,8 +47,8 @@ type Recorder struct {
 	found  []symptom.Symptom // by the sources
 }
 
-// failures are those of a subject. Any success ends all, but only the success of an item ends its own streak. So an
-// event or a method that always fails is noticed among others that work.
+// failures holds the failure streaks of a subject. Any success ends all, but only the success of an item ends its own
+// streak. So an event or a method that always fails is noticed among others that work.
 type failures struct {
 	all   streak
 	items map[string]*streak

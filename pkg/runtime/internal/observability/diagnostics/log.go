@@ -18,7 +18,7 @@ func (r *Recorder) Watch(log *slog.Logger) *slog.Logger {
 type watcher struct {
 	slog.Handler
 	recorder *Recorder
-	// attrs are those of WithAttrs.
+	// attrs are the attributes that the logger adds to every record.
 	attrs []slog.Attr
 }
 

@@ -16,8 +16,8 @@ func (r *Recorder) SetComponents(names map[string]bool) { r.components.Store(&na
 func (r *Recorder) Refusing() bool { return r != nil && r.refusing.Load() > 0 }
 
 // RecordRequest notes how a request to the API has ended. operation must come from a fixed set. component is what the
-// request names, and counts only if the app has such a component, so callers cannot create subjects. err and relayed
-// are those of outcome.Of.
+// request names, and counts only if the app has such a component, so callers cannot create subjects. err is nil for a
+// success. relayed is true for service invocation, whose statuses come from another app.
 func (r *Recorder) RecordRequest(operation, component string, err error, relayed bool) {
 	if r == nil {
 		return

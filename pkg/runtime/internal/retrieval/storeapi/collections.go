@@ -28,19 +28,19 @@ func Patient(target *outbound.Target, driver any) *outbound.Target {
 	return &extended
 }
 
-// Create calls a driver that creates an index or a collection. The error is that of FromDriver.
+// Create calls a driver that creates an index or a collection. Any error is an *apierror.Error.
 func Create(ctx context.Context, target *outbound.Target, operation int, f func(context.Context) error) error {
 	_, err := expecting(ctx, target, operation, codes.AlreadyExists, func(ctx context.Context) (struct{}, error) { return struct{}{}, f(ctx) })
 	return err
 }
 
-// Describe calls a driver that describes an index or a collection. The error is that of FromDriver.
+// Describe calls a driver that describes an index or a collection. Any error is an *apierror.Error.
 func Describe[R any](ctx context.Context, target *outbound.Target, operation int, f func(context.Context) (R, error)) (R, error) {
 	return expecting(ctx, target, operation, codes.NotFound, f)
 }
 
 // Delete calls a driver that deletes an index or a collection. NotFound counts as success in a retry, because the
-// attempt before may have deleted it. The error is that of FromDriver.
+// attempt before may have deleted it. Any error is an *apierror.Error.
 func Delete(ctx context.Context, target *outbound.Target, operation int, f func(context.Context) error) error {
 	var attempts atomic.Int32 // an attempt that has timed out may still run
 	_, err := expecting(ctx, target, operation, codes.NotFound, func(ctx context.Context) (struct{}, error) {

@@ -29,7 +29,7 @@ const maxLogged = 10
 // Change is a request that writes or deletes items.
 type Change struct {
 	Store, Collection, Operation string
-	// IDs are those of the items. They are empty for a filter, or if the request cannot be decoded.
+	// IDs identify the items. They are empty for a filter, or if the request cannot be decoded.
 	IDs []string
 }
 

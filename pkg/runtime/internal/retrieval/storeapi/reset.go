@@ -13,7 +13,7 @@ import (
 const resetPage = 1000
 
 // Resettable is a store as a reset of "dapr test" sees it. It calls the driver directly, so that no fault or policy
-// interferes. A name is that of an index or a collection.
+// interferes. A name identifies an index or a collection.
 type Resettable interface {
 	Names(ctx context.Context) ([]string, error)
 	// IDs returns a page of IDs, and the next cursor, which is empty at the end.

@@ -57,7 +57,7 @@ func ReadOptions(ctx context.Context, o *proto119.IndexingOptionsAlpha1, target 
 	return w, nil
 }
 
-// CallWrite is outbound.Call for a write. The wait extends the component's own timeout. The error is that of FromDriver.
+// CallWrite is outbound.Call for a write. The wait extends the component's own timeout. Any error is an *apierror.Error.
 func CallWrite[R any](ctx context.Context, target *outbound.Target, operation int, w Write, f func(context.Context) (R, error)) (R, error) {
 	extended := *target
 	extended.Timeout += w.Wait

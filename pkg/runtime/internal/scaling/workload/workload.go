@@ -28,7 +28,7 @@ type Scheduler interface {
 
 // Options configure a Tracker. All fields are required.
 type Options struct {
-	// App is that of this sidecar.
+	// App identifies this sidecar's app to the scheduler.
 	App schedulerext.App
 	// Sidecar tells the replicas of the app apart. It is the name that the streams of Scheduler have.
 	Sidecar   string
@@ -43,7 +43,7 @@ type Options struct {
 }
 
 // Tracker counts the work of a sidecar, and reports it while Run runs. It is safe for concurrent use. The methods of a
-// nil Tracker do nothing: it is that of a sidecar without a scheduler.
+// nil Tracker do nothing, which suits a sidecar without a scheduler.
 type Tracker struct {
 	o Options
 

@@ -316,8 +316,8 @@ func (e *event) retryID(r *retrySchedule, failures int) retryID {
 }
 
 // acquireSlot waits until the receiving app has room for the event, and the subscription's rate and maxConcurrent allow
-// an attempt. A "dapr run --join" session can begin or end during each wait, so the loop picks the recipient again. The
-// only error is that of ctx.
+// an attempt. A "dapr run --join" session can begin or end during each wait, so the loop picks the recipient again. It
+// fails only if ctx ends.
 func (e *event) acquireSlot(ctx context.Context) error {
 	c := e.consumer
 	for ctx.Err() == nil {

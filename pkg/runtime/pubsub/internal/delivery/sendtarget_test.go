@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
-// delivered returns a message as the event of a subscription. id is that of the broker.
+// delivered returns a message as the event of a subscription. id is the broker's message ID.
 func delivered(t *testing.T, topic, id, data string, raw bool) *event {
 	t.Helper()
 	d := &broker.Delivery{NewMessage: &contrib.NewMessage{Data: []byte(data)}, ID: id}

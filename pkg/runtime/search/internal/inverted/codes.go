@@ -93,7 +93,7 @@ func asCodes(words []word) (codes []analysis.Code) {
 	return codes
 }
 
-// scoreCodes selects and scores the documents that have codes. words are those of the query that a code may cover.
+// scoreCodes selects and scores the documents that have codes. words are the query's words that a code may cover.
 func (s *scorer) scoreCodes(ctx context.Context, codes []analysis.Code, words []word) error {
 	for codes := range slices.Chunk(codes, wordsAtOnce) {
 		var keys []string

@@ -49,7 +49,7 @@ type manifest struct {
 	NextSlot int64     `json:"nextSlot"`
 	NextPage int64     `json:"nextPage"`
 	Segments []segment `json:"segments"` // in the order of their slots
-	// Revision is that of the terms which all documents are known to have.
+	// Revision is the version of the term extraction that all documents are known to be indexed with.
 	Revision int `json:"revision"`
 	// Backfill belongs to the caller. Update stores it.
 	Backfill Backfill `json:"backfill"`

@@ -15,7 +15,7 @@ type Matches struct {
 	Unrestricted bool
 	// Incomplete says that a limit has left out replacements of a word, so that more documents may match.
 	Incomplete bool
-	// Stems are those of the query's words and of their replacements, and the keys of its codes, for highlights.
+	// Stems holds the stems of the query's words and of their replacements, and the keys of its codes, for highlights.
 	Stems map[string]bool
 
 	from      *reader

@@ -63,7 +63,7 @@ type scorer struct {
 	short bool
 	// saturation is the term of BM25 that depends on a document's length, by its code.
 	saturation [256]float32
-	// frequencies are those of the current word, and touched lists the documents that have it.
+	// frequencies has the current word's frequency in each document, and touched lists the documents that have it.
 	frequencies []frequency
 	touched     []int32
 	// matched counts the query's words in each document. It is nil unless all must match.

@@ -16,7 +16,7 @@ type segment struct {
 	Page    int64 `json:"page"`
 	Buckets int   `json:"buckets"`
 	Bytes   int   `json:"bytes"`
-	// FirstSlot is that of the ordinal 0.
+	// FirstSlot is the slot of the segment's first document, which has the ordinal 0.
 	FirstSlot int64 `json:"firstSlot"`
 	// Size counts the documents, Live those that are not deleted, and Words the tokens of those.
 	Size  int `json:"size"`

@@ -45,7 +45,7 @@ type Each = func(Row) error
 // Row is a row of a result.
 type Row interface{ Scan(columns ...any) error }
 
-// Tables are those of one index, in a transaction. A row of a document begins with the columns id, content and metadata.
+// Tables accesses one index, in a transaction. A row of a document begins with the columns id, content and metadata.
 type Tables interface {
 	inverted.Pages
 
@@ -74,7 +74,7 @@ type Tables interface {
 	// Watch makes sure that the changes of this index are noted from now on.
 	Watch(ctx context.Context) error
 	// Changes returns the oldest notes: a number, the document's ID, and its content, which is NULL if it is deleted.
-	// bytes is as in List.
+	// It may stop early once the content exceeds bytes.
 	Changes(ctx context.Context, limit, bytes int, do Each) error
 	// HasChanges reports whether there is a note.
 	HasChanges(ctx context.Context) (bool, error)
@@ -88,7 +88,7 @@ type Tables interface {
 
 // Selection is a query for the documents that pass a filter. At most one of Slots and Words is set.
 type Selection struct {
-	// Slots restrict the documents, unless they are nil. Their order is that of the result, after Sort.
+	// Slots restrict the documents, unless they are nil. They also order the result, after Sort.
 	Slots []int64
 	// Words are legacy tokens, of which a document must have one in Fields. Their score orders the result, after Sort.
 	Words  []string

@@ -17,7 +17,7 @@ const maxSearchable = 256
 // known are the settings of an index. Every field can be filtered and sorted, so the last two already hold.
 var known = []string{"language", "searchableAttributes", "filterableAttributes", "sortableAttributes"}
 
-// settings are those of an index that have an effect.
+// settings holds the index settings that have an effect: the analyzer and the searchable fields.
 type settings struct {
 	analyzer   analysis.Analyzer
 	searchable [][]string // nil for all fields

@@ -19,7 +19,7 @@ type App struct {
 	Scheduler      *schedulerclient.Client
 	WhyNoScheduler string
 	// Scope returns the scope of the reminders of a store, whose ID is empty if it has none. Scope is nil unless the
-	// scheduler is that of the local service.
+	// scheduler belongs to the local service.
 	Scope func(storeID string) (string, error)
 	// AcceptScheduler is the value of AcceptSchedulerVariable.
 	AcceptScheduler string

@@ -23,7 +23,7 @@ type SlotFinder interface {
 
 // ETagPredictor is a driver that knows the ETag that a conditional write of bytes gives to its key.
 type ETagPredictor interface {
-	// NextETag returns that ETag, or "" if it cannot tell. etag and metadata are those of the write. The etag of a
+	// NextETag returns that ETag, or "" if it cannot tell. etag and metadata are what the write was given. The etag of a
 	// first-write is "".
 	NextETag(etag string, metadata map[string]string) string
 }

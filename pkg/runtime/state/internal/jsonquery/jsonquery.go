@@ -23,7 +23,7 @@ type Finder interface {
 	Find(ctx context.Context, q *Query) ([]Result, error)
 }
 
-// Result is a value that a query has found. Its key is that in the database.
+// Result is a value that a query has found. Its key includes the store's prefix.
 type Result struct {
 	contrib.QueryItem
 
@@ -53,7 +53,7 @@ type Query struct {
 	Skip int
 	// Limit is 0 for all results.
 	Limit int
-	// Metadata is that of the request.
+	// Metadata holds the request's metadata, for the driver.
 	Metadata map[string]string
 }
 
@@ -77,9 +77,9 @@ type Order struct {
 type Position struct {
 	// Sorted has one value for each Order.
 	Sorted []any
-	// Key is that in the database.
+	// Key is the result's key in the database, including the store's prefix.
 	Key string
-	// Cursor is that of the Result.
+	// Cursor is the database's own token for resuming a query without Sort, or "" if it needs none.
 	Cursor string
 }
 

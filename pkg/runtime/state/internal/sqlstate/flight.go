@@ -15,7 +15,7 @@ type flight struct {
 	calls []*call
 	// patient says that the only call may wait for a lock without a limit.
 	patient bool
-	// writes are those of all calls, in the order of their execution.
+	// writes holds the writes of all calls, in the order of their execution.
 	writes []Write
 
 	// Sharer.mu protects these fields.

@@ -33,7 +33,7 @@ type Query struct {
 
 // RolledBack is the error of a batch that has had no effect.
 type RolledBack struct {
-	// Index is that of the write or the query that has failed, or -1 if the server has not told.
+	// Index is the position of the write or the query that has failed, or -1 if the server has not told.
 	Index int
 	// Locked says that the transaction has given up on a locked row.
 	Locked bool

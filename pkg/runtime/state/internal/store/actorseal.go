@@ -153,7 +153,7 @@ func (s *Sealer) seal(actorType, prefix string, o *Operation) error {
 	return nil
 }
 
-// Open gives the item of an actor's key the value and the ETag that callers see. prefix is that of the actor's keys in
+// Open gives the item of an actor's key the value and the ETag that callers see. prefix begins the actor's keys in
 // the store. If the row cannot be opened, the item keeps its envelope, and gets an Err.
 func (s *Sealer) Open(actorType, prefix, key string, item *Item) {
 	if IsInstanceRow(actorType, key) {

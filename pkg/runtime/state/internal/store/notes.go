@@ -37,7 +37,7 @@ func IsStamp(value []byte) bool { return bytes.HasPrefix(value, []byte("at:")) }
 // NotePrefix begins the name of a note that has the form of a value's key.
 const NotePrefix = "__dapr_store-"
 
-// IsNote reports whether a key without the store's prefix is that of a note.
+// IsNote reports whether a key without the store's prefix identifies a note.
 func IsNote(key string) bool { return strings.HasPrefix(key, NotePrefix) }
 
 // NoteRow returns the key and the partition of a note. Drivers without actors may allow only one separator in a key.
