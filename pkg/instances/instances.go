@@ -53,7 +53,7 @@ type Instance struct {
 	// Extended is the extended metadata of the sidecar, such as cliPID and appCommand.
 	// PUT /v1.0/metadata/{key} changes it. Readers also get the values of WriteRecord here.
 	Extended map[string]string `json:"extended,omitempty"`
-	// Components are those of the app, sorted by name.
+	// Components lists the app's components, sorted by name.
 	Components []Component `json:"components,omitempty"`
 	// ActorStore is the id of the state store for actors. It is empty until the sidecar hosts actors or workflows.
 	ActorStore string `json:"actorStore,omitempty"`

@@ -19,7 +19,7 @@ const PauseEntry = "dapr.io/pause"
 
 // Pause tells how to pause the app of a sidecar.
 type Pause struct {
-	// Network and Address are those of the HTTP API, as for net.Dial.
+	// Network ("tcp" or "unix") and Address locate the HTTP API.
 	Network string `json:"network"`
 	Address string `json:"address"`
 	// Key takes the place of the API token. Only the user of the sidecar can read it.

@@ -21,7 +21,7 @@ type Loaded struct {
 	formerActorStore key
 }
 
-// refuse notes why a document is not loaded. Its warnings wait until its errors are fixed. text is that of its
+// refuse notes why a document is not loaded. Its warnings wait until its errors are fixed. text is the content of its
 // file, or nil.
 func (l *Loaded) refuse(doc document, text []byte) {
 	errs, warnings := separate(doc.errs)

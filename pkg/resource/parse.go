@@ -179,8 +179,7 @@ type fieldEntry struct {
 	line        int
 }
 
-// entry returns a top-level string field. If the field is missing, the line is that
-// of the document.
+// entry returns a top-level string field. If the field is missing, the line is where the document begins.
 func entry(n *yaml.Node, name string) fieldEntry {
 	for _, p := range pairs(n) {
 		if strings.EqualFold(p.key.Value, name) {

@@ -61,7 +61,7 @@ func (p Period) after(t time.Time) time.Time {
 }
 
 // ParseTime reads a point in time: RFC 3339, or a Go or ISO 8601 duration that counts from the given time.
-// Days, months and years are those of UTC. A time up to the start of 1970 stands for the given one.
+// Days, months and years are counted in UTC. A time up to the start of 1970 stands for the given one.
 func ParseTime(text string, from time.Time) (time.Time, error) {
 	if len(text) > MaxLength {
 		return time.Time{}, errTooLong

@@ -88,7 +88,7 @@ func (k Key) Validate() error {
 	return nil
 }
 
-// isOfInstance reports whether the actor id is that of a workflow instance, which has a limit of its own.
+// isOfInstance reports whether the actor id names a workflow instance, which has a limit of its own.
 func (k Key) isOfInstance() bool {
 	hasInstances := reservedactor.IsKind(k.ActorType, reservedactor.Workflow) || reservedactor.IsKind(k.ActorType, reservedactor.Retentioner)
 	return hasInstances && len(k.ActorID) <= reservedactor.MaxInstanceID

@@ -19,7 +19,7 @@ import (
 // far larger than the file.
 const maxNames = 32 << 20
 
-// Settings are those of the component.
+// Settings says which file holds the secrets, and how its nested values become secrets.
 type Settings struct {
 	SecretsFile string
 	// NestedSeparator joins the keys of nested values. The default is ":".

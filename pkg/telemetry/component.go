@@ -18,7 +18,7 @@ type ComponentMetrics struct {
 }
 
 // NewComponentMetrics registers the metrics of a building block such as "state". The
-// namespace is that of the app. The operations are the values of the label operation;
+// namespace is where the app runs. The operations are the values of the label operation;
 // Record refers to them by index.
 func NewComponentMetrics(m *Metrics, block, namespace string, operations ...string) *ComponentMetrics {
 	labels := []string{"component", "namespace", "operation", "success"}

@@ -5,7 +5,7 @@ const ConfigurePath = "/configure"
 
 // Items are written into the embedded Redis that replaces a configuration store.
 type Items struct {
-	// Port is that of the embedded Redis.
+	// Port is the TCP port of the embedded Redis.
 	Port   int               `json:"port"`
 	Values map[string]string `json:"values"`
 }

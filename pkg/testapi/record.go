@@ -32,7 +32,7 @@ const (
 
 // Event is an event that a broker has accepted.
 type Event struct {
-	// Time is that of the world.
+	// Time is when the event was recorded, on the test's clock.
 	Time time.Time `json:"time"`
 	// App has published the event, or has moved it to a dead-letter topic.
 	App    string `json:"app"`
@@ -47,7 +47,7 @@ type Event struct {
 
 // Call is one attempt of a service invocation, or of a call of another app's actor or activity.
 type Call struct {
-	// Time is that of the world, at the beginning.
+	// Time is when the call began, on the test's clock.
 	Time time.Time `json:"time"`
 	From string    `json:"from"`
 	To   string    `json:"to"`
@@ -60,7 +60,7 @@ type Call struct {
 	Verb   string `json:"verb,omitempty"`
 	Method string `json:"method"`
 	Query  string `json:"query,omitempty"`
-	// Body is that of the request, or BodyBase64 if it is no text. Truncated says that some or all of it is left out.
+	// Body holds the request body, or BodyBase64 does if it is no text. Truncated says that some or all of it is left out.
 	Body       string `json:"body,omitempty"`
 	BodyBase64 []byte `json:"bodyBase64,omitempty"`
 	Truncated  bool   `json:"truncated,omitempty"`
@@ -68,7 +68,7 @@ type Call struct {
 	// status, and Error is its failure.
 	Status *int   `json:"status,omitempty"`
 	Error  string `json:"error,omitempty"`
-	// Injected says that the failure is that of a Fault.
+	// Injected says that a Fault has caused the failure.
 	Injected bool `json:"injected,omitempty"`
 }
 

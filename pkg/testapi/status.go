@@ -20,7 +20,7 @@ const maxWork = 20
 
 // Probe asks a process what it does.
 type Probe struct {
-	// Offset is that of the clock.
+	// Offset is how far the test's clock is ahead of the real time. It is negative after a start in the past.
 	Offset time.Duration `json:"offset"`
 	// Until asks for Status.Firings, unless it is zero.
 	Until time.Time `json:"until,omitzero"`

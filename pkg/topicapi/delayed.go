@@ -28,7 +28,7 @@ type DelayedEvent struct {
 	// Key is the deliverKey of the publish, or else one that the sidecar has generated.
 	Key string    `json:"key"`
 	Due time.Time `json:"due"`
-	// The other fields are those of Event. A raw payload has no ID, Source and Type.
+	// Data is a JSON value, and Binary replaces it if the data is not text. A raw payload has no ID, Source and Type.
 	ID          string          `json:"id,omitempty"`
 	Source      string          `json:"source,omitempty"`
 	Type        string          `json:"type,omitempty"`

@@ -93,7 +93,7 @@ type Page struct {
 type Event struct {
 	// Position identifies the event in the broker.
 	Position string `json:"position"`
-	// ID is that of the CloudEvent, as the app gets it.
+	// ID is the id attribute of the CloudEvent, as the app gets it.
 	ID string `json:"id"`
 	// Time is when the broker got the event, or the dead letter.
 	Time        time.Time `json:"time"`
@@ -136,7 +136,7 @@ func (o Origin) Summary() string {
 
 // Replay asks the sidecar to send some dead letters of a subscription to its app.
 type Replay struct {
-	// Topic is that of the subscription.
+	// Topic is the subscribed topic, not its dead-letter topic.
 	Topic string `json:"topic"`
 	// IDs has ids or positions of events. None means all.
 	IDs []string `json:"ids,omitempty"`
@@ -182,6 +182,6 @@ type Purge struct {
 // Purged is the response to a Purge.
 type Purged struct {
 	Removed int64 `json:"removed"`
-	// AtLeast is that of Count.
+	// AtLeast says that counting has stopped at a limit, so Removed is a lower bound.
 	AtLeast bool `json:"atLeast,omitempty"`
 }

@@ -19,7 +19,7 @@ type Inherited struct {
 	listeners map[string]net.Listener
 }
 
-// Adopt opens the inherited listeners. The value is that of the variable Env. Call
+// Adopt opens the inherited listeners. The value comes from the environment variable Env. Call
 // Adopt only once, because it closes the file descriptors.
 func Adopt(value string) (*Inherited, error) {
 	in := &Inherited{listeners: make(map[string]net.Listener)}

@@ -30,7 +30,7 @@ type Exchange struct {
 
 // Question is a request for a model, an MCP server or an HTTPEndpoint. Its YAML is part of the format of recordings.
 type Question struct {
-	// Verb, Method, Query and Header are those of an HTTPEndpoint.
+	// Verb, Method, Query and Header describe a request to an HTTPEndpoint.
 	Verb   string      `yaml:"verb,omitempty"`
 	Method string      `yaml:"method,omitempty"`
 	Query  string      `yaml:"query,omitempty"`
@@ -83,7 +83,7 @@ type Response struct {
 	// Status is the HTTP status of an HTTPEndpoint, or that of a model's Error if it has one.
 	Status  int               `yaml:"status,omitempty"`
 	Headers map[string]string `yaml:"headers,omitempty"`
-	// Body is that of an HTTPEndpoint, or the result of an MCP server.
+	// Body is the response body of an HTTPEndpoint, or the result of an MCP server.
 	Body string `yaml:"body,omitempty"`
 
 	Choices []Choice `yaml:"choices,omitempty"`

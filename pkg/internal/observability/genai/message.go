@@ -27,7 +27,7 @@ const (
 type Part struct {
 	Type    string `json:"type"`
 	Content string `json:"content,omitempty"`
-	// ID is that of the tool call, and Name that of the tool.
+	// ID identifies the tool call, and Name the tool.
 	ID        string          `json:"id,omitempty"`
 	Name      string          `json:"name,omitempty"`
 	Arguments json.RawMessage `json:"arguments,omitempty"`

@@ -11,7 +11,7 @@ const Path = "/v1.0-alpha1/symptoms"
 type Report struct {
 	// Symptoms is empty for a healthy sidecar, and never nil.
 	Symptoms []Symptom `json:"symptoms"`
-	// Subscriptions are those for which the sidecar reads events.
+	// Subscriptions lists the subscriptions for which the sidecar reads events.
 	Subscriptions []Subscription `json:"subscriptions,omitempty"`
 }
 

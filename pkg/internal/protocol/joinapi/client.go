@@ -115,7 +115,7 @@ func upgrade(conn net.Conn, in *bufio.Reader, token string) error {
 // Serve connects each stream of the sidecar to the local app, until the session or ctx ends. An error of dial tells
 // the sidecar that the app does not listen. Serve closes the session and all connections before it returns.
 //
-// The error is that of ctx, an *Error with the sidecar's reason, or ErrLost. The client may join again unless the code
+// The error is ctx's error, an *Error with the sidecar's reason, or ErrLost. The client may join again unless the code
 // is CodeEnded.
 func (s *Session) Serve(ctx context.Context, dial func(context.Context) (net.Conn, error)) error {
 	ctx, cancel := context.WithCancelCause(ctx)

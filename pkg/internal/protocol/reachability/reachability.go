@@ -30,11 +30,11 @@ const (
 
 // The operations of the messages.
 const (
-	// CheckOrder is that of an order with a Check.
+	// CheckOrder marks an order that carries a Check.
 	CheckOrder = "check"
-	// AsideOrder is that of the order from SetAside.
+	// AsideOrder marks an order that tells a sidecar whether it is set aside.
 	AsideOrder = "aside"
-	// Found is that of a sidecar's message with a Finding.
+	// Found marks a sidecar's message with a Finding.
 	Found placementv1.HostOperation = 101
 )
 
@@ -122,7 +122,7 @@ func ReadCheck(order *placementv1.PlacementOrder) (c Check, err error) {
 
 // Finding says what a sidecar cannot reach.
 type Finding struct {
-	// Number is that of the Check, or 0 for an alarm.
+	// Number identifies the Check that the finding responds to. It is 0 for an alarm.
 	Number uint64 `json:"number,omitempty"`
 	// Lacks has Store and Scheduler if their probes have failed.
 	Lacks Parts `json:"lacks,omitempty"`

@@ -36,8 +36,8 @@ func CheckRecovery(ctx context.Context, conn grpc.ClientConnInterface, app Scope
 	return Call[RecoveryState](ctx, conn, RecoveryCheck, app)
 }
 
-// FinishRecovery reports that an app has recovered. created is that of CheckRecovery, so the report does not count for
-// newer data.
+// FinishRecovery reports that an app has recovered. created is when the scheduler's data was created or restored, as
+// CheckRecovery returned it, so the report does not count for newer data.
 func FinishRecovery(ctx context.Context, conn grpc.ClientConnInterface, app ScopedApp, created time.Time) error {
 	_, err := Call[struct{}](ctx, conn, RecoveryDone, Recovered{app, created})
 	return err

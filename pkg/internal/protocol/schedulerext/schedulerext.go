@@ -109,7 +109,7 @@ const (
 	EntriesBind    Method = EntriesService + "/Bind"
 	EntriesOrigin  Method = EntriesService + "/Origin"
 
-	// ReplicaService is that of one replica, on its admin port. Its calls do not go to the leader.
+	// ReplicaService is the gRPC service of one replica, on its admin port. Its calls do not go to the leader.
 	ReplicaService        = "dapr.scheduler.recovery.v1.Replica"
 	ReplicaPromote Method = ReplicaService + "/Promote"
 )

@@ -31,7 +31,7 @@ type Handler struct {
 	stream grpc.StreamHandler
 }
 
-// Register adds one service to a server. The handlers are those of all its methods.
+// Register adds one service to a server. The handlers must cover all its methods.
 func Register(server grpc.ServiceRegistrar, handlers ...Handler) {
 	var desc grpc.ServiceDesc
 	for _, h := range handlers {

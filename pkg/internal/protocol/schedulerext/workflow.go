@@ -57,7 +57,7 @@ func SetWorkflow(message proto.Message, encoded string) {
 	}
 }
 
-// HasWorkflow reports whether SetWorkflow was called for a job or a firing, or a target is that of WorkflowTarget.
+// HasWorkflow reports whether SetWorkflow was called for a job or a firing, or a target comes from WorkflowTarget.
 func HasWorkflow(message proto.Message) bool {
 	return workflowField.find(message) != nil
 }

@@ -54,7 +54,7 @@ type Fingerprint [FingerprintBytes]byte
 // Table identifies an app's part of a table, however a component reaches it. It is zero until the first export or import.
 type Table struct {
 	TableID string `json:"tableID,omitempty"`
-	// TableNamespace is that of the last import or, without one, of the first export.
+	// TableNamespace is the namespace of the last import or, without one, of the first export.
 	TableNamespace string `json:"tableNamespace,omitempty"`
 }
 

@@ -55,7 +55,7 @@ type Store struct {
 	Prefix string `json:"prefix,omitempty"`
 
 	Name string `json:"name"`
-	// Type is that of the component, such as state.sqlite.
+	// Type is the component's type, such as state.sqlite.
 	Type string `json:"type"`
 	// Shared is true if the key prefix does not name the app, so that other apps may write the same values.
 	Shared bool `json:"shared"`

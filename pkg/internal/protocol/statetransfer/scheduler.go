@@ -36,7 +36,7 @@ type PutCall struct {
 // A DeleteCall is the request of schedulerext.EntriesDelete. The response is empty.
 type DeleteCall struct {
 	Owner
-	// Keys are those of at most MaxEntries entries.
+	// Keys identifies the entries to delete, at most MaxEntries.
 	Keys []schedulerapi.Key `json:"keys"`
 }
 

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// version is that of the stored form: a line of JSON, and then the message.
+	// version numbers the storage format: a line of JSON, and then the message.
 	version = 1
 	// maxName is the length up to which a key is readable in the name of its reminder.
 	maxName = 64
@@ -76,7 +76,7 @@ func AppOf(key schedulerapi.Key) (appID string, ok bool) {
 	return appID, kind == reservedactor.Delayed
 }
 
-// Is reports whether a key is that of a delayed event.
+// Is reports whether a key identifies a delayed event.
 func Is(key schedulerapi.Key) bool {
 	_, ok := AppOf(key)
 	return ok

@@ -21,9 +21,9 @@ const (
 	InventoryFile = "inventory.json"
 )
 
-// IsFile reports whether the path is that of a default component. A sidecar uses the resource in such a file only if no
-// other file has one of the same kind and name. A copy of StateStoreFile or PubSubFile in another directory is no
-// default. IsFile may read the file system.
+// IsFile reports whether the path names the file of a default component. A sidecar uses the resource in such a file
+// only if no other file has one of the same kind and name. A copy of StateStoreFile or PubSubFile in another directory
+// is no default. IsFile may read the file system.
 func IsFile(path string) bool {
 	if strings.HasSuffix(path, FileEnding) {
 		return true

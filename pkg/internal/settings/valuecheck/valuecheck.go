@@ -27,7 +27,7 @@ const ResolverPrefix = "nameresolution."
 // Request is a component, or a name resolution, to open in a dry run.
 type Request struct {
 	Type, Version string
-	// Settings are those of a component, and Configuration is that of a name resolution.
+	// Settings holds a component's metadata values, and Configuration a name resolver's configuration.
 	Settings      map[string]string
 	Configuration any
 }

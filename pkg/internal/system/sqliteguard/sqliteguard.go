@@ -93,7 +93,7 @@ func exists(path string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// Check is that of fileguard.Guard. After its first error, the guard closes the database.
+// Check returns a *fileguard.LostError once a file was deleted or replaced. The guard then closes the database.
 func (g *Guard) Check() error {
 	if g == nil {
 		return nil
