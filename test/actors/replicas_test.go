@@ -194,7 +194,7 @@ func (r *replica) receive(name string) {
 	}))
 }
 
-// waitHosts asks for the hosts as Dapr's sidecar does, until they are those of all.
+// waitHosts asks for the hosts as Dapr's sidecar does, until they match the given replicas.
 func (r *replica) waitHosts(all ...*replica) {
 	r.T.Helper()
 	var wanted []string

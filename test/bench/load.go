@@ -34,7 +34,7 @@ func appendPost(buffer []byte, addr, path, body string) []byte {
 }
 
 // connectHTTP returns a client that does as little as can be: it takes the processor
-// from what is measured. status is that of the expected response.
+// from what is measured. status is the expected HTTP status.
 func connectHTTP(addr string, status int, request string) connector {
 	return connectEach(addr, status, func(buffer []byte) []byte { return append(buffer, request...) })
 }

@@ -44,7 +44,7 @@ const redisTitle, sqliteTitle = "sidecar, Redis", "sidecar, SQLite"
 // manyKeys is how many keys the saves of one group go to. All other requests use one key.
 const manyKeys = 10_000
 
-// readyGoal is that of a sidecar with an in-memory store.
+// readyGoal is the target startup time of a sidecar with an in-memory store.
 const readyGoal = 30 * time.Millisecond
 
 const (

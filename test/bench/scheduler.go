@@ -105,7 +105,7 @@ func (b *bench) runRestart(ctx context.Context, out io.Writer) error {
 	return err
 }
 
-// scheduler starts one replica. The ports are those for the admin calls, for sidecars and for etcd's peers. The flags
+// scheduler starts one replica. The ports are for the admin calls, for sidecars and for etcd's peers. The flags
 // override the others.
 func (b *bench) scheduler(ctx context.Context, ports []string, flags ...string) (*process, error) {
 	return b.keep(start(command(ctx, b.controlplane(), append([]string{

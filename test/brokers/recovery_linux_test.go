@@ -11,7 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
-// Each server of the cluster is that of one client. The one that hangs also leads the stream.
+// Each server of the cluster serves one client. The one that hangs also leads the stream.
 func TestAServerOfANATSClusterHangs(t *testing.T) {
 	tier.Second(t, "needs nats-server")
 	t.Parallel()

@@ -24,7 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
-// policies are those of mail. The app shop has none.
+// policies is the Resiliency resource of the app mail. The app shop has none.
 const policies = `apiVersion: dapr.io/v1alpha1
 kind: Resiliency
 metadata: {name: policies}
@@ -46,7 +46,7 @@ spec:
 
 const buried = `{"pubsubname": "events", "topic": "risky", "route": "/risky", "deadLetterTopic": "dead"}`
 
-// payPolicies are those of pay.
+// payPolicies is the Resiliency resource of the app pay.
 const payPolicies = `apiVersion: dapr.io/v1alpha1
 kind: Resiliency
 metadata: {name: policies}

@@ -162,7 +162,7 @@ func (c *controlPlane) operator(port string) running {
 		"--port", port, "--listen-address", "127.0.0.1", "--trust-anchors-file", c.file(string(c.anchors)))
 }
 
-// sidecar starts the sidecar of the app a in the namespace shop. port is that of the operator.
+// sidecar starts the sidecar of the app a in the namespace shop. port is where the operator listens.
 func (c *controlPlane) sidecar(port string, args ...string) *rig.Process {
 	c.t.Helper()
 	return rig.Spawn(c.t, c.t.TempDir(), c.daprd, append([]string{

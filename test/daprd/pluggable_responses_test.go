@@ -40,7 +40,7 @@ func servePlug(t *testing.T, server *grpc.Server) []string {
 	return p.env()
 }
 
-// fullDisk returns an error of a store. The metadata is that of its ErrorInfo. One detail has a type of the store's own.
+// fullDisk returns an error of a store. The metadata goes into its ErrorInfo. One detail has a type of the store's own.
 func fullDisk(t *testing.T, code codes.Code, metadata map[string]string) *status.Status {
 	t.Helper()
 	s, err := status.New(code, "disk is full").WithDetails(&errdetails.ErrorInfo{Reason: "FULL", Domain: "disks", Metadata: metadata})

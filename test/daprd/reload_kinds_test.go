@@ -26,7 +26,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
-// versions are those of every resource in the test below.
+// versions names the two versions of every resource in the test below.
 var versions = []string{"old", "new"}
 
 // reloadable is a resource whose version shows in the response to a call.
@@ -205,7 +205,7 @@ func (w *world) fixed() []string {
 	}
 }
 
-// Every kind of resource changes while calls use it. Each response is that of the old or the new version.
+// Every kind of resource changes while calls use it. Each response comes from the old or the new version.
 func TestEveryKindReloadsUnderLoad(t *testing.T) {
 	t.Parallel()
 	t.Run("from disk", func(t *testing.T) {

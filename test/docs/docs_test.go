@@ -200,7 +200,7 @@ func (p *page) addSDKs(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(filepath.Join(p.dir, file), text, 0o644))
 	}
-	// python3 is that of a virtual environment with the SDK, and also finds pytest.
+	// python3 comes from a virtual environment with the SDK, and also finds pytest.
 	python := filepath.Join(here, root, ".cache", "python")
 	pytest, _ := filepath.Glob(filepath.Join(python, "pytest", "lib", "*", "site-packages"))
 	require.Len(t, pytest, 1, "run make deps")

@@ -47,7 +47,7 @@ func readPage(t *testing.T, path string) []block {
 	require.NoError(t, err)
 	var blocks []block
 	var fenced, indented *block
-	var indent, before string // the indent is that of a fence within a list
+	var indent, before string // the indent belongs to a fence within a list
 	end := func(b **block) {
 		if *b != nil {
 			blocks = append(blocks, **b)

@@ -29,7 +29,7 @@ type project struct {
 	javaapp.Classes
 	home string
 	env  []string
-	// appPort is the port in application.properties. The other two are those of the developer's own sidecar.
+	// appPort is the port in application.properties. The other two belong to the developer's own sidecar.
 	appPort, httpPort, grpcPort string
 }
 

@@ -109,7 +109,7 @@ func useFakeScheduler(t *testing.T, o *unstructured.Unstructured) {
 type migration struct {
 	traffic
 	trust, workflows string
-	// pods are those of the apps that move, by their UID.
+	// pods is the set of pod UIDs of the apps that move.
 	pods   map[string]bool
 	before map[string]stream
 }

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// moveNamespace is that of the admin's context. The pilot has the namespace default.
+	// moveNamespace is the namespace in the admin's context. The pilot has the namespace default.
 	moveNamespace = "checkout"
 	// fillers is a number of values that an import needs several batches for.
 	fillers = 30_000

@@ -22,7 +22,7 @@ import (
 type hostPods struct {
 	// stop is how the apps react to SIGTERM; see stopAs in the probe.
 	stop string
-	// sleep is that of the apps' own preStop hook, and grace the pods' grace period, in seconds.
+	// sleep is the duration of the apps' own preStop hook, and grace the pods' grace period, in seconds.
 	sleep, grace int
 	// grpc concerns only the shop. block is the annotation block-shutdown-duration.
 	grpc, ordinary, mesh bool

@@ -38,7 +38,7 @@ type world struct {
 	// down and up count the bytes from and to placement.
 	down, up atomic.Int64
 	sidecars int
-	// appID is that of the next sidecars.
+	// appID is the app ID for sidecars that start from here on.
 	appID string
 }
 

@@ -31,7 +31,7 @@ const alarmsFixture = "alarms.tar.gz"
 
 var appsWithIndex = []string{onSQLite, onRedis, onPostgres}
 
-// runWithAlarms starts the apps of alarmsFixture. The recorded histories are those of these workflows, so their steps
+// runWithAlarms starts the apps of alarmsFixture. The recorded histories come from these workflows, so their steps
 // must stay as they are.
 func (m *machine) runWithAlarms(version string) (apps []*durableApp, stop func()) {
 	return m.runEach(appsWithIndex, version, ".dapr/config.yaml", map[string]task.Workflow{"deadlines": deadlines, "warranty": warranty, "renewal": renewal})

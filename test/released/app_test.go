@@ -42,7 +42,7 @@ const (
 )
 
 // durableApp has jobs, an actor type, a workflow, and a subscription with a dead-letter topic. The recorded
-// histories are those of this workflow, so its steps must stay as they are.
+// histories come from this workflow, so its steps must stay as they are.
 type durableApp struct {
 	*sidecar
 	id, version string

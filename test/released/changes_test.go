@@ -57,7 +57,7 @@ func changeOutput(m *machine) (all []string) {
 	m.output("dapr", "scheduler", "export", "--output-file", "jobs.backup")
 	run("jobs get app/shop/nightly", "jobs delete app/shop/nightly", "scheduler import --input-file jobs.backup --keep-existing", "jobs delete-all app/shop")
 
-	// The names below "fields" are those of single log lines, which may change.
+	// The names below "fields" come from single log lines, which may change.
 	logged := m.fieldsOf("dapr logs", m.output("dapr", "logs", "shop", "--output", "json"))
 	all = append(all, slices.DeleteFunc(logged, func(field string) bool { return strings.Contains(field, ".fields.") })...)
 

@@ -126,7 +126,7 @@ func flags(m *machine) (all []string) {
 	return append(all, hidden)
 }
 
-// paths are those of the HTTP API. The last one ends the sidecar.
+// paths lists the routes of the HTTP API. The last one ends the sidecar.
 const paths = `/v1.0/healthz /v1.0/healthz/outbound /v1.0/metadata /v1.0/metadata/KEY
 	/v1.0/invoke/APP/method/NAME /v1.0/bindings/NAME /v1.0/secrets/STORE/bulk /v1.0/secrets/STORE/KEY
 	/v1.0/state /v1.0/state/KEY /v1.0/state/STORE/KEY /v1.0/state/STORE/bulk /v1.0/state/STORE/transaction

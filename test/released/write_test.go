@@ -24,7 +24,7 @@ var topics = []topic{"pubsub/orders", "pubsub/Orders", "pubsub/eu.Orders.paid", 
 // outboxTopic gets the events of the store ledger.
 const outboxTopic topic = "redisbus/booked"
 
-// stores are the state stores that have values. statestore is that of "dapr init".
+// stores are the state stores that have values. statestore is created by "dapr init".
 var stores = []string{"statestore", "byname", "noprefix", "encrypted", "redis", "redisencrypted"}
 
 // values are what the app shop has in each store, as JSON.

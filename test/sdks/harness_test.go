@@ -51,7 +51,7 @@ type app struct {
 	env  []string
 }
 
-// newApp starts a sidecar with the world's components, and with g.Resources. The protocol is that of the app's
+// newApp starts a sidecar with the world's components, and with g.Resources. The protocol is spoken on the app's
 // port: "http", "grpc", or "" for an app that has no port.
 func (w *world) newApp(id, protocol string, g rig.Given) *app {
 	w.T.Helper()

@@ -21,7 +21,7 @@ var (
 // admissionTime is how long an instance may take from getting its slot to its first turn.
 const admissionTime = 2 * time.Second
 
-// incarnation is one instance among those that have had an ID. The times are those of commits, or zero.
+// incarnation is one instance among those that have had an ID. The times mark commits, or are zero.
 type incarnation struct {
 	// ran is the time of the first turn, and ended is also that of a forced purge.
 	created, ran, ended time.Time

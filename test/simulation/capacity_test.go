@@ -21,7 +21,7 @@ const (
 	connectTime = 2 * serviceTime
 )
 
-// capacity is that of the store, which all sidecars share.
+// capacity limits the concurrent calls of the store, which all sidecars share.
 type capacity struct {
 	workers chan struct{}
 	// isLimited is false while a history prepares its burst.

@@ -36,7 +36,7 @@ const (
 
 func isEntity(id string) bool { return strings.HasSuffix(id, entitySuffix) }
 
-// isFailedRun reports whether an ID is that of a copy of an entity's failed instance.
+// isFailedRun reports whether an ID names a copy of an entity's failed instance.
 func isFailedRun(id string) bool { return strings.Contains(id, entitySuffix+"-failed-") }
 
 // checkFailedRun runs after each commit, and needs mu. A restore may lose the copy just before the successor's commit.

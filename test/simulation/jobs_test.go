@@ -13,9 +13,9 @@ import (
 // The stories of jobs and reminders.
 
 const (
-	// period is that of jobs and reminders that repeat.
+	// period is the interval of jobs and reminders that repeat.
 	period = 5 * time.Second
-	// retryInterval is that of the declared failure policies.
+	// retryInterval is the delay between attempts in the declared failure policies.
 	retryInterval = 2 * time.Second
 	// firingSlack is how late a firing may be without a fault. Its app may have to start, and its actor to move.
 	firingSlack = 5 * time.Second
@@ -92,7 +92,7 @@ func (p plan) fields(ofReminder bool) map[string]any {
 // entry is the name under which a story stores its job or reminder.
 type entry struct {
 	*story
-	// path is that of the API, and route that of the handler.
+	// path is the entry's URL path in the sidecar's API, and route the path of the app's handler.
 	path, route string
 	isReminder  bool
 	// isShared says that the reminders of other stories keep the actor busy too.

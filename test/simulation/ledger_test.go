@@ -56,10 +56,10 @@ type instance struct {
 	reopened int
 	// commits counts all, and turns those that have added more to the history than a suspension.
 	commits, turns int
-	// start is that of the latest execution, and end is nil before the end.
+	// start has begun the latest execution, and end is nil before the end.
 	start *protos.ExecutionStartedEvent
 	end   *protos.ExecutionCompletedEvent
-	// The times of commits. begun is that of the first turn if there is a start time, and otherwise started.
+	// The times of commits. begun is the first turn's commit if there is a start time, and otherwise started.
 	started, begun, ended, deleted time.Time
 	// scheduled is the time of the last commit that has begun an activity or a child.
 	scheduled time.Time

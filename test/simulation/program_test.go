@@ -12,7 +12,7 @@ type program struct {
 	// Tenant is the key of the instance, with the feature keys.
 	Tenant string `json:"tenant,omitempty"`
 	Steps  []step `json:"steps,omitempty"`
-	// Results are those of the executions before a continue-as-new.
+	// Results are carried over from the executions before a continue-as-new.
 	Results []string `json:"results,omitempty"`
 	// Fails makes the workflow fail at its end, with its output in the message.
 	Fails bool `json:"fails,omitempty"`
@@ -41,7 +41,7 @@ type step struct {
 	Op operation `json:"op"`
 	// Number is unique in a program and its children.
 	Number int `json:"n"`
-	// Time is that of a timer, an activity or the timeout of a wait.
+	// Time is the duration of a timer, an activity or the timeout of a wait.
 	Time time.Duration `json:"time,omitempty"`
 	// App runs the activity or the child.
 	App string `json:"app,omitempty"`

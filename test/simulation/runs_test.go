@@ -22,9 +22,9 @@ type workerRun struct {
 	kind     runKind
 	pod      *pod
 	instance string
-	// name is that of an activity.
+	// name is the activity's name, if this is the run of an activity.
 	name string
-	// step and task identify the attempt of an activity: step is unique in a history, and task is that of the event.
+	// step and task identify the attempt of an activity: step is unique in a history, and task is the event's ID.
 	step string
 	task int32
 }

@@ -15,7 +15,7 @@ var (
 	errResponseLost = errors.New("the connection was reset")
 )
 
-// server is the machine of the state store or the broker. The counters are those of the faults that are in effect.
+// server is the machine of the state store or the broker. The counters track the faults that are in effect.
 type server struct {
 	*host
 	dice    *dice

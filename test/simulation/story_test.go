@@ -19,7 +19,7 @@ type story struct {
 	id    string
 	// inBurst says that the story is one of many alike, whose data has some padding.
 	inBurst bool
-	// orderingKey is that of the starts through the API, or "".
+	// orderingKey is sent with the starts through the API, or "".
 	orderingKey string
 }
 

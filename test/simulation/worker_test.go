@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/test/helpers/sdkmock"
 )
 
-// worker is that of one process of a pod's app.
+// worker is the workflow worker in one process of a pod's app.
 type worker struct {
 	*pod
 	// stopped is closed at the end of the process.

@@ -29,7 +29,7 @@ type greeting struct {
 
 func greetingOf(name string) map[string]greeting { return map[string]greeting{"arguments": {name}} }
 
-// serveGreet serves the tool greet, whose result is that of f, and returns its port.
+// serveGreet serves the tool greet, whose result comes from f, and returns its port.
 func serveGreet(t *testing.T, f func(req *mcp.CallToolRequest, name string) string) int {
 	t.Helper()
 	s := mcp.NewServer(&mcp.Implementation{Name: "test"}, nil)

@@ -76,7 +76,7 @@ func loginMQTTBinding(ctx context.Context, url string, settings properties) erro
 // gateway ends TLS in front of a server, and records what the clients send.
 type gateway struct {
 	address string
-	// certificate and key are those of the gateway, for 127.0.0.1. Clients may use them too.
+	// certificate and key are the gateway's TLS key pair, for 127.0.0.1. Clients may use them too.
 	certificate, key string
 	// identified counts the clients that have shown a certificate.
 	identified atomic.Int32

@@ -43,7 +43,7 @@ func (c Client) Run(ctx context.Context, name string, plan Plan) error {
 }
 
 // Start starts an instance. Each attempt has a new id that begins with the name, because an attempt that has failed
-// may have started one too. The last id is that of the attempt that has succeeded.
+// may have started one too. The last id belongs to the attempt that has succeeded.
 func (c Client) Start(ctx context.Context, name string, plan Plan) (ids []string, err error) {
 	input, err := json.Marshal(plan)
 	if err != nil {

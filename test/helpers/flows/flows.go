@@ -12,7 +12,7 @@ import (
 	"github.com/dapr/durabletask-go/task"
 )
 
-// Name is that of the workflow.
+// Name is the name under which the workflow is registered.
 const Name = "plan"
 
 // Plan is the steps of one instance.
@@ -40,7 +40,7 @@ type Step struct {
 	App string `json:"app,omitempty"`
 }
 
-// Result is that of an activity, an event or a workflow. That of a workflow is the sum of those it has received.
+// Result is the output of an activity, an event or a workflow. A workflow returns the sum of those it has received.
 type Result struct {
 	// Value follows from the plan.
 	Value int `json:"value"`

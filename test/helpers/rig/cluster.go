@@ -18,9 +18,9 @@ import (
 // Node is a program on which a test brings faults. It keeps its ports and its directory when it is started again.
 type Node struct {
 	Name string
-	// URL is that of a sidecar's API, or of a service's metrics.
+	// URL is the base URL of a sidecar's API, or of a service's metrics.
 	URL string
-	// Address is that of a sidecar's gRPC API, or of a server.
+	// Address is the host:port of a sidecar's gRPC API, or of a server.
 	Address string
 	Process *Process
 	// Start starts the program again after its end, and sets Process.

@@ -42,7 +42,7 @@ type Sidecar struct {
 	// Conn is the connection of DaprClient.
 	Conn   *grpc.ClientConn
 	Client *http.Client
-	// URL is that of the HTTP API, for Client.
+	// URL is the base URL of the HTTP API, for Client.
 	URL string
 	// ResourcesFolder has the file resources.yaml. It and ConfigFile are empty unless they were given.
 	Home, ResourcesFolder, ConfigFile string

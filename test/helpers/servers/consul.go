@@ -12,7 +12,7 @@ import (
 
 // ConsulAgent is an agent of Consul that is its own server, and keeps its data in memory.
 type ConsulAgent struct {
-	// Address is that of the HTTP API, host:port.
+	// Address is the host:port of the HTTP API.
 	Address string
 
 	cmd *exec.Cmd

@@ -90,7 +90,7 @@ func ApacheKafkaWithTwoCables(tb testing.TB) (cable, second *Cable) {
 // KafkaPair is a cluster of the brokers 1 and 2, of which the first is also the controller. It creates no topics by
 // itself. Both have the offsets of consumer groups, so the first group must join while both run.
 type KafkaPair struct {
-	// Address is that of broker 1, as host:port.
+	// Address is the host:port of broker 1.
 	Address string
 
 	tb            testing.TB

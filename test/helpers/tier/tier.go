@@ -10,9 +10,9 @@ import (
 
 // These are the variables, as "NAME=value", with which make runs the tests.
 const (
-	// CoreOnly is that of "make test".
+	// CoreOnly selects only the core tests, for "make test".
 	CoreOnly = variable + "=core"
-	// FirstOnly is that of "make test FULL=1".
+	// FirstOnly selects only the first tier, for "make test FULL=1".
 	FirstOnly = variable + "=first"
 )
 

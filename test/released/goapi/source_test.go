@@ -28,7 +28,7 @@ import (
 
 const module = "github.com/" + version.Owner + "/dapr/"
 
-// public reports whether an import path is that of a package that the promise covers.
+// public reports whether an import path names a package that the promise covers.
 func public(path string) bool {
 	return strings.HasPrefix(path, module+"pkg/") && !strings.Contains(path+"/", "/internal/")
 }
