@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/http"
 	"os"
+	_ "time/tzdata" // the image and Windows have no time zones
 
 	_ "github.com/hyperdapr/dapr/pkg/runtime/components/all"
 	"github.com/hyperdapr/dapr/pkg/runtime/sidecar"

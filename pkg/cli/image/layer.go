@@ -25,19 +25,27 @@ type entry struct {
 	content []byte
 	// link is the target of a symbolic link, or "".
 	link string
+	// owner is the ID of the user and the group.
+	owner int
 }
 
-// baseFiles returns the users, groups and certificate authorities that the programs
-// need.
+// baseFiles returns the users, groups and certificate authorities that the programs need, and the directories
+// that commands and mounts for Dapr's images expect. A new named volume gets the permissions of its directory.
 func baseFiles() []entry {
 	return []entry{
 		{path: "etc/", mode: 0o755},
-		{path: "etc/passwd", mode: 0o644, content: fmt.Appendf(nil, "root:x:0:0:root:/:/nologin\nnonroot:x:%d:%[1]d:nonroot:/:/nologin\n", nonroot)},
+		{path: "etc/passwd", mode: 0o644, content: fmt.Appendf(nil, "root:x:0:0:root:/root:/nologin\nnonroot:x:%d:%[1]d:nonroot:/home/nonroot:/nologin\n", nonroot)},
 		{path: "etc/group", mode: 0o644, content: fmt.Appendf(nil, "root:x:0:\nnonroot:x:%d:\n", nonroot)},
 		{path: "etc/ssl/", mode: 0o755},
 		{path: "etc/ssl/certs/", mode: 0o755},
 		{path: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, content: authorities()},
+		{path: "home/", mode: 0o755},
+		{path: "home/nonroot/", mode: 0o755, owner: nonroot},
+		{path: "root/", mode: 0o700},
 		{path: "tmp/", mode: 0o1777},
+		{path: "var/", mode: 0o755},
+		{path: "var/lock/", mode: 0o1777},
+		{path: "var/tmp/", mode: 0o1777},
 	}
 }
 
@@ -72,6 +80,7 @@ func writeTar(w io.Writer, entries []entry) error {
 	for _, e := range entries {
 		header := tar.Header{
 			Typeflag: tar.TypeReg, Name: e.path, Mode: e.mode, Size: int64(len(e.content)), ModTime: epoch, Format: tar.FormatUSTAR,
+			Uid: e.owner, Gid: e.owner,
 		}
 		switch {
 		case e.link != "":
