@@ -11,8 +11,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 	"github.com/hyperdapr/dapr/test/helpers/smalldisk"
+	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 func TestSchedulerOnAFullDisk(t *testing.T) {
@@ -88,4 +90,19 @@ func TestSchedulerOnADiskThatOthersFill(t *testing.T) {
 	require.Subset(t, names, append(kept, "new"))
 	require.LessOrEqual(t, len(names), len(kept)+2, "only the deletion that failed may be undone")
 	require.True(t, s.Running())
+}
+
+func TestSchedulerOnASmallDisk(t *testing.T) {
+	tier.Second(t, "writes several times the size of a disk")
+	t.Parallel()
+	s := newReplicas(t, 1, "http", "--etcd-data-dir", smalldisk.New(t, 64))[0]
+	startReplicas(t, s)
+	require.NoError(t, s.schedule(shopJob("kept"), "1h", 0))
+	for range 200 { // etcd's log fills the disk long before its next snapshot is due
+		eventually.NoError(t, eventually.Limit, func() error { return s.schedule(shopJob("large"), "1h", 1<<19) })
+	}
+	require.Empty(t, s.Lines("no space left on device"))
+	s.Kill()
+	startReplicas(t, s)
+	require.Equal(t, []string{"kept", "large"}, s.names())
 }

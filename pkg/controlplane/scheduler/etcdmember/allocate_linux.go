@@ -20,3 +20,12 @@ func allocate(path string, size int64) error {
 		}
 	}
 }
+
+// diskSize returns the capacity of the disk that has path in bytes, or 0 if it is unknown.
+func diskSize(path string) int64 {
+	var s unix.Statfs_t
+	if unix.Statfs(path, &s) != nil {
+		return 0
+	}
+	return int64(s.Blocks) * s.Frsize
+}

@@ -99,6 +99,10 @@ type Config struct {
 	promoted bool
 	began    time.Time
 	stopping <-chan struct{}
+	// smallDisk is the size of the disk in bytes if that is below smallDiskLimit, and else 0.
+	smallDisk int64
+	// keptLogs is how many files purgeLog keeps, or 0 if it has nothing to do.
+	keptLogs uint
 }
 
 // A Member is a running member of etcd.
@@ -148,6 +152,7 @@ func Run(ctx context.Context, c Config, use func(context.Context, *Member) error
 	if err := c.makeDataDir(); err != nil && !fulldisk.Is(err) {
 		return fmt.Errorf("--etcd-data-dir %q must be a directory that this user can write: %w", c.Folder, err)
 	}
+	c.measureDisk()
 	if !c.awaitRoom(ctx) {
 		return nil
 	}
@@ -259,6 +264,9 @@ func (c *Config) run(parent context.Context, use func(context.Context, *Member) 
 	defer files.Close()
 	m.Client.KV = guardedKV{m.Client.KV, files}
 	running.Go(func() { end(files.Wait(ctx)) })
+	if c.keptLogs > 0 {
+		running.Go(func() { end(c.purgeLog(ctx)) })
+	}
 	m.allocateAhead()
 	member.Store(m)
 	peers.serve(m)
@@ -371,6 +379,7 @@ func (c *Config) startIn(ctx context.Context, cluster []Peer) (*embed.Etcd, erro
 	if c.Tune != nil {
 		c.Tune(e)
 	}
+	c.fitLogToDisk(e)
 	e.ForceNewCluster = e.ForceNewCluster || c.promoted
 	etcd, err := embed.StartEtcd(e)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 )
 
 // etcd cannot go on when its disk is full, and at its own quota it refuses even the keys of an election.
-// So a member counts as full well before either.
+// So a member counts as full well before either. A small disk has smaller reserves: see scaled.
 const (
 	// diskReserve is how many bytes must be free on the disk or in the database's file.
 	diskReserve = 256 << 20
@@ -70,7 +70,9 @@ func (m *Member) usage() usage {
 }
 
 // diskRoom is how much more may be written to the disk.
-func (u usage) diskRoom() int64 { return min(u.disk-logReserve, u.disk+u.file-u.used-diskReserve) }
+func (c *Config) diskRoom(u usage) int64 {
+	return min(u.disk-c.scaled(logReserve), u.disk+u.file-u.used-c.scaled(diskReserve))
+}
 
 // Full says why nothing more should be stored and what to do about it, or is empty. Deleting still works.
 // It blocks while the member defragments.
@@ -78,9 +80,9 @@ func (m *Member) Full() string {
 	switch u := m.usage(); {
 	case u.used >= m.config.Quota:
 		return fmt.Sprintf("database space exceeded: %s has reached its quota of %d bytes; delete jobs, or raise --etcd-space-quota", m.config.Name, m.config.Quota)
-	case u.diskRoom() <= 0:
+	case m.config.diskRoom(u) <= 0:
 		return fmt.Sprintf("the disk of %s has less than %d MiB free; delete jobs, or enlarge the volume of --etcd-data-dir %s, or free some space there",
-			m.config.Name, diskReserve>>20, m.config.Folder)
+			m.config.Name, m.config.scaled(diskReserve)>>20, m.config.Folder)
 	}
 	return ""
 }
@@ -92,6 +94,8 @@ type janitor struct {
 	live      int64 // the bytes in use after it, or at the start
 	// defragmented is the value of compacted at the last defragmentation.
 	defragmented int64
+	// released is the revision at the last releaseLog.
+	released int64
 }
 
 // maintain works until ctx ends, and for at most a tenth of the time.
@@ -112,7 +116,7 @@ func (m *Member) maintain(ctx context.Context) {
 		m.allocateAhead()
 		if report := m.config.Space; report != nil {
 			u := m.usage()
-			report(u.used, max(min(m.config.Quota-u.used, u.diskRoom()), 0))
+			report(u.used, max(min(m.config.Quota-u.used, m.config.diskRoom(u)), 0))
 		}
 		pause = max(time.Second, 9*time.Since(began))
 	}
@@ -126,7 +130,7 @@ func (j *janitor) clean(ctx context.Context) error {
 	alarmed := len(alarms) > 0
 
 	u := j.usage()
-	growth, room := u.used-j.live, min(j.config.Quota-u.used, u.diskRoom())
+	growth, room := u.used-j.live, min(j.config.Quota-u.used, j.config.diskRoom(u))
 	j.live = min(j.live, u.used)
 	// Near the end of the room, history and deleted jobs would lower the quotas of namespaces.
 	nearlyFull := room < u.used/4 && j.server.KV().Rev() != j.compacted
@@ -137,10 +141,14 @@ func (j *janitor) clean(ctx context.Context) error {
 		u = j.usage()
 	}
 
+	if err := j.releaseLog(ctx, u); err != nil {
+		return fmt.Errorf("release the log: %w", err)
+	}
+
 	// Only a defragmentation frees pages that are partly empty, and gives space back to the disk.
 	needed := (alarmed || j.Full() != "") && j.defragmented != j.compacted
 	worthwhile := j.config.DefragThreshold > 0 && u.file-u.used > max(j.config.DefragThreshold, u.used)
-	if fits := u.disk > u.used+logReserve/2; fits && (needed || worthwhile) {
+	if fits := u.disk > u.used+j.config.scaled(logReserve)/2; fits && (needed || worthwhile) {
 		if err := j.defragment(ctx); err != nil {
 			return fmt.Errorf("defragment: %w", err)
 		}
