@@ -78,6 +78,7 @@ type replica struct {
 	cluster    *kubeapi.Client
 	promotions chan chan<- error
 	gate       importGate
+	adminPort  int
 }
 
 // run starts all parts of the scheduler. The first error stops them all.
@@ -100,6 +101,10 @@ func run(ctx context.Context, p *service.Process, o *options) error {
 		return err
 	}
 	defer adminListener.Close()
+	r.adminPort = freeport.Port(adminListener)
+	for _, dir := range daprsDirectories(o.member.Folder) {
+		r.warnOfDaprsJobs("the directory " + dir)
+	}
 	var scalerListener net.Listener
 	if *o.scalerPort != 0 {
 		if scalerListener, err = freeport.Listen(o.address, *o.scalerPort, "--scaler-port"); err != nil {
@@ -166,7 +171,9 @@ func (r *replica) listenForAdmin() (net.Listener, error) {
 	l, err := freeport.Listen("127.0.0.1", *r.options.adminPort, "--admin-port")
 	if errors.Is(err, freeport.ErrInUse) && !r.options.flags.Changed("admin-port") {
 		// Dapr has no such port, so scripts that start several schedulers on one machine do not set it.
-		r.Log.Warn(fmt.Sprintf("the admin port is not the default one: %v", err))
+		if *r.options.port != *r.options.adminPort { // many Compose files have --port 50007
+			r.Log.Warn(fmt.Sprintf("the admin port is not the default one: %v", err))
+		}
 		return freeport.Listen("127.0.0.1", 0, "--admin-port")
 	}
 	return l, err
@@ -211,7 +218,10 @@ func (r *replica) withEtcd(ctx context.Context, use func(context.Context, electi
 		if err != nil {
 			return err
 		}
+		var looking sync.WaitGroup
+		defer looking.Wait()
 		defer client.Close()
+		looking.Go(func() { r.lookForDaprsKeys(client.Ctx(), client) })
 		return use(ctx, func(ctx context.Context, lead func(context.Context) error) error {
 			return r.etcd.Campaign(ctx, client, nil, lead)
 		})
