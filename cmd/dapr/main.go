@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"os"
+	_ "time/tzdata" // small images and Windows have no time zones
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/root"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
@@ -12,6 +13,9 @@ import (
 )
 
 func main() {
+	if code, ran := runAsInit(); ran {
+		os.Exit(code)
+	}
 	// Parts of Helm's library log here, whatever logger they are given.
 	slog.SetDefault(slog.New(slog.DiscardHandler))
 	streams := iostreams.System(os.Stdin, os.Stdout, os.Stderr, os.LookupEnv)
