@@ -102,7 +102,7 @@ func (f *Factory) layout() (layout.Layout, error) {
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return layout.Layout{}, fmt.Errorf("runtime path: %w", err)
 	}
-	return layout.Layout{Root: filepath.Join(parent, layout.FolderName)}, nil
+	return layout.Layout{Root: filepath.Join(parent, layout.FolderName)}.FindRegistry(), nil
 }
 
 // RunFile returns the run file with the path that the user gave: a file, a directory, or "-".

@@ -306,6 +306,11 @@ func runRun(ctx context.Context, opts *runOptions) error {
 	if opts.join.on {
 		return joinRun(ctx, opts)
 	}
+	if l, err := opts.Layout(); err == nil { // the run reports the error
+		if err := l.ProvideRegistry(); err != nil {
+			return err
+		}
+	}
 	if opts.runFile != "" {
 		return fileRun(ctx, opts)
 	}

@@ -2,6 +2,7 @@
 package layout
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -19,6 +20,8 @@ import (
 type Layout struct {
 	// Root is the absolute path of the runtime directory, by default ~/.dapr.
 	Root string
+	// registryParent replaces the parent of a read-only Root for the registry, or is "".
+	registryParent string
 }
 
 // FolderName is the name of the runtime directory in the home directory or in the directory of
@@ -47,7 +50,15 @@ func (l Layout) Components() string { return filepath.Join(l.Root, "components")
 func (l Layout) Config() string { return l.Absolute("config.yaml") }
 
 // Instances is the directory of the registry of running sidecars.
-func (l Layout) Instances() string { return instances.Folder(l.Root) }
+func (l Layout) Instances() string {
+	if l.registryParent != "" {
+		return instances.Folder(filepath.Join(l.registryParent, FolderName))
+	}
+	return instances.Folder(l.Root)
+}
+
+// SidecarPath is the DAPR_RUNTIME_PATH with which a sidecar registers in Instances.
+func (l Layout) SidecarPath() string { return cmp.Or(l.registryParent, filepath.Dir(l.Root)) }
 
 // Logs is the directory of the logs of apps and sidecars.
 func (l Layout) Logs() string { return filepath.Join(l.Root, "logs") }
@@ -98,10 +109,15 @@ func (l Layout) Absolute(rel string) string {
 
 // AdviseFolder adds advice to an error about a runtime directory that the user may not write to.
 func AdviseFolder(err error) error {
-	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
+	if IsReadOnly(err) {
 		return fmt.Errorf("you cannot write to the runtime directory: choose another with --runtime-path DIR or the environment variable DAPR_RUNTIME_PATH: %w", err)
 	}
 	return err
+}
+
+// IsReadOnly reports whether permissions or a read-only file system have prevented a write.
+func IsReadOnly(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
 }
 
 // Exists reports whether there is a file, a directory or a link with this path.

@@ -31,12 +31,12 @@ func startOrReplace(ctx context.Context, l layout.Layout, program string, env []
 	start, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return s, nil, err
+		return s, nil, adviseData(l, err)
 	}
 	// Several "dapr run" may start it at the same time.
 	release, err := filelock.AcquireContext(start, dir+".start.lock")
 	if err != nil {
-		return s, nil, err
+		return s, nil, adviseData(l, err)
 	}
 	defer func() { err = errors.Join(err, release()) }()
 
@@ -73,6 +73,14 @@ func startOrReplace(ctx context.Context, l layout.Layout, program string, env []
 		err = fmt.Errorf("it is not ready after %s: see %s", Timeout, localservice.Log(dir))
 	}
 	return s, wait, err
+}
+
+// adviseData adds advice to an error about a read-only directory. A temporary one would lose events and jobs.
+func adviseData(l layout.Layout, err error) error {
+	if !layout.IsReadOnly(err) {
+		return err
+	}
+	return fmt.Errorf("%w; mount a writable volume at %s, or set DAPR_RUNTIME_PATH to a writable directory", err, l.Data())
 }
 
 // launchLocal starts the local service as a process that belongs to no run. The service also leaves the process tree,

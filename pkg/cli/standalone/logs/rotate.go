@@ -50,6 +50,9 @@ func (l *File) open() (err error) {
 
 // Write implements io.Writer.
 func (l *File) Write(p []byte) (int, error) {
+	if l == nil { // the run has no log files
+		return len(p), nil
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {

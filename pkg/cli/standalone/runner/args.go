@@ -1,15 +1,16 @@
 package runner
 
 import (
+	"cmp"
 	"math"
 	"net"
-	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/pkg/system/pathflag"
 )
 
@@ -105,7 +106,27 @@ func (o *RunOptions) sidecarEnv() []string {
 		env = append(env, "DAPR_APP_RESTART_CHECK=periodic")
 	}
 	env = append(env, o.Env...)
-	return append(env, "DAPR_RUNTIME_PATH="+filepath.Dir(o.Layout.Root))
+	return append(env, "DAPR_RUNTIME_PATH="+o.Layout.SidecarPath())
+}
+
+// networkHint names the settings that still keep other machines out, if the user has made one that is meant for them.
+// Otherwise it returns "".
+func (o *RunOptions) networkHint() string {
+	listens := !freeport.IsLoopback(o.peerHost())
+	if !listens && freeport.IsLoopback(cmp.Or(process.Lookup(o.Env, "DAPR_HOST_IP"), "localhost")) {
+		return ""
+	}
+	var missing []string
+	if process.Lookup(o.Env, "DAPR_SAME_USER_ONLY") == "" {
+		missing = append(missing, "DAPR_SAME_USER_ONLY=false")
+	}
+	if !listens {
+		missing = append(missing, o.option("dapr-listen-addresses")+" 0.0.0.0")
+	}
+	if len(missing) == 0 {
+		return ""
+	}
+	return "Sidecars in other containers or on other machines cannot call this app. To let them, set " + strings.Join(missing, " and ")
 }
 
 // appEnv returns the app's environment.

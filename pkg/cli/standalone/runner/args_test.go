@@ -127,3 +127,18 @@ func TestSidecarEnv(t *testing.T) {
 	o.Command = nil
 	require.Contains(t, o.sidecarEnv(), "DAPR_APP_RESTART_CHECK=periodic")
 }
+
+func TestNetworkHintNamesWhatIsMissing(t *testing.T) {
+	for _, tt := range []struct{ addresses, env, want string }{
+		{"127.0.0.1,[::1]", "", ""},
+		{"127.0.0.1", "DAPR_HOST_IP=127.0.0.1", ""},
+		{"0.0.0.0", "DAPR_SAME_USER_ONLY=false", ""},
+		{"0.0.0.0", "DAPR_SAME_USER_ONLY=true", ""},
+		{"0.0.0.0", "", "DAPR_SAME_USER_ONLY=false"},
+		{"127.0.0.1", "DAPR_HOST_IP=192.0.2.1", "DAPR_SAME_USER_ONLY=false and --dapr-listen-addresses 0.0.0.0"},
+	} {
+		o := RunOptions{ListenAddresses: tt.addresses, Env: []string{tt.env}}
+		_, settings, _ := strings.Cut(o.networkHint(), "set ")
+		require.Equal(t, tt.want, settings, tt)
+	}
+}

@@ -109,7 +109,9 @@ func (v fileAnnouncer) introduce(r *run, index int) {
 
 func (fileAnnouncer) sidecarStarted(r *run, _ bool) {
 	r.say(r.Report.Info, "Started Dapr with app id %q. HTTP Port: %d. gRPC Port: %d", r.AppID, r.ports.http, r.ports.grpc)
-	r.say(r.Report.Info, "Writing log files to directory : %s", r.LogFolder)
+	if r.logs.Both != nil {
+		r.say(r.Report.Info, "Writing log files to directory : %s", r.LogFolder)
+	}
 	if len(r.Command) == 0 {
 		r.warn("it has no command, so only its sidecar runs")
 	}

@@ -152,7 +152,13 @@ func newRun(o RunOptions, s Streams, p ports, session *process.Session, c *logs.
 	var err error
 	if o.noLogs {
 		r.logs = new(logs.Files)
-	} else if r.logs, err = logs.Create(files, o.logTime()); err != nil {
+	} else if r.logs, err = logs.Create(files, o.logTime()); layout.IsReadOnly(err) && s.Out != io.Discard {
+		r.logs = new(logs.Files)
+		r.AppLog = ToConsole
+		r.SidecarLog = ToConsole
+		r.OnlyWarnings = false
+		r.say(r.Report.Info, "The logs of %s go only to the console, because their directory is read-only", o.AppID)
+	} else if err != nil {
 		return nil, errors.Join(err, p.close())
 	}
 	network, address := o.apiAddress(r.ports)
@@ -195,6 +201,9 @@ func (r *run) openSidecar(ctx context.Context) (ready bool, err error) {
 	}
 	if r.join != nil {
 		return r.openSession(ctx)
+	}
+	if hint := r.networkHint(); hint != "" {
+		r.say(r.Report.Info, "%s", r.label+hint)
 	}
 	if err := r.services.Start(ctx); err != nil {
 		return false, err
