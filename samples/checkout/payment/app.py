@@ -6,7 +6,7 @@ import urllib.parse
 import urllib.request
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-SIDECAR = f"http://localhost:{os.environ['DAPR_HTTP_PORT']}"
+SIDECAR = os.environ.get("DAPR_HTTP_ENDPOINT") or f"http://localhost:{os.environ['DAPR_HTTP_PORT']}"
 SUBSCRIPTION = {"pubsubname": "pubsub", "topic": "orders", "route": "/orders", "deadLetterTopic": "failed-receipts"}
 
 
@@ -74,4 +74,4 @@ class Handler(BaseHTTPRequestHandler):
         """Does not log requests."""
 
 
-ThreadingHTTPServer(("127.0.0.1", int(os.environ["APP_PORT"])), Handler).serve_forever()
+ThreadingHTTPServer((os.environ.get("LISTEN_ADDRESS", "127.0.0.1"), int(os.environ["APP_PORT"])), Handler).serve_forever()

@@ -2,6 +2,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"log"
 	"net/http"
@@ -19,5 +20,6 @@ func main() {
 		}
 		fmt.Fprintf(w, `{"price": %d}`, price)
 	})
-	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("APP_PORT"), nil))
+	host := cmp.Or(os.Getenv("LISTEN_ADDRESS"), "127.0.0.1")
+	log.Fatal(http.ListenAndServe(host+":"+os.Getenv("APP_PORT"), nil))
 }
