@@ -51,9 +51,10 @@ var suites = []suite{
 	{dir: "test/brokers/raced", second: true, needs: "servers", left: "MQTT and RabbitMQ"},
 	// The drivers for PostgreSQL and MySQL import a part of the SDK of AWS.
 	{dir: "test/stores/raced", second: true, needs: "servers", race: always, left: "etcd and MySQL, and the rows of actors and workflows in each store"},
-	// These two start programs without the detector.
+	// These three start programs without the detector.
 	{dir: "test/dashboard", second: true, needs: "browser", race: never, left: "the dashboard in a browser"},
 	{dir: "test/faults", second: true, needs: "faults", race: never, left: "network partitions"},
+	{dir: "test/recipes", second: true, needs: "recipes", race: never, left: "the image, and the recipes for Compose and systemd"},
 	{dir: "test/docs", full: "needs daprd-all", needs: "pages", left: "the examples in the manual, except the workflow patterns"},
 	{dir: "test/alerts", second: true, needs: "alerts", left: "the alert rules and the Grafana dashboards"},
 	{dir: "test/kubernetes", second: true, target: "test-kubernetes", left: "everything in a cluster"},
