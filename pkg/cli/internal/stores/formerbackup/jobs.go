@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/jobexport"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -27,9 +28,10 @@ type Jobs struct {
 	hashes map[uint64]struct{}
 }
 
-// Add adds a job without its progress. It ignores the timers of workflows, which sidecars restore from the histories.
+// Add adds a job without its progress. It ignores what sidecars restore: the timers of workflows and of cron bindings.
 func (j *Jobs) Add(r *schedulerapi.Record) {
-	if reservedactor.Is(r.Key.ActorType) && !reservedactor.IsKind(r.Key.ActorType, reservedactor.Delayed) {
+	isOfWorkflow := reservedactor.Is(r.Key.ActorType) && !reservedactor.IsKind(r.Key.ActorType, reservedactor.Delayed)
+	if isOfWorkflow || schedulerext.IsCron(r.Key.Name) {
 		return
 	}
 	if j.hashes == nil {
