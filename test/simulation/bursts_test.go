@@ -36,6 +36,9 @@ const (
 	// pacingTime is how long a source of stored work may hold up other requests. On each replica, it begins with a few dozen
 	// handlers, and this store needs that long for those of all sources.
 	pacingTime = 40 * time.Second
+	// longBurst multiplies the stored work, so that it outlasts pacingTime. Such a burst has one source, because
+	// several long ones need more than pacingTime to settle.
+	longBurst = 5
 	// learningTime is how long calls may time out if the driver does not declare its pool. Only timeouts reveal its size.
 	learningTime = 10 * time.Second
 	// probeEvery is the pause between the reads of another client.
@@ -87,8 +90,13 @@ func simulateBurst(h *history, d *dice, directory string) error {
 		b.learned = b.due.Add(learningTime)
 	}
 	load := pick(d, 0, 0, 2, 10)
-	if load == 0 || d.chance(65) {
-		b.storeWork()
+	switch {
+	case load == 0 && w.settings.declaresPool: // a lowered limit grows until calls time out again, long after learningTime
+		b.storeWork(pick(d, 1, longBurst))
+	case load == 0 || d.chance(65):
+		b.storeWork(1)
+	case w.settings.declaresPool:
+		b.beginActivities()
 	}
 	time.Sleep(time.Until(b.due))
 	w.note(b.id, "begins, with pools of %d connections (declared: %t), and saves at %d times the capacity", w.settings.connections, w.settings.declaresPool, load)
@@ -99,12 +107,13 @@ func simulateBurst(h *history, d *dice, directory string) error {
 	b.awaitStoredWork()
 	b.saveWithinCapacity()
 	w.clients.Wait()
+	time.Sleep(maxWait) // for the workflows of beginActivities
 	w.checkResults()
 	return nil
 }
 
-// storeWork chooses some kinds of work, which together keep the store busy for several timeouts.
-func (b *burst) storeWork() {
+// storeWork chooses some kinds of work, which together keep the store busy for several timeouts, times scale.
+func (b *burst) storeWork(scale int) {
 	type kind struct {
 		name string
 		// count is the least number of pieces if the kind is alone, and calls is what each needs of the store.
@@ -118,9 +127,9 @@ func (b *burst) storeWork() {
 		{"workflow", 100, callsPerWorkflow, b.storeWorkflow},
 	}
 	certain := pick(b.dice, kinds...).name
-	kinds = slices.DeleteFunc(kinds, func(k kind) bool { return k.name != certain && b.chance(65) })
+	kinds = slices.DeleteFunc(kinds, func(k kind) bool { return k.name != certain && (scale == longBurst || b.chance(65)) })
 	for _, k := range kinds {
-		count := b.number(k.count, 2*k.count) / len(kinds)
+		count := scale * b.number(k.count, 2*k.count) / len(kinds)
 		b.world.note(b.id, "has %d of the kind %s", count, k.name)
 		b.needed.Add(int64(count * k.calls))
 		for n := range count {
@@ -155,6 +164,18 @@ func (b *burst) storeWorkflow(s *story) func() bool {
 	return func() bool {
 		in := s.world.ledger.get(s.id)
 		return in != nil && in.end != nil
+	}
+}
+
+// beginActivities starts activities before the load, which save in the middle of it. Those of stored workflows begin only
+// after the load, because their turns wait for the store too.
+func (b *burst) beginActivities() {
+	for n := range 3 {
+		s := &story{dice: b.split(), world: b.world, app: b.app, id: fmt.Sprint("running", n)}
+		s.launch(s.adopt(program{Steps: []step{
+			{Op: opSleep, Number: 1, Time: time.Until(b.due) - time.Second},
+			{Op: opActivity, Number: 2, App: s.app.id, Time: loadTime / 2, Saves: true},
+		}}))
 	}
 }
 
