@@ -281,6 +281,15 @@ func (w *world) checkJobCounts() {
 	}
 }
 
+// isLeftover reports whether an event should be gone from the inbox of an instance that has ended. A failed one keeps what
+// a retry needs: late successes and raised events, or a termination, and a suspension that marks them as idle.
+func (in *instance) isLeftover(e *protos.HistoryEvent) bool {
+	isMark := func(e *protos.HistoryEvent) bool { return e.GetExecutionSuspended() != nil }
+	isSuccess := e.GetTaskCompleted() != nil || e.GetChildWorkflowInstanceCompleted() != nil
+	isForRetry := isSuccess || isMark(e) || e.GetEventRaised() != nil || e.GetExecutionTerminated() != nil
+	return in.status() != "FAILED" || !isForRetry || !slices.ContainsFunc(in.inbox, isMark)
+}
+
 // checkLeftovers runs when all work has long been finished.
 func (w *world) checkLeftovers() {
 	stranded := map[string]int{} // by instance
@@ -294,7 +303,7 @@ func (w *world) checkLeftovers() {
 	for _, in := range w.ledger.all() {
 		_, expires := w.settings.retentionOf(in.status())
 		mayStay := in.exists() && !expires
-		if len(in.rows) > 0 && !mayStay || len(in.inbox) > 0 {
+		if len(in.rows) > 0 && !mayStay || slices.ContainsFunc(in.inbox, in.isLeftover) {
 			w.violate(rowsLeft, "%s has %s", in, slices.Sorted(maps.Keys(in.rows)))
 		}
 	}
