@@ -47,7 +47,8 @@ func (r *request) bulkButtons(app string, q workflowapi.Query, page workflowapi.
 		for _, status := range narrow.Statuses {
 			count += page.Counts[status]
 		}
-		if err == nil && count > 0 && a.Action != workflowapi.Retry {
+		onlyForbidsRetry := a.Action == workflowapi.Terminate && slices.Contains(narrow.Statuses, "FAILED")
+		if err == nil && count > 0 && a.Action != workflowapi.Retry && !onlyForbidsRetry {
 			buttons = append(buttons, bulkButton{a, count, r.bulkLink(a.Action, app, q, page, count)})
 		}
 	}
