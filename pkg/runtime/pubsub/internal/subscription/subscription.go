@@ -4,6 +4,7 @@ package subscription
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -66,6 +67,9 @@ func (e *FieldError) Error() string { return e.Field + ": " + e.Message }
 
 // New validates a subscription's spec and compiles its routing rules. The error is a *FieldError.
 func New(spec resource.SubscriptionSpec, typ runtimev1.PubsubSubscriptionType) (*Subscription, error) {
+	if typ == Programmatic {
+		spec.Metadata = unquoted(spec.Metadata)
+	}
 	s := &Subscription{SubscriptionSpec: spec, Type: typ}
 	for i, rule := range spec.Routes.Rules {
 		compiled, mistakes := eventrule.Compile(rule)
@@ -102,6 +106,19 @@ func New(spec resource.SubscriptionSpec, typ runtimev1.PubsubSubscriptionType) (
 		return nil, &FieldError{"spec.metadata", err.Error()}
 	}
 	return s, nil
+}
+
+// unquoted returns a copy of the metadata without the quotes that the JavaScript SDK puts around each string. It changes
+// only the entries that Dapr lacks, so that drivers get the same values as there.
+func unquoted(metadata map[string]string) map[string]string {
+	metadata = maps.Clone(metadata)
+	for _, key := range []string{OrderedByKey, broadcast.Key, eventrule.MaxConcurrentKey, eventrule.RateKey} {
+		var text string
+		if strings.HasPrefix(metadata[key], `"`) && json.Unmarshal([]byte(metadata[key]), &text) == nil {
+			metadata[key] = text
+		}
+	}
+	return metadata
 }
 
 // TopicName returns the subscribed topic with its component.
