@@ -3,13 +3,14 @@ package binding
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/bindings"
 
+	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/internal/cronjob"
-	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 )
 
@@ -54,12 +55,14 @@ func (c *appCron) isStarting() bool { return !c.timer.Registered() && !c.idle.Lo
 
 // mayReadCron reports whether a binding needs its job. One that has a mistake, is not open or lacks a handler keeps it.
 func (b *Block) mayReadCron(name string) bool {
+	if !b.bindings.Declared(name) { // Get would record a failed call of the app.
+		return slices.ContainsFunc(b.bindings.Ignored(), func(c resource.IgnoredComponent) bool { return c.MayBe(name) })
+	}
 	open, err := b.bindings.Get(name)
-	if missing, ok := errors.AsType[*component.MissingError](err); ok {
-		hasMistake := missing.Ignored != nil && missing.Ignored.MayBe(name)
-		return hasMistake || missing.Reason != nil
+	if err != nil {
+		return true
 	}
 	defer open.Release()
-	_, ok := open.Component.input.(*appCron)
-	return ok
+	c, ok := open.Component.input.(*appCron)
+	return ok && !c.timer.IsOff()
 }

@@ -117,6 +117,36 @@ func TestAReaderKeepsItsJob(t *testing.T) {
 	})
 }
 
+// slowScheduler stores a job only when proceed is closed.
+type slowScheduler struct {
+	*oneJob
+	proceed chan struct{}
+}
+
+func (s slowScheduler) Schedule(ctx context.Context, req *schedulerv1.ScheduleJobRequest) error {
+	<-s.proceed
+	return s.oneJob.Schedule(ctx, req)
+}
+
+func TestAFormerScheduleDoesNotFire(t *testing.T) {
+	for text, want := range map[string]string{"@every 2h": "@every 2h", "CRON_TZ=UTC 0 0 30 2 *": ""} {
+		synctest.Test(t, func(t *testing.T) {
+			s, jobs := withJob(true)
+			slow := slowScheduler{s, make(chan struct{})}
+			jobs.scheduler = slow
+			timer, err := jobs.NewTimer("report", text, Mode{})
+			require.NoError(t, err)
+			timer.Read(t.Context(), func(context.Context, time.Time) error { return nil })
+			err = s.tick(t.Context(), 1)
+			close(slow.proceed)
+			require.ErrorIs(t, err, schedulerclient.ErrNotDelivered)
+			synctest.Wait()
+			require.True(t, timer.Registered())
+			require.Equal(t, want, s.job.Load().GetSchedule())
+		})
+	}
+}
+
 func TestAScheduleKeepsItsMeaning(t *testing.T) {
 	london, err := time.LoadLocation("Europe/London")
 	require.NoError(t, err)

@@ -26,23 +26,29 @@ type Timer struct {
 	jobs       *Jobs
 	binding    string
 	cron       schedulerext.Cron
+	off        bool
 	registered atomic.Bool
 }
 
 // NewTimer returns the timer of a binding whose schedule the driver has accepted. It does not call the scheduler.
 func (j *Jobs) NewTimer(binding, text string, mode Mode) (*Timer, error) {
 	text, err := jobSchedule(text, time.Local)
+	var parsed schedule.Schedule
 	if err == nil {
-		_, err = schedule.Parse(text)
+		parsed, err = schedule.Parse(text)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("metadata schedule, with %s: %w", oncePerApp, err)
 	}
-	t := &Timer{jobs: j, binding: binding, cron: schedulerext.Cron{Schedule: text, Collapse: mode.CollapseMissed}}
+	_, fires := parsed.Next(time.Now())
+	t := &Timer{jobs: j, binding: binding, off: !fires, cron: schedulerext.Cron{Schedule: text, Collapse: mode.CollapseMissed}}
 	return t, schedulerapi.ValidateName(t.job())
 }
 
 func (t *Timer) job() string { return schedulerext.CronPrefix + t.binding }
+
+// IsOff reports whether the schedule has no next time, as with February 30. Such a binding has no job.
+func (t *Timer) IsOff() bool { return t.off }
 
 // Registered reports whether the scheduler has confirmed the job at least once.
 func (t *Timer) Registered() bool { return t.registered.Load() }
@@ -52,6 +58,9 @@ func (t *Timer) Registered() bool { return t.registered.Load() }
 // scheduler does not send it.
 func (t *Timer) Read(ctx context.Context, handle func(ctx context.Context, planned time.Time) error) {
 	deliver := func(connected context.Context, tick *schedulerv1.WatchJobsResponse) error {
+		if !t.Registered() { // The tick may belong to a schedule that this timer is about to replace.
+			return schedulerclient.ErrNotDelivered
+		}
 		planned := schedulerext.Planned(tick)
 		if planned.UnixMicro() == 0 {
 			planned = time.Time{}
@@ -63,7 +72,9 @@ func (t *Timer) Read(ctx context.Context, handle func(ctx context.Context, plann
 		}
 		return err
 	}
-	t.jobs.attach(ctx, t.job(), &reader{cron: t.cron, deliver: deliver})
+	if !t.off {
+		t.jobs.attach(ctx, t.job(), &reader{cron: t.cron, deliver: deliver})
+	}
 	go t.keepRegistered(ctx)
 }
 
@@ -89,6 +100,12 @@ func (t *Timer) keepRegistered(ctx context.Context) {
 // the old and new replicas of a rollout would take turns. Later, the scheduler replaces a schedule that no replica has.
 func (t *Timer) register(ctx context.Context) error {
 	scheduler := t.jobs.scheduler
+	if t.off {
+		if t.Registered() {
+			return nil
+		}
+		return scheduler.Delete(ctx, &schedulerv1.DeleteJobRequest{Name: t.job(), Metadata: scheduler.JobMetadata()})
+	}
 	stored, err := scheduler.Get(ctx, &schedulerv1.GetJobRequest{Name: t.job(), Metadata: scheduler.JobMetadata()})
 	switch status.Code(err) {
 	case codes.OK:
