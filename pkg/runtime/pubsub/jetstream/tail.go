@@ -148,6 +148,9 @@ func (t *tail) replaceConsumer(ctx context.Context) error {
 	if !first && info.Config.Retention == jetstream.InterestPolicy {
 		t.driver.log.Warnf("this replica may have missed events of the topic %s, because the stream %s has the retention interest, "+
 			"and keeps none while a broadcast subscription is interrupted", t.req.Topic, info.Config.Name)
+	} else if !first && info.State.FirstSeq > at.number+1 {
+		t.driver.log.Warnf("this replica may have missed events of the topic %s, because the stream %s was trimmed "+
+			"beyond the position of its broadcast subscription", t.req.Topic, info.Config.Name)
 	}
 	t.consumer = consumer
 	t.delivered = 0

@@ -334,3 +334,18 @@ func TestABroadcastStoresNothing(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, groups)
 }
+
+func TestABroadcastNoticesATrimmedStream(t *testing.T) {
+	t.Parallel()
+	address := servers.Redis(t)
+	d, server := open(t, address, "1m"), connect(t, address)
+	publish(t, d, "passed")
+	reading := &tail{driver: d, req: contrib.SubscribeRequest{Topic: "t"}}
+	_, end, err := reading.Receive(t.Context())
+	require.NoError(t, err)
+	end()
+	publish(t, d, "missed", "kept")
+	require.False(t, reading.isTrimmed(t.Context(), server))
+	require.NoError(t, server.Do(t.Context(), "XTRIM", "t", "MAXLEN", 1).Err())
+	require.True(t, reading.isTrimmed(t.Context(), server))
+}

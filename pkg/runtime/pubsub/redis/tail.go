@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
@@ -35,6 +36,9 @@ func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*pubsub.Delivery, 
 	if t.after == "" || compareIDs(newest, t.after) < 0 {
 		t.after = newest
 	}
+	if t.after != newest && t.isTrimmed(ctx, server) {
+		d.log.Warnf("this replica may have missed events of the topic %s, because the stream was trimmed beyond the position of its broadcast subscription", t.req.Topic)
+	}
 	return func(yield func(*pubsub.Delivery, error) bool) {
 		for ctx.Err() == nil {
 			all, err := s.readNew(ctx)
@@ -52,6 +56,17 @@ func (t *tail) Receive(ctx context.Context) (events iter.Seq2[*pubsub.Delivery, 
 			}
 		}
 	}, func() {}, nil
+}
+
+// isTrimmed reports whether the stream has lost the entry at the position, and all before it. The next read reports an error.
+func (t *tail) isTrimmed(ctx context.Context, server *redis.Client) bool {
+	if t.after == "0-0" { // the stream was empty
+		return false
+	}
+	passed, err := send(ctx, t.driver.reader.reads, server, func(p redis.Pipeliner) *redis.XMessageSliceCmd {
+		return p.XRevRangeN(ctx, t.req.Topic, t.after, "-", 1)
+	})
+	return err == nil && len(passed) == 0
 }
 
 func (t *tail) failed(ctx context.Context, err error) error {
