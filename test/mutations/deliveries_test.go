@@ -53,7 +53,7 @@ var deliveryBugs = []bug{
 	},
 	{
 		name: "each replica has its own limit of a subscription", file: "runtime/pubsub/internal/delivery/limits.go",
-		old: "Size: most, Shared: true", new: "Size: most, Shared: !BUG",
+		old: "Size: most, Shared: !s.Broadcast", new: "Size: most, Shared: !s.Broadcast && !BUG",
 	},
 	{
 		name: "an attempt does not count for the rate of its subscription", file: "runtime/pubsub/internal/delivery/limits.go",

@@ -181,6 +181,10 @@ func (b *Block) peek(r *http.Request, br *broker.Broker, in Inspector) (any, err
 	switch of := httpapi.Query(r, "of"); of {
 	case "", topicapi.Waiting:
 		consumerID := cmp.Or(httpapi.Query(r, "consumer"), br.ConsumerID)
+		if _, only := b.heldByBroadcasts(br, topic); only && consumerID == br.ConsumerID {
+			err = inspect.Peek(br, topic, in.Stored(ctx, br.Prefix+topic, after), p)
+			break
+		}
 		events := in.Waiting(ctx, Subscriber{Topic: br.Prefix + topic, Consumer: consumerID}, after)
 		err = inspect.Peek(br, topic, events, p)
 	case topicapi.Stored:
@@ -264,6 +268,9 @@ func (b *Block) purge(r *http.Request, br *broker.Broker, in Inspector) (any, er
 	if req.OnlyHeld {
 		return topicapi.Purged{}, nil
 	}
+	if held, only := b.heldByBroadcasts(br, req.Topic); only {
+		return topicapi.Purged{Removed: held, AtLeast: true}, nil
+	}
 	count, err := in.Backlog(r.Context(), Subscriber{Topic: br.Prefix + req.Topic, Consumer: br.ConsumerID})
 	if err != nil {
 		return nil, err
@@ -273,6 +280,19 @@ func (b *Block) purge(r *http.Request, br *broker.Broker, in Inspector) (any, er
 	}
 	b.log.Warn("the waiting events were purged", "component", br.Name, "topic", req.Topic, "events", count.Events)
 	return topicapi.Purged{Removed: count.Events, AtLeast: count.AtLeast}, nil
+}
+
+// heldByBroadcasts counts the topic's events in memory if the app reads it only through broadcasts, for which the broker
+// has no backlog.
+func (b *Block) heldByBroadcasts(br *broker.Broker, topic string) (held int64, only bool) {
+	consumers := b.delivery.ConsumersOf(br)[topic]
+	for _, c := range consumers {
+		if !c.Subscription().Broadcast {
+			return 0, false
+		}
+		held += c.Held()
+	}
+	return held, len(consumers) > 0
 }
 
 // watch responds with the events of a topic, one CloudEvent per line, until the client or the

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/broker"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
@@ -17,11 +18,14 @@ import (
 type broadcast struct {
 	broker       *broker.Broker
 	subscription *subscription.Subscription
-	tail         broker.Tail
+	// purged makes the next call of receive begin at the newest event.
+	purged atomic.Bool
 	// turn has a value while a consumer reads. The consumer from before a pause may still wait for the app.
 	turn chan struct{}
 
 	mu sync.Mutex
+	// tail is replaced only by the consumer that has the turn.
+	tail broker.Tail
 	// unfinished has the events that come before those of the tail, in order.
 	unfinished []*broker.Delivery
 	// returned has the events that the current consumer has left unsettled, by the number of their arrival.
@@ -34,6 +38,9 @@ func (b *broadcast) receive(ctx context.Context) (events iter.Seq2[*broker.Deliv
 	case b.turn <- struct{}{}:
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
+	}
+	if b.purged.Swap(false) {
+		b.startOver()
 	}
 	fresh, endTail, err := b.tail.Receive(ctx)
 	if err != nil {
@@ -58,6 +65,14 @@ func (b *broadcast) receive(ctx context.Context) (events iter.Seq2[*broker.Deliv
 		b.requeue()
 		<-b.turn
 	}, nil
+}
+
+// startOver forgets the position and the unfinished events.
+func (b *broadcast) startOver() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.tail = b.broker.Broadcast(subscribeRequest(b.broker, b.subscription))
+	b.unfinished = nil
 }
 
 // takeUnfinished removes the oldest unfinished event, or returns nil.
@@ -96,7 +111,10 @@ func (b *broadcast) requeue() {
 
 // Unsettled returns how many events the consumer has yet to get, as far as the driver can tell.
 func (b *broadcast) Unsettled(ctx context.Context, topic string) (count int, err error) {
-	if u, ok := b.tail.(broker.Unsettler); ok {
+	b.mu.Lock()
+	tail := b.tail
+	b.mu.Unlock()
+	if u, ok := tail.(broker.Unsettler); ok {
 		count, err = u.Unsettled(ctx, topic)
 	}
 	b.mu.Lock()

@@ -58,6 +58,8 @@ type Consumer struct {
 	reserved atomic.Int64
 	// delivered counts the events that the driver has delivered.
 	delivered atomic.Uint64
+	// processing counts the events whose processing has not ended.
+	processing atomic.Int64
 	// overdue counts the events that the sidecar has held unacknowledged for longer than blockedAfter. If so many are
 	// overdue that the broker sends no more, the sidecar warns that the topic is blocked.
 	overdue atomic.Int64
@@ -225,7 +227,9 @@ func (c *Consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc,
 		}
 		e.unsubscribe = cancel
 		c.tracker.add(e)
+		c.processing.Add(1)
 		process := func() {
+			defer c.processing.Add(-1)
 			defer c.tracker.remove(e)
 			defer release()
 			e.process(ctx)
@@ -349,12 +353,20 @@ func (c *Consumer) SubscribesTo(topic string) bool {
 	return c.broker.Matches != nil && c.broker.Matches(c.topic, topic)
 }
 
+// Held returns how many unfinished events the consumer has in memory.
+func (c *Consumer) Held() int64 { return c.processing.Load() }
+
 var errPurged = errors.New("the waiting events were purged")
 
 // Resubscribe ends the subscription at the broker, so that Run subscribes again. It is called after a user has purged
 // the topic's backlog, so that the consumer discards the purged events that are still in its memory.
 func (c *Consumer) Resubscribe() {
 	if unsubscribe := c.unsubscribe.Load(); unsubscribe != nil {
+		if c.broadcast != nil {
+			c.broadcast.purged.Store(true)
+			c.report.Log.Warn("the waiting events were purged: the broadcast subscription begins again at the newest event when its running handlers have ended",
+				"component", c.broker.Name, "topic", c.topic)
+		}
 		(*unsubscribe)(errPurged)
 	}
 }

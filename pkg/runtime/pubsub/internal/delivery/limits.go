@@ -21,13 +21,15 @@ import (
 // limitsOf returns the subscription's rate and maxConcurrent, in the order in which an event acquires their permits.
 // The rate is first, because its permit counts only when the attempt begins. In the opposite order, an event would
 // occupy a permit of maxConcurrent for as long as it waits for the rate.
+//
+// A broadcast has its limits in each replica, because a replica that hangs would otherwise stop the others.
 func limitsOf(s *subscription.Subscription) (limits []limiter.Limit) {
 	key := fmt.Sprintf("subscription %q %q", s.PubsubName, s.Topic)
 	if rate := s.Limits.Rate; rate.Count > 0 {
-		limits = append(limits, limiter.Limit{Key: key, Size: rate.Count, Period: rate.Period, Shared: true})
+		limits = append(limits, limiter.Limit{Key: key, Size: rate.Count, Period: rate.Period, Shared: !s.Broadcast})
 	}
 	if most := s.Limits.MaxConcurrent; most > 0 {
-		limits = append(limits, limiter.Limit{Key: key, Size: most, Shared: true})
+		limits = append(limits, limiter.Limit{Key: key, Size: most, Shared: !s.Broadcast})
 	}
 	return limits
 }
