@@ -84,12 +84,16 @@ func (r *Readiness) Set(target, reason string) {
 
 // Missing returns the targets that are not ready, each with its reason, except
 // the targets in but.
-func (r *Readiness) Missing(but ...string) []string {
+func (r *Readiness) Missing(but ...string) []string { return r.missing(false, but) }
+
+// missing implements Missing. With events, the subscriptions count even while the app is not healthy.
+func (r *Readiness) missing(events bool, but []string) []string {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	var list []string
 	for target, reason := range r.reasons {
-		if matters(target, r.reasons) && !slices.Contains(but, target) {
+		counts := matters(target, r.reasons) || events && target == TargetSubscriptions
+		if counts && !slices.Contains(but, target) {
 			list = append(list, target+": "+reason)
 		}
 	}
@@ -174,11 +178,12 @@ func (r *Readiness) Routes() []httpapi.Route {
 }
 
 func (r *Readiness) getHealthz(w http.ResponseWriter, req *http.Request) error {
-	missing := r.Missing()
+	events := httpapi.Query(req, "events") == "true"
+	missing := r.missing(events, nil)
 	if r.missingMiddleware != nil {
 		missing = append(missing, r.missingMiddleware()...)
 	}
-	if r.notReceiving != nil && httpapi.Query(req, "events") == "true" {
+	if r.notReceiving != nil && events {
 		missing = append(missing, r.notReceiving()...)
 	}
 	if len(missing) > 0 {

@@ -30,4 +30,9 @@ func TestABrokenSubscriptionFailsOnlyTheCheckThatAsksForIt(t *testing.T) {
 	require.ErrorContains(t, check("/v1.0/healthz?events=true"), "topic orders of bus: no stream")
 	broken = nil
 	require.NoError(t, check("/v1.0/healthz?events=true"))
+
+	r.Set(health.TargetSubscriptions, "not known yet")
+	r.Set(health.TargetAppHealth, "unhealthy")
+	require.NoError(t, check("/v1.0/healthz"))
+	require.ErrorContains(t, check("/v1.0/healthz?events=true"), "not known yet")
 }
