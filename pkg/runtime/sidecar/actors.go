@@ -57,7 +57,11 @@ func (s *Sidecar) replicaName(address string) string {
 	case s.o.AppPort == 0: // the app hosts its actors on a stream
 		return fmt.Sprintln(machine, ip, portOf(s.listeners.grpc...), s.o.UnixDomainSocket)
 	case appHost == "" || freeport.IsLoopback(appHost):
-		return fmt.Sprintln(machine, ip, s.o.AppPort)
+		return fmt.Sprintln(machine, ip, s.o.AppPort, s.lookupEnv.get("DAPR_APP_OWNER_PID"))
+	case s.o.InternalPort != 0 && freeport.IsLoopback(ip):
+		return fmt.Sprintln(machine, appHost, s.o.AppPort)
+	case s.o.InternalPort != 0: // the sidecar is meant to keep its address, and each machine may have an app of this name
+		return fmt.Sprintln(ip, appHost, s.o.AppPort)
 	default: // the sidecar may get a new container, and each Docker host may have an app of this name
 		return fmt.Sprintln(s.lookupEnv.get(hostIPVariable), appHost, s.o.AppPort)
 	}

@@ -142,3 +142,15 @@ func TestNetworkHintNamesWhatIsMissing(t *testing.T) {
 		require.Equal(t, tt.want, settings, tt)
 	}
 }
+
+func TestARunOwnsOnlyAnAppThatItHasStarted(t *testing.T) {
+	var o RunOptions
+	o.AppPort = 80
+	require.Empty(t, o.appOwner())
+	o.Command = []string{"app"}
+	require.NotEmpty(t, o.appOwner())
+	o.Env = []string{portCheckVariable + "=false"}
+	require.Empty(t, o.appOwner())
+	o.Env, o.InternalGRPCPort = nil, 6000
+	require.Empty(t, o.appOwner())
+}

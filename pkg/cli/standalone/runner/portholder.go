@@ -48,11 +48,24 @@ type portResponse struct {
 	status                                   int
 }
 
+func (o *RunOptions) guardsPort() bool {
+	check, err := strconv.ParseBool(process.Lookup(o.Env, portCheckVariable))
+	turnedOff := err == nil && !check
+	return !turnedOff && o.AppPort != 0 && len(o.Command) > 0
+}
+
+// appOwner returns the ID of this process if the app cannot have actors from an earlier run, because an app that already
+// listens gets no calls. It returns "" for a fixed internal port, with which the user declares all runs to be one replica.
+func (o *RunOptions) appOwner() string {
+	if !o.guardsPort() || o.InternalGRPCPort > 0 {
+		return ""
+	}
+	return strconv.Itoa(os.Getpid())
+}
+
 // guardPort makes the sidecar treat the app's port as closed if another program listens on it. The app must not be running.
 func (r *run) guardPort(ctx context.Context) error {
-	check, err := strconv.ParseBool(process.Lookup(r.Env, portCheckVariable))
-	turnedOff := err == nil && !check
-	if turnedOff || r.AppPort == 0 || len(r.Command) == 0 {
+	if !r.guardsPort() {
 		return nil
 	}
 	if r.listeningAddress() == "" {

@@ -326,7 +326,7 @@ func (r *run) startSidecar() error {
 func (r *run) launchSidecar(out *logs.Output) error {
 	cmd := exec.Command(r.Daprd, slices.Concat(r.sidecarArgs(r.ports), r.services.SidecarArgs, r.Isolation.Args)...)
 	cmd.Env = slices.Concat(r.sidecarEnv(), r.hostingEnv, r.Isolation.Env, r.services.SidecarEnv)
-	cmd.Env = append(cmd.Env, "DAPR_APP_PORT_TAKEN_FILE="+r.supervisor.TakenPortFile())
+	cmd.Env = append(cmd.Env, "DAPR_APP_PORT_TAKEN_FILE="+r.supervisor.TakenPortFile(), "DAPR_APP_OWNER_PID="+r.appOwner())
 	cmd.Dir = r.Dir
 	release, err := r.ports.give(cmd)
 	if err != nil {
