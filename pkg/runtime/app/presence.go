@@ -113,8 +113,11 @@ func (c *Channel) getsResponse(conn net.Conn) error {
 	unseenByApp := false
 	if resp, err := http.ReadResponse(in, nil); err == nil {
 		resp.Body.Close() // this reads the body, because servers log a reset
-		p.omitsHost = resp.Header.Get("Server") == "Kestrel"
-		unseenByApp = p.omitsHost || resp.StatusCode == http.StatusExpectationFailed
+		server := resp.Header.Get("Server")
+		p.omitsHost = server == "Kestrel"
+		// Node.js and Go send a bare 417. Servers that add their name or a page, such as aiohttp and gunicorn, also log it.
+		bare := server == "" && resp.Header.Get("Content-Type") == ""
+		unseenByApp = p.omitsHost || resp.StatusCode == http.StatusExpectationFailed && bare
 	}
 	p.assumed.Store(!unseenByApp)
 	return nil

@@ -62,7 +62,10 @@ func behindProxy(t *testing.T, probeResponse string) *proxiedApp {
 }
 
 func TestCallsWaitForAnAppBehindAProxyThatHoldsConnections(t *testing.T) {
-	for response, probedAlways := range map[string]bool{"417 Failed": true, "400 Bad\r\nServer: Kestrel": true, "404 Not Found": false, "": false} {
+	for response, probedAlways := range map[string]bool{
+		"417 Failed": true, "400 Bad\r\nServer: Kestrel": true, "404 Not Found": false, "": false,
+		"417 Failed\r\nServer: aiohttp": false, "417 Failed\r\nContent-Type: text/html": false,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			a := behindProxy(t, response)
 			call := func() {
