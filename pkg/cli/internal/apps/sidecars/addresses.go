@@ -5,10 +5,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/instances"
 )
+
+// healthTimeout limits the request for the health of one replica.
+const healthTimeout = 5 * time.Second
 
 // atAddresses leaves out the addresses that fail, which each command reports in its own way, unless all do.
 func (f Finder) atAddresses(ctx context.Context) (all Set, err error) {
@@ -44,4 +48,20 @@ func (f Finder) findAtAddresses(ctx context.Context, namespace, appID string) (f
 	}
 	return nil, fmt.Errorf("%s %w in the namespace %s: the addresses of --sidecars have %s",
 		wanted, sidecarapi.ErrAppNotFound, namespace, strings.Join(slices.Compact(others), ", "))
+}
+
+// preferReadyApp returns the first of several sidecars at addresses whose app is ready too, or else all of them.
+func preferReadyApp(ctx context.Context, replicas Set) Set {
+	if len(replicas) < 2 {
+		return replicas
+	}
+	for _, s := range replicas {
+		limited, cancel := context.WithTimeout(ctx, healthTimeout)
+		ready, _, _ := s.client.Health(limited)
+		cancel()
+		if ready {
+			return Set{s}
+		}
+	}
+	return replicas
 }

@@ -114,6 +114,7 @@ func Connect(ctx context.Context, command *cmdutil.Factory, cluster *kubernetes.
 		found, err = f.findPods(ctx, call.Namespace.Name, call.AppID)
 	case f.Addresses != nil:
 		found, err = f.findAtAddresses(ctx, call.Namespace.Name, call.AppID)
+		found = preferReadyApp(ctx, found)
 	case call.SocketDir != "":
 		found = f.ofInstances([]instances.Instance{{AppID: call.AppID, SocketDir: call.SocketDir}})
 	default:
