@@ -22,7 +22,7 @@ func TestSidecarsFindWhatTheyNeedInTheImage(t *testing.T) {
 	n := newNetwork(t)
 	start := func(program, zone string) *container {
 		c := n.start(&container{
-			name: "shop", image: img, env: []string{"TZ=" + zone}, mounts: []mount{{"--bind -r", resources, "/components"}},
+			name: "shop", image: img, env: []string{"TZ=" + zone, "HOME=/home/nonroot"}, mounts: []mount{{"--bind -r", resources, "/components"}},
 			command: strings.Fields(program + " -app-id shop -resources-path /components --strict-components"),
 		})
 		c.Await("it is ready", func() bool { return len(c.Lines("dapr initialized")) > 0 })

@@ -108,7 +108,7 @@ func TestWhatIsInTheImage(t *testing.T) {
 			"operator": "controlplane", "injector": "controlplane", "sentry": "controlplane",
 			"placement": "controlplane", "scheduler": "controlplane",
 		}, links)
-		require.Contains(t, string(files["etc/passwd"]), "nonroot:x:65532:65532:")
+		require.Contains(t, string(files["etc/passwd"]), "root:x:0:0:root:/:/nologin\nnonroot:x:65532:65532:nonroot:/:", "mounts such as /.aws need this home")
 		require.Equal(t, "MIT", string(files["licenses/THIRD_PARTY_LICENSES"]))
 		require.Contains(t, slices.Collect(maps.Keys(files)), "tmp")
 		block, _ := pem.Decode(files["etc/ssl/certs/ca-certificates.crt"])

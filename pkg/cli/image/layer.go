@@ -34,7 +34,7 @@ type entry struct {
 func baseFiles() []entry {
 	return []entry{
 		{path: "etc/", mode: 0o755},
-		{path: "etc/passwd", mode: 0o644, content: fmt.Appendf(nil, "root:x:0:0:root:/root:/nologin\nnonroot:x:%d:%[1]d:nonroot:/home/nonroot:/nologin\n", nonroot)},
+		{path: "etc/passwd", mode: 0o644, content: fmt.Appendf(nil, "root:x:0:0:root:/:/nologin\nnonroot:x:%d:%[1]d:nonroot:/:/nologin\n", nonroot)},
 		{path: "etc/group", mode: 0o644, content: fmt.Appendf(nil, "root:x:0:\nnonroot:x:%d:\n", nonroot)},
 		{path: "etc/ssl/", mode: 0o755},
 		{path: "etc/ssl/certs/", mode: 0o755},
