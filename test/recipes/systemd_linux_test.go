@@ -163,8 +163,9 @@ func TestSystemd(t *testing.T) {
 	s.follow("/", "Back up")
 	s.systemctl("stop", mainUnit)
 	sh(t, "/srv/checkout", "rm -r .dapr/data/* shop/shop.db*")
-	// The restore may come after midnight.
-	sh(t, "/var/backups/checkout", `for file in *.state; do ln "$file" "${file%-*}-$(($(echo "$file" | tr -dc 0-9) % 7 + 1)).state"; done`)
+	// The latest backup has the number of another day, and today's file is a week old.
+	sh(t, "/var/backups/checkout", `for file in *.state; do mv "$file" "${file%-*}-$(($(echo "$file" | tr -dc 0-9) % 7 + 1)).state"
+		touch -d "7 days ago" "$file"; done`)
 	s.systemctl("start", mainUnit)
 	s.main.WaitLog("up and running")
 	s.follow("/", "Restore")

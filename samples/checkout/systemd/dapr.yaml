@@ -13,6 +13,7 @@ apps:
 - appID: payment
   appDirPath: ../payment
   appPort: 0
+  resourcesPaths: [~/.dapr/components, ../systemd/resources]
   command: [python3, app.py]
   restart: always
 - appID: shop
