@@ -21,7 +21,7 @@ type flagGroup struct {
 var flagGroups = []flagGroup{
 	{"Cluster", "components", []string{"kubernetes", "kubeconfig", "context"}},
 	{"App and namespace", "state", []string{"app-id", "namespace"}},
-	{"Sidecars by address", "state", []string{"sidecars"}},
+	{"Sidecars by address", "list", []string{"sidecars"}},
 	{"Output format", "state list", []string{"output"}},
 	{"Output format without a variable", "stop", []string{"output"}},
 	{"Output format of jobs", "jobs list", []string{"output"}},
