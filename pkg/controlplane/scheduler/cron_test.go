@@ -25,10 +25,10 @@ func TestCronGoesToAReplicaWithTheBinding(t *testing.T) {
 	without, with := w.connect(shop()), w.connect(withCron("@hourly"))
 	w.schedule(job(cronJob), &pb.Job{Schedule: new("@hourly")})
 	w.clock.Step(4 * time.Hour)
-	require.EqualValues(t, 1, w.status().Unanswered)
-	for hour := range time.Duration(3) {
+	require.Equal(t, 1, w.status().Unanswered)
+	for hour := range 3 {
 		firing := with.next()
-		require.Equal(t, epoch.Add((hour+1)*time.Hour), schedulerext.Planned(firing))
+		require.Equal(t, epoch.Add(time.Duration(hour+1)*time.Hour), schedulerext.Planned(firing))
 		require.False(t, schedulerext.HasWorkflow(firing))
 		with.respond(firing, true)
 	}

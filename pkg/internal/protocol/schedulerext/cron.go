@@ -10,7 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 )
 
-// CronPrefix, followed by the name of a cron binding with oncePerApp, is the name of that binding's job.
+// CronPrefix begins the name of the job of a cron binding with oncePerApp. The binding's name follows it.
 const CronPrefix = reservedactor.Prefix + "cron."
 
 // IsCron reports whether the job with a name belongs to a cron binding. Sidecars create such a job again if it is lost.

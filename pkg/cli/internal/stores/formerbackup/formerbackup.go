@@ -21,7 +21,7 @@ const suffix = ".previous"
 func Keep(path string, next *Jobs, read func(*os.File) (Jobs, error), warn func(format string, args ...any)) error {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() { // Opening a pipe would block.
-		return nil //nolint:nilerr // There is no backup to keep.
+		return nil // There is no backup to keep.
 	}
 	file, err := os.Open(path)
 	if err != nil {

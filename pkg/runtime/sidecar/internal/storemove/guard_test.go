@@ -14,6 +14,7 @@ import (
 func TestAnAppWithItsOwnSchedulerNotesAChosenNamespace(t *testing.T) {
 	for namespace, notes := range map[string]bool{"default": false, "production": true} {
 		atSite(t, func(t *testing.T, s *site) {
+			t.Helper()
 			app := storemove.App{Namespace: namespace, ID: "shop", States: s.states, Scheduler: s.client()}
 			go storemove.NewGuard(app, storemove.GuardOptions{Log: telemetry.Discard()}).Work(t.Context())
 			app.Scheduler.HandleReminders([]string{"Cart"}, nil)
