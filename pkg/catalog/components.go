@@ -678,7 +678,7 @@ var all = []Component{
 		"durableMessages", "password", "protectedTopics", "publishingScopes", "queueAddressPrefix", "subscriptionScopes", "topicAddressPrefix", "url",
 		"username",
 	}, AlsoRead: []string{
-		"maxawaitdurationms", "maxmessagescount", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"maxawaitdurationms", "maxmessagescount", "priority", "processmode", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "pubsub.aws.snssqs", Version: "v1", Title: "AWS SNS/SQS", OnlyInAll: true, Settings: []string{
 		"accessKey", "accountId", "allowedTopics", "assetsManagementTimeoutSeconds", "concurrencyLimit", "concurrencyMode", "consumerID", "disableDeleteOnRetryLimit",
@@ -688,8 +688,8 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
 		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "cacert", "clientcert", "clientkey",
-		"credentialprovider", "httpclient", "logger", "maxawaitdurationms", "maxmessagescount", "metadata", "priority", "properties",
-		"queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds",
+		"credentialprovider", "httpclient", "logger", "maxawaitdurationms", "maxmessagescount", "metadata", "priority", "processmode",
+		"properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds",
 	}},
 	{Type: "pubsub.azure.eventhubs", Version: "v1", Title: "Azure Event Hubs", OnlyInAll: true, Settings: []string{
 		"allowedTopics", "concurrencyMode", "connectionString", "consumerID", "enableEntityManagement", "enableInOrderMessageDelivery", "eventHubNamespace", "getAllMessageProperties",
@@ -702,10 +702,10 @@ var all = []Component{
 		"certificatepath", "checkpointfrequencyperpartition", "clientcert", "clientid", "clientkey", "clientsecret", "cloud", "consumergroup",
 		"container", "containername", "decodebase64", "disableentitymanagement", "endpoint", "entraidauthmethods", "eventhub", "getblobretrycount",
 		"handler", "maxawaitdurationms", "maxbulksubawaitdurationms", "maxbulksubcount", "maxmessagescount", "message-id", "metadata", "microsoftentraidauthmethods",
-		"priority", "publicaccesslevel", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate",
-		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
-		"storageaccountendpoint", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "topic",
-		"ttl", "ttlinseconds", "x-opt-enqueued-time", "x-opt-offset", "x-opt-partition-key", "x-opt-sequence-number",
+		"priority", "processmode", "publicaccesslevel", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload",
+		"spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount",
+		"storageaccountcontainer", "storageaccountendpoint", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid",
+		"topic", "ttl", "ttlinseconds", "x-opt-enqueued-time", "x-opt-offset", "x-opt-partition-key", "x-opt-sequence-number",
 	}},
 	{Type: "pubsub.azure.servicebus.queues", Version: "v1", Title: "Azure Service Bus Queues", OnlyInAll: true, Settings: []string{
 		"allowedTopics", "autoDeleteOnIdleInSec", "concurrencyMode", "connectionString", "consumerID", "defaultMessageTimeToLiveInSec", "disableEntityManagement", "handlerTimeoutInSec",
@@ -716,10 +716,10 @@ var all = []Component{
 		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "cacert", "certificatedata", "certificatepassword",
 		"certificatepath", "clientcert", "clientid", "clientkey", "clientsecret", "cloud", "container", "containername",
 		"endpoint", "entity", "entraidauthmethods", "maxawaitdurationms", "maxbulksubcount", "maxconcurrentsesions", "maxmessagescount", "maxretriableeps",
-		"metadata", "microsoftentraidauthmethods", "priority", "publishinitialretryinternalinms", "queryindexname", "queue", "queueendpointurl", "queuename",
-		"rawpayload", "requiresessions", "sessionidletimeout", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
-		"spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue",
-		"storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "ttl", "ttlinseconds",
+		"metadata", "microsoftentraidauthmethods", "priority", "processmode", "publishinitialretryinternalinms", "queryindexname", "queue", "queueendpointurl",
+		"queuename", "rawpayload", "requiresessions", "sessionidletimeout", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid",
+		"spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname",
+		"storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "ttl", "ttlinseconds",
 	}},
 	{Type: "pubsub.azure.servicebus.topics", Version: "v1", Title: "Azure Service Bus Topics", OnlyInAll: true, Settings: []string{
 		"allowedTopics", "autoDeleteOnIdleInSec", "concurrencyMode", "connectionString", "consumerID", "defaultMessageTimeToLiveInSec", "disableEntityManagement", "handlerTimeoutInSec",
@@ -730,10 +730,10 @@ var all = []Component{
 		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "cacert", "certificatedata", "certificatepassword",
 		"certificatepath", "clientcert", "clientid", "clientkey", "clientsecret", "cloud", "container", "containername",
 		"endpoint", "entity", "entraidauthmethods", "maxawaitdurationms", "maxbulksubcount", "maxconcurrentsesions", "maxmessagescount", "maxretriableeps",
-		"metadata", "microsoftentraidauthmethods", "priority", "publishinitialretryinternalinms", "queryindexname", "queue", "queueendpointurl", "queuename",
-		"rawpayload", "requiresessions", "sessionidletimeout", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
-		"spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue",
-		"storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "ttl", "ttlinseconds",
+		"metadata", "microsoftentraidauthmethods", "priority", "processmode", "publishinitialretryinternalinms", "queryindexname", "queue", "queueendpointurl",
+		"queuename", "rawpayload", "requiresessions", "sessionidletimeout", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid",
+		"spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname",
+		"storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "ttl", "ttlinseconds",
 	}},
 	{Type: "pubsub.gcp.pubsub", Version: "v1", Title: "GCP Pub/Sub", OnlyInAll: true, Settings: []string{
 		"ackDeadline", "allowedTopics", "authProviderX509CertUrl", "authURI", "clientEmail", "clientID", "clientX509CertUrl", "concurrencyMode",
@@ -741,8 +741,8 @@ var all = []Component{
 		"maxDeliveryAttempts", "maxOutstandingBytes", "maxOutstandingMessages", "maxReconnectionAttempts", "orderingKey", "privateKey", "privateKeyID", "projectID",
 		"protectedTopics", "publishingScopes", "subscriptionScopes", "tokenURI", "type",
 	}, AlsoRead: []string{
-		"cacert", "clientcert", "clientkey", "maxawaitdurationms", "maxmessagescount", "priority", "queryindexname", "rawpayload",
-		"ttl", "ttlinseconds",
+		"cacert", "clientcert", "clientkey", "maxawaitdurationms", "maxmessagescount", "priority", "processmode", "queryindexname",
+		"rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "pubsub.in-memory", Version: "v1", Title: "In-memory", Settings: []string{
 		"allowedTopics", "concurrencyMode", "consumerID", "protectedTopics", "publishingScopes", "subscriptionScopes",
@@ -831,7 +831,7 @@ var all = []Component{
 		"allowedTopics", "anonymous", "caCert", "clientCert", "clientKey", "concurrencyMode", "consumerID", "password",
 		"protectedTopics", "publishingScopes", "subscriptionScopes", "url", "username",
 	}, AlsoRead: []string{
-		"maxawaitdurationms", "maxmessagescount", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"maxawaitdurationms", "maxmessagescount", "priority", "processmode", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "search.in-memory", Version: "v1", Settings: []string{
 		"indexingDelay", "matchingStrategy", "timeout",
