@@ -6,5 +6,5 @@ import "errors"
 
 func allocate(string, int64) error { return errors.ErrUnsupported }
 
-// diskSize returns 0 for an unknown size. Small disks are those of containers, which run Linux.
+// diskSize returns 0, which means an unknown size. Only Linux measures it, for the small disks of containers.
 func diskSize(string) int64 { return 0 }
