@@ -34,9 +34,12 @@ func TestTheWatchdogHasOnlyTheOutputsOfRunningPrograms(t *testing.T) {
 				<-p.copied
 			}
 			running := exec.Command("sleep", "3600")
-			_, err = launch(s, running)
+			p, err := launch(s, running)
 			require.NoError(t, err)
-			defer running.Process.Kill()
+			defer func() {
+				require.NoError(t, running.Process.Kill())
+				<-p.copied // until then, the terminal reads noKeys
+			}()
 			require.NoError(t, ours.Close())
 
 			runs, outputs := readSession(theirs)
