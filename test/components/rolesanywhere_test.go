@@ -132,7 +132,7 @@ func checkAlgorithms(certificates []*x509.Certificate) error {
 	return nil
 }
 
-// TestRolesAnywhereAfterRotations follows the steps of docs/reference/security.md.
+// TestRolesAnywhereAfterRotations follows the steps of docs/guide/security.md.
 func TestRolesAnywhereAfterRotations(t *testing.T) {
 	o := authority.Options{ID: security.ID{TrustDomain: "cluster.local", Namespace: "default", AppID: security.Sentry}, Now: time.Now()}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -70,17 +70,24 @@ func TestAllPagesAreListed(t *testing.T) {
 	}
 }
 
-// Words are counted as by "wc -w", with those in code blocks.
-func TestGuideIsShort(t *testing.T) {
-	const maxWords = 50_000
-	words := 0
+// wordsOf counts words as "wc -w" does, with those in code blocks.
+func wordsOf(t *testing.T, page string) int {
+	t.Helper()
+	return len(strings.Fields(textOf(t, page)))
+}
+
+func TestManualIsShort(t *testing.T) {
+	const maxPages, maxWords = 72, 215_000
+	pages, words := 0, 0
 	for page := range pagesWithBlocks(t) {
-		if path.Dir(page) == "docs/guide" {
-			words += len(strings.Fields(textOf(t, page)))
+		if dir := path.Dir(page); dir == "docs/guide" || dir == "docs/reference" {
+			pages++
+			words += wordsOf(t, page)
 		}
 	}
 	require.Positive(t, words)
-	assert.LessOrEqual(t, words, maxWords, "number of words in docs/guide: move details to docs/reference")
+	assert.LessOrEqual(t, pages, maxPages, "number of pages for users: add a section to the topic's page instead")
+	assert.LessOrEqual(t, words, maxWords, "number of words for users: remove what is said twice")
 }
 
 func TestOnlyOnePageNamesCommitsOfReleases(t *testing.T) {

@@ -92,6 +92,29 @@ func TestCodeNamesExistingPages(t *testing.T) {
 	require.Positive(t, sections)
 }
 
+// Released programs, charts and install scripts print these paths and headings, and cannot be changed.
+func TestReleasedMessagesNameExistingPages(t *testing.T) {
+	for page, titles := range map[string][]string{
+		"docs/control-plane.md":              {"The embedded etcd"},
+		"docs/getting-started.md":            nil,
+		"docs/kubernetes.md":                 {"The scheduler"},
+		"docs/guide/control-plane.md":        {"The embedded etcd"},
+		"docs/guide/getting-started.md":      nil,
+		"docs/guide/kubernetes.md":           nil,
+		"docs/guide/migration.md":            {"Go back to Dapr"},
+		"docs/guide/scheduler-postgresql.md": {"Change the store without a move"},
+		"docs/guide/self-hosted.md":          {"Self-hosted reference"},
+		"docs/guide/state.md":                {"Transactional outbox"},
+	} {
+		if isForwarding(page) {
+			target := link.FindStringSubmatch(textOf(t, page))
+			require.NotNil(t, target, "%s has no link", page)
+			page = path.Join("docs", target[1])
+		}
+		assert.Subset(t, headings(t, page), titles, page)
+	}
+}
+
 // textOf returns the text of a file, given its path from the root of the repository.
 func textOf(t *testing.T, page string) string {
 	t.Helper()

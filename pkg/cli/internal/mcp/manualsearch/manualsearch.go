@@ -112,11 +112,13 @@ func (s Section) belongsTo(name string) bool {
 }
 
 // Read returns the lines of a section, or of a whole page if the name has no anchor. The name may lack its directory,
-// as "cli.md" does. Read returns nil for an unknown name.
+// as "cli.md" does. Read also finds a section that has moved between the reference and the guide. It returns nil for an
+// unknown name.
 func (m Manual) Read(name string) (lines []string) {
-	for _, dir := range []string{"", "guide/", "reference/", "contributing/"} {
+	bare := directories.Replace(name)
+	for _, candidate := range []string{name, "guide/" + bare, "reference/" + bare, "contributing/" + name} {
 		for _, s := range m.all {
-			if s.belongsTo(dir + name) {
+			if s.belongsTo(candidate) {
 				lines = append(lines, s.Lines...)
 			}
 		}

@@ -38,6 +38,14 @@ func TestOnlyGuideAndReferenceAreSearched(t *testing.T) {
 	}
 }
 
+// Released programs have printed such names, which an agent may have kept in its notes.
+func TestMovedSectionIsReadByItsFormerName(t *testing.T) {
+	manual := manualsearch.Load()
+	assert.Contains(t, manual.Read("reference/actors.md#fencing"), "## Fencing")
+	assert.NotEqual(t, manual.Read("guide/state.md"), manual.Read("reference/state.md"))
+	assert.Empty(t, manual.Read("reference/actors.md#unknown"))
+}
+
 // The tool tells an agent to give the target of a link as the name of a section.
 func TestTargetsOfLinksAreRead(t *testing.T) {
 	manual := manualsearch.Load()
