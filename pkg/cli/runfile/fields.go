@@ -22,10 +22,11 @@ import (
 
 // content is the content of a run file.
 type content struct {
-	Version int    `json:"version"`
-	Name    string `json:"name"`
-	Common  shared `json:"common"`
-	Apps    []one  `json:"apps"`
+	Version   int    `json:"version"`
+	Name      string `json:"name"`
+	Dashboard bool   `json:"dashboard"`
+	Common    shared `json:"common"`
+	Apps      []one  `json:"apps"`
 }
 
 // shared has the fields that can be set for one app or, in the section "common", for all apps.

@@ -35,6 +35,8 @@ type File struct {
 	Apps []App
 	// Warnings are about the file and its envFiles, such as unknown fields. The apps can run despite them.
 	Warnings []*resource.Error
+	// Dashboard says that "dapr run" starts the dashboard with the apps.
+	Dashboard bool
 }
 
 // App is one app of a run file.
@@ -123,7 +125,7 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 	}
 	r.Require("apps", len(content.Apps) > 0)
 	r.resolve("common", dir, &content.Common)
-	file := &File{Path: path, Name: content.Name}
+	file := &File{Path: path, Name: content.Name, Dashboard: content.Dashboard}
 	for i, fields := range content.Apps {
 		field := fmt.Sprintf("apps[%d]", i)
 		app := r.app(field, dir, fields, content.Common)
