@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"path"
@@ -124,6 +125,23 @@ type Manifest struct {
 	// Version is the version of the programs.
 	Version  string    `json:"version"`
 	Programs []Program `json:"programs"`
+	// Checksum is the result of Checksum for ProgramsFile, or "" if it is unknown.
+	Checksum string `json:"crc32c,omitempty"`
+}
+
+// Checksum returns the CRC-32C of a file, in hex digits. It detects damage, but no forgery. It takes a small part of
+// the time of SHA-256.
+func Checksum(files fs.FS, name string) (string, error) {
+	f, err := files.Open(name)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	if _, err := io.Copy(h, f); err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%08x", h.Sum32()), nil
 }
 
 // Program describes an uncompressed program.

@@ -27,13 +27,18 @@ func Payload(t *testing.T, version string, programs map[string]string) fstest.Ma
 		m.Programs = append(m.Programs, embed.Program{Name: name, Size: int64(len(content)), SHA256: hex.EncodeToString(sum[:])})
 		all = append(all, content...)
 	}
-	manifest, err := json.Marshal(m)
-	if err != nil {
-		t.Fatal(err)
-	}
 	w, err := zstd.NewWriter(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return fstest.MapFS{embed.ProgramsFile: {Data: w.EncodeAll(all, nil)}, embed.ManifestFile: {Data: manifest}}
+	files := fstest.MapFS{embed.ProgramsFile: {Data: w.EncodeAll(all, nil)}}
+	if m.Checksum, err = embed.Checksum(files, embed.ProgramsFile); err != nil {
+		t.Fatal(err)
+	}
+	manifest, err := json.Marshal(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files[embed.ManifestFile] = &fstest.MapFile{Data: manifest}
+	return files
 }

@@ -83,12 +83,16 @@ func pack(out, version string, small bool, files []string) error {
 	if err != nil {
 		old = new(embed.Manifest) // the first run, or an interrupted one
 	}
-	if _, err := os.Stat(filepath.Join(out, embed.ProgramsFile)); err != nil || !slices.Equal(old.Programs, manifest.Programs) {
+	manifest.Checksum, err = embed.Checksum(os.DirFS(out), embed.ProgramsFile)
+	if err != nil || manifest.Checksum != old.Checksum || !slices.Equal(old.Programs, manifest.Programs) {
 		method := compress
 		if small {
 			method = compressSmall
 		}
 		if err := method(filepath.Join(out, embed.ProgramsFile), all); err != nil {
+			return err
+		}
+		if manifest.Checksum, err = embed.Checksum(os.DirFS(out), embed.ProgramsFile); err != nil {
 			return err
 		}
 	} else if old.Version == version {

@@ -13,16 +13,16 @@ func checkVersion(ctx context.Context, m *Machine) ([]Finding, error) {
 	if m.Layout.CheckOwner() != nil && exists(m.Layout.Daprd()) {
 		return nil, nil // checkDir reports it
 	}
-	found, err := install.Inspect(m.Layout, m.Source)
+	installed, err := install.InstalledVersion(m.Layout)
 	if err != nil {
 		return nil, err
 	}
 	cli := m.Source.Version
 	response := install.RuntimeVersion(ctx, m.Layout, m.Env)
 	switch {
-	case found.Version == "" && response == "n/a":
+	case installed == "" && response == "n/a":
 		return []Finding{info("the CLI has version %s, and no runtime is installed", cli).WithFix("dapr init")}, nil
-	case found.Version == "":
+	case installed == "":
 		return []Finding{warn("%s has version %s, and was not installed by this dapr (%s)", m.Layout.Daprd(), response, cli).
 			WithEffect("\"dapr init\" replaces it").WithFix("dapr init")}, nil
 	case response == "n/a":

@@ -46,6 +46,12 @@ type Inspection struct {
 	Programs []Program
 }
 
+// InstalledVersion returns the version that Init has installed, or "" if Init has not run.
+func InstalledVersion(l layout.Layout) (string, error) {
+	inv, err := readInventory(withPrograms(l))
+	return inv.Version, err
+}
+
 // Inspect compares the content of the installed programs with what it should be.
 func Inspect(l layout.Layout, s Source) (*Inspection, error) {
 	l = withPrograms(l)
@@ -53,7 +59,7 @@ func Inspect(l layout.Layout, s Source) (*Inspection, error) {
 	if err != nil {
 		return nil, err
 	}
-	carried, err := s.programs(l)
+	carried, err := s.programs(l, inv.hashProgram)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +72,7 @@ func Inspect(l layout.Layout, s Source) (*Inspection, error) {
 			continue
 		}
 		p := Program{Name: name, Path: path}
-		sum, _, err := hashFile(path)
+		sum, _, err := inv.hashProgram(path)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			p.Condition = Missing
@@ -96,6 +102,10 @@ func (s Source) VerifyPayload(ctx context.Context) (int, error) {
 	m, err := s.manifest()
 	if m == nil || err != nil {
 		return 0, err
+	}
+	// Unpacking takes seconds, so it only serves to name the damaged program.
+	if sum, err := embed.Checksum(s.Payload, embed.ProgramsFile); err == nil && sum == m.Checksum {
+		return len(m.Programs), ctx.Err()
 	}
 	for _, p := range m.Programs {
 		if err := s.verify(ctx, p); err != nil {

@@ -2,6 +2,7 @@ package install
 
 import (
 	"context"
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -81,6 +82,34 @@ func TestVerifyPayload(t *testing.T) {
 	cancel()
 	_, err = s.VerifyPayload(ctx)
 	require.ErrorIs(t, err, context.Canceled)
+}
+
+// The test falsifies the recorded SHA-256 sums, which only the slow way would notice.
+func TestMatchingChecksumsSpareTheHashes(t *testing.T) {
+	l, s := newLayout(t), testSource(t, "1.0.0")
+	_, err := Init(t.Context(), l, s, InitOptions{})
+	require.NoError(t, err)
+	inv, err := readInventory(l)
+	require.NoError(t, err)
+	daprd, _ := inv.find(l.Relative(l.Daprd()))
+	daprd.SHA256 = "recorded"
+	inv.set(daprd)
+	require.NoError(t, inv.write(l))
+	require.Equal(t, Other, conditions(t, l, s)[layout.Daprd])
+
+	daprd.Checksum = ""
+	inv.set(daprd)
+	require.NoError(t, inv.write(l))
+	require.Equal(t, Current, conditions(t, l, s)[layout.Daprd], "an earlier release has recorded no checksum")
+
+	files := embedtest.Payload(t, "1.0.0", map[string]string{layout.Daprd: "daprd"})
+	m, err := embed.ReadManifest(files)
+	require.NoError(t, err)
+	m.Programs[0].SHA256 = "recorded"
+	files[embed.ManifestFile].Data, err = json.Marshal(m)
+	require.NoError(t, err)
+	_, err = Source{Payload: files}.VerifyPayload(t.Context())
+	require.NoError(t, err)
 }
 
 func TestLeftovers(t *testing.T) {

@@ -148,7 +148,7 @@ func (in *installer) install(ctx context.Context, templates []string) error {
 			return err
 		}
 	}
-	manifest, err := in.source.programs(l)
+	manifest, err := in.source.programs(l, hashFile)
 	if err != nil {
 		return err
 	}
@@ -250,7 +250,7 @@ func (in *installer) installPrograms(ctx context.Context, m *embed.Manifest) err
 		if err := in.replace(unpacked[i], l.Program(p.Name)); err != nil {
 			return err
 		}
-		in.inventory.set(item{Path: l.Relative(l.Program(p.Name)), Size: p.Size, SHA256: p.SHA256})
+		in.inventory.set(item{Path: l.Relative(l.Program(p.Name)), Size: p.Size, SHA256: p.SHA256, Checksum: checksumOf(l.Program(p.Name))})
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
@@ -31,6 +32,8 @@ type item struct {
 	// Size (in bytes) and SHA256 describe a file when it was created.
 	Size   int64  `json:"size,omitempty"`
 	SHA256 string `json:"sha256,omitempty"`
+	// Checksum is the CRC-32C of a program. Other files lack it, and so do the programs of earlier releases.
+	Checksum string `json:"crc32c,omitempty"`
 }
 
 // Initialised reports whether Init has installed the runtime, or the one that the directory borrows.
@@ -86,6 +89,27 @@ func (inv *inventory) set(e item) {
 		return
 	}
 	inv.Entries[i] = e
+}
+
+// hashProgram is hashFile, but takes the hash from the inventory if that has a program with the file's size and checksum.
+// This trusts nothing new: whoever can replace an installed program can also change the inventory.
+func (inv *inventory) hashProgram(path string) (sum string, size int64, err error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return "", 0, err
+	}
+	for _, e := range inv.Entries {
+		if e.Checksum != "" && e.Size == info.Size() && e.Checksum == checksumOf(path) {
+			return e.SHA256, e.Size, nil
+		}
+	}
+	return hashFile(path)
+}
+
+// checksumOf returns the CRC-32C of a file, or "" if the file cannot be read.
+func checksumOf(path string) string {
+	sum, _ := embed.Checksum(os.DirFS(filepath.Dir(path)), filepath.Base(path)) // hashFile reports the error
+	return sum
 }
 
 func hashFile(path string) (sum string, size int64, err error) {

@@ -122,7 +122,7 @@ func (s Source) manifest() (*embed.Manifest, error) {
 }
 
 // programs lists the programs of the source: those inside the CLI, else those beside it.
-func (s Source) programs(l layout.Layout) (*embed.Manifest, error) {
+func (s Source) programs(l layout.Layout, hash func(path string) (sum string, size int64, err error)) (*embed.Manifest, error) {
 	m, err := s.manifest()
 	if m != nil || err != nil {
 		return m, err
@@ -133,7 +133,7 @@ func (s Source) programs(l layout.Layout) (*embed.Manifest, error) {
 		if !isFile(path) || path == l.Program(name) {
 			continue
 		}
-		sum, size, err := hashFile(path)
+		sum, size, err := hash(path)
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", path, err)
 		}
