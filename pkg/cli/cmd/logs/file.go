@@ -2,6 +2,7 @@ package logs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 )
@@ -49,6 +51,7 @@ func fileRun(ctx context.Context, opts *logsOptions) error {
 	for _, app := range apps {
 		ids = append(ids, app.AppID)
 	}
+	opts.logs.ByTime = opts.json == nil && opts.IOStreams.IsStdoutTTY()
 	if opts.kubernetes {
 		return clusterFileRun(ctx, opts, ids)
 	}
@@ -76,6 +79,9 @@ func clusterFileRun(ctx context.Context, opts *logsOptions, ids []string) error 
 		pods = append(pods, pod)
 	}
 	if !opts.logs.Follow {
+		if opts.logs.ByTime {
+			return opts.showByTime(ctx, cluster, pods)
+		}
 		for _, pod := range pods {
 			if opts.json == nil {
 				fmt.Fprintf(opts.IOStreams.Out, "==> %s <==\n", pod.Pod)
@@ -92,6 +98,22 @@ func clusterFileRun(ctx context.Context, opts *logsOptions, ids []string) error 
 		group.Go(func() error { return opts.followSidecars(ctx, cluster, id, out) })
 	}
 	return group.Wait()
+}
+
+// showByTime merges the past lines of the sidecars. Each line begins with its pod.
+func (opts *logsOptions) showByTime(ctx context.Context, cluster *kubernetes.Client, pods []kubernetes.App) error {
+	var merged logs.Merger
+	var parser logsearch.Parser
+	var errs []error
+	for _, pod := range pods {
+		var log strings.Builder
+		errs = append(errs, cluster.SidecarLogs(ctx, pod, &log, opts.part()))
+		for line := range strings.Lines(log.String()) {
+			entry := parser.Parse(sidecarsOf(pod.ID, pod.Pod), line)
+			merged.Add(pod.Pod, logs.Line{Time: entry.Time, Text: pod.Pod + ": " + strings.TrimSuffix(line, "\n")})
+		}
+	}
+	return errors.Join(append(errs, merged.Flush(opts.IOStreams.Out))...)
 }
 
 type lockedWriter struct {

@@ -33,9 +33,10 @@ func NewCmdLogs(f *cmdutil.Factory) *cobra.Command {
 		Long: `Show the output of an app and its sidecar from the app's current or last run, in the
 order in which the lines were printed.
 
-With a run file, show the logs of all its apps: first the past lines, app by app, and
-with --follow the new ones as they appear, until no app runs. An argument with a dot or
-a slash is a run file or its directory, as in "dapr logs -f .", where -f means --follow.
+With a run file, show the logs of all its apps: first the past lines, and with --follow the
+new ones as they appear, until no app runs. A terminal gets the past lines in the order of
+their times, and a pipe gets them app by app. An argument with a dot or a slash is a run
+file or its directory, as in "dapr logs -f .", where -f means --follow.
 Without an argument, the run file in the current directory is used.
 
 The logs of all runs are files in ~/.dapr/logs: APP-ID_app_TIME.log has the output of the

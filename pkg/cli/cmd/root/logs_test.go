@@ -41,6 +41,9 @@ func TestLogsOfARunFileInACluster(t *testing.T) {
 	assert.Regexp(t, `^==> mail-1 <==\nfake logs\n?==> cart-1 <==\nfake logs\n?$`, out, errOut)
 	out, errOut, _ = p.run("logs", "-k", file, "-o", "json")
 	assert.Regexp(t, `^\{.*"mail-1".*\}\n\{.*"cart-1".*\}\n$`, out, errOut)
+	p.terminal = true
+	out, errOut, _ = p.run("logs", "-k", file)
+	assert.Equal(t, "mail-1: fake logs\ncart-1: fake logs\n", out, errOut)
 
 	streams, _, followed, _ := iostreams.Test()
 	f := cmdutil.NewFactory(p.env, streams)

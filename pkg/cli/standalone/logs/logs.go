@@ -21,6 +21,8 @@ type ShowOptions struct {
 	Follow bool
 	// Tail is the number of lines to show from the end of the log. Below 0 means all.
 	Tail int
+	// ByTime makes ShowSeveral merge the lines of the apps in the order of their times.
+	ByTime bool
 }
 
 // Show writes the log of an app's current or last run to w, with the lines of the app and

@@ -15,19 +15,28 @@ import (
 )
 
 // ShowSeveral is like Show for several apps, and ignores o.AppID. Each line names its app. The past lines come app by
-// app, and o.Tail counts them for each. With o.Follow, it goes on with later runs of the apps until none of them runs.
-// It is an error if no app has a log.
+// app unless o.ByTime is set, and o.Tail counts them for each. With o.Follow, it goes on with later runs of the apps until
+// none of them runs. It is an error if no app has a log.
 func ShowSeveral(ctx context.Context, l layout.Layout, w io.Writer, appIDs []string, o ShowOptions) error {
-	return showSeveral(ctx, l, appIDs, o, appLog{out: w})
+	if !o.ByTime {
+		return showSeveral(ctx, l, appIDs, o, appLog{out: w}, nil)
+	}
+	var merged Merger
+	collect := func(appID string, line Line) error {
+		merged.Add(appID, Line{line.Time, withAppID(line.Text, appID)})
+		return nil
+	}
+	return showSeveral(ctx, l, appIDs, o, appLog{visit: collect}, func() error { return merged.Flush(w) })
 }
 
 // ShowSeveralLines is like ShowSeveral, but passes each line with its time to visit. An error of visit ends it.
 func ShowSeveralLines(ctx context.Context, l layout.Layout, appIDs []string, o ShowOptions, visit func(appID string, line Line) error) error {
-	return showSeveral(ctx, l, appIDs, o, appLog{visit: visit})
+	return showSeveral(ctx, l, appIDs, o, appLog{visit: visit}, nil)
 }
 
-// showSeveral sends the lines of each app where those of to would go.
-func showSeveral(ctx context.Context, l layout.Layout, appIDs []string, o ShowOptions, to appLog) error {
+// showSeveral sends the lines of each app where those of to would go. It calls flush, which may be nil, after each pass
+// over the apps.
+func showSeveral(ctx context.Context, l layout.Layout, appIDs []string, o ShowOptions, to appLog, flush func() error) error {
 	const (
 		pause = 100 * time.Millisecond
 		// linger covers the moment that a run takes to appear in the registry.
@@ -62,6 +71,11 @@ func showSeveral(ctx context.Context, l layout.Layout, appIDs []string, o ShowOp
 				}
 			}
 			if err := a.copyNew(); err != nil {
+				return err
+			}
+		}
+		if flush != nil {
+			if err := flush(); err != nil {
 				return err
 			}
 		}
@@ -123,21 +137,25 @@ func (a *appLog) close() {
 	a.reader, a.partial = nil, nil
 }
 
-// Write implements io.Writer. It adds the id of the app to the prefixes of a single run, which lack it.
+// Write implements io.Writer.
 func (a *appLog) Write(p []byte) (int, error) {
 	a.partial = append(a.partial, p...)
 	end := bytes.LastIndexByte(a.partial, '\n') + 1
 	var lines []byte
 	for line := range bytes.Lines(a.partial[:end]) {
-		for _, origin := range []string{"== APP", "== DAPR"} {
-			if rest, single := bytes.CutPrefix(line, []byte(origin+" == ")); single {
-				lines, line = append(lines, origin+" - "+a.id+" == "...), rest
-				break
-			}
-		}
-		lines = append(lines, line...)
+		lines = append(lines, withAppID(string(line), a.id)...)
 	}
 	a.partial = a.partial[end:]
 	_, err := a.out.Write(lines)
 	return len(p), err
+}
+
+// withAppID adds the ID of an app to the prefix of a line from a single run, which lacks it.
+func withAppID(line, appID string) string {
+	for _, origin := range []string{"== APP", "== DAPR"} {
+		if rest, single := strings.CutPrefix(line, origin+" == "); single {
+			return origin + " - " + appID + " == " + rest
+		}
+	}
+	return line
 }
