@@ -81,6 +81,11 @@ type and data, it is published as it is.`,
 				return err
 			}
 			defer stop()
+			if !cmd.Flags().Changed("pubsub") {
+				if event.Pubsub, err = sidecars.OnlyPubSub(cmd.Context(), client, call.AppID); err != nil {
+					return err
+				}
+			}
 			if err := checkSidecar(cmd, client, event); err != nil {
 				return err
 			}
@@ -102,7 +107,7 @@ type and data, it is published as it is.`,
 	flags := cmd.Flags()
 	flags.StringVarP(&call.AppID, "publish-app-id", "i", "", "ID of the app whose sidecar publishes the event (required)")
 	flags.StringP("namespace", "n", "default", "Namespace of the app")
-	flags.StringVarP(&event.Pubsub, "pubsub", "p", "", "Name of the pub/sub component (required)")
+	flags.StringVarP(&event.Pubsub, "pubsub", "p", "", "Name of the pub/sub component; not needed if the app has only one")
 	flags.StringVarP(&event.Topic, "topic", "t", "", "Topic of the event (required)")
 	flags.StringVarP(&data, "data", "d", "", "The event, as JSON")
 	flags.StringVarP(&dataFile, "data-file", "f", "", "File with the event, or - for standard input")
@@ -117,7 +122,7 @@ type and data, it is published as it is.`,
 	cmdutil.CommandLineOnly(flags, "kubernetes") // scripts set DAPR_KUBERNETES for other commands, and publish on this machine
 	cmdutil.TypedOutputFlag(cmd, &output, "json", "yaml")
 	cmdutil.ClusterFlags(cmd, f)
-	for _, required := range []string{"publish-app-id", "pubsub", "topic"} {
+	for _, required := range []string{"publish-app-id", "topic"} {
 		_ = cmd.MarkFlagRequired(required) // fails only for an undefined flag
 	}
 	_ = cmd.RegisterFlagCompletionFunc("publish-app-id", cmdutil.CompleteAppIDs(f))

@@ -55,12 +55,12 @@ The command ends with the sidecar, after --count events, or when you press Ctrl-
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&opts.call.AppID, "app-id", "a", "", "ID of the app (required)")
-	flags.StringVarP(&opts.pubsub, "pubsub", "p", "", "Name of the pub/sub component (required)")
+	flags.StringVarP(&opts.pubsub, "pubsub", "p", "", "Name of the pub/sub component; not needed if the app has only one")
 	flags.StringVarP(&opts.topic, "topic", "t", "", "Topic of the events (required)")
 	flags.IntVarP(&opts.count, "count", "n", 0, "End after this number of events; 0 means no limit")
 	flags.StringVarP(&opts.call.SocketDir, "unix-domain-socket", "u", "", "Directory of the sidecar's unix domain sockets")
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json")
-	for _, required := range []string{"app-id", "pubsub", "topic"} {
+	for _, required := range []string{"app-id", "topic"} {
 		_ = cmd.MarkFlagRequired(required) // fails only for an undefined flag
 	}
 	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f))
@@ -73,6 +73,11 @@ func subscribeRun(ctx context.Context, opts *subscribeOptions) error {
 		return err
 	}
 	defer stop()
+	if opts.pubsub == "" {
+		if opts.pubsub, err = sidecars.OnlyPubSub(ctx, client, opts.call.AppID); err != nil {
+			return err
+		}
+	}
 	lines, err := client.Subscribe(ctx, opts.pubsub, opts.topic)
 	if err != nil {
 		return err

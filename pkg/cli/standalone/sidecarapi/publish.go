@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/instances"
 )
@@ -41,6 +43,26 @@ func (c Client) Publish(ctx context.Context, e Event, data []byte) error {
 		return c.lacking(err, instances.DefaultComponent(e.Pubsub), instances.DefaultPubSub)
 	}
 	return nil
+}
+
+// PubSubs returns the sorted names of the app's pub/sub components. For a client from Of, it includes those that are not open.
+func (c Client) PubSubs(ctx context.Context) (names []string, err error) {
+	add := func(name, componentType string) {
+		if strings.HasPrefix(componentType, "pubsub.") {
+			names = append(names, name)
+		}
+	}
+	m, err := c.Metadata(ctx)
+	for _, open := range m.Components {
+		add(open.Name, open.Type)
+	}
+	if c.instance != nil {
+		for _, declared := range c.instance.Components {
+			add(declared.Name, declared.Type)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), err
 }
 
 // isCloudEvent reports whether the data is a complete CloudEvent.
