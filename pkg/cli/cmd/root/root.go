@@ -267,7 +267,7 @@ func execute(ctx context.Context, f *cmdutil.Factory, cmd *cobra.Command, args [
 	case errors.As(err, &wrongUse), !started:
 		var reason any = err
 		if wrongUse == nil { // cobra lists similar commands below its message
-			reason = printable.Lines(err.Error())
+			reason = printable.Lines(suggestByMeaning(cmd, args, err).Error())
 		}
 		f.Status.Exit(exitWrongUse, reason)
 		if !f.Status.IsJSON() {

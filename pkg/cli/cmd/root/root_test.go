@@ -132,6 +132,8 @@ func TestWrongUse(t *testing.T) {
 		"unistall",
 		"invok",
 		"nothing-like-it",
+		"restore -k",
+		"purge",
 		"init --slm",
 		"init -z",
 		"init extra",
