@@ -78,6 +78,10 @@ func (c Client) send(ctx context.Context, r request) (*http.Response, error) {
 	}
 	if introspection.Marked(ctx) {
 		req.Header.Set(introspection.Header, "1")
+	}
+	// A read causes no work in the apps, so its trace would only crowd theirs out. A call of an app's method has no group.
+	isRead := r.method == http.MethodGet && r.group != ""
+	if isRead || introspection.Marked(ctx) {
 		req.Header.Set("Traceparent", "00-"+introspection.TraceID+"-0000000000000001-00")
 	}
 	if len(r.body) > 0 {
