@@ -92,3 +92,26 @@ func Age(d time.Duration) string {
 		return fmt.Sprintf("%dd", int(d.Hours()/24))
 	}
 }
+
+// Remaining formats the time until a deadline. A terminal gets it rounded to two units, such as "3d" or "1h30m", because
+// Age would show a new deadline of three days as "2d". Scripts get Age.
+func (f *Factory) Remaining(d time.Duration) string {
+	if !f.IOStreams.IsStdoutTTY() {
+		return Age(d)
+	}
+	const suffixes = "dhms"
+	units := []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second}
+	i := 0
+	for i < len(units)-2 && d.Round(units[i+2]) < units[i] {
+		i++
+	}
+	d = d.Round(units[i+1])
+	large, small := d/units[i], d%units[i]/units[i+1]
+	switch {
+	case large == 0:
+		return fmt.Sprintf("%ds", small)
+	case small == 0:
+		return fmt.Sprintf("%d%c", large, suffixes[i])
+	}
+	return fmt.Sprintf("%d%c%d%c", large, suffixes[i], small, suffixes[i+1])
+}

@@ -186,7 +186,7 @@ func (opts *options) showDelayed(all []delayedevents.Topic) error {
 	t := cmdutil.Table{Headers: []string{"PUBSUB", "TOPIC", "PUBLISHER", "INSTANCES", "DELAYED", "NEXT"}}
 	now := opts.Now().Add(testclock.TimelineFor(opts.Layout, opts.kubernetes).Offset())
 	for _, d := range all {
-		next := "in " + cmdutil.Age(d.Next.Sub(now))
+		next := "in " + opts.Remaining(d.Next.Sub(now))
 		if d.Next.Before(now) {
 			next = cmdutil.Age(now.Sub(d.Next)) + " late"
 		}

@@ -201,7 +201,7 @@ func (opts *options) moment(t time.Time) string {
 	case t.IsZero():
 		return ""
 	case ahead > 0:
-		return stamp(t) + ", in " + cmdutil.Age(ahead)
+		return stamp(t) + ", in " + opts.Remaining(ahead)
 	default:
 		return stamp(t) + ", " + opts.age(t) + " ago"
 	}
