@@ -18,9 +18,16 @@ func EnumVar(cmd *cobra.Command, p *string, name, shorthand, value, usage string
 	_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(allowed, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// OutputFlag defines --output. The value "" is the command's text for people.
+// textFormats are "table" and its other names, which existing scripts use.
+var textFormats = []string{"table", "list", "short", "text"}
+
+// OutputFlag defines --output. The value "" is the command's text for people. If that or "table" is the default, each of
+// "table", "list", "short" and "text" selects it, unless allowed gives the name a meaning of its own.
 func OutputFlag(cmd *cobra.Command, p *string, value string, allowed ...string) {
 	EnumVar(cmd, p, "output", "o", value, "Output format", allowed...)
+	if value == "" || value == "table" {
+		cmd.Flags().Lookup("output").Value.(*enum).synonyms = textFormats
+	}
 }
 
 // TypedOutputFlag is OutputFlag for a command that prints text by default, and whose text scripts read while they
@@ -35,6 +42,8 @@ type enum struct {
 	// value is the flag's default, which is always allowed.
 	value   string
 	allowed []string
+	// synonyms stand for the default. The help leaves them out.
+	synonyms []string
 }
 
 var _ pflag.Value = (*enum)(nil)
@@ -42,10 +51,14 @@ var _ pflag.Value = (*enum)(nil)
 func (e *enum) String() string { return *e.p }
 
 func (e *enum) Set(s string) error {
-	if s != e.value && !slices.Contains(e.allowed, s) {
+	switch {
+	case slices.Contains(e.allowed, s):
+		*e.p = s
+	case s == e.value, slices.Contains(e.synonyms, s):
+		*e.p = e.value
+	default:
 		return fmt.Errorf("must be %s", e.list())
 	}
-	*e.p = s
 	return nil
 }
 

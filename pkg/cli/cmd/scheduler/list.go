@@ -85,7 +85,7 @@ func newCmdGet(opts *options) *cobra.Command {
 }
 
 func outputFlag(cmd *cobra.Command, output *string) {
-	cmdutil.OutputFlag(cmd, output, "short", "short", "wide", "yaml", "json")
+	cmdutil.OutputFlag(cmd, output, "table", "table", "wide", "yaml", "json")
 }
 
 func (opts *options) show(output string, jobs []schedules.Job) error {
