@@ -16,6 +16,15 @@ const pageSize = 1000
 // List returns the instances that match a query, the oldest first. With a Limit, it returns at most that many of
 // the newest ones, and the Token for the rest, or "" at the end. Without one, it returns all.
 func (a *App) List(ctx context.Context, q workflowapi.Query) (found []workflowapi.Instance, token string, err error) {
+	return a.ListWithError(ctx, q, "")
+}
+
+// ListWithError is List for the instances whose error contains a text, or whose ErrorGroup has that ID. The empty text
+// selects all instances.
+func (a *App) ListWithError(ctx context.Context, q workflowapi.Query, text string) (found []workflowapi.Instance, token string, err error) {
+	if text != "" && len(q.Statuses) == 0 {
+		q.Statuses = []string{"FAILED", "STALLED"}
+	}
 	limit, seen := q.Limit, map[string]bool{}
 	for {
 		q.Limit = pageSize
@@ -27,7 +36,7 @@ func (a *App) List(ctx context.Context, q workflowapi.Query) (found []workflowap
 			return nil, "", err
 		}
 		for _, i := range page.Instances {
-			if !seen[i.ID] { // a scan of Redis can return a key twice
+			if !seen[i.ID] && hasError(i, text) { // a scan of Redis can return a key twice
 				seen[i.ID] = true
 				found = append(found, i)
 			}

@@ -154,6 +154,14 @@ func checkOutput(t *testing.T, path string, f *pflag.Flag) {
 	_, errOut, code := parse(t, nil, path+" -o json")
 	assert.Zero(t, code, errOut)
 	assert.Equal(t, refused == 0, strings.Contains(errOut, "-o is not an output format"), errOut)
+	if strings.HasPrefix(f.Usage, "Output format") && f.DefValue != "json" {
+		assert.NotRegexp(t, "list|short|text", f.Usage, "the help has one name for a table")
+		for _, name := range []string{"table", "list", "short", "text"} {
+			cmd, errOut, code := parse(t, nil, path+" -o "+name)
+			require.Zero(t, code, errOut)
+			assert.Contains(t, []string{"", "table"}, cmd.Flag("output").Value.String())
+		}
+	}
 }
 
 func checkEmptyList(t *testing.T, p *person, path string, isArray bool) {

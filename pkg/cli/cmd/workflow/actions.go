@@ -144,7 +144,7 @@ An activity that waits for its next attempt runs at once; with filters, that nee
 			return c.run(cmd.Context(), ids)
 		},
 	})
-	c.errorFlag(cmd)
+	errorFlag(cmd, &c.change.Error)
 	cmd.Flags().BoolVar(&c.change.GiveUp, "give-up", false, "Let stalled instances fail with their errors, which their parents then get")
 	cmd.Flags().BoolVar(&c.change.Force, "force", false, "Also continue a stalled child whose parent may no longer wait for it")
 	cmd.MarkFlagsMutuallyExclusive("give-up", "force")
@@ -201,7 +201,7 @@ that contain it. Neither command continues an instance that has been rerun.`,
 	cmd.Flags().Uint32VarP(&c.change.EventID, "event-id", "e", 0, "ID of the task from which the instance runs again (default: its first task)")
 	cmd.Flags().StringVar(&c.change.NewID, "new-instance-id", "", "ID of the new instance (default: a generated one)")
 	dataFlag(cmd, &c.change.Data, "input", "x", "New input of that task")
-	c.errorFlag(cmd)
+	errorFlag(cmd, &c.change.Error)
 	cmd.Flags().BoolVar(&fromFailure, "from-failure", false, "Begin at the step that has made the instance fail")
 	cmd.Flags().BoolVar(&c.change.Force, "force", false, "With --from-failure: also if other steps would run again, or a compensation has begun")
 	cmdutil.CommandLineOnly(cmd.Flags(), "from-failure")

@@ -67,10 +67,6 @@ func (c *changer) selects() bool {
 	return c.all || c.change.Error != "" || c.query.Values().Encode() != ""
 }
 
-func (c *changer) errorFlag(cmd *cobra.Command) {
-	textFlag(cmd, &c.change.Error, "filter-error", "", "Only instances whose error contains this text, or is in the dashboard's group with this ID", "a part of an error")
-}
-
 func (c *changer) run(ctx context.Context, ids []string) error {
 	err := c.apply(ctx, ids)
 	for _, hint := range c.hints {
@@ -98,6 +94,7 @@ func (c *changer) apply(ctx context.Context, ids []string) error {
 	if err != nil {
 		return cmdutil.FlagErrorf("%w", err)
 	}
+	c.needsNamedApp = !c.dryRun && (c.change.Action == workflowapi.Purge || c.change.Action == workflowapi.Terminate || c.change.GiveUp)
 	return c.withApp(ctx, func(app *workflows.App) error {
 		switch instances, err := app.Select(ctx, c.change, q); {
 		case err != nil:
@@ -127,7 +124,7 @@ func (c *changer) showNamed(ctx context.Context, app *workflows.App, ids []strin
 }
 
 func (c *changer) showPlan(ctx context.Context, app *workflows.App, instances []workflowapi.Instance) error {
-	err := c.showInstances(app, instances, nil, cmp.Or(c.output, "short"))
+	err := c.showInstances(app, instances, nil, cmp.Or(c.output, "table"))
 	if err == nil && c.change.Action == workflowapi.Retry && !c.change.GiveUp {
 		var refusals []workflows.Result
 		refusals, err = app.RetryRefusals(ctx, instances)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/watchdog"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testworld"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/workflowcheck"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/stores"
@@ -86,7 +85,7 @@ directory, and needs no running app.`,
 	for _, name := range []string{"limit", "from", "save", "real", "strict"} { // a forgotten variable must not change what a pass means
 		cmdutil.CommandLineOnly(flags, name)
 	}
-	cmdutil.OutputFlag(cmd, &opts.output, "text", "text", "json", "yaml")
+	cmdutil.OutputFlag(cmd, &opts.output, "table", "table", "json", "yaml")
 	return cmd
 }
 
@@ -119,7 +118,7 @@ func (opts *checkOptions) line(kind cmdutil.Status) func(string, ...any) {
 
 // runOnApp checks or saves the instances of a running app.
 func (opts *checkOptions) runOnApp(ctx context.Context) error {
-	sidecars, err := kube.Sidecars(ctx, opts.Factory, opts.kubernetes, opts.scope)
+	sidecars, err := opts.findSidecars(ctx)
 	if err != nil {
 		return err
 	}

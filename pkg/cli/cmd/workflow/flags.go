@@ -84,6 +84,10 @@ func (opts *options) filterFlags(cmd *cobra.Command, q *workflowapi.Query) {
 	opts.ageFlag(cmd, &q.CreatedBefore, "filter-min-age", "", "Only instances older than this duration, or created before this time")
 }
 
+func errorFlag(cmd *cobra.Command, p *string) {
+	textFlag(cmd, p, "filter-error", "", "Only instances whose error contains this text, or is in the dashboard's group with this ID", "a part of an error")
+}
+
 // databaseFlags defines the flags with which Dapr's command reads the state store, and more that have no effect.
 func (opts *options) databaseFlags(cmd *cobra.Command, more ...cmdutil.IgnoredFlag) {
 	const why = "the sidecar reads the state store"

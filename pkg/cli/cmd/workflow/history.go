@@ -19,7 +19,7 @@ func newCmdHistory(opts *options) *cobra.Command {
 ELAPSED is the duration of the task. For other events, it is the time since the previous
 event. "dapr workflow rerun" takes an EVENTID.
 
-The short table leaves out the events that only begin a turn. The wide table adds them,
+The default table leaves out the events that only begin a turn. The wide table adds them,
 and the beginning of inputs and outputs. --output json has all values in full.`,
 		Example: `  dapr workflow history a1
   dapr workflow history a1 --kubernetes --app-id shop --output json`,
@@ -40,7 +40,7 @@ and the beginning of inputs and outputs. --output json has all values in full.`,
 			})
 		},
 	}
-	cmdutil.OutputFlag(cmd, &output, "short", "short", "wide", "json", "yaml")
+	cmdutil.OutputFlag(cmd, &output, "table", "table", "wide", "json", "yaml")
 	opts.databaseFlags(cmd)
 	return cmd
 }

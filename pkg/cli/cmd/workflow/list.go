@@ -43,13 +43,13 @@ type listed struct {
 
 func newCmdList(opts *options) *cobra.Command {
 	var q workflowapi.Query
-	var output string
+	var output, withError string
 	var stranded bool
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List workflow instances",
-		Long: `List the workflow instances of an app, the oldest first. The sidecar applies the filters.
+		Long: `List the workflow instances of an app, the oldest first.
 
 A table has at most 1000 rows, and the other formats have all instances. If a limit
 truncates the list, it has the newest instances, and the command prints the --page token
@@ -63,11 +63,11 @@ for the rest.`,
 			if q.Limit < 0 {
 				return cmdutil.FlagErrorf("--limit is %d, but must be 1 or more, or 0 for all instances", q.Limit)
 			}
-			if !cmd.Flags().Changed("limit") && !stranded && (output == "short" || output == "wide") {
+			if !cmd.Flags().Changed("limit") && !stranded && (output == "table" || output == "wide") {
 				q.Limit = tableRows
 			}
 			return opts.withApp(cmd.Context(), func(app *workflows.App) error {
-				found, token, err := app.List(cmd.Context(), q)
+				found, token, err := app.ListWithError(cmd.Context(), q, withError)
 				var losses workflows.Losses
 				if err == nil && stranded {
 					losses, err = app.Losses(cmd.Context(), found)
@@ -91,11 +91,12 @@ for the rest.`,
 		},
 	}
 	opts.filterFlags(cmd, &q)
+	errorFlag(cmd, &withError)
 	cmd.Flags().IntVar(&q.Limit, "limit", 0, "Maximum number of instances to list, or 0 for all (default: 1000 in a table, else all)")
 	cmd.Flags().StringVar(&q.Token, "page", "", "Continue a list with the same filters, from the token that it has printed")
 	cmd.Flags().BoolVar(&stranded, "stranded", false, "List only instances that would never finish after a migration back to Dapr, and warn of the features that Dapr lacks")
 	cmdutil.CommandLineOnly(cmd.Flags(), "page")
-	cmdutil.OutputFlag(cmd, &output, "short", "short", "wide", "json", "yaml", "ids")
+	cmdutil.OutputFlag(cmd, &output, "table", "table", "wide", "json", "yaml", "ids")
 	opts.databaseFlags(cmd)
 	return cmd
 }

@@ -3,12 +3,15 @@ package workflow
 
 import (
 	"context"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/cli/workflows"
 )
 
@@ -17,6 +20,8 @@ type options struct {
 
 	kubernetes bool
 	scope      actors.Scope
+	// needsNamedApp is set for a bulk change that cannot be undone. The user may mean an app whose worker is down.
+	needsNamedApp bool
 }
 
 // NewCmdWorkflow returns the command "dapr workflow" with its subcommands.
@@ -30,6 +35,9 @@ func NewCmdWorkflow(f *cmdutil.Factory) *cobra.Command {
 cluster. The commands call a running sidecar of the app, so they need no access to its
 database. They send the API token in DAPR_API_TOKEN.
 
+If several apps run, the commands choose the only one that has a workflow worker. To
+terminate, purge or give up instances with a filter or --all, name the app with --app-id.
+
 In a cluster, you need permission to forward ports to the pods of the app.`,
 		Example: `  dapr workflow run order --instance-id a1 --input '{"item":"hat"}'
   dapr workflow explain a1
@@ -40,7 +48,7 @@ In a cluster, you need permission to forward ports to the pods of the app.`,
 	flags := cmd.PersistentFlags()
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Use a sidecar in the current Kubernetes cluster")
 	flags.StringVarP(&opts.scope.Namespace, "namespace", "n", "default", "Namespace of the app")
-	flags.StringVarP(&opts.scope.AppID, "app-id", "a", "", "The app; not needed if only one runs")
+	flags.StringVarP(&opts.scope.AppID, "app-id", "a", "", "The app; not needed if only one runs, or only one has a workflow worker")
 	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
 	for _, newCmd := range []func(*options) *cobra.Command{
 		newCmdRun, newCmdList, newCmdHistory, newCmdExplain, newCmdRaiseEvent,
@@ -55,14 +63,39 @@ In a cluster, you need permission to forward ports to the pods of the app.`,
 
 // withApp calls use while it is connected to a sidecar of the app.
 func (opts *options) withApp(ctx context.Context, use func(*workflows.App) error) error {
-	sidecars, err := kube.Sidecars(ctx, opts.Factory, opts.kubernetes, opts.scope)
+	found, err := opts.findSidecars(ctx)
 	if err != nil {
 		return err
 	}
-	app, err := workflows.Open(ctx, sidecars, opts.scope.Namespace)
+	app, err := workflows.Open(ctx, found, opts.scope.Namespace)
 	if err != nil {
 		return err
 	}
 	defer app.Close()
 	return use(app)
+}
+
+// workerSearchTimeout limits the search for the app that has a worker.
+const workerSearchTimeout = 15 * time.Second
+
+// findSidecars returns the sidecars that the flags select. Among several apps, it chooses the only one with a worker.
+// It chooses none if a sidecar does not respond, because that one may have a worker too.
+func (opts *options) findSidecars(ctx context.Context) (actors.Sidecars, error) {
+	all, err := kube.Sidecars(ctx, opts.Factory, opts.kubernetes, opts.scope)
+	if err != nil || opts.needsNamedApp || len(all.AppIDs()) < 2 {
+		return all, err
+	}
+	search, cancel := context.WithTimeout(ctx, workerSearchTimeout)
+	defer cancel()
+	metadata, unanswered := sidecars.AskAll(search, all.Set, func(c sidecarapi.Client) (sidecarapi.Metadata, error) { return c.Metadata(search) })
+	var withWorker sidecars.Set
+	for i, m := range metadata {
+		if m.Workflows.ConnectedWorkers > 0 {
+			withWorker = append(withWorker, all.Set[i])
+		}
+	}
+	if unanswered == nil && len(withWorker.AppIDs()) == 1 {
+		all.Set = withWorker
+	}
+	return all, ctx.Err()
 }
