@@ -55,6 +55,9 @@ func (x storeIndex) Read(_ context.Context, r instanceindex.Range, limit int) (h
 		if r.List == instanceindex.Expiring {
 			at.Order, listed = entry.Expires, entry.Expires != 0
 		}
+		if r.List == instanceindex.ByStatus {
+			at.Order, listed = entry.Order, slices.Contains(r.Statuses, entry.Status)
+		}
 		if listed && at.Compare(r.From) >= 0 && at.Order <= r.To {
 			hits = append(hits, instanceindex.Hit{Position: at})
 		}

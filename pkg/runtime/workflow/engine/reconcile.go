@@ -38,6 +38,18 @@ func (t recoveryTarget) ReconcileInstance(ctx context.Context, id string, full b
 	return err
 }
 
+func (t recoveryTarget) Stalled() map[string]bool {
+	t.e.mu.Lock()
+	defer t.e.mu.Unlock()
+	ids := make(map[string]bool)
+	for id, w := range t.e.waits.all(anyWait) {
+		if w.isStalled() {
+			ids[id] = true
+		}
+	}
+	return ids
+}
+
 func (t recoveryTarget) Report(task, id string, err error) {
 	t.e.troubles.record(id, workKey{execution: task, kind: workRecover}, err)
 }

@@ -100,6 +100,30 @@ func TestInstancesGoOnAfterARestoreOfTheStore(t *testing.T) {
 	}
 }
 
+func TestAScanFindsTheInstancesWhoseStallARestoreHasUndone(t *testing.T) {
+	withBothStores(t, following("a charge"), func(t *testing.T, env *environment) {
+		env.outage.begin(1, "stall")
+		require.NoError(t, env.create("w", "before"))
+		require.Equal(t, "STALLED", env.status("before", time.Minute))
+		env.noSlot.Store(true)
+		require.NoError(t, env.create("w", "after"))
+		restore := env.backUp()
+		env.noSlot.Store(false)
+		require.Equal(t, "STALLED", env.status("after", time.Minute))
+
+		writes, reads := env.count(&env.writes), env.reads.Load()
+		env.engine().Recovery().Scan()
+		time.Sleep(time.Minute)
+		assert.Equal(t, writes, env.count(&env.writes))
+		assert.Equal(t, reads+1, env.reads.Load(), "a scan reads the list of queues, and none of the stalled instances")
+
+		restore()
+		env.outage.end()
+		assert.Equal(t, "COMPLETED", env.status("after", 10*time.Minute))
+		assert.Equal(t, "STALLED", env.status("before", 0))
+	})
+}
+
 func TestAScanOfIntactInstancesWritesNothingAndReadsFew(t *testing.T) {
 	withSDK(t, goSDK, timers, func(t *testing.T, env *environment) {
 		const n = 300

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dapr/durabletask-go/api/protos"
+
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 )
 
@@ -182,6 +184,34 @@ func (a *Agenda) scan(ctx context.Context) error {
 	}
 	a.scanned = &lists
 	return nil
+}
+
+// Stalled calls visit for the stalled instances. With an index, it reads no metadata.
+func (a *Agenda) Stalled(ctx context.Context, visit func(id string)) error {
+	const stalled = protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED
+	index, err := a.store.index(ctx)
+	if err != nil {
+		return err
+	}
+	if index == nil {
+		return a.walkScan(ctx, ListWorking, anyInstance, func(s Summary) bool {
+			if s.Status == stalled {
+				visit(s.ID)
+			}
+			return true
+		})
+	}
+	r, _ := (&Query{Statuses: []protos.OrchestrationStatus{stalled}}).indexRange()
+	for {
+		hits, err := index.Read(ctx, r, maxDuePage)
+		for _, hit := range hits {
+			visit(hit.ID)
+		}
+		if err != nil || len(hits) < maxDuePage {
+			return err
+		}
+		r.From = hits[maxDuePage-1].Next()
+	}
 }
 
 func anyInstance(string) bool { return true }

@@ -28,6 +28,7 @@ type sidecar struct {
 func (*sidecar) Resync() []string             { return nil }
 func (*sidecar) Report(_, _ string, _ error)  {}
 func (*sidecar) Owns(_, _ string) bool        { return true }
+func (*sidecar) Stalled() map[string]bool     { return nil }
 func (*sidecar) AllScan(context.Context) bool { return false }
 
 func (s *sidecar) ReconcileInstance(_ context.Context, id string, full bool) error {

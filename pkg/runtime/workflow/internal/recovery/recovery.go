@@ -43,6 +43,8 @@ type Engine interface {
 	// Resync returns the IDs of this sidecar's instances that are worth another attempt, such as a stalled instance after
 	// a new worker has connected. It does not block.
 	Resync() []string
+	// Stalled returns a new set with the IDs of the instances that this sidecar remembers as stalled. It does not block.
+	Stalled() map[string]bool
 	// Report receives the result of each attempt at a task, so that the engine can show users a task that keeps failing.
 	// id is the task's instance, if it has one. Report does not block.
 	Report(task, id string, err error)

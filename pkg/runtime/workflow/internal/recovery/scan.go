@@ -71,7 +71,11 @@ func (c *Controller) scan(ctx context.Context, kind string) error {
 	}
 	wanted := func(id string) bool { return kind != scanOwn || c.owns(id) }
 	agenda := c.o.Records.Agenda()
+	stalled := c.o.Engine.Stalled() // before the store is read, which would lack the later stalls
 	err := c.queueWorking(ctx, agenda, wanted)
+	if err == nil && len(stalled) > 0 {
+		err = c.queueLostStalls(ctx, agenda, stalled)
+	}
 	if err == nil {
 		err = errors.Join(c.queueWithoutReminder(ctx, agenda, record.ListAlarms, wanted), c.queueWithoutReminder(ctx, agenda, record.ListExpiring, wanted))
 	}
@@ -112,6 +116,18 @@ func (c *Controller) queueWorking(ctx context.Context, agenda *record.Agenda, wa
 		c.o.Log.Info("workflow instances have unfinished work in the state store, which their owners take over", "instances", found)
 	}
 	return err
+}
+
+// queueLostStalls queues the recovery of the remembered instances that are not stalled in the store, as after a restore.
+// Nothing else makes their owner read them again.
+func (c *Controller) queueLostStalls(ctx context.Context, agenda *record.Agenda, remembered map[string]bool) error {
+	if err := agenda.Stalled(ctx, func(id string) { delete(remembered, id) }); err != nil {
+		return err
+	}
+	for id := range remembered {
+		c.QueueFull(id)
+	}
+	return nil
 }
 
 // queueWithoutReminder queues the recovery of instances for which the scheduler has lost a reminder. list selects the
