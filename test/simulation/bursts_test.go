@@ -41,6 +41,9 @@ const (
 	longBurst = 5
 	// learningTime is how long calls may time out if the driver does not declare its pool. Only timeouts reveal its size.
 	learningTime = 10 * time.Second
+	// buildUpTime comes before both learningTime and loadTime if a load of twice the capacity is alone. Its first call times
+	// out after two timeouts, and later on a replica that happens to get less than its share.
+	buildUpTime = 15 * time.Second
 	// probeEvery is the pause between the reads of another client.
 	probeEvery = 2 * time.Second
 
@@ -89,7 +92,7 @@ func simulateBurst(h *history, d *dice, directory string) error {
 	if !w.settings.declaresPool {
 		b.learned = b.due.Add(learningTime)
 	}
-	load := pick(d, 0, 0, 2, 10)
+	load, lasts := pick(d, 0, 0, 2, 10), loadTime
 	switch {
 	case load == 0 && w.settings.declaresPool: // a lowered limit grows until calls time out again, long after learningTime
 		b.storeWork(pick(d, 1, longBurst))
@@ -97,12 +100,15 @@ func simulateBurst(h *history, d *dice, directory string) error {
 		b.storeWork(1)
 	case w.settings.declaresPool:
 		b.beginActivities()
+	case load == 2:
+		b.learned = b.learned.Add(buildUpTime)
+		lasts += buildUpTime
 	}
 	time.Sleep(time.Until(b.due))
 	w.note(b.id, "begins, with pools of %d connections (declared: %t), and saves at %d times the capacity", w.settings.connections, w.settings.declaresPool, load)
 	w.capacity.isLimited.Store(true)
 	if load > 0 {
-		b.offerSaves(load)
+		b.offerSaves(load, lasts)
 	}
 	b.awaitStoredWork()
 	b.saveWithinCapacity()
@@ -183,10 +189,10 @@ func (b *burst) beginActivities() {
 func (s *story) isHandled() bool { return slices.ContainsFunc(s.world.attemptsAt(s.id), hasSucceeded) }
 
 // offerSaves sends a multiple of the store's capacity at a fixed rate, whatever the responses are.
-func (b *burst) offerSaves(multiple int) {
+func (b *burst) offerSaves(multiple int, lasts time.Duration) {
 	w, pause := b.world, timePerCall/time.Duration(multiple)
 	var before int64
-	for n := range int(loadTime / pause) {
+	for n := range int(lasts / pause) {
 		if !time.Now().After(b.learned) {
 			before = w.capacity.completed.Load()
 		}
