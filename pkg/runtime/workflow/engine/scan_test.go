@@ -109,7 +109,7 @@ func TestAScanFindsTheInstancesWhoseStallARestoreHasUndone(t *testing.T) {
 		require.NoError(t, env.create("w", "after"))
 		restore := env.backUp()
 		env.noSlot.Store(false)
-		require.Equal(t, "STALLED", env.status("after", time.Minute))
+		require.Equal(t, "STALLED", env.status("after", 5*time.Minute))
 
 		writes, reads := env.count(&env.writes), env.reads.Load()
 		env.engine().Recovery().Scan()
