@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/hyperdapr/dapr/test/helpers/natstest"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
@@ -71,7 +72,7 @@ func BenchmarkBatches(b *testing.B) {
 		{"pubsub.redis", distantRedis},
 		{"pubsub.jetstream", func(b *testing.B) map[string]string {
 			b.Helper()
-			return map[string]string{"natsURL": "nats://" + distant(b, servers.JetStream(b, "published", "delivered"))}
+			return map[string]string{"natsURL": "nats://" + distant(b, natstest.JetStream(b, "published", "delivered"))}
 		}},
 		{"pubsub.rabbitmq", func(b *testing.B) map[string]string {
 			b.Helper()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/test/helpers/natstest"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
@@ -29,7 +30,7 @@ func BenchmarkBroadcast(b *testing.B) {
 		{"in-memory", func(testing.TB) values { return nil }},
 		{"jetstream", func(tb testing.TB) values {
 			tb.Helper()
-			return values{"natsURL": "nats://" + servers.JetStream(tb, "ordinary-single", "broadcast-single")}
+			return values{"natsURL": "nats://" + natstest.JetStream(tb, "ordinary-single", "broadcast-single")}
 		}},
 		{"redis", func(tb testing.TB) values {
 			tb.Helper()

@@ -17,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/inmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
+	"github.com/hyperdapr/dapr/test/helpers/natstest"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
@@ -85,7 +86,7 @@ func TestRedisCluster(t *testing.T) {
 
 func TestJetStream(t *testing.T) {
 	t.Parallel()
-	server := servers.JetStream(t, pubsubtest.Topics...)
+	server := natstest.JetStream(t, pubsubtest.Topics...)
 	cable, silent := servers.NewCable(t, server), servers.NewCable(t, server)
 	b := broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + cable.Address, "deliverPolicy": "all"})
 	b.SmallTopic = addSmallStream(t, server)

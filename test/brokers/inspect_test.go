@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
+	"github.com/hyperdapr/dapr/test/helpers/natstest"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
@@ -23,7 +24,7 @@ func TestInspectJetStream(t *testing.T) {
 	for _, policy := range []string{"all", "new"} {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
-			pubsubtest.Inspect(t, broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + servers.JetStream(t, "look.>", "defaultlook.>"), "deliverPolicy": policy}).Component)
+			pubsubtest.Inspect(t, broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + natstest.JetStream(t, "look.>", "defaultlook.>"), "deliverPolicy": policy}).Component)
 		})
 	}
 }

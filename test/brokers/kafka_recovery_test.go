@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
-	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/kafkatest"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
@@ -25,7 +25,7 @@ func TestKafkaRecovers(t *testing.T) {
 // kafkaAdmin starts a broker with the topic orders, which has two partitions.
 func kafkaAdmin(t *testing.T) (address string, client sarama.Client, admin sarama.ClusterAdmin) {
 	t.Helper()
-	address, _ = servers.Kafka(t, "orders")
+	address, _ = kafkatest.Broker(t, "orders")
 	config := sarama.NewConfig()
 	config.Producer.Return.Successes = true
 	config.Producer.Partitioner = sarama.NewManualPartitioner

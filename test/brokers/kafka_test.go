@@ -20,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/kafkatest"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
@@ -33,7 +34,7 @@ func TestKafka(t *testing.T) {
 	b.OrderedBatches = true
 	b.Refused = &pubsub.Event{Metadata: map[string]string{"partitionNumber": "first"}}
 	b.SmallTopic = "small"
-	servers.CreateKafkaTopic(t, cable.Address, kmsg.CreateTopicsRequestTopic{
+	kafkatest.CreateTopic(t, cable.Address, kmsg.CreateTopicsRequestTopic{
 		Topic: b.SmallTopic, NumPartitions: 1, ReplicationFactor: 1, Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "max.message.bytes", Value: new("10000")}},
 	})
 	route := map[string]string{"brokers": silent.Address, "readTimeout": "10m"}
@@ -67,7 +68,7 @@ func next[T any](t *testing.T, values <-chan T) (value T) {
 func TestKafkaBindingSettings(t *testing.T) {
 	t.Parallel()
 	for retries, want := range map[string][]string{"true": {"bad", "bad", "good"}, "false": {"bad", "good"}} {
-		address, _ := servers.Kafka(t, "first", "second")
+		address, _ := kafkatest.Broker(t, "first", "second")
 		d := kafka.NewBinding(telemetry.ForDriver(telemetry.Discard()))
 		require.NoError(t, d.Init(t.Context(), bindings.Metadata{Base: kafkaSettings(address, map[string]string{
 			"brokers": " " + address + ", " + address, "topics": "first, second,", "publishTopic": "second",
@@ -94,7 +95,7 @@ func TestKafkaBindingSettings(t *testing.T) {
 
 func TestKafkaGoesOnAtTheFirstFailureOfABatch(t *testing.T) {
 	t.Parallel()
-	address, _ := servers.Kafka(t, "orders")
+	address, _ := kafkatest.Broker(t, "orders")
 	d := kafka.NewPubSub(telemetry.ForDriver(telemetry.Discard()))
 	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: kafkaSettings(address, nil)}))
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
@@ -136,7 +137,7 @@ func TestKafkaGoesOnAtTheFirstFailureOfABatch(t *testing.T) {
 // Settings of pubsub.kafka: initialOffset.
 func TestKafkaKeepsTheEventsOfAnAppThatStoppedBeforeItsFirstOne(t *testing.T) {
 	t.Parallel()
-	address, _ := servers.Kafka(t, "orders")
+	address, _ := kafkatest.Broker(t, "orders")
 	open := func() contrib.PubSub {
 		d := kafka.NewPubSub(telemetry.ForDriver(telemetry.Discard()))
 		require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: kafkaSettings(address, map[string]string{"initialOffset": "newest"})}))
@@ -189,7 +190,7 @@ func TestKafkaKeepsTheEventsOfAnAppThatStoppedBeforeItsFirstOne(t *testing.T) {
 // Settings of pubsub.kafka and bindings.kafka: consumerIsolationLevel.
 func TestKafkaIsolation(t *testing.T) {
 	t.Parallel()
-	address, _ := servers.Kafka(t, "orders")
+	address, _ := kafkatest.Broker(t, "orders")
 	config := sarama.NewConfig()
 	config.Producer.Idempotent = true
 	config.Producer.RequiredAcks = sarama.WaitForAll

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
+	"github.com/hyperdapr/dapr/test/helpers/kafkatest"
+	"github.com/hyperdapr/dapr/test/helpers/natstest"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
@@ -17,11 +19,11 @@ func TestFailedPublishesAreNotStoredLater(t *testing.T) {
 	}
 	together(t, map[string]func(*testing.T){
 		"Kafka": func(t *testing.T) {
-			cable := servers.KafkaBehindCable(t, "orders")
+			cable := kafkatest.BehindCable(t, "orders")
 			through(t, cable, "pubsub.kafka", map[string]string{"brokers": cable.Address, "authType": "none"})
 		},
 		"NATS": func(t *testing.T) {
-			cable := servers.NewCable(t, servers.JetStream(t, "orders"))
+			cable := servers.NewCable(t, natstest.JetStream(t, "orders"))
 			through(t, cable, "pubsub.jetstream", map[string]string{"natsURL": "nats://" + cable.Address, "ackWait": "2s"})
 		},
 		"Redis": func(t *testing.T) {
@@ -42,11 +44,11 @@ func TestASilentFirstAddressIsSkipped(t *testing.T) {
 	}
 	together(t, map[string]func(*testing.T){
 		"Kafka": func(t *testing.T) {
-			address, _ := servers.Kafka(t, "orders")
+			address, _ := kafkatest.Broker(t, "orders")
 			skips(t, "pubsub.kafka", "brokers", silent, map[string]string{"brokers": address, "authType": "none"})
 		},
 		"NATS": func(t *testing.T) {
-			skips(t, "pubsub.jetstream", "natsURL", "nats://"+silent, map[string]string{"natsURL": "nats://" + servers.JetStream(t, "orders")})
+			skips(t, "pubsub.jetstream", "natsURL", "nats://"+silent, map[string]string{"natsURL": "nats://" + natstest.JetStream(t, "orders")})
 		},
 		"Redis Cluster": func(t *testing.T) {
 			skips(t, "pubsub.redis", "redisHost", silent, map[string]string{"redisHost": servers.RedisCluster(t)[0].Primary, "redisType": "cluster"})

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
-	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/natstest"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
@@ -16,12 +16,12 @@ func TestAServerOfANATSClusterHangs(t *testing.T) {
 	tier.Second(t, "needs nats-server")
 	t.Parallel()
 	topics := []string{"t0", "t1", "t2"}
-	cluster := servers.NewNATSCluster(t, topics...)
+	cluster, client := natstest.Cluster(t, topics...)
 	var flowing sync.WaitGroup
 	flowing.Add(len(topics))
 	hang := sync.OnceFunc(func() {
 		flowing.Wait()
-		stream, err := cluster.JetStream.Stream(t.Context(), "events")
+		stream, err := client.Stream(t.Context(), "events")
 		require.NoError(t, err)
 		cluster.Hang(t, stream.CachedInfo().Cluster.Leader)
 	})

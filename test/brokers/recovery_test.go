@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
+	"github.com/hyperdapr/dapr/test/helpers/natstest"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
@@ -32,7 +33,7 @@ func TestJetStreamRecovers(t *testing.T) {
 	for kind, setting := range map[string]string{"pull": "name", "durable": "durableName", "group": "queueGroupName"} {
 		with := func(fault func(jetstream.JetStream, *servers.Cable) pubsubtest.Fault) func(*testing.T) {
 			return func(t *testing.T) {
-				server := servers.JetStream(t, "orders")
+				server := natstest.JetStream(t, "orders")
 				conn, err := nats.Connect(server)
 				require.NoError(t, err)
 				defer conn.Close()
@@ -69,7 +70,7 @@ func TestJetStreamRecovers(t *testing.T) {
 
 func TestJetStreamCountsOnlyWhatTheAppHasSeen(t *testing.T) {
 	t.Parallel()
-	settings := map[string]string{"natsURL": "nats://" + servers.JetStream(t, "orders"), "maxDeliver": "1", "concurrencyMode": "single"}
+	settings := map[string]string{"natsURL": "nats://" + natstest.JetStream(t, "orders"), "maxDeliver": "1", "concurrencyMode": "single"}
 	pubsubtest.CountsOnlySeen(t, broker("pubsub.jetstream", settings).Component, "orders")
 }
 

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/kafkatest"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
@@ -59,7 +60,7 @@ func testNoLoss(t *testing.T, b *bound, metadata settings) {
 
 func TestKafkaBinding(t *testing.T) {
 	t.Parallel()
-	address, _ := servers.Kafka(t, "orders")
+	address, _ := kafkatest.Broker(t, "orders")
 	b := openBinding(t, "bindings.kafka", settings{
 		"brokers": address, "authType": "none", "consumerGroup": "shop", "initialOffset": "oldest", "backOffDuration": "10ms",
 		"topics": "orders,not possible", "publishTopic": "orders",

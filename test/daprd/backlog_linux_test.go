@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/kafkatest"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
@@ -129,7 +130,7 @@ func TestBacklogStaysWithinTheMemoryLimit(t *testing.T) {
 		},
 		"kafka": func(t *testing.T) string {
 			t.Helper()
-			address, _ := servers.Kafka(t, append([]string{"healthy"}, topics...)...)
+			address, _ := kafkatest.Broker(t, append([]string{"healthy"}, topics...)...)
 			return component("pubsub", "pubsub.kafka", "brokers="+address, "authType=none", "initialOffset=oldest")
 		},
 	} {

@@ -28,6 +28,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/kafkatest"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
@@ -406,7 +407,7 @@ func TestMessagesOfBrokersArriveUntilTheAppHasProcessedThem(t *testing.T) {
 		},
 		"bindings.kafka": func(tb testing.TB) []string {
 			tb.Helper()
-			address, _ := servers.Kafka(tb, "orders")
+			address, _ := kafkatest.Broker(tb, "orders")
 			return []string{
 				"brokers=" + address, "authType=none", "topics=orders", "publishTopic=orders", "consumerGroup=shop",
 				"backOffDuration=10ms",

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/kafkatest"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
@@ -71,8 +72,8 @@ func placed(name string, replicas ...[]int32) kmsg.CreateTopicsRequestTopic {
 func TestKafkaWithTwoBrokers(t *testing.T) {
 	t.Parallel()
 	cluster := servers.NewKafkaPair(t)
-	servers.CreateKafkaTopic(t, cluster.Address, placed("orders", []int32{2, 1}))
-	servers.CreateKafkaTopic(t, cluster.Address, placed("audit", []int32{1}, []int32{2}))
+	kafkatest.CreateTopic(t, cluster.Address, placed("orders", []int32{2, 1}))
+	kafkatest.CreateTopic(t, cluster.Address, placed("audit", []int32{1}, []int32{2}))
 	admin, err := kgo.NewClient(kgo.SeedBrokers(cluster.Address))
 	require.NoError(t, err)
 	defer admin.Close()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/kafkatest"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
@@ -99,6 +100,6 @@ func cutMQTT(t *testing.T, _ string) (resource string, restart func()) {
 
 func cutKafka(t *testing.T, _ string) (resource string, restart func()) {
 	t.Helper()
-	address, disconnect := servers.Kafka(t, "t")
+	address, disconnect := kafkatest.Broker(t, "t")
 	return component("pubsub", "pubsub.kafka", "brokers="+address, "authType=none", "initialOffset=oldest"), disconnect
 }

@@ -22,14 +22,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
-	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/natstest"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
 
 // jetStreamURL starts a NATS server with the bucket "state".
 func jetStreamURL(tb testing.TB) string {
 	tb.Helper()
-	url := "nats://" + servers.JetStream(tb, "unused")
+	url := "nats://" + natstest.JetStream(tb, "unused")
 	conn, err := nats.Connect(url, nats.Timeout(eventually.Limit))
 	require.NoError(tb, err)
 	defer conn.Close()

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/kafka"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/kafkatest"
 )
 
 // TestSubscriptionsComeAndGo starts and ends subscriptions to one topic while another topic has events.
@@ -21,7 +21,7 @@ import (
 // processed.
 func TestSubscriptionsComeAndGo(t *testing.T) {
 	t.Parallel()
-	address, _ := servers.Kafka(t, "busy", "other")
+	address, _ := kafkatest.Broker(t, "busy", "other")
 	driver := kafka.NewPubSub(telemetry.ForDriver(telemetry.Discard()))
 	t.Cleanup(func() { require.NoError(t, driver.Close()) })
 	require.NoError(t, driver.Init(t.Context(), pubsub.Metadata{Base: metadata.Base{Properties: map[string]string{

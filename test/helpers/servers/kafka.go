@@ -11,10 +11,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 )
 
@@ -68,7 +64,7 @@ func kafkaResponds(address string) error {
 }
 
 // ApacheKafka starts a Kafka server, which creates each topic at its first use. All clients connect
-// through the cable. [Kafka] starts much faster.
+// through the cable. kafkatest.Broker starts much faster.
 func ApacheKafka(tb testing.TB) *Cable {
 	tb.Helper()
 	cable, _ := ApacheKafkaWithTwoCables(tb)
@@ -127,23 +123,4 @@ func (k *KafkaPair) StopSecond() {
 	k.tb.Helper()
 	terminate(k.second.Process)
 	eventually.True(k.tb, func() bool { return errors.Is(k.second.Process.Signal(syscall.Signal(0)), os.ErrProcessDone) }, "broker 2 has ended")
-}
-
-// CreateKafkaTopic creates a topic once the brokers that it needs have registered.
-func CreateKafkaTopic(tb testing.TB, address string, topic kmsg.CreateTopicsRequestTopic) {
-	tb.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(address))
-	if err != nil {
-		tb.Fatal(err)
-	}
-	defer client.Close()
-	request := kmsg.NewPtrCreateTopicsRequest()
-	request.Topics = append(request.Topics, topic)
-	eventually.NoError(tb, eventually.Limit, func() error {
-		response, err := request.RequestWith(tb.Context(), client)
-		if err != nil || response.Topics[0].ErrorCode == kerr.TopicAlreadyExists.Code {
-			return err
-		}
-		return kerr.ErrorForCode(response.Topics[0].ErrorCode)
-	})
 }

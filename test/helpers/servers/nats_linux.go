@@ -1,30 +1,23 @@
 package servers
 
 import (
-	"context"
 	"net"
 	"os/exec"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
-
-	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
 )
 
 // NATSCluster is three NATS servers with JetStream, each in its own process.
 type NATSCluster struct {
 	// URLs has the address of each server, nats://host:port. The name of a server is its index.
-	URLs []string
-	// JetStream is a client of the cluster.
-	JetStream jetstream.JetStream
-	commands  []*exec.Cmd
+	URLs     []string
+	commands []*exec.Cmd
 }
 
-// NewNATSCluster starts a cluster. Its stream "events" keeps the events of the topics on all servers.
-func NewNATSCluster(tb testing.TB, topics ...string) *NATSCluster {
+// NewNATSCluster starts a cluster. natstest.Cluster also creates a stream.
+func NewNATSCluster(tb testing.TB) *NATSCluster {
 	tb.Helper()
 	const size = 3
 	program := find(tb, "nats-server", "/usr/sbin")
@@ -40,23 +33,6 @@ func NewNATSCluster(tb testing.TB, topics ...string) *NATSCluster {
 			return c.commands[i]
 		}, func(address string) error { return talk(address, "", "INFO") })
 		c.URLs = append(c.URLs, "nats://"+address)
-	}
-	conn, err := nats.Connect(c.URLs[0], nats.Timeout(time.Minute))
-	if err != nil {
-		tb.Fatal(err)
-	}
-	tb.Cleanup(conn.Close)
-	c.JetStream, err = jetstream.New(conn)
-	if err == nil {
-		err = waitUntilReady(func() error { // the servers first elect a leader
-			ctx, cancel := context.WithTimeout(tb.Context(), time.Second)
-			defer cancel()
-			_, err := c.JetStream.CreateStream(ctx, jetstream.StreamConfig{Name: "events", Subjects: topics, Replicas: size})
-			return err
-		}, nil)
-	}
-	if err != nil {
-		tb.Fatal(err)
 	}
 	return c
 }

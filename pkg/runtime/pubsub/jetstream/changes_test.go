@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
 	"github.com/hyperdapr/dapr/test/helpers/lockedbuffer"
-	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/natstest"
 )
 
 type properties = map[string]string
@@ -114,7 +114,7 @@ func TestADurableNameStaysWithItsTopic(t *testing.T) {
 // The prefix leads to a relay that refuses updates, as a server of version 2.9 does for maxDeliver.
 func TestARefusedUpdateKeepsTheConsumer(t *testing.T) {
 	t.Parallel()
-	address := servers.JetStream(t, "a")
+	address := natstest.JetStream(t, "a")
 	conn, err := nats.Connect(address, nats.Timeout(patience))
 	require.NoError(t, err)
 	defer conn.Close()

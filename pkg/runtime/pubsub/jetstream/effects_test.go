@@ -19,6 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/jetstream"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/natstest"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
 
@@ -96,7 +97,7 @@ func TestSettingsReachTheConsumer(t *testing.T) {
 // Settings of pubsub.jetstream: domain, apiPrefix.
 func TestSubjectsOfTheAPI(t *testing.T) {
 	t.Parallel()
-	address := servers.JetStream(t, "a")
+	address := natstest.JetStream(t, "a")
 	for _, tt := range [][3]string{{"domain", "hub", "$JS.hub.API"}, {"apiPrefix", "imported", "imported"}} {
 		for _, durable := range []string{"", "mine"} {
 			requests := spy(t, address, tt[2]+".CONSUMER.INFO.events.*")
@@ -117,7 +118,7 @@ func TestSubjectsOfTheAPI(t *testing.T) {
 // Settings of pubsub.jetstream: concurrency, concurrencyMode.
 func TestConcurrency(t *testing.T) {
 	t.Parallel()
-	address := servers.JetStream(t, "a")
+	address := natstest.JetStream(t, "a")
 	for _, setting := range []string{"concurrency", "concurrencyMode"} {
 		for mode, want := range map[string]int{"": 10, "single": 1, "parallel": 100} {
 			require.Equal(t, want, open(t, address, map[string]string{setting: mode}).(pubsub.Declarer).Behaviour().Parallel, setting, mode)
@@ -128,7 +129,7 @@ func TestConcurrency(t *testing.T) {
 // Settings of pubsub.jetstream: heartbeat.
 func TestRequestsForEvents(t *testing.T) {
 	t.Parallel()
-	address := servers.JetStream(t, "a")
+	address := natstest.JetStream(t, "a")
 	requests := spy(t, address, "$JS.API.CONSUMER.MSG.NEXT.>")
 	d := open(t, address, map[string]string{"heartbeat": "9s"})
 	publish(t, d, "x")
@@ -224,7 +225,7 @@ func TestBulkPublish(t *testing.T) {
 
 func TestPushConsumersShareTheConnection(t *testing.T) {
 	t.Parallel()
-	cable := servers.NewCable(t, servers.JetStream(t, "t.>"))
+	cable := servers.NewCable(t, natstest.JetStream(t, "t.>"))
 	d := open(t, cable.Address, map[string]string{"queueGroupName": "workers"})
 	arrived := make(chan string, 10)
 	for i := range cap(arrived) {

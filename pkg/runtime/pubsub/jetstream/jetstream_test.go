@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/jetstream"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
-	"github.com/hyperdapr/dapr/test/helpers/servers"
+	"github.com/hyperdapr/dapr/test/helpers/natstest"
 )
 
 const patience = time.Minute
@@ -28,7 +28,7 @@ const patience = time.Minute
 // start starts a server that keeps the events of the topics a and b, and returns a driver for it.
 func start(t *testing.T, settings map[string]string) (contrib.PubSub, natsjetstream.Stream) {
 	t.Helper()
-	settings["natsURL"] = "nats://" + servers.JetStream(t, "a", "b")
+	settings["natsURL"] = "nats://" + natstest.JetStream(t, "a", "b")
 	conn, err := nats.Connect(settings["natsURL"], nats.Timeout(patience))
 	require.NoError(t, err)
 	t.Cleanup(conn.Close)
@@ -166,7 +166,7 @@ func TestOrderAfterACrash(t *testing.T) {
 // The server makes a directory of each name. Windows and macOS ignore case, and Windows has many rules.
 func TestNamesOfConsumers(t *testing.T) {
 	t.Parallel()
-	address := servers.JetStream(t, "t.>")
+	address := natstest.JetStream(t, "t.>")
 	pairs := [][2]string{
 		{"app", "t.orders"}, {"app", "t.Orders"}, {"App", "t.orders"}, {"app", "t.*"}, {"app", "t.>"}, {"app", `t.a<"|?:\/`}, {"con", "t.nul"},
 		{"a:t.b", "t.c"}, {"a", "t.b:t.c"}, {"a\tb .", "t.ü"}, {strings.Repeat("n", 1000), "t." + strings.Repeat("n.", 1490) + "n"},
@@ -197,7 +197,7 @@ func TestNamesOfConsumers(t *testing.T) {
 func TestWildcardCharactersInNames(t *testing.T) {
 	t.Parallel()
 	d := jetstream.New(logger.NewLogger(t.Name()))
-	settings := map[string]string{"natsURL": servers.JetStream(t, "t.>"), "consumerID": "app"}
+	settings := map[string]string{"natsURL": natstest.JetStream(t, "t.>"), "consumerID": "app"}
 	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: settings}}))
 	defer d.Close()
 	check := d.(pubsub.Declarer).Behaviour().CheckTopic

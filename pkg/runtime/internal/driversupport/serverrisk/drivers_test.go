@@ -41,6 +41,7 @@ import (
 	redisstate "github.com/hyperdapr/dapr/pkg/runtime/state/redis"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/natstest"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 	"github.com/hyperdapr/dapr/test/helpers/tier"
 )
@@ -198,7 +199,7 @@ func TestMongoDB(t *testing.T) {
 func TestJetStream(t *testing.T) {
 	tier.Second(t, "starts a server")
 	t.Parallel()
-	url := "nats://" + servers.JetStream(t, "unused")
+	url := "nats://" + natstest.JetStream(t, "unused")
 	conn, err := nats.Connect(url, nats.Timeout(eventually.Limit))
 	require.NoError(t, err)
 	defer conn.Close()

@@ -19,6 +19,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
+	"github.com/hyperdapr/dapr/test/helpers/kafkatest"
+	"github.com/hyperdapr/dapr/test/helpers/natstest"
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
@@ -40,7 +42,7 @@ func onStoringBrokers(t *testing.T, test func(t *testing.T, protocol, resources 
 	t.Helper()
 	t.Run("nats http", func(t *testing.T) {
 		t.Parallel()
-		test(t, "http", component("pubsub", "pubsub.jetstream", setting("natsURL", "nats://"+servers.JetStream(t, "t", "raw", "bulk", "dead")), setting("streamName", "events")))
+		test(t, "http", component("pubsub", "pubsub.jetstream", setting("natsURL", "nats://"+natstest.JetStream(t, "t", "raw", "bulk", "dead")), setting("streamName", "events")))
 	})
 	t.Run("redis grpc", func(t *testing.T) {
 		t.Parallel()
@@ -201,7 +203,7 @@ func TestAHolderKeepsAnEventThatItsAppHasNotAnswered(t *testing.T) {
 func TestTheWelcomeNamesTopicsThatABreakpointHolds(t *testing.T) {
 	t.Parallel()
 	s := new(subscriber).deploy(t, "http", component("pubsub", "pubsub.in-memory")+
-		component("narrow", "pubsub.jetstream", setting("natsURL", "nats://"+servers.JetStream(t, "t")), setting("streamName", "events"), setting("maxAckPending", "3"))+
+		component("narrow", "pubsub.jetstream", setting("natsURL", "nats://"+natstest.JetStream(t, "t")), setting("streamName", "events"), setting("maxAckPending", "3"))+
 		subscription("pubsub", "free")+subscription("pubsub", "ordered", "metadata: {orderedBy: subject}")+subscription("narrow", "t"))
 	stream, err := s.SubscribeTopicEventsAlpha1(t.Context())
 	require.NoError(t, err)
@@ -279,7 +281,7 @@ func TestTakeAllTakesEventsBindingsAndJobs(t *testing.T) {
 func TestInputBindingsFollowTheirBaggage(t *testing.T) {
 	t.Parallel()
 	pod, ann := new(posts), &posts{hang: true}
-	address, _ := servers.Kafka(t, "t")
+	address, _ := kafkatest.Broker(t, "t")
 	s := start(t, "a", rig.Given{Program: "daprd-all", Env: []string{joinable}, AppPort: rig.ServeApp(t, pod), Resources: component("queue", "bindings.kafka",
 		setting("brokers", address), setting("topics", "t"), setting("publishTopic", "t"), setting("consumerGroup", "g"), setting("authType", "none"), setting("initialOffset", "oldest"))})
 	s.WaitFor("/v1.0/healthz")
