@@ -273,6 +273,12 @@ func (o *RunOptions) checkCommand() error {
 	if len(o.Command) == 0 {
 		return nil
 	}
+	isPath := filepath.Base(o.Command[0]) != o.Command[0]
+	for _, stage := range o.DependsOn {
+		if isPath && stage == Completed {
+			return nil // That step may create the program, such as .venv/bin/python.
+		}
+	}
 	if _, _, err := lookpath.Find(o.Dir, o.Env, o.Command[0]); err != nil {
 		return notFound(o.Command[0], err)
 	}

@@ -25,6 +25,16 @@ func TestACommandThatIsNotFound(t *testing.T) {
 	require.ErrorContains(t, notFound("none", err), `the app's command "none" was not found`)
 }
 
+func TestAnEarlierStepMayCreateTheCommand(t *testing.T) {
+	check := func(command string, stage Stage) error {
+		o := RunOptions{Dir: t.TempDir(), Command: []string{command}, DependsOn: map[string]Stage{"install": stage}}
+		return o.checkCommand()
+	}
+	require.NoError(t, check(".venv/bin/python", Completed))
+	require.ErrorContains(t, check(".venv/bin/python", Healthy), "was not found")
+	require.ErrorContains(t, check("nod", Completed), "was not found")
+}
+
 // Commands in other directories must find the sockets.
 func TestTheDirectoryOfSocketsIsAbsolute(t *testing.T) {
 	t.Chdir(t.TempDir())
