@@ -18,12 +18,12 @@ func newCmdInit(f *cmdutil.Factory) *cobra.Command {
 	var onlyPrint bool
 	cmd := &cobra.Command{
 		Use:   "init RUNNER [DIR]",
-		Short: "Write the setup for a test runner: pytest, node, go or junit",
+		Short: "Write the setup for a test runner: pytest, node, go, junit or xunit",
 		Long: `Write one file into the directory of your tests, by default the current one. It gives each
 test file its own environment, and has helpers for the clock, mocks and faults. It needs
 no library, and works under "dapr test" and from an IDE.
 
-RUNNER is pytest, node (for node:test), go or junit. No file is overwritten.`,
+RUNNER is pytest, node (for node:test), go, junit or xunit. No file is overwritten.`,
 		Example: `  dapr test init pytest tests
   dapr test init junit src/test/java/com/example`,
 		Args: cmdutil.ArgsAsInUse(1, 2),

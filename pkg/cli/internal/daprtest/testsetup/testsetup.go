@@ -7,17 +7,17 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/system/newfile"
 	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
-// "make lint" checks the copies of these files in samples/checkout/tests.
+// "make lint" checks the copies of these files in samples/checkout/tests. test/starter compiles the one for C#.
 //
-//go:embed files/*.py files/*.mjs files/*.txt files/*.java
+//go:embed files/*.py files/*.mjs files/*.txt files/*.java files/*.cs
 var files embed.FS
 
 // runner describes the set-up for one test runner.
@@ -43,6 +43,10 @@ test("a day later", async () => { await dapr.advance("1d"); });`},
 }`},
 	"junit": {template: "DaprEnvironment.java", fit: fitJava, command: "mvn test", example: `@RegisterExtension static final DaprEnvironment dapr = new DaprEnvironment();
 @Test void aDayLater() { dapr.advance("1d"); }`},
+	"xunit": {template: "DaprEnvironment.cs", command: "dotnet test", example: `public class ClockTests(DaprEnvironment dapr) : IClassFixture<DaprEnvironment>
+{
+    [Fact] public void ADayLater() { dapr.Reset(); dapr.Advance("1d"); }
+}`},
 }
 
 // Runners returns the names of the test runners, sorted.
@@ -83,24 +87,14 @@ func New(name, dir string) (*Setup, error) {
 // Write creates the file and its directory. It never changes a file that exists: created is false if that has the same
 // text, and any other text is an error.
 func (s *Setup) Write() (created bool, err error) {
-	if err := os.MkdirAll(filepath.Dir(s.Path), 0o755); err != nil {
-		return false, fmt.Errorf("create the directory of the tests: %w", err)
-	}
-	file, err := os.OpenFile(s.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	err = newfile.Write(s.Path, s.Text)
 	if errors.Is(err, fs.ErrExist) {
 		if text, err := textfile.Read(s.Path); err == nil && withUnixLines(text) == s.Text {
 			return false, nil
 		}
 		return false, fmt.Errorf("%s exists, and is not overwritten: move it away, or merge the output of --print into it", s.Path)
 	}
-	if err != nil {
-		return false, err
-	}
-	_, err = file.WriteString(s.Text)
-	if err = errors.Join(err, file.Close()); err != nil {
-		return false, errors.Join(err, os.Remove(s.Path))
-	}
-	return true, nil
+	return err == nil, err
 }
 
 func withUnixLines(text []byte) string { return strings.ReplaceAll(string(text), "\r\n", "\n") }
