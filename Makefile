@@ -51,7 +51,7 @@ HUGO := .cache/bin/hugo
 LICENSES := bin/THIRD_PARTY_LICENSES
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build payload image check test-quick test test-all test-both-tiers compile-test compile-test-both-tiers coverage fuzz test-simulation test-mutations test-regressions test-faults test-walkthrough test-kubernetes test-first-cluster test-second-cluster lint lint-samples bench soak demo cross docs clean daprd daprd-all controlplane test-windows test-archives site test-site screenshot
+.PHONY: help deps build payload image check test-quick test test-all test-both-tiers compile-test compile-test-both-tiers coverage fuzz test-simulation test-mutations test-regressions test-faults test-walkthrough test-kubernetes test-first-cluster test-second-cluster lint lint-samples lint-starter bench soak demo cross docs clean daprd daprd-all controlplane test-windows test-archives site test-site screenshot
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -177,7 +177,7 @@ test-archives: ## run the archives in RELEASE_DIR (dist) for Linux arm64 with qe
 	done
 
 # golangci-lint is last because it uses every core, which matters when it is the last step of .ci/run that still runs.
-lint: lint-samples ## run golangci-lint, shellcheck, actionlint, ESLint, tsc, ruff and ty, and check the code for other platforms
+lint: lint-samples lint-starter ## run golangci-lint, shellcheck, actionlint, ESLint, tsc, ruff and ty, and check the code for other platforms
 	git ls-files -z -- .ci '*.sh' | xargs -0 shellcheck
 	PATH="$$PATH:$(CURDIR)/.cache/bin" actionlint
 	test/dashboard/node_modules/.bin/eslint --config test/dashboard/eslint.config.js pkg/cli/dashboard/assets test/dashboard
@@ -207,6 +207,17 @@ lint-samples:
 		--typeRoots test/docs/node_modules/@types --types node $(SETUPS)/*.mjs test/regressions/*.mjs
 	$(SETTINGS) go vet -C $(SETUPS)
 	! gofmt -l $(SETUPS) | grep .
+
+# test/starter runs the compilers of Go, Java and C# with warnings as errors, because they need a whole project.
+STARTER := pkg/cli/internal/starter/_templates
+lint-starter:
+	@.ci/deps lint
+	$(RUFF) check --no-cache --config test/sdks/python/ruff.toml --config 'src = ["$(STARTER)/python"]' --extend-select ANN $(STARTER)/python
+	$(RUFF) format --no-cache --config test/sdks/python/ruff.toml --diff $(STARTER)/python
+	$(TY_CHECK) --python .cache/python/starter --extra-search-path $(STARTER)/python --extra-search-path $(SETUPS) $(STARTER)/python
+	test/dashboard/node_modules/.bin/eslint --config test/dashboard/eslint.config.js $(STARTER)/javascript
+	test/dashboard/node_modules/.bin/tsc --project test/starter/jsconfig.json
+	! gofmt -l $(STARTER)/go | grep .
 
 # The demo needs no daprd-all. A dapr without a payload installs the programs beside it.
 demo: ## run two apps with their sidecars, and kill a third in the middle of a workflow

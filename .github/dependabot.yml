@@ -24,6 +24,7 @@ updates:
 
   - package-ecosystem: npm
     directories:
+      - /pkg/cli/internal/starter/_templates/javascript
       - /samples/carts
       - /samples/checkout
       - /samples/hello/node

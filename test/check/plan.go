@@ -20,6 +20,7 @@ var moreReads = map[string][]string{
 	"test/dotnet":     {"test/dotnet/shop"},
 	"test/java":       {"test/java/shop", "test/java/tests", "test/helpers/javaapp/pom.xml"},
 	"test/dashboard":  {"samples/checkout", "test/dashboard/stories"},
+	"test/starter":    {"pkg/cli/internal/starter/_templates", "pkg/cli/internal/daprtest/testsetup/files"},
 	"test/production": {"samples"},
 	"test/docs":       {"*.md", "docs/*.md", "docs/*/*.md", "docs/*.svg", "docs/*.png", "docs/session.txt", "samples", "test/*/README.md", "test/java/shop", "test/java/tests"},
 }
@@ -105,7 +106,7 @@ func affectedTargets(changed []string) (targets []string) {
 // owner returns the directory of the package to which a file belongs, or "." if there is none.
 func (t *tree) owner(file string) string {
 	dir := path.Dir(file)
-	if path.Ext(file) == ".go" && !isTestdata(file) {
+	if path.Ext(file) == ".go" && !isTestdata(file) && !isTemplate(file) {
 		return dir // even if the package is deleted: its importers must be checked
 	}
 	for dir != "." && t.packages[dir] == nil {

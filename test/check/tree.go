@@ -64,7 +64,7 @@ func readTree(root fs.FS, files []string) (*tree, error) {
 			continue // git lists a deleted file until the deletion is staged
 		}
 		t.exists[file] = true
-		if path.Ext(file) != ".go" || isTestdata(file) || matchesAny(otherModules, file) {
+		if path.Ext(file) != ".go" || isTestdata(file) || isTemplate(file) || matchesAny(otherModules, file) {
 			continue
 		}
 		source, err := fs.ReadFile(root, file)
@@ -144,6 +144,9 @@ func unquote(literal *ast.BasicLit) string {
 
 func isTest(file string) bool     { return strings.HasSuffix(file, "_test.go") }
 func isTestdata(file string) bool { return strings.Contains(file, "/testdata/") }
+
+// isTemplate reports whether a file belongs to a project of "dapr new", whose Go files are data of this module.
+func isTemplate(file string) bool { return strings.Contains(file, "/_templates/") }
 
 // matches reports whether the pattern matches the file or names a directory above it.
 func matches(pattern, file string) bool {

@@ -10,5 +10,5 @@ export default [
   ...typescript.configs.recommended.map((config) => ({ ...config, files: ["**/*.ts"] })),
   { rules: { eqeqeq: "error", "no-eval": "error", "no-implied-eval": "error", "no-var": "error", "prefer-const": "error" } },
   { languageOptions: { globals: globals.browser } },
-  { files: ["test/**", "samples/**"], languageOptions: { globals: globals.node } },
+  { files: ["test/**", "samples/**", "**/_templates/**"], languageOptions: { globals: globals.node } },
 ];

@@ -143,7 +143,7 @@ func sources(t *testing.T, visit func(path string, fset *token.FileSet, file *as
 // ignored files and nested modules.
 func walk(t *testing.T, visit func(path string)) {
 	t.Helper()
-	skipped := []string{".git", ".cache", "bin", "dist", "node_modules", "testdata"}
+	skipped := []string{".git", ".cache", "bin", "dist", "node_modules", "testdata", "_templates"}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:

@@ -87,7 +87,7 @@ func TestCommonForms(t *testing.T) {
 	assert.Empty(t, unused, "these exceptions are not needed")
 
 	help, _, _ := p.run("--help")
-	require.Regexp(t, `\A[^:]*\nUsage:\n(  .*\n)+\nExamples:\n(  .*\n|\n)+Get started:\n  init .*\n  run `, help)
+	require.Regexp(t, `\A[^:]*\nUsage:\n(  .*\n)+\nExamples:\n(  .*\n|\n)+Get started:\n  init .*\n  new .*\n  run `, help)
 }
 
 // These find a flag by its name, which comes first, or by its help.

@@ -24,6 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/backup"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/mcp"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/migrate"
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/newcmd"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/storecmd"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/invoke"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/lint"
@@ -71,7 +72,10 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 		Use:   "dapr",
 		Short: "Run apps with the Hyperdapr sidecar",
 		Long:  banner,
-		Example: `  # Install the runtime on this machine, without network or containers
+		Example: `  # Create a project with two apps, a workflow and tests
+  dapr new shop --language python
+
+  # Install the runtime on this machine, without network or containers
   dapr init
 
   # Run an app with its sidecar, and call it
@@ -111,7 +115,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 	cmd.PersistentFlags().StringVar(&f.RuntimePath, "runtime-path", "", "Directory that contains the runtime directory .dapr (default: the home directory)")
 
 	// The help keeps the order of the groups, and sorts the commands in each.
-	addGroup(cmd, "Get started", initcmd.NewCmdInit(f), run.NewCmdRun(f), stop.NewCmdStop(f))
+	addGroup(cmd, "Get started", initcmd.NewCmdInit(f), newcmd.NewCmdNew(f), run.NewCmdRun(f), stop.NewCmdStop(f))
 	addGroup(cmd, "Monitor and manage apps",
 		list.NewCmdList(f),
 		dashboard.NewCmdDashboard(f),

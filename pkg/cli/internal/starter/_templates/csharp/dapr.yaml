@@ -1,0 +1,18 @@
+version: 1
+dashboard: true
+common:
+  configFilePath: config.yaml
+  env:
+    Logging__LogLevel__Default: Warning
+    Logging__LogLevel__Shop: Information
+apps:
+- appID: billing
+  appDirPath: Billing
+  appPort: 0                  # a free port, which ASP.NET Core gets too
+  command: [dotnet, run]
+  watch: [.]
+- appID: orders
+  appDirPath: Orders
+  appPort: 0
+  command: [dotnet, run]
+  watch: [.]

@@ -1,0 +1,15 @@
+version: 1
+dashboard: true
+common:
+  configFilePath: config.yaml
+apps:
+- appID: billing
+  appDirPath: billing
+  appPort: 0                  # a free port, which the app reads from APP_PORT
+  command: [go, run, .]
+  watch: [., ../internal]
+- appID: orders
+  appDirPath: orders
+  appPort: 0
+  command: [go, run, .]
+  watch: [., ../internal]

@@ -1,0 +1,44 @@
+// Package web serves the routes of an app, and forwards their trace context.
+package web
+
+import (
+	"context"
+	"encoding/json"
+	"log"
+	"net/http"
+	"os"
+	"time"
+
+	"google.golang.org/grpc/metadata"
+)
+
+// Handler returns the status of a response, and its body: an error, or a value to send as JSON.
+type Handler func(ctx context.Context, r *http.Request) (status int, body any)
+
+func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	status, body := h(InTrace(r.Context(), r.Header.Get("traceparent")), r)
+	if err, failed := body.(error); failed {
+		http.Error(w, err.Error(), status)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	if err := json.NewEncoder(w).Encode(body); err != nil {
+		log.Printf("respond to %s: %v", r.Pattern, err)
+	}
+}
+
+// InTrace returns a context in which calls of the sidecar continue a trace, so that one order is one trace.
+func InTrace(ctx context.Context, traceparent string) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, "traceparent", traceparent)
+}
+
+// Serve serves the routes on the port that "dapr run" has chosen.
+func Serve(routes map[string]Handler) error {
+	mux := http.NewServeMux()
+	for pattern, handler := range routes {
+		mux.Handle(pattern, handler)
+	}
+	server := http.Server{Addr: "127.0.0.1:" + os.Getenv("APP_PORT"), Handler: mux, ReadHeaderTimeout: time.Minute}
+	return server.ListenAndServe()
+}

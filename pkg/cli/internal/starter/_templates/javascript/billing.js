@@ -1,0 +1,48 @@
+// Charges for orders, and writes an invoice for each sale.
+
+import "./tracing.js";
+import { DaprClient, LogLevel } from "@dapr/dapr";
+import express from "express";
+
+/** @import { Sale } from "./checkout.js" */
+
+const STORE = "statestore";
+
+const dapr = new DaprClient({ logger: { level: LogLevel.Warn } });
+const app = express().use(express.json({ type: ["application/json", "application/cloudevents+json"] }));
+
+/**
+ * @param {string} key
+ * @param {unknown} value
+ */
+async function save(key, value) {
+  const { error } = await dapr.state.save(STORE, [{ key, value }]);
+  if (error) throw error; // The SDK does not throw it.
+}
+
+// If a handler of Express throws, its event is delivered again. The SDK's DaprServer would acknowledge it.
+app.get("/dapr/subscribe", (req, res) => res.json([{ pubsubname: "pubsub", topic: "sales", route: "/sales" }]));
+
+// Calls and events can arrive twice. Both handlers write under the order's ID, so a repeat changes nothing.
+// Give that ID to a real payment provider as the idempotency key.
+app.put("/charges/:id", async (req, res) => {
+  await save(`charge-${req.params.id}`, req.body.total);
+  res.end();
+});
+
+app.post("/sales", async (req, res) => {
+  /** @type {Sale} */
+  const sale = req.body.data;
+  await save(`invoice-${sale.orderId}`, sale);
+  console.log(`Invoice for order ${sale.orderId}: ${sale.item}, ${sale.total}`);
+  res.end();
+});
+
+app.get("/invoices/:id", async (req, res) => {
+  // The SDK puts the key into a URL as it is.
+  const invoice = await dapr.state.get(STORE, encodeURIComponent(`invoice-${req.params.id}`));
+  if (!invoice) return res.status(404).send("No invoice has this ID.");
+  res.json(invoice);
+});
+
+app.listen(Number(process.env.APP_PORT), "127.0.0.1");

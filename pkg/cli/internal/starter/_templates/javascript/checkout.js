@@ -1,0 +1,58 @@
+// The workflow of an order, and its activities.
+
+import { DaprClient, HttpMethod, LogLevel, WorkflowRuntime } from "@dapr/dapr";
+import { inTrace } from "./tracing.js";
+
+/** @import { WorkflowActivityContext, WorkflowContext } from "@dapr/dapr" */
+/** @import { Trace } from "./tracing.js" */
+/** @typedef {{ item: string, total: number, trace?: Trace }} Order */
+/** @typedef {{ orderId: string, item: string, total: number }} Sale */
+
+const APPROVAL_LIMIT = 1000;
+const THREE_DAYS = 3 * 24 * 3600;
+
+export const dapr = new DaprClient({ logger: { level: LogLevel.Warn } });
+
+/**
+ * A workflow's code is replayed after each step, so all I/O belongs in activities.
+ * @param {WorkflowContext} ctx
+ * @param {Order} order
+ * @returns {AsyncGenerator<unknown, string>}
+ */
+async function* checkout(ctx, { item, total, trace }) {
+  const orderId = ctx.getWorkflowInstanceId();
+  if (total > APPROVAL_LIMIT) {
+    if (!ctx.isReplaying()) console.log(`Order ${orderId} needs an approval`);
+    const approval = ctx.waitForExternalEvent("approval");
+    const first = yield ctx.whenAny([approval, ctx.createTimer(THREE_DAYS)]);
+    if (first !== approval) return "expired";
+  }
+
+  const sale = { orderId, item, total };
+  yield ctx.callActivity("Charge", { sale, trace });
+  yield ctx.callActivity("Announce", { sale, trace });
+  return "paid";
+}
+
+/**
+ * An activity can run twice, so the order's ID is the key of its charge. config.yaml sets the retries.
+ * @param {WorkflowActivityContext} ctx
+ * @param {{ sale: Sale, trace?: Trace }} input
+ */
+async function charge(ctx, { sale, trace }) {
+  await inTrace(trace, () => dapr.invoker.invoke("billing", `charges/${sale.orderId}`, HttpMethod.PUT, sale));
+}
+
+/**
+ * @param {WorkflowActivityContext} ctx
+ * @param {{ sale: Sale, trace?: Trace }} input
+ */
+async function announce(ctx, { sale, trace }) {
+  const { error } = await inTrace(trace, () => dapr.pubsub.publish("pubsub", "sales", sale));
+  if (error) throw error; // The SDK does not throw it.
+}
+
+export const runtime = new WorkflowRuntime()
+  .registerWorkflowWithName("Checkout", checkout)
+  .registerActivityWithName("Charge", charge)
+  .registerActivityWithName("Announce", announce);

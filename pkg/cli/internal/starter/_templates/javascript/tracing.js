@@ -1,0 +1,28 @@
+// Forwards the trace context of each HTTP request to the sidecar, so that one order is one trace. Import this file first.
+
+import { context, propagation } from "@opentelemetry/api";
+import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
+import { W3CTraceContextPropagator } from "@opentelemetry/core";
+import { HttpInstrumentation } from "@opentelemetry/instrumentation-http";
+
+context.setGlobalContextManager(new AsyncLocalStorageContextManager());
+propagation.setGlobalPropagator(new W3CTraceContextPropagator());
+new HttpInstrumentation().enable();
+
+/** @typedef {{ traceparent?: string }} Trace */
+
+/** The SDK gives an activity no trace context, so this one travels in the workflow's input. @returns {Trace} */
+export function currentTrace() {
+  const trace = {};
+  propagation.inject(context.active(), trace);
+  return trace;
+}
+
+/**
+ * @template T
+ * @param {Trace | undefined} trace
+ * @param {() => T} work
+ */
+export function inTrace(trace, work) {
+  return context.with(propagation.extract(context.active(), trace), work);
+}

@@ -1,0 +1,54 @@
+"""Takes orders, and runs a workflow for each."""
+
+import json
+import os
+from collections.abc import AsyncGenerator
+from contextlib import asynccontextmanager
+
+import uvicorn
+from dapr.ext.workflow import DaprWorkflowClient, WorkflowStatus
+from fastapi import FastAPI, HTTPException
+
+from checkout import ONLY_WARNINGS, checkout, runtime
+from models import Order
+from tracing import continue_trace
+
+ENDED = (WorkflowStatus.COMPLETED, WorkflowStatus.FAILED, WorkflowStatus.TERMINATED)
+
+
+@asynccontextmanager
+async def run_workflows(app: FastAPI) -> AsyncGenerator[None]:
+    runtime.start()
+    yield
+    runtime.shutdown()
+
+
+workflows = DaprWorkflowClient(logger_options=ONLY_WARNINGS)
+app = FastAPI(lifespan=run_workflows)
+app.middleware("http")(continue_trace)
+
+
+@app.post("/orders", status_code=202)
+def place_order(order: Order) -> dict[str, str]:
+    return {"id": workflows.schedule_new_workflow(checkout, input=order)}
+
+
+@app.get("/orders/{order_id}")
+def get_order(order_id: str) -> dict[str, str | None]:
+    state = workflows.get_workflow_state(order_id)
+    if state is None:
+        raise HTTPException(404, "No order has this ID.")
+    return {"status": state.runtime_status.name, "result": json.loads(state.serialized_output or "null")}
+
+
+@app.post("/orders/{order_id}/approve", status_code=202)
+def approve_order(order_id: str) -> dict[str, str]:
+    state = workflows.get_workflow_state(order_id)
+    if state is None or state.runtime_status in ENDED:
+        raise HTTPException(404, "No open order has this ID.")
+    workflows.raise_workflow_event(order_id, "approval", data=True)
+    return {"id": order_id}
+
+
+if __name__ == "__main__":
+    uvicorn.run(app, port=int(os.environ["APP_PORT"]), log_level="warning")
