@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,7 @@ var (
 type apiServer struct {
 	url, token string
 	overlap    *overlapDetector
+	loan       *loan
 	server     *http.Server
 	// stopped is closed when the server has stopped accepting connections.
 	stopped chan struct{}
@@ -53,12 +55,24 @@ func (e *environment) startAPI(clock *testclock.Clock, res *resources) (*apiServ
 		url:     "http://" + listener.Addr().String(),
 		token:   rand.Text(),
 		overlap: newOverlapDetector(),
+		loan:    &e.loan,
 		stopped: make(chan struct{}),
 	}
 	mux := http.NewServeMux()
 	addClockRoutes(mux, clock)
-	handle(mux, "POST /environments", e.run.addEnvironment)
-	handle(mux, "DELETE /environment", func(_ *http.Request, in returnRequest) (any, error) {
+	handle(mux, "POST /environments", func(r *http.Request, in environmentRequest) (any, error) {
+		if err := e.run.checkRequest(in); err != nil {
+			return nil, err
+		}
+		if variables := e.loan.take(in); variables != nil {
+			return variables, nil
+		}
+		return e.run.addEnvironment(r.Context(), in)
+	})
+	handle(mux, "DELETE /environment", func(r *http.Request, in returnRequest) (any, error) {
+		if e.loan.end() {
+			return e.reportLoan(r.Context(), in.Passed)
+		}
 		s.deleteRequested.Store(e.owner != nil)
 		return e.serveDelete(in)
 	})
@@ -100,9 +114,17 @@ func (s *apiServer) guard(mux *http.ServeMux) http.Handler {
 			writeError(w, http.StatusNotFound, fmt.Sprintf(
 				"there is no route %s %s: use GET /clock, /events, /calls, /received or /report, POST /advance, /quiet, /reset, /mocks, /trigger, /configure, /faults or /environments, or DELETE /faults, /mocks or /environment", r.Method, r.URL.Path))
 		default:
+			if usesEnvironment(r) {
+				s.loan.noteUse()
+			}
 			s.overlap.serve(w, r, mux)
 		}
 	})
+}
+
+// usesEnvironment reports whether a request shows that a test works in this environment. Apps read the clock too.
+func usesEnvironment(r *http.Request) bool {
+	return !slices.Contains([]string{"/clock", "/environments", "/environment"}, r.URL.Path)
 }
 
 func (s *apiServer) hasToken(r *http.Request) bool {

@@ -19,7 +19,11 @@ func (e *environment) runCommand(ctx, forced context.Context) (code int, err err
 	if err != nil {
 		return 0, err
 	}
-	cmd := lookpath.Command("", e.commandEnv(), e.opts.Command[0], e.opts.Command[1:]...)
+	env := e.commandEnv()
+	if e.tape == nil { // A recording belongs to the name of its environment.
+		e.loan.offer(changedVariables(e.opts.Env, env))
+	}
+	cmd := lookpath.Command("", env, e.opts.Command[0], e.opts.Command[1:]...)
 	cmd.Stdout = e.opts.Out
 	cmd.Stderr = e.opts.Err
 	if e.opts.In != nil {

@@ -9,7 +9,7 @@
 //     and its own local service with the broker, the stores and the scheduler.
 //   - An owner is the test or the shell that has asked for an environment, with "dapr test up" or POST /environments. It
 //     gets the environment's variables, and gives the environment back when it is done. An environment without an owner
-//     runs the test command, and ends with it.
+//     runs the test command, and ends with it. One test can borrow that environment: see loan.
 //
 // To follow an environment from its start to its end, begin with environment.execute.
 //

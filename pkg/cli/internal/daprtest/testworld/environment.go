@@ -34,6 +34,7 @@ type environment struct {
 	isFirst bool
 	// owner is nil if the environment runs the command.
 	owner *owner
+	loan  loan
 	// name is the one that a test has given to a further environment, or is empty.
 	name string
 
@@ -243,12 +244,13 @@ func (e *environment) startClock() (*testclock.Clock, error) {
 func (e *environment) stopAppsAndReport(ctx, forced context.Context, out *outcome) {
 	// Crashes count only if the tests have run. After a failed start, the error already names the app.
 	tested := e.ready && !out.Interrupted
+	isReported := e.loan.is(loanReported)
 
 	// These steps ask the sidecars, which must still run.
 	if e.ready {
 		e.describeKeptApps(forced)
 	}
-	if tested {
+	if tested && !isReported {
 		out.forOwner = e.reportUnusedFaults(ctx)
 	}
 	if tested && !out.needsReport {
@@ -268,7 +270,9 @@ func (e *environment) stopAppsAndReport(ctx, forced context.Context, out *outcom
 		crashLines, err = crashes(e.apps)
 		out.addError(err)
 	}
-	if out.needsReport {
+	if out.needsReport && isReported && out.err == nil {
+		out.Report = out.furtherReport
+	} else if out.needsReport {
 		logs := logLines(e.apps.Members())
 		traces := e.failedTraces(ctx)
 		out.Report = slices.Concat(logs, crashLines, traces, deadLetters, e.api.overlap.hint(), out.furtherReport)

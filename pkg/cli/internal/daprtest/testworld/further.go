@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 	"time"
@@ -35,20 +34,21 @@ type environmentRequest struct {
 	Answers []mocks.Answer `json:"answers"`
 	// StartTime replaces that of the run.
 	StartTime time.Time `json:"startTime"`
+	// Reuse allows the run to lend the environment of the command, instead of starting another.
+	Reuse bool `json:"reuse"`
+	// PrintsReport tells that the test prints the response to DELETE /environment, so the run need not repeat it.
+	PrintsReport bool `json:"printsReport"`
 	Wait
 }
 
-// addEnvironment serves POST /environments. It starts a further environment, and returns its variables when it is ready.
-func (r *run) addEnvironment(req *http.Request, in environmentRequest) (any, error) {
-	ctx := req.Context()
-	if err := r.checkRequest(in); err != nil {
-		return nil, err
-	}
+// addEnvironment starts a further environment, and returns its variables when it is ready.
+func (r *run) addEnvironment(ctx context.Context, in environmentRequest) (any, error) {
 	if err := r.takeSlot(ctx, in.Wait); err != nil {
 		return nil, err
 	}
 	ready := make(chan map[string]string, 1)
 	own := newOwner(in.PID, func(variables map[string]string) { ready <- variables })
+	own.printsReport = in.PrintsReport
 	e, err := r.startFurtherEnvironment(in, own)
 	if err != nil {
 		r.freeSlot()
@@ -158,7 +158,8 @@ func (r *run) recordEnd(own *owner, label string, report []Section, err error) {
 	if err != nil && own.gotVariables {
 		r.errs = append(r.errs, fmt.Errorf("%s: %w", label, err))
 	}
-	if len(report) == 0 {
+	isPrinted := own.printsReport && own.gotReport.Load() && err == nil
+	if len(report) == 0 || isPrinted {
 		return
 	}
 	report = slices.Clone(report)

@@ -62,7 +62,7 @@ func withClient(ctx context.Context, conn net.Conn) context.Context {
 
 // serve passes a request on, unless another process has taken the environment over from the caller.
 func (d *overlapDetector) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
-	if slices.Contains([]string{"/clock", "/environments", "/environment"}, r.URL.Path) {
+	if !usesEnvironment(r) {
 		next.ServeHTTP(w, r)
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
@@ -29,6 +30,9 @@ type owner struct {
 	// sendVariables passes the variables to the owner when the apps are ready. gotVariables tells that it was called.
 	sendVariables func(variables map[string]string)
 	gotVariables  bool
+	// gotReport tells that the owner has sent DELETE /environment, and printsReport that it prints the response.
+	gotReport    atomic.Bool
+	printsReport bool
 
 	once sync.Once
 	// givenBack is closed by giveBack, after it has set wantsReport.
@@ -104,6 +108,7 @@ func (e *environment) serveDelete(in returnRequest) (any, error) {
 	}
 	// The response repeats these warnings, because nobody reads those of "dapr test up". Their file ends with the directory.
 	invoked := invokedURLs(e.testMode)
+	e.owner.gotReport.Store(true)
 	e.owner.giveBack(!in.Passed)
 	<-e.ended
 	report := reportText(e.finalReport) + reportText(invoked)

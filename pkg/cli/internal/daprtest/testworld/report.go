@@ -53,7 +53,7 @@ func (e *environment) beginTest() {
 	default:
 		return
 	}
-	if e.owner != nil {
+	if e.owner != nil || e.loan.is(loanActive) {
 		e.testBegan.Store(new(time.Now()))
 		e.apps.ForgetLines()
 	}
@@ -67,12 +67,18 @@ func (e *environment) serveReport(r *http.Request, _ struct{}) (any, error) {
 	default:
 		return nil, fmt.Errorf("%w: the apps have not started yet", errConflict)
 	}
-	crashLines, err := crashes(e.apps)
-	report := reportText(slices.Concat(logLines(e.apps.Members()), crashLines, e.failedTraces(r.Context()), e.deadLetters(r.Context())))
+	sections, err := e.currentReport(r.Context())
+	report := reportText(sections)
 	if err != nil {
 		return nil, fmt.Errorf("%w%s", err, report)
 	}
 	return map[string]string{"report": strings.TrimSpace(report)}, nil
+}
+
+// currentReport returns the report while the apps run, and an error if a program has crashed.
+func (e *environment) currentReport(ctx context.Context) ([]Section, error) {
+	crashLines, err := crashes(e.apps)
+	return slices.Concat(logLines(e.apps.Members()), crashLines, e.failedTraces(ctx), e.deadLetters(ctx)), err
 }
 
 // logLines returns the last lines of each app, and the first warnings of its sidecar.

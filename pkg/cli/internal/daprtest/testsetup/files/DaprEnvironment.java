@@ -241,7 +241,8 @@ public final class DaprEnvironment
   private Object start(String name) throws IOException, InterruptedException {
     var api = System.getenv().getOrDefault("DAPR_TEST_URL", "");
     if (!api.isEmpty()) {
-      var fields = Map.of("name", name, "mock", mocks, "pid", ProcessHandle.current().pid());
+      var pid = ProcessHandle.current().pid();
+      var fields = Map.of("name", name, "mock", mocks, "pid", pid, "reuse", true, "printsReport", true);
       return send("POST", api + "/environments", bearer(System.getenv("DAPR_TEST_TOKEN")), fields);
     }
     var dir = new File("").getAbsoluteFile();
