@@ -32,6 +32,8 @@ type Item struct {
 	Unread string
 	// NoSuchApp says that the item is about the ID of an app that nobody has seen, and which may be misspelled.
 	NoSuchApp bool
+	// Callee is the app whose log explains failing calls. It is "" if they reach no app of the namespace.
+	Callee string
 }
 
 // Place is where the details are: a view of the dashboard, and its query as pairs of name and value.
@@ -144,6 +146,7 @@ func failingInMetrics(rows []App, edges map[traffic.Edge]traffic.Rate) (found []
 		}
 		found = append(found, Item{
 			Tone: "bad", Icon: "traces", Title: what + " from " + e.From.Name + " to " + target + " are failing", Text: counts(edges[e]), Place: place("traces", "app", app, "errors", "1"),
+			Callee: System{Rows: rows}.callee(e.To),
 		})
 	}
 	for _, row := range rows {

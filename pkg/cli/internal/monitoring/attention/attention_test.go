@@ -72,6 +72,20 @@ func TestReplicasShareAnItemWithTheLastError(t *testing.T) {
 	assert.Equal(t, "dapr logs --app-id shop -k --namespace north", items[0].Command(cluster))
 }
 
+func TestFailingCallsLeadToTheLogOfTheCallee(t *testing.T) {
+	bank := shop(new(symptom.Report))
+	bank.ID = "bank"
+	bank.Sidecars[0].Metadata.Actors.Hosted = []struct{ Type string }{{"Account"}}
+	for subject, want := range map[symptom.Subject]string{
+		{Kind: symptom.Calls, Name: "bank"}: "bank", {Kind: symptom.Calls, Name: "bnak"}: "shop",
+		{Kind: symptom.Actor, Name: "Account"}: "bank", {Kind: symptom.Actor, Name: "Unhosted"}: "shop",
+	} {
+		items, _ := System{Rows: []App{bank, shop(&symptom.Report{Symptoms: []symptom.Symptom{{Subject: subject}}})}}.Items()
+		require.Len(t, items, 1)
+		assert.Contains(t, items[0].Command(cluster), "dapr logs --app-id "+want, subject)
+	}
+}
+
 func TestATaskThatCrashesWorkersLeadsToItsInstance(t *testing.T) {
 	crash := symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Crash, Name: "merge", Reason: "activity"}, Instance: "r1"}
 	item := ofSymptom("shop", crash)

@@ -1,6 +1,7 @@
 package attention
 
 import (
+	"cmp"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/commandline"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
@@ -19,7 +20,7 @@ func (i Item) Command(src source.Source) string {
 	case p.View == "app", p.View == "logs":
 		return command("logs", nil, "--app-id", q["id"])
 	case p.View == "traces": // a cluster keeps no traces
-		return command("logs", nil, "--app-id", q["app"])
+		return command("logs", nil, "--app-id", cmp.Or(i.Callee, q["app"]))
 	case p.View == "workflow":
 		return command("workflow explain", []string{q["id"]}, "--app-id", q["app"])
 	case p.View == "workflows":

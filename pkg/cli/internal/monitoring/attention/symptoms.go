@@ -48,6 +48,8 @@ func (s System) symptoms() (found []Item) {
 		for _, one := range row.symptoms() {
 			switch {
 			case one.Kind == symptom.Scope && s.row(one.Name).ID != "":
+			case one.Kind == symptom.Actor:
+				found = append(found, s.ofActorCalls(row, one))
 			case one.Kind != symptom.Calls:
 				found = append(found, ofSymptom(row.ID, one))
 			case s.row(one.Name).Health.Label != starting:
@@ -65,6 +67,8 @@ func (s System) ofCalls(from App, one symptom.Symptom) Item {
 	target, rate := one.Name, s.Edges[traffic.Edge{From: app, To: traffic.Node{Kind: traffic.KindApp, Name: one.Name}}]
 	if toEndpoint, ok := s.Edges[traffic.Edge{From: app, To: traffic.Node{Kind: traffic.KindEndpoint, Name: one.Name}}]; ok {
 		target, rate = "the HTTPEndpoint "+target, toEndpoint
+	} else {
+		item.Callee = s.callee(traffic.Node{Kind: traffic.KindApp, Name: one.Name})
 	}
 	item.Title = "Calls from " + from.ID + " to " + target + " are failing"
 	if one.Name == from.ID { // "dapr invoke" goes through the app's own sidecar
@@ -72,6 +76,26 @@ func (s System) ofCalls(from App, one symptom.Symptom) Item {
 	}
 	if rate.Failed > 0 {
 		item.Text = counts(rate) + " " + lastError(one)
+	}
+	return item
+}
+
+// callee returns the name of a node if it is an app that has a log, and else "".
+func (s System) callee(to traffic.Node) string {
+	if row := s.row(to.Name); to.Kind == traffic.KindApp && (len(row.Sidecars) > 0 || row.Startable) {
+		return row.ID
+	}
+	return ""
+}
+
+// ofActorCalls leads to the log of an app that hosts the actor type, or else to the caller's.
+func (s System) ofActorCalls(from App, one symptom.Symptom) Item {
+	item := ofSymptom(from.ID, one)
+	hosts := func(sidecar traffic.Sidecar) bool {
+		return slices.Contains(sidecar.Metadata.Actors.Hosted, struct{ Type string }{one.Name})
+	}
+	if i := slices.IndexFunc(s.Rows, func(row App) bool { return slices.ContainsFunc(row.Sidecars, hosts) }); i >= 0 {
+		item.Place = place("logs", "id", s.Rows[i].ID)
 	}
 	return item
 }
