@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -14,10 +15,12 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/discovery"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/subscription"
 )
@@ -33,6 +36,8 @@ type appList struct {
 	// warning says why the response is no list, or is empty. mistakes describe the items that cannot be read.
 	warning  string
 	mistakes []string
+	// namesPubSub tells that an item of mistakes has a pubsubname.
+	namesPubSub bool
 }
 
 // newListing returns the discovery.Question that asks the app for its subscriptions, or nil if the app is never asked.
@@ -86,13 +91,18 @@ func (b *Block) applyList(list appList) {
 	for _, mistake := range list.mistakes {
 		b.log.Error(mistake)
 	}
-	b.subscriptions.SetProgrammatic(b.validSubscriptions(list.specs))
+	valid, invalid := b.validSubscriptions(list.specs)
+	// A catch-all route may respond with a list of anything.
+	if len(list.mistakes) > 0 && list.namesPubSub {
+		invalid = append(invalid, diagnostics.Setting("a subscription in the app's list", "%s", list.mistakes[0]))
+	}
+	b.ignored.setInvalid(invalid)
+	b.subscriptions.SetProgrammatic(valid)
 	b.warnIgnored()
 }
 
-// validSubscriptions leaves out subscriptions with a mistake and logs the reason.
-func (b *Block) validSubscriptions(specs []resource.SubscriptionSpec) []*subscription.Subscription {
-	var all []*subscription.Subscription
+// validSubscriptions leaves out subscriptions with a mistake, logs the reason, and returns it as a symptom.
+func (b *Block) validSubscriptions(specs []resource.SubscriptionSpec) (valid []*subscription.Subscription, invalid []symptom.Symptom) {
 	for _, spec := range specs {
 		s, err := subscription.New(spec, subscription.Programmatic)
 		switch {
@@ -103,11 +113,14 @@ func (b *Block) validSubscriptions(specs []resource.SubscriptionSpec) []*subscri
 		}
 		if err != nil {
 			b.log.Error("the app lists a subscription with a mistake, which is ignored", "component", spec.PubsubName, "topic", spec.Topic, "error", err)
+			if spec.PubsubName != "" || spec.Topic != "" {
+				invalid = append(invalid, idleSymptom(spec.Topic, spec.PubsubName, "the app lists it with a mistake: "+err.Error()))
+			}
 			continue
 		}
-		all = append(all, s)
+		valid = append(valid, s)
 	}
-	return all
+	return valid, invalid
 }
 
 // listPath is where an HTTP app lists its subscriptions.
@@ -145,6 +158,7 @@ func (b *Block) listHTTP(ctx context.Context, header http.Header) (appList, erro
 		}
 		if err := json.Unmarshal(entry, &s); err != nil {
 			list.mistakes = append(list.mistakes, fmt.Sprintf("the app responded to GET %s with a list whose item %d has a mistake, which is ignored: %v", listPath, i+1, err))
+			list.namesPubSub = list.namesPubSub || bytes.Contains(bytes.ToLower(entry), []byte(`"pubsubname"`))
 			continue
 		}
 		s.Routes.Default = cmp.Or(s.Routes.Default, s.Route)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -24,6 +25,14 @@ type ignoredWarnings struct {
 	brokers map[string]bool
 	// ofStreams limits the warning about streaming subscriptions, which an app may open again and again.
 	ofStreams sync.Once
+	// invalid describes the mistakes in the app's list, and overridden the subscriptions that lose to another for their topic.
+	invalid, overridden []symptom.Symptom
+}
+
+func (w *ignoredWarnings) setInvalid(invalid []symptom.Symptom) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.invalid = invalid
 }
 
 func (w *ignoredWarnings) setBrokers(set *resource.Settings) {
@@ -46,11 +55,15 @@ func (b *Block) warnIgnored() {
 		used[s.TopicName()] = s
 	}
 	current := make(map[string]bool)
+	b.ignored.overridden = nil
 	for _, s := range all {
 		var problem string
 		switch reason := b.whyIgnored(s, used[s.TopicName()], b.ignored.brokers[s.PubsubName]); {
 		case reason != "":
 			problem = "gets no events, because " + reason
+			if !s.Unscoped && s != used[s.TopicName()] {
+				b.ignored.overridden = append(b.ignored.overridden, idleSymptom(s.Topic, s.PubsubName+" ("+s.Label()+")", reason))
+			}
 		case s.Unscoped && s.HasTargets():
 			problem = "has no scopes, so each app that loads it delivers every event to the target: add scopes with the one app that should"
 		case s.Broadcast && !used[s.TopicName()].Broadcast:
@@ -106,10 +119,16 @@ func (b *Block) idleSubscriptions(ctx context.Context) (found []symptom.Symptom)
 			continue
 		}
 		if reason := b.whyIdle(s); reason != "" {
-			found = append(found, diagnostics.Setting("the subscription to "+s.Topic+" through "+s.PubsubName, "%s", reason))
+			found = append(found, idleSymptom(s.Topic, s.PubsubName, reason))
 		}
 	}
-	return found
+	b.ignored.mu.Lock()
+	defer b.ignored.mu.Unlock()
+	return slices.Concat(found, b.ignored.invalid, b.ignored.overridden)
+}
+
+func idleSymptom(topic, pubsub, reason string) symptom.Symptom {
+	return diagnostics.Setting("the subscription to "+cmp.Or(topic, `""`)+" through "+cmp.Or(pubsub, `""`), "%s", reason)
 }
 
 // whyIdle says which setting keeps a subscription from getting events, or returns "".
