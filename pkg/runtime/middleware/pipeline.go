@@ -164,6 +164,14 @@ func proceed(w http.ResponseWriter, r *http.Request) {
 func (b *Block) Apply(_ context.Context, s *resource.Settings) error {
 	b.configuration.Store(s.Configuration)
 	b.strict.Store(s.Configuration.Spec.WASM.StrictSandbox)
+	for _, text := range Undeclared(s) {
+		b.log.Error(text)
+	}
+	return nil
+}
+
+// Undeclared describes each handler of the Configuration that has no component.
+func Undeclared(s *resource.Settings) (found []string) {
 	components := resource.Select[*resource.Component](s.Resources)
 	var names []string
 	for _, c := range components {
@@ -180,10 +188,10 @@ func (b *Block) Apply(_ context.Context, s *resource.Settings) error {
 			if likely := nearest.Name(h.Name, names); likely != "" && likely != h.Name {
 				hint = fmt.Sprintf("; did you mean %s?", likely)
 			}
-			b.log.Error(fmt.Sprintf("Configuration: %s lists %s, but this app has no component with this name and type%s %s fail until it has", field, describe(h), hint, effect))
+			found = append(found, fmt.Sprintf("Configuration: %s lists %s, but this app has no component with this name and type%s %s fail until it has", field, describe(h), hint, effect))
 		}
 	}
 	report(apiField, "Requests to the HTTP API", s.Configuration.Spec.HTTPPipeline.Handlers)
 	report(appField, "Calls of the app", s.Configuration.Spec.AppHTTPPipeline.Handlers)
-	return nil
+	return found
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/middleware"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
@@ -33,9 +34,10 @@ func (s *Sidecar) reportSettings(refused error) {
 	for _, mistake := range set.Mistakes {
 		errs = append(errs, mistake.Error())
 	}
+	warnings := append(middleware.Undeclared(set), s.loadWarnings...)
 	report := instances.Settings{
 		Folders: absolute(s.o.ResourcesPaths), Configurations: absolute(s.o.ConfigPaths),
-		Errors: bounded(errs), Warnings: bounded(s.loadWarnings), Replaced: bounded(s.loaded.Replaced), Off: s.missingComponents(set),
+		Errors: bounded(errs), Warnings: bounded(warnings), Replaced: bounded(s.loaded.Replaced), Off: s.missingComponents(set),
 	}
 	for what, reason := range offInConfiguration(set.Configuration, report.Configurations, s.tracer.On()) {
 		report.Off[what] = reason

@@ -77,7 +77,7 @@ func outages(apps []attention.App, src source.Source) (found []doctor.Finding) {
 	for _, app := range apps {
 		if app.Starting {
 			found = append(found, doctor.Finding{
-				Check: appsCheck, Level: doctor.Info, Found: "the app " + app.ID + " is still starting", NotChecked: "the app " + app.ID,
+				Check: appsCheck, Level: doctor.Info, Found: "the app " + app.ID + " is still starting", Why: credential.Mask(app.Health.Why), NotChecked: "the app " + app.ID,
 			})
 		}
 		if app.Down {
