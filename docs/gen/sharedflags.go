@@ -36,7 +36,7 @@ var flagGroups = []flagGroup{
 // synonyms matches, by the name of a flag, the help texts that say the same as each other in different words.
 var synonyms = map[string]*regexp.Regexp{
 	"kubernetes": regexp.MustCompile(`^(Call|Check|List|Query|Restart|Show|Use) .*the current Kubernetes cluster$`),
-	"app-id":     regexp.MustCompile(`^(ID of the app \(default: the only one\)|The app; not needed if only one runs)$`),
+	"app-id":     regexp.MustCompile(`^(ID of the app \(default: the only one\)|The app; not needed if only one runs(, or only one has a workflow worker)?)$`),
 	"namespace":  regexp.MustCompile(`^Namespace of the apps?$`),
 }
 
