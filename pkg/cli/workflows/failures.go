@@ -25,10 +25,16 @@ func (a *App) Explain(ctx context.Context, id string) (workflowapi.Explanation, 
 	if err != nil {
 		return e, err
 	}
-	// The waits say why a history cannot be read, and a child may have been purged.
+	// The waits say why a history cannot be read.
 	if course, err := a.Course(ctx, id); err == nil {
 		course.AddFailures(&e)
 	}
+	a.AddCauses(ctx, &e)
+	return e, ctx.Err()
+}
+
+// AddCauses follows the fatal step of an explanation into the children in the same app, as far as they can be read.
+func (a *App) AddCauses(ctx context.Context, e *workflowapi.Explanation) {
 	step := fatalOf(e.FailedSteps)
 	for range maxCauses {
 		if step == nil || step.Kind != ChildStep || cmp.Or(step.AppID, a.ID) != a.ID {
@@ -39,7 +45,6 @@ func (a *App) Explain(ctx context.Context, id string) (workflowapi.Explanation, 
 		}
 		step = step.Cause
 	}
-	return e, ctx.Err()
 }
 
 func fatalOf(steps []workflowapi.FailedStep) *workflowapi.FailedStep {

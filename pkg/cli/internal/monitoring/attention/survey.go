@@ -1,7 +1,6 @@
 package attention
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -9,6 +8,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/finding"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/traffic"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/workflowfault"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/cli/topics"
@@ -64,7 +64,8 @@ func workflowsOf(ctx context.Context, src source.Source, id string) (found []Ite
 		return []Item{Unread("the workflows of "+id, err, place("workflows", "app", id))}
 	}
 	for _, status := range statuses {
-		if n, text := unresolved(ctx, app.Page, status, counts[status]); n > 0 {
+		if n, newest := Unresolved(ctx, app.Page, workflowapi.Query{Statuses: []string{status}}, counts[status]); n > 0 {
+			text := describeNewest(ctx, app, newest, counts[status]-n)
 			found = append(found, Item{
 				Tone: "bad", Icon: "workflows", Title: id + " has " + quantity.Count(n, strings.ToLower(status)+" workflow"), Text: text,
 				Place: place("workflows", "app", id, "status", status),
@@ -81,12 +82,12 @@ const (
 	maxExamined   = 1000
 )
 
-// unresolved returns how many of the total instances with a status no rerun has taken over, and describes the newest.
-func unresolved(ctx context.Context, list func(context.Context, workflowapi.Query) (workflowapi.Page, error), status string, total int) (count int, text string) {
+// Unresolved returns how many of the total instances of a query no rerun has taken over. newest is nil if none of them was read.
+func Unresolved(ctx context.Context, list func(context.Context, workflowapi.Query) (workflowapi.Page, error), q workflowapi.Query, total int) (count int, newest *workflowapi.Instance) {
 	if total == 0 {
-		return 0, ""
+		return 0, nil
 	}
-	q := workflowapi.Query{Statuses: []string{status}, Limit: firstExamined}
+	q.Limit, q.Token = firstExamined, ""
 	page, err := list(ctx, q)
 	mayBeRerun := func(i workflowapi.Instance) bool { return i.RerunAs != "" || i.Status == "FAILED" && i.Parent != "" }
 	if err == nil && page.Token != "" && slices.ContainsFunc(page.Instances, mayBeRerun) {
@@ -94,15 +95,33 @@ func unresolved(ctx context.Context, list func(context.Context, workflowapi.Quer
 		page, err = list(ctx, q)
 	}
 	if err != nil || len(page.Instances) == 0 {
-		return total, "" // The count is useful without an example.
+		return total, nil // The count is useful without an example.
 	}
 	left := workflows.WithoutReruns(page.Instances)
 	count = max(total-len(page.Instances), 0) + len(left)
 	if len(left) == 0 {
-		return count, "They may have been rerun, like the " + quantity.Count(len(page.Instances), "newer instance") + ". Purge those that you no longer need."
+		return count, nil
 	}
-	i := left[0]
-	return count, "The newest is " + i.ID + " of " + i.Name + after(": ", cmp.Or(i.Failure, i.Stall))
+	return count, &left[0]
+}
+
+// describeNewest gives the cause of an unresolved instance, which may be nil. resolved counts those that were rerun.
+func describeNewest(ctx context.Context, app *workflows.App, i *workflowapi.Instance, resolved int) string {
+	if i == nil && resolved > 0 {
+		return "They may have been rerun, like the " + quantity.Count(resolved, "newer instance") + ". Purge those that you no longer need."
+	}
+	if i == nil {
+		return ""
+	}
+	text := "The newest is " + i.ID + " of " + i.Name
+	fault := workflowfault.OfSummary(*i)
+	if lacksType := i.Status == "FAILED" || fault != nil && fault.IsWrapped(); lacksType {
+		fault, _ = workflowfault.Read(ctx, app, *i) // After an error, it is still the summary's.
+	}
+	if fault == nil {
+		return text
+	}
+	return text + after(": ", fault.Cause()) + after(", in the ", fault.Step)
 }
 
 // CountWorkflows returns how many instances of a query have each of the statuses. Without an index, the sidecar scans.

@@ -24,17 +24,19 @@ func TestAnInstanceThatWasRerunNeedsNoAttention(t *testing.T) {
 		return workflowapi.Page{Instances: all}, nil
 	}
 	addReruns(2 * firstExamined)
-	count, _ := unresolved(t.Context(), list, "FAILED", len(all))
+	count, _ := Unresolved(t.Context(), list, workflowapi.Query{}, len(all))
 	assert.Zero(t, count)
 
 	all = append(all, workflowapi.Instance{ID: "old", Name: "order", Status: "FAILED", Failure: "down"})
-	count, text := unresolved(t.Context(), list, "FAILED", len(all))
+	count, newest := Unresolved(t.Context(), list, workflowapi.Query{}, len(all))
 	assert.Equal(t, 1, count)
-	assert.Equal(t, "The newest is old of order: down", text)
+	assert.Equal(t, "old", newest.ID)
+	newest = &workflowapi.Instance{ID: "old", Name: "order", StallReason: workflowapi.StallFailure, StallErrorType: "OSError", StallError: "down"}
+	assert.Equal(t, "The newest is old of order: OSError: down", describeNewest(t.Context(), nil, newest, 0))
 
 	all = nil
 	addReruns(maxExamined + 3)
-	count, text = unresolved(t.Context(), list, "FAILED", len(all))
+	count, newest = Unresolved(t.Context(), list, workflowapi.Query{}, len(all))
 	assert.Equal(t, 3, count, "what was not read still counts")
-	assert.Contains(t, text, "may have been rerun")
+	assert.Contains(t, describeNewest(t.Context(), nil, newest, maxExamined), "may have been rerun")
 }
