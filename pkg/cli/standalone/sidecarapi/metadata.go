@@ -13,7 +13,9 @@ type Metadata struct {
 	Version string `json:"runtimeVersion"`
 	// DaprVersion is the release of Dapr that the sidecar is, or implements.
 	DaprVersion string `json:"-"`
-	Components  []struct {
+	// AppHost is the host name or IP address at which the sidecar calls its app.
+	AppHost    string `json:"-"`
+	Components []struct {
 		Name, Type string
 	}
 	Subscriptions []struct {
@@ -39,9 +41,11 @@ type Metadata struct {
 func (c Client) Metadata(ctx context.Context) (Metadata, error) {
 	var m struct {
 		Metadata
-		Extended map[string]string
+		Extended   map[string]string
+		Connection struct{ Protocol, ChannelAddress string } `json:"appConnectionProperties"`
 	}
 	_, err := c.call(ctx, request{method: http.MethodGet, path: "/v1.0/metadata", group: "metadata"}, &m)
+	m.App.Protocol, m.AppHost = m.Connection.Protocol, m.Connection.ChannelAddress
 	m.DaprVersion = m.Version
 	// Dapr's sidecars and our first ones lack the entry. Their runtimeVersion is the program's.
 	m.Version = cmp.Or(m.Extended["implementationVersion"], m.Version)
