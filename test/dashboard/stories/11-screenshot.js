@@ -4,13 +4,19 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 /** Saves a picture of the page. Its commands lose the flag for the test's home, which a user with the default home does not see. */
 async function shoot(page, name) {
-  await page.route("**/*", (route) => route.abort()); // so that no refresh brings the flag back
   await page.evaluate(() => {
-    const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
-    while (texts.nextNode()) texts.currentNode.data = texts.currentNode.data.replace(/ --runtime-path \S+/, "");
+    const removeFlag = () => {
+      const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+      while (texts.nextNode()) {
+        const text = texts.currentNode.data.replace(/ --runtime-path \S+/, "");
+        if (text !== texts.currentNode.data) texts.currentNode.data = text;
+      }
+    };
+    removeFlag();
+    // The page's open stream brings the flag back.
+    new MutationObserver(removeFlag).observe(document.body, { subtree: true, childList: true, characterData: true });
   });
   await page.screenshot({ path: `${process.env.SHOTS}/${name}.png` });
-  await page.unroute("**/*");
 }
 
 export default async ({ page, open, check, dapr, order, until }) => {
