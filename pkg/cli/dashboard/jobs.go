@@ -3,6 +3,7 @@ package dashboard
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -36,11 +37,30 @@ type job struct {
 	Delayed bool
 	// App has the workflow that the job starts.
 	App string
+	// Purpose says why the workflow engine needs the reminder. It is "" for the jobs of users, who may delete only those.
+	Purpose string
+}
+
+// purposeOf describes a reminder of the workflow engine, and returns "" for any other job.
+func purposeOf(key schedulerapi.Key) string {
+	switch _, kind, reserved := reservedactor.Split(key.Namespace, key.ActorType); {
+	case !reserved, kind == reservedactor.Delayed:
+		return ""
+	case strings.HasPrefix(key.Name, reservedactor.RecoveryPrefix):
+		return "Recovers work if a sidecar is lost"
+	case kind == reservedactor.Sweeper, kind == reservedactor.Retentioner:
+		return "Purges instances after their retention"
+	case strings.HasPrefix(key.Name, reservedactor.AttemptPrefix):
+		return "Starts an activity's next attempt"
+	case strings.HasPrefix(key.Name, reservedactor.TimerPrefix):
+		return "Fires a workflow's timer"
+	}
+	return "Continues a workflow"
 }
 
 func newJob(j schedules.Job) job {
 	key, _ := schedules.ParseName(j.Namespace, j.Name) // else the row has only the name
-	row := job{Job: j, Short: cmp.Or(key.Name, j.Name), App: key.AppID}
+	row := job{Job: j, Short: cmp.Or(key.Name, j.Name), App: key.AppID, Purpose: purposeOf(key)}
 	app, _, _ := reservedactor.Split(key.Namespace, key.ActorType)
 	switch parts := strings.SplitN(j.Name, "/", 3); parts[0] {
 	case schedules.App:
@@ -51,6 +71,9 @@ func newJob(j schedules.Job) job {
 		row.Delayed = true
 	case schedules.Actor:
 		row.Icon, row.Owner, row.Link = "actors", key.ActorType+" / "+key.ActorID, link("actor", "type", key.ActorType, "id", key.ActorID)
+		if row.Purpose != "" {
+			row.Icon, row.Owner, row.Link = "workflows", "Workflows of "+app, link("workflows", "app", app)
+		}
 	default:
 		id, _, _ := strings.Cut(key.ActorID, "::") // an activity adds its number to the instance
 		row.Icon, row.Owner, row.Link = "workflows", parts[1]+" / "+id, link("workflow", "app", parts[1], "id", id)
@@ -113,8 +136,8 @@ func planDeleteJob(r *request) (plan, error) {
 	name := r.Get("name")
 	key, err := schedules.ParseName(r.Source.Namespace, name)
 	p := plan{Title: "Delete " + key.Name, Warning: "It will not fire again.", Command: r.Command("scheduler", "delete", name)}
-	if strings.HasPrefix(name, schedules.Workflow+"/") || strings.HasPrefix(name, schedules.Activity+"/") {
-		p.Warning += ` Its workflow then waits until "dapr workflow recover" recreates it.`
+	if purposeOf(key) != "" {
+		return p, errors.New("the workflow engine needs this reminder, and deletes it by itself: to end an instance, terminate it")
 	}
 	if strings.HasPrefix(name, schedules.Event+"/") {
 		p.Warning = "The delayed event will never be published."
