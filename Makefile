@@ -192,7 +192,7 @@ lint: lint-samples lint-starter ## run golangci-lint, shellcheck, actionlint, ES
 
 # The checkout sample has the files of "dapr test init". test/docs compiles the one for Java with all warnings.
 SETUPS       := samples/checkout/tests
-TYPED_PYTHON := $(SETUPS) samples/agent samples/patterns test/regressions
+TYPED_PYTHON := $(SETUPS) samples/agent samples/patterns test/regressions test/dashboard/testdata
 TY_CHECK     := $(TY) check --error-on-warning --python-version 3.11 --extra-search-path .cache/python/pytest/lib/*/site-packages
 lint-samples:
 	@.ci/deps lint
@@ -200,7 +200,7 @@ lint-samples:
 	$(RUFF) format --no-cache --config test/sdks/python/ruff.toml --diff $(TYPED_PYTHON)
 	$(TY_CHECK) --python .cache/python/agents --extra-search-path $(SETUPS) $(SETUPS)
 	$(TY_CHECK) --python .cache/python/agents --extra-search-path samples/agent/tests samples/agent
-	$(TY_CHECK) --python .cache/python/1.19 --extra-search-path samples/patterns/tests samples/patterns test/regressions
+	$(TY_CHECK) --python .cache/python/1.19 --extra-search-path samples/patterns/tests samples/patterns test/regressions test/dashboard/testdata
 	test/dashboard/node_modules/.bin/eslint --config test/dashboard/eslint.config.js $(SETUPS) samples/patterns/typescript/*.ts test/regressions test/sdks/javascript
 	test/dashboard/node_modules/.bin/tsc --project test/docs
 	test/dashboard/node_modules/.bin/tsc --noEmit --checkJs --strict --skipLibCheck --module nodenext \

@@ -36,12 +36,16 @@ func TestStories(t *testing.T) {
 	sdk, err := filepath.Abs(root + "/test/docs/node_modules")
 	require.NoError(t, err)
 	require.NoError(t, os.Symlink(sdk, filepath.Join(home, "node_modules")))
+	python, err := filepath.Abs(root + "/.cache/python/1.19/bin/python")
+	require.NoError(t, err)
+	require.FileExists(t, python, "run make deps")
 	for _, dir := range []string{".", "stories"} { // so that the go command notices changes of the scripts
 		_, err := os.ReadDir(dir)
 		require.NoError(t, err)
 	}
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "DAPR_") })
 	env = append(env, "DAPR_RUNTIME_PATH="+home, "CHROMIUM="+chromium, "TRACES_PORT="+servers.FreePort(t), "PATH="+bin+":"+os.Getenv("PATH"))
+	env = append(env, "PYTHON_WITH_SDK="+python)
 	env = append(env, programs.Settings()...) // the sample in Go finds its packages compiled
 
 	node := exec.CommandContext(t.Context(), "node", "browser.js")

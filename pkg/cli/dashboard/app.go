@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -54,6 +56,23 @@ func (s *Server) loadTraffic(ctx context.Context, r *request) (any, error) {
 		P95:    plot(points, " ms", func(p traffic.Point) float64 { return p.P95.Seconds() * 1000 }),
 	}
 	return t, nil
+}
+
+// AppURL returns the URL of an app's first replica, or "" if a browser on this machine cannot open it.
+func (r *request) AppURL(sidecars []traffic.Sidecar) string {
+	if !r.Source.OnMachine() || len(sidecars) == 0 {
+		return ""
+	}
+	s := sidecars[0]
+	scheme := s.Metadata.App.Protocol
+	if s.AppPort == 0 || !slices.Contains([]string{"http", "https"}, scheme) {
+		return ""
+	}
+	host := strings.Trim(s.Metadata.AppHost, "[]")
+	if slices.Contains([]string{"", "0.0.0.0", "127.0.0.1"}, host) {
+		host = "localhost" // A browser would send the dashboard's cookie to any port of 127.0.0.1.
+	}
+	return scheme + "://" + net.JoinHostPort(host, strconv.Itoa(s.AppPort))
 }
 
 // loadFacts returns nil for an app that does not run: loadTraffic says so.

@@ -72,7 +72,7 @@ func (s *Server) admitted(w http.ResponseWriter, r *http.Request) bool {
 	}
 	s.refuse(w, http.StatusUnauthorized, notice{
 		Icon: "lock", Title: "Access token required",
-		Text: "Open the URL that this command printed. The token changes at each start.", Command: "dapr dashboard",
+		Text: `Open the URL that "dapr run" or this command printed. The token changes at each start.`, Command: "dapr dashboard",
 	})
 	return false
 }

@@ -16,6 +16,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/workflowfault"
 	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/printable"
@@ -36,7 +37,7 @@ func (s *Server) parseTemplates() {
 	s.templates = template.Must(template.New("").Funcs(template.FuncMap{
 		"link": link, "logAt": logAt, "text": printable.Line, "count": quantity.Count, "number": number, "duration": duration, "version": version.Version,
 		"icon": icon, "mask": credential.Mask, "json": formatted, "rate": perSecond, "health": attention.HealthOf,
-		"metric": metricName, "kind": kindOf,
+		"metric": metricName, "kind": kindOf, "cause": causeOf,
 		"size":   func(bytes int) string { return quantity.Format(int64(bytes)) },
 		"extent": extent,
 		"cut":    func(text string) string { return cut(text, previewLength) },
@@ -91,6 +92,11 @@ func icon(name string) template.HTML {
 	return template.HTML(`<svg class="icon" aria-hidden="true"><use href="#i-` + template.HTMLEscapeString(cmp.Or(name, "info")) + `"/></svg>`)
 }
 
+// causeOf returns an error without the wrappers of the SDKs, and without credentials. errorType may be "".
+func causeOf(errorType, message string) string {
+	return credential.Mask((&workflowfault.Fault{Type: errorType, Message: message}).Cause())
+}
+
 // extent gives the size of a value, and says if formatted cuts it.
 func extent(value []byte) string {
 	size := quantity.Format(int64(len(value)))
@@ -126,9 +132,9 @@ func ago(d time.Duration) string {
 	case size < time.Minute:
 		text = fmt.Sprintf("%d s", size/time.Second)
 	case size < time.Hour:
-		text = fmt.Sprintf("%d min", size/time.Minute)
+		text = fmt.Sprintf("%d min", size.Round(time.Minute)/time.Minute)
 	case size < 48*time.Hour:
-		text = fmt.Sprintf("%d h", size/time.Hour)
+		text = fmt.Sprintf("%d h", size.Round(time.Hour)/time.Hour)
 	default:
 		text = duration(size.Round(24 * time.Hour))
 	}

@@ -53,6 +53,7 @@ type Server struct {
 	monitor    traffic.Monitor
 	namespaces shared[[]string]
 	examined   shared[*attention.Findings]
+	faults     faultCache
 	// states has a *namespaceState for each namespace that has had apps.
 	states sync.Map
 

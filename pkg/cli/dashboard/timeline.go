@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/workflowfault"
 	"github.com/hyperdapr/dapr/pkg/cli/workflows"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
@@ -43,6 +44,16 @@ type fanOut struct {
 
 // IsTask reports whether a rerun can start from the step.
 func (s step) IsTask() bool { return len(s.Bars) > 0 }
+
+// Fault returns the latest failure of the step that the history has, or nil.
+func (s step) Fault() *workflowfault.Fault {
+	for _, a := range slices.Backward(s.Attempts) {
+		if a.Failed {
+			return &workflowfault.Fault{Type: a.ErrorType, Message: a.Error, Stack: a.StackTrace}
+		}
+	}
+	return nil
+}
 
 // groupSteps puts each activity or child into the group of those with its name that still ran when it began.
 func groupSteps(steps []*workflows.Step, now time.Time) (groups [][]*workflows.Step) {
@@ -199,6 +210,9 @@ func (w workflowCourse) addWait(row *step, eventID int32) {
 		row.Tone, row.Label = "warn", "Stalled"
 	case row.Retry != nil && row.Retry.Number == 0:
 		row.Tone, row.Label = "bad", "Failed"
+		row.Took = max(row.Retry.LastFailed.Sub(row.Attempts[0].Begin), 0)
+		row.Bars[len(row.Bars)-1] = w.Axis.stretch(row.Last().Begin, row.Retry.LastFailed, row.Tone)
+		return
 	case i >= 0 && !w.Waits[i].Queued.IsZero():
 		row.Tone, row.Label, row.Queue = "warn", "Queued", &w.Waits[i].Wait
 	case row.Retry != nil:

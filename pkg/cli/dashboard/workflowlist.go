@@ -16,7 +16,7 @@ type workflowList struct {
 	// Counts has the statuses that occur, whichever the filter chooses, and All is their sum.
 	Counts    []statusCount
 	All       int
-	Instances []instance
+	Instances []*instance
 	Names     []string
 	HasKeys   bool
 	HasQueued bool
@@ -25,6 +25,10 @@ type workflowList struct {
 	// Errors groups the stalled or the failed instances, and RetryLinks has the action for each group.
 	Errors     workflows.ErrorGroups
 	RetryLinks []string
+	// Examples has the newest instance of each group.
+	Examples []*instance
+	// Rerun counts the failed instances whose work a rerun has taken over, and Unchecked the rows that may hide a retry.
+	Rerun, Unchecked int
 
 	Next, Command string
 }
@@ -71,6 +75,9 @@ func loadWorkflows(ctx context.Context, r *request) (any, error) {
 		if err == nil && (page.Counts["STALLED"] > 0 || slices.Contains(q.Statuses, "FAILED")) {
 			l.Errors, err = app.ByError(ctx, q)
 		}
+		if err == nil {
+			l.addRows(ctx, r, app, q, page)
+		}
 		return page, err
 	})
 	if err != nil {
@@ -78,20 +85,35 @@ func loadWorkflows(ctx context.Context, r *request) (any, error) {
 	}
 	for _, status := range workflowapi.Statuses() {
 		if n := page.Counts[status]; n > 0 || slices.Contains(q.Statuses, status) {
-			l.Counts, l.All = append(l.Counts, statusCount{instance{Instance: workflowapi.Instance{Status: status}}, n}), l.All+n
+			l.All += n
+			if status == "FAILED" {
+				n -= l.Rerun
+			}
+			l.Counts = append(l.Counts, statusCount{instance{Instance: workflowapi.Instance{Status: status}}, n})
 		}
 	}
 	l.Total, l.Next, l.Bulk = page.Total, page.Token, r.bulkButtons(l.App, q, page)
 	for _, g := range l.Errors.Groups {
 		l.RetryLinks = append(l.RetryLinks, r.bulkLink(workflowapi.Retry, l.App, q, page, g.Count+l.Errors.Unread, "error", g.ID))
 	}
+	return l, nil
+}
+
+func (l *workflowList) addRows(ctx context.Context, r *request, app *workflows.App, q workflowapi.Query, page workflowapi.Page) {
 	now := r.now() // it reads a file
 	for _, i := range page.Instances {
-		l.Instances, l.Names = append(l.Instances, instance{i, now}), append(l.Names, i.Name)
+		l.Instances, l.Names = append(l.Instances, &instance{Instance: i, now: now}), append(l.Names, i.Name)
 		l.HasKeys = l.HasKeys || i.Key != ""
 		l.HasQueued = l.HasQueued || i.Queue != nil
 	}
 	slices.Sort(l.Names)
 	l.Names = slices.Compact(l.Names)
-	return l, nil
+	for _, g := range l.Errors.Groups {
+		l.Examples = append(l.Examples, &instance{Instance: g.Newest})
+	}
+	l.Unchecked = r.server.faults.fill(ctx, app, slices.Concat(l.Examples, l.Instances))
+
+	q.Statuses = []string{"FAILED"}
+	unresolved, _ := attention.Unresolved(ctx, app.Page, q, page.Counts["FAILED"])
+	l.Rerun = max(page.Counts["FAILED"]-unresolved, 0)
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/workflowfault"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/cli/workflows"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
@@ -52,15 +53,34 @@ type instance struct {
 	workflowapi.Instance
 	// now is when it was read, by the clock of the workflows.
 	now time.Time
+	// Fault is nil if the instance has none.
+	Fault *workflowfault.Fault
+}
+
+// Retrying reports whether the instance runs, and repeats a step that has failed.
+func (i instance) Retrying() bool {
+	return i.Status == "RUNNING" && i.Fault != nil && i.Fault.Retry != nil
 }
 
 // Tone returns the style for the instance's status: "info", "ok", "warn", "bad" or "".
 func (i instance) Tone() string {
+	if i.Retrying() {
+		return "warn"
+	}
+	if i.RerunAs != "" {
+		return ""
+	}
 	return map[string]string{"RUNNING": "info", "PENDING": "info", "COMPLETED": "ok", "FAILED": "bad", "SUSPENDED": "warn", "STALLED": "warn"}[i.Status]
 }
 
 // Label returns the status as a word.
 func (i instance) Label() string {
+	if i.Retrying() {
+		return "Retrying"
+	}
+	if i.RerunAs != "" {
+		return "Failed, rerun"
+	}
 	first := min(1, len(i.Status))
 	return i.Status[:first] + strings.ToLower(strings.ReplaceAll(i.Status[first:], "_", " "))
 }
@@ -99,9 +119,8 @@ type workflowCourse struct {
 	Unconsumed   []workflowapi.UnconsumedEvent
 	// LastFailedRun, RunOf and EventsOf link the instances that raise-or-start has made of one ID. Each may be "".
 	LastFailedRun, RunOf, EventsOf string
-	// Cause is the step that has made the instance fail, or nil. StackTrace belongs to the workflow's own error.
-	Cause      *workflowapi.FailedStep
-	StackTrace string
+	// Own is the error that has left the workflow's code, or nil. It wraps the Fault of a step.
+	Own *workflowfault.Fault
 	// Remedy says how a failed instance can go on. RetryRefused is "", or the word for why a retry would not help.
 	Remedy       wait
 	RetryRefused string
@@ -165,18 +184,20 @@ func loadWorkflow(ctx context.Context, r *request) (any, error) {
 			return nil, err
 		}
 		course, err := app.Course(ctx, e.ID)
-		w := workflowCourse{instance: instance{e.Instance, r.now()}, App: app.ID, TraceID: course.TraceID, MoreWaits: e.More, Unconsumed: e.Unconsumed}
-		if course.AddFailures(&e); len(e.FailedSteps) > 0 && e.FailedSteps[0].Fatal {
-			w.Cause = &e.FailedSteps[0]
-		}
+		w := workflowCourse{instance: instance{Instance: e.Instance, now: r.now()}, App: app.ID, TraceID: course.TraceID, MoreWaits: e.More, Unconsumed: e.Unconsumed}
+		course.AddFailures(&e)
+		app.AddCauses(ctx, &e)
+		w.Fault, w.Own = workflowfault.Of(e, course), workflowfault.OfWorkflow(e)
 		course.AddRetries(e.Retries)
 		w.Remedy = r.waitOf(workflowapi.Wait{Remedy: e.Remedy}, app.ID)
 		w.RetryRefused = e.RetryRefused
-		w.StackTrace = e.StackTrace
 		w.Holders = e.Holders
 		w.LastFailedRun, w.RunOf, w.EventsOf = e.LastFailedRun, e.RunOf, e.EventsOf
 		for _, explained := range e.Waits {
 			one := r.waitOf(explained, app.ID)
+			if one.Kind == "stalled" && w.StalledByError() {
+				one.What = "a retry or fixed code" // The page begins with the error.
+			}
 			w.Waits = append(w.Waits, one)
 			if one.Kind == "event" {
 				w.Event = cmp.Or(w.Event, one.Name)

@@ -24,6 +24,8 @@ export default async ({ page, home, open, done, check, dapr, start, until, hosti
   await lane.locator("summary").click();
   await lane.getByText(hostileShown).waitFor();
   await lane.getByText("Next attempt").waitFor();
+  await status("Retrying");
+  await page.locator(".fault", { hasText: "Retrying the activity poll" }).getByText(/attempt 2 of 3, due in/).waitFor();
   await check("workflow-retrying");
   await open("workflow?app=bank&id=failed");
   await status("Failed");
@@ -32,6 +34,7 @@ export default async ({ page, home, open, done, check, dapr, start, until, hosti
   await page.locator("details.lane", { hasText: "charge" }).filter({ hasText: /Failed/ }).first().waitFor();
   await page.getByRole("heading", { name: "Caused by the activity charge" }).waitFor();
   await page.getByText(/--app-id bank [^;]*retry ann --give-up/).waitFor();
+  await page.locator(".fault .alert").getByText("bank.mjs").waitFor();
   await check("workflow-stalled");
 
   await open("workflows?app=bank");
@@ -39,6 +42,7 @@ export default async ({ page, home, open, done, check, dapr, start, until, hosti
   await groups.filter({ hasText: hostileShown }).getByRole("button", { name: "Retry 2" }).waitFor();
   await groups.filter({ hasText: "the order is empty" }).waitFor();
   assert.equal(await groups.count(), 2);
+  await page.getByRole("row", { name: /^Retrying pausing order .* attempt 2 of 3 · activity poll/ }).waitFor();
   await check("workflows-stalled");
   write("repaired", true);
   await confirm("Retry 2", "Retried 2 of 2 instances");
@@ -46,7 +50,7 @@ export default async ({ page, home, open, done, check, dapr, start, until, hosti
   await status("Completed");
 
   await open("workflow?app=bank&id=pausing");
-  await page.getByRole("button", { name: "Retry", exact: true }).click();
+  await page.getByRole("button", { name: "Retry now" }).click();
   await done("The instance goes on");
   await status("Completed");
   await open("workflow?app=bank&id=broken");
@@ -62,6 +66,9 @@ export default async ({ page, home, open, done, check, dapr, start, until, hosti
   await open("workflows?app=bank&status=FAILED");
   const failed = page.getByRole("region", { name: "Failed with an error" }).locator("tbody tr");
   await failed.filter({ hasText: hostileShown }).getByRole("button", { name: "Retry 1" }).waitFor();
+  await page.getByRole("link", { name: "Failed 2 + 1 rerun" }).waitFor();
+  await page.getByRole("row", { name: /^Failed, rerun failed/ }).getByRole("link", { name: /^failed-rerun-/ }).waitFor();
+  await check("workflows-rerun");
   await open("workflow?app=bank&id=late");
   await page.getByText(/--app-id bank .*retry late/).waitFor();
   await check("workflow-failed-remedy");

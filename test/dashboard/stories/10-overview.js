@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 
-export default async ({ page, open, check, order }) => {
+export default async ({ page, open, check, dapr, order }) => {
   await open("");
   await page.locator(".node.topic", { hasText: "web-orders" }).waitFor(); // a subscription is on the map before its first event
   await order({ id: "m1", item: "hat" });
@@ -19,9 +19,14 @@ export default async ({ page, open, check, order }) => {
   await page.locator(".attention li", { hasText: "failed workflow" }).getByText("dapr workflow list").waitFor();
   assert.equal(await page.locator(".attention").getByRole("link", { name: "Calls from payment to prices are failing" }).count(), 0);
   assert.equal(await failed.getAttribute("href"), "traces?app=payment&errors=1");
+  const { appPort } = JSON.parse(await dapr("list", "-o", "json")).find((app) => app.appId === "payment");
+  const url = page.locator(`a[href="http://localhost:${appPort}"]`);
+  await url.waitFor();
+  assert.equal(await page.getByRole("row", { name: /^shop / }).getByRole("link", { name: "http" }).count(), 0, "the shop has no port");
   await check("overview");
 
   await page.locator(".node", { hasText: "payment" }).focus();
   await page.keyboard.press("Enter");
   await page.getByRole("heading", { name: "payment", level: 1 }).waitFor();
+  await url.waitFor();
 };

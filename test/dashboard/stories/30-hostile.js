@@ -63,7 +63,7 @@ export default async ({ page, home, open, follow, close, done, check, dapr, star
 
   await open("events");
   if (process.env.SHOTS) await check("events-delayed");
-  await follow(page.getByRole("row", { name: /odd pubsub 2 in 1 h/ }).getByRole("link").first());
+  await follow(page.getByRole("row", { name: /odd pubsub 2 in 2 h/ }).getByRole("link").first());
   await page.getByRole("heading", { name: "2 delayed events from odd" }).waitFor();
   await page.locator(".event", { hasText: "second" }).getByRole("button", { name: "Cancel" }).click();
   await dialog.getByRole("button", { name: "Confirm" }).click();
@@ -91,7 +91,7 @@ export default async ({ page, home, open, follow, close, done, check, dapr, star
   await until("the start is stored", () => dapr("workflow", "run", hostile, "--app-id", "odd", "--instance-id", "first", "--input", value).then(() => true, () => false));
   await open("workflow?app=odd&id=first");
   const activity = page.locator("details.lane", { hasText: "2 attempts" }).filter({ hasText: "Completed" });
-  await activity.locator("summary").click();
+  await activity.locator("summary").first().click();
   await activity.getByText(/Task \d failed/).waitFor();
   await act("Suspend", "wait until you resume the instance");
   await status("Suspended");
