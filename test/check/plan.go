@@ -22,7 +22,7 @@ var moreReads = map[string][]string{
 	"test/dashboard":  {"samples/checkout", "test/dashboard/stories"},
 	"test/starter":    {"pkg/cli/internal/starter/_templates", "pkg/cli/internal/daprtest/testsetup/files"},
 	"test/production": {"samples"},
-	"test/docs":       {"*.md", "docs/*.md", "docs/*/*.md", "docs/*.svg", "docs/*.png", "docs/session.txt", "samples", "test/*/README.md", "test/java/shop", "test/java/tests"},
+	"test/docs":       {"*.md", "docs/*.md", "docs/*/*.md", "docs/*.svg", "docs/*.png", "docs/session.txt", "samples", "test/*/README.md", "test/java/shop", "test/java/tests", "pkg/cli/internal/starter/_templates"},
 }
 
 // targetInputs lists, for the targets of make in suites, the files and directories that concern them besides their own package.

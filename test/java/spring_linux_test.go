@@ -69,6 +69,9 @@ func TestExamplesWithoutSpring(t *testing.T) {
 	p := newProject(t)
 	assert.Contains(t, p.run(t, 0, "dapr run --app-id cart --", p.Command("shop.Cart")...), "== APP == 3 hats")
 
+	p.write(t, ".dapr/components/vault.yaml", "apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: vault}\nspec: {type: secretstores.local.env, version: v1}\n")
+	assert.Contains(t, p.run(t, 0, "STRIPE_KEY=k1 dapr run --app-id pay --", p.Command("shop.Pay")...), "== APP == paying with k1")
+
 	p.start(t, "--app-id orders --dapr-http-port "+p.httpPort, p.Command("shop.Order")...)
 	await(t, p.httpPort, http.MethodPost, "workflows/dapr/shop.Order/start?instanceID=o1", `"hat"`, "o1")
 	await(t, p.httpPort, http.MethodPost, "workflows/dapr/o1/raiseEvent/approval", `"ada"`, "")
