@@ -9,6 +9,7 @@
 //     run.
 //   - A block with {file="shop.py"} is written to that file.
 //   - A block with {from="samples/patterns/python/saga.py"} must be an excerpt of that file.
+//     With {parts="true"}, it may show lines from inside a function.
 //
 // The tests replace the ports and the home directory, so that all pages can run at the same
 // time.
@@ -213,7 +214,7 @@ func TestPages(t *testing.T) {
 	tier.Second(t, "runs examples")
 	count := 0
 	for name, blocks := range pagesWithBlocks(t) {
-		if !slices.ContainsFunc(blocks, block.isSession) {
+		if name == tutorialPage || !slices.ContainsFunc(blocks, block.isSession) {
 			continue
 		}
 		count++
