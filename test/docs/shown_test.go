@@ -33,7 +33,8 @@ import (
 // ways.
 var notRun = map[string]map[string]string{
 	"README.md": {
-		"make install PREFIX=~/.local        # installs dapr into ~/.local/bin": "test/install and the demo have their own tests",
+		"make demo                        # runs sample apps; uses sudo only if Node, npm or Python is missing": "the demo, test/install and test/starter have their own tests",
+		"dapr init                            # installs the runtime into ~/.dapr":                              "the cluster tests run these commands",
 	},
 	"CONTRIBUTING.md": {
 		"make            # lists all targets": "make would run this very test",
