@@ -18,8 +18,8 @@ func TestXunit(t *testing.T) {
 	m.sh(t, "dotnet build my-shop/xunit --disable-build-servers --output my-shop/xunit/bin")
 
 	const runner = "dotnet my-shop/xunit/bin/runner.dll"
-	assert.Contains(t, m.sh(t, runner), "6 tests passed")
-	assert.Contains(t, m.sh(t, "dapr test -f my-shop -- "+runner), "6 tests passed")
+	assert.Contains(t, m.sh(t, runner), "7 tests passed")
+	assert.Contains(t, m.sh(t, "dapr test -f my-shop -- "+runner), "7 tests passed")
 }
 
 // Without the SDK, only the files of Dapr and the layout of the code can be checked.

@@ -1,5 +1,7 @@
+using System;
 using System.Collections.Generic;
 using System.Net.Http;
+using System.Threading;
 
 public class WithMockedBilling() : DaprEnvironment("billing");
 
@@ -20,7 +22,16 @@ public class HelperTests(WithMockedBilling dapr) : IClassFixture<WithMockedBilli
         Assert.Empty(dapr.Calls(from: "billing"));
         Assert.Equal(1, dapr.Events("sales").Count);
         Assert.Empty(dapr.Events("refunds"));
-        Assert.Contains("billing", dapr.Report());
+    }
+
+    [Fact]
+    public void TheReportHasTheLogsOfTheApps()
+    {
+        dapr.Reset();
+        dapr.Invoke("orders", "orders", new { item = "piano", total = 5000 });
+        dapr.Quiet();
+        SpinWait.SpinUntil(() => dapr.Report().Contains("needs an approval"), TimeSpan.FromMinutes(1));
+        Assert.Contains("Last lines of orders", dapr.Report());
     }
 
     [Fact]

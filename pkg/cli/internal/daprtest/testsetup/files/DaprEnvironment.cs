@@ -36,7 +36,7 @@ public class DaprEnvironment : IDisposable
     {
         var started = string.IsNullOrEmpty(variables.GetValueOrDefault("DAPR_TEST_URL"))
             ? Up(mocks)
-            : Api(HttpMethod.Post, "/environments", new { mock = mocks, pid = Environment.ProcessId });
+            : Api(HttpMethod.Post, "/environments", new { mock = mocks, pid = Environment.ProcessId, reuse = true });
         foreach (var (name, value) in started.Deserialize<Dictionary<string, string>>()!)
         {
             variables[name] = value;
@@ -70,7 +70,7 @@ public class DaprEnvironment : IDisposable
     /// <summary>Returns the calls between apps.</summary>
     public JsonArray Calls(string from = "", string to = "") => Records($"/calls?from={Uri.EscapeDataString(from)}&to={Uri.EscapeDataString(to)}");
 
-    /// <summary>Returns what has happened since the last reset. A fixture does not learn that a test has failed, so print this yourself.</summary>
+    /// <summary>Returns the last log lines, failed traces and dead letters. A fixture cannot tell that a test has failed, so print them yourself.</summary>
     public string Report() => (string)Api(HttpMethod.Get, "/report")!["report"]!;
 
     /// <summary>Calls a method of an app: a POST if there is data, and else a GET.</summary>
