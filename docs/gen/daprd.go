@@ -41,6 +41,7 @@ const daprdEnvironment = `
 | ` + "`DAPR_SAME_USER_ONLY`" + ` | ` + "`true`" + ` refuses calls from sidecars of other users and machines, and from [websites](../guide/security.md#websites). ` + "`dapr run`" + ` sets it, unless you set it to ` + "`false`" + ` |
 | ` + "`DAPR_APP_RESTART_CHECK`" + ` | how the sidecar [notices a restart of its app](../guide/sidecar.md#restarts-of-the-app): ` + "`calls`, `port`" + ` or ` + "`periodic`" + ` |
 | ` + "`DAPR_APP_OWNER_PID`" + ` | the process that starts and ends the app, which therefore has no actors from an earlier run; set by ` + "`dapr run`" + ` |
+| ` + "`DAPR_RUN_NOTICES`" + ` | if true, the output also has the mistakes that a terminal shows; set by ` + "`dapr run`" + `, which keeps them out of the logs |
 | ` + "`DAPR_APP_PORT_TAKEN_FILE`" + ` | a file that exists while [another program has the app's port](../guide/self-hosted.md#another-program-on-the-apps-port), which then counts as closed; set by ` + "`dapr run`" + ` |
 | ` + "`DAPR_LOCAL_SERVICE`, `DAPR_LOCAL_STARTER`" + ` | the directory of the [built-in placement and scheduler](../guide/self-hosted.md#placement-and-the-scheduler), and where to ask for their start. ` + "`dapr run`" + ` sets both |
 | ` + "`DAPR_LOCAL_PROVIDER`" + ` | where to ask for the local services that [reloaded files](../guide/self-hosted.md#choose-components-and-settings) need; set by ` + "`dapr run`" + ` |

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 )
 
 const (
@@ -219,7 +220,7 @@ func (b *Block) wanted() map[string]*declaration {
 		return declared
 	}
 	if !b.storeless.Swap(true) {
-		b.log.Warn("the app has the actor types " + list(declared) + ", which are not hosted, because " + err.Error())
+		b.log.WarnContext(diagnostics.Outage("actors"), "the app has the actor types "+list(declared)+", which are not hosted, because "+err.Error())
 		b.background.Go(b.awaitStore)
 	}
 	return nil

@@ -1,14 +1,17 @@
 package invoke
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/observability/notice"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 )
 
@@ -16,6 +19,9 @@ import (
 // code with which the target has rejected the call, or 0.
 func (b *Block) record(ctx context.Context, name, method string, failure int, err error) {
 	s := symptom.Subject{Kind: symptom.Calls, Name: name}
+	if b.o.Symptoms.Notifies() && !errors.Is(ctx.Err(), context.Canceled) {
+		b.notify(name, method, failure, err)
+	}
 	switch {
 	case err == nil && failure == 0:
 		b.o.Symptoms.Record(s, method, nil)
@@ -27,6 +33,31 @@ func (b *Block) record(ctx context.Context, name, method string, failure int, er
 	default: // a status such as 404 is a normal response, unless no call succeeds
 		b.o.Symptoms.Record(s, "", statusError(method, failure))
 	}
+}
+
+// notify tells "dapr run" of a call that has failed, or whose method may be misspelled.
+func (b *Block) notify(name, method string, failure int, err error) {
+	n := notice.Notice{Kind: notice.Failure}
+	switch {
+	case err != nil:
+		n.Name = fmt.Sprintf("%.100s", name)
+	case isServerFault(failure):
+		n.Remedy = "the output of " + name + " may show why"
+	case failure == http.StatusMethodNotAllowed:
+		n.Remedy = "check the HTTP verb of the call"
+	case failure == http.StatusNotFound: // also a normal response, for each ID that follows the route
+		n.Kind = notice.Hint
+		n.Variant, _, _ = strings.Cut(strings.TrimPrefix(method, "/"), "/")
+		n.Remedy = "if you did not expect that, check the method's name and the HTTP verb against the routes of " + name
+	default:
+		return
+	}
+	n.Title = "a call of " + name + " has failed"
+	if n.Kind == notice.Hint {
+		n.Title = "a call of " + name + " has found nothing"
+	}
+	n.Cause = cmp.Or(err, statusError(method, failure)).Error()
+	b.o.Symptoms.Notify(n)
 }
 
 // recordProxied is record for a gRPC call, whose error is a status.

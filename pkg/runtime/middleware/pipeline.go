@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 )
 
 // The fields of the Configuration that list middleware.
@@ -165,7 +166,7 @@ func (b *Block) Apply(_ context.Context, s *resource.Settings) error {
 	b.configuration.Store(s.Configuration)
 	b.strict.Store(s.Configuration.Spec.WASM.StrictSandbox)
 	for _, text := range Undeclared(s) {
-		b.log.Error(text)
+		b.log.ErrorContext(diagnostics.Outage("HTTP requests"), text)
 	}
 	return nil
 }

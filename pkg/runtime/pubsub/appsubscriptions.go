@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/observability/notice"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -69,6 +70,12 @@ func (b *Block) followList(ctx context.Context, tried func()) {
 			b.log.Warn("cannot get the list of subscriptions from the app; trying again", "error", err)
 		}
 		if err == nil && !reflect.DeepEqual(last, &list) {
+			if last != nil && len(last.specs) > 0 && len(list.specs) == 0 {
+				b.o.Symptoms.Notify(notice.Notice{
+					Kind: notice.Failure, Title: "the app has stopped listing its subscriptions", Cause: "it gets no more events of the topic " + last.specs[0].Topic,
+					Remedy: "if that is a mistake, check that it serves GET " + listPath + " (MapSubscribeHandler in .NET)",
+				})
+			}
 			last = &list
 			b.applyList(list)
 		}

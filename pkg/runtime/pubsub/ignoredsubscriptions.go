@@ -58,11 +58,15 @@ func (b *Block) warnIgnored() {
 	b.ignored.overridden = nil
 	for _, s := range all {
 		var problem string
+		ctx := context.Background()
 		switch reason := b.whyIgnored(s, used[s.TopicName()], b.ignored.brokers[s.PubsubName]); {
 		case reason != "":
 			problem = "gets no events, because " + reason
 			if !s.Unscoped && s != used[s.TopicName()] {
 				b.ignored.overridden = append(b.ignored.overridden, idleSymptom(s.Topic, s.PubsubName+" ("+s.Label()+")", reason))
+			}
+			if !s.Unscoped && used[s.TopicName()] == s {
+				ctx = diagnostics.Outage("subscriptions to " + s.Topic)
 			}
 		case s.Unscoped && s.HasTargets():
 			problem = "has no scopes, so each app that loads it delivers every event to the target: add scopes with the one app that should"
@@ -75,7 +79,7 @@ func (b *Block) warnIgnored() {
 		}
 		text := fmt.Sprintf("the subscription to topic %.300s through pubsub=%.300s (%s) %s", s.Topic, s.PubsubName, s.Label(), problem)
 		if !b.ignored.last[text] && !current[text] {
-			b.log.Warn(text)
+			b.log.WarnContext(ctx, text)
 		}
 		current[text] = true
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 )
 
 // An app without any broker is not asked for its subscriptions when it starts. But its user may have forgotten
@@ -49,7 +50,7 @@ func (b *Block) askBrokerless(ctx context.Context) {
 	l := &b.brokerless
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if b.listing == nil || !l.enabled || l.isCurrent() {
+	if b.listing == nil || !l.enabled || l.isCurrent() || diagnostics.Unasked(ctx) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)

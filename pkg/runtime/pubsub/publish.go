@@ -8,6 +8,7 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 
+	"github.com/hyperdapr/dapr/pkg/internal/observability/notice"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/turntrace"
@@ -126,5 +127,6 @@ func (b *Block) observePublish(name broker.TopicName, req *contrib.PublishReques
 	b.metrics.Publish(name.PubSub, name.Topic, start, err)
 	if err == nil {
 		b.watchers.Published(name, req)
+		b.o.Symptoms.NotifyOnce(notice.Published, name.Topic)
 	}
 }

@@ -87,6 +87,7 @@ func (s *Sidecar) load(ctx context.Context) (*resource.Settings, error) {
 	s.loaded = loaded
 	s.forgetAbsent(loaded.Ignored)
 	s.warnUnknownTargets(loaded.Resources)
+	s.notifyOfConfigurations(loaded.Resources)
 	return set, nil
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/internal/daprtest/keptapp"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/notice"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
@@ -140,6 +141,9 @@ func newWith(more []block.Block, o *Options, env LookupEnv, log *slog.Logger) (*
 		return nil, err
 	}
 	recorder := diagnostics.New(telemetry.Scope(log, scopeRuntime))
+	if env.get(notice.Variable) == "true" {
+		recorder.EnableNotices(log)
+	}
 	log = recorder.Watch(log)
 	s := &Sidecar{
 		o: o, lookupEnv: env, base: log, log: telemetry.Scope(log, scopeRuntime), started: time.Now(),

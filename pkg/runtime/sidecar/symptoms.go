@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/internal/observability/notice"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/processinfo"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/notreceiving"
@@ -61,6 +62,14 @@ func (s *Sidecar) recordAbsent(category, name, reason string) {
 		}
 	}
 	s.symptoms.Record(symptom.Subject{Kind: symptom.Component, Name: name}, "", errors.New(reason))
+	s.symptoms.Notify(notice.Notice{Kind: notice.Failure, Title: "a call of the component " + name + " has failed", Cause: reason, Explains: name})
+}
+
+// notifyOfConfigurations tells "dapr run" of the Configurations among the resources, which apply only if an app names them.
+func (s *Sidecar) notifyOfConfigurations(all []resource.Resource) {
+	for _, c := range resource.Select[*resource.Configuration](all) {
+		s.symptoms.NotifyOnce(notice.UnusedConfiguration, absolute([]string{c.Source.File})[0])
+	}
 }
 
 // unknownActorTypes returns the actor types in Subscriptions and in Resiliency targets that no app hosts.

@@ -101,6 +101,7 @@ func (w turnWorkers) RunWorkflow(ctx context.Context, req *protos.WorkflowReques
 	res, err := w.matcher.RunWorkflow(ctx, req)
 	if err == nil {
 		w.block.unmatched.Turn(req, res)
+		w.block.noteIdleTurn(req, res)
 		w.block.addSpellingHint(ctx, req, res)
 		failures.AddCause(req, res)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
@@ -33,7 +34,7 @@ func (b *Block) connected(ctx context.Context, connected bool) {
 	defer b.hosting.Unlock()
 	if b.hasWorker = connected; connected {
 		if err := b.usable(services); err != nil {
-			b.log.Warn("a worker has connected, but " + err.Error())
+			b.log.WarnContext(diagnostics.Outage("workflows"), "a worker has connected, but "+err.Error())
 		}
 		goroutine.Wake(b.temporaryHost.wanted)
 		b.engine.Recovery().Resync()
@@ -55,7 +56,7 @@ func (b *Block) followSigner(ctx context.Context) {
 		return
 	}
 	if b.cannotSign = err != nil; b.cannotSign {
-		b.log.Warn("workflows are refused, because " + err.Error())
+		b.log.WarnContext(diagnostics.Outage("workflows"), "workflows are refused, because "+err.Error())
 	}
 	if b.hasWorker || b.builtin.standsIn || b.temporaryHost.active.Load() {
 		b.host(ctx)

@@ -127,8 +127,10 @@ type Block struct {
 	engine     *engine.Engine
 	queueView  queueview.View
 	unmatched  *unmatched.Watcher
-	outages    outages
-	standby    standbyState
+	// lastIdle is the ID of the last instance whose turn had no actions, until hintAtUnknownWait has read it.
+	lastIdle atomic.Pointer[string]
+	outages  outages
+	standby  standbyState
 	// recordedWaits is the last result of recordsWaits.
 	recordedWaits atomic.Bool
 
@@ -226,6 +228,7 @@ func New(o Options) *Block {
 	o.Symptoms.AddSource(b.unmatched.Events)
 	o.Symptoms.AddSource(b.unattendedInstances)
 	o.Symptoms.AddSource(b.unreadyWorkers)
+	o.Symptoms.AddSource(b.hintAtUnknownWait)
 	b.queueView = queueview.View{AppID: o.AppID, Queues: b.engine.Queues(), Get: b.records.Get, Now: o.Clock.Now}
 	o.Symptoms.AddSource(b.heldUpQueues)
 	observer.WatchWaiting("payload", b.activities.WaitingForMemory)

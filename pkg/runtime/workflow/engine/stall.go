@@ -26,6 +26,7 @@ func (r *turnRunner) stall(why *protos.ExecutionStalledEvent) error {
 		}
 		return r.committer.flush()
 	}
+	r.engine.opts.Observer.Stalled(r.data.start, why)
 	r.engine.opts.Log.Warn("a workflow instance is stalled, and goes on when the cause is removed", "instance", r.id, "reason", why.GetDescription())
 	e := eventAt(r.engine.opts.Clock.Now())
 	e.EventType = &protos.HistoryEvent_ExecutionStalled{ExecutionStalled: why}

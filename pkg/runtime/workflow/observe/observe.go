@@ -63,6 +63,9 @@ const (
 
 // Operation counts an operation of the API that has ended just now.
 func (o *Observer) Operation(name string, began time.Time, err error) {
+	if o != nil {
+		o.o.Symptoms.Expect()
+	}
 	if m := o.current(); m != nil {
 		m.operations.observe(name, outcome(err), time.Since(began))
 	}
@@ -158,6 +161,9 @@ func (o *Observer) Ended(started *protos.HistoryEvent, status protos.Orchestrati
 	if isLast {
 		o.logEnd(e, status)
 	}
+	if status == protos.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED {
+		o.notifyOfFailure(noticeOfInstance(e, "has failed"), failure)
+	}
 	if m := o.current(); m != nil && isLast {
 		label := strings.ToLower(word)
 		if word == "COMPLETED" {
@@ -185,6 +191,9 @@ func (o *Observer) Activity(ctx context.Context, req *protos.ActivityRequest) (w
 	}
 	return within, func(res *protos.ActivityResponse, err error) {
 		failure := errorOf(res.GetFailureDetails())
+		if failure != nil {
+			o.notifyOfFailure(noticeOfActivity(req), res.GetFailureDetails())
+		}
 		if span != nil {
 			tracing.End(span, errors.Join(err, failure))
 		}

@@ -28,6 +28,8 @@ const (
 // Recorder has the symptoms of one sidecar. It is safe for concurrent use. A nil Recorder records nothing.
 type Recorder struct {
 	log *slog.Logger
+	// notifier is nil unless "dapr run" reads notices.
+	notifier *notifier
 	// The sources are added before the sidecar runs.
 	settings, sources []Source
 	subscriptions     func() []symptom.Subscription

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/internal/observability/notice"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 )
 
@@ -34,6 +35,12 @@ func (w watcher) WithGroup(name string) slog.Handler {
 
 // Handle implements slog.Handler.
 func (w watcher) Handle(ctx context.Context, record slog.Record) error {
+	if record.Level >= slog.LevelWarn {
+		w.recorder.Expect()
+	}
+	if what, ok := ctx.Value(outageKey{}).(string); ok {
+		defer w.recorder.Notify(notice.Notice{Kind: notice.Outage, Name: what})
+	}
 	if record.Level < slog.LevelError {
 		return w.Handler.Handle(ctx, record)
 	}

@@ -54,9 +54,12 @@ func Setting(name, format string, args ...any) symptom.Symptom {
 }
 
 // Report returns the current symptoms, sorted.
-func (r *Recorder) Report(ctx context.Context) symptom.Report {
+func (r *Recorder) Report(ctx context.Context) symptom.Report { return r.reportWith(r.ask(ctx)) }
+
+// reportWith merges the symptoms that the sources have found with the recorded ones.
+func (r *Recorder) reportWith(found []symptom.Symptom) symptom.Report {
 	report := symptom.Report{Symptoms: []symptom.Symptom{}}
-	all := slices.Concat(r.lasting(), r.ask(ctx))
+	all := slices.Concat(r.lasting(), found)
 	for _, s := range all {
 		hasSameError := func(other symptom.Symptom) bool { return other.Kind != symptom.Logged && other.Error == s.Error }
 		if s.Kind == symptom.Logged && slices.ContainsFunc(all, hasSameError) {
@@ -99,15 +102,19 @@ func (r *Recorder) ask(ctx context.Context) []symptom.Symptom {
 	if time.Since(r.asked) < askEvery {
 		return r.found
 	}
-	// Other callers get this response too.
-	ctx, cancel := context.WithTimeout(introspection.Mark(context.WithoutCancel(ctx)), askTimeout)
-	defer cancel()
-	r.found = nil
-	for _, source := range slices.Concat(r.settings, r.sources) {
-		r.found = append(r.found, source(ctx)...)
-	}
+	r.found = r.askSources(context.WithoutCancel(ctx)) // Other callers get this response too.
 	r.asked = time.Now()
 	return r.found
+}
+
+// askSources returns what the sources find. The caller holds asking.
+func (r *Recorder) askSources(ctx context.Context) (found []symptom.Symptom) {
+	ctx, cancel := context.WithTimeout(introspection.Mark(ctx), askTimeout)
+	defer cancel()
+	for _, source := range slices.Concat(r.settings, r.sources) {
+		found = append(found, source(ctx)...)
+	}
+	return found
 }
 
 // ServeReport responds to a request for symptom.Path.
@@ -134,5 +141,6 @@ func (r *Recorder) Work(ctx context.Context) {
 			}
 		}
 		warned = current
+		r.notifyOfSymptoms(ctx)
 	}
 }

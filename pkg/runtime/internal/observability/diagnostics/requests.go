@@ -2,9 +2,11 @@ package diagnostics
 
 import (
 	"errors"
+	"net/http"
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/notice"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/outcome"
 )
@@ -26,13 +28,26 @@ func (r *Recorder) RecordRequest(operation, component string, err error, relayed
 		component = ""
 	}
 	s := symptom.Subject{Kind: symptom.Refused, Name: component, Reason: operation}
-	switch outcome.Of(err, relayed) {
+	verdict := outcome.Of(err, relayed)
+	if err != nil && r.Notifies() {
+		r.notifyOfRefusal(operation, verdict, apierror.From(err))
+	}
+	switch verdict {
 	case outcome.Accepted:
 		r.clear(s, "")
 	case outcome.Refused:
 		s.Name = strings.Clone(component) // the subject must not keep the request in memory
 		r.add(s, "", errors.New(apierror.From(err).Message), false)
 	case outcome.Unknown:
+	}
+}
+
+// notifyOfRefusal reports a mistake of the app that the log omits. Not finding something is a normal result, except
+// for an event, which is then lost.
+func (r *Recorder) notifyOfRefusal(operation string, verdict outcome.Verdict, e *apierror.Error) {
+	losesEvent := e.HTTP == http.StatusNotFound && strings.HasPrefix(operation, "RaiseEvent")
+	if verdict == outcome.Refused || losesEvent {
+		r.Notify(notice.Notice{Kind: notice.Failure, Title: "the sidecar has refused a request (" + operation + ")", Cause: e.Message})
 	}
 }
 

@@ -98,6 +98,9 @@ func (w *Watcher) Turn(req *protos.WorkflowRequest, res *protos.WorkflowResponse
 	}
 }
 
+// MeantEvent returns the awaited event of which a name is a misspelling, in lower case, or "".
+func (w *Watcher) MeantEvent(name string) string { return w.taken.Meant(strings.ToLower(name)) }
+
 // noteStatus reports whether a turn has changed the custom status, which is all that some workflows do with an event.
 func (w *Watcher) noteStatus(id, status string, ended bool) bool {
 	old, had := w.statuses.Get(id)
@@ -177,7 +180,7 @@ func (w *Watcher) examine(id string, instance *record.Instance) (found []symptom
 		}
 		meant := u.Meant
 		if meant == "" {
-			meant = w.taken.Meant(strings.ToLower(name))
+			meant = w.MeantEvent(name)
 		}
 		text := fmt.Sprintf("the instance %s of the workflow %s has got it, and no step has taken it", id, progress.Started.GetExecutionStarted().GetName())
 		switch {

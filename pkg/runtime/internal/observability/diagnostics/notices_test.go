@@ -1,0 +1,58 @@
+package diagnostics_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/internal/observability/notice"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+)
+
+func notifying() (*diagnostics.Recorder, *strings.Builder) {
+	r, out := diagnostics.New(telemetry.Discard()), new(strings.Builder)
+	r.EnableNotices(telemetry.NewLogger(out, telemetry.LogOptions{}))
+	return r, out
+}
+
+func TestAFloodOfNoticesHidesNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, out := notifying()
+		for range 1000 {
+			r.Notify(notice.Notice{Kind: notice.Failure, Title: "flood"})
+		}
+		r.Notify(notice.Notice{Kind: notice.Failure, Title: "rare", Cause: "postgres://me:hunter2@db/shop"})
+		require.Equal(t, 100, strings.Count(out.String(), "flood"))
+		require.Contains(t, out.String(), "rare")
+		require.NotContains(t, out.String(), "hunter2")
+	})
+}
+
+func TestAnIdleSidecarRarelyAsksItsSources(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, out := notifying()
+		asked := 0
+		r.AddSource(func(ctx context.Context) []symptom.Symptom {
+			require.True(t, diagnostics.Unasked(ctx))
+			asked++
+			return []symptom.Symptom{{Subject: symptom.Subject{Kind: symptom.Stuck}}}
+		})
+		surveysIn := func(d time.Duration) int {
+			asked = 0
+			ctx, cancel := context.WithTimeout(t.Context(), d)
+			defer cancel()
+			r.Work(ctx)
+			return asked
+		}
+		require.Less(t, surveysIn(time.Hour), 20)
+		r.Expect()
+		require.Equal(t, 4, surveysIn(45*time.Second))
+		require.Equal(t, 1, strings.Count(out.String(), "stuck"))
+	})
+}
