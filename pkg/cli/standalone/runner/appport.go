@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,7 +21,12 @@ const (
 	portInterval = 100 * time.Millisecond
 	// portWarning is the time after which an app that does not listen gets a warning.
 	portWarning = 5 * time.Second
+	// buildTime replaces portWarning while an app whose command compiles it listens on no port at all.
+	buildTime = 2 * time.Minute
 )
+
+// buildCommand matches the commands that compile an app before they run it.
+var buildCommand = regexp.MustCompile(`(^|[\s/\\])((dotnet|go|cargo)(\.exe)? (run|watch|build)|(mvnw?|gradlew?|sbt)(\.cmd|\.bat)?)(\s|$)`)
 
 // appPort checks whether the app listens on its port.
 type appPort struct {
@@ -28,10 +34,14 @@ type appPort struct {
 	port      int
 	option    func(flag string) string // names options in warnings
 	isolation Isolation
-	started   time.Time
+	// checked is when the app was started, or its other ports were last listed.
+	checked time.Time
+	// buildsUntil is the end of buildTime, or zero.
+	buildsUntil time.Time
 	// open is the result of the last check.
-	open   bool
-	warned bool
+	open bool
+	// warnedOfNone and warnedOfOther say that the warning about no port, or about another one, was given.
+	warnedOfNone, warnedOfOther bool
 }
 
 // appAddresses returns the addresses at which the sidecar calls the app. An app that listens on
@@ -49,7 +59,11 @@ func appAddresses(o *RunOptions) []string {
 func (p *appPort) accepts() bool { return slices.ContainsFunc(p.addresses, freeport.Answers) }
 
 func newAppPort(o *RunOptions) *appPort {
-	return &appPort{addresses: appAddresses(o), port: o.AppPort, option: o.option, isolation: o.Isolation, started: time.Now()}
+	p := &appPort{addresses: appAddresses(o), port: o.AppPort, option: o.option, isolation: o.Isolation, checked: time.Now()}
+	if buildCommand.MatchString(strings.Join(o.Command, " ")) {
+		p.buildsUntil = time.Now().Add(buildTime)
+	}
+	return p
 }
 
 // listens reports whether the app has listened for two checks in a row. The first check may
@@ -83,19 +97,24 @@ func (r *run) healthy(ctx context.Context) bool {
 	})
 }
 
-// warning explains once, after some seconds, why the app cannot be called. members returns the
-// processes of the app.
+// warning explains after some seconds why the app cannot be called, and again if it then opens another port. members
+// returns the processes of the app.
 func (p *appPort) warning(members func() []int) string {
-	if p.warned || p.open || time.Since(p.started) < portWarning {
+	if p.warnedOfOther || p.open || time.Since(p.checked) < portWarning {
 		return ""
 	}
+	p.checked = time.Now()
 	ports := freeport.PortsOf(members())
-	mistaken := slices.Contains(ports, p.isolation.FormerPort) || slices.Contains(ports, p.port) && !p.accepts()
-	if p.isolation.Session != nil && !mistaken { // the caller has its own timeout
-		p.started = time.Now()
+	nothingToSay := len(ports) == 0 && (p.warnedOfNone || p.checked.Before(p.buildsUntil))
+	if nothingToSay || p.accepts() {
 		return ""
 	}
-	p.warned = true
+	mistaken := slices.Contains(ports, p.isolation.FormerPort) || slices.Contains(ports, p.port)
+	if p.isolation.Session != nil && !mistaken { // the caller has its own timeout
+		return ""
+	}
+	p.warnedOfNone = true
+	p.warnedOfOther = len(ports) > 0
 	text := fmt.Sprintf("The app does not listen on port %d yet", p.port)
 	switch {
 	case slices.Contains(ports, p.port):

@@ -81,3 +81,19 @@ func TestASlowAppOfAGroupCausesNoWarning(t *testing.T) {
 		require.Contains(t, warning(l.Addr().(*net.TCPAddr).Port), ". Read APP_PORT")
 	}
 }
+
+func TestAnAppThatCompilesGetsMoreTime(t *testing.T) {
+	port := servers.FreePortNumber(t)
+	for command, compiles := range map[string]bool{
+		"dotnet run": true, "go run .": true, "./mvnw spring-boot:run": true, "sh -c cd app && gradle run": true, "dotnet app.dll": false, "django run": false,
+	} {
+		p := newAppPort(&RunOptions{AppPort: port, Command: strings.Fields(command)})
+		warns := func() bool {
+			p.checked = time.Time{}
+			return p.warning(func() []int { return nil }) != ""
+		}
+		require.Equal(t, !compiles, warns(), command)
+		p.buildsUntil = time.Time{}
+		require.Equal(t, compiles, warns(), "%s: there is one warning in all", command)
+	}
+}
