@@ -70,7 +70,17 @@ func Create(o Options, now time.Time) (*Files, error) {
 		*want.file = f
 	}
 	l.Both.timed = true
+	if own != o.Layout.Logs() && filepath.Base(filepath.Dir(own)) == layout.FolderName {
+		hideFromGit(own)
+	}
 	return l, nil
+}
+
+// hideFromGit keeps a directory in the user's project out of "git status", unless it has rules already.
+func hideFromGit(dir string) {
+	if path := filepath.Join(dir, ".gitignore"); !layout.Exists(path) {
+		_ = os.WriteFile(path, []byte("*\n"), 0o600) // the logs work without it
+	}
 }
 
 // Close closes all files.
