@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/digest"
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
@@ -81,5 +82,22 @@ func fileRun(ctx context.Context, opts *runOptions) error {
 		}
 		f.Apps = append(f.Apps, o)
 	}
-	return exit(runner.RunTogether(context.WithoutCancel(ctx), f, opts.withInput(opts.streams())))
+	if !opts.dashboardGiven {
+		opts.dashboard = file.Dashboard && !f.Partial // the run of the other apps has one
+	}
+	streams := opts.withInput(opts.streams())
+	streams.Adviser = &digest.Digest{RunFile: file.Path}
+	stop := opts.serveDashboard(ctx, &streams, f.Apps[0].Env)
+	defer stop()
+	return exit(runner.RunTogether(context.WithoutCancel(ctx), f, streams))
+}
+
+// hintAtRunFile warns if a run that names no app has probably meant the run file in its directory.
+func (opts *runOptions) hintAtRunFile() {
+	if opts.run.AppID != "" || len(opts.run.Command) > 0 {
+		return
+	}
+	if path, err := opts.RunFile(".").AbsolutePath(); err == nil && layout.Exists(path) {
+		opts.Status.Warning("This starts only a sidecar. To run the apps of %s: dapr run -f .", filepath.Base(path))
+	}
 }

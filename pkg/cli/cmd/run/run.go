@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/watchdog"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/digest"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/defaults"
 	"github.com/hyperdapr/dapr/pkg/system/pathflag"
@@ -46,6 +47,8 @@ type runOptions struct {
 	rawApp bool
 	// localRedis allows the embedded Redis.
 	localRedis bool
+	// dashboard starts the dashboard with the apps. If dashboardGiven is set, it overrides the run file.
+	dashboard, dashboardGiven bool
 	// warnings name the deprecated flags that were given.
 	warnings []string
 }
@@ -68,7 +71,8 @@ APP_PORT. Free ports are used unless you choose them.
 
 On a terminal, you see the output of the app, and only warnings and errors of the
 sidecar. With --log-level or --enable-api-logging, you see the whole log of the sidecar.
-"dapr logs" shows it too.
+"dapr logs" shows it too. Each warning, refused request and failed workflow appears once,
+also with a run file, and its repeats are summed up. --log-level error hides them.
 
 The sidecar accepts connections only from this machine, unless you choose other
 addresses with --dapr-listen-addresses.
@@ -149,6 +153,7 @@ page "Joining a cluster" in the documentation.`,
 			opts.run.LogAsJSON = f.LogAsJSON
 			opts.run.NoLocalRedis = !opts.localRedis
 			opts.fullLog = cmd.Flags().Changed("log-level") || opts.run.EnableAPILogging
+			opts.dashboardGiven = cmd.Flags().Changed(dashboardFlag)
 			opts.arguments = arguments(cmd, args)
 			if err := opts.checkJoin(cmd); err != nil {
 				return err
@@ -246,6 +251,8 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 	cmdutil.CommandLineOnly(flags, terminalFlag) // an id is of one project
 
 	flags.StringVarP(&opts.runFile, "run-file", "f", "", "Run all apps of this run file: a file, a directory that has a dapr.yaml, or - for standard input")
+	flags.BoolVar(&opts.dashboard, dashboardFlag, false, "Start the dashboard with the apps, on a free port, and print its address")
+	cmdutil.CommandLineOnly(flags, dashboardFlag) // scripts may have DAPR_DASHBOARD for its URL
 	flags.BoolVar(&opts.detach, "detach", false, "Run in the background, and return when the apps can be called")
 	flags.BoolVar(&opts.inBackground, backgroundFlag, false, "")
 	_ = flags.MarkHidden(backgroundFlag) // fails only for an undefined flag
@@ -273,7 +280,7 @@ func (opts *runOptions) deprecated(cmd *cobra.Command) {
 func (opts *runOptions) ignored(cmd *cobra.Command) {
 	var given []string
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
-		forAllApps := slices.Contains([]string{"run-file", "detach", backgroundFlag, rawAppFlag, watchIgnoreFlag, terminalFlag}, f.Name)
+		forAllApps := slices.Contains([]string{"run-file", "detach", backgroundFlag, rawAppFlag, watchIgnoreFlag, terminalFlag, dashboardFlag}, f.Name)
 		forJoin := isJoinFlag(f.Name) || opts.join.on && namesCluster(f.Name)
 		if f.Changed && !forAllApps && !forJoin {
 			given = append(given, "--"+f.Name)
@@ -300,6 +307,9 @@ func runRun(ctx context.Context, opts *runOptions) error {
 	for _, w := range opts.warnings {
 		opts.Status.Warning("%s", w)
 	}
+	if opts.dashboard && (opts.kubernetes || opts.join.on) {
+		return cmdutil.FlagErrorf(`--dashboard shows only this machine: for a cluster, use "dapr dashboard -k"`)
+	}
 	if opts.kubernetes {
 		return clusterRun(ctx, opts)
 	}
@@ -317,7 +327,12 @@ func runRun(ctx context.Context, opts *runOptions) error {
 	if err := opts.prepare(ctx); err != nil {
 		return err
 	}
-	return exit(runner.Run(context.WithoutCancel(ctx), opts.run, opts.singleStreams()))
+	opts.hintAtRunFile()
+	streams := opts.singleStreams()
+	streams.Adviser = new(digest.Digest)
+	stop := opts.serveDashboard(ctx, &streams, opts.run.Env)
+	defer stop()
+	return exit(runner.Run(context.WithoutCancel(ctx), opts.run, streams))
 }
 
 // singleStreams returns the streams of a run with one app, which reads the standard input.
@@ -330,13 +345,14 @@ func (opts *runOptions) singleStreams() runner.Streams {
 // streams returns the output streams of a run. From this call on, the run handles the signals.
 func (opts *runOptions) streams() runner.Streams {
 	s := runner.Streams{
-		Out:        opts.IOStreams.Out,
-		Err:        opts.IOStreams.ErrOut,
-		Color:      opts.IOStreams.ColorEnabled(),
-		RawApp:     opts.rawApp,
-		Background: opts.background,
-		Signals:    opts.TakeSignals(),
-		Report:     opts.Status,
+		Out:         opts.IOStreams.Out,
+		Err:         opts.IOStreams.ErrOut,
+		Color:       opts.IOStreams.ColorEnabled(),
+		OutTerminal: opts.IOStreams.IsStdoutTTY(),
+		RawApp:      opts.rawApp,
+		Background:  opts.background,
+		Signals:     opts.TakeSignals(),
+		Report:      opts.Status,
 	}
 	if opts.background != nil {
 		s.Out, s.Err = io.Discard, io.Discard // "dapr logs" has the output of the apps

@@ -36,6 +36,9 @@ type Output struct {
 	OnLine func(line string)
 	// Filter, if not nil, decides whether a line appears on the screen, and its style.
 	Filter func(line string) (style string, show bool)
+	// Intercept, if not nil, gets every line first, and may print status lines. It can keep the line off the screen, or
+	// also away from the logs and OnLine.
+	Intercept func(line string) (show, log bool)
 	// Raw passes the bytes to the screen at once and unchanged, without prefix and filter. The logs still get lines.
 	Raw bool
 	// Interactive, with Raw, keeps other lines off an incomplete one, such as a prompt, and shows that again when it continues.
@@ -80,7 +83,7 @@ func (o *Output) Write(p []byte) (int, error) {
 		o.emit(bytes.TrimSuffix(o.partial[:end], []byte("\r")))
 		o.partial = o.partial[end+1:]
 	}
-	if len(o.partial) > o.shown && o.Filter == nil && !o.Raw {
+	if len(o.partial) > o.shown && o.Filter == nil && o.Intercept == nil && !o.Raw {
 		if o.flush == nil {
 			o.flush = time.AfterFunc(promptDelay, o.showPartial)
 		}
@@ -119,12 +122,18 @@ func (o *Output) close() {
 
 // emit shows and logs one line.
 func (o *Output) emit(line []byte) {
+	plain := iostreams.Plain(string(line))
+	style, show, log := "", true, true
+	if o.Intercept != nil {
+		show, log = o.Intercept(plain)
+	}
+	if !log {
+		return
+	}
 	c := o.Console
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	plain := iostreams.Plain(string(line))
-	style, show := "", true
-	if o.Filter != nil {
+	if show && o.Filter != nil {
 		style, show = o.Filter(plain)
 	}
 	switch {

@@ -85,6 +85,9 @@ func (r *run) startsAgain(stopCtx context.Context, cause string, changes <-chan 
 			return false
 		}
 	}
+	if r.Adviser != nil {
+		r.Adviser.Changed()
+	}
 	r.say(r.Report.Info, "%s%s, and the app starts again", r.label, cause)
 	return true
 }

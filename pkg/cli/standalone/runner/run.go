@@ -25,6 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/notice"
 	"github.com/hyperdapr/dapr/pkg/internal/system/lookpath"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
@@ -49,6 +50,12 @@ type Streams struct {
 	// Signals delivers stop requests. The first stops the run gracefully, and the second skips the grace period.
 	Signals <-chan os.Signal
 	Report  Reporter
+	// Adviser, which may be nil, shows the warnings of the sidecars as status lines.
+	Adviser Adviser
+	// OutTerminal reports whether Out is a terminal, so that a person reads it and no script.
+	OutTerminal bool
+	// Dashboard is the URL of a dashboard that runs with the apps, or "".
+	Dashboard string
 }
 
 // Reporter prints status lines.
@@ -85,6 +92,8 @@ type run struct {
 	logs                     *logs.Files
 	console                  *logs.Console
 	outputs                  []*logs.Output
+	// adviserHasLog says that the Adviser shows the warnings in the sidecar's log.
+	adviserHasLog bool
 	// lastLine is the last line of the sidecar's log.
 	lastLine atomic.Pointer[string]
 	// lastLines are the app's last output lines. firstWarnings and lastSidecarLines are kept only for a sidecar that logs
@@ -320,6 +329,7 @@ func (r *run) startSidecar() error {
 			}
 		}
 	}
+	r.connectAdviser(out)
 	return r.launchSidecar(out)
 }
 
@@ -327,6 +337,7 @@ func (r *run) launchSidecar(out *logs.Output) error {
 	cmd := exec.Command(r.Daprd, slices.Concat(r.sidecarArgs(r.ports), r.services.SidecarArgs, r.Isolation.Args)...)
 	cmd.Env = slices.Concat(r.sidecarEnv(), r.hostingEnv, r.Isolation.Env, r.services.SidecarEnv)
 	cmd.Env = append(cmd.Env, "DAPR_APP_PORT_TAKEN_FILE="+r.supervisor.TakenPortFile(), "DAPR_APP_OWNER_PID="+r.appOwner())
+	cmd.Env = append(cmd.Env, notice.Variable+"="+strconv.FormatBool(r.Adviser != nil))
 	cmd.Dir = r.Dir
 	release, err := r.ports.give(cmd)
 	if err != nil {

@@ -108,6 +108,10 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 	if err != nil {
 		return err
 	}
+	if t.Adviser != nil {
+		stop := t.Adviser.Open(ctx, apps, consoleReporter{t.console, t.Report})
+		defer stop()
+	}
 	t.keys = make(chan struct{}, 2)
 	t.stopCtx, t.forced = watch(ctx, t.Signals, stopEvents, t.keys)
 	// over is canceled when all apps must stop or have exited.
@@ -235,7 +239,10 @@ func (t *together) noteUp(m *member, r *run) {
 		close(m.up)
 	}
 	last := first && t.notUp.Add(-1) == 0
-	if last && r.join == nil {
+	switch {
+	case last && t.Dashboard != "":
+		r.say(r.Report.Info, "The dashboard is at %s", t.Dashboard)
+	case last && r.join == nil:
 		r.say(r.Report.Info, "To see apps, traces, events and state in a browser: dapr dashboard")
 	}
 	t.announcer.up(r, last)

@@ -88,20 +88,20 @@ func TestFailingCallsLeadToTheLogOfTheCallee(t *testing.T) {
 
 func TestATaskThatCrashesWorkersLeadsToItsInstance(t *testing.T) {
 	crash := symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Crash, Name: "merge", Reason: "activity"}, Instance: "r1"}
-	item := ofSymptom("shop", crash)
+	item := OfSymptom("shop", crash)
 	assert.Equal(t, "The activity merge keeps crashing the workers of shop", item.Title)
 	assert.Contains(t, item.Command(cluster), "dapr workflow explain r1")
 }
 
 func TestAHarmfulSettingOfAServerIsAWarning(t *testing.T) {
-	item := ofSymptom("shop", symptom.Symptom{Subject: symptom.Subject{Kind: symptom.ServerSetting, Name: "carts", Reason: "fsync"}, Error: "Turn it on"})
+	item := OfSymptom("shop", symptom.Symptom{Subject: symptom.Subject{Kind: symptom.ServerSetting, Name: "carts", Reason: "fsync"}, Error: "Turn it on"})
 	assert.Equal(t, "warn", item.Tone)
 	assert.Equal(t, "shop: the server of carts has a harmful setting (fsync)", item.Title)
 	assert.Equal(t, "Turn it on", item.Text)
 }
 
 func TestAnActivityThatHangsLeadsToItsInstance(t *testing.T) {
-	item := ofSymptom("shop", symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Hang, Name: "merge"}, Count: 2, Instance: "r1"})
+	item := OfSymptom("shop", symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Hang, Name: "merge"}, Count: 2, Instance: "r1"})
 	assert.Equal(t, "The activity merge of shop seems to hang, in 2 tasks", item.Title)
 	assert.Contains(t, item.Command(cluster), "dapr workflow explain r1")
 }
@@ -210,7 +210,7 @@ func TestSaturatedComponentHasItsRemedy(t *testing.T) {
 }
 
 func TestLackOfMemoryBlamesNoComponent(t *testing.T) {
-	item := ofSymptom("shop", symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Saturated, Name: symptom.Memory}, Count: 2})
+	item := OfSymptom("shop", symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Saturated, Name: symptom.Memory}, Count: 2})
 	assert.Equal(t, "The sidecar of shop is short of memory, and has refused 2 calls", item.Title)
 	assert.NotContains(t, item.Text, "connection pool")
 }

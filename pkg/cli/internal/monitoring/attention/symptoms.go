@@ -51,7 +51,7 @@ func (s System) symptoms() (found []Item) {
 			case one.Kind == symptom.Actor:
 				found = append(found, s.ofActorCalls(row, one))
 			case one.Kind != symptom.Calls:
-				found = append(found, ofSymptom(row.ID, one))
+				found = append(found, OfSymptom(row.ID, one))
 			case s.row(one.Name).Health.Label != starting:
 				found = append(found, s.ofCalls(row, one))
 			}
@@ -61,7 +61,7 @@ func (s System) symptoms() (found []Item) {
 }
 
 func (s System) ofCalls(from App, one symptom.Symptom) Item {
-	item := ofSymptom(from.ID, one)
+	item := OfSymptom(from.ID, one)
 	item.Icon, item.Place = "traces", place("traces", "app", from.ID, "errors", "1")
 	app := traffic.Node{Kind: traffic.KindApp, Name: from.ID}
 	target, rate := one.Name, s.Edges[traffic.Edge{From: app, To: traffic.Node{Kind: traffic.KindApp, Name: one.Name}}]
@@ -90,7 +90,7 @@ func (s System) callee(to traffic.Node) string {
 
 // ofActorCalls leads to the log of an app that hosts the actor type, or else to the caller's.
 func (s System) ofActorCalls(from App, one symptom.Symptom) Item {
-	item := ofSymptom(from.ID, one)
+	item := OfSymptom(from.ID, one)
 	hosts := func(sidecar traffic.Sidecar) bool {
 		return slices.Contains(sidecar.Metadata.Actors.Hosted, struct{ Type string }{one.Name})
 	}
@@ -109,7 +109,8 @@ func lastError(s symptom.Symptom) string {
 	return "Last error, " + ago(s.Last) + ": " + s.Error
 }
 
-func ofSymptom(app string, s symptom.Symptom) Item {
+// OfSymptom describes a symptom of an app, except one of the kind Calls.
+func OfSymptom(app string, s symptom.Symptom) Item {
 	item := Item{Tone: "bad", Icon: "alert", Place: place("logs", "id", app)}
 	item.Text = quantity.Count(s.Count, "failure") + " since " + ago(s.Since) + ". " + lastError(s)
 	origin := cmp.Or(s.Topic, s.Name)

@@ -1,0 +1,153 @@
+package digest
+
+import (
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/notice"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+)
+
+// terminal shows the digest of the apps shop and cart. log writes as the sidecar of app.
+type terminal struct {
+	runner.Reporter
+	digest Digest
+	app    string
+	log    *slog.Logger
+	lines  chan string
+	use    runner.LineUse
+}
+
+func (s *terminal) Warning(format string, args ...any) { s.lines <- fmt.Sprintf(format, args...) }
+func (s *terminal) Info(format string, args ...any)    { s.Warning("hint: "+format, args...) }
+
+func (s *terminal) Write(line []byte) (int, error) {
+	s.use = s.digest.Read(s.app, strings.TrimSpace(string(line)), false)
+	return len(line), nil
+}
+
+func (s *terminal) notify(n notice.Notice) {
+	message, _ := json.Marshal(n)
+	s.log.Warn(string(message), "scope", notice.Scope)
+}
+
+// after lets virtual time pass, and returns the new lines.
+func (s *terminal) after(d time.Duration) (lines []string) {
+	time.Sleep(d)
+	synctest.Wait()
+	for len(s.lines) > 0 {
+		lines = append(lines, <-s.lines)
+	}
+	return lines
+}
+
+// inBothFormats runs a test with a log in text, and with one in JSON.
+func inBothFormats(t *testing.T, test func(*require.Assertions, *terminal)) {
+	t.Helper()
+	home := layout.Layout{Root: t.TempDir()}
+	for _, asJSON := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &terminal{app: "shop", lines: make(chan string, 100)}
+			s.log = telemetry.NewLogger(s, telemetry.LogOptions{JSON: asJSON, AppID: "shop"})
+			stop := s.digest.Open(t.Context(), []runner.RunOptions{{AppID: "shop", Layout: home}, {AppID: "cart", AppPort: 3000, Command: []string{"cart"}}}, s)
+			defer stop()
+			test(require.New(t), s)
+		})
+	}
+}
+
+func TestAWarningIsShownOnceAndSummedUp(t *testing.T) {
+	inBothFormats(t, func(r *require.Assertions, s *terminal) {
+		drop := func(id, status int) {
+			s.log.Warn("event dropped", "topic", "orders", "error", fmt.Errorf("e-%d got %d", id, status))
+		}
+		for id := range 4 {
+			drop(id, 404)
+		}
+		r.Equal(runner.HideLine, s.use)
+		r.Equal([]string{"shop: event dropped (topic orders): e-0 got 404"}, s.after(0))
+		r.Equal([]string{"shop: at least 3 more times: event dropped (topic orders): e-3 got 404"}, s.after(firstPause))
+		drop(4, 404)
+		r.Empty(s.after(firstPause), "the pause has doubled")
+		r.Len(s.after(time.Hour), 1)
+		drop(5, 500)
+		r.Equal([]string{"shop: event dropped (topic orders): e-5 got 500"}, s.after(time.Hour))
+	})
+}
+
+func TestFailedWorkflows(t *testing.T) {
+	inBothFormats(t, func(r *require.Assertions, s *terminal) {
+		fail := func(id string) {
+			s.notify(notice.Notice{Kind: notice.Failure, Title: "it has failed", Instance: id, Variant: id, ErrorType: "KeyError", Cause: "'totl'\a", At: "app.py:3"})
+		}
+		for i := range 50 {
+			fail(fmt.Sprint("o", i))
+		}
+		r.Equal(runner.DropLine, s.use)
+		lines := s.after(quietTime)
+		r.Len(lines, maxVariants+1)
+		r.Equal("shop: it has failed (instance o0): KeyError: 'totl'\\a\n    at app.py:3\n    see: dapr workflow explain o0 --app-id shop", lines[0])
+		r.Contains(lines[maxVariants], "45 more times")
+		fail("later")
+		r.Len(s.after(0), 1)
+		s.digest.Changed()
+		fail("later")
+		r.Len(s.after(0), 1, "the fix has not worked")
+	})
+}
+
+func TestOneMistakeGetsOneMessage(t *testing.T) {
+	inBothFormats(t, func(r *require.Assertions, s *terminal) {
+		s.notify(notice.Notice{Kind: notice.Failure, Title: "no stor", Cause: "did you mean store?", Explains: "stor"})
+		s.log.Warn("API call failed", "error", "stor is not found")
+		r.Equal([]string{"shop: no stor: did you mean store?"}, s.after(time.Minute))
+		s.notify(notice.Notice{Kind: notice.Lasting, Symptom: &symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Component}, Error: "did you mean store?"}})
+		for _, s.app = range []string{"shop", "cart"} {
+			s.log.Error("a.yaml:4: wrong")
+			s.log.Error("a.yaml:9: wrong")
+		}
+		r.Equal([]string{"shop: a.yaml:4: wrong", "shop: a.yaml:9: wrong"}, s.after(time.Minute))
+	})
+}
+
+func TestOnlyAScopeOfNoAppIsAMistake(t *testing.T) {
+	inBothFormats(t, func(r *require.Assertions, s *terminal) {
+		for _, name := range []string{"cart", "shpo"} {
+			s.notify(notice.Notice{Kind: notice.Lasting, Symptom: &symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Scope, Name: name}, Error: "why"}})
+		}
+		r.Equal([]string{"shop: A resource is scoped to shpo, which does not run: why"}, s.after(0))
+	})
+}
+
+func TestOtherLinesAreLeftAlone(t *testing.T) {
+	inBothFormats(t, func(r *require.Assertions, s *terminal) {
+		s.log.Info("level=warning scope=" + notice.Scope)
+		r.Equal(runner.ShowLine, s.use)
+		telemetry.Fatal(s.log, "an error")
+		r.Equal(runner.ShowLine, s.use)
+		r.Equal(runner.ShowLine, s.digest.Read("shop", "panic: runtime error", false))
+		r.Equal(runner.ShowLine, s.digest.Read("shop", "level=warning msg=shown", true))
+		r.Empty(s.after(time.Minute))
+	})
+}
+
+func FuzzParseWarning(f *testing.F) {
+	f.Add("a \"b\"\n", "'c' level=info")
+	f.Fuzz(func(t *testing.T, message, value string) {
+		parseWarning(message)
+		var line strings.Builder
+		telemetry.NewLogger(&line, telemetry.LogOptions{}).Warn(message, "error", value)
+		fields := parseWarning(strings.TrimSuffix(line.String(), "\n"))
+		require.Equal(t, []string{message, value}, []string{fields["msg"], fields["error"]})
+	})
+}
