@@ -19,7 +19,7 @@ const intro = `<!-- Written by "make docs" from the commands: change their help 
 
 # The command dapr
 
-You can set every flag on the command line, by the environment variable in its table, or in the file
+You can set every flag on the command line, by an environment variable, or in the file
 ` + "`~/.dapr/cli.yaml`" + `. The file can set a flag for all commands or for one command:
 
 ` + "```yaml" + `
@@ -28,7 +28,9 @@ run:
   log-level: debug
 ` + "```" + `
 
+The variable of ` + "`--app-id` is `DAPR_APP_ID`" + `, and so on. A flag with the mark † has no variable.
 The command line overrides the environment, and the environment overrides the file. An empty variable has no effect.
+A switch is off unless its table has a default.
 Variables that ` + "`dapr run`" + ` sets for apps, such as ` + "`DAPR_HTTP_PORT`" + `, do not set flags. So an app can start
 ` + "`dapr`" + ` without passing on its own ports.
 
@@ -61,15 +63,17 @@ func cli() ([]byte, error) {
 	writeFlags(&b, append([]flagRow{help}, flagRows(cmd.PersistentFlags())...))
 	shared.write(&b)
 	for _, sub := range cmd.Commands() {
-		writeCommand(&b, sub, shared)
+		shared = writeCommand(&b, sub, shared)
 	}
 	trimEnd(&b)
 	return b.Bytes(), nil
 }
 
-func writeCommand(b *bytes.Buffer, cmd *cobra.Command, shared sharedFlags) {
+// writeCommand writes a command and its subcommands. It returns shared with their tables added, so that later commands
+// link to a flag instead of repeating it.
+func writeCommand(b *bytes.Buffer, cmd *cobra.Command, shared sharedFlags) sharedFlags {
 	if !cmd.IsAvailableCommand() {
-		return
+		return shared
 	}
 	trimEnd(b)
 	fmt.Fprintf(b, "\n## %s\n\n", cmd.CommandPath())
@@ -78,21 +82,24 @@ func writeCommand(b *bytes.Buffer, cmd *cobra.Command, shared sharedFlags) {
 		text = cmd.Short + "."
 	}
 	fmt.Fprintf(b, "%s\n\n", strings.TrimSpace(text))
-	if cmd.Runnable() {
+	hasArguments := strings.TrimSuffix(cmd.UseLine(), " [flags]") != cmd.CommandPath()
+	if cmd.Runnable() && hasArguments {
 		fmt.Fprintf(b, "    %s\n\n", cmd.UseLine())
 	}
 	if cmd.Example != "" {
-		fmt.Fprintf(b, "Examples:\n\n```sh\n%s\n```\n\n", unindent(cmd.Example))
+		fmt.Fprintf(b, "```sh\n%s\n```\n\n", unindent(cmd.Example))
 	}
 	own, links := shared.split(flagRows(cmd.NonInheritedFlags()))
 	writeFlags(b, own)
+	shared = append(shared, sharedSection{title: cmd.CommandPath(), rows: own})
 	links = append(links, inheritedFlags(cmd)...)
 	if len(links) > 0 {
 		fmt.Fprintf(b, "Shared flags: %s.\n", strings.Join(links, ", "))
 	}
 	for _, sub := range cmd.Commands() {
-		writeCommand(b, sub, shared)
+		shared = writeCommand(b, sub, shared)
 	}
+	return shared
 }
 
 // inheritedFlags returns links to the parent commands whose flags the command accepts too. It omits the root.
@@ -125,13 +132,19 @@ func writeFlags(b *bytes.Buffer, rows []flagRow) {
 	if len(rows) == 0 {
 		return
 	}
-	b.WriteString("| flag | default | environment | meaning |\n|---|---|---|---|\n")
+	b.WriteString("| flag | default | meaning |\n|---|---|---|\n")
 	for _, row := range rows {
 		name := "`--" + row.name + "`"
 		if row.shorthand != "" {
 			name += ", `-" + row.shorthand + "`"
 		}
-		fmt.Fprintf(b, "| %s | %s | %s | %s |\n", name, code(row.defaultValue), code(row.variable), escape(row.meaning))
+		if row.defaultValue == "false" {
+			row.defaultValue = ""
+		}
+		if row.variable == "" {
+			name += "†"
+		}
+		fmt.Fprintf(b, "| %s | %s | %s |\n", name, code(row.defaultValue), escape(row.meaning))
 	}
 	b.WriteString("\n")
 }

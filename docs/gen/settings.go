@@ -50,8 +50,9 @@ func settings(root fs.FS) ([]byte, error) {
 	}
 	var mistakes []error
 	b := bytes.NewBufferString(settingsIntro)
+	explained := make(map[settingRow]string)
 	for _, c := range typesWithAllVersions() {
-		mistakes = append(mistakes, writeType(b, c, sections))
+		mistakes = append(mistakes, writeType(b, c, sections, explained))
 	}
 	b.WriteString("\n## Shared settings\n")
 	for _, s := range sections {
@@ -80,7 +81,8 @@ func typesWithAllVersions() []catalog.Component {
 	return types
 }
 
-func writeType(b *bytes.Buffer, c catalog.Component, sections []settingsSection) error {
+// writeType writes the section of a type. explained has the anchor of the first type with each setting that has no effect.
+func writeType(b *bytes.Buffer, c catalog.Component, sections []settingsSection, explained map[settingRow]string) error {
 	var own, described []settingRow
 	var links []string
 	for _, s := range sections {
@@ -98,6 +100,10 @@ func writeType(b *bytes.Buffer, c catalog.Component, sections []settingsSection)
 		row := settingRow{name: n.Setting, meaning: "no effect: " + n.Instead}
 		if n.Remedy != "" {
 			row.meaning = "refused, because " + n.Instead
+		} else if first := explained[row]; first != "" {
+			row.meaning = "[no effect](#" + first + ")"
+		} else {
+			explained[row] = strings.ReplaceAll(c.Type, ".", "")
 		}
 		own = append(own, row)
 		described = append(described, row)

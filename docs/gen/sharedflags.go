@@ -43,8 +43,8 @@ var synonyms = map[string]*regexp.Regexp{
 const sharedIntro = `
 ## Shared flags
 
-A command accepts those of these flags that its line "Shared flags" names. If a flag has another default, variable or meaning in a
-command, it is in the table of that command instead.
+Each flag is described once. The line "Shared flags" of a command links to the others that it accepts, which are in this section or
+in the table of another command.
 `
 
 // sharedSection is a flagGroup with the rows of its table.

@@ -2,11 +2,16 @@ package main
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/root"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 )
 
 func TestOnlyEquivalentFlagsAreShared(t *testing.T) {
@@ -42,7 +47,6 @@ func TestOnlyEquivalentFlagsAreShared(t *testing.T) {
 }
 
 func TestCLIPageDoesNotRepeatFlags(t *testing.T) {
-	const maxRepetitions = 5
 	page, err := cli()
 	require.NoError(t, err)
 	counts := make(map[string]int)
@@ -50,6 +54,18 @@ func TestCLIPageDoesNotRepeatFlags(t *testing.T) {
 		counts[row]++
 	}
 	for row, count := range counts {
-		assert.LessOrEqual(t, count, maxRepetitions, "add this flag to flagGroups: %s", row)
+		assert.Equal(t, 1, count, row)
+	}
+}
+
+// The page states this rule instead of each variable, and test/released relies on it.
+func TestVariablesAreNamedAfterTheirFlags(t *testing.T) {
+	streams, _, _, _ := iostreams.Test()
+	commands := []*cobra.Command{root.NewCmdRoot(cmdutil.NewFactory(nil, streams))}
+	for i := 0; i < len(commands); i++ {
+		commands = append(commands, commands[i].Commands()...)
+		for _, row := range flagRows(commands[i].NonInheritedFlags()) {
+			assert.Contains(t, []string{"", "DAPR_" + strings.ToUpper(strings.ReplaceAll(row.name, "-", "_"))}, row.variable)
+		}
 	}
 }

@@ -62,7 +62,7 @@ func TestAllPagesAreListed(t *testing.T) {
 		_, isTested := tested[page]
 		assert.True(t, isTested && path.Dir(name) != ".", "move %s into docs/guide, docs/reference or docs/contributing", page)
 		if path.Dir(name) == "guide" {
-			item := regexp.MustCompile(`(?m)^- \[[^]]+\]\(` + regexp.QuoteMeta(name) + `\)`)
+			item := regexp.MustCompile(`(?m)^(-|\d+\.) \[[^]]+\]\(` + regexp.QuoteMeta(name) + `\)`)
 			assert.True(t, item.MatchString(index), "%s has no list item that begins with a link to %s", indexPage, name)
 		} else {
 			assert.Contains(t, index, "("+name+")", "%s has no link to %s", indexPage, name)
@@ -77,7 +77,7 @@ func wordsOf(t *testing.T, page string) int {
 }
 
 func TestManualIsShort(t *testing.T) {
-	const maxPages, maxWords = 72, 215_000
+	const maxPages, maxWords = 72, 205_000
 	pages, words := 0, 0
 	for page := range pagesWithBlocks(t) {
 		if dir := path.Dir(page); dir == "docs/guide" || dir == "docs/reference" {
@@ -88,6 +88,33 @@ func TestManualIsShort(t *testing.T) {
 	require.Positive(t, words)
 	assert.LessOrEqual(t, pages, maxPages, "number of pages for users: add a section to the topic's page instead")
 	assert.LessOrEqual(t, words, maxWords, "number of words for users: remove what is said twice")
+}
+
+// The path is the numbered list of the index. Of the pages in one item, a reader takes one.
+func TestPathIsShortAndLinked(t *testing.T) {
+	const maxPages, maxWords = 8, 10_000
+	steps := regexp.MustCompile(`(?m)^\d+\. .*$`).FindAllString(textOf(t, indexPage), -1)
+	require.NotEmpty(t, steps)
+	assert.LessOrEqual(t, len(steps), maxPages)
+	words := 0
+	var previous []string
+	for _, step := range steps {
+		var choices []string
+		longest := 0
+		for _, m := range link.FindAllStringSubmatch(step, -1) {
+			page := path.Join("docs", m[1])
+			choices = append(choices, page)
+			longest = max(longest, wordsOf(t, page))
+			for _, from := range previous {
+				_, next, _ := strings.Cut(textOf(t, from), "\nNext: ")
+				assert.Contains(t, next, "]("+path.Base(page)+")", `%s must end with "Next: " and this link`, from)
+			}
+		}
+		require.NotEmpty(t, choices, step)
+		words += longest
+		previous = choices
+	}
+	assert.LessOrEqual(t, words, maxWords, "number of words on the path: move details to other pages")
 }
 
 func TestOnlyOnePageNamesCommitsOfReleases(t *testing.T) {

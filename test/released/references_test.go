@@ -4,6 +4,7 @@ package released
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -37,6 +38,17 @@ var sharedFlag = regexp.MustCompile("\\[`(--[a-z-]+)`\\]\\(#([a-z-]+)\\)")
 func flagVariables(m *machine) (all []string) {
 	type flagInGroup struct{ name, anchor string }
 	shared, anchor := make(map[flagInGroup][]string), ""
+	hasColumn := strings.Contains(m.referencePage("cli"), "| default | environment |") // as in the first releases
+	variablesIn := func(row string) []string {
+		switch {
+		case hasColumn:
+			return namesIn(row, 3)
+		case strings.Contains(row, "`† |"):
+			return nil
+		}
+		name := strings.TrimPrefix(namesIn(row, 1)[0], "--")
+		return []string{"DAPR_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))}
+	}
 	add := func(command, flag string, variables []string) {
 		for _, variable := range variables {
 			all = append(all, command+" "+flag+": "+variable)
@@ -48,9 +60,10 @@ func flagVariables(m *machine) (all []string) {
 		case isGroup:
 			anchor = strings.ReplaceAll(strings.ToLower(strings.TrimSpace(group)), " ", "-")
 		case isFlag && section == "Shared flags":
-			shared[flagInGroup{namesIn(line, 1)[0], anchor}] = namesIn(line, 3)
+			shared[flagInGroup{namesIn(line, 1)[0], anchor}] = variablesIn(line)
 		case isFlag:
-			add(section, namesIn(line, 1)[0], namesIn(line, 3))
+			add(section, namesIn(line, 1)[0], variablesIn(line))
+			shared[flagInGroup{namesIn(line, 1)[0], strings.ReplaceAll(section, " ", "-")}] = variablesIn(line)
 		case strings.HasPrefix(line, "Shared flags: "):
 			for _, link := range sharedFlag.FindAllStringSubmatch(line, -1) {
 				add(section, link[1], shared[flagInGroup{link[1], link[2]}])
@@ -71,7 +84,12 @@ var linkText = regexp.MustCompile(`\[([^]]+)\]\(#`)
 // componentSettings lists the names in spec.metadata, by the type of component or the group of types that shares them.
 func componentSettings(m *machine) (all []string) {
 	names, groups := make(map[string][]string), make(map[string][]string)
+	shared, group := make(map[string][]string), ""
 	m.eachLine("settings", func(section, line string) {
+		if title, isGroup := strings.CutPrefix(line, "### "); isGroup {
+			group = strings.TrimSpace(title)
+		}
+		shared[group] = append(shared[group], namesIn(line, 1)...)
 		names[section] = append(names[section], namesIn(line, 1)...)
 		if strings.HasPrefix(line, "Shared settings: ") {
 			for _, link := range linkText.FindAllStringSubmatch(line, -1) {
@@ -85,7 +103,7 @@ func componentSettings(m *machine) (all []string) {
 			sources = append(sources, groups[section]...)
 		}
 		for _, from := range sources {
-			for _, name := range names[from] {
+			for _, name := range slices.Concat(names[from], shared[from]) {
 				all = append(all, section+": "+name)
 			}
 		}

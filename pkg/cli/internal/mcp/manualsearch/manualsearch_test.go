@@ -18,7 +18,7 @@ func TestQuestionsFindTheirSections(t *testing.T) {
 		"how do I write a saga with compensation?":         "guide/workflow-patterns.md#saga",
 		"what is durable execution?":                       "guide/concepts.md#durable-execution",
 		"how can I pull from a private registry?":          "guide/kubernetes.md#2-create-the-pull-secrets",
-		"my JavaScript handler throws, is the event lost?": "guide/publish-subscribe.md#sdk-notes",
+		"my JavaScript handler throws, is the event lost?": "guide/javascript.md#in-clients-and-handlers",
 		"upgrade a cluster":                                "guide/upgrading.md#upgrade-a-cluster",
 	} {
 		var found []string
