@@ -323,6 +323,17 @@ func TestLimitEndsIfItMakesNoCallFaster(t *testing.T) {
 	})
 }
 
+// A window makes such a lull: it shrinks after the first timeouts, and grows again.
+func TestALoweredLimitOutlastsALull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(0)
+		defer d.keepBusy(t.Context(), 4)()
+		require.Less(t, successes(offer(t.Context(), 800, 10*time.Millisecond, d.save)), 800)
+		time.Sleep(15 * time.Second)
+		assert.Equal(t, 800, successes(offer(t.Context(), 800, 10*time.Millisecond, d.save)))
+	})
+}
+
 // The outbox publishes before it saves, and gives the transaction up if that save is late.
 func TestACallAfterCheckRoomDoesNotWaitAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -40,6 +40,7 @@ func (l *loweredLimit) raise(s Slot, took time.Duration) {
 	case l.calls == 0 || s.Start.Before(l.since) || s.Start.Before(l.drained):
 	case l.drained.IsZero():
 		l.drained = s.Start.Add(took)
+	case l.isUnused(s.inFlight):
 	case s.inFlight <= l.first:
 		l.usual = max(l.usual, took)
 		l.calls++
@@ -49,6 +50,9 @@ func (l *loweredLimit) raise(s Slot, took time.Duration) {
 		l.calls += leastGrowth
 	}
 }
+
+// isUnused reports whether so few calls in flight show nothing about the limit.
+func (l *loweredLimit) isUnused(inFlight int) bool { return inFlight < int(l.calls)/2 }
 
 // limit returns how many calls may be in flight, or 0 for any number. The caller holds q.mu.
 func (q *Queue) limit() int {

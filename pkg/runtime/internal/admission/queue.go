@@ -345,7 +345,8 @@ func (q *Queue) free(s Slot, now time.Time) {
 	q.inFlight--
 	q.end(s)
 	q.admit(now)
-	if q.inFlight < int(q.lowered.calls)/2 && q.length() == 0 { // the overload has passed
+	// A drop of the load soon after the timeouts may only mean that windows have shrunk.
+	if q.inFlight == 0 || q.lowered.isUnused(q.inFlight) && q.length() == 0 && now.Sub(q.lowered.since) > MaxWait {
 		q.lowered.calls = 0
 	}
 }
