@@ -30,6 +30,9 @@ func (t *Target) CheckRoom(ctx context.Context) error {
 	return nil // an outage is left to the real call, which policies retry
 }
 
+// Responses returns how many calls the server of a component's target has responded to.
+func (t *Target) Responses() int { return t.queue.Served() }
+
 // under returns the target with the timeout of declared policies, which may be nil.
 func (t *Target) under(p *resiliency.Policies) Target {
 	target := *t

@@ -6,22 +6,18 @@ import (
 	"sync/atomic"
 
 	contrib "github.com/dapr/components-contrib/state"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 )
 
-// actorCalls tracks the results of the reads and transactions of actors and workflows.
+// actorCalls reports the failures of the reads and transactions of actors and workflows.
 type actorCalls struct {
-	responses atomic.Uint64
 	onTrouble atomic.Pointer[func()]
 }
 
 // note records the result of a call.
 func (c *actorCalls) note(err error) {
-	if err == nil {
-		c.responses.Add(1)
-		return
-	}
-	if _, conflict := errors.AsType[*contrib.ETagError](err); conflict {
-		c.responses.Add(1)
+	if _, conflict := errors.AsType[*contrib.ETagError](err); conflict || err == nil {
 		return
 	}
 	if f := c.onTrouble.Load(); f != nil {
@@ -34,7 +30,7 @@ func (c *actorCalls) note(err error) {
 func (b *Block) OnActorStoreTrouble(f func()) { b.actorCalls.onTrouble.Store(&f) }
 
 // ReachActorStore reads one small key from the store of actors. It returns nil if the store responds to that read
-// or, meanwhile, to any call of an actor, because a store that is only busy must not count as unreachable. It also
+// or, meanwhile, to any other call, because a store that is only busy must not count as unreachable. It also
 // returns nil if no store is declared. It returns as soon as ctx ends.
 func (b *Block) ReachActorStore(ctx context.Context) error {
 	open, err := b.openForActors()
@@ -45,9 +41,9 @@ func (b *Block) ReachActorStore(ctx context.Context) error {
 		return err
 	}
 	defer open.Release()
-	before := b.actorCalls.responses.Load()
+	before := open.Component.Target.Responses()
 	_, err = open.Component.Probe(ctx, identityKey)
-	if b.actorCalls.responses.Load() == before {
+	if open.Component.Target.Responses() == before || errclass.Of(err).BlamesCaller() { // a rejection counts among the responses
 		return err
 	}
 	return nil

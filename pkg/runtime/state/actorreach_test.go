@@ -43,4 +43,7 @@ func TestReachActorStore(t *testing.T) {
 	}
 	require.ErrorIs(t, hangingProbe(func() {}), context.Canceled)
 	require.NoError(t, hangingProbe(func() { require.NoError(t, write()) }), "a store that responds to others is only busy")
+	require.NoError(t, hangingProbe(func() {
+		require.NoError(t, b.Save(t.Context(), "s", []state.SaveRequest{{Key: "k", Value: []byte("1")}}))
+	}), "also if those are the app's own calls")
 }

@@ -111,6 +111,13 @@ func (q *Queue) SetDriver(driver any) {
 	q.admit(time.Now())
 }
 
+// Served returns how many calls have got a response.
+func (q *Queue) Served() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.served
+}
+
 // Acquire waits until a call may reach the driver. The error is a *BusyError for a request that has not begun, or else
 // ErrSilent or the error of ctx.
 func (q *Queue) Acquire(ctx context.Context, call Call) (Slot, error) {
