@@ -334,6 +334,25 @@ func TestALoweredLimitOutlastsALull(t *testing.T) {
 	})
 }
 
+// A workflow's commit has a deadline, and the loads before it have none.
+func TestStoredWorkWithADeadlineTakesTurnsWithThatWithout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(1)
+		commit := func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, time.Minute)
+			defer cancel()
+			return d.call(ctx)
+		}
+		for _, c := range []struct{ many, one func(context.Context) error }{{d.call, commit}, {commit, d.call}} {
+			done := make(chan []result)
+			go func() { done <- offer(t.Context(), 500, 0, c.many) }()
+			synctest.Wait()
+			assert.Less(t, offer(t.Context(), 1, 0, c.one)[0].took, time.Second)
+			assert.Equal(t, 500, successes(<-done))
+		}
+	})
+}
+
 // The outbox publishes before it saves, and gives the transaction up if that save is late.
 func TestACallAfterCheckRoomDoesNotWaitAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -24,13 +24,15 @@ const (
 var ErrSilent = errors.New("the call was not sent, because earlier calls still wait for the server")
 
 // class decides which waiting call is next. Stored work takes turns with the API, whose continued calls come first.
+// Its two classes share its turns, so that no call expires behind others that could wait.
 type class int
 
 const (
 	continued class = iota // a further call of a request that has begun
 	fresh                  // the first call of a request
 	overtaken              // a first call that newer ones pass during an overload
-	stored                 // the sidecar's own work, such as the commit of a workflow
+	stored                 // the sidecar's own work, such as the load of a workflow
+	expiring               // such work with a deadline, such as a commit
 	classes
 )
 
@@ -49,7 +51,8 @@ type Queue struct {
 	lowered  loweredLimit
 	inFlight int
 	waiting  [classes]list.List // of *waiter
-	lastTurn class
+	// lastTurn is the class of the last call that has left the queue, and lastOwnTurn the same among stored work.
+	lastTurn, lastOwnTurn class
 	// timedRequests counts the API's calls with a timeout that wait or are in flight. lastRequest is when one last arrived,
 	// and lastLongWait when one last ended a wait beyond targetDelay.
 	timedRequests             int
@@ -148,6 +151,9 @@ func (q *Queue) Acquire(ctx context.Context, call Call) (Slot, error) {
 		}
 		err := q.start(&slot, now)
 		return slot, err
+	}
+	if _, hasDeadline := ctx.Deadline(); hasDeadline && class == stored {
+		class = expiring
 	}
 	q.stats.BeginWait(now)
 	w := &waiter{slot: slot, class: class, arrived: now, result: make(chan error, 1)}
@@ -322,11 +328,18 @@ func (q *Queue) next(now time.Time) *waiter {
 		}
 		request = cmp.Or(q.waiting[fresh].Front(), q.waiting[overtaken].Back())
 	}
-	next := cmp.Or(q.waiting[continued].Front(), request, q.waiting[stored].Front())
-	if q.lastTurn != stored {
-		next = cmp.Or(q.waiting[stored].Front(), next)
+	own := cmp.Or(q.waiting[expiring].Front(), q.waiting[stored].Front())
+	if q.lastOwnTurn == expiring {
+		own = cmp.Or(q.waiting[stored].Front(), own)
+	}
+	next := cmp.Or(q.waiting[continued].Front(), request, own)
+	if q.lastTurn < stored {
+		next = cmp.Or(own, next)
 	}
 	q.lastTurn = next.Value.(*waiter).class
+	if next == own {
+		q.lastOwnTurn = q.lastTurn
+	}
 	return next.Value.(*waiter)
 }
 
