@@ -63,6 +63,8 @@ type burst struct {
 	*story
 	// due is when the burst begins, and learned when the sidecars must know how many calls the store can have in flight.
 	due, learned time.Time
+	// alone is when the other clients' saves have ended. Among those, a window cannot recognize its handlers' requests.
+	alone time.Time
 	// stored has a function for each piece of stored work, which reports whether it is done.
 	stored map[string]func() bool
 	// needed counts the calls of the store that the stored work and the acknowledged requests need.
@@ -110,6 +112,7 @@ func simulateBurst(h *history, d *dice, directory string) error {
 	if load > 0 {
 		b.offerSaves(load, lasts)
 	}
+	b.alone = time.Now()
 	b.awaitStoredWork()
 	b.saveWithinCapacity()
 	w.clients.Wait()
@@ -298,8 +301,8 @@ func (b *burst) deadline() time.Time {
 func (b *burst) probe() {
 	p := b.app.readyPod(b.dice)
 	o := b.sendTo(p, http.MethodGet, statePath+"/unrelated", "")
-	lastSourceBegan := b.due
-	if runs := b.world.findRuns(func(r *workerRun) bool { return r.kind == activityRun && r.pod == p }); len(runs) > 0 {
+	lastSourceBegan := b.alone
+	if runs := b.world.findRuns(func(r *workerRun) bool { return r.kind == activityRun && r.pod == p }); len(runs) > 0 && runs[0].from.After(b.alone) {
 		lastSourceBegan = runs[0].from
 	}
 	longest := promptBound / 2
