@@ -40,7 +40,7 @@ func init() {
 	flag.TextVar(&logLevel, "log-level", logLevel, "the lowest level of the logs that a history has")
 }
 
-// stallLimit is the real time after which a history counts as stuck.
+// stallLimit is the real time after which a history counts as stuck if its virtual time has not advanced.
 const stallLimit = time.Minute
 
 func TestSimulation(t *testing.T) {
@@ -133,12 +133,28 @@ func runHistory(t *testing.T, seed uint64, directory string) *history {
 		defer close(ended)
 		runInBubble(t, h, seed, directory)
 	}()
-	select {
-	case <-ended:
-	case <-time.After(stallLimit):
-		h.violate(timeStandsStill, "a goroutine spins, or waits for a mutex\n%s", goroutinesOf(seed))
+	for {
+		before := h.lastClock()
+		select {
+		case <-ended:
+			return h
+		case <-time.After(stallLimit):
+		}
+		if h.lastClock() == before {
+			h.violate(timeStandsStill, "a goroutine spins, or waits for a mutex\n%s", goroutinesOf(seed))
+			return h
+		}
 	}
-	return h
+}
+
+// lastClock returns the virtual time of the last line, or "".
+func (h *history) lastClock() (clock string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.lines) > 0 {
+		clock, _, _ = strings.Cut(h.lines[len(h.lines)-1], " ")
+	}
+	return clock
 }
 
 func runInBubble(t *testing.T, h *history, seed uint64, directory string) {
