@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
@@ -49,7 +50,7 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 		err = request.End(err)
 		returnTrace(admitted)
 	}
-	s.recordCall(info.FullMethod, req, err)
+	s.recordCall(ctx, info.FullMethod, req, err)
 	err = s.status(ctx, set, info.FullMethod, err)
 	end(err)
 	if set.Metrics != nil {
@@ -80,7 +81,7 @@ func (s *Server) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerIn
 	if refusal := counted.refusal.Load(); refusal != nil {
 		err = *refusal // the handler may have seen only the end of its context
 	}
-	s.recordCall(info.FullMethod, counted.request(), err)
+	s.recordCall(ctx, info.FullMethod, counted.request(), err)
 	err = s.status(ctx, set, info.FullMethod, err)
 	end(err)
 	if set.Metrics != nil {
@@ -121,6 +122,11 @@ func (s *Server) admit(ctx context.Context, set *current, fullMethod string) (ad
 	}
 	admitted, end = trace(ctx, set.Tracer, fullMethod)
 	return admitted, end, err
+}
+
+// isIntrospection reports whether a call comes from a tool that only looks at the app's data.
+func isIntrospection(ctx context.Context) bool {
+	return len(metadata.ValueFromIncomingContext(ctx, introspection.Header)) > 0
 }
 
 // takeToken checks the API token, and returns a context without it.
@@ -192,9 +198,9 @@ func (s *Server) status(ctx context.Context, set *current, method string, err er
 	set.Errors.Count(cmp.Or(s.methods[method].errorCategory, "common"), e.Code)
 
 	// As in the HTTP API, failures of the sidecar or of a server behind it are
-	// warnings. Mistakes of the caller and cancelled calls are not.
+	// warnings. Mistakes of the caller, cancelled calls and the calls of tools are not.
 	level := slog.LevelDebug
-	if e.HTTP >= http.StatusInternalServerError && ctx.Err() == nil {
+	if e.HTTP >= http.StatusInternalServerError && ctx.Err() == nil && !isIntrospection(ctx) {
 		level = slog.LevelWarn
 	}
 	if s.log.Enabled(ctx, level) {

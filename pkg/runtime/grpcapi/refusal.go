@@ -1,6 +1,7 @@
 package grpcapi
 
 import (
+	"context"
 	"path"
 
 	"google.golang.org/protobuf/proto"
@@ -8,8 +9,8 @@ import (
 )
 
 // recordCall notes for the symptoms how a call has ended. request is its first message, or nil.
-func (s *Server) recordCall(fullMethod string, request any, err error) {
-	if s.symptoms == nil || err == nil && !s.symptoms.Refusing() {
+func (s *Server) recordCall(ctx context.Context, fullMethod string, request any, err error) {
+	if s.symptoms == nil || err == nil && !s.symptoms.Refusing() || isIntrospection(ctx) {
 		return
 	}
 	m, known := s.methods[fullMethod]

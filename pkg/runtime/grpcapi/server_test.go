@@ -27,8 +27,10 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -431,5 +433,24 @@ func BenchmarkUnary(b *testing.B) {
 				}
 			})
 		})
+	}
+}
+
+func TestIntrospectionCausesNoWarningOrNotice(t *testing.T) {
+	for _, httpStatus := range []int{400, 500} {
+		for key, quiet := range map[string]bool{introspection.Header: true, "other": false} {
+			var out bytes.Buffer
+			log := telemetry.NewLogger(&out, telemetry.LogOptions{})
+			symptoms := diagnostics.New(log)
+			symptoms.EnableNotices(log)
+			fail := func(context.Context, *runtimev1pb.GetStateRequest) (*runtimev1pb.GetStateResponse, error) {
+				return nil, apierror.New("ERR_X", httpStatus, codes.InvalidArgument, "boom")
+			}
+			conn, stop := start(t, grpcapi.Options{Log: log, Symptoms: symptoms}, api{getState: fail})
+			_, err := runtimev1pb.NewDaprClient(conn).GetState(metadata.AppendToOutgoingContext(t.Context(), key, "1"), &runtimev1pb.GetStateRequest{})
+			require.Error(t, err)
+			require.NoError(t, stop())
+			require.Equal(t, quiet, !strings.Contains(out.String(), "boom"), "%s with %d", key, httpStatus)
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 )
 
@@ -47,9 +48,9 @@ func (a *api) report(r *http.Request, route *Route, e *apierror.Error, err error
 	a.set.Errors.Count(cmp.Or(route.ErrorCategory, route.Group), e.Code)
 
 	// Failures of the sidecar or of a server behind it are warnings. Mistakes
-	// of the caller, cancelled calls and failed health checks are not.
+	// of the caller, cancelled calls, failed health checks and the requests of tools are not.
 	level := slog.LevelDebug
-	if status >= http.StatusInternalServerError && !route.AlwaysAllowed && r.Context().Err() == nil {
+	if status >= http.StatusInternalServerError && !route.AlwaysAllowed && r.Context().Err() == nil && !introspection.Marked(r.Context()) {
 		level = slog.LevelWarn
 	}
 	if a.o.Log.Enabled(r.Context(), level) {

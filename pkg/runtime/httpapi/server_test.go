@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -23,6 +24,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -109,11 +111,13 @@ func TestFailuresAreLoggedOnce(t *testing.T) {
 		name   string
 		status int
 		health bool
+		header http.Header
 		level  string
 	}{
-		{"the caller's mistake", 400, false, "debug"},
-		{"our failure", 500, false, "warning"},
-		{"not ready yet", 500, true, "debug"},
+		{"the caller's mistake", 400, false, nil, "debug"},
+		{"our failure", 500, false, nil, "warning"},
+		{"not ready yet", 500, true, nil, "debug"},
+		{"a tool only looks", 500, false, http.Header{introspection.Header: {"1"}}, "debug"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var log bytes.Buffer
@@ -122,7 +126,9 @@ func TestFailuresAreLoggedOnce(t *testing.T) {
 			})
 			rs[0].AlwaysAllowed = tc.health
 			h := httpapi.New(httpapi.Options{Routes: rs, Log: telemetry.NewLogger(&log, telemetry.LogOptions{Level: slog.LevelDebug})})
-			call(h, "GET", "/path")
+			req := httptest.NewRequest(http.MethodGet, "/path", nil)
+			maps.Copy(req.Header, tc.header)
+			h.ServeHTTP(httptest.NewRecorder(), req)
 			require.Equal(t, 1, strings.Count(log.String(), "\n"))
 			require.Contains(t, log.String(), "level="+tc.level+` msg="API call failed" code=ERR_X error=why`)
 			require.Contains(t, log.String(), "method=GET path=/path status="+fmt.Sprint(tc.status))

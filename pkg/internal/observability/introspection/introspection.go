@@ -4,7 +4,7 @@ package introspection
 
 import "context"
 
-// Header marks a request to the HTTP API, with any value.
+// Header marks a request to the API, with any value. Its failure causes no warning.
 const Header = "Dapr-Introspection"
 
 // TraceID is the trace of these requests. It is not sampled, and even the local trace store gets none of its spans.
