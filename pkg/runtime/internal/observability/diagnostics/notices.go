@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/observability/notice"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 )
 
 // Notices with one title are limited to noticeRate in a second, after the first noticeBurst.
@@ -72,6 +73,10 @@ func (r *Recorder) Notify(n notice.Notice) {
 	}
 	r.Expect()
 	n.Cause = grpcPrefix.ReplaceAllString(n.Cause, "")
+	// These quote the app's errors. In the other fields, a path or an ID could be taken for a key.
+	for _, text := range []*string{&n.Cause, &n.Explains} {
+		*text = secrettext.MaskOutput(fmt.Sprintf("%.*s", maxStored, *text))
+	}
 	for _, text := range []*string{&n.Title, &n.ErrorType, &n.Cause, &n.At, &n.Remedy, &n.Variant, &n.Explains} {
 		*text = shown(fmt.Sprintf("%.*s", maxStored, *text))
 	}
@@ -134,6 +139,7 @@ func (r *Recorder) notifyOfSymptoms(ctx context.Context) {
 	for _, s := range r.reportWith(r.askSources(context.WithValue(ctx, unaskedKey{}, true))).Symptoms {
 		current[s.Subject] = true
 		if !r.notifier.lasting[s.Subject] && ctx.Err() == nil {
+			s.Error = secrettext.MaskOutput(s.Error)
 			r.Notify(notice.Notice{Kind: notice.Lasting, Symptom: &s})
 		}
 	}

@@ -56,3 +56,13 @@ func TestAnIdleSidecarRarelyAsksItsSources(t *testing.T) {
 		require.Equal(t, 1, strings.Count(out.String(), "stuck"))
 	})
 }
+
+func TestANoticeHidesKeysButNoPathsOrIDs(t *testing.T) {
+	const place, id = "/home/ann/sk-learn-experiments-2/app.py:14", "8da4dab25a224b32a9df319fde5f8754"
+	fake := strings.Repeat("fake", 5)
+	r, out := notifying()
+	r.Notify(notice.Notice{Kind: notice.Failure, At: place, Cause: "/srv/shop/" + id + ".json has sk_live_" + fake + " and eyJ" + fake + "." + fake + "." + fake})
+	require.Contains(t, out.String(), "/srv/shop/"+id+".json has *** and ***")
+	require.Contains(t, out.String(), place)
+	require.NotContains(t, out.String(), fake)
+}
