@@ -24,9 +24,9 @@ func (b *Block) noteIdleTurn(req *protos.WorkflowRequest, res *protos.WorkflowRe
 		if name == "" {
 			continue
 		}
-		if meant := b.unmatched.MeantEvent(name); meant != "" {
+		if meant := b.unmatched.MeantEvent(name); meant != "" { // A later step may still wait for this name.
 			b.o.Symptoms.Notify(notice.Notice{
-				Kind: notice.Failure, Title: "no step has taken the event " + name, Cause: "did you mean " + meant + "?", Instance: req.GetInstanceId(),
+				Kind: notice.Hint, Title: "no step has taken the event " + name + " yet", Cause: "did you mean " + meant + "?", Instance: req.GetInstanceId(),
 			})
 		}
 	}

@@ -1,0 +1,29 @@
+package workflow
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/diagnostics"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/unmatched"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+)
+
+func TestAnEarlyEventWithASimilarNameIsOnlyAHint(t *testing.T) {
+	var out strings.Builder
+	b := &Block{unmatched: unmatched.New(nil)}
+	b.o.Symptoms = diagnostics.New(telemetry.Discard())
+	b.o.Symptoms.EnableNotices(telemetry.NewLogger(&out, telemetry.LogOptions{}))
+	wait, early := new(protos.WorkflowResponse), new(protos.WorkflowRequest)
+	require.NoError(t, protojson.Unmarshal([]byte(`{"actions": [{"createTimer": {"externalEvent": {"name": "approver_a"}}}]}`), wait))
+	require.NoError(t, protojson.Unmarshal([]byte(`{"newEvents": [{"eventRaised": {"name": "approver_b"}}]}`), early))
+
+	b.unmatched.Turn(new(protos.WorkflowRequest), wait)
+	b.noteIdleTurn(early, new(protos.WorkflowResponse))
+
+	require.Contains(t, out.String(), `\"kind\":\"hint\",\"title\":\"no step has taken the event approver_b yet\"`)
+}
