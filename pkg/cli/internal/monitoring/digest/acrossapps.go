@@ -170,7 +170,7 @@ func (d *Digest) subscribers(ctx context.Context, publisher *runner.RunOptions) 
 // ofUnreadTopic returns only a hint unless the name looks like a typo, because the subscriber may run elsewhere or later.
 func ofUnreadTopic(p publication, subscribers map[string]string) problem {
 	topics := slices.Sorted(maps.Keys(subscribers))
-	remedy := "a subscriber needs an app port and the pub/sub component, and must list the topic at /dapr/subscribe or in a Subscription"
+	remedy := "a subscriber needs an app port and the pub/sub component, and must subscribe before its server starts to listen, or have a Subscription"
 	if near := nearest.Name(p.topic, topics); near != "" {
 		remedy = fmt.Sprintf("did you mean %s, to which %s subscribes?", near, subscribers[near])
 	}

@@ -79,7 +79,8 @@ func (d *Digest) Read(appID, line string, logIsShown bool) runner.LineUse {
 	case logIsShown:
 		return runner.ShowLine
 	}
-	if !d.isForOtherApp(fields["msg"]) {
+	// Each refusal has had its notice. The log's warning comes later, when the app may have been fixed.
+	if fields["msg"] != "the API keeps refusing requests" && !d.isForOtherApp(fields["msg"]) {
 		d.show(ofLog(appID, fields))
 	}
 	return runner.HideLine

@@ -120,6 +120,29 @@ func TestOneMistakeGetsOneMessage(t *testing.T) {
 	})
 }
 
+func TestARefusalIsNotRepeatedAfterItsFix(t *testing.T) {
+	inBothFormats(t, func(r *require.Assertions, s *terminal) {
+		s.notify(notice.Notice{Kind: notice.Failure, Title: "refused", Cause: "stor is not found"})
+		s.digest.Changed()
+		r.Len(s.after(time.Minute), 1)
+		s.log.Warn("the API keeps refusing requests", "error", "stor is not found")
+		r.Equal(runner.HideLine, s.use)
+		r.Empty(s.after(time.Minute))
+	})
+}
+
+func TestAWarningHidesKeys(t *testing.T) {
+	inBothFormats(t, func(r *require.Assertions, s *terminal) {
+		s.log.Warn("event dropped", "error", "rejected sk_live_"+strings.Repeat("fake", 5))
+		r.Equal([]string{"shop: event dropped: rejected ***"}, s.after(0))
+	})
+}
+
+func TestAnUnreadTopicSaysWhenToSubscribe(t *testing.T) {
+	p := ofUnreadTopic(publication{app: new(runner.RunOptions), topic: "news"}, nil)
+	require.Contains(t, p.lines(), "subscribe before its server starts to listen")
+}
+
 func TestOnlyAScopeOfNoAppIsAMistake(t *testing.T) {
 	inBothFormats(t, func(r *require.Assertions, s *terminal) {
 		for _, name := range []string{"cart", "shpo"} {

@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/notice"
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
@@ -75,7 +76,7 @@ func ofLog(app string, fields map[string]string) problem {
 	if mistake, ok := strings.CutSuffix(message, "; the document is ignored"); ok {
 		message = "a resource is ignored: " + mistake
 	}
-	cause := oneLine(cmp.Or(fields["error"], fields["reason"]))
+	cause := secrettext.MaskOutput(oneLine(cmp.Or(fields["error"], fields["reason"]))) // as in a notice, which it may repeat
 	// What follows the first colon is a cause too.
 	title, _, _ := strings.Cut(message, ": ")
 	p := problem{
