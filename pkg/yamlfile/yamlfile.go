@@ -122,11 +122,13 @@ func syntaxError(err error, p part) *Error {
 			text, line = message, number
 		}
 	}
-	if strings.HasPrefix(text, "unknown anchor") { // the library quotes the value
+	switch {
+	case strings.HasPrefix(text, "unknown anchor"): // the library quotes the value
 		text = `a value that starts with "*" names no anchor; put it in quotes`
-	}
-	if text == "did not find expected alphabetic or numeric character" { // in the name of an anchor, as in *.log
+	case text == "did not find expected alphabetic or numeric character": // in the name of an anchor, as in *.log
 		text = `a value that starts with "*" or "&" names no anchor; put it in quotes`
+	case strings.Contains(text, "expected"), strings.HasSuffix(text, "not allowed in this context"):
+		text = "check the indentation, and look for a missing colon, quote or bracket (" + text + ")"
 	}
 	if number, cause := hiddenCause(p.text, line); cause != "" {
 		return &Error{Line: p.line + number, Message: "invalid YAML: " + cause}

@@ -47,6 +47,12 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
+func TestSyntaxErrorsSayWhatToCheck(t *testing.T) {
+	for _, text := range []string{"a: 1\n b: 2\n", "a:\n  b: 1\n c: 2\n", "a: 1\nb\nc: 2\n", "a: \"b\n", "a: [b\n", "a: - b\n", "a:\n  - b\n  c: 1\n"} {
+		require.ErrorContains(t, yamlfile.Documents([]byte(text))[0].Err, "check the indentation, and look for a missing colon, quote or bracket", text)
+	}
+}
+
 func TestLastOfEqualKeysCounts(t *testing.T) {
 	doc := yamlfile.Documents([]byte("same: !!str 1\nsame: 1\nlist:\n- a: 1\n  a: 2\n"))[0]
 	require.Nil(t, doc.Err)
