@@ -147,7 +147,7 @@ func show(p *cmdutil.Printer, l layout.Layout, r *install.InitReport) {
 	case install.Replaced:
 		p.Success("Success! Replaced another build of version %s. Restart running apps to use it", r.Version)
 	case install.Repaired:
-		p.Success("Success! Restored the missing files in %s", l.Root)
+		p.Success("Success! Completed the installation in %s", l.Root)
 	case install.Unchanged:
 		p.Success("Nothing to do: %s is complete and up to date", l.Root)
 	}
