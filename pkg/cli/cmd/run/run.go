@@ -345,14 +345,13 @@ func (opts *runOptions) singleStreams() runner.Streams {
 // streams returns the output streams of a run. From this call on, the run handles the signals.
 func (opts *runOptions) streams() runner.Streams {
 	s := runner.Streams{
-		Out:         opts.IOStreams.Out,
-		Err:         opts.IOStreams.ErrOut,
-		Color:       opts.IOStreams.ColorEnabled(),
-		OutTerminal: opts.IOStreams.IsStdoutTTY(),
-		RawApp:      opts.rawApp,
-		Background:  opts.background,
-		Signals:     opts.TakeSignals(),
-		Report:      opts.Status,
+		Out:        opts.IOStreams.Out,
+		Err:        opts.IOStreams.ErrOut,
+		Color:      opts.IOStreams.ColorEnabled(),
+		RawApp:     opts.rawApp,
+		Background: opts.background,
+		Signals:    opts.TakeSignals(),
+		Report:     opts.Status,
 	}
 	if opts.background != nil {
 		s.Out, s.Err = io.Discard, io.Discard // "dapr logs" has the output of the apps

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,14 +18,11 @@ import (
 const (
 	// portInterval is the time between two checks of the app's port.
 	portInterval = 100 * time.Millisecond
-	// portWarning is the time after which an app that does not listen gets a warning.
+	// portWarning is the time after which an app that listens on another port gets a warning.
 	portWarning = 5 * time.Second
-	// buildTime replaces portWarning while an app whose command compiles it listens on no port at all.
-	buildTime = 2 * time.Minute
+	// listenTime replaces portWarning for an app that listens on no port at all. It may be loading or compiling.
+	listenTime = 2 * time.Minute
 )
-
-// buildCommand matches the commands that compile an app before they run it.
-var buildCommand = regexp.MustCompile(`(^|[\s/\\])((dotnet|go|cargo)(\.exe)? (run|watch|build)|(mvnw?|gradlew?|sbt)(\.cmd|\.bat)?)(\s|$)`)
 
 // appPort checks whether the app listens on its port.
 type appPort struct {
@@ -34,10 +30,10 @@ type appPort struct {
 	port      int
 	option    func(flag string) string // names options in warnings
 	isolation Isolation
-	// checked is when the app was started, or its other ports were last listed.
-	checked time.Time
-	// buildsUntil is the end of buildTime, or zero.
-	buildsUntil time.Time
+	// started is when the app was started. checked is that time too, or when its other ports were last listed.
+	started, checked time.Time
+	// slow says that becomesSlow has returned true.
+	slow bool
 	// open is the result of the last check.
 	open bool
 	// warnedOfNone and warnedOfOther say that the warning about no port, or about another one, was given.
@@ -59,11 +55,17 @@ func appAddresses(o *RunOptions) []string {
 func (p *appPort) accepts() bool { return slices.ContainsFunc(p.addresses, freeport.Answers) }
 
 func newAppPort(o *RunOptions) *appPort {
-	p := &appPort{addresses: appAddresses(o), port: o.AppPort, option: o.option, isolation: o.Isolation, checked: time.Now()}
-	if buildCommand.MatchString(strings.Join(o.Command, " ")) {
-		p.buildsUntil = time.Now().Add(buildTime)
+	now := time.Now()
+	return &appPort{addresses: appAddresses(o), port: o.AppPort, option: o.option, isolation: o.Isolation, started: now, checked: now}
+}
+
+// becomesSlow returns true once, when the user has waited for some seconds without a warning that says why.
+func (p *appPort) becomesSlow() bool {
+	if p.slow || p.open || p.warnedOfNone || p.isolation.Session != nil {
+		return false
 	}
-	return p
+	p.slow = time.Since(p.started) >= portWarning
+	return p.slow
 }
 
 // listens reports whether the app has listened for two checks in a row. The first check may
@@ -97,7 +99,7 @@ func (r *run) healthy(ctx context.Context) bool {
 	})
 }
 
-// warning explains after some seconds why the app cannot be called, and again if it then opens another port. members
+// warning explains after a while why the app cannot be called, and again if it then opens another port. members
 // returns the processes of the app.
 func (p *appPort) warning(members func() []int) string {
 	if p.warnedOfOther || p.open || time.Since(p.checked) < portWarning {
@@ -105,7 +107,7 @@ func (p *appPort) warning(members func() []int) string {
 	}
 	p.checked = time.Now()
 	ports := freeport.PortsOf(members())
-	nothingToSay := len(ports) == 0 && (p.warnedOfNone || p.checked.Before(p.buildsUntil))
+	nothingToSay := len(ports) == 0 && (p.warnedOfNone || time.Since(p.started) < listenTime)
 	if nothingToSay || p.accepts() {
 		return ""
 	}

@@ -3,6 +3,7 @@
 package runner
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -15,7 +16,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
 )
@@ -53,15 +53,10 @@ func TestAnAppThatListensOnAnotherPort(t *testing.T) {
 	o := testOptions(t.TempDir(), "app", "listen", "127.0.0.1:"+strconv.Itoa(other), "wait")
 	o.AppPort = port
 	screen, signals, done := begin(o)
-	waitShown(t, screen, "warning: The app does not listen on port "+strconv.Itoa(port)+" yet")
-	if runtime.GOOS == "linux" { // elsewhere the ports of a process are not known
-		// On a busy machine, the warning comes before the app listens. So ask for it again.
-		waitShown(t, screen, "== APP == listening")
-		list, err := apps.List(o.Layout)
-		require.NoError(t, err)
-		require.Len(t, list, 1)
-		p := appPort{port: port, option: o.option}
-		require.Contains(t, p.warning(func() []int { return []int{list[0].AppPID} }), "; it listens on "+strconv.Itoa(other)+". If that is right, use --app-port "+strconv.Itoa(other))
+	if runtime.GOOS == "linux" {
+		waitShown(t, screen, fmt.Sprintf("warning: The app does not listen on port %d yet; it listens on %d. If that is right, use --app-port %[2]d", port, other))
+	} else { // the ports of a process are not known
+		waitShown(t, screen, "Waiting for the app to listen on port "+strconv.Itoa(port))
 	}
 	require.NotContains(t, screen.String(), running)
 	signals <- syscall.SIGINT
@@ -82,18 +77,17 @@ func TestASlowAppOfAGroupCausesNoWarning(t *testing.T) {
 	}
 }
 
-func TestAnAppThatCompilesGetsMoreTime(t *testing.T) {
-	port := servers.FreePortNumber(t)
-	for command, compiles := range map[string]bool{
-		"dotnet run": true, "go run .": true, "./mvnw spring-boot:run": true, "sh -c cd app && gradle run": true, "dotnet app.dll": false, "django run": false,
-	} {
-		p := newAppPort(&RunOptions{AppPort: port, Command: strings.Fields(command)})
-		warns := func() bool {
-			p.checked = time.Time{}
-			return p.warning(func() []int { return nil }) != ""
-		}
-		require.Equal(t, !compiles, warns(), command)
-		p.buildsUntil = time.Time{}
-		require.Equal(t, compiles, warns(), "%s: there is one warning in all", command)
+func TestASlowAppGetsAWarningOnlyAfterMinutes(t *testing.T) {
+	p := newAppPort(&RunOptions{AppPort: servers.FreePortNumber(t)})
+	warningAfter := func(d time.Duration) string {
+		p.started = time.Now().Add(-d)
+		p.checked = p.started
+		return p.warning(func() []int { return nil })
 	}
+	require.False(t, p.becomesSlow())
+	require.Empty(t, warningAfter(30*time.Second))
+	require.True(t, p.becomesSlow())
+	require.False(t, p.becomesSlow(), "there is one line of waiting")
+	require.Contains(t, warningAfter(listenTime), "If it never listens, remove --app-port")
+	require.Empty(t, warningAfter(time.Hour), "there is one warning")
 }

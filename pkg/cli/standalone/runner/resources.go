@@ -3,10 +3,12 @@ package runner
 import (
 	"context"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
@@ -30,24 +32,38 @@ func (r *run) reportResources() {
 }
 
 // sayUp prints the line that ends the start. If a sidecar of this command ignores resources, or something that an app
-// uses cannot work, it is a warning. In a pipe or a file its text still begins as usual, because scripts wait for that.
+// uses cannot work, it is a warning. Its text still begins as usual, because scripts wait for that.
 func (r *run) sayUp(format string, args ...any) {
-	outages := ""
+	var outages []string
 	if r.Adviser != nil {
-		outages = strings.Join(r.Adviser.Outages(context.Background()), ", ")
+		outages = r.Adviser.Outages(context.Background())
 	}
 	running, _ := instances.List(r.Layout.Instances()) // announce has warned of a registry that does not work
-	ignores := func(i instances.Instance) bool {
-		return i.Extended[instances.KeyCLIPID] == strconv.Itoa(os.Getpid()) && len(i.Settings.Errors) > 0
+	own := slices.DeleteFunc(running, func(i instances.Instance) bool { return i.Extended[instances.KeyCLIPID] != strconv.Itoa(os.Getpid()) })
+	report := r.Report.Success
+	if outages = append(outages, unreadyComponents(own)...); len(outages) > 0 {
+		report = r.Report.Warning
+		format += " (But these do not work: %s.)"
+		args = append(args, strings.Join(outages, ", "))
 	}
-	switch {
-	case outages != "" && r.OutTerminal:
-		r.say(r.Report.Warning, "Started, but these do not work: %s. The warnings above say why.", outages)
-	case outages != "":
-		r.say(r.Report.Warning, format+" (But these do not work: %s.)", append(args, outages)...)
-	case slices.ContainsFunc(running, ignores):
-		r.say(r.Report.Warning, format+" (But resources with mistakes are ignored: \"dapr doctor\" lists them.)", args...)
-	default:
-		r.say(r.Report.Success, format, args...)
+	if slices.ContainsFunc(own, func(i instances.Instance) bool { return len(i.Settings.Errors) > 0 }) {
+		report = r.Report.Warning
+		format += ` (But resources with mistakes are ignored: "dapr doctor" lists them.)`
 	}
+	r.say(report, format, args...)
+}
+
+// unreadyComponent matches a component in the list of reasons for which a sidecar is not ready.
+var unreadyComponent = regexp.MustCompile(`(?:\[|; )(component \S+): `)
+
+// unreadyComponents asks the sidecars again, because a server may have come up while the apps were starting.
+func unreadyComponents(sidecars []instances.Instance) (names []string) {
+	for _, i := range sidecars {
+		_, reason, _ := sidecarapi.Of(i).Outbound(context.Background()) // the end of a sidecar has its own message
+		for _, match := range unreadyComponent.FindAllStringSubmatch(reason, -1) {
+			names = append(names, "the "+match[1]+" of "+i.AppID)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names) // an app can have replicas
 }

@@ -52,8 +52,6 @@ type Streams struct {
 	Report  Reporter
 	// Adviser, which may be nil, shows the warnings of the sidecars as status lines.
 	Adviser Adviser
-	// OutTerminal reports whether Out is a terminal, so that a person reads it and no script.
-	OutTerminal bool
 	// Dashboard is the URL of a dashboard that runs with the apps, or "".
 	Dashboard string
 }
@@ -300,6 +298,8 @@ func (r *run) checkPort(ctx context.Context) {
 	}
 	if warning := r.appPort.warning(r.appProcesses); warning != "" {
 		r.warn(warning)
+	} else if r.appPort.becomesSlow() {
+		r.say(r.Report.Info, "%sWaiting for the app to listen on port %d", r.label, r.AppPort)
 	}
 }
 
