@@ -43,7 +43,10 @@ func (b *Block) ReachActorStore(ctx context.Context) error {
 	defer open.Release()
 	before := open.Component.Target.Responses()
 	_, err = open.Component.Probe(ctx, identityKey)
-	if open.Component.Target.Responses() == before || errclass.Of(err).BlamesCaller() { // a rejection counts among the responses
+	if errclass.Of(err).BlamesCaller() {
+		before++ // the probe's own rejection counts among the responses
+	}
+	if open.Component.Target.Responses() <= before {
 		return err
 	}
 	return nil
