@@ -242,8 +242,8 @@ public final class DaprEnvironment
     var api = System.getenv().getOrDefault("DAPR_TEST_URL", "");
     if (!api.isEmpty()) {
       var pid = ProcessHandle.current().pid();
-      var fields = Map.of("name", name, "mock", mocks, "pid", pid, "reuse", true, "printsReport", true);
-      return send("POST", api + "/environments", bearer(System.getenv("DAPR_TEST_TOKEN")), fields);
+      var fields = Map.of("name", name, "mock", mocks, "pid", pid);
+      return send("POST", api + "/environments?reuse=true&printsReport=true", bearer(System.getenv("DAPR_TEST_TOKEN")), fields);
     }
     var dir = new File("").getAbsoluteFile();
     while (dir != null && !new File(dir, "dapr.yaml").exists() && !new File(dir, "dapr.yml").exists()) dir = dir.getParentFile();

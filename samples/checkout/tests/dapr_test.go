@@ -215,8 +215,8 @@ func daprBearer(token string) http.Header { return http.Header{"Authorization": 
 // startDapr returns the variables of a new environment as JSON.
 func startDapr(name string, mocks []string) ([]byte, error) {
 	if daprOuterURL != "" {
-		fields := map[string]any{"name": name, "mock": mocks, "pid": os.Getpid(), "reuse": true, "printsReport": true}
-		return sendToDapr("POST", daprOuterURL+"/environments", daprBearer(daprOuterToken), fields)
+		fields := map[string]any{"name": name, "mock": mocks, "pid": os.Getpid()}
+		return sendToDapr("POST", daprOuterURL+"/environments?reuse=true&printsReport=true", daprBearer(daprOuterToken), fields)
 	}
 	up := exec.Command("dapr", "test", "up", "--mock="+strings.Join(mocks, ","))
 	for dir, _ := os.Getwd(); up.Dir == "" && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {

@@ -64,14 +64,16 @@ func (e *environment) startAPI(clock *testclock.Clock, res *resources) (*apiServ
 		if err := e.run.checkRequest(in); err != nil {
 			return nil, err
 		}
+		in.readHints(r.URL.Query())
 		if variables := e.loan.take(in); variables != nil {
 			return variables, nil
 		}
 		return e.run.addEnvironment(r.Context(), in)
 	})
 	handle(mux, "DELETE /environment", func(r *http.Request, in returnRequest) (any, error) {
-		if e.loan.end() {
-			return e.reportLoan(r.Context(), in.Passed)
+		if e.loan.end(in.Passed) {
+			report, err := e.reportLoan(r.Context(), in.Passed)
+			return report, errors.Join(err, e.resetLoan(r.Context(), res.mocks))
 		}
 		s.deleteRequested.Store(e.owner != nil)
 		return e.serveDelete(in)

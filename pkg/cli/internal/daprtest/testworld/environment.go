@@ -250,8 +250,8 @@ func (e *environment) stopAppsAndReport(ctx, forced context.Context, out *outcom
 	if e.ready {
 		e.describeKeptApps(forced)
 	}
-	if tested && !isReported {
-		out.forOwner = e.reportUnusedFaults(ctx)
+	if tested {
+		out.forOwner = e.reportUnusedFaults(ctx, e.opts.Warn)
 	}
 	if tested && !out.needsReport {
 		out.needsReport = len(e.apps.Crashes()) > 0

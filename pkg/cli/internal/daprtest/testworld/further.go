@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"time"
@@ -35,10 +36,17 @@ type environmentRequest struct {
 	// StartTime replaces that of the run.
 	StartTime time.Time `json:"startTime"`
 	// Reuse allows the run to lend the environment of the command, instead of starting another.
-	Reuse bool `json:"reuse"`
+	Reuse bool `json:"-"`
 	// PrintsReport tells that the test prints the response to DELETE /environment, so the run need not repeat it.
-	PrintsReport bool `json:"printsReport"`
+	PrintsReport bool `json:"-"`
 	Wait
+}
+
+// readHints sets the fields that come from the query. A CLI ignores unknown parameters there, but refuses unknown fields in
+// the body, and a project's setup file may be newer than the CLI.
+func (in *environmentRequest) readHints(query url.Values) {
+	in.Reuse = query.Get("reuse") == "true"
+	in.PrintsReport = query.Get("printsReport") == "true"
 }
 
 // addEnvironment starts a further environment, and returns its variables when it is ready.

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/mocks"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testops"
 )
 
 // spanDelay is a little more than the second for which a sidecar collects spans before it sends them.
@@ -22,7 +24,7 @@ const (
 	loanUnavailable loanState = iota
 	loanAvailable
 	loanActive
-	// loanReported means that the borrower has printed the report, and that nobody has used the environment since.
+	// loanReported means that the borrower has failed and printed the report, and that nobody has used the environment since.
 	loanReported
 )
 
@@ -71,17 +73,23 @@ func (l *loan) take(in environmentRequest) map[string]string {
 }
 
 // end reports whether the environment was lent.
-func (l *loan) end() bool {
+func (l *loan) end(passed bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.state != loanActive {
 		return false
 	}
 	l.state = loanUnavailable
-	if l.printsReport {
+	if l.printsReport && !passed {
 		l.state = loanReported
 	}
 	return true
+}
+
+// resetLoan removes the borrower's faults and answers, which would hit later tests. The data stays, for the report and --keep.
+func (e *environment) resetLoan(ctx context.Context, set *mocks.Set) error {
+	set.Reset()
+	return testops.New(e.testMode, nil).ClearFaults(context.WithoutCancel(ctx))
 }
 
 // reportLoan is the response to the borrower's DELETE /environment. The apps keep running until the command ends.
@@ -92,7 +100,8 @@ func (e *environment) reportLoan(ctx context.Context, passed bool) (any, error) 
 		backoff.Sleep(ctx, spanDelay)
 		report, crashed = e.currentReport(ctx)
 	}
-	text := reportText(slices.Concat(report, e.reportUnusedFaults(ctx), invokedURLs(e.testMode)))
+	unused := e.reportUnusedFaults(ctx, func(string, ...any) {}) // The run warns of them when it ends.
+	text := reportText(slices.Concat(report, unused, invokedURLs(e.testMode)))
 	if crashed != nil {
 		return nil, fmt.Errorf("%w%s", crashed, text)
 	}

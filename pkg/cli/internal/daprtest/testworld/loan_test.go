@@ -19,7 +19,7 @@ func TestOnlyAnUnusedEnvironmentIsLent(t *testing.T) {
 	}
 	require.Equal(t, variables, l.take(plain))
 	l.noteUse()
-	require.True(t, l.end())
+	require.True(t, l.end(false))
 	require.Nil(t, l.take(plain), "it is lent once")
 	require.True(t, l.is(loanReported))
 	l.noteUse()
@@ -29,5 +29,5 @@ func TestOnlyAnUnusedEnvironmentIsLent(t *testing.T) {
 	used.offer(variables)
 	used.noteUse()
 	require.Nil(t, used.take(plain))
-	require.False(t, used.end())
+	require.False(t, used.end(false))
 }

@@ -109,13 +109,13 @@ func crashes(g *runner.Group) (report []Section, err error) {
 
 // reportUnusedFaults warns of each fault that has never hit, because the test that has injected it may prove nothing.
 // It returns the same for the response to DELETE /environment.
-func (e *environment) reportUnusedFaults(ctx context.Context) []Section {
+func (e *environment) reportUnusedFaults(ctx context.Context, warn func(format string, args ...any)) []Section {
 	if e.service.Ended() {
 		return nil
 	}
 	unused, err := testops.New(e.testMode, nil).UnusedFaults(ctx)
 	if err != nil {
-		e.opts.Warn("The unused faults cannot be read: %v", err)
+		warn("The unused faults cannot be read: %v", err)
 	}
 	if unused.Count == 0 {
 		return nil
@@ -124,10 +124,10 @@ func (e *environment) reportUnusedFaults(ctx context.Context) []Section {
 	for _, f := range unused.Faults {
 		text, _ := json.Marshal(f) // The fault was decoded from JSON, so it can be encoded.
 		s.Lines = append(s.Lines, string(text))
-		e.opts.Warn("A fault was never used, because it has hit no call: %s", string(text))
+		warn("A fault was never used, because it has hit no call: %s", string(text))
 	}
 	if more := unused.Count - len(unused.Faults); more > 0 {
-		e.opts.Warn("%d more faults were never used", more)
+		warn("%d more faults were never used", more)
 	}
 	return []Section{s}
 }

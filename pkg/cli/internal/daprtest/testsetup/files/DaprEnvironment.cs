@@ -36,7 +36,7 @@ public class DaprEnvironment : IDisposable
     {
         var started = string.IsNullOrEmpty(variables.GetValueOrDefault("DAPR_TEST_URL"))
             ? Up(mocks)
-            : Api(HttpMethod.Post, "/environments", new { mock = mocks, pid = Environment.ProcessId, reuse = true });
+            : Api(HttpMethod.Post, "/environments?reuse=true", new { mock = mocks, pid = Environment.ProcessId });
         foreach (var (name, value) in started.Deserialize<Dictionary<string, string>>()!)
         {
             variables[name] = value;

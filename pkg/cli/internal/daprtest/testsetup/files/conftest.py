@@ -114,8 +114,8 @@ def _send(verb: str, url: str, data: object, headers: dict[str, str]) -> Any:
 
 def _start(name: str, mocks: list[str]) -> Dapr:
     if os.environ.get("DAPR_TEST_URL"):
-        fields = {"name": name, "mock": mocks, "pid": os.getpid(), "reuse": True, "printsReport": True}
-        return Dapr(Dapr(dict(os.environ)).api("POST", "/environments", **fields))
+        fields = {"name": name, "mock": mocks, "pid": os.getpid()}
+        return Dapr(Dapr(dict(os.environ)).api("POST", "/environments?reuse=true&printsReport=true", **fields))
     if not shutil.which("dapr"):
         raise DaprError("dapr is not in the PATH of the tests: add its folder, in an IDE to the run configuration")
     folders = [f for f in Path(__file__).parents if (f / "dapr.yaml").exists() or (f / "dapr.yml").exists()]

@@ -77,8 +77,8 @@ async function send(method, url, data, headers) {
 /** Returns the variables of a new environment. @param {string[]} mock @returns {Promise<NodeJS.ProcessEnv>} */
 async function start(mock) {
   const name = relative(fileURLToPath(new URL(".", import.meta.url)), process.argv[1] ?? "").replaceAll("\\", "/");
-  const fields = { name, mock, pid: process.pid, reuse: true, printsReport: true };
-  if (outer.DAPR_TEST_URL) return new Dapr().api("POST", "/environments", fields);
+  const fields = { name, mock, pid: process.pid };
+  if (outer.DAPR_TEST_URL) return new Dapr().api("POST", "/environments?reuse=true&printsReport=true", fields);
   const folders = new URL(import.meta.url).pathname.split("/").map((_, i) => new URL("./" + "../".repeat(i), import.meta.url));
   const project = folders.find((folder) => ["dapr.yaml", "dapr.yml"].some((file) => existsSync(new URL(file, folder))));
   const flags = [...(project ? ["-f", "."] : []), ...mock.map((one) => `--mock=${one}`), ...upFlags];
