@@ -23,13 +23,17 @@ func TestProjects(t *testing.T) {
 		passed string
 		// lint needs a whole project. "make lint" runs the other linters on the templates.
 		lint string
+		// alone starts an app without its sidecar.
+		alone string
+		// orderStateCalls counts the calls with which the app orders remembers an order.
+		orderStateCalls int
 	}{
-		{language: "python", billing: "billing.py", passed: `= 3 passed in`, lint: ".venv/bin/python -m pip check"},
-		{language: "javascript", billing: "billing.js", passed: `pass 3\n`, lint: "npm ls --package-lock-only"},
+		{language: "python", billing: "billing.py", passed: `= 3 passed in`, lint: ".venv/bin/python -m pip check", alone: ".venv/bin/python orders.py"},
+		{language: "javascript", billing: "billing.js", passed: `pass 3\n`, lint: "npm ls --package-lock-only", alone: "node orders.js", orderStateCalls: 2},
 		{language: "go", billing: "billing/main.go", passed: `ok\s+example.com/my-shop/tests\s+[\d.]+s\n`, lint: "go vet ./..."},
 		{
 			language: "java", billing: "billing/src/main/java/shop/Billing.java", passed: `Tests run: 3, Failures: 0, Errors: 0, Skipped: 0`,
-			lint: "rm -r */target && mvn --quiet test-compile -Dmaven.compiler.showDeprecation -Dmaven.compiler.failOnWarning",
+			lint: "rm -r */target && mvn --quiet test-compile -Dmaven.compiler.showDeprecation -Dmaven.compiler.failOnWarning", orderStateCalls: 2,
 		},
 	} {
 		t.Run(project.language, func(t *testing.T) {
@@ -38,7 +42,7 @@ func TestProjects(t *testing.T) {
 			m.sh(t, "cd my-shop && git init --quiet && git add .")
 
 			run := m.start(t)
-			checkOneOrder(t, m, run)
+			checkOneOrder(t, m, run, project.orderStateCalls)
 			checkApproval(t, m, run)
 			assert.Regexp(t, project.passed, m.sh(t, m.testCommand))
 			assert.Empty(t, run.Lines(" has changed"), "builds and tests restart no app")
@@ -46,6 +50,9 @@ func TestProjects(t *testing.T) {
 
 			checkWatch(t, m, run, project.billing)
 			m.sh(t, "dapr stop -f my-shop && cd my-shop && "+project.lint)
+			if project.alone != "" {
+				assert.Contains(t, m.sh(t, "cd my-shop && ! timeout 120 "+project.alone), "start with dapr run -f .")
+			}
 		})
 	}
 }
@@ -59,7 +66,7 @@ func (m *machine) order(t *testing.T, command string) string {
 }
 
 // checkOneOrder expects that the first order has each of its effects once, and all in one trace.
-func checkOneOrder(t *testing.T, m *machine, run *rig.Process) {
+func checkOneOrder(t *testing.T, m *machine, run *rig.Process, orderStateCalls int) {
 	t.Helper()
 	id := m.order(t, m.orderCommand)
 	invoice := "Invoice for order " + id + ": hat, 20"
@@ -68,7 +75,7 @@ func checkOneOrder(t *testing.T, m *machine, run *rig.Process) {
 	spans := map[string]int{
 		`^CallLocal/orders/orders$`: 1, `^orchestration\|\|Checkout$`: 1, `^activity\|\|`: 2,
 		`^CallLocal/billing/charges/`: 2, // the caller's and the callee's
-		`PublishEvent$|/publish/`:     1, `^pubsub/sales$`: 1, `SaveState$|/state/`: 2,
+		`PublishEvent$|/publish/`:     1, `^pubsub/sales$`: 1, `SaveState$|/state/`: 2 + orderStateCalls,
 	}
 	require.EventuallyWithT(t, func(c *assert.CollectT) { // Spans arrive in batches.
 		out, err := m.command("dapr trace --output json").Output()
@@ -90,7 +97,8 @@ func checkOneOrder(t *testing.T, m *machine, run *rig.Process) {
 	assert.Len(t, run.Lines(invoice), 1)
 	assert.Contains(t, m.sh(t, "dapr invoke -a orders -v GET -m orders/"+id), `"result":"paid"`)
 
-	// A repeated call and a repeated event add nothing.
+	// A repeated order, call or event adds nothing.
+	assert.Contains(t, m.sh(t, m.orderCommand), "exists already")
 	m.sh(t, "dapr invoke -a billing -v GET -o raw -m invoices/"+id+" >sale.json")
 	m.sh(t, "dapr invoke -a billing -v PUT -f sale.json -m charges/"+id)
 	m.sh(t, "dapr publish -i orders -p pubsub -t sales -f sale.json")
@@ -103,15 +111,20 @@ func checkOneOrder(t *testing.T, m *machine, run *rig.Process) {
 	} {
 		assert.Contains(t, m.sh(t, "! dapr invoke -a "+missing), "404 Not Found", missing)
 	}
-	assert.Regexp(t, `: (400|422) `, m.sh(t, `! dapr invoke -a orders -m orders -d '{"item": "hat"}'`))
+	for _, invalid := range []string{`{"id": "a", "item": "hat"}`, `{"item": "hat", "total": 20}`, `{"id": "a/b", "item": "hat", "total": 20}`} {
+		assert.Regexp(t, `: (400|422) `, m.sh(t, "! dapr invoke -a orders -m orders -d '"+invalid+"'"))
+	}
 }
 
 // checkApproval follows the project's README, and expects that replays do not repeat the workflow's log line.
 func checkApproval(t *testing.T, m *machine, run *rig.Process) {
 	t.Helper()
-	id := m.order(t, `dapr invoke -a orders -m orders -d '{"item": "piano", "total": 5000}'`)
+	const command = `dapr invoke -a orders -m orders -d '{"id": "piano-1", "item": "piano", "total": 5000}'`
+	id := m.order(t, command)
+	require.Equal(t, "piano-1", id)
 	waiting := "Order " + id + " needs an approval"
 	run.WaitLog(waiting)
+	assert.Contains(t, m.sh(t, command), "exists already")
 	m.sh(t, "dapr invoke -a orders -m orders/"+id+"/approve")
 	run.WaitLog("Invoice for order " + id + ": piano, 5000")
 	assert.Len(t, run.Lines(waiting), 1)

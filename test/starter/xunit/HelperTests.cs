@@ -14,7 +14,7 @@ public class HelperTests(WithMockedBilling dapr) : IClassFixture<WithMockedBilli
         dapr.Reset();
         dapr.Mock("billing", new { status = 503, count = 2 });
         dapr.Mock("billing", new { Status = 200 });
-        dapr.Invoke("orders", "orders", new { item = "hat", total = 20 });
+        dapr.Invoke("orders", "orders", new { id = "o1", item = "hat", total = 20 });
         dapr.Advance("1h");
 
         Assert.Equal(3, dapr.Received("billing").Count);
@@ -28,7 +28,7 @@ public class HelperTests(WithMockedBilling dapr) : IClassFixture<WithMockedBilli
     public void TheReportHasTheLogsOfTheApps()
     {
         dapr.Reset();
-        dapr.Invoke("orders", "orders", new { item = "piano", total = 5000 });
+        dapr.Invoke("orders", "orders", new { id = "o1", item = "piano", total = 5000 });
         dapr.Quiet();
         SpinWait.SpinUntil(() => dapr.Report().Contains("needs an approval"), TimeSpan.FromMinutes(1));
         Assert.Contains("Last lines of orders", dapr.Report());

@@ -61,6 +61,7 @@ func TestFiles(t *testing.T) {
 			assert.Contains(t, got["config.yaml"], "name: my-store\n")
 			assert.Contains(t, got["dapr.yaml"], "\ndashboard: true\n")
 			assert.Contains(t, got["README.md"], "\ndapr run -f .\ndapr invoke -a orders -m orders -f order.json\n")
+			assert.Equal(t, strings.Contains(got["order.json"], `"id"`), strings.Contains(got["README.md"], "charges only once"))
 			assert.NotContains(t, got["package-lock.json"], `"resolved"`, "a lock file names no registry")
 			for path := range got {
 				assert.NotRegexp(t, `(^|/)(\.\w+|__pycache__|node_modules|target|bin|obj)/`, path, "a tool has written into _templates")
@@ -76,6 +77,12 @@ func TestPythonOnWindows(t *testing.T) {
 	runFile := read(t, "my-store/dapr.yaml")
 	assert.Contains(t, runFile, "[python, install.py]")
 	assert.Equal(t, 2, strings.Count(runFile, "[.venv/Scripts/python.exe, "))
+}
+
+func TestNodeVersionsAgree(t *testing.T) {
+	project := inEmptyDir(t, "javascript", "linux")
+	require.NoError(t, project.Write())
+	assert.Contains(t, read(t, "my-store/package.json"), `"node": ">=`+strings.TrimPrefix(project.Needs, "Node.js ")+`"`)
 }
 
 func TestNoFileIsOverwritten(t *testing.T) {

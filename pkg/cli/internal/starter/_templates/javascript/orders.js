@@ -11,12 +11,19 @@ const workflows = new DaprWorkflowClient();
 const app = express().use(express.json());
 
 app.post("/orders", async (req, res) => {
-  const { item, total } = req.body ?? {};
-  if (typeof item !== "string" || item === "" || typeof total !== "number" || total <= 0) {
-    return res.status(400).send("An order needs an item and a positive total.");
+  const { id, item, total } = req.body ?? {};
+  const hasId = typeof id === "string" && /^[A-Za-z0-9-]{1,64}$/.test(id);
+  if (!hasId || typeof item !== "string" || item === "" || typeof total !== "number" || total <= 0) {
+    return res.status(400).send("An order needs an id (letters, digits or dashes), an item and a positive total.");
+  }
+  // The caller chooses the ID, so a repeated request charges once. Without this check, an ended workflow would run again.
+  if (await dapr.state.get("statestore", `order-${id}`)) {
+    return res.status(202).json({ id, note: "This order exists already. Give a new order another id." });
   }
   // Unlike DaprWorkflowClient, this client uses HTTP, and so continues the request's trace.
-  const id = await dapr.workflow.scheduleNewWorkflow("Checkout", { item, total, trace: currentTrace() });
+  await dapr.workflow.scheduleNewWorkflow("Checkout", { item, total, trace: currentTrace() }, id);
+  const { error } = await dapr.state.save("statestore", [{ key: `order-${id}`, value: { item, total } }]);
+  if (error) throw error; // The SDK does not throw it.
   res.status(202).json({ id });
 });
 

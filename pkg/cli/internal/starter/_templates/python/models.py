@@ -8,5 +8,9 @@ class Order(BaseModel):
     total: int = Field(gt=0)
 
 
+class NewOrder(Order):
+    id: str = Field(pattern=r"^[A-Za-z0-9-]{1,64}$")
+
+
 class Sale(Order):
     order_id: str

@@ -10,7 +10,7 @@ from dapr.ext.workflow import DaprWorkflowClient, WorkflowStatus
 from fastapi import FastAPI, HTTPException
 
 from checkout import ONLY_WARNINGS, checkout, runtime
-from models import Order
+from models import NewOrder
 from tracing import continue_trace
 
 ENDED = (WorkflowStatus.COMPLETED, WorkflowStatus.FAILED, WorkflowStatus.TERMINATED)
@@ -28,9 +28,12 @@ app = FastAPI(lifespan=run_workflows)
 app.middleware("http")(continue_trace)
 
 
+# The caller chooses the ID, so a repeated request charges once. Without the check, an ended workflow would run again.
 @app.post("/orders", status_code=202)
-def place_order(order: Order) -> dict[str, str]:
-    return {"id": workflows.schedule_new_workflow(checkout, input=order)}
+def place_order(order: NewOrder) -> dict[str, str]:
+    if workflows.get_workflow_state(order.id):
+        return {"id": order.id, "note": "This order exists already. Give a new order another id."}
+    return {"id": workflows.schedule_new_workflow(checkout, input=order, instance_id=order.id)}
 
 
 @app.get("/orders/{order_id}")

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"log"
 	"net/http"
+	"regexp"
 
 	"github.com/dapr/durabletask-go/api"
 	"github.com/dapr/durabletask-go/workflow"
@@ -15,6 +16,8 @@ import (
 
 	"example.com/shop/internal/web"
 )
+
+var validID = regexp.MustCompile(`^[A-Za-z0-9-]{1,64}$`)
 
 type app struct {
 	dapr      client.Client
@@ -46,14 +49,24 @@ func main() {
 }
 
 func (a app) placeOrder(ctx context.Context, r *http.Request) (int, any) {
-	var order Order
+	var order struct {
+		ID string `json:"id"`
+		Order
+	}
 	if err := json.NewDecoder(r.Body).Decode(&order); err != nil {
 		return http.StatusBadRequest, err
 	}
-	if order.Item == "" || order.Total <= 0 {
-		return http.StatusBadRequest, errors.New("an order needs an item and a positive total")
+	if !validID.MatchString(order.ID) || order.Item == "" || order.Total <= 0 {
+		return http.StatusBadRequest, errors.New("an order needs an id (letters, digits or dashes), an item and a positive total")
 	}
-	id, err := a.workflows.ScheduleWorkflow(ctx, "Checkout", workflow.WithInput(order))
+	// The caller chooses the ID, so a repeated request charges once. Without this check, an ended workflow would run again.
+	switch _, err := a.workflows.FetchWorkflowMetadata(ctx, order.ID); {
+	case err == nil:
+		return http.StatusAccepted, map[string]string{"id": order.ID, "note": "This order exists already. Give a new order another id."}
+	case !errors.Is(err, api.ErrInstanceNotFound):
+		return http.StatusInternalServerError, err
+	}
+	id, err := a.workflows.ScheduleWorkflow(ctx, "Checkout", workflow.WithInstanceID(order.ID), workflow.WithInput(order.Order))
 	if err != nil {
 		return http.StatusInternalServerError, err
 	}

@@ -42,7 +42,7 @@ func TestAnOrderOutlastsAnOutageOfBilling(t *testing.T) {
 }
 
 func order(dapr daprTest, item string, total int) string {
-	return callOrders(dapr, "orders", map[string]any{"item": item, "total": total})["id"]
+	return callOrders(dapr, "orders", map[string]any{"id": item + "-1", "item": item, "total": total})["id"]
 }
 
 func result(dapr daprTest, id string) string {

@@ -6,7 +6,7 @@ import { useDapr } from "./dapr.mjs";
 const dapr = useDapr();
 
 /** @type {(item: string, total: number) => Promise<string>} */
-const order = async (item, total) => (await dapr.invoke("orders", "orders", { item, total })).id;
+const order = async (item, total) => (await dapr.invoke("orders", "orders", { id: `${item}-1`, item, total })).id;
 /** @type {(id: string) => Promise<string | null>} */
 const result = async (id) => (await dapr.invoke("orders", `orders/${id}`)).result;
 

@@ -33,7 +33,7 @@ def test_an_order_outlasts_an_outage_of_billing(dapr: Dapr) -> None:
 
 
 def order(dapr: Dapr, item: str, total: int) -> str:
-    return dapr.invoke("orders", "orders", {"item": item, "total": total})["id"]
+    return dapr.invoke("orders", "orders", {"id": f"{item}-1", "item": item, "total": total})["id"]
 
 
 def result(dapr: Dapr, order_id: str) -> str | None:

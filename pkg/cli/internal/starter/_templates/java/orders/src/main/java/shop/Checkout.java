@@ -13,7 +13,7 @@ import reactor.util.context.Context;
 
 /** A workflow's code is replayed after each step, so all I/O belongs in activities. */
 public class Checkout implements Workflow {
-  record Order(String item, BigDecimal total) {}
+  record Order(String id, String item, BigDecimal total) {}
 
   record Sale(String orderId, String item, BigDecimal total) {}
 

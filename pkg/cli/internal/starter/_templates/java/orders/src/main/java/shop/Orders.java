@@ -5,8 +5,8 @@ import io.dapr.workflows.client.DaprWorkflowClient;
 import io.dapr.workflows.client.WorkflowState;
 import io.dapr.workflows.runtime.WorkflowRuntime;
 import io.dapr.workflows.runtime.WorkflowRuntimeBuilder;
+import java.util.List;
 import java.util.Map;
-import java.util.UUID;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
@@ -47,13 +47,22 @@ public class Orders {
   @PostMapping("/orders")
   @ResponseStatus(HttpStatus.ACCEPTED)
   Map<String, String> placeOrder(@RequestBody Checkout.Order order, @RequestHeader(defaultValue = "") String traceparent) {
-    if (!StringUtils.hasText(order.item()) || order.total() == null || order.total().signum() <= 0) {
-      throw new ResponseStatusException(HttpStatus.BAD_REQUEST, "An order needs an item and a positive total.");
+    var id = order.id();
+    var hasId = id != null && id.matches("[A-Za-z0-9-]{1,64}");
+    if (!hasId || !StringUtils.hasText(order.item()) || order.total() == null || order.total().signum() <= 0) {
+      throw new ResponseStatusException(HttpStatus.BAD_REQUEST, "An order needs an id (letters, digits or dashes), an item and a positive total.");
     }
-    // Unlike workflows.scheduleNewWorkflow, the HTTP API continues the request's trace.
-    var id = UUID.randomUUID().toString();
+    // The caller chooses the ID, so a repeated request charges once. Without this check, an ended workflow would run again.
+    var earlier = sidecar.get().uri("/v1.0/state/statestore/order-{id}", id)
+        .header("traceparent", traceparent).retrieve().body(String.class);
+    if (earlier != null) {
+      return Map.of("id", id, "note", "This order exists already. Give a new order another id.");
+    }
+    // Unlike DaprWorkflowClient, the HTTP API continues the request's trace.
     sidecar.post().uri("/v1.0/workflows/dapr/Checkout/start?instanceID={id}", id)
         .header("traceparent", traceparent).body(order).retrieve().toBodilessEntity();
+    sidecar.post().uri("/v1.0/state/statestore").header("traceparent", traceparent)
+        .body(List.of(Map.of("key", "order-" + id, "value", order))).retrieve().toBodilessEntity();
     return Map.of("id", id);
   }
 

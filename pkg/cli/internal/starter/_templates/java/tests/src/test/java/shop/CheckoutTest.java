@@ -45,7 +45,7 @@ class CheckoutTest {
   }
 
   private static String order(String item, int total) {
-    return (String) call("orders", "orders", Map.of("item", item, "total", total)).get("id");
+    return (String) call("orders", "orders", Map.of("id", item + "-1", "item", item, "total", total)).get("id");
   }
 
   private static String result(String id) {
