@@ -161,12 +161,8 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 	}
 	waits = slices.Concat(waits, others, f.ofTimeouts(timeouts, open))
 	if progress.Stall == nil && f.mayWaitUnrecorded(open) {
-		what := "perhaps an event whose name the SDK does not record"
-		if f.OmitsWaits && len(open) == 0 {
-			what += ", or a task that is not from the workflow's context, such as Task.Delay, after which it never goes on"
-		}
 		waits = append(waits, wait{
-			Kind: "event", What: what, Since: timeOf(f.History[len(f.History)-1]),
+			Kind: "event", What: unknownWait(f, len(open)), Since: timeOf(f.History[len(f.History)-1]),
 			Remedy: "look up the name in the workflow's code, then: " + Command("raise-event", f.ID+"/NAME"),
 		})
 	}
@@ -541,4 +537,13 @@ func Command(verb, argument string) string {
 		argument = "'" + strings.ReplaceAll(argument, "'", `'\''`) + "'"
 	}
 	return "dapr workflow " + verb + " " + argument
+}
+
+// unknownWait describes a wait that the history does not show.
+func unknownWait(f Facts, openSteps int) string {
+	what := "perhaps an event whose name the SDK does not record"
+	if f.OmitsWaits && openSteps == 0 {
+		what += ", or a task that is not from the workflow's context, such as Task.Delay, after which it never goes on"
+	}
+	return what
 }

@@ -2,6 +2,7 @@ package attention
 
 import (
 	"cmp"
+
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/commandline"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/source"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
