@@ -27,8 +27,7 @@ type Signals struct {
 
 // Notify handles signals until stop is called. Both contexts also end with ctx.
 //
-// The program also goes on if nobody reads its log any more. By default, Go ends a program
-// that writes its standard output to a closed pipe.
+// The program also goes on if nobody reads its log any more.
 func Notify(ctx context.Context) (s Signals, stop func()) {
 	stopCtx, cancelStop := context.WithCancel(ctx)
 	forcedCtx, cancelForced := context.WithCancelCause(ctx)
@@ -36,9 +35,7 @@ func Notify(ctx context.Context) (s Signals, stop func()) {
 
 	in := make(chan os.Signal, 4)
 	signal.Notify(in, append([]os.Signal{os.Interrupt, syscall.SIGTERM}, reloadSignals...)...)
-	// Nobody reads this channel. Unlike signal.Ignore, it has no effect on child processes.
-	closedPipe := make(chan os.Signal, 1)
-	signal.Notify(closedPipe, syscall.SIGPIPE)
+	stopSurviving := SurviveClosedPipe()
 	done := make(chan struct{})
 	go func() {
 		for {
@@ -59,9 +56,18 @@ func Notify(ctx context.Context) (s Signals, stop func()) {
 	}()
 	return Signals{Stop: stopCtx, Forced: forcedCtx, Reload: reload}, func() {
 		signal.Stop(in)
-		signal.Stop(closedPipe)
+		stopSurviving()
 		close(done)
 		cancelStop()
 		cancelForced(nil)
 	}
+}
+
+// SurviveClosedPipe makes a write of the standard output to a closed pipe fail, until stop is called. By default, Go
+// ends the program.
+func SurviveClosedPipe() (stop func()) {
+	// Nobody reads this channel. Unlike signal.Ignore, it has no effect on child processes.
+	closedPipe := make(chan os.Signal, 1)
+	signal.Notify(closedPipe, syscall.SIGPIPE)
+	return func() { signal.Stop(closedPipe) }
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
+	"github.com/hyperdapr/dapr/pkg/system/signals"
 )
 
 // Adviser turns the warnings of a run's sidecars into status lines. The goroutines of all apps call it concurrently.
@@ -52,17 +53,26 @@ type consoleReporter struct {
 }
 
 func (c consoleReporter) Info(format string, args ...any) {
-	c.console.Say(c.report.Info, format, args...)
+	c.say(c.report.Info, format, args...)
 }
 
 func (c consoleReporter) Success(format string, args ...any) {
-	c.console.Say(c.report.Success, format, args...)
+	c.say(c.report.Success, format, args...)
 }
 
 func (c consoleReporter) Warning(format string, args ...any) {
-	c.console.Say(c.report.Warning, format, args...)
+	c.say(c.report.Warning, format, args...)
 }
 
 func (c consoleReporter) Failure(format string, args ...any) {
-	c.console.Say(c.report.Failure, format, args...)
+	c.say(c.report.Failure, format, args...)
+}
+
+// say survives a closed pipe. Advice can come at any time, and a script may have stopped reading when the apps were up.
+func (c consoleReporter) say(line func(string, ...any), format string, args ...any) {
+	c.console.Say(func(format string, args ...any) {
+		stop := signals.SurviveClosedPipe()
+		defer stop()
+		line(format, args...)
+	}, format, args...)
 }
