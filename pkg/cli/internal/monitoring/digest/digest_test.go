@@ -152,6 +152,13 @@ func TestOnlyAScopeOfNoAppIsAMistake(t *testing.T) {
 	})
 }
 
+func TestAWorkerMayConnectBeforeItsAppListens(t *testing.T) {
+	inBothFormats(t, func(r *require.Assertions, s *terminal) {
+		s.notify(notice.Notice{Kind: notice.Lasting, Symptom: &symptom.Symptom{Subject: symptom.Subject{Kind: symptom.UnreadyWorker}, Error: "why"}})
+		r.Empty(s.after(time.Minute))
+	})
+}
+
 func TestOtherLinesAreLeftAlone(t *testing.T) {
 	inBothFormats(t, func(r *require.Assertions, s *terminal) {
 		s.log.Info("level=warning scope=" + notice.Scope)
