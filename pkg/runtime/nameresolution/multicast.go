@@ -66,22 +66,18 @@ func (r *local) gather(appID string, before []Sidecar) *gathering {
 	return g
 }
 
-// publish caches the sidecars that have responded, and adds those that respond later. If none has, the packets may
-// be lost, so the earlier ones stay until a call of them fails. It returns nil if there are neither.
+// publish caches the sidecars that have responded, and adds those that respond later. It returns nil if none has. The
+// earlier addresses are no substitute, because another app may have them now, with a sidecar that accepts any call.
 func (r *local) publish(k key, g *gathering) *sidecars {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	found := slices.Clone(g.found)
-	if len(found) == 0 {
-		found = r.lastResponders(k)
-	}
-	if len(found) == 0 {
+	if len(g.found) == 0 {
 		return nil
 	}
 	g.late = func(s Sidecar) {
 		r.edit(k, func(found []Sidecar) []Sidecar { return append(found, s) })
 	}
-	return r.store(k, &sidecars{found: found, expires: r.clock().Add(multicastCacheTime), byMulticast: true})
+	return r.store(k, &sidecars{found: slices.Clone(g.found), expires: r.clock().Add(multicastCacheTime), byMulticast: true})
 }
 
 // lastResponders returns the sidecars that multicast has found, and that no call has missed since.

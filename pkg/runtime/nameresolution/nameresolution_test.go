@@ -105,7 +105,8 @@ func TestCallsAreSpreadOverAllReplicasThatRespond(t *testing.T) {
 		respond(map[string]time.Duration{"a": 0, "new": 0})
 		require.Equal(t, map[string]int{"a": 3, "new": 3}, burst())
 		respond(nil)
-		require.Equal(t, map[string]int{"a": 3, "new": 3}, burst(), "the packets are lost")
+		_, err := r.ResolveID(t.Context(), contrib.ResolveRequest{ID: "orders"})
+		require.Equal(t, codes.Unavailable, status.Code(err), "another app may have an expired address, so the caller must try again")
 
 		respond(map[string]time.Duration{"a": 0, "new": 0})
 		began := time.Now()
