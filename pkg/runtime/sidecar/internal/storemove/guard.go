@@ -1,7 +1,6 @@
 package storemove
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -142,15 +141,8 @@ func (g *Guard) releaseIfRemoved() {
 	}
 }
 
-// marksStore is false for a scheduler that the user runs self-hosted. The store then stays as Dapr would leave it.
-func (g *Guard) marksStore() bool { return g.o.InCluster || g.app.Scope != nil }
-
 // noteNamespace protects the app's actors from an import in another namespace. It retries until ctx ends.
-// An app with a namespace of its own leaves the note with any scheduler, because it probably has a twin.
 func (g *Guard) noteNamespace(ctx context.Context) {
-	if !g.marksStore() && cmp.Or(g.app.Namespace, "default") == "default" {
-		return
-	}
 	delays := backoff.Doubling{First: time.Second, Longest: time.Hour, Jitter: true}
 	for ctx.Err() == nil {
 		attempt, cancel := context.WithTimeout(ctx, bindTimeout)
@@ -167,7 +159,8 @@ func (g *Guard) noteNamespace(ctx context.Context) {
 // awaitBinding returns when the app has left no reminders with another store, or when ctx ends.
 func (g *Guard) awaitBinding(ctx context.Context) {
 	delays := backoff.Doubling{First: 100 * time.Millisecond, Longest: time.Minute, Jitter: true}
-	createID := g.marksStore()
+	// With a scheduler that the user runs self-hosted, the store gets no ID, as in Dapr.
+	createID := g.o.InCluster || g.app.Scope != nil
 	for ctx.Err() == nil {
 		storeID, switched, err := g.bind(ctx, createID)
 		if ctx.Err() != nil {

@@ -11,8 +11,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
-func TestAnAppWithItsOwnSchedulerNotesAChosenNamespace(t *testing.T) {
-	for namespace, notes := range map[string]bool{"default": false, "production": true} {
+// Production often runs in the namespace default, and only staging has a name.
+func TestAnAppWithItsOwnSchedulerNotesItsNamespace(t *testing.T) {
+	for _, namespace := range []string{"default", "production"} {
 		atSite(t, func(t *testing.T, s *site) {
 			t.Helper()
 			app := storemove.App{Namespace: namespace, ID: "shop", States: s.states, Scheduler: s.client()}
@@ -22,7 +23,7 @@ func TestAnAppWithItsOwnSchedulerNotesAChosenNamespace(t *testing.T) {
 			// The note is named after the namespace of the site's block.
 			note, err := lastDriver.Get(t.Context(), &contrib.GetRequest{Key: "shop||dapr.internal.store||store||namespace-v1-default"})
 			require.NoError(t, err)
-			require.Equal(t, notes, len(note.Data) > 0, namespace)
+			require.NotEmpty(t, note.Data, namespace)
 		})
 	}
 }
