@@ -54,6 +54,7 @@ func (s *Sidecar) newApp() (*app.Channel, error) {
 	}
 	s.symptoms.AddSource(s.wrongAppProtocol)
 	s.symptoms.AddSource(s.lastingAppOutage)
+	s.symptoms.SetAppIsDown(func() bool { return s.appOutage.Load() != nil })
 	return channel, s.drain.gate.Guard(channel)
 }
 

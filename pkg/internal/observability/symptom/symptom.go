@@ -13,6 +13,8 @@ type Report struct {
 	Symptoms []Symptom `json:"symptoms"`
 	// Subscriptions lists the subscriptions for which the sidecar reads events.
 	Subscriptions []Subscription `json:"subscriptions,omitempty"`
+	// AppIsDown says that the app has closed its port or fails its health checks. The symptom AppDown follows after Patience.
+	AppIsDown bool `json:"appIsDown,omitempty"`
 }
 
 // Kind says what a symptom is about, and so what its Name is. Readers must expect kinds that they do not know.

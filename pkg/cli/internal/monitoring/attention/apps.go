@@ -111,7 +111,8 @@ func isDown(s traffic.Sidecar) bool {
 }
 
 func isUnready(s traffic.Sidecar) bool {
-	appIsDown := s.Report != nil && slices.ContainsFunc(s.Report.Symptoms, func(one symptom.Symptom) bool { return one.Kind == symptom.AppDown })
+	isOutage := func(one symptom.Symptom) bool { return one.Kind == symptom.AppDown }
+	appIsDown := s.Report != nil && (s.Report.AppIsDown || slices.ContainsFunc(s.Report.Symptoms, isOutage))
 	return s.Unready != "" || appIsDown
 }
 

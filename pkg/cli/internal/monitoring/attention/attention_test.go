@@ -233,6 +233,17 @@ func TestAnAppIsDownOnlyIfAllItsReplicasAre(t *testing.T) {
 	assert.Empty(t, items)
 }
 
+// The sidecar of such an app is ready, and has no symptom for half a minute.
+func TestAnAppThatFailsItsHealthChecksIsNoReadyReplica(t *testing.T) {
+	sidecar := traffic.Sidecar{Asked: true, Report: &symptom.Report{AppIsDown: true}}
+	of := func(s traffic.Sidecar) App {
+		return NewApp(traffic.App{ID: "shop", Sidecars: []traffic.Sidecar{s}}, time.Now())
+	}
+	assert.True(t, of(sidecar).Down)
+	sidecar.Started = time.Now()
+	assert.True(t, of(sidecar).Starting)
+}
+
 func TestAMissingTokenTurnsNoOldFailureIntoAnItem(t *testing.T) {
 	app := shop(nil)
 	app.Sidecars[0].Refuses = true

@@ -33,6 +33,7 @@ type Recorder struct {
 	// The sources are added before the sidecar runs.
 	settings, sources []Source
 	subscriptions     func() []symptom.Subscription
+	appIsDown         func() bool
 
 	// failing counts the subjects that a success can clear, so that a healthy sidecar takes no lock. refusing counts
 	// those of the kind Refused instead, which no other work has to look for.

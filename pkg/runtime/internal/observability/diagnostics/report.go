@@ -48,6 +48,13 @@ func (r *Recorder) SetSubscriptions(list func() []symptom.Subscription) {
 	}
 }
 
+// SetAppIsDown sets the source of Report.AppIsDown, which must not block. Call it before the sidecar runs.
+func (r *Recorder) SetAppIsDown(isDown func() bool) {
+	if r != nil {
+		r.appIsDown = isDown
+	}
+}
+
 // Setting returns the symptom of a setting that has no effect.
 func Setting(name, format string, args ...any) symptom.Symptom {
 	return symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Setting, Name: name}, Error: fmt.Sprintf(format, args...)}
@@ -58,7 +65,7 @@ func (r *Recorder) Report(ctx context.Context) symptom.Report { return r.reportW
 
 // reportWith merges the symptoms that the sources have found with the recorded ones.
 func (r *Recorder) reportWith(found []symptom.Symptom) symptom.Report {
-	report := symptom.Report{Symptoms: []symptom.Symptom{}}
+	report := symptom.Report{Symptoms: []symptom.Symptom{}, AppIsDown: r.appIsDown != nil && r.appIsDown()}
 	all := slices.Concat(r.lasting(), found)
 	for _, s := range all {
 		hasSameError := func(other symptom.Symptom) bool { return other.Kind != symptom.Logged && other.Error == s.Error }
