@@ -81,6 +81,7 @@ func TestCallsAreSpreadOverAllReplicasThatRespond(t *testing.T) {
 		r := open(t, "")
 		respond := func(delays map[string]time.Duration) {
 			time.Sleep(multicastCacheTime)
+			synctest.Wait() // orders the last search's read of browse before this write
 			r.browse = func(_ context.Context, _ string, _ []string, found func(string)) {
 				for address, delay := range delays {
 					time.AfterFunc(delay, func() { found(address) })
