@@ -31,7 +31,6 @@ type committer struct {
 // After the write, it sends what the new events ask for, and acknowledges the requests whose events are stored.
 func (c *committer) commit(next change) error {
 	d := c.data
-	c.outbox.resetCheckpoint()
 	tx := plan(d, next)
 	if err := sign(c.engine.opts.Signer, d, &tx); err != nil {
 		return err
@@ -100,6 +99,7 @@ func (c *committer) write(tx *transaction) error {
 func (c *committer) afterCommit(tx *transaction) {
 	d := c.data
 	c.retryDelays.Reset()
+	c.outbox.resetCheckpoint()
 	d.applyCommit(tx)
 	for _, r := range tx.acknowledged {
 		r.status = d.status()

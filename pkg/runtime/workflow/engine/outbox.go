@@ -159,11 +159,15 @@ func (o *outbox) sendMessage(key workKey, after *message, call func(ctx context.
 
 // checkpointAt returns when the instance must commit because of checkpointDelay, or zero.
 func (o *outbox) checkpointAt() time.Time {
-	if o.delivered.IsZero() || !o.data.loaded() || !o.data.working() {
+	if !o.awaitsCheckpoint() || !o.data.loaded() || !o.data.working() {
 		return time.Time{}
 	}
 	return o.delivered.Add(checkpointDelay)
 }
+
+// awaitsCheckpoint reports whether a message was delivered since the last commit. A restore can lose its effect, and
+// leave the sender's record as it was.
+func (o *outbox) awaitsCheckpoint() bool { return !o.delivered.IsZero() }
 
 func (o *outbox) resetCheckpoint() { o.delivered = time.Time{} }
 

@@ -176,6 +176,7 @@ func (in *instance) settle() error {
 		if err := refusalIfPermanent(in.committer.commit(change{})); err != nil && !isRefusal(err) {
 			return err
 		}
+		in.outbox.resetCheckpoint() // The store would refuse it again.
 	}
 	if done {
 		in.guard.Unprotect()

@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"strconv"
 	"strings"
@@ -71,6 +72,44 @@ func TestARestoreThatLosesAChildAlsoRevertsItsParent(t *testing.T) {
 				assert.Equal(t, "11", env.output("a"))
 			})
 		})
+	}
+}
+
+// The sender then loads the very record that it has last written, although its message has lost its effect.
+func TestAFailoverThatLosesTheLastWritesLosesNoMessage(t *testing.T) {
+	for lost := 1; lost <= 3; lost++ {
+		for first := 1; first <= 10; first++ {
+			t.Run(fmt.Sprintf("%d writes from write %d", lost, first), func(t *testing.T) {
+				withSDK(t, goSDK, family, func(t *testing.T, env *environment) {
+					env.noSlot.Store(true)
+					env.engine().Recovery().Scan() // From now on it is periodic, as in a sidecar.
+					written := 0
+					rows, entries := env.rows, env.entries
+					env.inject(func(write int) fault {
+						if _, started := env.rows["a||metadata"]; !started || write < 0 {
+							return none
+						}
+						written++
+						switch written {
+						case first:
+							rows, entries = maps.Clone(env.rows), maps.Clone(env.entries)
+						case first + lost:
+							env.rows, env.entries = rows, entries
+							return refused
+						}
+						return none
+					})
+					require.NoError(t, env.create("parent", "a"))
+					time.Sleep(time.Second)
+					env.noSlot.Store(false)
+					time.Sleep(20 * time.Minute)
+					_ = env.raise("child", "go", 10) // The failover may lose this event, or the child, so the caller repeats it.
+					time.Sleep(20 * time.Minute)
+					require.NoError(t, env.raise("child", "go", 10))
+					assert.Equal(t, "COMPLETED", env.status("a", 20*time.Minute))
+				})
+			})
+		}
 	}
 }
 
