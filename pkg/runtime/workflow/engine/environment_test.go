@@ -517,11 +517,12 @@ func (s *sidecar) RunActivity(ctx context.Context, req *protos.ActivityRequest) 
 	s.env.ran[req.GetInput().GetValue()]++
 	s.env.mu.Unlock()
 	time.Sleep(10 * time.Millisecond)
-	if failure := s.env.outage.failure.Load(); failure != nil && req.GetName() == "charge" {
-		return &protos.ActivityResponse{FailureDetails: failure}, nil
-	}
-	if req.GetName() == "install" {
+	failure := s.env.outage.failure.Load()
+	if req.GetName() == "install" || req.GetName() == "invoice" {
 		time.Sleep(installTime)
+	}
+	if failure != nil && (req.GetName() == "charge" || req.GetName() == "invoice") {
+		return &protos.ActivityResponse{FailureDetails: failure}, nil
 	}
 	if req.GetName() == "linger" {
 		<-ctx.Done()

@@ -12,9 +12,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
@@ -79,6 +81,31 @@ func TestARetryNeedsNoChildThatHasSucceededLate(t *testing.T) {
 		require.Empty(t, env.retry("i").Message)
 		assert.Equal(t, "COMPLETED", env.status("i", time.Hour))
 		assert.Equal(t, 1, env.runsOf("late"))
+	})
+}
+
+func TestARetryContinuesPastABackgroundActivityThatHasFailedLate(t *testing.T) {
+	withEachSDK(t, relatives(), func(t *testing.T, env *environment) {
+		env.afterOutage("background", "fail")
+		env.assertStillFailed(env.get("i"))
+		for _, name := range []string{"charge", "invoice"} {
+			require.Equal(t, workflowapi.Retried{Status: "RUNNING", Activities: []string{name}}, env.retry("i"))
+			time.Sleep(time.Hour)
+		}
+		assert.Equal(t, "COMPLETED", env.status("i", 0))
+		assert.Equal(t, []int{1, 2, 2}, []int{env.runsOf("reserve i"), env.runsOf("charge i"), env.runsOf("invoice i")})
+	})
+}
+
+func TestALateFailureWithAttemptsLeftNeverReachesTheWorkflow(t *testing.T) {
+	withSDK(t, goSDK, relatives(), func(t *testing.T, env *environment) {
+		env.outage.begin(1, "fail")
+		env.outage.settings.Store(failures.Policy{Retries: []resource.ActivityRetry{{Name: "invoice", MaxAttempts: new(3)}}})
+		require.NoError(t, env.create("background", "i"))
+		require.Equal(t, "FAILED", env.status("i", time.Hour))
+		rec, err := env.engine().Load(t.Context(), "i")
+		require.NoError(t, err)
+		assert.Empty(t, rec.Inbox)
 	})
 }
 

@@ -73,6 +73,13 @@ func relatives() map[string]task.Workflow {
 			}
 			return nil, other.Await(nil)
 		},
+		"background": func(c *task.WorkflowContext) (any, error) {
+			invoice := call(c, "invoice")
+			if err := errors.Join(call(c, "reserve").Await(nil), call(c, "charge").Await(nil)); err != nil {
+				return nil, err
+			}
+			return nil, invoice.Await(nil)
+		},
 		"slow":           following("sleep late")["w"],
 		"besideChild":    beside(func(c *task.WorkflowContext) task.Task { return child(c, "slow", "1") }),
 		"besideActivity": beside(func(c *task.WorkflowContext) task.Task { return call(c, "install") }),

@@ -11,8 +11,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
-// The inbox of a failed instance saves the late events that a retry needs: successful results and raised events. A failure
-// is not needed, because its step runs again anyway. A termination in that inbox is a veto, which forbids the retry.
+// The inbox of a failed instance saves the late events that a retry needs: results and raised events. The failure of a
+// child is not needed, because the child has it. A termination in that inbox is a veto, which forbids the retry.
 
 const (
 	// maxLateEvents and maxLateBytes limit the raised events. The open steps limit the results.
@@ -43,7 +43,7 @@ func ForRetry(inbox []*event, late ...*event) (added []*event) {
 		switch {
 		case e.GetExecutionTerminated() != nil:
 			return veto(e, nil)
-		case IsSuccess(e):
+		case IsSuccess(e) || e.GetTaskFailed() != nil:
 			added = append(added, e)
 		case e.GetEventRaised() != nil && !IsStarting(e) && !hasCopy(inbox, e):
 			volume.Add(e)
