@@ -76,6 +76,7 @@ func TestSchedulerOnADiskThatOthersFill(t *testing.T) {
 	// etcd's next snapshot needs a new file.
 	for deleteFirst() == nil {
 		require.Greater(t, len(kept), 1, "the disk has room for a snapshot")
+		smalldisk.Fill(t, disk) // A defragmentation that began before the disk was full frees some pages.
 	}
 	full := "the disk of " + disk + "/s0.etcd is full; free some space there"
 	s.waitHealth(full)
