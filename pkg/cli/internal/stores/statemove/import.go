@@ -174,7 +174,7 @@ func (im *importer) run(ctx context.Context, s *session) error {
 	// Finishing may wake the app, which must not count as a writer.
 	im.Progress.begin("Finishing the import", noUnit, 0)
 	if im.movesWork() {
-		if err := im.post(ctx, statetransfer.FinishImportPath, nil, nil); err != nil {
+		if err := im.postJSON(ctx, statetransfer.FinishImportPath, im.exportedOrigin(), nil); err != nil {
 			return err
 		}
 	}

@@ -90,15 +90,19 @@ func (im *importer) checkScheduler(ctx context.Context) error {
 	if !im.movesWork() {
 		return nil
 	}
-	var exported statetransfer.Origin
-	if export := &im.file.summary; export.AppID == im.AppID && export.Namespace == im.Namespace {
-		exported = export.Origin
-	}
-	match, err := im.matchScheduler(ctx, exported)
+	match, err := im.matchScheduler(ctx, im.exportedOrigin())
 	im.result.OtherScheduler = match.Relation.IsAnother()
 	if im.result.OtherScheduler {
 		im.Warn("The app's actor store or the export remembers another scheduler than the one that gets the reminders and jobs. "+
 			"That is right if the former one is lost, or the app moves. Otherwise, import %s", whereTheAppRuns)
 	}
 	return err
+}
+
+// exportedOrigin is zero for an export of another namespace, whose entries the target is not expected to have.
+func (im *importer) exportedOrigin() statetransfer.Origin {
+	if export := &im.file.summary; export.Namespace == im.Namespace {
+		return export.Origin
+	}
+	return statetransfer.Origin{}
 }

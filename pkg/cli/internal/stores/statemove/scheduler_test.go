@@ -94,6 +94,7 @@ func TestAnImportComparesWithTheExportedSchedulerInItsNamespace(t *testing.T) {
 		result, err := Import(t.Context(), site, bytes.NewReader(data), o)
 		require.NoError(t, err)
 		require.Equal(t, compares, result.OtherScheduler, namespace)
+		require.Equal(t, compares, bytes.Contains(site.bodies["import/finish"], []byte("since")), namespace)
 	}
 }
 

@@ -33,9 +33,15 @@ import (
 // lastDriver is the driver of the newest site.
 var lastDriver contrib.Store
 
+// wrapDriver, unless it is nil, changes the driver of the next site.
+var wrapDriver func(contrib.Store) contrib.Store
+
 func init() {
 	state.Drivers.Register("state.durable", func(l *slog.Logger) contrib.Store {
 		lastDriver = inmemory.New(telemetry.ForDriver(l))
+		if wrapDriver != nil {
+			return wrapDriver(lastDriver)
+		}
 		return lastDriver
 	})
 }
@@ -126,7 +132,7 @@ func (*site) ScheduleJob(context.Context, *schedulerv1.ScheduleJobRequest) (*sch
 }
 
 func (s *site) serveOrigin(_ context.Context, call statetransfer.OriginCall) (statetransfer.Origin, error) {
-	if !call.Used {
+	if !call.Used && s.origin.Load().Imported.IsZero() {
 		return statetransfer.Origin{}, nil
 	}
 	return *s.origin.Load(), nil
@@ -198,10 +204,10 @@ func TestAReturnResolvesALossUnlessTheOtherSchedulerWasUsed(t *testing.T) {
 }
 
 // transfer sends a request to a new transfer sidecar, and returns the response's body.
-func (s *site) transfer(path string) string {
+func (s *site) transfer(path, body string) string {
 	routes := storemove.NewTransfer(storemove.App{Namespace: "default", ID: "shop", States: s.states, Scheduler: s.client()}, nil).Routes()
 	response := httptest.NewRecorder()
-	httpapi.New(httpapi.Options{Routes: routes}).ServeHTTP(response, httptest.NewRequestWithContext(s.t.Context(), http.MethodPost, path, strings.NewReader("{}")))
+	httpapi.New(httpapi.Options{Routes: routes}).ServeHTTP(response, httptest.NewRequestWithContext(s.t.Context(), http.MethodPost, path, strings.NewReader(body)))
 	require.Less(s.t, response.Code, 300, response.Body)
 	return response.Body.String()
 }
@@ -209,7 +215,7 @@ func (s *site) transfer(path string) string {
 func TestOnlyTheAppConfirmsTheSchedulerOfAnImport(t *testing.T) {
 	for _, wrong := range []bool{false, true} {
 		atSite(t, func(t *testing.T, s *site) {
-			match := func() string { return s.transfer(statetransfer.MatchSchedulerPath) }
+			match := func() string { return s.transfer(statetransfer.MatchSchedulerPath, "{}") }
 			require.NotContains(t, match(), "relation")
 			first := *s.origin.Load()
 			require.NoError(t, s.states.SetSchedulerNote(t.Context(), "at:"+first.Since.Format(time.RFC3339Nano)))
@@ -218,7 +224,7 @@ func TestOnlyTheAppConfirmsTheSchedulerOfAnImport(t *testing.T) {
 			require.Contains(t, match(), "other")
 
 			s.origin.Store(&statetransfer.Origin{Since: s.origin.Load().Since, Imported: time.Now()})
-			s.transfer(statetransfer.FinishImportPath)
+			s.transfer(statetransfer.FinishImportPath, "")
 			require.Contains(t, match(), "restored")
 			want := "same"
 			if wrong {
@@ -227,6 +233,24 @@ func TestOnlyTheAppConfirmsTheSchedulerOfAnImport(t *testing.T) {
 			}
 			require.Equal(t, wrong, s.start(s.client(), "")() != "")
 			require.Contains(t, match(), want)
+		})
+	}
+}
+
+func TestANewStoreRemembersTheSchedulerOfTheFile(t *testing.T) {
+	for _, wrong := range []bool{false, true} {
+		atSite(t, func(t *testing.T, s *site) {
+			first := *s.origin.Load()
+			exported := `{"since":"` + first.Since.Format(time.RFC3339Nano) + `"}`
+			s.install(statetransfer.Origin{Since: time.Now(), Imported: time.Now()})
+			for range 2 {
+				require.Contains(t, s.transfer(statetransfer.MatchSchedulerPath, exported), "restored")
+				s.transfer(statetransfer.FinishImportPath, exported)
+			}
+			if wrong {
+				s.install(first)
+			}
+			require.Equal(t, wrong, s.start(s.client(), "")() != "")
 		})
 	}
 }

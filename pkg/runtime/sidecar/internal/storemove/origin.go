@@ -77,7 +77,7 @@ func (c comparison) relation(accept string) statetransfer.Relation {
 
 // remember replaces the store's copy with the scheduler's origin, if the scheduler has one.
 func (a App) remember(ctx context.Context, c comparison) error {
-	text := c.current.Since.UTC().Format(originLayout) + " " + c.current.Imported.UTC().Format(originLayout)
+	text := formatOrigin(c.current)
 	if c.current.Since.IsZero() || text == c.note {
 		return nil
 	}
@@ -88,7 +88,11 @@ func (a App) rememberSplit(ctx context.Context, c comparison) error {
 	if c.isSplit {
 		return nil
 	}
-	return a.States.SetSchedulerNote(ctx, c.note+splitMark)
+	return a.States.SetSchedulerNote(ctx, formatOrigin(c.former)+splitMark)
+}
+
+func formatOrigin(o statetransfer.Origin) string {
+	return o.Since.UTC().Format(originLayout) + " " + o.Imported.UTC().Format(originLayout)
 }
 
 // parseOrigin returns zero for a missing note. A pluggable store may respond to a missing key with some other value.

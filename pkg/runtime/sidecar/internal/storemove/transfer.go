@@ -79,7 +79,7 @@ func (t *Transfer) Routes() []httpapi.Route {
 		route("AllowUnsignedHistories", statetransfer.AllowUnsignedPath, onActorStore(t.allowUnsigned)),
 		route("SignHistories", statetransfer.SignPath, withJSON(t.sign)),
 		route("BeginImport", statetransfer.BeginImportPath, onActorStore(t.begin)),
-		route("FinishImport", statetransfer.FinishImportPath, onActorStore(t.finish)),
+		route("FinishImport", statetransfer.FinishImportPath, t.serveFinish),
 		route("GetImportStatus", statetransfer.ImportStatusPath, t.serveStatus),
 	)
 }
@@ -199,8 +199,18 @@ func (t *Transfer) begin(ctx context.Context) error {
 	return t.app.States.BeginImport(ctx)
 }
 
+func (t *Transfer) serveFinish(w http.ResponseWriter, r *http.Request) error {
+	var exported statetransfer.Origin
+	if r.ContentLength != 0 { // An older CLI sends no body.
+		if err := httpapi.DecodeJSON(r, &exported); err != nil {
+			return err
+		}
+	}
+	return onActorStore(func(ctx context.Context) error { return t.finish(ctx, exported) })(w, r)
+}
+
 // finish removes the mark last, so that a waiting sidecar finds the reminders bound to its store.
-func (t *Transfer) finish(ctx context.Context) error {
+func (t *Transfer) finish(ctx context.Context, exported statetransfer.Origin) error {
 	if t.app.Scheduler != nil {
 		storeID, err := t.app.storeID(ctx, true)
 		if err != nil {
@@ -214,7 +224,7 @@ func (t *Transfer) finish(ctx context.Context) error {
 		if _, err := schedulerext.Call[statetransfer.Binding](ctx, t.app.Scheduler.Retrying(), schedulerext.EntriesBind, call); err != nil {
 			return err
 		}
-		if err := t.noteScheduler(ctx); err != nil {
+		if err := t.noteScheduler(ctx, exported); err != nil {
 			return err
 		}
 	}
@@ -222,9 +232,9 @@ func (t *Transfer) finish(ctx context.Context) error {
 }
 
 // noteScheduler makes the app warn if it starts with a scheduler that has not got the import. Only the app replaces a
-// scheduler that the store remembers, because an import cannot tell a new scheduler from a wrong one.
-func (t *Transfer) noteScheduler(ctx context.Context) error {
-	switch c, err := t.app.compareOrigins(ctx, statetransfer.Origin{}); {
+// scheduler that the store or the export remembers, because an import cannot tell a new scheduler from a wrong one.
+func (t *Transfer) noteScheduler(ctx context.Context, exported statetransfer.Origin) error {
+	switch c, err := t.app.compareOrigins(ctx, exported); {
 	case capability.Entries.Missing(err):
 		return nil
 	case err != nil:
