@@ -118,6 +118,7 @@ func (s *Store) runSession(ctx context.Context, installation string, lead func(c
 	if err != nil {
 		return err
 	}
+	s.lockOutFormer(ctx, session)
 	defer s.leave(ctx, session)
 	if err := s.follow(ctx, session); err != nil {
 		return err

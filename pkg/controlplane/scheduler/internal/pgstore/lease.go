@@ -130,7 +130,7 @@ func (s *Store) beginTerm(ctx context.Context, session *session, l *lease, term 
 	return true, nil
 }
 
-// leave lets the next candidate lead at once, unless the session was redirected. If that fails, the lease runs out.
+// leave lets the next candidate lead at once. If that fails, the lease runs out.
 func (s *Store) leave(ctx context.Context, session *session) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
@@ -138,7 +138,7 @@ func (s *Store) leave(ctx context.Context, session *session) {
 	tx.Queue(`UPDATE dapr_scheduler_lease SET expires = NULL WHERE term = $1`, session.id)
 	tx.Queue(`DELETE FROM dapr_scheduler_replicas WHERE id = $1`, session.id)
 	if session.binding.redirected.Load() {
-		s.queueLockout(tx, session.installation)
+		s.former = *session.binding.accepted.Load()
 	}
 	_ = session.election.run(ctx, tx)
 }

@@ -34,6 +34,8 @@ type Store struct {
 	seen atomic.Pointer[position]
 	// sawRival says that this process has seen another installation renew the lease.
 	sawRival bool
+	// former is the connection string of a database that this process has left, until it has found the tables in another.
+	former string
 	// strangers is nil without ExpectOnly.
 	strangers *strangers
 }

@@ -9,8 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/jackc/pgx/v5"
 )
 
 const (
@@ -103,10 +101,26 @@ func sharesTables(ctx context.Context, current pool, next Source) bool {
 	return other.run(ctx, insert) == nil && current.run(ctx, remove) == nil
 }
 
-// queueLockout deposes any leader, so that a replica which still has the former connection string acknowledges nothing.
-func (s *Store) queueLockout(tx *pgx.Batch, installation string) {
+// lockOutFormer deposes any leader of the database that this scheduler has left, so that a replica which still has the
+// former connection string acknowledges nothing. Call it once the session has found the tables, because a mistyped string
+// must not stop the other replicas.
+func (s *Store) lockOutFormer(ctx context.Context, session *session) {
+	former := s.former
+	s.former = ""
+	if former == "" || destination(former) == destination(*session.binding.accepted.Load()) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), connectTimeout)
+	defer cancel()
+	left, err := constant(former).pool(ctx, 1)
+	if err != nil {
+		return
+	}
+	defer left.close()
+	tx := writeTransaction()
 	tx.Queue(`UPDATE dapr_scheduler_lease SET term = $1, first_revision = revision, expires = clock_timestamp() + make_interval(secs => $2)
-		WHERE installation = $3`, lockoutPrefix+s.self.Address, lockoutTime.Seconds(), installation)
+		WHERE installation = $3`, lockoutPrefix+s.self.Address, lockoutTime.Seconds(), session.installation)
+	_ = left.run(ctx, tx) // That database may be gone.
 }
 
 func (l *lease) isLockout() bool { return strings.HasPrefix(l.term, lockoutPrefix) && !l.isVacant() }

@@ -16,6 +16,7 @@ func TestChangedConnectionString(t *testing.T) {
 	t.Parallel()
 	runAll(t, map[string]func(*testing.T, database){
 		"NextWrite": nextWriteAfterAChange, "FollowerFirst": followerChangesFirst, "Undone": changeIsUndone, "SameTables": changeKeepsTheTables,
+		"Typo": typoInOneReplica, "UndoneMove": moveIsUndone,
 	})
 }
 
@@ -54,6 +55,28 @@ func followerChangesFirst(t *testing.T, d database) {
 	require.Equal(t, "early", d.jobs())
 	require.Equal(t, "early late", restored.jobs())
 	require.Empty(t, quick.note(pgstore.LostWritesNote))
+}
+
+func typoInOneReplica(t *testing.T, d database) {
+	mistyped := d.start().await("leads")
+	healthy := d.start().await("follows")
+	mistyped.address.Store(strings.Replace(d.address, d.name, "nobody", 1))
+	mistyped.await("no connection")
+	require.NotContains(t, d.sql(`SELECT term FROM dapr_scheduler_lease`), "left")
+	require.NoError(t, healthy.await("leads").put("a"))
+
+	// The lockout begins when the replica has found the jobs elsewhere.
+	mistyped.address.Store(d.copied().address)
+	mistyped.await("leads")
+	require.ErrorIs(t, healthy.await("has left this database").put("refused"), scheduler.ErrNotLeader)
+}
+
+func moveIsUndone(t *testing.T, d database) {
+	r := d.start().await("leads")
+	r.address.Store(d.copied().address)
+	r.awaitTerm(2)
+	r.address.Store(d.address)
+	r.awaitTerm(3)
 }
 
 func changeIsUndone(t *testing.T, d database) {
