@@ -6,7 +6,9 @@ import (
 	"encoding/pem"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,6 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
@@ -29,6 +32,8 @@ const secretReload = 15 * time.Second
 var servicePorts = map[string]string{
 	security.Sentry: "grpc", "dapr-sidecar-injector": "https", "dapr-operator": "api", "dapr-placement-server": "api", kubernetes.Scheduler: "api",
 }
+
+var internalPortFlag = regexp.MustCompile(`-dapr-internal-grpc-port[= ](\d{1,5})\b`)
 
 type cluster struct {
 	*kubernetes.Client
@@ -89,19 +94,20 @@ func (c cluster) peers(ctx context.Context, r record) (all []peer, _ error) {
 		return nil, fmt.Errorf("list the pods of the control plane: %w", err)
 	}
 	for _, pod := range services.Items {
-		if p, ok := c.peerIn(&pod, servicePorts[pod.Labels["app"]]); ok {
+		if p, ok := c.peerIn(&pod, named(servicePorts[pod.Labels["app"]])); ok {
 			p.sentry = pod.Labels["app"] == security.Sentry
 			all = append(all, p)
 		}
 	}
-	apps, err := c.Clientset.CoreV1().Pods("").List(ctx, metav1.ListOptions{LabelSelector: inject.LabelInjected + "=true"})
+	apps, err := c.Clientset.CoreV1().Pods("").List(ctx, metav1.ListOptions{}) // A sidecar that was added by hand has no label.
 	if err != nil {
 		return nil, fmt.Errorf("list the pods with a sidecar: %w", err)
 	}
 	// Without mTLS, a sidecar still has a certificate for the operator.
 	allRenewed := time.Since(r.Started) > secretReload+c.mtls.WorkloadTTL/2
 	for _, pod := range apps.Items {
-		if p, ok := c.peerIn(&pod, "dapr-internal"); ok {
+		if p, ok := c.peerIn(&pod, internalPort); ok {
+			p.mayBeForeign = pod.Labels[inject.LabelInjected] != "true"
 			p.mayHideOld = !allRenewed && !createdWithFirstRoot(&pod, r.Next.Anchors)
 			all = append(all, p)
 		}
@@ -114,16 +120,40 @@ func createdWithFirstRoot(pod *corev1.Pod, anchors []byte) bool {
 	return root != nil && bytes.Contains(podinfo.Anchors(pod), pem.EncodeToMemory(root))
 }
 
-// peerIn returns the running container with the named port. One that starts later gets the current certificates.
-func (c cluster) peerIn(pod *corev1.Pod, portName string) (peer, bool) {
-	if portName == "" || podinfo.Ended(pod) {
+// A portFinder returns the TLS port of a container, or 0 if the container is no peer.
+type portFinder func(*corev1.Container) int
+
+func named(name string) portFinder {
+	return func(c *corev1.Container) int {
+		at := slices.IndexFunc(c.Ports, func(p corev1.ContainerPort) bool { return p.Name == name })
+		if name == "" || at < 0 {
+			return 0
+		}
+		return int(c.Ports[at].ContainerPort)
+	}
+}
+
+// internalPort also finds the port of a sidecar whose container declares none. A transfer sidecar serves no peers.
+func internalPort(c *corev1.Container) int {
+	args := strings.Join(slices.Concat(c.Command, c.Args), " ")
+	flag := internalPortFlag.FindStringSubmatch(args)
+	if port := named("dapr-internal")(c); port != 0 || flag == nil || strings.Contains(args, "--"+statetransfer.ModeFlag) {
+		return port
+	}
+	port, _ := strconv.Atoi(flag[1]) // It has at most five digits.
+	return port
+}
+
+// peerIn returns the running container with such a port. One that starts later gets the current certificates.
+func (c cluster) peerIn(pod *corev1.Pod, portOf portFinder) (peer, bool) {
+	if podinfo.Ended(pod) {
 		return peer{}, false
 	}
 	statuses := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
 	for _, container := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
-		at := slices.IndexFunc(container.Ports, func(p corev1.ContainerPort) bool { return p.Name == portName })
+		port := portOf(&container)
 		runs := slices.ContainsFunc(statuses, func(s corev1.ContainerStatus) bool { return s.Name == container.Name && s.State.Running != nil })
-		if at < 0 || !runs {
+		if port == 0 || !runs {
 			continue
 		}
 		return peer{name: pod.Namespace + "/" + pod.Name, dial: func(ctx context.Context) (net.Conn, error) {
@@ -131,7 +161,7 @@ func (c cluster) peerIn(pod *corev1.Pod, portName string) (peer, bool) {
 			if err != nil {
 				return nil, err
 			}
-			return forward.Dial(ctx, int(container.Ports[at].ContainerPort))
+			return forward.Dial(ctx, port)
 		}}, true
 	}
 	return peer{}, false
