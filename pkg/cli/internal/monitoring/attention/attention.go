@@ -80,7 +80,8 @@ func OfApps(rows []App) (found []Item, pending bool) {
 		if c.Unknown {
 			c.Unread = "the app " + row.ID
 		}
-		if c.Tone == "bad" || c.Tone == "warn" {
+		hasSymptom := row.Health.Label == appDown // That has an item of its own.
+		if c.Tone == "bad" || c.Tone == "warn" && !hasSymptom {
 			found = append(found, c)
 		}
 		pending = pending || c.Tone == ""
