@@ -34,7 +34,8 @@ func (im *importer) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if im.o.Replace && im.skippedRows == im.result.Rows() && im.targetHasRows() {
+	skipsOnlyActors := im.skippedRows > 0 && im.skip.size() == 0 // The import then deletes no actor either.
+	if im.o.Replace && im.skippedRows == im.result.Rows() && !skipsOnlyActors && im.targetHasRows() {
 		return errors.New("the import has no values, actors or workflows to write, so --replace would only delete: check the file and the encryption keys")
 	}
 	if err := im.checkConflicts(ctx, found); err != nil {

@@ -229,3 +229,23 @@ func TestForceExcusesAMarkThatCannotBeWritten(t *testing.T) {
 		require.Contains(t, fmt.Sprint(err), want)
 	}
 }
+
+func TestReplaceSkipsTheActorsOfAnAppThatHasNothingElse(t *testing.T) {
+	source := newFakeSite(t)
+	source.responses["stores/main/rows"] = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		stream := statetransfer.StreamWriter{To: w}
+		assert.NoError(t, stream.Add(&sampleRows()[1]))
+		assert.NoError(t, stream.End(statetransfer.RowCounts{ActorRows: 1}, nil))
+	})
+	data, err := source.export(source.options())
+	require.NoError(t, err)
+	site := usedSite(t)
+	site.responses["stores/main/keys"] = source.responses["stores/main/rows"]
+	site.responses["entries/target"] = nil
+	o := ImportOptions{Options: site.options(), Replace: true, SkipActors: true, Confirm: func(context.Context, string) error { return nil }}
+	result, err := Import(t.Context(), site, bytes.NewReader(data), o)
+	require.NoError(t, err)
+	require.Equal(t, 1, result.Skipped)
+	require.Contains(t, site.called(), "entries/write")
+	require.NotContains(t, site.called(), "stores/main/delete")
+}
