@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/errclass"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
@@ -27,6 +28,8 @@ const (
 	switchPoll = 10 * time.Second
 	// bindTimeout limits one check, and so how long reminders wait for the first one.
 	bindTimeout = 5 * time.Second
+	// noteWarnAfter is the number of failed attempts to note the namespace at which the sidecar warns.
+	noteWarnAfter = 5
 )
 
 // GuardOptions configure a Guard. Log is required.
@@ -141,18 +144,23 @@ func (g *Guard) releaseIfRemoved() {
 	}
 }
 
-// noteNamespace protects the app's actors from an import in another namespace. It retries until ctx ends.
+// noteNamespace protects the app's actors from an import in another namespace. It retries a temporary error until ctx ends.
 func (g *Guard) noteNamespace(ctx context.Context) {
 	delays := backoff.Doubling{First: time.Second, Longest: time.Hour, Jitter: true}
-	for ctx.Err() == nil {
+	for attempts := 1; ; attempts++ {
 		attempt, cancel := context.WithTimeout(ctx, bindTimeout)
 		err := g.app.States.NoteNamespace(attempt)
 		cancel()
-		if err == nil {
+		if err == nil || ctx.Err() != nil || errors.Is(err, state.ErrNoActorStore) {
 			return
 		}
-		g.o.Log.Debug("cannot note the namespace in the actor store; trying again", "error", err)
-		_ = delays.Wait(ctx) // the loop checks ctx
+		isPermanent := errclass.Of(err).BlamesCaller()
+		if isPermanent || attempts == noteWarnAfter {
+			g.o.Log.Warn("cannot note the namespace in the actor store, so an import in another namespace that shares its table may delete the app's actors", "error", err)
+		}
+		if isPermanent || delays.Wait(ctx) != nil {
+			return
+		}
 	}
 }
 
