@@ -86,6 +86,8 @@ type ListRequest struct {
 	Limit int `json:"limit,omitempty"`
 	// WithData keeps the data of the jobs, as an export needs it.
 	WithData bool `json:"withData,omitempty"`
+	// Export requests Page.Lineage for a listing of all jobs. The scheduler then stores that it was exported.
+	Export bool `json:"export,omitempty"`
 }
 
 // A Page is a part of a listing.
@@ -95,9 +97,9 @@ type Page struct {
 	Damaged []string `json:"damaged,omitempty"`
 	// Next is empty on the last page.
 	Next string `json:"next,omitempty"`
-	// Epoch is when the scheduler's data was last created, or may have been restored. Only the first page of a listing
-	// of all jobs with their data has it, and none of an older scheduler.
-	Epoch time.Time `json:"epoch,omitzero"`
+	// Lineage lets a later export prove that the scheduler has lost nothing since this one. Only the first page for
+	// ListRequest.Export has it, and none of an older scheduler.
+	Lineage string `json:"lineage,omitempty"`
 }
 
 // A DeleteRequest names jobs by their keys, and by prefixes of keys, which must not be empty.

@@ -25,9 +25,11 @@ func (s *Scheduler) DeleteNamespace(ctx context.Context, namespace string) error
 	if err := e.forgetNotes(ctx, namespace); err != nil {
 		return err
 	}
-	_, err = s.Admin().Delete(ctx, schedulerapi.DeleteRequest{Prefixes: []string{
-		schedulerapi.Prefix(schedulerapi.Job, namespace), schedulerapi.Prefix(schedulerapi.Reminder, namespace),
-	}})
+	prefixes := []string{schedulerapi.Prefix(schedulerapi.Job, namespace), schedulerapi.Prefix(schedulerapi.Reminder, namespace)}
+	if err := e.endWholeLineage(ctx, prefixes); err != nil {
+		return err
+	}
+	_, err = s.Admin().Delete(ctx, schedulerapi.DeleteRequest{Prefixes: prefixes})
 	return err
 }
 
@@ -40,10 +42,8 @@ func (a admin) List(ctx context.Context, req schedulerapi.ListRequest) (schedule
 	}
 	limit := min(cmp.Or(max(req.Limit, 0), schedulerapi.MaxPageJobs), schedulerapi.MaxPageJobs)
 	var page schedulerapi.Page
-	if beginsExport := req.WithData && req.Prefix == "" && req.After == ""; beginsExport {
-		if page.Epoch, err = e.epoch(ctx); err != nil {
-			return page, status.Errorf(codes.Unavailable, "find out since when the scheduler has its data: %v", err)
-		}
+	if req.Export && req.Prefix == "" && req.After == "" {
+		page.Lineage = e.countExport(ctx, wholeExportsNote, "")
 	}
 	var last string
 	size := 0

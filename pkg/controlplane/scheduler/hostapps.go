@@ -135,7 +135,7 @@ func (e *engine) forgetNotes(ctx context.Context, namespace string) error {
 	if e.notes == nil {
 		return nil
 	}
-	for _, notes := range []string{recovery.ImportedNotes, wokenNotes, sinceNotes} {
+	for _, notes := range []string{recovery.ImportedNotes, wokenNotes, sinceNotes, exportNotes} {
 		if err := e.notes.DeleteNotes(ctx, notes+schedulerapi.Prefix(schedulerapi.Job, namespace)); err != nil {
 			return err
 		}

@@ -69,23 +69,10 @@ func (e *engine) originOf(ctx context.Context, app appKey, hasEntries bool) (ori
 		return origin, nil
 	}
 	origin.Since, origin.Imported = since, imported
-	origin.Epoch, err = e.epoch(ctx)
-	if err == nil && origin.Since.IsZero() {
+	if origin.Since.IsZero() {
 		origin.Since, err = e.stampOnce(ctx, sinceNotes+app.prefix())
 	}
 	return origin, err
-}
-
-// epoch returns when the data was last created, or may have been restored. Unlike the report of a loss, it cannot be
-// dismissed, so backups compare it.
-func (e *engine) epoch(ctx context.Context) (time.Time, error) {
-	if e.notes == nil {
-		return time.Time{}, nil
-	}
-	if restored, err := e.readTime(ctx, recovery.RestoredNote); err != nil || !restored.IsZero() {
-		return restored, err
-	}
-	return e.readTime(ctx, recovery.CreatedNote)
 }
 
 // stampOnce writes the time to a note that does not exist yet. Concurrent callers get the same time.

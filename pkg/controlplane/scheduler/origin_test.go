@@ -1,14 +1,15 @@
 package scheduler_test
 
 import (
-	"strings"
+	"bytes"
+	"encoding/json"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/jobexport"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/lineage"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
@@ -44,18 +45,53 @@ func TestTheOriginOfAnAppLastsAsLongAsItsEntries(t *testing.T) {
 	}
 }
 
-func TestAllBackupsGetTheEpochOfTheData(t *testing.T) {
-	notes := &memoryNotes{values: map[string]string{}}
-	w := start(t, newStore(), scheduler.Options{Notes: notes})
-	for i, note := range []string{recovery.CreatedNote, recovery.RestoredNote} {
-		at := time.Date(2030+i, 1, 1, 0, 0, 0, 0, time.UTC)
-		require.NoError(t, notes.SetNote(t.Context(), note, at.Format(time.RFC3339)))
-		origin, err := tryEntries[statetransfer.Origin](w, schedulerext.EntriesOrigin, statetransfer.OriginCall{Owner: shopWith(""), Used: true})
-		require.NoError(t, err)
-		require.Equal(t, at, origin.Epoch)
-		var export strings.Builder
-		_, err = jobexport.Write(t.Context(), w.Admin(), &export)
-		require.NoError(t, err)
-		require.Contains(t, export.String(), `"epoch":"`+at.Format(time.RFC3339))
+func TestAnExportProvesThatNothingWasLostSinceTheLast(t *testing.T) {
+	for name, c := range map[string]struct {
+		event     func(w *world, notes *memoryNotes, dump map[string]string)
+		continues bool
+	}{
+		"nothing":                       {func(*world, *memoryNotes, map[string]string) {}, true},
+		"a restart":                     {func(w *world, notes *memoryNotes, _ map[string]string) { restartWith(w, notes, notes.values) }, true},
+		"a dump of a stopped scheduler": {restartWith, false},
+		"a known restore": {func(_ *world, notes *memoryNotes, _ map[string]string) {
+			require.NoError(t, notes.SetNote(t.Context(), recovery.RestoredNote, recovery.Now()))
+		}, false},
+		"a deleted namespace": {func(w *world, _ *memoryNotes, _ map[string]string) {
+			require.NoError(t, w.DeleteNamespace(t.Context(), "default"))
+		}, false},
+		"a deleted namespace without jobs": {func(w *world, _ *memoryNotes, _ map[string]string) {
+			require.NoError(t, w.DeleteNamespace(t.Context(), "other"))
+		}, true},
+	} {
+		notes := &memoryNotes{values: map[string]string{}}
+		w := start(t, newStore(), scheduler.Options{Notes: notes})
+		w.schedule(job("report"), in("1h"))
+		export := func() (ofAll, ofApp string) {
+			var file bytes.Buffer
+			_, err := jobexport.Write(t.Context(), w.Admin(), &file)
+			require.NoError(t, err)
+			var header jobexport.Header
+			require.NoError(t, json.NewDecoder(&file).Decode(&header))
+			call := statetransfer.ListCall{Owner: shopWith(""), EntriesQuery: statetransfer.EntriesQuery{Export: true}}
+			page, err := tryEntries[statetransfer.EntriesPage](w, schedulerext.EntriesList, call)
+			require.NoError(t, err)
+			return header.Lineage, page.Lineage
+		}
+		export()
+		dump, _ := notes.Notes(t.Context(), "")
+		formerOfAll, formerOfApp := export()
+		c.event(w, notes, dump)
+		for range 2 {
+			ofAll, ofApp := export()
+			require.Equal(t, c.continues, lineage.Continues(ofAll, formerOfAll), name)
+			require.Equal(t, c.continues, lineage.Continues(ofApp, formerOfApp), name)
+		}
 	}
+}
+
+// restartWith restarts the scheduler with other notes.
+func restartWith(w *world, notes *memoryNotes, values map[string]string) {
+	require.NoError(w.t, w.stop())
+	notes.values = values
+	w.run()
 }

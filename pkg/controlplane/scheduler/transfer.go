@@ -111,6 +111,13 @@ func (s *Scheduler) listEntries(ctx context.Context, call statetransfer.ListCall
 	if call.After != "" {
 		return page, nil
 	}
+	if call.Export {
+		var store string
+		if a.Scoped {
+			store = a.StoreID
+		}
+		page.Lineage = a.engine.countExport(ctx, exportNotes+appKey{a.Namespace, a.AppID}.prefix(), store)
+	}
 	for _, prefix := range a.prefixes() {
 		if len(a.engine.unreadableKeys(prefix)) > 0 {
 			page.Warnings = append(page.Warnings, fmt.Sprintf("the damaged entries below %s are left out; \"dapr scheduler list\" names them", prefix))

@@ -43,19 +43,19 @@ func TestAnExportWithoutRemindersKeepsTheFormerOne(t *testing.T) {
 	streams, _, _, errOut := iostreams.Test()
 	opts := options{Factory: cmdutil.NewFactory(nil, streams)}
 	path := filepath.Join(t.TempDir(), "jobs.backup")
-	export := func(actorType string) {
+	export := func(actorType, lineage string) {
 		record := schedulerapi.Record{Key: schedulerapi.Key{ActorType: actorType}, Job: new(schedulerv1.Job)}
 		require.NoError(t, opts.export(t.Context(), func(_ context.Context, w io.Writer) (int, error) {
 			write := json.NewEncoder(w).Encode
-			header := jobexport.Header{Format: jobexport.Format, Version: jobexport.Version}
+			header := jobexport.Header{Format: jobexport.Format, Version: jobexport.Version, Lineage: lineage}
 			return 1, errors.Join(write(header), write(jobexport.Line{Record: &record}), write(jobexport.Line{Total: new(1)}))
 		}, path))
 	}
-	export("Cart")
-	export("Account")
+	export("Cart", "a:1")
+	export("Account", "a:2")
 	require.NoFileExists(t, path+".previous")
 	for range 2 {
-		export("dapr.internal.default.shop.workflow")
+		export("dapr.internal.default.shop.workflow", "a:1 b:1")
 		kept, err := os.ReadFile(path + ".previous")
 		require.NoError(t, err)
 		require.Contains(t, string(kept), "Account")

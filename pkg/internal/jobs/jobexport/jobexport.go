@@ -9,7 +9,6 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"time"
 
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -28,8 +27,8 @@ const BackupAppID = "dapr-scheduler-backup"
 type Header struct {
 	Format  string `json:"format"`
 	Version int    `json:"version"`
-	// Epoch is when the scheduler's data was last created or restored. Older releases neither write nor read it.
-	Epoch time.Time `json:"epoch,omitzero"`
+	// Lineage is described in the package lineage. Older releases neither write nor read it.
+	Lineage string `json:"lineage,omitempty"`
 }
 
 // Line is any further line. It has one of its fields.
@@ -44,10 +43,10 @@ func Write(ctx context.Context, admin schedulerapi.Admin, w io.Writer) (int, err
 	buffer := bufio.NewWriter(w)
 	lines := json.NewEncoder(buffer)
 	total := 0
-	for req := (schedulerapi.ListRequest{WithData: true}); ; {
+	for req := (schedulerapi.ListRequest{WithData: true, Export: true}); ; {
 		page, err := admin.List(ctx, req)
 		if err == nil && req.After == "" {
-			err = lines.Encode(Header{Format, Version, page.Epoch})
+			err = lines.Encode(Header{Format, Version, page.Lineage})
 		}
 		for i := 0; err == nil && i < len(page.Records); i++ {
 			err = lines.Encode(Line{Record: &page.Records[i]})

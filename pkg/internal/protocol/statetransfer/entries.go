@@ -78,6 +78,8 @@ const (
 type EntriesQuery struct {
 	// After is Next of the previous page.
 	After string `json:"after,omitempty"`
+	// Export requests EntriesPage.Lineage. The scheduler then stores that the app was exported.
+	Export bool `json:"export,omitempty"`
 }
 
 // An EntriesPage is a part of the app's entries. It may be empty although more follow.
@@ -88,6 +90,8 @@ type EntriesPage struct {
 	// UnknownStore is set on the first page if the scheduler keeps the reminders of another actor store. For CLIs
 	// without MatchSchedulerPath, a sidecar also sets it if the scheduler lacks entries.
 	UnknownStore bool `json:"unknownStore,omitempty"`
+	// Lineage is described in the package lineage. Only the first page has it, and none of an older release.
+	Lineage string `json:"lineage,omitempty"`
 	// Next is empty on the last page.
 	Next string `json:"next,omitempty"`
 }

@@ -69,8 +69,6 @@ type Origin struct {
 	Since time.Time `json:"since,omitzero"`
 	// Imported is the time of the last import for all apps or for this one, or zero.
 	Imported time.Time `json:"imported,omitzero"`
-	// Epoch is when the data of the whole scheduler was last created, or may have been restored.
-	Epoch time.Time `json:"epoch,omitzero"`
 	// LostWrites is when the scheduler found that its database lacks acknowledged writes, unless an import has followed.
 	// It is also set for an app without entries, which may all be among the lost ones.
 	LostWrites time.Time `json:"lostWrites,omitzero"`

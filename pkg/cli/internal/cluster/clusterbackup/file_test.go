@@ -82,10 +82,9 @@ func FuzzRead(f *testing.F) {
 }
 
 func TestJobsOfReadsTheExportInABackup(t *testing.T) {
-	text := strings.Replace(withJobs, `"version":1}`, `"version":1,"epoch":"2030-01-01T00:00:00Z"}`+"\n"+`{"record":{"key":{"name":"bill"}}}`, 1)
+	text := strings.Replace(withJobs, `"version":1}`, `"version":1,"lineage":"a:1"}`+"\n"+`{"record":{"key":{"name":"bill"}}}`, 1)
 	jobs := clusterbackup.JobsOf(bytes.NewReader(compress(text)))
-	require.Equal(t, 2030, jobs.Epoch.Year())
-	require.False(t, jobs.MayBeIncomplete)
-	require.True(t, clusterbackup.JobsOf(bytes.NewReader(compress(withoutJobs))).MayBeIncomplete)
+	require.Equal(t, "a:1", jobs.Lineage)
+	require.Zero(t, clusterbackup.JobsOf(bytes.NewReader(compress(withoutJobs))))
 	require.Zero(t, clusterbackup.JobsOf(strings.NewReader(text)))
 }

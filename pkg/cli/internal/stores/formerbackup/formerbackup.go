@@ -8,16 +8,18 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"time"
+	"path/filepath"
+	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/lineage"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
 const suffix = ".previous"
 
-// Keep copies the backup at path if it has jobs that next lacks, and the scheduler may have lost them. read returns the
-// jobs of that backup, and may update next. Call Keep when the next backup is complete, and before it replaces the file.
+// Keep copies the backup at path if it has jobs that next lacks, unless the scheduler proves that it has lost none since.
+// read returns the jobs of that backup. Call Keep when the next backup is complete, and before it replaces the file.
 func Keep(path string, next *Jobs, read func(*os.File) (Jobs, error), warn func(format string, args ...any)) error {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() { // Opening a pipe would block.
@@ -34,7 +36,7 @@ func Keep(path string, next *Jobs, read func(*os.File) (Jobs, error), warn func(
 		return err
 	}
 	missing := former.countMissingIn(next)
-	if missing == 0 || next.continues(former.Epoch, info.ModTime()) {
+	if missing == 0 || lineage.Continues(next.Lineage, former.Lineage) {
 		return nil
 	}
 	kept := freeName(path + suffix)
@@ -46,20 +48,25 @@ func Keep(path string, next *Jobs, read func(*os.File) (Jobs, error), warn func(
 		return fmt.Errorf("keep the earlier backup, which has jobs or reminders that this one lacks: %w", err)
 	}
 	warn("This backup lacks %s of the earlier one, counting reminders and delayed events, and the scheduler may have lost data or be another one. "+
-		"The earlier backup is kept as %s: restore from it, or delete it", quantity.Count(missing, "job"), kept)
+		"The earlier backup is kept as %s: restore from it, or delete it%s", quantity.Count(missing, "job"), kept, describeCopies(path+suffix))
 	return nil
 }
 
-// continues reports whether the jobs come from the same data as an earlier backup, so that the missing ones have ended
-// or were deleted.
-func (j *Jobs) continues(epoch, written time.Time) bool {
-	switch {
-	case j.MayBeIncomplete:
-		return false
-	case epoch.IsZero() || j.Epoch.IsZero(): // The file or a program is of an older release.
-		return len(j.hashes) > 0 && !j.Epoch.After(written)
+// describeCopies makes their growth visible, because nothing deletes them.
+func describeCopies(name string) string {
+	entries, _ := os.ReadDir(filepath.Dir(name)) // The warning does not depend on it.
+	var files int
+	var size int64
+	for _, entry := range entries {
+		if info, err := entry.Info(); err == nil && strings.HasPrefix(entry.Name(), filepath.Base(name)) {
+			files++
+			size += info.Size()
+		}
 	}
-	return j.Epoch.Equal(epoch)
+	if files < 2 {
+		return ""
+	}
+	return fmt.Sprintf(". There are now %d such copies, with %s", files, quantity.Format(size))
 }
 
 // freeName numbers the name if it is taken, because a second loss must not replace the backup from before the first.

@@ -1,11 +1,11 @@
 package formerbackup_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"github.com/stretchr/testify/require"
@@ -15,8 +15,8 @@ import (
 )
 
 // reminders takes ACTOR-TYPE or ACTOR-TYPE=DUE-TIME for each.
-func reminders(epoch time.Time, all ...string) formerbackup.Jobs {
-	j := formerbackup.Jobs{Epoch: epoch}
+func reminders(lineage string, all ...string) formerbackup.Jobs {
+	j := formerbackup.Jobs{Lineage: lineage}
 	for _, one := range all {
 		actorType, due, _ := strings.Cut(one, "=")
 		j.Add(&schedulerapi.Record{Key: schedulerapi.Key{ActorType: actorType}, Job: &schedulerv1.Job{DueTime: &due}})
@@ -25,33 +25,31 @@ func reminders(epoch time.Time, all ...string) formerbackup.Jobs {
 }
 
 func TestWhichBackupIsKept(t *testing.T) {
-	var unknown time.Time
-	before, after := time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
+	const unknown, before, after, restored = "", "a:2", "a:2 b:1", "a:1 c:1"
 	for name, c := range map[string]struct {
 		former, next formerbackup.Jobs
 		kept         bool
 	}{
-		"all jobs have fired":          {reminders(before, "a"), reminders(before), false},
-		"some are created again":       {reminders(before, "a", "b"), reminders(after, "a", "c"), true},
-		"a change is lost":             {reminders(before, "a=2h"), reminders(after, "a=1h"), true},
+		"all jobs have fired":          {reminders(before, "a"), reminders(after), false},
+		"some are created again":       {reminders(before, "a", "b"), reminders(restored, "a", "c"), true},
+		"a change is lost":             {reminders(before, "a=2h"), reminders(restored, "a=1h"), true},
 		"the scheduler is an old one":  {reminders(after, "a"), reminders(before, "b"), true},
-		"all are restored":             {reminders(before, "a"), reminders(after, "a", "b"), false},
-		"only timers are lost":         {reminders(before, "dapr.internal.default.shop.workflow"), reminders(after), false},
-		"the caller knows of a gap":    {reminders(before, "a"), formerbackup.Jobs{Epoch: before, MayBeIncomplete: true}, true},
-		"the first after an upgrade":   {reminders(unknown, "a"), reminders(before, "b"), false},
-		"a loss since an older file":   {reminders(unknown, "a"), reminders(after, "b"), true},
-		"an older scheduler is empty":  {reminders(unknown, "a"), reminders(unknown), true},
-		"an older scheduler is in use": {reminders(before, "a"), reminders(unknown, "b"), false},
+		"all are restored":             {reminders(before, "a"), reminders(restored, "a", "b"), false},
+		"only timers are lost":         {reminders(before, "dapr.internal.default.shop.workflow"), reminders(restored), false},
+		"the file proves nothing":      {reminders(unknown, "a"), reminders(before, "b"), true},
+		"the scheduler proves nothing": {reminders(before, "a"), reminders(unknown, "b"), true},
+		"both are older":               {reminders(unknown, "a"), reminders(unknown, "b"), true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "backup")
 			copies := []string{".previous", ".previous-2"}
-			for _, content := range copies {
+			for i, content := range copies {
 				require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
-				warned := false
+				var warning string
 				read := func(*os.File) (formerbackup.Jobs, error) { return c.former, nil }
-				require.NoError(t, formerbackup.Keep(path, &c.next, read, func(string, ...any) { warned = true }))
-				require.Equal(t, c.kept, warned)
+				require.NoError(t, formerbackup.Keep(path, &c.next, read, func(format string, args ...any) { warning = fmt.Sprintf(format, args...) }))
+				require.Equal(t, c.kept, warning != "")
+				require.Equal(t, c.kept && i == 1, strings.Contains(warning, "now 2 such copies"))
 			}
 			for _, suffix := range copies {
 				content, _ := os.ReadFile(path + suffix)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"hash/maphash"
 	"io"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -20,10 +19,8 @@ var seed = maphash.MakeSeed()
 
 // Jobs identifies the jobs, reminders and delayed events of a backup. The zero value has none.
 type Jobs struct {
-	// Epoch is when the scheduler's data was last created or restored, or zero if that is unknown.
-	Epoch time.Time
-	// MayBeIncomplete is set if something other than the epoch suggests that jobs are missing.
-	MayBeIncomplete bool
+	// Lineage is that of the export, or empty.
+	Lineage string
 
 	hashes map[uint64]struct{}
 }
@@ -50,8 +47,7 @@ func (j *Jobs) countMissingIn(other *Jobs) (missing int) {
 	return missing
 }
 
-// OfExport reads an export of a whole scheduler, up to any damage. An empty one may be incomplete, because the deletion
-// of a namespace can erase jobs within an epoch.
+// OfExport reads an export of a whole scheduler, up to any damage.
 func OfExport(r io.Reader) (j Jobs) {
 	const ownStart = `{"`
 	in := bufio.NewReader(r)
@@ -63,7 +59,6 @@ func OfExport(r io.Reader) (j Jobs) {
 			j.Add(&backup.Records[i])
 		}
 	}
-	j.MayBeIncomplete = len(j.hashes) == 0
 	return j
 }
 
@@ -72,7 +67,7 @@ func (j *Jobs) addLines(lines *json.Decoder) {
 	if lines.Decode(&header) != nil {
 		return
 	}
-	j.Epoch = header.Epoch
+	j.Lineage = header.Lineage
 	for {
 		var line jobexport.Line
 		if lines.Decode(&line) != nil || line.Record == nil {

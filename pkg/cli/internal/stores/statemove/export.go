@@ -152,7 +152,7 @@ func (e *exporter) exportEntries(ctx context.Context) error {
 		return nil
 	}
 	e.Progress.begin("Exporting the scheduler", entryUnit, 0)
-	var query statetransfer.EntriesQuery
+	query := statetransfer.EntriesQuery{Export: true}
 	for {
 		var page statetransfer.EntriesPage
 		if err := e.postJSON(ctx, statetransfer.ReadEntriesPath, query, &page); err != nil {
@@ -163,6 +163,7 @@ func (e *exporter) exportEntries(ctx context.Context) error {
 		}
 		if query.After == "" {
 			e.unknownStore = page.UnknownStore
+			e.summary.Lineage = page.Lineage
 		}
 		if e.summary.Live {
 			page.Entries = slices.DeleteFunc(page.Entries, e.entries.repeats)

@@ -48,34 +48,19 @@ func (e *exporter) keepFormerEntries(ctx context.Context, path string) error {
 	if !hasFrame(path, entriesFrame) {
 		return nil
 	}
+	e.jobs.Lineage = e.summary.Lineage
 	return formerbackup.Keep(path, &e.jobs, func(in *os.File) (formerbackup.Jobs, error) {
 		former := file{data: in}
 		isWhole := former.verify(ctx, in, new(Progress)) == nil
 		if !isWhole || former.summary.AppID != e.AppID {
 			return formerbackup.Jobs{}, context.Cause(ctx) // An interrupted read proves nothing.
 		}
-		if err := e.relateTo(ctx, former.summary.Origin); err != nil {
-			return formerbackup.Jobs{}, err
-		}
 		return former.jobs(ctx)
 	}, e.Warn)
 }
 
-// relateTo completes e.jobs for the comparison with an export of another origin.
-func (e *exporter) relateTo(ctx context.Context, former statetransfer.Origin) error {
-	if e.summary.Scheduler == nil {
-		e.jobs.MayBeIncomplete = true
-		return nil
-	}
-	// An app without entries and without an actor store has an origin only in comparison with another.
-	match, err := e.matchScheduler(ctx, former)
-	e.jobs.Epoch = match.Origin.Epoch
-	e.jobs.MayBeIncomplete = e.unknownStore || match.Relation.LacksEntries() || match.Relation.IsAnother()
-	return err
-}
-
 func (f *file) jobs(ctx context.Context) (formerbackup.Jobs, error) {
-	jobs := formerbackup.Jobs{Epoch: f.summary.Origin.Epoch}
+	jobs := formerbackup.Jobs{Lineage: f.summary.Lineage}
 	err := f.eachEntries(ctx, func(_ context.Context, batch statetransfer.EntriesBatch) error {
 		for i := range batch.Entries {
 			jobs.Add(&batch.Entries[i])

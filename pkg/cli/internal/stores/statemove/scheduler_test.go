@@ -21,38 +21,34 @@ import (
 func hasOrigin(r *http.Request) bool { return r.ContentLength > int64(len("{}")) }
 
 func TestAnExportOfAnotherSchedulerReplacesNoGoodOne(t *testing.T) {
-	source, epoch := newFakeSite(t), time.Now()
-	source.responses["scheduler"] = statetransfer.SchedulerMatch{Origin: statetransfer.Origin{Since: epoch, Epoch: epoch}}
+	source := newFakeSite(t)
+	page := source.responses["entries/read"].(statetransfer.EntriesPage)
+	page.Lineage = "a:2"
+	source.responses["entries/read"] = page
 	good, err := source.export(source.options())
 	require.NoError(t, err)
+	require.JSONEq(t, `{"export": true}`, string(source.bodies["entries/read"]))
 	const refusal = "remembers another scheduler"
 	for _, c := range []struct {
-		toStore, toFile statetransfer.Relation
-		force, kept     bool
-		restoredAfter   time.Duration
-		failure         string
+		toStore          statetransfer.Relation
+		force, kept      bool
+		lineage, failure string
 	}{
-		{toStore: statetransfer.SameScheduler},
-		{toStore: statetransfer.SameScheduler, restoredAfter: time.Hour, kept: true},
+		{toStore: statetransfer.SameScheduler, lineage: "a:3"},
+		{toStore: statetransfer.SameScheduler, lineage: "a:1 b:1", kept: true},
 		{toStore: statetransfer.OtherScheduler, failure: refusal},
 		{toStore: statetransfer.SplitScheduler, failure: refusal},
-		{toStore: statetransfer.OtherScheduler, force: true, kept: true},
-		{toStore: statetransfer.SplitScheduler, force: true, kept: true},
-		{toStore: statetransfer.RestoredScheduler, kept: true},
-		{toFile: statetransfer.SameScheduler},
-		{toFile: statetransfer.OtherScheduler, kept: true},
+		{toStore: statetransfer.OtherScheduler, lineage: "b:1", force: true, kept: true},
+		{toStore: statetransfer.SplitScheduler, lineage: "a:1 b:1", force: true, kept: true},
+		{toStore: statetransfer.RestoredScheduler, lineage: "b:1", kept: true},
+		{lineage: "a:2 b:1"},
+		{lineage: "b:1", kept: true},
 	} {
 		path := filepath.Join(t.TempDir(), "shop.state")
 		require.NoError(t, os.WriteFile(path, good, 0o600))
 		site := newFakeSite(t)
-		site.responses["entries/read"] = nil
-		site.responses["scheduler"] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			match := statetransfer.SchedulerMatch{Relation: c.toStore, Origin: statetransfer.Origin{Epoch: epoch.Add(c.restoredAfter)}}
-			if hasOrigin(r) {
-				match.Relation = cmp.Or(c.toStore, c.toFile)
-			}
-			assert.NoError(t, json.NewEncoder(w).Encode(match))
-		})
+		site.responses["entries/read"] = statetransfer.EntriesPage{Lineage: c.lineage}
+		site.responses["scheduler"] = statetransfer.SchedulerMatch{Relation: c.toStore}
 		o := ExportOptions{Options: site.options(), Replaces: path}
 		o.Force = c.force
 		_, err := Export(t.Context(), site, io.Discard, time.Now(), o)
