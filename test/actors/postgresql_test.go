@@ -5,6 +5,7 @@ package actors
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
@@ -97,18 +98,21 @@ func TestASchedulerTellsARestoreWhatItFindsInPostgreSQL(t *testing.T) {
 	tier.Second(t, "starts PostgreSQL")
 	t.Parallel()
 	address := servers.Postgres(t)
-	restore := func(installation, key, want string) (*rig.Process, *kubeapitest.Server) {
+	install := func(installation, importing, key, want string) (*rig.Process, *kubeapitest.Server) {
 		cluster := kubeapitest.Start(t)
 		cluster.Add("/api/v1/namespaces/default/configmaps", corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Name: "dapr-scheduler-data", Namespace: "default", UID: types.UID(installation)}, Data: map[string]string{"importing": "true"},
+			ObjectMeta: metav1.ObjectMeta{Name: "dapr-scheduler-data", Namespace: "default", UID: types.UID(installation)}, Data: map[string]string{"importing": importing},
 		})
 		r := newReplicas(t, 1, "http", "--mode=kubernetes", "--kubeconfig", kubeconfigOf(t, cluster), databaseFlag(t, address))[0]
-		p := rig.Spawn(t, r.home, "controlplane", r.args, []string{"DAPR_SCHEDULER_IMPORTING=true"})
+		p := rig.Spawn(t, r.home, "controlplane", r.args, []string{"DAPR_SCHEDULER_IMPORTING=" + importing})
 		p.Await("the ConfigMap has "+key, func() bool {
 			found, err := kubeapi.Of[corev1.ConfigMap](cluster.Client(), "", "v1", "configmaps").Get(t.Context(), "default", "dapr-scheduler-data")
 			return err == nil && found.Data[key] == want
 		})
 		return p, cluster
+	}
+	restore := func(installation, key, want string) (*rig.Process, *kubeapitest.Server) {
+		return install(installation, "true", key, want)
 	}
 	old, _ := restore("old", "store", "postgresql")
 	beside, _ := restore("new", "rival-v1", "old")
@@ -121,6 +125,9 @@ func TestASchedulerTellsARestoreWhatItFindsInPostgreSQL(t *testing.T) {
 	const backedUp = "2020-01-02T03:04:05Z"
 	_, err = conn.Exec(t.Context(), "UPDATE dapr_scheduler_lease SET expires = '"+backedUp+"'")
 	require.NoError(t, err)
+	plain, _ := install("old", "", "store", "postgresql") // The user forgets --from-backup at first.
+	time.Sleep(time.Second)
+	plain.Stop()
 	unfinished, _ := restore("old", "last-used-v1", backedUp)
 	unfinished.Stop()
 	repeated, cluster := restore("old", "last-used-v1", backedUp)

@@ -55,15 +55,18 @@ func (a appEntries) hasIrreplaceable() bool {
 }
 
 func (e *engine) originOf(ctx context.Context, app appKey, hasEntries bool) (origin statetransfer.Origin, err error) {
-	var times [4]time.Time
-	for i, key := range [...]string{sinceNotes + app.prefix(), recovery.LostWritesNote, importNote, recovery.ImportedNotes + app.prefix()} {
+	var times [5]time.Time
+	for i, key := range [...]string{sinceNotes + app.prefix(), recovery.LostWritesNote, recovery.LastUsedNote, importNote, recovery.ImportedNotes + app.prefix()} {
 		if times[i], err = e.readTime(ctx, key); err != nil {
 			return origin, err
 		}
 	}
-	since, lost, imported := times[0], times[1], slices.MaxFunc(times[2:], time.Time.Compare)
+	since, lost, lastUsed, imported := times[0], times[1], times[2], slices.MaxFunc(times[3:], time.Time.Compare)
 	if lost.After(imported) {
 		origin.LostWrites = lost
+	}
+	if lastUsed.After(imported) {
+		origin.LastUsed = lastUsed
 	}
 	if !hasEntries {
 		return origin, nil

@@ -95,3 +95,16 @@ func restartWith(w *world, notes *memoryNotes, values map[string]string) {
 	notes.values = values
 	w.run()
 }
+
+func TestTheOriginSaysThatTheDataMayBeABackupUntilAnImport(t *testing.T) {
+	w := start(t, newStore(), scheduler.Options{Notes: &memoryNotes{values: map[string]string{"last-used-v1": "2020-01-02T03:04:05Z"}}})
+	origin := func() string {
+		o, err := tryEntries[json.RawMessage](w, schedulerext.EntriesOrigin, statetransfer.OriginCall{Owner: shopWith("")})
+		require.NoError(t, err)
+		return string(o)
+	}
+	require.Contains(t, origin(), "2020-01-02T03:04:05Z")
+	_, err := w.Admin().Import(t.Context(), schedulerapi.ImportRequest{})
+	require.NoError(t, err)
+	require.NotContains(t, origin(), "2020")
+}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
-	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/internal/pgstore"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/storekind"
 )
@@ -47,12 +46,13 @@ func (r *replica) promote(ctx context.Context) error {
 // that until it succeeds, or can never succeed.
 func (r *replica) reportLoss(ctx context.Context) {
 	pauses := backoff.Doubling{First: time.Second, Longest: time.Minute}
+	isImporting := r.gate.closed.Load()
 	for {
 		err := r.compareData(ctx)
 		if err == nil {
 			err = r.reportLostWrites(ctx)
 		}
-		if err == nil {
+		if err == nil && isImporting {
 			err = r.forgetLastUse(ctx)
 		}
 		if err == nil || ctx.Err() != nil {
@@ -79,8 +79,10 @@ func (r *replica) compareData(ctx context.Context) error {
 	}
 	change := map[string]string{recovery.CreatedKey: created, storekind.Key: kind}
 	if r.gate.closed.Load() {
-		if change[recovery.LastUsedKey], err = r.store.Note(ctx, pgstore.LastUsedNote); err != nil {
-			return err
+		for key, note := range map[string]string{recovery.LastUsedKey: recovery.LastUsedNote, recovery.ResumedKey: recovery.ResumedNote} {
+			if change[key], err = r.store.Note(ctx, note); err != nil {
+				return err
+			}
 		}
 	}
 	if known.Data[recovery.CreatedKey] == "" {

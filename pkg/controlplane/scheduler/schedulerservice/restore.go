@@ -19,10 +19,10 @@ func (r *replica) reportRival(ctx context.Context, known map[string]string) {
 	_ = r.record(ctx, map[string]string{recovery.RivalKey: rival.Installation}) // The next poll repeats it.
 }
 
-// forgetLastUse deletes pgstore.LastUsedNote once no restore needs it. A later restore would otherwise take the database
-// for older than its file.
+// forgetLastUse deletes recovery.LastUsedNote and ResumedNote when the running restore has finished. Another restore from
+// the same file would otherwise import its jobs again.
 func (r *replica) forgetLastUse(ctx context.Context) error {
-	if at, err := r.store.Note(ctx, pgstore.LastUsedNote); err != nil || at == "" {
+	if at, err := r.store.Note(ctx, recovery.LastUsedNote); err != nil || at == "" {
 		return err
 	}
 	for r.gate.closed.Load() {
@@ -30,5 +30,5 @@ func (r *replica) forgetLastUse(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	return r.store.DeleteNotes(ctx, pgstore.LastUsedNote)
+	return r.store.DeleteNotes(ctx, recovery.LastUsedNote)
 }

@@ -15,5 +15,7 @@ const (
 	// RivalKey names another installation that the scheduler has seen run on its PostgreSQL during an import.
 	RivalKey = "rival-v1"
 	// LastUsedKey is written with CreatedKey during an import. If PostgreSQL may be from a backup, it has that backup's time.
-	LastUsedKey = "last-used-v1"
+	LastUsedKey = LastUsedNote
+	// ResumedKey accompanies LastUsedKey, and has ResumedNote.
+	ResumedKey = ResumedNote
 )

@@ -38,6 +38,13 @@ const RestoredNote = "restored"
 // LostWritesNote is the note with the time at which a scheduler last found that PostgreSQL lacks acknowledged writes.
 const LostWritesNote = "lost-writes-v1"
 
+// LastUsedNote has the time at which the last lease ran out, if a starting scheduler has taken the data in PostgreSQL for
+// a backup. ResumedNote has the time of that start. The data has no write from between the two.
+const (
+	LastUsedNote = "last-used-v1"
+	ResumedNote  = LastUsedNote + "-resumed"
+)
+
 // ImportedNotes and the prefix of an app's jobs form the key of the note with the time at which "dapr state import"
 // last finished for the app. For that app, it counts like RestoredNote.
 const ImportedNotes = "imported-v1/"

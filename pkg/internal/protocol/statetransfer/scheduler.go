@@ -72,4 +72,6 @@ type Origin struct {
 	// LostWrites is when the scheduler found that its database lacks acknowledged writes, unless an import has followed.
 	// It is also set for an app without entries, which may all be among the lost ones.
 	LostWrites time.Time `json:"lostWrites,omitzero"`
+	// LastUsed is like LostWrites, but has the last use of a database that a starting scheduler has taken for a backup.
+	LastUsed time.Time `json:"lastUsed,omitzero"`
 }

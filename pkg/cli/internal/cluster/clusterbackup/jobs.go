@@ -70,6 +70,9 @@ func (r *Restore) importJobs(ctx context.Context) (refused []error, _ error) {
 	}
 	defer stop()
 	lastUsed, _ := time.Parse(time.RFC3339, known[recovery.LastUsedKey]) // It is zero unless the database may be from a backup.
+	if resumed, err := time.Parse(time.RFC3339, known[recovery.ResumedKey]); err == nil && resumed.Before(r.File.Created) {
+		lastUsed = time.Time{} // The file was made from the database afterwards.
+	}
 	hasSurvived := data == r.File.SchedulerData || data == r.restoredInto
 	isFileNewer := r.File.HasJobs && !lastUsed.IsZero() && lastUsed.Before(r.File.Created)
 	switch {

@@ -58,6 +58,15 @@ func TestJobsInPostgreSQL(t *testing.T) {
 			require.Empty(t, s.outdated(t, release))
 		})
 	}
+	for resumed, imports := range map[string]int{"2026-01-01T12:00:00.5Z": 0, "2026-01-03T00:00:00.5Z": 1} {
+		t.Run("an older database that has been in use since "+resumed, func(t *testing.T) {
+			known := map[string]string{recovery.LastUsedKey: "2026-01-01T00:00:00Z", recovery.ResumedKey: resumed}
+			s := newSite(t, &corev1.ConfigMap{ObjectMeta: named(recovery.ConfigMap), Data: known})
+			s.data = "old"
+			require.NoError(t, s.restore(file).Run(t.Context()))
+			require.Len(t, s.imported(), imports)
+		})
+	}
 	t.Run("a living old scheduler", func(t *testing.T) {
 		s := siteWithRecord(t, recovery.RivalKey, "old")
 		restore := s.restore(file)

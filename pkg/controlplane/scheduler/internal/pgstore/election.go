@@ -239,7 +239,8 @@ func (s *Store) acquire(ctx context.Context, session *session, l *lease) (bool, 
 	lastUsed := time.Unix(int64(l.expires), 0).UTC().Format(time.RFC3339)
 	mayBeRestored := s.seen.Load() == nil && l.mayBeBackup()
 	if mayBeRestored {
-		notes = map[string]string{recovery.RestoredNote: recovery.Now(), LastUsedNote: lastUsed}
+		now := recovery.Now()
+		notes = map[string]string{recovery.RestoredNote: now, recovery.LastUsedNote: lastUsed, recovery.ResumedNote: now}
 	}
 	session.expires.Store(new(time.Now().Add(s.timing.lease)))
 	elected, err := s.beginTerm(ctx, session, l, session.id, notes)

@@ -10,9 +10,6 @@ import (
 // LostWritesNote has the time at which a scheduler last found that the database lacks acknowledged writes.
 const LostWritesNote = recovery.LostWritesNote
 
-// LastUsedNote has the time at which the last lease ran out, if a starting scheduler has taken the data for a backup.
-const LastUsedNote = "last-used-v1"
-
 // Note returns a text that SetNote has stored, or "". It works while this scheduler leads.
 func (s *Store) Note(ctx context.Context, key string) (string, error) {
 	notes, err := s.notesWhere(ctx, `id = sha256($1::bytea)`, key)

@@ -136,7 +136,8 @@ func oldBackup(t *testing.T, d database) {
 	d.sql(`UPDATE dapr_scheduler_lease SET expires = '2020-01-02T03:04:05Z'`)
 	r := d.start().await("leads")
 	require.True(t, r.countsAsRestored())
-	require.Equal(t, "2020-01-02T03:04:05Z", r.note(pgstore.LastUsedNote))
+	require.Equal(t, "2020-01-02T03:04:05Z", r.note("last-used-v1"))
+	require.Equal(t, r.note("restored"), r.note("last-used-v1-resumed"))
 }
 
 func TestErrorsDoNotShowThePassword(t *testing.T) {

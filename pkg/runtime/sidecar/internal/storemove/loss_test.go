@@ -254,3 +254,17 @@ func TestANewStoreRemembersTheSchedulerOfTheFile(t *testing.T) {
 		})
 	}
 }
+
+func TestADatabaseThatMayBeABackupIsASymptom(t *testing.T) {
+	atSite(t, func(t *testing.T, s *site) {
+		app := storemove.App{Namespace: "default", ID: "shop", States: s.states, Scheduler: s.client()}
+		guard := storemove.NewGuard(app, storemove.GuardOptions{Log: telemetry.Discard()})
+		s.schedule(app.Scheduler, "")
+		require.Empty(t, guard.LostWrites(t.Context()))
+		s.origin.Store(&statetransfer.Origin{Imported: time.Now().Add(-time.Hour), LastUsed: time.Now()})
+		found := guard.LostWrites(t.Context())
+		require.Len(t, found, 1)
+		require.Regexp(t, `may be a backup of 2000-.*WHERE key = 'last-used-v1'$`, found[0].Error)
+		require.Less(t, len(found[0].Error), 490)
+	})
+}

@@ -25,11 +25,24 @@ func (g *Guard) LostWrites(ctx context.Context) []symptom.Symptom {
 	defer cancel()
 	call := statetransfer.OriginCall{Owner: statetransfer.Owner{ScopedApp: schedulerext.ScopedApp{Namespace: g.app.Namespace, AppID: g.app.ID}}}
 	origin, err := schedulerext.Call[statetransfer.Origin](ctx, g.app.Scheduler.Retrying(), schedulerext.EntriesOrigin, call)
-	if err != nil || origin.LostWrites.IsZero() {
+	var cause, otherwise, note string
+	var since time.Time
+	switch {
+	case err != nil:
 		return nil // The client logs an outage of the scheduler.
+	case !origin.LostWrites.IsZero():
+		since, note = origin.LostWrites, recovery.LostWritesNote
+		cause = "has lost writes from before " + since.Format(time.RFC3339) + ", as after a restore"
+		otherwise = "Without a backup, create them again, and run"
+	case !origin.LastUsed.IsZero():
+		since, note = origin.LastUsed, recovery.LastUsedNote
+		cause = "may be a backup of " + since.Format(time.RFC3339) + ", or the scheduler has crashed then"
+		otherwise = "After a crash, or when you have created them again, run"
+	default:
+		return nil
 	}
-	text := fmt.Sprintf(`the scheduler's PostgreSQL has lost writes from before %s, as after a restore. Workflows restore their own timers. `+
-		`Restore the rest with "dapr scheduler import --keep-existing --admin-port PORT". Without a backup, create them again, `+
-		`and run this in that database: DELETE FROM dapr_scheduler_notes WHERE key = '%s'`, origin.LostWrites.Format(time.RFC3339), recovery.LostWritesNote)
-	return []symptom.Symptom{{Subject: symptom.Subject{Kind: symptom.RemindersLost, Reason: "restored"}, Error: text, Since: origin.LostWrites}}
+	text := fmt.Sprintf(`the scheduler's PostgreSQL %s. Workflows restore their own timers. `+
+		`Restore the rest with "dapr scheduler import --keep-existing --admin-port PORT". %s this in that database: `+
+		`DELETE FROM dapr_scheduler_notes WHERE key = '%s'`, cause, otherwise, note)
+	return []symptom.Symptom{{Subject: symptom.Subject{Kind: symptom.RemindersLost, Reason: "restored"}, Error: text, Since: since}}
 }
