@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/test/helpers/eventually"
@@ -153,6 +154,22 @@ func TestBrokenMiddlewareRefusesRequests(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Apps can share a Configuration whose middleware is for the HTTP API of only some of them.
+func TestAnAppOnGRPCIsReadyWithoutTheMiddlewareOfTheHTTPAPI(t *testing.T) {
+	t.Parallel()
+	given := rig.Given{Resources: store("mem"), Config: configuration(pipeline("httpPipeline", "login bearer"))}
+	worker := start(t, "worker", given)
+	require.Equal(t, http.StatusInternalServerError, worker.Call(http.MethodGet, "/v1.0/healthz", "").Status)
+	_, err := worker.GetState(t.Context(), &runtimev1.GetStateRequest{StoreName: "mem", Key: "k"})
+	require.NoError(t, err)
+	worker.WaitFor("/v1.0/healthz")
+
+	given.Args = []string{"--app-protocol", "grpc", "--app-port", grpcApp(t, &callbacks{})}
+	server := start(t, "server", given)
+	server.WaitFor("/v1.0/healthz")
+	require.Contains(t, server.Call(http.MethodGet, "/v1.0/state/mem/k", "").Body, "ERR_MIDDLEWARE_NOT_READY")
 }
 
 // The second alias gets the path from the first one, and the API that of the second.

@@ -117,6 +117,9 @@ func (s *Server) admit(ctx context.Context, set *current, fullMethod string) (ad
 	default:
 		err = set.refused[fullMethod]
 	}
+	if err == nil && !s.used.Load() && !isIntrospection(ctx) {
+		s.used.Store(true)
+	}
 	if m.untraced {
 		return ctx, noTrace, err
 	}

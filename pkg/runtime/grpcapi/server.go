@@ -114,6 +114,7 @@ type Server struct {
 	methods  map[string]method
 	current  atomic.Pointer[current]
 	running  atomic.Int64 // calls
+	used     atomic.Bool
 	grace    time.Duration
 	log      *slog.Logger
 	ignored  *jsonbody.Warner
@@ -178,6 +179,9 @@ func New(o Options) *Server {
 func (s *Server) Apply(set Settings) {
 	s.current.Store(&current{Settings: set, refused: refusedMethods(s.methods, set.Filter), refusesProxy: !set.Filter.Allows(proxied)})
 }
+
+// Used reports whether the server has admitted a call, other than that of a tool.
+func (s *Server) Used() bool { return s.used.Load() }
 
 // RegisterService implements grpc.ServiceRegistrar.
 func (s *Server) RegisterService(desc *grpc.ServiceDesc, impl any) {

@@ -156,10 +156,10 @@ func TestOnlyAPipelineInUseCanMissItsMiddleware(t *testing.T) {
 	c := resource.NewConfiguration()
 	c.Spec.AppHTTPPipeline = listing("upper").Spec.HTTPPipeline
 	require.NoError(t, b.Apply(t.Context(), &resource.Settings{Configuration: c}))
-	require.Empty(t, b.Missing(false))
-	require.Len(t, b.Missing(true), 1)
+	require.Empty(t, b.Missing(true, false))
+	require.Len(t, b.Missing(true, true), 1)
 	open(t, b, "upper", "uppercase", "")
-	require.Empty(t, b.Missing(true))
+	require.Empty(t, b.Missing(true, true))
 	require.NoError(t, b.Components().Close(t.Context(), "upper"))
-	require.Len(t, b.Missing(true), 1)
+	require.Len(t, b.Missing(true, true), 1)
 }

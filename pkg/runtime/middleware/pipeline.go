@@ -69,9 +69,10 @@ func (b *Block) get(h resource.Handler) (*component.Instance[*handler], error) {
 	return open, nil
 }
 
-// Missing returns the handlers because of which a pipeline refuses all requests, each with its reason. The pipeline for
-// calls of the app counts only if the app takes them over HTTP. Missing does not block.
-func (b *Block) Missing(hasHTTPApp bool) (missing []string) {
+// Missing returns the handlers because of which a pipeline refuses all requests, each with its reason. The pipeline of the
+// HTTP API counts only if the app may depend on that API, and the pipeline for calls of the app only if the app takes
+// them over HTTP. Missing does not block.
+func (b *Block) Missing(needsHTTPAPI, hasHTTPApp bool) (missing []string) {
 	c := b.configuration.Load()
 	if c == nil {
 		return nil
@@ -86,7 +87,9 @@ func (b *Block) Missing(hasHTTPApp bool) (missing []string) {
 			open.Release()
 		}
 	}
-	check(apiField, c.Spec.HTTPPipeline.Handlers)
+	if needsHTTPAPI {
+		check(apiField, c.Spec.HTTPPipeline.Handlers)
+	}
 	if hasHTTPApp {
 		check(appField, c.Spec.AppHTTPPipeline.Handlers)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/binarystore"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
@@ -68,7 +69,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	})
 	s.secrets = secret.New(secret.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics})
 	s.middleware = middleware.New(s.base)
-	s.ready.SetMissingMiddleware(func() []string { return s.middleware.Missing(s.app != nil && s.app.Protocol().IsHTTP()) })
+	s.ready.SetMissingMiddleware(s.missingMiddleware)
 	s.invoke = invoke.New(invoke.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, Gate: &s.drain.gate, Middleware: s.middleware.ForApp, OpenResolver: s.openResolver, InternalPort: portOf(s.listeners.internal),
 		HostAddress: s.hostAddress(), Credentials: s.identity.peers(), DisableDirect: s.o.DisableDirect, MaxBodySize: s.o.messageLimit(), Rules: rules, Metrics: s.metrics, Tracer: s.tracer, Log: s.log,
@@ -179,6 +180,12 @@ func routes(blocks []block.Block) []httpapi.Route {
 	var all []httpapi.Route
 	each(blocks, func(b block.HTTP) { all = append(all, b.Routes()...) })
 	return all
+}
+
+// missingMiddleware lists the handlers without which the app cannot work. An app that speaks gRPC may never use the HTTP API.
+func (s *Sidecar) missingMiddleware() []string {
+	takesHTTP := app.Protocol(s.o.AppProtocol).IsHTTP()
+	return s.middleware.Missing(takesHTTP && !s.servers.grpc.Used(), takesHTTP && s.app != nil)
 }
 
 // methods returns the gRPC methods of all blocks.
