@@ -153,6 +153,7 @@ func New(o Options) *Block {
 		configTried: make(chan struct{}), used: make(chan struct{}), left: make(chan struct{}), updating: make(chan struct{}, 1),
 		unknownType: make(chan chan struct{}), refused: make(chan time.Time, 1),
 	}
+	b.store.SetAppIsNew(o.App.StartedAfterSidecar)
 	b.use = sync.OnceFunc(func() { close(b.used) })
 	b.declared.Store(new(map[string]*declaration))
 	if o.DialPlacement == nil {

@@ -268,3 +268,21 @@ func TestWaitListening(t *testing.T) {
 	require.NoError(t, <-done)
 	require.Contains(t, log.String(), "application discovered on port")
 }
+
+func TestAnAppThatStartsAfterItsSidecar(t *testing.T) {
+	address := freeAddress(t)
+	var log lockedbuffer.Buffer
+	c := channelTo(t, address, Options{Logger: telemetry.NewLogger(&log, telemetry.LogOptions{})})
+	done := make(chan error, 1)
+	go func() { done <- c.WaitListening(t.Context()) }()
+	require.Eventually(t, func() bool { return strings.Contains(log.String(), "This will block") }, time.Minute, time.Millisecond)
+	l, err := net.Listen("tcp", address)
+	require.NoError(t, err)
+	defer l.Close()
+	require.NoError(t, <-done)
+	require.True(t, c.StartedAfterSidecar())
+
+	next := channelTo(t, address, Options{})
+	require.NoError(t, next.WaitListening(t.Context()))
+	require.False(t, next.StartedAfterSidecar(), "the app has outlived its first sidecar")
+}

@@ -30,6 +30,8 @@ type portState struct {
 	polling chan struct{}
 	// down changes only with mu.
 	down atomic.Bool
+	// closedAtStart is set if the port has refused a connection before the app was discovered.
+	closedAtStart atomic.Bool
 
 	mu sync.Mutex
 	// closedSince is zero unless the app has listened before, and the last probe has found the port closed.
@@ -63,7 +65,11 @@ func (c *Channel) WaitListening(ctx context.Context) error {
 		}
 	}
 	l := c.options.Logger
-	waits := c.probePort(ctx) != nil
+	err := c.probePort(ctx)
+	if isRefused(err) && !c.discovered.Load() && c.options.Dial == nil {
+		c.port.closedAtStart.Store(true)
+	}
+	waits := err != nil
 	if waits {
 		l.Info(fmt.Sprintf("application protocol: %s. waiting on port %d.  This will block until the app is listening on that port.", c.options.Protocol, c.options.Port))
 		if !c.awaitOpen(ctx) {
@@ -76,6 +82,11 @@ func (c *Channel) WaitListening(ctx context.Context) error {
 	}
 	return nil
 }
+
+// StartedAfterSidecar reports whether the first WaitListening has found the port closed, so that the app remembers nothing
+// from an earlier sidecar. Later refusals do not count, because Windows also refuses connections to a busy app. It
+// returns false for a nil channel, and for an app behind Options.Dial.
+func (c *Channel) StartedAfterSidecar() bool { return c != nil && c.port.closedAtStart.Load() }
 
 // Refuses probes the app's port, and reports whether nothing listens on it. An app that is only slow to accept does not count.
 func (c *Channel) Refuses(ctx context.Context) bool { return isAway(c.probePort(ctx)) }

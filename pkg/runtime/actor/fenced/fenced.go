@@ -49,6 +49,8 @@ var _ Backend = (*state.Block)(nil)
 type Store struct {
 	backend Backend
 	self    sidecar
+	// appIsNew may be nil.
+	appIsNew func() bool
 }
 
 // New returns a Store for actors that end with this process.
@@ -68,6 +70,10 @@ func NewFor(b Backend, address, replica string) *Store {
 	}
 	return &Store{backend: b, self: self}
 }
+
+// SetAppIsNew sets the function that reports whether the app is known to have started after this sidecar. Such an app has no
+// outdated instances, so it may write any key. The function must not block. Call SetAppIsNew before the other methods.
+func (s *Store) SetAppIsNew(f func() bool) { s.appIsNew = f }
 
 // Get reads a key without an activation. The value may be outdated at once. If the key has no value, the item's
 // Data is empty.

@@ -53,6 +53,9 @@ func (s *State) formerAfter(o owner) []sidecar {
 	case !o.Host.sameApp(self):
 		former = append(slices.DeleteFunc(former, o.Host.sameApp), o.Host)
 	}
+	if isNew := s.store.appIsNew; isNew != nil && isNew() {
+		former = slices.DeleteFunc(former, self.sameApp)
+	}
 	former = slices.DeleteFunc(former, func(other sidecar) bool { return other.Run == self.Run })
 	return former[max(len(former)-maxFormer, 0):]
 }
