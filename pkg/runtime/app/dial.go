@@ -67,3 +67,9 @@ func (o *Options) dialer() dialer {
 func isRefused(err error) bool {
 	return errors.Is(err, sockerr.Refused) || errors.Is(err, ErrNotListening)
 }
+
+// isUnknownHost reports whether DNS has responded that the app's host does not exist, as Docker's does for a stopped container.
+func isUnknownHost(err error) bool {
+	lookup, ok := errors.AsType[*net.DNSError](err)
+	return ok && lookup.IsNotFound
+}

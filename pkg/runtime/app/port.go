@@ -135,7 +135,7 @@ func (c *Channel) probePort(ctx context.Context) error {
 			c.awayBehindProxy.Store(false)
 		}
 		c.noteOpen()
-	case isAway(err):
+	case isAway(err), isUnknownHost(err):
 		c.signalRestart()
 		c.noteClosed(downAfter)
 	}

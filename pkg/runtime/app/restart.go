@@ -101,8 +101,8 @@ func (c *Channel) watchConnection(ctx context.Context) {
 	}
 }
 
-// wasAway reports whether the app's port is closed, or has kept a connection waiting.
+// wasAway reports whether the app's port is closed or has kept a connection waiting, or its host is gone.
 func (c *Channel) wasAway(ctx context.Context) bool {
 	err := c.probe(ctx, closesPromptly)
-	return isRefused(err) || errors.Is(err, errKeptWaiting)
+	return isRefused(err) || isUnknownHost(err) || errors.Is(err, errKeptWaiting)
 }

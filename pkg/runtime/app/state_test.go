@@ -97,6 +97,24 @@ func TestTheStateFollowsThePort(t *testing.T) {
 	})
 }
 
+// Docker's DNS has no entry for a stopped container.
+func TestAnAppWhoseNameIsGoneIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := watchFakePort(t, nil, nil)
+		failLookup := func(err *net.DNSError) {
+			p.set(dialError(err))
+			_, failure := p.Invoke(t.Context(), &Request{Path: "/", Header: http.Header{}})
+			require.ErrorIs(t, failure, ErrUnreachable)
+		}
+		failLookup(&net.DNSError{IsTimeout: true})
+		require.Equal(t, Up, p.after(time.Minute), "a silent name server says nothing about the app")
+		failLookup(&net.DNSError{IsNotFound: true})
+		require.Equal(t, Down, p.after(4*time.Second))
+		p.set(nil)
+		require.Equal(t, Up, p.after(time.Second))
+	})
+}
+
 func TestAnAppAtABreakpointStaysUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := watchFakePort(t, nil, nil)

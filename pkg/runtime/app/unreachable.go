@@ -9,6 +9,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 )
 
 var (
@@ -54,6 +56,9 @@ func (c *Channel) notSent(cause error) error {
 			return takenPortError{c.address}
 		}
 		return fmt.Errorf("%w on %s: start it, or give the port it listens on with --app-port", ErrNotListening, c.address)
+	}
+	if isUnknownHost(cause) { // Watch finds out whether the host stays away.
+		goroutine.Wake(c.port.suspect)
 	}
 	err := c.unreachable(cause)
 	if !errors.Is(cause, context.Canceled) && !isMismatch(cause) { // findMismatch logs a mismatch
