@@ -133,6 +133,9 @@ type Options struct {
 	Reread func(ctx context.Context, instanceID, executionID string, taskID int32) (*protos.ActivityInvocation, error)
 	// Load has the memory limit of the sidecar, and paces the activities that pass Reserve. It may be nil.
 	Load *admission.Load
+	// HoldTimeouts keeps activities from timing out until release is called, which must be idempotent. The Runner calls it
+	// for each result that may have to wait for memory. It must not block, and may be nil.
+	HoldTimeouts func() (release func())
 	// Reserve blocks until this sidecar has a free slot for an activity with a name, or until ctx ends. The Runner then
 	// passes at most one activity to Workers, with a context from workers.Admitted, and calls release once. Its errors
 	// are temporary. Nil means that there is always a free slot.

@@ -18,16 +18,24 @@ const (
 )
 
 // AdmitResult waits until a worker's result of size bytes may be read. The only error is the cause of ctx. Otherwise the
-// caller calls done after CompleteActivity.
+// caller calls done after CompleteActivity. No activity times out meanwhile, because this may be its result.
 func (r *Runner) AdmitResult(ctx context.Context, size int) (done func(), err error) {
 	if r.arrivals == nil || size < largeResult {
 		return func() {}, nil
 	}
+	endHold := func() {}
+	if r.o.HoldTimeouts != nil {
+		endHold = r.o.HoldTimeouts()
+	}
 	permit, err := r.arrivals.Acquire(ctx, budget.Class{}, "", int64(size))
 	if err != nil {
+		endHold()
 		return nil, err
 	}
-	return releaseInTime(permit), nil
+	return releaseInTime(func() {
+		permit.Release()
+		endHold()
+	}), nil
 }
 
 // countResult makes further results wait for one that is in memory, until done is called.
@@ -35,14 +43,14 @@ func (e *environment) countResult(size int) (done func()) {
 	if e.arrivals == nil || size < largeResult {
 		return func() {}
 	}
-	return releaseInTime(e.arrivals.Take(budget.Class{}, int64(size)))
+	return releaseInTime(e.arrivals.Take(budget.Class{}, int64(size)).Release)
 }
 
-// releaseInTime returns a function that releases the permit. After resultPatience, it is released anyway.
-func releaseInTime(permit *budget.Permit) (release func()) {
-	expiry := time.AfterFunc(resultPatience, permit.Release)
+// releaseInTime returns a function that calls release, which must be idempotent. After resultPatience, that is called anyway.
+func releaseInTime(release func()) (done func()) {
+	expiry := time.AfterFunc(resultPatience, release)
 	return func() {
 		expiry.Stop()
-		permit.Release()
+		release()
 	}
 }

@@ -9,9 +9,12 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+	"k8s.io/utils/clock"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/timeouts"
 )
 
 func TestLargeResultsOfAFirstFanOutWaitAtTheWorker(t *testing.T) {
@@ -49,4 +52,64 @@ func TestLargeResultsOfAFirstFanOutWaitAtTheWorker(t *testing.T) {
 			assert.EqualValues(t, count, read.Load(), "results that hang do not hold up the others for ever")
 		})
 	}
+}
+
+func TestAResultThatWaitsAtTheWorkerDoesNotTimeOut(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		const count, size, limit = 20, 500_000, 10 * time.Second
+		watcher := timeouts.New("shop", func(string) timeouts.Limit { return timeouts.Limit{Duration: limit} }, clock.RealClock{}, false)
+		var r *activity.Runner
+		var inTime, timedOut atomic.Int64
+		o := c.alone(func(req *protos.ActivityRequest) *protos.ActivityResponse {
+			began, read := time.Now(), make(chan struct{})
+			if hangs := req.GetTaskId() == 0; !hangs {
+				time.AfterFunc(5*time.Second, func() {
+					done, err := r.AdmitResult(t.Context(), size)
+					assert.NoError(t, err)
+					close(read)
+					time.AfterFunc(time.Millisecond, done)
+				})
+			}
+			_, run := watcher.Begin(t.Context(), req)
+			if run.Await(read, func() time.Time { return began }) != nil {
+				timedOut.Add(1)
+				return new(protos.ActivityResponse)
+			}
+			inTime.Add(1)
+			return &protos.ActivityResponse{Result: wrapperspb.String(strings.Repeat("x", size))}
+		})
+		o.HoldTimeouts = watcher.Hold
+		storeIsBack := time.Now().Add(2 * limit)
+		o.Deliver = func(context.Context, string, string, string, *protos.HistoryEvent) error {
+			time.Sleep(time.Until(storeIsBack))
+			return nil
+		}
+		r = activity.New(o)
+		defer r.Close()
+		for i := range int32(count) {
+			r.Start(task("e", i, false))
+		}
+		time.Sleep(limit + time.Second)
+		defer watcher.Hold()() // a later result, which delays none of these timeouts
+		time.Sleep(limit)
+		assert.EqualValues(t, count-1, inTime.Load())
+		assert.EqualValues(t, 1, timedOut.Load())
+	})
+}
+
+func TestAWorkerThatHangsWithinAResultDelaysATimeoutOnlyBriefly(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		watcher := timeouts.New("shop", func(string) timeouts.Limit { return timeouts.Limit{Duration: time.Second} }, clock.RealClock{}, false)
+		o := c.alone(nil)
+		o.HoldTimeouts = watcher.Hold
+		r := activity.New(o)
+		defer r.Close()
+		done, err := r.AdmitResult(t.Context(), 500_000)
+		require.NoError(t, err)
+		defer done()
+		began := time.Now()
+		_, run := watcher.Begin(t.Context(), new(protos.ActivityRequest))
+		require.Error(t, run.Await(nil, func() time.Time { return began }))
+		assert.Equal(t, 30*time.Second, time.Since(began))
+	})
 }

@@ -5,6 +5,7 @@
 package timeouts
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -79,6 +80,8 @@ type Watcher struct {
 
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced by Review
+	// released is closed when all calls of Hold so far have been released.
+	released chan struct{}
 	// waits is nil outside "dapr test".
 	waits       map[*wait]struct{}
 	lastTimeout time.Time
@@ -92,7 +95,8 @@ type task struct {
 
 // New returns a Watcher. limitOf returns the current limit, and must not block. testing says that Probe is called.
 func New(appID string, limitOf func(name string) Limit, c clock.PassiveClock, testing bool) *Watcher {
-	w := &Watcher{appID: appID, limitOf: limitOf, clock: c, cutOff: lru.New(maxCutOff), changed: make(chan struct{})}
+	w := &Watcher{appID: appID, limitOf: limitOf, clock: c, cutOff: lru.New(maxCutOff), changed: make(chan struct{}), released: make(chan struct{})}
+	close(w.released)
 	if testing {
 		w.waits = make(map[*wait]struct{})
 	}
@@ -105,6 +109,21 @@ func (w *Watcher) Review() {
 	defer w.mu.Unlock()
 	close(w.changed)
 	w.changed = make(chan struct{})
+}
+
+// Hold is for a result that has arrived, but that the sidecar has not read, so that its activity is unknown. An activity
+// that reaches its limit meanwhile times out only after release, which is idempotent. Later holds do not delay it further.
+func (w *Watcher) Hold() (release func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	earlier, released := w.released, make(chan struct{})
+	w.released = released
+	return sync.OnceFunc(func() {
+		go func() {
+			<-earlier
+			close(released)
+		}()
+	})
 }
 
 // Run is one run of an activity. Its time passes only in Await and Do, which must not overlap.
@@ -129,7 +148,7 @@ func Of(ctx context.Context) *Run {
 }
 
 // Await waits until done is closed, or returns an *Error at the limit. began returns the time from which the wait
-// counts, which may move forward. A nil Run has no limit.
+// counts, which may move forward. Hold can delay the error. A nil Run has no limit.
 func (r *Run) Await(done <-chan struct{}, began func() time.Time) error {
 	if r == nil {
 		<-done
@@ -137,18 +156,25 @@ func (r *Run) Await(done <-chan struct{}, began func() time.Time) error {
 	}
 	w, own := r.watcher, &wait{task: r.task, began: began, used: r.used}
 	defer w.track(own)()
+	var held chan struct{} // w.released from when the limit was reached, or nil until then
 	for {
 		w.mu.Lock()
 		changed, limit := w.changed, w.limitOf(r.task.name)
 		var over <-chan time.Time
+		holds := cmp.Or(held, w.released)
+		held = nil
 		if limit.Duration > 0 {
 			left := limit.Duration - own.elapsed(w.clock.Now())
 			if left <= 0 {
-				w.lastTimeout = time.Now()
-				w.mu.Unlock()
-				return &Error{Activity: r.task.name, AppID: w.appID, Limit: limit}
+				held = holds
+			} else {
+				over = time.After(left)
 			}
-			over = time.After(left)
+		}
+		if isClosed(held) {
+			w.lastTimeout = time.Now()
+			w.mu.Unlock()
+			return &Error{Activity: r.task.name, AppID: w.appID, Limit: limit}
 		}
 		w.mu.Unlock()
 		select {
@@ -158,8 +184,18 @@ func (r *Run) Await(done <-chan struct{}, began func() time.Time) error {
 			w.mu.Unlock()
 			return nil
 		case <-over:
+		case <-held:
 		case <-changed:
 		}
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
 	}
 }
 
