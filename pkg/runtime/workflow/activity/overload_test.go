@@ -70,6 +70,28 @@ func TestOnlyAFailureAfterARefusalIsRepeated(t *testing.T) {
 	}
 }
 
+func TestAnErrorThatForbidsRetriesIsNotRepeatedAfterARefusal(t *testing.T) {
+	for _, failure := range []*protos.TaskFailureDetails{
+		{ErrorMessage: "declined", ErrorType: "NonRetryableError"},
+		{ErrorMessage: "declined", IsNonRetriable: true},
+	} {
+		withCluster(t, func(t *testing.T, c *cluster) {
+			var o activity.Options
+			var runs atomic.Int64
+			o = c.alone(func(*protos.ActivityRequest) *protos.ActivityResponse {
+				runs.Add(1)
+				_ = o.Load.NewRequest(t.Context()).End(new(admission.BusyError))
+				return &protos.ActivityResponse{FailureDetails: failure}
+			})
+			r := activity.New(o)
+			defer r.Close()
+			r.Start(task("e", 0, false))
+			assert.Equal(t, "shop x::1 e: declined", <-c.results)
+			assert.EqualValues(t, 1, runs.Load())
+		})
+	}
+}
+
 type oneConnection struct{}
 
 func (oneConnection) MaxInFlight() int { return 1 }

@@ -62,7 +62,7 @@ func (p Policy) MaxAttempts(activity string) int {
 func (p Policy) Pause(activity string, failed int, failure *protos.TaskFailureDetails) (pause time.Duration, ok bool) {
 	r, limit := p.retryOf(activity), p.MaxAttempts(activity)
 	exhausted := limit >= 0 && failed >= limit
-	if r == nil || exhausted || forbidsRetries(failure) || isNamed(failure, r.Except) {
+	if r == nil || exhausted || ForbidsRetries(failure) || isNamed(failure, r.Except) {
 		return 0, false
 	}
 	first := cmp.Or(time.Duration(r.Interval), defaultInterval)
@@ -74,9 +74,9 @@ func (p Policy) Pause(activity string, failed int, failure *protos.TaskFailureDe
 	return first << doublings, true
 }
 
-// forbidsRetries reports whether an activity's error says "do not retry". Python's NonRetryableError says so only by its type.
+// ForbidsRetries reports whether an activity's error says "do not retry". Python's NonRetryableError says so only by its type.
 // The flag means nothing in the error of a workflow, where the .NET SDK always sets it.
-func forbidsRetries(failure *protos.TaskFailureDetails) bool {
+func ForbidsRetries(failure *protos.TaskFailureDetails) bool {
 	return failure.GetIsNonRetriable() || hasName(failure.GetErrorType(), "NonRetryable")
 }
 
