@@ -313,7 +313,7 @@ func TestLimitEndsIfItMakesNoCallFaster(t *testing.T) {
 			if since := time.Since(began); since < 12*time.Second {
 				duration += since / 4
 			}
-			if since := time.Since(began); since > 17*time.Second && since%(2*time.Second) == 0 { // a cache hit
+			if since := time.Since(began); since == time.Second || since > 17*time.Second && since%(2*time.Second) == 0 { // a cache hit
 				duration = time.Millisecond
 			}
 			return d.takes(ctx, duration)
@@ -323,11 +323,51 @@ func TestLimitEndsIfItMakesNoCallFaster(t *testing.T) {
 	})
 }
 
+// The service takes any number of calls. For a while, it responds to none before their callers leave. Under a lowered
+// limit, calls in the order of their arrival would then all begin too late, for ever.
+func TestCallsSucceedAgainAfterASlowSpell(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newComponent("bindings.http", 0)
+		began := time.Now()
+		results := offer(t.Context(), 800, 47*time.Millisecond, func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+			defer cancel()
+			duration := 500 * time.Millisecond
+			if since := time.Since(began); since < 12*time.Second {
+				duration += since / 2
+			}
+			return d.takes(ctx, duration)
+		})
+		assert.Equal(t, 400, successes(results[400:]))
+	})
+}
+
+// The service takes any number of calls, and hangs on every sixth. The others need most of their time even when it is idle.
+func TestTimeoutsThrottleNoServiceThatIsAlwaysSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newComponent("bindings.http", 0)
+		d.declareTimeout(t, 2*time.Second)
+		var number, succeeded atomic.Int64
+		offer(t.Context(), 20, 1500*time.Millisecond, func(ctx context.Context) error {
+			succeeded.Add(int64(successes(offer(ctx, 30, 0, func(ctx context.Context) error {
+				if number.Add(1)%6 == 0 {
+					return d.takes(ctx, time.Hour)
+				}
+				return d.takes(ctx, 1700*time.Millisecond)
+			}))))
+			return nil
+		})
+		assert.EqualValues(t, 20*25, succeeded.Load())
+	})
+}
+
 // A window makes such a lull: it shrinks after the first timeouts, and grows again.
 func TestALoweredLimitOutlastsALull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDatabase(0)
-		defer d.keepBusy(t.Context(), 4)()
+		defer d.keepBusy(t.Context(), 2)()
+		time.Sleep(50 * time.Millisecond) // Calls that all end together would leave the component idle for an instant.
+		defer d.keepBusy(t.Context(), 2)()
 		require.Less(t, successes(offer(t.Context(), 800, 10*time.Millisecond, d.save)), 800)
 		time.Sleep(15 * time.Second)
 		assert.Equal(t, 800, successes(offer(t.Context(), 800, 10*time.Millisecond, d.save)))

@@ -85,9 +85,10 @@ func (q *Queue) wasCrowded(s Slot, now time.Time) bool {
 	return crowded
 }
 
-// lowerLimit follows a crowded call, unless that is from before the current limit. The caller holds q.mu.
+// lowerLimit follows a crowded call, unless that is from before the current limit. A server that needs half of that call's
+// time even when it is idle gets no limit, because waiting calls would all begin too late. The caller holds q.mu.
 func (q *Queue) lowerLimit(s Slot, now time.Time) {
-	if s.Start.After(q.lowered.since) {
+	if s.Start.After(q.lowered.since) && q.quickest < now.Sub(s.Start)/2 {
 		// A server that has served 200 calls during this one's 5 s gets 25 at a time.
 		first := max(fewCalls, (q.served-s.servedBefore)/8)
 		q.lowered = loweredLimit{calls: float64(first), first: first, since: now}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -64,6 +65,8 @@ type Queue struct {
 	served, unansweredInARow   int
 	// durations has those of the last served calls, by their number.
 	durations [initialWindow / 2]time.Duration
+	// quickest is the shortest duration of a served call since the component was last idle.
+	quickest time.Duration
 	// Until overtakingUntil, a request is overtaken once it has waited for overtakeAfter.
 	overtakingUntil time.Time
 	overtakeAfter   time.Duration
@@ -148,6 +151,7 @@ func (q *Queue) Acquire(ctx context.Context, call Call) (Slot, error) {
 		defer q.mu.Unlock()
 		if q.inFlight == 0 {
 			q.lastProgress = now
+			q.quickest = math.MaxInt64
 		}
 		err := q.start(&slot, now)
 		return slot, err
@@ -207,6 +211,7 @@ func (s Slot) Release(responded bool) (crowdedOut bool) {
 		q.served++
 		q.unansweredInARow = 0
 		q.durations[q.served%len(q.durations)] = took
+		q.quickest = min(q.quickest, took)
 		q.lastProgress = now
 		q.newestServed = later(q.newestServed, s.Start)
 		q.lowered.raise(s, took)
@@ -218,7 +223,7 @@ func (s Slot) Release(responded bool) (crowdedOut bool) {
 		if isRepeated && crowded {
 			q.lowerLimit(s, now)
 		}
-		if isRepeated && works && beganTooLate && s.Fresh {
+		if isRepeated && beganTooLate && s.Fresh { // also if the server seems silent, which late calls alone can cause
 			q.overtake(s.waited/2, now)
 		}
 		crowdedOut = works && s.timeout > 0 && (crowded || beganTooLate && s.waited > took || !q.fits(s.inFlight))
