@@ -200,7 +200,7 @@ func New(o Options) *Block {
 		Reread: func(ctx context.Context, instanceID, executionID string, taskID int32) (*protos.ActivityInvocation, error) {
 			return b.engine.Reread(ctx, instanceID, executionID, taskID)
 		},
-		Reserve: b.reserveSlot, Load: o.Load, HoldTimeouts: b.watcher.Hold, Hashed: b.hashed, Limits: b.activityLimits, Limiter: b.limiter,
+		Reserve: b.reserveSlot, Load: o.Load, Failures: b.failurePolicy, HoldTimeouts: b.watcher.Hold, Hashed: b.hashed, Limits: b.activityLimits, Limiter: b.limiter,
 		Reports:  func(ctx context.Context, appID string) []slots.Report { return b.slotReports(ctx, "")(appID) },
 		Balanced: func() bool { return b.config.Load().FeatureEnabled("WorkflowsClusteredDeployment") },
 		Access:   o.Access, Signer: o.Signer, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,

@@ -31,6 +31,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/limiter"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 	"github.com/hyperdapr/dapr/pkg/testapi"
@@ -133,6 +134,8 @@ type Options struct {
 	Reread func(ctx context.Context, instanceID, executionID string, taskID int32) (*protos.ActivityInvocation, error)
 	// Load has the memory limit of the sidecar, and paces the activities that pass Reserve. It may be nil.
 	Load *admission.Load
+	// Failures returns the settings of this app, which say what no overload may repeat. It must not block, and may be nil.
+	Failures func() failures.Policy
 	// HoldTimeouts keeps activities from timing out until release is called, which must be idempotent. The Runner calls it
 	// for each result that may have to wait for memory. It must not block, and may be nil.
 	HoldTimeouts func() (release func())

@@ -13,8 +13,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 )
 
 // codeWorker runs a function as each activity.
@@ -71,9 +73,11 @@ func TestOnlyAFailureAfterARefusalIsRepeated(t *testing.T) {
 }
 
 func TestAnErrorThatForbidsRetriesIsNotRepeatedAfterARefusal(t *testing.T) {
-	for _, failure := range []*protos.TaskFailureDetails{
-		{ErrorMessage: "declined", ErrorType: "NonRetryableError"},
-		{ErrorMessage: "declined", IsNonRetriable: true},
+	for failure, retries := range map[*protos.TaskFailureDetails][]resource.ActivityRetry{
+		{ErrorMessage: "declined", ErrorType: "NonRetryableError"}: nil,
+		{ErrorMessage: "declined", IsNonRetriable: true}:           nil,
+		{ErrorMessage: "declined", ErrorType: "Declined"}:          {{Except: []string{"Declined"}}},
+		{ErrorMessage: "declined"}:                                 {{MaxAttempts: new(1)}},
 	} {
 		withCluster(t, func(t *testing.T, c *cluster) {
 			var o activity.Options
@@ -83,6 +87,7 @@ func TestAnErrorThatForbidsRetriesIsNotRepeatedAfterARefusal(t *testing.T) {
 				_ = o.Load.NewRequest(t.Context()).End(new(admission.BusyError))
 				return &protos.ActivityResponse{FailureDetails: failure}
 			})
+			o.Failures = func() failures.Policy { return failures.Policy{Retries: retries} }
 			r := activity.New(o)
 			defer r.Close()
 			r.Start(task("e", 0, false))

@@ -11,7 +11,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 )
 
 const (
@@ -84,6 +83,9 @@ func (e *executor) runObserved(ctx context.Context, appID string, req *protos.Ac
 		return nil, err
 	}
 	p.result.observe(len(res.GetResult().GetValue()))
+	if failure := res.GetFailureDetails(); failure != nil && e.o.Failures != nil && e.o.Failures().Forbids(req.GetName(), failure) {
+		run = admission.Watch{} // No overload excuses it.
+	}
 	return res, e.excuse(ctx, taskRef{appID, req.GetWorkflowInstance().GetInstanceId(), req.GetTaskId()}, run, res.GetFailureDetails())
 }
 
@@ -95,10 +97,9 @@ type taskRef struct {
 
 // excuse returns a temporary error in place of a failure, which may be nil, if this sidecar has refused a request during
 // the run. The owner then repeats the activity, and the workflow sees nothing. The failure's text does not matter,
-// because SDKs replace it, but an error that says "do not retry" is obeyed. The task keeps its slot until the overload
-// has passed, so that no other begins in vain.
+// because SDKs replace it. The task keeps its slot until the overload has passed, so that no other begins in vain.
 func (e *executor) excuse(ctx context.Context, task taskRef, run admission.Watch, failure *protos.TaskFailureDetails) error {
-	if failure != nil && run.Overloaded() && !failures.ForbidsRetries(failure) {
+	if failure != nil && run.Overloaded() {
 		known, _ := e.excused.Get(task)
 		excuses, _ := known.(admission.Excuses)
 		err := fmt.Errorf("the activity has failed with %.300q; %w", workflowhistory.FailureText(failure), admission.ErrOverloaded)

@@ -62,7 +62,7 @@ func (p Policy) MaxAttempts(activity string) int {
 func (p Policy) Pause(activity string, failed int, failure *protos.TaskFailureDetails) (pause time.Duration, ok bool) {
 	r, limit := p.retryOf(activity), p.MaxAttempts(activity)
 	exhausted := limit >= 0 && failed >= limit
-	if r == nil || exhausted || ForbidsRetries(failure) || isNamed(failure, r.Except) {
+	if r == nil || exhausted || p.Forbids(activity, failure) {
 		return 0, false
 	}
 	first := cmp.Or(time.Duration(r.Interval), defaultInterval)
@@ -74,9 +74,12 @@ func (p Policy) Pause(activity string, failed int, failure *protos.TaskFailureDe
 	return first << doublings, true
 }
 
-// ForbidsRetries reports whether an activity's error says "do not retry". Python's NonRetryableError says so only by its type.
+// Forbids reports whether the error of an activity or its entry says "do not retry". Python's NonRetryableError says so only by its type.
 // The flag means nothing in the error of a workflow, where the .NET SDK always sets it.
-func ForbidsRetries(failure *protos.TaskFailureDetails) bool {
+func (p Policy) Forbids(activity string, failure *protos.TaskFailureDetails) bool {
+	if r := p.retryOf(activity); r != nil && (p.MaxAttempts(activity) == 1 || isNamed(failure, r.Except)) {
+		return true
+	}
 	return failure.GetIsNonRetriable() || hasName(failure.GetErrorType(), "NonRetryable")
 }
 
