@@ -6,6 +6,7 @@ import (
 	"io"
 	"regexp"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
@@ -14,7 +15,10 @@ import (
 // Console merges the output of several programs line by line. Each line gets the prefix
 // of its program. The console also writes the lines to log files.
 type Console struct {
-	mu sync.Mutex
+	// mu protects the screen, and logging the logs and OnLine. A blocked screen must not hold up a line that it does not get.
+	mu, logging sync.Mutex
+	// offered is closed when the last line of Offer has appeared.
+	offered atomic.Pointer[chan struct{}]
 	// open is the output whose incomplete last line is on the screen, such as a prompt.
 	open *Output
 	// Color tells that the screen supports colours.
@@ -130,22 +134,24 @@ func (o *Output) emit(line []byte) {
 	if !log {
 		return
 	}
-	c := o.Console
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	if show && o.Filter != nil {
 		style, show = o.Filter(plain)
 	}
-	switch {
-	case !show, o.Raw:
-	case c.open == o:
-		fmt.Fprintf(o.Screen, "%s\n", line[min(o.shown, len(line)):])
-		c.open = nil
-	default:
-		c.breakLine()
-		fmt.Fprintf(o.Screen, "%s%s\n", c.paint(o.Style, o.Prefix), c.paint(style, string(line)))
+	c := o.Console
+	if show && !o.Raw {
+		c.mu.Lock()
+		defer c.mu.Unlock() // the logs get the lines in the order of the screen
+		if c.open == o {
+			fmt.Fprintf(o.Screen, "%s\n", line[min(o.shown, len(line)):])
+			c.open = nil
+		} else {
+			c.breakLine()
+			fmt.Fprintf(o.Screen, "%s%s\n", c.paint(o.Style, o.Prefix), c.paint(style, string(line)))
+		}
 	}
 	o.shown = 0
+	c.logging.Lock()
+	defer c.logging.Unlock()
 	fmt.Fprintf(o.Log, "%s\n", plain)
 	fmt.Fprintf(o.Merged, "%s%s\n", o.Prefix, plain)
 	if o.OnLine != nil {
@@ -215,10 +221,23 @@ func (c *Console) Say(line func(string, ...any), format string, args ...any) {
 	attempt(func() { c.between(func() { line(format, args...) }) })
 }
 
+// Offer is Say for a line that nobody waits for. It drops the line if the terminal is still blocked by an earlier one.
+func (c *Console) Offer(line func(string, ...any), format string, args ...any) {
+	if last := c.offered.Load(); last != nil {
+		select {
+		case <-*last:
+		default:
+			return
+		}
+	}
+	done := attempt(func() { c.between(func() { line(format, args...) }) })
+	c.offered.Store(&done)
+}
+
 // attempt waits until show returns, but not longer than drainTimeout. A terminal can be blocked, for
-// example by Ctrl-S, and the apps must start and end all the same.
-func attempt(show func()) {
-	done := make(chan struct{})
+// example by Ctrl-S, and the apps must start and end all the same. done is closed when show has returned.
+func attempt(show func()) (done chan struct{}) {
+	done = make(chan struct{})
 	go func() {
 		show()
 		close(done)
@@ -227,6 +246,7 @@ func attempt(show func()) {
 	case <-done:
 	case <-time.After(drainTimeout):
 	}
+	return done
 }
 
 // CloseOutputs shows the incomplete last lines.

@@ -68,9 +68,10 @@ func (c consoleReporter) Failure(format string, args ...any) {
 	c.say(c.report.Failure, format, args...)
 }
 
-// say survives a closed pipe. Advice can come at any time, and a script may have stopped reading when the apps were up.
+// say survives a closed or full pipe. Advice can come at any time, and a script may have stopped reading when the apps
+// were up.
 func (c consoleReporter) say(line func(string, ...any), format string, args ...any) {
-	c.console.Say(func(format string, args ...any) {
+	c.console.Offer(func(format string, args ...any) {
 		stop := signals.SurviveClosedPipe()
 		defer stop()
 		line(format, args...)

@@ -4,9 +4,11 @@ package runner
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -33,4 +35,37 @@ func TestAdviceThatNobodyReadsDoesNotEndTheRun(t *testing.T) {
 	cmd.Env = append(os.Environ(), variable+"=true")
 	cmd.Stdout = writer
 	require.NoError(t, cmd.Run())
+}
+
+// blockedReporter is a full pipe, until the channel is closed.
+type blockedReporter struct {
+	Reporter
+	read <-chan struct{}
+}
+
+func (r blockedReporter) Warning(string, ...any) { <-r.read }
+
+func TestAdviceThatNobodyReadsDoesNotHoldUpASidecar(t *testing.T) {
+	read := make(chan struct{})
+	defer close(read)
+	console := new(logs.Console)
+	report := consoleReporter{console, blockedReporter{read: read}}
+	sidecar := &logs.Output{Console: console, Filter: logs.HideAll, Log: io.Discard, Merged: io.Discard}
+	sidecar.Intercept = func(line string) (show, log bool) {
+		report.Warning("%s", line)
+		return false, true
+	}
+
+	written := make(chan struct{})
+	go func() {
+		defer close(written)
+		for range 100 {
+			fmt.Fprintln(sidecar, "a call has failed")
+		}
+	}()
+	select {
+	case <-written:
+	case <-time.After(20 * time.Second):
+		t.Fatal("the output of the sidecar is blocked")
+	}
 }

@@ -64,7 +64,7 @@ func (s *PrivateSidecar) start(ctx context.Context) error {
 		_ = json.Unmarshal([]byte(line), &entry) // a panic is not JSON, and stays as it is
 		r.lastLine.Store(&entry.Msg)
 		if entry.Level != "fatal" { // the error about the sidecar's end has that line
-			r.Report.Warning("Sidecar: %s", entry.Msg)
+			r.say(r.Report.Warning, "Sidecar: %s", entry.Msg)
 		}
 	}
 	r.outputs = append(r.outputs, out)

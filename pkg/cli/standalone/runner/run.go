@@ -325,7 +325,7 @@ func (r *run) startSidecar() error {
 		out.OnLine = func(line string) {
 			r.lastLine.Store(&line)
 			if summary := logs.Summary(line); summary != "" {
-				go r.say(r.Report.Info, "%sDapr is ready with %s", r.label, summary) // the console is locked during OnLine
+				go r.say(r.Report.Info, "%sDapr is ready with %s", r.label, summary) // the console may be locked during OnLine
 			}
 		}
 	}
