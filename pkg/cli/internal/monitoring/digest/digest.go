@@ -28,8 +28,9 @@ type Digest struct {
 	// RunFile is the path of a run file whose changes are reported, or "".
 	RunFile string
 
-	apps   []runner.RunOptions
-	report runner.Reporter
+	apps    []runner.RunOptions
+	report  runner.Reporter
+	secrets secrets
 
 	mu       sync.Mutex
 	problems problems
@@ -171,11 +172,13 @@ func (d *Digest) show(p problem) {
 	d.mu.Lock()
 	isNew := d.problems.add(p, time.Now())
 	d.mu.Unlock()
-	switch {
-	case !isNew:
-	case p.isHint:
+	if !isNew {
+		return
+	}
+	p.text = d.secrets.hide(d.apps, p.text)
+	if p.isHint {
 		d.report.Info("%s", p.lines())
-	default:
+	} else {
 		d.report.Warning("%s", p.lines())
 	}
 }
@@ -185,6 +188,6 @@ func (d *Digest) sumUp(now time.Time) {
 	summaries := d.problems.due(now)
 	d.mu.Unlock()
 	for _, text := range summaries {
-		d.report.Warning("%s", text)
+		d.report.Warning("%s", d.secrets.hide(d.apps, text))
 	}
 }

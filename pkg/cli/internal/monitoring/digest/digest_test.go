@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -156,6 +158,31 @@ func TestAWorkerMayConnectBeforeItsAppListens(t *testing.T) {
 	inBothFormats(t, func(r *require.Assertions, s *terminal) {
 		s.notify(notice.Notice{Kind: notice.Lasting, Symptom: &symptom.Symptom{Subject: symptom.Subject{Kind: symptom.UnreadyWorker}, Error: "why"}})
 		r.Empty(s.after(time.Minute))
+	})
+}
+
+func TestTheSecretsOfTheProjectAreHidden(t *testing.T) {
+	const store = `{"apiVersion": "dapr.io/v1alpha1", "kind": "Component", "metadata": {"name": "secrets"},
+		"spec": {"type": "secretstores.local.file", "metadata": [{"name": "secretsFile", "value": "secrets.json"}]}}`
+	dir, resources := t.TempDir(), t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(resources, "store.yaml"), []byte(store), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "secrets.json"), []byte(`{"db": "from-a-store"}`), 0o600))
+	shop := runner.RunOptions{AppID: "shop", Dir: dir, ResourcesPaths: []string{resources}, Env: []string{"BOT_TOKEN=from-a-variable"}}
+
+	synctest.Test(t, func(t *testing.T) {
+		s := &terminal{app: "shop", lines: make(chan string, 100)}
+		s.log = telemetry.NewLogger(s, telemetry.LogOptions{})
+		stop := s.digest.Open(t.Context(), []runner.RunOptions{shop}, s)
+		defer stop()
+		for range 2 {
+			s.notify(notice.Notice{Kind: notice.Failure, Title: "a call has failed", Cause: "cannot log in with from-a-store"})
+		}
+		s.log.Warn("event dropped", "error", "cannot reach /botfrom-a-variable/send")
+		require.Equal(t, []string{
+			"shop: a call has failed: cannot log in with ***",
+			"shop: event dropped: cannot reach /bot***/send",
+			"shop: at least 1 more time: a call has failed: cannot log in with ***",
+		}, s.after(time.Minute))
 	})
 }
 

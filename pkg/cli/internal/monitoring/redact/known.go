@@ -33,22 +33,51 @@ const (
 // New returns a Redactor that knows the secrets in an environment of entries NAME=VALUE, and in directories with their
 // subdirectories: the credentials in components, .env files and run files, and the content of local secret stores.
 func New(env []string, dirs ...string) Redactor {
+	k := knownIn(env)
+	queue := slices.Clone(dirs)
+	for i := 0; i < len(queue) && i < maxDirs; i++ {
+		files, subdirs, _ := yamlfile.List(queue[i]) // what cannot be read here, a sidecar of this user cannot read
+		for _, file := range files {
+			text, _ := textfile.Read(file) // no sidecar has loaded it
+			k.readRunFile(file, text)
+			k.readComponents(file, text)
+		}
+		EachVariable(queue[i], k.variable)
+		queue = append(queue, slices.DeleteFunc(subdirs, resource.IsForeignFolder)...)
+	}
+	k.readStores(queue[:min(len(queue), maxDirs)])
+	return k.redactor()
+}
+
+// OfApps is New for apps whose variables, working directories and directories of resources are known. It reads neither
+// subdirectories nor run files, which may name a pipe.
+func OfApps(env, dirs, resourceDirs []string) Redactor {
+	k := knownIn(env)
+	for _, dir := range resourceDirs {
+		files, _, _ := yamlfile.List(dir) // the sidecar reports what cannot be read
+		for _, file := range files {
+			text, _ := textfile.Read(file)
+			k.readComponents(file, text)
+		}
+	}
+	for _, dir := range dirs {
+		EachVariable(dir, k.variable)
+	}
+	k.readStores(dirs)
+	return k.redactor()
+}
+
+func knownIn(env []string) *known {
 	k := &known{env: map[string]string{}}
 	for _, entry := range env {
 		name, value, _ := strings.Cut(entry, "=")
 		k.env[name] = value
 		k.variable(name, value)
 	}
-	queue := slices.Clone(dirs)
-	for i := 0; i < len(queue) && i < maxDirs; i++ {
-		files, subdirs, _ := yamlfile.List(queue[i]) // what cannot be read here, a sidecar of this user cannot read
-		for _, file := range files {
-			k.readYAML(file)
-		}
-		EachVariable(queue[i], k.variable)
-		queue = append(queue, slices.DeleteFunc(subdirs, resource.IsForeignFolder)...)
-	}
-	k.readStores(queue[:min(len(queue), maxDirs)])
+	return k
+}
+
+func (k *known) redactor() Redactor {
 	// To mask a password such as "postgres" would garble every response, and the gaps would give it away.
 	public := strings.ToLower(strings.Join(k.public, " "))
 	return Redactor{secrettext.InAnyEncoding(slices.DeleteFunc(k.secrets, func(secret string) bool { return strings.Contains(public, secret) }))}
@@ -109,7 +138,7 @@ func EachVariable(dir string, visit func(name, value string)) {
 			continue
 		}
 		path := filepath.Join(dir, entry.Name())
-		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // password managers put a pipe there, which would block
+		if !isRegular(path) {
 			continue
 		}
 		text, _ := envfile.Read(path)
@@ -121,8 +150,13 @@ func EachVariable(dir string, visit func(name, value string)) {
 	}
 }
 
-func (k *known) readYAML(path string) {
-	text, _ := textfile.Read(path) // no sidecar has loaded it
+// isRegular is false for the pipe that a password manager puts in place of a file. Reading that could block.
+func isRegular(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
+func (k *known) readRunFile(path string, text []byte) {
 	if bytes.Contains(text, []byte("appDirPath")) {
 		_, _ = runfile.Source{Path: path, Home: k.env["HOME"]}.Read(func(app *runfile.App) error { // the apps without mistakes count
 			for _, entry := range app.Env {
@@ -132,6 +166,9 @@ func (k *known) readYAML(path string) {
 			return nil
 		})
 	}
+}
+
+func (k *known) readComponents(path string, text []byte) {
 	if !bytes.Contains(text, []byte("dapr.io/")) {
 		return
 	}
@@ -169,7 +206,10 @@ func (k *known) readStores(dirs []string) {
 	}
 	slices.Sort(paths)
 	for _, path := range slices.Compact(paths) {
-		secrets, _ := secretsfile.Read(secretsfile.Settings{SecretsFile: path, NestedSeparator: ":"}) // most of these paths are wrong
+		if !isRegular(path) { // most of these paths are wrong
+			continue
+		}
+		secrets, _ := secretsfile.Read(secretsfile.Settings{SecretsFile: path, NestedSeparator: ":"}) // its sidecar reports a mistake
 		for _, values := range secrets {
 			for _, value := range values {
 				k.secret(value)

@@ -1,5 +1,5 @@
-// Package redact removes secrets from the JSON and the text that "dapr mcp" shows. It collects the secrets of a project
-// from its files and variables, and package secrettext replaces them.
+// Package redact removes secrets from the JSON and the text that "dapr mcp" and "dapr run" show. It collects the secrets
+// of a project from its files and variables, and package secrettext replaces them.
 package redact
 
 import (
@@ -27,6 +27,9 @@ type Redactor struct{ known *secrettext.Values }
 func (r Redactor) Text(text string) string {
 	return copier{Redactor: r, limit: math.MaxInt32 / 4}.text(text)
 }
+
+// Known returns the text without the secrets whose values are known. Unlike Text, it hides nothing for its form.
+func (r Redactor) Known(text string) string { return r.known.Hide(text) }
 
 // plain is Text for what is not JSON.
 func (r Redactor) plain(text string) string {

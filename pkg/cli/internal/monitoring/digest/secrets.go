@@ -1,0 +1,41 @@
+package digest
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/redact"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
+)
+
+// secretsTTL is how long the secrets of a run are not read again. The user may edit their files at any time.
+const secretsTTL = 2 * time.Second
+
+// secrets knows the secrets in the variables and files of a run. An app's error can quote them, and the sidecar recognizes
+// only those that have the form of a credential. The zero value is ready.
+type secrets struct {
+	mu       sync.Mutex
+	redactor redact.Redactor
+	read     time.Time
+}
+
+// hide returns the text without the secrets of the apps.
+func (s *secrets) hide(apps []runner.RunOptions, text string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.read) > secretsTTL {
+		var env, dirs, resourceDirs []string
+		for _, app := range apps {
+			env = append(env, app.Env...)
+			dirs = append(dirs, cmp.Or(app.Dir, "."))
+			resourceDirs = append(resourceDirs, app.ResourcesPaths...)
+		}
+		s.redactor = redact.OfApps(env, distinct(dirs), distinct(resourceDirs))
+		s.read = time.Now()
+	}
+	return s.redactor.Known(text)
+}
+
+func distinct(paths []string) []string { return slices.Compact(slices.Sorted(slices.Values(paths))) }
