@@ -37,8 +37,6 @@ func (d *Digest) isNews(app *runner.RunOptions, s symptom.Symptom) bool {
 	switch s.Kind {
 	case symptom.Calls, symptom.Actor, symptom.Reminders, symptom.Activity, symptom.Jobs, symptom.Refused, symptom.Logged, symptom.Dropped:
 		return false
-	case symptom.UnreadyWorker: // Many healthy apps connect before they listen, and the run itself watches the port.
-		return false
 	case symptom.Scope:
 		return d.app(s.Name) == nil && !slices.ContainsFunc(running(app), func(i instances.Instance) bool { return i.AppID == s.Name })
 	default:

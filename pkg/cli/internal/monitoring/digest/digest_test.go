@@ -154,10 +154,10 @@ func TestOnlyAScopeOfNoAppIsAMistake(t *testing.T) {
 	})
 }
 
-func TestAWorkerMayConnectBeforeItsAppListens(t *testing.T) {
+func TestAWorkerWhoseAppDoesNotListenIsShown(t *testing.T) {
 	inBothFormats(t, func(r *require.Assertions, s *terminal) {
 		s.notify(notice.Notice{Kind: notice.Lasting, Symptom: &symptom.Symptom{Subject: symptom.Subject{Kind: symptom.UnreadyWorker}, Error: "why"}})
-		r.Empty(s.after(time.Minute))
+		r.Equal([]string{"shop: A replica of shop has a workflow worker, but is not ready: why"}, s.after(time.Minute))
 	})
 }
 

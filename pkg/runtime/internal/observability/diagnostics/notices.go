@@ -1,6 +1,7 @@
 package diagnostics
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -46,6 +47,8 @@ type notifier struct {
 	// Recorder.asking protects the rest. lasting has the symptoms of the last survey.
 	surveyed, alertUntil time.Time
 	lasting              map[symptom.Subject]bool
+	// unreadySince is the first of the surveys in a row that have found an unready worker, or zero.
+	unreadySince time.Time
 }
 
 // EnableNotices makes the Recorder write notices to log. Call it before the sidecar runs.
@@ -136,7 +139,15 @@ func (r *Recorder) notifyOfSymptoms(ctx context.Context) {
 	}
 	r.notifier.surveyed = now
 	current := make(map[symptom.Subject]bool)
+	var unreadySince time.Time
 	for _, s := range r.reportWith(r.askSources(context.WithValue(ctx, unaskedKey{}, true))).Symptoms {
+		if s.Kind == symptom.UnreadyWorker { // Many healthy apps connect before they listen.
+			unreadySince = cmp.Or(r.notifier.unreadySince, now)
+			if now.Sub(unreadySince) < symptom.Patience {
+				r.Expect()
+				continue
+			}
+		}
 		current[s.Subject] = true
 		if !r.notifier.lasting[s.Subject] && ctx.Err() == nil {
 			s.Error = secrettext.MaskOutput(s.Error)
@@ -144,6 +155,7 @@ func (r *Recorder) notifyOfSymptoms(ctx context.Context) {
 		}
 	}
 	r.notifier.lasting = current
+	r.notifier.unreadySince = unreadySince
 }
 
 type outageKey struct{}

@@ -66,3 +66,22 @@ func TestANoticeHidesKeysButNoPathsOrIDs(t *testing.T) {
 	require.Contains(t, out.String(), place)
 	require.NotContains(t, out.String(), fake)
 }
+
+func TestAWorkerMayConnectSomeTimeBeforeItsAppListens(t *testing.T) {
+	for late, notices := range map[time.Duration]int{25 * time.Second: 0, time.Hour: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			r, out := notifying()
+			listens := time.Now().Add(late)
+			r.AddSource(func(context.Context) []symptom.Symptom {
+				if time.Now().After(listens) {
+					return nil
+				}
+				return []symptom.Symptom{{Subject: symptom.Subject{Kind: symptom.UnreadyWorker}}}
+			})
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			r.Work(ctx)
+			require.Equal(t, notices, strings.Count(out.String(), string(symptom.UnreadyWorker)))
+		})
+	}
+}
