@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -58,21 +57,8 @@ func (b *Block) notify(name, method string, failure int, err error) {
 	if n.Kind == notice.Hint {
 		n.Title = "a call of " + name + " has found nothing"
 	}
-	n.Cause = strings.ReplaceAll(cmp.Or(err, statusError(method, failure)).Error(), method, withoutTokens(method))
+	n.Cause = strings.ReplaceAll(cmp.Or(err, statusError(method, failure)).Error(), method, secrettext.MaskPath(method))
 	b.o.Symptoms.Notify(n)
-}
-
-// longWord matches the parts of a path that are long enough for a token.
-var longWord = regexp.MustCompile(`[\w-]{20,}`)
-
-// withoutTokens hides the long words of a path that have a digit. The key of a webhook has no other mark.
-func withoutTokens(path string) string {
-	return longWord.ReplaceAllStringFunc(path, func(word string) string {
-		if strings.ContainsAny(word, "0123456789") {
-			return secrettext.Placeholder
-		}
-		return word
-	})
 }
 
 // recordProxied is record for a gRPC call, whose error is a status.

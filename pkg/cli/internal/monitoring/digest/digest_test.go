@@ -186,6 +186,16 @@ func TestTheSecretsOfTheProjectAreHidden(t *testing.T) {
 	})
 }
 
+func TestTheTokensOfAURLAreHidden(t *testing.T) {
+	inBothFormats(t, func(r *require.Assertions, s *terminal) {
+		const token = "x7Kq9ZtLmN2vB4cD8fGh1JkP"
+		s.log.Warn("API call failed", "path", "/v1.0/invoke/hooks/method/"+token, "error", `Post "https://hooks-of-the-shop-in-eu-1.test/T01/`+token+`?code=`+token+`": EOF`)
+		r.Equal([]string{
+			`shop: API call failed (path /v1.0/invoke/hooks/method/***): Post "https://hooks-of-the-shop-in-eu-1.test/T01/***?code=***": EOF`,
+		}, s.after(0))
+	})
+}
+
 func TestOtherLinesAreLeftAlone(t *testing.T) {
 	inBothFormats(t, func(r *require.Assertions, s *terminal) {
 		s.log.Info("level=warning scope=" + notice.Scope)

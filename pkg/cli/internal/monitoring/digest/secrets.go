@@ -2,16 +2,21 @@ package digest
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/redact"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secrettext"
 )
 
 // secretsTTL is how long the secrets of a run are not read again. The user may edit their files at any time.
 const secretsTTL = 2 * time.Second
+
+// urlPath matches a URL or a path of the sidecar's API. Its groups are the origin or the version, and the rest.
+var urlPath = regexp.MustCompile(`(https?://[^\s/]+|/v1\.0[\w-]*)(/\S+)`)
 
 // secrets knows the secrets in the variables and files of a run. An app's error can quote them, and the sidecar recognizes
 // only those that have the form of a credential. The zero value is ready.
@@ -21,7 +26,7 @@ type secrets struct {
 	read     time.Time
 }
 
-// hide returns the text without the secrets of the apps.
+// hide returns the text without the secrets of the apps, and without the tokens in URLs.
 func (s *secrets) hide(apps []runner.RunOptions, text string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -35,7 +40,10 @@ func (s *secrets) hide(apps []runner.RunOptions, text string) string {
 		s.redactor = redact.OfApps(env, distinct(dirs), distinct(resourceDirs))
 		s.read = time.Now()
 	}
-	return s.redactor.Known(text)
+	return urlPath.ReplaceAllStringFunc(s.redactor.Known(text), func(url string) string {
+		parts := urlPath.FindStringSubmatch(url)
+		return parts[1] + secrettext.MaskPath(parts[2])
+	})
 }
 
 func distinct(paths []string) []string { return slices.Compact(slices.Sorted(slices.Values(paths))) }
