@@ -97,6 +97,34 @@ func TestContinueAsNewWaitsForTheEventsOfEarlierTurns(t *testing.T) {
 	})
 }
 
+// The receiver has continued as new, so it would not recognize a repetition.
+func TestAnOutageOfTheStoreRepeatsNoSentEvent(t *testing.T) {
+	workflows := forwarding(nil)
+	workflows["w"] = func(c *task.WorkflowContext) (any, error) { return nil, c.CallActivity("install").Await(nil) }
+	withSDK(t, goSDK, workflows, func(t *testing.T, env *environment) {
+		env.sdk = func(past, news []*protos.HistoryEvent, replay replay) *protos.WorkflowResponse {
+			return replay(slices.DeleteFunc(slices.Clone(past), func(e *protos.HistoryEvent) bool { return e.GetEventSent() != nil }), news)
+		}
+		env.respond = func(_ context.Context, res *protos.WorkflowResponse) error {
+			if slices.ContainsFunc(res.GetActions(), func(a *protos.WorkflowAction) bool { return a.GetScheduleTask() != nil }) {
+				send := &protos.SendEventAction{Instance: &protos.WorkflowInstance{InstanceId: "b"}, Name: "go", Data: text("5")}
+				res.Actions = append(res.Actions, &protos.WorkflowAction{Id: 9, WorkflowActionType: &protos.WorkflowAction_SendEvent{SendEvent: send}})
+			}
+			return nil
+		}
+		require.NoError(t, env.create("total", "b"))
+		require.NoError(t, env.create("w", "a"))
+		time.Sleep(50 * time.Millisecond) // The sender has yet to commit its checkpoint.
+		require.NoError(t, env.raise("b", "go", 1))
+		time.Sleep(50 * time.Millisecond)
+		env.inject(func(int) fault { return refused })
+		time.Sleep(20 * time.Second)
+		env.inject(nil)
+		require.Equal(t, "COMPLETED", env.status("a", time.Hour))
+		assert.Equal(t, "6", env.get("b").GetInput().GetValue())
+	})
+}
+
 func TestARepeatedTurnHasTheSameExecutionIDs(t *testing.T) {
 	workflows := forwarding(func(*task.WorkflowContext, int) error { return nil })
 	atEveryWrite(t, 1, []fault{refused, killedBefore}, func(t *testing.T, arm func(*environment)) {

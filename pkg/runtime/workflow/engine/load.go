@@ -100,12 +100,12 @@ func (in *instance) load() error {
 	if !rec.Exists() {
 		return nil
 	}
-	return in.repair(damage, changed || in.outbox.awaitsCheckpoint())
+	return in.repair(damage, changed)
 }
 
 // repair fails an unfinished instance whose loaded record is unusable, and otherwise sends the work that may not have
-// been sent. damage is the error that came with the record, or nil. changed says that the store may not have what this
-// sidecar has last seen, because of a failed write, another writer, or a restore.
+// been sent. damage is the error that came with the record, or nil. changed says that the record is not the one that
+// this sidecar has last seen, because of a write that seemed to fail, another writer, or a restore.
 func (in *instance) repair(damage error, changed bool) error {
 	d := in.data
 	unfinished := d.index.Ended == nil
@@ -133,6 +133,9 @@ func (in *instance) repair(damage error, changed bool) error {
 	}
 	if changed && d.working() {
 		return in.redispatch()
+	}
+	if in.outbox.awaitsCheckpoint() && d.working() {
+		in.outbox.resendUnconfirmed()
 	}
 	return nil
 }

@@ -45,6 +45,13 @@ func (o *outbox) resend() {
 	o.sendJoin()
 }
 
+// resendUnconfirmed sends the messages again whose effects a failover of the store may have lost. The write that has failed
+// is more often a plain outage, so it repeats only those that their receivers always recognize.
+func (o *outbox) resendUnconfirmed() {
+	o.sendOwed(owed.Change{From: owed.Unknown, To: o.data.phase(), OnlyChildren: true})
+	o.sendJoin()
+}
+
 // sendOwed starts and stops work after a commit, or for a recovery.
 func (o *outbox) sendOwed(c owed.Change) {
 	d := o.data

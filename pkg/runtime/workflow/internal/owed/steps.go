@@ -26,6 +26,8 @@ type Change struct {
 	From, To Phase
 	// Reopens says that a retry has removed failures, so that children are awaited again.
 	Reopens bool
+	// OnlyChildren says that a recovery sends neither activities nor events again, because their sender knows that they have left.
+	OnlyChildren bool
 	// Events are appended to the history, and Attempts begin.
 	Events   []*protos.HistoryEvent
 	Attempts failures.Attempts
@@ -60,6 +62,7 @@ func (c Change) starts(k Kind) bool { return c.To.Duty(k).resends() || c.To.Duty
 func (c Change) releases(k Kind) bool {
 	endsInQueue := c.From == Queued && c.Ends()
 	wereSent := c.From.Duty(k).resends() && (k != Child || !c.Reopens)
+	wereSent = wereSent || c.OnlyChildren && k != Child
 	return c.To.Duty(k).resends() && !wereSent && !endsInQueue
 }
 
