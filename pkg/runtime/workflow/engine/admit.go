@@ -86,7 +86,7 @@ func (in *instance) admitResult(r *request, execution string, result *event) err
 		if d.savesLate() && d.hasWaitingResult(id) && len(d.unsaved) > 0 {
 			return errParked // A repetition must not be acknowledged before the original is committed.
 		}
-		awaited = d.savesLate() && in.isFinal(result) && !d.hasWaitingResult(id) && in.verifyResult(r, result) == nil
+		awaited = d.savesLate() && raised.IsNeededLate(result) && !d.hasWaitingResult(id) && in.verifyResult(r, result) == nil
 	}
 	if !awaited {
 		in.outbox.forgetActivity(execution, id)

@@ -15,16 +15,6 @@ func (d *mutableState) savesLate() bool {
 	return d.phase() == owed.Failed && !d.rec.Damaged() && !d.terminating
 }
 
-// isFinal reports whether a result ends its step: a success, or the failure of an activity that activityRetries does not repeat.
-func (in *instance) isFinal(result *event) bool {
-	failed := result.GetTaskFailed()
-	if failed == nil {
-		return raised.IsSuccess(result)
-	}
-	_, repeats := in.engine.opts.Failures().Pause(in.data.activityName(failed.GetTaskScheduledId()), 1, failed.GetFailureDetails())
-	return !repeats
-}
-
 // saveLate leaves the late events in the inbox if the transaction fails the instance.
 func (tx *transaction) saveLate(d *mutableState, overflows bool) {
 	if owed.PhaseOf(workflowhistory.ProgressOf(tx.History), record.Ticket{}) != owed.Failed || d.rec.Damaged() {

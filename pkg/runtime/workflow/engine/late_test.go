@@ -109,6 +109,39 @@ func TestALateFailureWithAttemptsLeftNeverReachesTheWorkflow(t *testing.T) {
 	})
 }
 
+func TestARetryContinuesTheAttemptsOfABackgroundActivity(t *testing.T) {
+	for name, c := range map[string]struct {
+		charges      int // With jitter, an attempt begins every 0.75 seconds. Each invoice takes installTime.
+		invoicePause time.Duration
+		retries      int
+	}{
+		"its first attempt fails late": {1, time.Hour, 1},
+		"it pauses at the failure":     {100, time.Hour, 1},
+		"its last attempt fails late":  {100, time.Millisecond, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withEachSDK(t, relatives(), func(t *testing.T, env *environment) {
+				env.outage.begin(1, "fail")
+				env.outage.settings.Store(failures.Policy{Retries: []resource.ActivityRetry{
+					{Name: "charge", MaxAttempts: &c.charges, MaxInterval: resource.Duration(time.Second)},
+					{Name: "invoice", MaxAttempts: new(2), Interval: resource.Duration(c.invoicePause)},
+				}})
+				require.NoError(t, env.create("background", "i"))
+				require.Equal(t, "FAILED", env.status("i", 10*time.Minute))
+				env.assertStillFailed(env.get("i"))
+				env.outage.end()
+				env.restart()
+				for range c.retries {
+					require.Empty(t, env.retry("i").Message)
+					time.Sleep(10 * time.Minute)
+				}
+				assert.Equal(t, "COMPLETED", env.status("i", 0))
+				assert.Equal(t, 1+c.retries, env.runsOf("invoice i"))
+			})
+		})
+	}
+}
+
 func TestALostEventOrATerminationRefusesARetry(t *testing.T) {
 	for _, c := range []struct {
 		want string

@@ -30,6 +30,9 @@ func IsSuccess(e *event) bool {
 	return e.GetTaskCompleted() != nil || e.GetChildWorkflowInstanceCompleted() != nil
 }
 
+// IsNeededLate reports whether an event is a result that a failed instance saves.
+func IsNeededLate(e *event) bool { return IsSuccess(e) || e.GetTaskFailed() != nil }
+
 // ForRetry returns what a failed instance adds to its inbox for some late events.
 func ForRetry(inbox []*event, late ...*event) (added []*event) {
 	if VetoOf(inbox) != "" {
@@ -43,7 +46,7 @@ func ForRetry(inbox []*event, late ...*event) (added []*event) {
 		switch {
 		case e.GetExecutionTerminated() != nil:
 			return veto(e, nil)
-		case IsSuccess(e) || e.GetTaskFailed() != nil:
+		case IsNeededLate(e):
 			added = append(added, e)
 		case e.GetEventRaised() != nil && !IsStarting(e) && !hasCopy(inbox, e):
 			volume.Add(e)

@@ -237,6 +237,7 @@ func (o *operation) plan(rec Record, p workflowhistory.Progress) (Plan, error) {
 	}
 	if o.state.hasError {
 		rec.final = o.final
+		rec.attempts = rec.Attempts
 		return Decide(rec.Instance)
 	}
 	return planRunning(rec.Instance, func(s Step) bool { return o.From != FromChild || s.Begun.GetEventId() == o.Step }), nil

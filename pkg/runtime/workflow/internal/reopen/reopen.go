@@ -15,6 +15,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
@@ -34,6 +35,8 @@ type Instance struct {
 	// final has the refusals of the failed children that cannot continue, by the IDs of their steps. Such a child keeps its
 	// failure, and its refusal applies if the code waits for it.
 	final map[int32]error
+	// attempts has those of activityRetries.
+	attempts failures.Attempts
 }
 
 // Plan says how an instance continues. It shares events with the Instance.

@@ -167,6 +167,8 @@ func (p *probe) abandons(c call) (bool, error) {
 		return true, nil
 	case rival < 0 && !p.hasSucceededSince(c.beganAt) && len(p.lateSignals()) == 0:
 		return false, nil // Nothing can have made the code leave it.
+	case rival < 0 && p.attempts[c.Begun.GetEventId()].Paused() && len(p.lateSignals()) == 0:
+		return false, nil // Without the failure, or with a stall, its attempts would have gone on whether or not the code waits.
 	case rival < 0 || !c.isActivity():
 		return false, p.refusal(c)
 	case c.beganAt < p.fence:
