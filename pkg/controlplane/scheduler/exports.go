@@ -2,8 +2,12 @@ package scheduler
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/lineage"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
@@ -60,6 +64,25 @@ func (e *engine) endWholeLineage(ctx context.Context, prefixes []string) error {
 	}
 	return nil
 }
+
+// commitImport is commitAll for an import. If that deletes or overwrites entries, an earlier export may have their only
+// copy, so the lineages end first.
+func (a appEntries) commitImport(ctx context.Context, writes []*write) error {
+	changesEntry := func(w *write) bool {
+		_, found := a.engine.get(w.key)
+		return found
+	}
+	if a.engine.notes != nil && slices.ContainsFunc(writes, changesEntry) {
+		for _, key := range []string{wholeExportsNote, a.exportsNote()} {
+			if err := a.engine.notes.DeleteNotes(ctx, key); err != nil {
+				return status.Errorf(codes.Unavailable, "note that an import replaces jobs: %v", err)
+			}
+		}
+	}
+	return a.engine.commitAll(ctx, writes)
+}
+
+func (a appEntries) exportsNote() string { return exportNotes + appKey{a.Namespace, a.AppID}.prefix() }
 
 func (e *engine) hasJobs(prefix string) bool {
 	for range e.scan(prefix, "") {

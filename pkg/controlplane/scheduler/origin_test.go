@@ -62,6 +62,17 @@ func TestAnExportProvesThatNothingWasLostSinceTheLast(t *testing.T) {
 		"a deleted namespace without jobs": {func(w *world, _ *memoryNotes, _ map[string]string) {
 			require.NoError(t, w.DeleteNamespace(t.Context(), "other"))
 		}, true},
+		"an import that deletes a job": {func(w *world, _ *memoryNotes, _ map[string]string) {
+			call := statetransfer.DeleteCall{Owner: shopWith(""), Keys: []schedulerapi.Key{job("report")}}
+			_, err := tryEntries[struct{}](w, schedulerext.EntriesDelete, call)
+			require.NoError(t, err)
+		}, false},
+		"an import that overwrites a job": {func(w *world, _ *memoryNotes, _ map[string]string) {
+			importChanged(w, func(e *statetransfer.Entry) { e.Job.DueTime = new("2h") })
+		}, false},
+		"an import that adds a job": {func(w *world, _ *memoryNotes, _ map[string]string) {
+			importChanged(w, func(e *statetransfer.Entry) { e.Key.Name = "another" })
+		}, true},
 	} {
 		notes := &memoryNotes{values: map[string]string{}}
 		w := start(t, newStore(), scheduler.Options{Notes: notes})
@@ -87,6 +98,15 @@ func TestAnExportProvesThatNothingWasLostSinceTheLast(t *testing.T) {
 			require.Equal(t, c.continues, lineage.Continues(ofApp, formerOfApp), name)
 		}
 	}
+}
+
+// importChanged imports a variant of the shop's first entry, and may overwrite.
+func importChanged(w *world, change func(*statetransfer.Entry)) {
+	entries, _ := w.export(shopWith(""))
+	change(&entries[0])
+	call := putOf(shopWith(""), entries[0])
+	call.Overwrite = true
+	require.Equal(w.t, 1, w.put(call).Written)
 }
 
 // restartWith restarts the scheduler with other notes.

@@ -116,7 +116,7 @@ func (s *Scheduler) listEntries(ctx context.Context, call statetransfer.ListCall
 		if a.Scoped {
 			store = a.StoreID
 		}
-		page.Lineage = a.engine.countExport(ctx, exportNotes+appKey{a.Namespace, a.AppID}.prefix(), store)
+		page.Lineage = a.engine.countExport(ctx, a.exportsNote(), store)
 	}
 	for _, prefix := range a.prefixes() {
 		if len(a.engine.unreadableKeys(prefix)) > 0 {
@@ -239,7 +239,7 @@ func (s *Scheduler) putEntries(ctx context.Context, call statetransfer.PutCall) 
 		}
 	}
 	result.Written = len(writes)
-	return result, a.engine.commitAll(ctx, writes)
+	return result, a.commitImport(ctx, writes)
 }
 
 // commitAll returns the first error of any write.
