@@ -33,15 +33,19 @@ const (
 
 const daprsJobs, daprsCounters = "dapr/jobs/", "dapr/counters/"
 
-type daprsFile struct{ Jobs, Counters map[string][]byte }
+type daprsFile struct {
+	Jobs, Counters map[string][]byte
+	// Lineage is our addition. Like any reader of gob, Dapr's CLI skips a field that it does not know.
+	Lineage string
+}
 
 func readDaprs(in io.Reader) (Backup, error) {
 	// With a nil map, the decoder would allocate as much as a damaged file says.
-	file := daprsFile{map[string][]byte{}, map[string][]byte{}}
+	file := daprsFile{Jobs: map[string][]byte{}, Counters: map[string][]byte{}}
 	if err := gob.NewDecoder(in).Decode(&file); err != nil {
 		return Backup{}, fmt.Errorf("%w (%w)", errNoExport, err)
 	}
-	var backup Backup
+	backup := Backup{Lineage: file.Lineage}
 	for _, path := range slices.Sorted(maps.Keys(file.Jobs)) {
 		key := strings.TrimPrefix(path, daprsJobs)
 		r, err := daprsRecord(key, file.Jobs[path], file.Counters[daprsCounters+key])

@@ -36,6 +36,8 @@ type Backup struct {
 	Records []schedulerapi.Record
 	// Unreadable has an error for each job that the file has and Records lacks.
 	Unreadable []error
+	// Lineage is schedulerapi.Page.Lineage of the export, or empty.
+	Lineage string
 }
 
 var errNoExport = errors.New(`it is not a file that "dapr scheduler export" has written, or it is damaged`)
@@ -95,7 +97,7 @@ func readOurs(in io.Reader) (Backup, error) {
 		case l.Total == nil || *l.Total != len(records) || lines.More():
 			return Backup{}, fmt.Errorf("line %d must be the last one and have the number of jobs before it: {\"total\":%d}", len(records)+2, len(records))
 		default:
-			return Backup{Records: records}, nil
+			return Backup{Records: records, Lineage: h.Lineage}, nil
 		}
 	}
 }

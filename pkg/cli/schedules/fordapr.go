@@ -27,9 +27,9 @@ import (
 // to Dapr's engine. With a warning, it leaves out each job that starts a workflow, for which Dapr would call the app,
 // and the delayed events.
 func (s Scheduler) ExportForDapr(ctx context.Context, w io.Writer) (int, error) {
-	file := daprsFile{map[string][]byte{}, map[string][]byte{}}
+	file := daprsFile{Jobs: map[string][]byte{}, Counters: map[string][]byte{}}
 	events := make(map[schedulerapi.Key]int) // by a key without a name, which identifies a topic
-	for r, err := range schedulerapi.All(ctx, s.admin, schedulerapi.ListRequest{WithData: true}) {
+	for r, err := range schedulerapi.All(ctx, keepLineage{s.admin, &file}, schedulerapi.ListRequest{WithData: true, Export: true}) {
 		if err != nil {
 			return 0, explain(err)
 		}
@@ -59,6 +59,21 @@ func (s Scheduler) ExportForDapr(ctx context.Context, w io.Writer) (int, error) 
 			key.AppID, key.Namespace, topic, pubsub, events[key]))
 	}
 	return len(file.Jobs), gob.NewEncoder(w).Encode(file)
+}
+
+// keepLineage copies the lineage of a listing to a file.
+type keepLineage struct {
+	schedulerapi.Admin
+
+	file *daprsFile
+}
+
+func (k keepLineage) List(ctx context.Context, req schedulerapi.ListRequest) (schedulerapi.Page, error) {
+	page, err := k.Admin.List(ctx, req)
+	if req.After == "" {
+		k.file.Lineage = page.Lineage
+	}
+	return page, err
 }
 
 // add is the reverse of daprsRecord.

@@ -1,6 +1,8 @@
 package formerbackup_test
 
 import (
+	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/formerbackup"
+	"github.com/hyperdapr/dapr/pkg/cli/schedules"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -57,4 +60,21 @@ func TestWhichBackupIsKept(t *testing.T) {
 			}
 		})
 	}
+}
+
+// twoPages is a scheduler that has counted an export.
+type twoPages struct{ schedulerapi.Admin }
+
+func (twoPages) List(_ context.Context, req schedulerapi.ListRequest) (page schedulerapi.Page, _ error) {
+	if req.Export && req.After == "" {
+		page = schedulerapi.Page{Lineage: "a:2", Next: "more"}
+	}
+	return page, nil
+}
+
+func TestAnExportInDaprsFormatHasItsProof(t *testing.T) {
+	var file bytes.Buffer
+	_, err := schedules.Of(twoPages{}).ExportForDapr(t.Context(), &file)
+	require.NoError(t, err)
+	require.Equal(t, "a:2", formerbackup.OfExport(&file).Lineage)
 }

@@ -55,6 +55,7 @@ func OfExport(r io.Reader) (j Jobs) {
 		j.addLines(json.NewDecoder(in))
 	} else {
 		backup, _ := schedules.Read(in) // Dapr's format cannot be streamed. Any other file has no jobs.
+		j.Lineage = backup.Lineage
 		for i := range backup.Records {
 			j.Add(&backup.Records[i])
 		}
