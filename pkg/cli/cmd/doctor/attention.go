@@ -82,12 +82,19 @@ func outages(apps []attention.App, src source.Source) (found []doctor.Finding) {
 		}
 		if app.Down {
 			logs := attention.Place{View: "logs", Query: []string{"id", app.ID}}
-			f := findingOf(attention.Item{Title: "the app " + app.ID + " has no ready replica", Text: app.Health.Why, Place: logs}, src)
+			f := findingOf(attention.Item{Title: "the app " + app.ID + " has no ready replica", Text: whyDown(app), Place: logs}, src)
 			f.Check, f.Level = appsCheck, doctor.Error
 			found = append(found, f)
 		}
 	}
 	return found
+}
+
+func whyDown(app attention.App) string {
+	if app.Health.Tone == "ok" { // That describes only the sidecars.
+		return "its sidecar is ready, but the app has closed its port or fails its health checks"
+	}
+	return app.Health.Why
 }
 
 // startingApps names the apps for which outages has no verdict yet.
@@ -103,7 +110,7 @@ func startingApps(found []doctor.Finding) (apps []string) {
 // awaitStarts repeats check until each app that is starting is ready, or has used up its time. A gate runs in just those
 // seconds, and would otherwise pass an app that never becomes ready.
 func awaitStarts(ctx context.Context, check func(context.Context) []doctor.Finding) (found []doctor.Finding) {
-	deadline := time.Now().Add(2 * symptom.Patience) // An outage that begins late in a start has its own time.
+	deadline := time.Now().Add(symptom.Patience)
 	for backoff.Sleep(ctx, startPoll) {
 		isLast := time.Now().After(deadline)
 		found = check(ctx)

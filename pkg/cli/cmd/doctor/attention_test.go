@@ -20,12 +20,9 @@ func TestTheVerdictWaitsForASelfHostedApp(t *testing.T) {
 		then             attention.App
 		want             doctor.Summary
 	}{
-		"it becomes ready": {startsFor: 3 * time.Second, waits: 3 * time.Second},
-		"it never listens": {startsFor: symptom.Patience, waits: symptom.Patience, then: attention.App{Down: true}, want: doctor.Summary{Errors: 1}},
-		"it listens late, and is never healthy": {
-			startsFor: symptom.Patience * 3 / 2, waits: symptom.Patience * 3 / 2, then: attention.App{Down: true}, want: doctor.Summary{Errors: 1},
-		},
-		"it keeps restarting": {startsFor: time.Hour, waits: 2*symptom.Patience + startPoll, want: doctor.Summary{Infos: 1}},
+		"it becomes ready":    {startsFor: 3 * time.Second, waits: 3 * time.Second},
+		"it never listens":    {startsFor: symptom.Patience, waits: symptom.Patience, then: attention.App{Down: true}, want: doctor.Summary{Errors: 1}},
+		"it keeps restarting": {startsFor: time.Hour, waits: symptom.Patience + startPoll, want: doctor.Summary{Infos: 1}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()

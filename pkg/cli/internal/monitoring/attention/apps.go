@@ -24,9 +24,6 @@ const starting, waiting = "Starting", "Waiting"
 
 const unreachable = "Unreachable"
 
-// appDown is the label of a replica with the symptom AppDown, and whyAppDown also explains a shorter outage.
-const appDown, whyAppDown = "Down", "Its sidecar is ready, but the app has closed its port or fails its health checks."
-
 // onlyCalled explains an app of which nothing but its name is known.
 const onlyCalled = "Other apps call it."
 
@@ -52,10 +49,6 @@ func HealthOf(s traffic.Sidecar) Health {
 		return Health{"warn", "Not ready", s.Unready}
 	case s.PodUnready:
 		return Health{"warn", "Not ready", "A container of the pod " + s.Name + " is not ready."}
-	case !young && hasLastingOutage(s):
-		return Health{"warn", appDown, whyAppDown}
-	case isUnready(s):
-		return Health{"", starting, whyAppDown}
 	}
 	return Health{"ok", "Healthy", ""}
 }
@@ -67,7 +60,7 @@ type App struct {
 	Health Health
 	// Down means that it should run, and that none of its replicas is ready or starting.
 	Down bool
-	// Starting means that it would be Down, except that a replica has just started, or may be restarting.
+	// Starting means that it would be Down, except that a replica has just started.
 	Starting bool
 	// Startable means that its "dapr run -f" can start it.
 	Startable bool
@@ -107,22 +100,20 @@ func NewApp(a traffic.App, now time.Time) App {
 
 const othersServe = "Other replicas serve."
 
-func serves(s traffic.Sidecar) bool { return HealthOf(s).Tone == "ok" }
+func serves(s traffic.Sidecar) bool { return HealthOf(s).Tone == "ok" && !isDown(s) }
 
-// isDown reports whether a replica has failed, or is known not to be ready after its time to start or to restart.
+// isDown reports whether a replica has failed, or is known not to be ready after its time to start.
 func isDown(s traffic.Sidecar) bool {
 	if s.Down != "" {
 		return !s.Finished && HealthOf(s).Label != starting
 	}
-	return !isRecent(s.Started) && (s.Unready != "" || hasLastingOutage(s))
+	return !isRecent(s.Started) && isUnready(s)
 }
 
 func isUnready(s traffic.Sidecar) bool {
-	return s.Unready != "" || s.Report != nil && s.Report.AppIsDown || hasLastingOutage(s)
-}
-
-func hasLastingOutage(s traffic.Sidecar) bool {
-	return s.Report != nil && slices.ContainsFunc(s.Report.Symptoms, func(one symptom.Symptom) bool { return one.Kind == symptom.AppDown })
+	isOutage := func(one symptom.Symptom) bool { return one.Kind == symptom.AppDown }
+	appIsDown := s.Report != nil && (s.Report.AppIsDown || slices.ContainsFunc(s.Report.Symptoms, isOutage))
+	return s.Unready != "" || appIsDown
 }
 
 // isUnread reports whether a running sidecar of the app has not told its subscriptions and symptoms.

@@ -80,8 +80,7 @@ func OfApps(rows []App) (found []Item, pending bool) {
 		if c.Unknown {
 			c.Unread = "the app " + row.ID
 		}
-		hasSymptom := row.Health.Label == appDown // That has an item of its own.
-		if c.Tone == "bad" || c.Tone == "warn" && !hasSymptom {
+		if c.Tone == "bad" || c.Tone == "warn" {
 			found = append(found, c)
 		}
 		pending = pending || c.Tone == ""
