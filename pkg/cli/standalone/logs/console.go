@@ -6,7 +6,6 @@ import (
 	"io"
 	"regexp"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
@@ -17,8 +16,9 @@ import (
 type Console struct {
 	// mu protects the screen, and logging the logs and OnLine. A blocked screen must not hold up a line that it does not get.
 	mu, logging sync.Mutex
-	// offered is closed when the last line of Offer has appeared.
-	offered atomic.Pointer[chan struct{}]
+	// offering protects offers, the lines of Offer that have yet to appear.
+	offering sync.Mutex
+	offers   []func()
 	// open is the output whose incomplete last line is on the screen, such as a prompt.
 	open *Output
 	// Color tells that the screen supports colours.
@@ -56,6 +56,9 @@ type Output struct {
 
 // drainTimeout is how long a blocked terminal may hold up a run.
 const drainTimeout = time.Second
+
+// maxOffers limits the lines of Offer that wait for a blocked terminal.
+const maxOffers = 1000
 
 // promptDelay is how long an incomplete line waits for its end before it is shown.
 const promptDelay = 50 * time.Millisecond
@@ -221,23 +224,37 @@ func (c *Console) Say(line func(string, ...any), format string, args ...any) {
 	attempt(func() { c.between(func() { line(format, args...) }) })
 }
 
-// Offer is Say for a line that nobody waits for. It drops the line if the terminal is still blocked by an earlier one.
+// Offer is Say for a line that nobody waits for. Behind an earlier such line, it joins a queue and returns at once. It
+// drops the line if that queue is full.
 func (c *Console) Offer(line func(string, ...any), format string, args ...any) {
-	if last := c.offered.Load(); last != nil {
-		select {
-		case <-*last:
-		default:
-			return
-		}
+	c.offering.Lock()
+	isFirst := len(c.offers) == 0
+	if len(c.offers) < maxOffers {
+		c.offers = append(c.offers, func() { line(format, args...) })
 	}
-	done := attempt(func() { c.between(func() { line(format, args...) }) })
-	c.offered.Store(&done)
+	c.offering.Unlock()
+	if isFirst {
+		attempt(c.showOffers)
+	}
+}
+
+// showOffers empties the queue. A line stays there until it has appeared, so only one call runs at a time.
+func (c *Console) showOffers() {
+	c.offering.Lock()
+	defer c.offering.Unlock()
+	for len(c.offers) > 0 {
+		show := c.offers[0]
+		c.offering.Unlock()
+		c.between(show)
+		c.offering.Lock()
+		c.offers = c.offers[1:]
+	}
 }
 
 // attempt waits until show returns, but not longer than drainTimeout. A terminal can be blocked, for
-// example by Ctrl-S, and the apps must start and end all the same. done is closed when show has returned.
-func attempt(show func()) (done chan struct{}) {
-	done = make(chan struct{})
+// example by Ctrl-S, and the apps must start and end all the same.
+func attempt(show func()) {
+	done := make(chan struct{})
 	go func() {
 		show()
 		close(done)
@@ -246,7 +263,6 @@ func attempt(show func()) (done chan struct{}) {
 	case <-done:
 	case <-time.After(drainTimeout):
 	}
-	return done
 }
 
 // CloseOutputs shows the incomplete last lines.

@@ -125,3 +125,26 @@ func TestRawOutputIsUnchanged(t *testing.T) {
 	require.Equal(t, text, f.screen.String())
 	require.Contains(t, f.merged.String(), "A| red\n")
 }
+
+func TestOffersAppearInOrderAfterAPauseOfTheTerminal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var console Console
+		var shown, want []any
+		resumed := make(chan struct{})
+		line := func(_ string, args ...any) {
+			<-resumed
+			shown = append(shown, args...)
+		}
+		begun := time.Now()
+		for i := range maxOffers + 10 {
+			console.Offer(line, "%d", i)
+			want = append(want, i)
+		}
+		require.Equal(t, drainTimeout, time.Since(begun))
+
+		close(resumed)
+		synctest.Wait()
+		console.Offer(line, "%s", "later")
+		require.Equal(t, append(want[:maxOffers], "later"), shown)
+	})
+}
