@@ -55,6 +55,7 @@ func (b *Block) followApp(ctx context.Context) {
 
 // expectWorker runs before a worker joins the pool. The app may have crashed and restarted unnoticed.
 func (b *Block) expectWorker(ctx context.Context) {
+	b.o.Symptoms.Expect() // the app may never listen
 	if b.o.App != nil && b.o.Actors.Placement() != nil {
 		b.o.App.NoteProcess(ctx)
 		b.reviewWorkers(ctx)
