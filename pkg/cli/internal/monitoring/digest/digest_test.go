@@ -186,6 +186,19 @@ func TestTheSecretsOfTheProjectAreHidden(t *testing.T) {
 	})
 }
 
+func TestASecretThatIsAPublicNameStaysReadable(t *testing.T) {
+	const db = `{"apiVersion": "dapr.io/v1alpha1", "kind": "Component", "metadata": {"name": "db"},
+		"spec": {"type": "state.postgresql", "metadata": [{"name": "connectionString", "value": "user=dapr password=dapr"}]}}`
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "db.yaml"), []byte(db), 0o600))
+	apps := []runner.RunOptions{
+		{AppID: "shop", Dir: dir, ResourcesPaths: []string{dir}, Env: []string{"JWT_AUDIENCE=payments", "TOKEN_HOST=localhost", "TOKEN=payments-key"}},
+		{AppID: "payments", Dir: dir},
+	}
+	const text = "payments on localhost: write dapr.io/v1alpha1, not "
+	require.Equal(t, text+"***", new(secrets).hide(apps, text+"payments-key"))
+}
+
 func TestTheTokensOfAURLAreHidden(t *testing.T) {
 	inBothFormats(t, func(r *require.Assertions, s *terminal) {
 		const token = "x7Kq9ZtLmN2vB4cD8fGh1JkP"

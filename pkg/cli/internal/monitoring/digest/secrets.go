@@ -32,12 +32,14 @@ func (s *secrets) hide(apps []runner.RunOptions, text string) string {
 	defer s.mu.Unlock()
 	if time.Since(s.read) > secretsTTL {
 		var env, dirs, resourceDirs []string
+		public := []string{"dapr", "localhost"} // remedies have these words, and so do the secrets of many a laptop
 		for _, app := range apps {
+			public = append(public, app.AppID)
 			env = append(env, app.Env...)
 			dirs = append(dirs, cmp.Or(app.Dir, "."))
 			resourceDirs = append(resourceDirs, app.ResourcesPaths...)
 		}
-		s.redactor = redact.OfApps(env, distinct(dirs), distinct(resourceDirs))
+		s.redactor = redact.OfApps(env, distinct(dirs), distinct(resourceDirs), public)
 		s.read = time.Now()
 	}
 	return urlPath.ReplaceAllStringFunc(s.redactor.Known(text), func(url string) string {

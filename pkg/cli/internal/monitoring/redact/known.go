@@ -50,9 +50,10 @@ func New(env []string, dirs ...string) Redactor {
 }
 
 // OfApps is New for apps whose variables, working directories and directories of resources are known. It reads neither
-// subdirectories nor run files, which may name a pipe.
-func OfApps(env, dirs, resourceDirs []string) Redactor {
+// subdirectories nor run files, which may name a pipe. A secret that is a part of a public name is not hidden.
+func OfApps(env, dirs, resourceDirs, public []string) Redactor {
 	k := knownIn(env)
+	k.public = append(k.public, public...)
 	for _, dir := range resourceDirs {
 		files, _, _ := yamlfile.List(dir) // the sidecar reports what cannot be read
 		for _, file := range files {
