@@ -11,13 +11,13 @@ package fenced
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
@@ -48,13 +48,16 @@ var _ Backend = (*state.Block)(nil)
 // state.ErrNoActorStore. It is safe for concurrent use.
 type Store struct {
 	backend Backend
-	self    sidecar
-	// appIsNew may be nil.
-	appIsNew func() bool
+	// self is the identity of new activations. State.Abandon replaces it.
+	self atomic.Pointer[identity]
 }
 
 // New returns a Store for actors that end with this process.
-func New(b Backend) *Store { return &Store{backend: b} }
+func New(b Backend) *Store {
+	s := &Store{backend: b}
+	s.self.Store(new(identity))
+	return s
+}
 
 // NewAt returns a Store for the actors of an app that can outlive its sidecar. The app's next sidecar has the same
 // address, and refuses the writes of instances that have missed those of another host.
@@ -63,17 +66,19 @@ func NewAt(b Backend, address string) *Store { return NewFor(b, address, "") }
 // NewFor is NewAt for an app whose next sidecar may have another address. replica is a text that all sidecars of this
 // app process have, and those of no other replica. If it is empty, the address counts.
 func NewFor(b Backend, address, replica string) *Store {
-	self := sidecar{Address: address, Run: rand.Text()[:10]}
+	self := sidecar{Address: address, Run: newRun()}
 	if replica != "" {
 		sum := sha256.Sum256([]byte(replica))
 		self.Replica = hex.EncodeToString(sum[:8])
 	}
-	return &Store{backend: b, self: self}
+	s := &Store{backend: b}
+	s.self.Store(&identity{sidecar: self})
+	return s
 }
 
 // SetAppIsNew sets the function that reports whether the app is known to have started after this sidecar. Such an app has no
 // outdated instances, so it may write any key. The function must not block. Call SetAppIsNew before the other methods.
-func (s *Store) SetAppIsNew(f func() bool) { s.appIsNew = f }
+func (s *Store) SetAppIsNew(f func() bool) { s.self.Load().appIsNew = f }
 
 // Get reads a key without an activation. The value may be outdated at once. If the key has no value, the item's
 // Data is empty.

@@ -2,6 +2,7 @@ package fenced
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"slices"
 
@@ -28,6 +29,15 @@ type sidecar struct {
 	Replica string `json:"replica,omitempty"`
 }
 
+// identity is a sidecar as it knows itself.
+type identity struct {
+	sidecar
+	// appIsNew may be nil.
+	appIsNew func() bool
+}
+
+func newRun() string { return rand.Text()[:10] }
+
 func (s sidecar) sameApp(other sidecar) bool {
 	if s.Replica != "" && other.Replica != "" {
 		return s.Replica == other.Replica
@@ -39,13 +49,25 @@ func (s sidecar) sameApp(other sidecar) bool {
 // host. It returns false if the store fails, because the writes of such an instance are checked anyway.
 func (s *Store) Outlived(ctx context.Context, actorType, id string) bool {
 	o, err := s.readOwner(ctx, actorType, id)
-	isEarlier := func(other sidecar) bool { return s.self.sameApp(other) && other.Run != s.self.Run }
-	return err == nil && o.Host != s.self && slices.ContainsFunc(o.Former, isEarlier)
+	self := s.self.Load().sidecar
+	isEarlier := func(other sidecar) bool { return self.sameApp(other) && other.Run != self.Run }
+	return err == nil && o.Host != self && slices.ContainsFunc(o.Former, isEarlier)
+}
+
+// Abandon replaces Release if the app may still have the instance, because the deactivation could not be sent. As after a
+// kill, the owner key stays, and later activations count as those of the app's next sidecar. Abandon does not block.
+func (s *State) Abandon() {
+	next := s.self.sidecar
+	if next == (sidecar{}) { // the actors end with this process
+		return
+	}
+	next.Run = newRun()
+	s.store.self.CompareAndSwap(s.self, &identity{sidecar: next})
 }
 
 // formerAfter returns the list of the owner key with which the activation replaces o.
 func (s *State) formerAfter(o owner) []sidecar {
-	self, former := s.store.self, slices.Clone(o.Former)
+	self, former := s.self.sidecar, slices.Clone(o.Former)
 	switch {
 	case o.Host == sidecar{}:
 	case o.Host == self && o.Token != s.token.String(): // the app has got its deactivation
@@ -53,7 +75,7 @@ func (s *State) formerAfter(o owner) []sidecar {
 	case !o.Host.sameApp(self):
 		former = append(slices.DeleteFunc(former, o.Host.sameApp), o.Host)
 	}
-	if isNew := s.store.appIsNew; isNew != nil && isNew() {
+	if isNew := s.self.appIsNew; isNew != nil && isNew() {
 		former = slices.DeleteFunc(former, self.sameApp)
 	}
 	former = slices.DeleteFunc(former, func(other sidecar) bool { return other.Run == self.Run })
@@ -62,7 +84,7 @@ func (s *State) formerAfter(o owner) []sidecar {
 
 // claimed begins the ownership. before is the owner key that the claim has replaced.
 func (s *State) claimed(before owner) {
-	if s.phase == unclaimed && slices.ContainsFunc(s.formerAfter(before), s.store.self.sameApp) {
+	if s.phase == unclaimed && slices.ContainsFunc(s.formerAfter(before), s.self.sameApp) {
 		s.read = make(map[string]bool)
 	}
 	s.phase = owning

@@ -74,7 +74,7 @@ func (s *Store) readOwner(ctx context.Context, actorType, id string) (owner, err
 // is still as it was read.
 func (s *State) write(ctx context.Context, read owner, journal string, operations []state.Operation) error {
 	s.writes++
-	next := owner{Token: s.token.String(), Write: s.writes, Host: s.store.self, Former: s.formerAfter(read), Journal: keyName(journal)}
+	next := owner{Token: s.token.String(), Write: s.writes, Host: s.self.sidecar, Former: s.formerAfter(read), Journal: keyName(journal)}
 	return s.replace(ctx, read, next, operations)
 }
 

@@ -19,6 +19,7 @@ const claimAttempts = 10
 // State is the state of an actor for one activation. It is safe for concurrent use.
 type State struct {
 	store         *Store
+	self          *identity
 	actorType, id string
 	mayClaim      func() error
 	token         uuid.UUID
@@ -52,7 +53,7 @@ const (
 // mayClaim returns an error if the actor may have moved. It keeps a host that has been paused from taking
 // the owner key from its successor, which would be safe, but would fail a call of the successor.
 func (s *Store) Activate(actorType, id string, mayClaim func() error) *State {
-	return &State{store: s, actorType: actorType, id: id, mayClaim: mayClaim, token: uuid.New()}
+	return &State{store: s, self: s.self.Load(), actorType: actorType, id: id, mayClaim: mayClaim, token: uuid.New()}
 }
 
 // Get reads a key. If it has no value, the item's Data is empty. An activation that has lost the actor learns that
@@ -174,7 +175,7 @@ func (s *State) Release(ctx context.Context) error {
 		if err != nil || !s.has(o) {
 			return err
 		}
-		rest := owner{Former: slices.DeleteFunc(o.Former, s.store.self.sameApp), Journal: o.Journal}
+		rest := owner{Former: slices.DeleteFunc(o.Former, s.self.sameApp), Journal: o.Journal}
 		if len(rest.Former) > 0 || rest.Journal != "" || store.Unique == nil {
 			return s.replace(ctx, o, rest, nil)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
@@ -382,8 +383,12 @@ func (h *Host) deactivate(m *mailbox) {
 	m.instance.toldToDeactivate = cmp.Or(m.instance.toldToDeactivate, time.Now())
 	if m.known || m.remembered && e.why == Idle {
 		h.mu.Unlock()
-		forgotten := h.makeForget(h.background, handler, m.actor(), e.why)
+		forgotten, unreachable := h.makeForget(h.background, handler, m.actor(), e.why)
 		h.mu.Lock()
+		if unreachable && m.state != nil {
+			m.state.Abandon()
+			m.state = nil
+		}
 		m.remembered = wasActive && !forgotten // after another idle timeout, one more attempt is the last
 	}
 	m.instance.latest = 0
@@ -403,12 +408,14 @@ func (h *Host) deactivate(m *mailbox) {
 	h.advance(m)
 }
 
-// makeForget tells the app to forget an actor. It reports whether the app has received the request, or is not running.
-func (h *Host) makeForget(ctx context.Context, handler Handler, a Actor, why Reason) bool {
+// makeForget tells the app to forget an actor. forgotten means that the request must not be repeated, because the app has
+// received it, or may have restarted. unreachable means that the app has not received it, and may still be running.
+func (h *Host) makeForget(ctx context.Context, handler Handler, a Actor, why Reason) (forgotten, unreachable bool) {
 	ctx, cancel := context.WithTimeout(ctx, deactivateTimeout)
 	defer cancel()
 	err := handler.Deactivate(ctx, a, why)
-	return err == nil || ctx.Err() == nil && !errors.Is(err, ErrNotRun)
+	forgotten = err == nil || ctx.Err() == nil && !errors.Is(err, ErrNotRun)
+	return forgotten, errors.Is(err, app.ErrUnreachable) && !errors.Is(err, app.ErrNotListening)
 }
 
 // releaseNext deletes an owner key, if there is one to delete. It releases the lock during the deletion.

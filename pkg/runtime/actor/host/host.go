@@ -79,7 +79,8 @@ type Handler interface {
 	Turn(ctx context.Context, c *Call) (*app.Response, error)
 	// Deactivate makes the app forget an actor. The actor can still use its state. If ctx ends, or the error
 	// wraps ErrNotRun, the app may remember an outdated state, so Deactivate is called again before the next turn.
-	// Other errors are ignored.
+	// After app.ErrUnreachable with a port that may be open, the instance is fenced like one that has outlived its
+	// sidecar. Other errors are ignored.
 	Deactivate(ctx context.Context, a Actor, why Reason) error
 }
 

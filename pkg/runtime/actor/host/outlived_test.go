@@ -1,12 +1,14 @@
 package host_test
 
 import (
+	"context"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
 
 func TestAnInstanceThatHasOutlivedItsSidecarIsDeactivatedFirst(t *testing.T) {
@@ -28,5 +30,30 @@ func TestAnInstanceThatHasOutlivedItsSidecarIsDeactivatedFirst(t *testing.T) {
 			require.NoError(t, s.call(t.Context(), id, "get"))
 		}
 		require.Equal(t, want, s.seen())
+	}
+}
+
+// An app whose host name is missing for a while may have lived on. One whose port was closed has not.
+func TestAnInstanceThatNoDeactivationHasReachedCannotUndoUpdates(t *testing.T) {
+	for failure, want := range map[error]error{app.ErrUnreachable: fenced.ErrLost, app.ErrNotListening: nil} {
+		c := newCluster(t)
+		own := fenced.NewFor(c.states, "1", "a")
+		own.SetAppIsNew(func() bool { return true })
+		s := c.add(host.Settings{}, host.Options{State: own})
+		s.deactivate = func(context.Context, host.Actor) error { return failure }
+		write := func() error {
+			require.NoError(t, s.call(t.Context(), "1", "add"))
+			return s.TransactState(t.Context(), cart("1"), save("1"))
+		}
+		require.NoError(t, write())
+		_, err := s.Deactivate(t.Context(), cart("1"))
+		require.NoError(t, err)
+		s.deactivate = nil
+
+		other := fenced.NewFor(c.states, "2", "b").Activate("cart", "1", func() error { return nil })
+		require.NoError(t, other.Transact(t.Context(), save("2")))
+		require.NoError(t, other.Release(t.Context()))
+		require.ErrorIs(t, write(), want)
+		require.NoError(t, write(), "the next instance can write")
 	}
 }

@@ -176,7 +176,7 @@ func (h *Host) replaceInstance(ctx context.Context, t *turn) error {
 	if m.remembered {
 		m.instance.toldToDeactivate = cmp.Or(m.instance.toldToDeactivate, time.Now())
 		h.mu.Unlock()
-		forgotten := h.makeForget(ctx, t.handler, m.actor(), Stopped)
+		forgotten, _ := h.makeForget(ctx, t.handler, m.actor(), Stopped)
 		h.mu.Lock()
 		if !forgotten {
 			return fmt.Errorf("%w: the app has not responded to the deactivation of the last instance of %s, which may still run an aborted method", ErrNotRun, m.actor())
