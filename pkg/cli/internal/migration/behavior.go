@@ -17,7 +17,9 @@ func checkMiddleware(apps []App, resources []resource.Resource, f *Findings) {
 		checkPipelines(app, resources, &all)
 	}
 	slices.Sort(all.Problems)
+	slices.Sort(all.Warnings)
 	f.Problems = append(f.Problems, slices.Compact(all.Problems)...)
+	f.Warnings = append(f.Warnings, slices.Compact(all.Warnings)...)
 }
 
 func checkPipelines(app App, resources []resource.Resource, f *Findings) {
@@ -29,14 +31,18 @@ func checkPipelines(app App, resources []resource.Resource, f *Findings) {
 	if app.annotations[inject.Prefix+"app-port"] != "" && app.speaksHTTP() {
 		handlers = slices.Concat(handlers, c.Spec.AppHTTPPipeline.Handlers)
 	}
+	report, effect := f.problem, "would not become ready"
+	if !app.speaksHTTP() { // its sidecar is ready, because the app may never use the HTTP API
+		report, effect = f.warn, "would fail all calls of its HTTP API"
+	}
 	for _, h := range handlers {
 		provides := func(m *resource.Component) bool {
 			sameType := strings.EqualFold(m.Spec.Type, h.Type) && strings.EqualFold(cmp.Or(m.Spec.Version, "v1"), cmp.Or(h.Version, "v1"))
 			return m.Name() == h.Name && sameType && m.Namespace() == app.Namespace && m.InScope(app.ID)
 		}
 		if !slices.ContainsFunc(resource.Select[*resource.Component](resources), provides) {
-			f.problem("app %s: the Configuration %s lists the middleware %s (%s), which this app lacks. Dapr skips it, but the new sidecar would not become ready; "+
-				"give the app a Configuration without it, or that component in its scope", app, c.Name(), h.Name, h.Type)
+			report("app %s: the Configuration %s lists the middleware %s (%s), which this app lacks. Dapr skips it, but the new sidecar %s; "+
+				"give the app a Configuration without it, or that component in its scope", app, c.Name(), h.Name, h.Type, effect)
 		}
 	}
 }

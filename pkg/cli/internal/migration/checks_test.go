@@ -79,7 +79,7 @@ func TestMiddlewareThatDaprSkips(t *testing.T) {
 	scoped := upper + "\nscopes: [gateway]"
 	for name, c := range map[string]struct {
 		pipeline, middleware, port, protocol string
-		problems                             int
+		problems, warnings                   int
 	}{
 		"present":           {pipeline: "httpPipeline", middleware: upper},
 		"out of scope":      {pipeline: "httpPipeline", middleware: scoped, problems: 1},
@@ -87,6 +87,7 @@ func TestMiddlewareThatDaprSkips(t *testing.T) {
 		"another namespace": {pipeline: "httpPipeline", middleware: strings.Replace(upper, "shop", "bank", 1), problems: 1},
 		"an HTTP app":       {pipeline: "appHttpPipeline", middleware: scoped, port: "80", problems: 1},
 		"a gRPC app":        {pipeline: "appHttpPipeline", middleware: scoped, port: "80", protocol: "grpc"},
+		"a gRPC app's API":  {pipeline: "httpPipeline", middleware: scoped, port: "80", protocol: "grpc", warnings: 1},
 		"no port":           {pipeline: "appHttpPipeline", middleware: scoped},
 	} {
 		configuration := ofDapr("Configuration", "spec: {"+c.pipeline+": {handlers: [{name: x, type: middleware.http.uppercase}]}}")
@@ -95,6 +96,7 @@ func TestMiddlewareThatDaprSkips(t *testing.T) {
 		var f Findings
 		checkMiddleware([]App{app, app}, resources, &f)
 		require.Len(t, f.Problems, c.problems, name)
+		require.Len(t, f.Warnings, c.warnings, name)
 	}
 }
 
