@@ -65,11 +65,7 @@ func (c *Channel) WaitListening(ctx context.Context) error {
 		}
 	}
 	l := c.options.Logger
-	err := c.probePort(ctx)
-	if isRefused(err) && !c.discovered.Load() && c.options.Dial == nil {
-		c.port.closedAtStart.Store(true)
-	}
-	waits := err != nil
+	waits := c.probePort(ctx) != nil
 	if waits {
 		l.Info(fmt.Sprintf("application protocol: %s. waiting on port %d.  This will block until the app is listening on that port.", c.options.Protocol, c.options.Port))
 		if !c.awaitOpen(ctx) {
@@ -83,8 +79,8 @@ func (c *Channel) WaitListening(ctx context.Context) error {
 	return nil
 }
 
-// StartedAfterSidecar reports whether the first WaitListening has found the port closed, so that the app remembers nothing
-// from an earlier sidecar. Later refusals do not count, because Windows also refuses connections to a busy app. It
+// StartedAfterSidecar reports whether the port was found closed before the app was discovered, so that the app remembers
+// nothing from an earlier sidecar. Later refusals do not count, because Windows also refuses connections to a busy app. It
 // returns false for a nil channel, and for an app behind Options.Dial.
 func (c *Channel) StartedAfterSidecar() bool { return c != nil && c.port.closedAtStart.Load() }
 
@@ -129,6 +125,9 @@ func (c *Channel) probePort(ctx context.Context) error {
 		check = staysOpen
 	}
 	err := c.probe(ctx, check)
+	if isRefused(err) && !c.discovered.Load() && c.options.Dial == nil {
+		c.port.closedAtStart.Store(true)
+	}
 	switch {
 	case err == nil:
 		if check != nil {
