@@ -25,11 +25,9 @@ func (s *Scheduler) DeleteNamespace(ctx context.Context, namespace string) error
 	if err := e.forgetNotes(ctx, namespace); err != nil {
 		return err
 	}
-	prefixes := []string{schedulerapi.Prefix(schedulerapi.Job, namespace), schedulerapi.Prefix(schedulerapi.Reminder, namespace)}
-	if err := e.endWholeLineage(ctx, prefixes); err != nil {
-		return err
-	}
-	_, err = s.Admin().Delete(ctx, schedulerapi.DeleteRequest{Prefixes: prefixes})
+	_, err = s.Admin().Delete(ctx, schedulerapi.DeleteRequest{Prefixes: []string{
+		schedulerapi.Prefix(schedulerapi.Job, namespace), schedulerapi.Prefix(schedulerapi.Reminder, namespace),
+	}})
 	return err
 }
 
@@ -107,6 +105,9 @@ func (a admin) Delete(ctx context.Context, req schedulerapi.DeleteRequest) (int,
 			return 0, status.Error(codes.InvalidArgument, err.Error())
 		}
 		keys[i] = key.String()
+	}
+	if err := e.endNamespaceLineages(ctx, req.Prefixes); err != nil {
+		return 0, err
 	}
 	deleted, err := e.deleteKeys(ctx, keys...)
 	for i := 0; err == nil && i < len(req.Prefixes); i++ {

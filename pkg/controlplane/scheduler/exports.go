@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/lineage"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
 const (
@@ -55,14 +56,28 @@ func (e *engine) extendLineage(ctx context.Context, key, store string) (string, 
 	return next, e.notes.SetNote(ctx, key, subject+next)
 }
 
-// endWholeLineage precedes the deletion of jobs that no app has asked for.
-func (e *engine) endWholeLineage(ctx context.Context, prefixes []string) error {
+// endNamespaceLineages precedes a deletion by prefixes. One that takes all jobs or reminders of a namespace counts as a
+// loss. A narrower one may be routine, and would then leave a copy of each backup.
+func (e *engine) endNamespaceLineages(ctx context.Context, prefixes []string) error {
 	for _, prefix := range prefixes {
-		if e.notes != nil && e.hasJobs(prefix) {
-			return e.notes.DeleteNotes(ctx, wholeExportsNote)
+		_, rest, _ := strings.Cut(prefix, schedulerapi.Separator)
+		_, narrower, _ := strings.Cut(rest, schedulerapi.Separator)
+		if narrower != "" || e.notes == nil || !e.hasJobs(prefix) {
+			continue
+		}
+		if err := e.endLineages(ctx, exportNotes+schedulerapi.Prefix(schedulerapi.Job)+rest); err != nil {
+			return status.Errorf(codes.Unavailable, "note that the jobs of a namespace are deleted: %v", err)
 		}
 	}
 	return nil
+}
+
+// endLineages ends the lineage of all jobs, and those of the apps whose notes have a prefix.
+func (e *engine) endLineages(ctx context.Context, ofApps string) error {
+	if err := e.notes.DeleteNotes(ctx, wholeExportsNote); err != nil {
+		return err
+	}
+	return e.notes.DeleteNotes(ctx, ofApps)
 }
 
 // commitImport is commitAll for an import. If that deletes or overwrites entries, an earlier export may have their only
@@ -73,10 +88,8 @@ func (a appEntries) commitImport(ctx context.Context, writes []*write) error {
 		return found
 	}
 	if a.engine.notes != nil && slices.ContainsFunc(writes, changesEntry) {
-		for _, key := range []string{wholeExportsNote, a.exportsNote()} {
-			if err := a.engine.notes.DeleteNotes(ctx, key); err != nil {
-				return status.Errorf(codes.Unavailable, "note that an import replaces jobs: %v", err)
-			}
+		if err := a.engine.endLineages(ctx, a.exportsNote()); err != nil {
+			return status.Errorf(codes.Unavailable, "note that an import replaces jobs: %v", err)
 		}
 	}
 	return a.engine.commitAll(ctx, writes)

@@ -62,6 +62,12 @@ func TestAnExportProvesThatNothingWasLostSinceTheLast(t *testing.T) {
 		"a deleted namespace without jobs": {func(w *world, _ *memoryNotes, _ map[string]string) {
 			require.NoError(t, w.DeleteNamespace(t.Context(), "other"))
 		}, true},
+		"the deletion of all jobs of a namespace": {func(w *world, _ *memoryNotes, _ map[string]string) {
+			require.Equal(t, 1, deleteBelow(w, "default"))
+		}, false},
+		"the deletion of one app's jobs, as at a deployment": {func(w *world, _ *memoryNotes, _ map[string]string) {
+			require.Equal(t, 1, deleteBelow(w, "default", "shop"))
+		}, true},
 		"an import that deletes a job": {func(w *world, _ *memoryNotes, _ map[string]string) {
 			call := statetransfer.DeleteCall{Owner: shopWith(""), Keys: []schedulerapi.Key{job("report")}}
 			_, err := tryEntries[struct{}](w, schedulerext.EntriesDelete, call)
@@ -98,6 +104,13 @@ func TestAnExportProvesThatNothingWasLostSinceTheLast(t *testing.T) {
 			require.Equal(t, c.continues, lineage.Continues(ofApp, formerOfApp), name)
 		}
 	}
+}
+
+// deleteBelow deletes the jobs whose keys have these first parts, and counts them.
+func deleteBelow(w *world, parts ...string) int {
+	n, err := w.Admin().Delete(w.t.Context(), schedulerapi.DeleteRequest{Prefixes: []string{schedulerapi.Prefix(schedulerapi.Job, parts...)}})
+	require.NoError(w.t, err)
+	return n
 }
 
 // importChanged imports a variant of the shop's first entry, and may overwrite.
