@@ -162,8 +162,8 @@ func (o retryOwner) Visit(ctx context.Context, visit func(reopen.Record) (*reope
 		if err := in.awaitRest(); err != nil {
 			return err
 		}
-		rec := reopen.Record{ID: in.id, Attempts: d.attempts, Check: func() error { return in.checkRetry(o.expected.caller) }, Report: in.outbox.reportToParent}
-		rec.Instance = reopen.Instance{History: d.rec.History, Inbox: d.waiting(), Now: o.e.opts.Clock.Now(), Replay: in.replayer(ctx)}
+		rec := reopen.Record{ID: in.id, Check: func() error { return in.checkRetry(o.expected.caller) }, Report: in.outbox.reportToParent}
+		rec.Instance = reopen.Instance{History: d.rec.History, Inbox: d.waiting(), Attempts: d.attempts, Now: o.e.opts.Clock.Now(), Replay: in.replayer(ctx)}
 		if d.index.Ended != nil {
 			rec.Inbox = slices.DeleteFunc(rec.Inbox, isSuspendOrResume) // See raised.Suspension.
 		}

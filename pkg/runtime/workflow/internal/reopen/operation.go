@@ -40,8 +40,7 @@ type Owner interface {
 // Record is an instance in any state.
 type Record struct {
 	Instance
-	ID       string
-	Attempts failures.Attempts
+	ID string
 	// Check returns a *Refusal if something outside its events forbids continuing the instance. Visit gets its other errors back.
 	Check func() error
 	// Report sends the result of an ended instance to its parent again.
@@ -237,7 +236,6 @@ func (o *operation) plan(rec Record, p workflowhistory.Progress) (Plan, error) {
 	}
 	if o.state.hasError {
 		rec.final = o.final
-		rec.attempts = rec.Attempts
 		return Decide(rec.Instance)
 	}
 	return planRunning(rec.Instance, func(s Step) bool { return o.From != FromChild || s.Begun.GetEventId() == o.Step }), nil

@@ -27,6 +27,8 @@ var ErrNeedsReplay = errors.New("only a replay can tell whether the instance can
 // Instance is an instance that has failed, or that an uncaught error has stalled.
 type Instance struct {
 	History, Inbox []*protos.HistoryEvent
+	// Attempts has those of activityRetries.
+	Attempts failures.Attempts
 	// Now decides which timers are due.
 	Now time.Time
 	// Replay returns a worker's response to some events, which it must not change. It may block, and may be nil.
@@ -35,8 +37,6 @@ type Instance struct {
 	// final has the refusals of the failed children that cannot continue, by the IDs of their steps. Such a child keeps its
 	// failure, and its refusal applies if the code waits for it.
 	final map[int32]error
-	// attempts has those of activityRetries.
-	attempts failures.Attempts
 }
 
 // Plan says how an instance continues. It shares events with the Instance.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/reopen"
 	"github.com/hyperdapr/dapr/test/helpers/sdkmock/dotnet"
 )
@@ -366,6 +367,32 @@ func TestAFailureStaysUntilTheCodeWaitsForItsStep(t *testing.T) {
 		require.Equal(t, "[0]", r.retry(t))
 		r.play(t, "+0")
 		assert.True(t, r.hasCompleted())
+	}
+}
+
+func TestAPausedActivityThatTheCodeHasLeftGetsNoAttempt(t *testing.T) {
+	for name, c := range map[string]struct {
+		code                  code
+		script, want, stalled string
+	}{
+		"a deadline":             {code: race(charge, sleep, refund), script: "t1 -2", want: "[2] without 0"},
+		"a cancellation":         {code: race(charge, wait("cancel"), refund), script: "cancel -1", want: "[1] without 0"},
+		"a refund":               {code: saga(failFast(charge, check), refund), script: "-1 -2", want: "[2] without 0"},
+		"a fallback":             {code: during(charge, catch(check, ship)), script: "-1 -2", want: "[2] without 0", stalled: "[2]"},
+		"a hedge":                {code: race(charge, charge, ship), script: "+1 -2", want: "[2] without 0"},
+		"a fan-out":              {code: failFast(charge, sequence(check, ship)), script: "+1 -2", want: "[2]"},
+		"a branch that catches":  {code: during(catch(charge, refund), check, ship), script: "+1 -2", want: "[2]"},
+		"a background step":      {code: during(charge, check, ship), script: "+1 -2", want: "[2]"},
+		"a step beside a sleep":  {code: during(charge, sleep, ship), script: "t1 -2", want: "overtaken", stalled: "[2]"},
+		"a step beside an event": {code: during(charge, check, ship), script: "+1 go -2", want: "overtaken", stalled: "[2]"},
+	} {
+		for stalls, want := range map[bool]string{false: c.want, true: cmp.Or(c.stalled, c.want)} {
+			t.Run(fmt.Sprint(name, " stalls=", stalls), func(t *testing.T) {
+				r := start(t, c.code, stalls, c.script)
+				r.Attempts = failures.Attempts{0: {Failed: 1, Due: r.Now.Add(time.Hour)}}
+				assert.Equal(t, want, r.retry(t))
+			})
+		}
 	}
 }
 

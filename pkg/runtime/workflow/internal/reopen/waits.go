@@ -9,6 +9,8 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/raised"
 )
 
 // No SDK records what its code waits for. So a replay gives the code the failure of a call, and shows whether it reacts.
@@ -155,10 +157,19 @@ func (t *timeline) keepUnawaited() (*probe, error) {
 func (p *probe) abandons(c call) (bool, error) {
 	_, wasAbandoned := p.abandoned[c.Begun.GetEventId()]
 	rival := p.rivalOf(c)
-	// The steps of a stalled instance have never stopped, so a retry does not repeat them.
-	stillRuns := p.progress.Ended == nil && (c.isActivity() || !c.isChild() && rival < 0)
+	isStalled, isPaused := p.progress.Ended == nil, p.Attempts[c.Begun.GetEventId()].Paused()
+	// The steps of a stalled instance have never stopped, so a retry does not repeat them. It does end their pauses.
+	stillRuns := isStalled && !isPaused && (c.isActivity() || !c.isChild() && rival < 0)
 	if !wasAbandoned && (stillRuns || !p.mayHaveLeft(c)) {
 		return false, nil
+	}
+	// Any other end of the stall would end the pause too, so only a lost race stops the attempts.
+	goesOnInDoubt := isStalled && isPaused
+	inDoubt := func() error {
+		if goesOnInDoubt {
+			return nil
+		}
+		return p.refusal(c)
 	}
 	switch waits, err := p.waitsFor(c); {
 	case err != nil || waits:
@@ -167,19 +178,35 @@ func (p *probe) abandons(c call) (bool, error) {
 		return true, nil
 	case rival < 0 && !p.hasSucceededSince(c.beganAt) && len(p.lateSignals()) == 0:
 		return false, nil // Nothing can have made the code leave it.
-	case rival < 0 && p.attempts[c.Begun.GetEventId()].Paused() && len(p.lateSignals()) == 0:
-		return false, nil // Without the failure, or with a stall, its attempts would have gone on whether or not the code waits.
+	case rival < 0 && isPaused && len(p.lateSignals()) == 0:
+		return p.hasLostToSuccess(c) // Without the failure, the attempts of a background activity would have gone on.
 	case rival < 0 || !c.isActivity():
-		return false, p.refusal(c)
-	case c.beganAt < p.fence:
+		return false, inDoubt()
+	case c.beganAt < p.fence && !goesOnInDoubt:
 		return true, nil
 	}
 	// It has lost a race if the code waited for it until the rival came.
 	before, err := p.try(p.events[:rival], p.failuresOf(c))
 	if err == nil && before.actions == 0 {
-		err = p.refusal(c)
+		return false, inDoubt()
 	}
 	return true, err
+}
+
+// hasLostToSuccess reports whether the code waited for a call until the first success since it began, and ignores it since.
+func (p *probe) hasLostToSuccess(c call) (bool, error) {
+	events := slices.Concat(p.history, p.inbox)
+	began := slices.Index(events, c.Begun)
+	winner := slices.IndexFunc(events[began+1:], raised.IsSuccess)
+	if winner < 0 {
+		return false, nil
+	}
+	before, err := p.try(events[:began+1+winner], p.failuresOf(c))
+	if err != nil || before.actions == 0 {
+		return false, err
+	}
+	after, err := p.failing(c)
+	return after.actions == p.idle.actions, err
 }
 
 // planRunning returns the plan for an instance without an uncaught error, and looks only at the steps that match. Open has its
