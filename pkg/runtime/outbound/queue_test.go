@@ -361,6 +361,27 @@ func TestTimeoutsThrottleNoServiceThatIsAlwaysSlow(t *testing.T) {
 	})
 }
 
+// The server is already 3 s behind when the load begins, as after a pause or a burst of another replica. So none of its
+// responses is quick.
+func TestOverloadOfAServerThatIsAlreadyLate(t *testing.T) {
+	for _, interval := range []time.Duration{66 * time.Millisecond, 33 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			const seconds, capacity = 60, 10
+			d := newDatabase(0)
+			d.workers = make(chan struct{}, 1)
+			d.workers <- struct{}{}
+			time.AfterFunc(3*time.Second, func() { <-d.workers })
+			inTime := 0
+			for _, r := range offer(t.Context(), int(seconds*time.Second/interval), interval, d.save) {
+				if end := r.sent + r.took; r.err == nil && end > seconds/2*time.Second && end <= seconds*time.Second {
+					inTime++
+				}
+			}
+			assert.GreaterOrEqual(t, inTime, capacity*seconds/2*9/10, "a call every %s", interval)
+		})
+	}
+}
+
 // A window makes such a lull: it shrinks after the first timeouts, and grows again.
 func TestALoweredLimitOutlastsALull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -85,12 +85,19 @@ func (q *Queue) wasCrowded(s Slot, now time.Time) bool {
 	return crowded
 }
 
-// lowerLimit follows a crowded call, unless that is from before the current limit. A server that needs half of that call's
-// time even when it is idle gets no limit, because waiting calls would all begin too late. The caller holds q.mu.
-func (q *Queue) lowerLimit(s Slot, now time.Time) {
-	if s.Start.After(q.lowered.since) && q.quickest < now.Sub(s.Start)/2 {
+// lowerLimit follows a crowded call, or one that was in flight when the server was spared, unless that call is from before
+// the current limit. A server whose quickest response takes half of the call's time is spared, because waiting calls would
+// all begin too late. But it may be slow only because it was overloaded from the start, so that ends once most of its
+// calls get no response. The caller holds q.mu.
+func (q *Queue) lowerLimit(s Slot, crowded bool, now time.Time) {
+	took, served := now.Sub(s.Start), q.served-s.servedBefore
+	switch {
+	case !s.Start.After(q.lowered.since):
+	case q.quickest < took/2, q.quickest < took && served < s.inFlight/4:
 		// A server that has served 200 calls during this one's 5 s gets 25 at a time.
-		first := max(fewCalls, (q.served-s.servedBefore)/8)
+		first := max(fewCalls, served/8)
 		q.lowered = loweredLimit{calls: float64(first), first: first, since: now}
+	case crowded:
+		q.lastSpared = now
 	}
 }

@@ -67,6 +67,8 @@ type Queue struct {
 	durations [initialWindow / 2]time.Duration
 	// quickest is the shortest duration of a served call since the component was last idle.
 	quickest time.Duration
+	// lastSpared is when a crowded call last lowered no limit, because the server seemed slow by nature.
+	lastSpared time.Time
 	// Until overtakingUntil, a request is overtaken once it has waited for overtakeAfter.
 	overtakingUntil time.Time
 	overtakeAfter   time.Duration
@@ -220,8 +222,8 @@ func (s Slot) Release(responded bool) (crowdedOut bool) {
 		beganTooLate := s.waited > 0 && (s.timeout == 0 || took < s.timeout)
 		q.unansweredInARow++
 		crowded, isRepeated := q.wasCrowded(s, now), q.unansweredInARow >= fewCalls
-		if isRepeated && crowded {
-			q.lowerLimit(s, now)
+		if isRepeated && (crowded || s.Start.Before(q.lastSpared)) {
+			q.lowerLimit(s, crowded, now)
 		}
 		if isRepeated && beganTooLate && s.Fresh { // also if the server seems silent, which late calls alone can cause
 			q.overtake(s.waited/2, now)
