@@ -78,6 +78,9 @@ func TestAnErrorThatForbidsRetriesIsNotRepeatedAfterARefusal(t *testing.T) {
 		{ErrorMessage: "declined", IsNonRetriable: true}:           nil,
 		{ErrorMessage: "declined", ErrorType: "Declined"}:          {{Except: []string{"Declined"}}},
 		{ErrorMessage: "declined"}:                                 {{MaxAttempts: new(1)}},
+		// The app has wrapped the refusal, because its charge came before it.
+		{ErrorMessage: "ERR_OVERLOADED", ErrorType: "NonRetryableError"}: {{MaxAttempts: new(1)}},
+		{ErrorMessage: "ERR_OVERLOADED", ErrorType: "Charged"}:           {{Except: []string{"Charged"}}},
 	} {
 		withCluster(t, func(t *testing.T, c *cluster) {
 			var o activity.Options
@@ -91,8 +94,31 @@ func TestAnErrorThatForbidsRetriesIsNotRepeatedAfterARefusal(t *testing.T) {
 			r := activity.New(o)
 			defer r.Close()
 			r.Start(task("e", 0, false))
-			assert.Equal(t, "shop x::1 e: declined", <-c.results)
+			assert.Equal(t, "shop x::1 e: "+failure.GetErrorMessage(), <-c.results)
 			assert.EqualValues(t, 1, runs.Load())
+		})
+	}
+}
+
+func TestAQuotedRefusalDoesNotUseTheOnlyAttempt(t *testing.T) {
+	for _, text := range []string{`details = "the sidecar is overloaded: the component store has 6 calls in flight"`, `{"errorCode":"ERR_OVERLOADED"}`} {
+		withCluster(t, func(t *testing.T, c *cluster) {
+			var o activity.Options
+			var runs atomic.Int64
+			o = c.alone(func(*protos.ActivityRequest) *protos.ActivityResponse {
+				if runs.Add(1) > 1 {
+					return &protos.ActivityResponse{Result: wrapperspb.String("saved")}
+				}
+				_ = o.Load.NewRequest(t.Context()).End(new(admission.BusyError))
+				return &protos.ActivityResponse{FailureDetails: &protos.TaskFailureDetails{ErrorMessage: text}}
+			})
+			o.Failures = func() failures.Policy {
+				return failures.Policy{Retries: []resource.ActivityRetry{{MaxAttempts: new(1)}}}
+			}
+			r := activity.New(o)
+			defer r.Close()
+			r.Start(task("e", 0, false))
+			assert.Equal(t, "shop x::1 e: saved", <-c.results)
 		})
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 )
 
 // The defaults of an entry of activityRetries.
@@ -75,10 +76,14 @@ func (p Policy) Pause(activity string, failed int, failure *protos.TaskFailureDe
 }
 
 // Forbids reports whether the error of an activity or its entry says "do not retry". Python's NonRetryableError says so only by its type.
-// The flag means nothing in the error of a workflow, where the .NET SDK always sets it.
+// The flag means nothing in the error of a workflow, where the .NET SDK always sets it. An error that quotes a refusal
+// of the sidecar does not use up an activity's only attempt.
 func (p Policy) Forbids(activity string, failure *protos.TaskFailureDetails) bool {
-	if r := p.retryOf(activity); r != nil && (p.MaxAttempts(activity) == 1 || isNamed(failure, r.Except)) {
-		return true
+	if r := p.retryOf(activity); r != nil {
+		refusal := []string{admission.Code, admission.ErrBusy.Error()}
+		if isNamed(failure, r.Except) || p.MaxAttempts(activity) == 1 && !isNamed(failure, refusal) {
+			return true
+		}
 	}
 	return failure.GetIsNonRetriable() || hasName(failure.GetErrorType(), "NonRetryable")
 }
