@@ -27,7 +27,7 @@ func (r *Runner) AdmitResult(ctx context.Context, size int) (done func(), err er
 	if r.o.HoldTimeouts != nil {
 		endHold = r.o.HoldTimeouts()
 	}
-	permit, err := r.arrivals.Acquire(ctx, budget.Class{}, "", int64(size))
+	permit, err := r.awaitRoom(ctx, int64(size))
 	if err != nil {
 		endHold()
 		return nil, err
@@ -36,6 +36,22 @@ func (r *Runner) AdmitResult(ctx context.Context, size int) (done func(), err er
 		permit.Release()
 		endHold()
 	}), nil
+}
+
+// awaitRoom waits for at most half of the time until the worker's deadline, and then exceeds the budget. A worker sends
+// each result once, and the Python SDK gives up after 30 s, which would leave the task open for ever.
+func (r *Runner) awaitRoom(ctx context.Context, size int64) (*budget.Permit, error) {
+	wait := ctx
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		wait, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
+	permit, err := r.arrivals.Acquire(wait, budget.Class{}, "", size)
+	if err != nil && ctx.Err() == nil {
+		return r.arrivals.Take(budget.Class{}, size), nil
+	}
+	return permit, err
 }
 
 // countResult makes further results wait for one that is in memory, until done is called.

@@ -1,6 +1,7 @@
 package activity_test
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"sync/atomic"
@@ -52,6 +53,23 @@ func TestLargeResultsOfAFirstFanOutWaitAtTheWorker(t *testing.T) {
 			assert.EqualValues(t, count, read.Load(), "results that hang do not hold up the others for ever")
 		})
 	}
+}
+
+// The Python SDK sends a result once, with a deadline of 30 s.
+func TestAResultIsReadBeforeItsWorkerGivesUp(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		r := activity.New(c.alone(nil))
+		defer r.Close()
+		for range 20 {
+			go func() {
+				ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+				defer cancel()
+				_, err := r.AdmitResult(ctx, 500_000) // none is stored
+				assert.NoError(t, cmp.Or(err, ctx.Err()))
+			}()
+		}
+		time.Sleep(2 * time.Minute)
+	})
 }
 
 func TestAResultThatWaitsAtTheWorkerDoesNotTimeOut(t *testing.T) {
