@@ -101,7 +101,14 @@ func TestAnErrorThatForbidsRetriesIsNotRepeatedAfterARefusal(t *testing.T) {
 }
 
 func TestAQuotedRefusalDoesNotUseTheOnlyAttempt(t *testing.T) {
-	for _, text := range []string{`details = "the sidecar is overloaded: the component store has 6 calls in flight"`, `{"errorCode":"ERR_OVERLOADED"}`} {
+	for _, text := range []string{
+		`details = "the sidecar is overloaded: the component store has 6 calls in flight"`,
+		`{"errorCode":"ERR_OVERLOADED"}`,
+		"no response within 1s, while the sidecar was overloaded",
+		"HTTP Error 429: Too Many Requests",
+		"Request failed with status code 429",
+		"8 RESOURCE_EXHAUSTED",
+	} {
 		withCluster(t, func(t *testing.T, c *cluster) {
 			var o activity.Options
 			var runs atomic.Int64
@@ -118,7 +125,7 @@ func TestAQuotedRefusalDoesNotUseTheOnlyAttempt(t *testing.T) {
 			r := activity.New(o)
 			defer r.Close()
 			r.Start(task("e", 0, false))
-			assert.Equal(t, "shop x::1 e: saved", <-c.results)
+			assert.Equal(t, "shop x::1 e: saved", <-c.results, text)
 		})
 	}
 }
