@@ -2,6 +2,7 @@ package logs
 
 import (
 	"bytes"
+	"container/list"
 	"fmt"
 	"io"
 	"regexp"
@@ -16,9 +17,9 @@ import (
 type Console struct {
 	// mu protects the screen, and logging the logs and OnLine. A blocked screen must not hold up a line that it does not get.
 	mu, logging sync.Mutex
-	// offering protects offers, the lines of Offer that have yet to appear.
+	// offering protects offers, which has a func() for each line of Offer that has yet to appear.
 	offering sync.Mutex
-	offers   []func()
+	offers   list.List
 	// open is the output whose incomplete last line is on the screen, such as a prompt.
 	open *Output
 	// Color tells that the screen supports colours.
@@ -228,9 +229,9 @@ func (c *Console) Say(line func(string, ...any), format string, args ...any) {
 // drops the line if that queue is full.
 func (c *Console) Offer(line func(string, ...any), format string, args ...any) {
 	c.offering.Lock()
-	isFirst := len(c.offers) == 0
-	if len(c.offers) < maxOffers {
-		c.offers = append(c.offers, func() { line(format, args...) })
+	isFirst := c.offers.Len() == 0
+	if c.offers.Len() < maxOffers {
+		c.offers.PushBack(func() { line(format, args...) })
 	}
 	c.offering.Unlock()
 	if isFirst {
@@ -242,12 +243,12 @@ func (c *Console) Offer(line func(string, ...any), format string, args ...any) {
 func (c *Console) showOffers() {
 	c.offering.Lock()
 	defer c.offering.Unlock()
-	for len(c.offers) > 0 {
-		show := c.offers[0]
+	for first := c.offers.Front(); first != nil; first = c.offers.Front() {
+		show, _ := first.Value.(func())
 		c.offering.Unlock()
 		c.between(show)
 		c.offering.Lock()
-		c.offers = c.offers[1:]
+		c.offers.Remove(first)
 	}
 }
 
