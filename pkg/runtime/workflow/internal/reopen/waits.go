@@ -158,9 +158,7 @@ func (p *probe) abandons(c call) (bool, error) {
 	_, wasAbandoned := p.abandoned[c.Begun.GetEventId()]
 	rival := p.rivalOf(c)
 	isStalled, isPaused := p.progress.Ended == nil, p.Attempts[c.Begun.GetEventId()].Paused()
-	// The steps of a stalled instance have never stopped, so a retry does not repeat them. It does end their pauses.
-	stillRuns := isStalled && !isPaused && (c.isActivity() || !c.isChild() && rival < 0)
-	if !wasAbandoned && (stillRuns || !p.mayHaveLeft(c)) {
+	if !wasAbandoned && (p.stillRuns(c) || !p.mayHaveLeft(c)) {
 		return false, nil
 	}
 	// Any other end of the stall would end the pause too, so only a lost race stops the attempts.
@@ -191,6 +189,12 @@ func (p *probe) abandons(c call) (bool, error) {
 		return false, inDoubt()
 	}
 	return true, err
+}
+
+// stillRuns reports whether a call of a stalled instance has never stopped, so that a retry neither repeats it nor ends its pause.
+func (p *probe) stillRuns(c call) bool {
+	isPaused := p.Attempts[c.Begun.GetEventId()].Paused()
+	return p.progress.Ended == nil && !isPaused && (c.isActivity() || !c.isChild() && p.rivalOf(c) < 0)
 }
 
 // hasLostToSuccess reports whether the code waited for a call until the first success since it began, and ignores it since.
