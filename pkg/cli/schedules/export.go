@@ -36,7 +36,7 @@ type Backup struct {
 	Records []schedulerapi.Record
 	// Unreadable has an error for each job that the file has and Records lacks.
 	Unreadable []error
-	// Lineage is schedulerapi.Page.Lineage of the export, or empty.
+	// Lineage has the scheduler's counts of exports when the file was written, or is empty if they are unknown.
 	Lineage string
 }
 

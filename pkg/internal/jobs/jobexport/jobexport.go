@@ -27,7 +27,7 @@ const BackupAppID = "dapr-scheduler-backup"
 type Header struct {
 	Format  string `json:"format"`
 	Version int    `json:"version"`
-	// Lineage is described in the package lineage. Older releases neither write nor read it.
+	// Lineage has the scheduler's counts of exports, including this one. Older releases neither write nor read it.
 	Lineage string `json:"lineage,omitempty"`
 }
 

@@ -90,7 +90,7 @@ type EntriesPage struct {
 	// UnknownStore is set on the first page if the scheduler keeps the reminders of another actor store. For CLIs
 	// without MatchSchedulerPath, a sidecar also sets it if the scheduler lacks entries.
 	UnknownStore bool `json:"unknownStore,omitempty"`
-	// Lineage is described in the package lineage. Only the first page has it, and none of an older release.
+	// Lineage has the scheduler's counts of the app's exports. Only the first page has it, and none of an older release.
 	Lineage string `json:"lineage,omitempty"`
 	// Next is empty on the last page.
 	Next string `json:"next,omitempty"`

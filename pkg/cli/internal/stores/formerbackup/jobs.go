@@ -19,7 +19,7 @@ var seed = maphash.MakeSeed()
 
 // Jobs identifies the jobs, reminders and delayed events of a backup. The zero value has none.
 type Jobs struct {
-	// Lineage is that of the export, or empty.
+	// Lineage has the scheduler's counts of exports when the backup was made, or is empty if they are unknown.
 	Lineage string
 
 	hashes map[uint64]struct{}
