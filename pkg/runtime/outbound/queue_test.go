@@ -395,6 +395,26 @@ func TestALoweredLimitOutlastsALull(t *testing.T) {
 	})
 }
 
+// All calls of a burst time out together, so the component is idle while their handlers pause.
+func TestALoweredLimitAwaitsRepeatedHandlers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(0)
+		var runs atomic.Int64
+		assert.Equal(t, 800, successes(offer(t.Context(), 800, 0, func(ctx context.Context) error {
+			var excuses admission.Excuses
+			for run := 1; ; run++ {
+				runs.Store(max(runs.Load(), int64(run)))
+				watch := d.load.Watch()
+				if err := watch.Excuse(d.save(ctx)); !excuses.Cover(err) {
+					return err
+				}
+				excuses.Pause(ctx, d.load)
+			}
+		})))
+		assert.EqualValues(t, 2, runs.Load())
+	})
+}
+
 // A workflow's commit has a deadline, and the loads before it have none.
 func TestStoredWorkWithADeadlineTakesTurnsWithThatWithout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

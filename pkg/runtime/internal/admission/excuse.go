@@ -81,6 +81,10 @@ func (e *Excuses) Cover(err error) bool {
 // Pause waits until the overload has passed, or for about MaxWait, so that a few excuses outlast a long overload. It
 // reports false if ctx ends first.
 func (e *Excuses) Pause(ctx context.Context, l *Load) bool {
+	if l != nil {
+		l.pausing.Add(1)
+		defer l.pausing.Add(-1)
+	}
 	for end := time.Now().Add(MaxWait); ; {
 		watch := l.Watch()
 		if !backoff.Sleep(ctx, backoff.Jitter(RetryAfter<<e.used)) {

@@ -54,6 +54,15 @@ func (l *loweredLimit) raise(s Slot, took time.Duration) {
 // isUnused reports whether so few calls in flight show nothing about the limit.
 func (l *loweredLimit) isUnused(inFlight int) bool { return inFlight < int(l.calls)/2 }
 
+// endUnusedLimit ends a lowered limit once the load has dropped. Soon after the timeouts, a drop may only mean that
+// windows have shrunk, or that the handlers pause before their repetition. The caller holds q.mu.
+func (q *Queue) endUnusedLimit(now time.Time) {
+	isIdle := q.inFlight == 0 && (q.load == nil || q.load.pausing.Load() == 0)
+	if isIdle || q.lowered.isUnused(q.inFlight) && q.length() == 0 && now.Sub(q.lowered.since) > MaxWait {
+		q.lowered.calls = 0
+	}
+}
+
 // limit returns how many calls may be in flight, or 0 for any number. The caller holds q.mu.
 func (q *Queue) limit() int {
 	lowered := int(q.lowered.calls)

@@ -24,6 +24,8 @@ type Load struct {
 	// lastHarm is when a request was last refused, or has timed out behind others. lastOverload leaves out the timeouts
 	// behind a silent server, and callers that leave within a timeout. Each may be nil.
 	lastHarm, lastOverload atomic.Pointer[time.Time]
+	// pausing counts the handlers that wait for their repetition after an overload.
+	pausing atomic.Int64
 
 	mu     sync.RWMutex
 	queues map[string]*Queue // by the name of the component

@@ -148,6 +148,7 @@ func (q *Queue) Acquire(ctx context.Context, call Call) (Slot, error) {
 		q.timedRequests++
 		q.lastRequest = now
 	}
+	q.endUnusedLimit(now)
 	q.admit(now) // the driver's limit may have grown
 	if q.length() == 0 && q.fits(q.inFlight+1) {
 		defer q.mu.Unlock()
@@ -372,10 +373,6 @@ func (q *Queue) free(s Slot, now time.Time) {
 	q.inFlight--
 	q.end(s)
 	q.admit(now)
-	// A drop of the load soon after the timeouts may only mean that windows have shrunk.
-	if q.inFlight == 0 || q.lowered.isUnused(q.inFlight) && q.length() == 0 && now.Sub(q.lowered.since) > MaxWait {
-		q.lowered.calls = 0
-	}
 }
 
 func (q *Queue) end(s Slot) {
