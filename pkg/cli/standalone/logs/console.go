@@ -61,6 +61,8 @@ const drainTimeout = time.Second
 // maxOffers limits the lines of Offer that wait for a blocked terminal.
 const maxOffers = 1000
 
+const offersDropped = "Further messages were left out, because the terminal was blocked"
+
 // promptDelay is how long an incomplete line waits for its end before it is shown.
 const promptDelay = 50 * time.Millisecond
 
@@ -225,16 +227,19 @@ func (c *Console) Say(line func(string, ...any), format string, args ...any) {
 	attempt(func() { c.between(func() { line(format, args...) }) })
 }
 
-// Offer is Say for a line that nobody waits for. Behind an earlier such line, it joins a queue and returns at once. It
-// drops the line if that queue is full.
+// Offer is Say for a line that nobody waits for. Behind an earlier such line, it joins a queue and returns at once. If
+// that queue is full, a notice takes the place of the further lines.
 func (c *Console) Offer(line func(string, ...any), format string, args ...any) {
 	c.offering.Lock()
-	isFirst := c.offers.Len() == 0
-	if c.offers.Len() < maxOffers {
+	waiting := c.offers.Len()
+	switch {
+	case waiting < maxOffers:
 		c.offers.PushBack(func() { line(format, args...) })
+	case waiting == maxOffers:
+		c.offers.PushBack(func() { line("%s", offersDropped) })
 	}
 	c.offering.Unlock()
-	if isFirst {
+	if waiting == 0 {
 		attempt(c.showOffers)
 	}
 }

@@ -145,6 +145,6 @@ func TestOffersAppearInOrderAfterAPauseOfTheTerminal(t *testing.T) {
 		close(resumed)
 		synctest.Wait()
 		console.Offer(line, "%s", "later")
-		require.Equal(t, append(want[:maxOffers], "later"), shown)
+		require.Equal(t, append(want[:maxOffers], offersDropped, "later"), shown)
 	})
 }
