@@ -110,17 +110,24 @@ func (s *Store) lockOutFormer(ctx context.Context, session *session) {
 	if former == "" || destination(former) == destination(*session.binding.accepted.Load()) {
 		return
 	}
+	if err := s.lockOut(ctx, constant(former), session.installation); err != nil {
+		s.options.Log.Warn("This scheduler could not lock the other replicas out of its former database. Unless that is gone, "+
+			"a replica with the former connection string still stores jobs there: give all replicas the new one", "error", err)
+	}
+}
+
+func (s *Store) lockOut(ctx context.Context, database Source, installation string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), connectTimeout)
 	defer cancel()
-	left, err := constant(former).pool(ctx, 1)
+	left, err := database.pool(ctx, 1)
 	if err != nil {
-		return
+		return err
 	}
 	defer left.close()
 	tx := writeTransaction()
 	tx.Queue(`UPDATE dapr_scheduler_lease SET term = $1, first_revision = revision, expires = clock_timestamp() + make_interval(secs => $2)
-		WHERE installation = $3`, lockoutPrefix+s.self.Address, lockoutTime.Seconds(), session.installation)
-	_ = left.run(ctx, tx) // That database may be gone.
+		WHERE installation = $3`, lockoutPrefix+s.self.Address, lockoutTime.Seconds(), installation)
+	return left.run(ctx, tx)
 }
 
 func (l *lease) isLockout() bool { return strings.HasPrefix(l.term, lockoutPrefix) && !l.isVacant() }

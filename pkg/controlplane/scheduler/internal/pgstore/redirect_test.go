@@ -16,7 +16,7 @@ func TestChangedConnectionString(t *testing.T) {
 	t.Parallel()
 	runAll(t, map[string]func(*testing.T, database){
 		"NextWrite": nextWriteAfterAChange, "FollowerFirst": followerChangesFirst, "Undone": changeIsUndone, "SameTables": changeKeepsTheTables,
-		"Typo": typoInOneReplica, "UndoneMove": moveIsUndone,
+		"Typo": typoInOneReplica, "UndoneMove": moveIsUndone, "FailedLockout": lockoutFails,
 	})
 }
 
@@ -77,6 +77,15 @@ func moveIsUndone(t *testing.T, d database) {
 	r.awaitTerm(2)
 	r.address.Store(d.address)
 	r.awaitTerm(3)
+}
+
+func lockoutFails(t *testing.T, d database) {
+	r := d.start().await("leads")
+	restored := d.copied()
+	d.sql(`ALTER USER NAME NOLOGIN`)
+	r.address.Store(restored.address)
+	r.awaitTerm(2)
+	require.Contains(t, r.log.String(), "could not lock the other replicas out")
 }
 
 func changeIsUndone(t *testing.T, d database) {
