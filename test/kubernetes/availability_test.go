@@ -206,9 +206,13 @@ func replacedRoot(t *testing.T, c cluster) {
 	callee, caller := c.pods(t, "app=shop")[0], c.waitForPod(t, "app=traffic", "2/2")
 	sidecar := callee.Status.PodIP + ":50002"
 	old := c.probe(t, "issuer", sidecar)
+	roots := func() int {
+		anchors := c.kubectl(t, "get", "configmap", "dapr-trust-bundle", "-n", controlPlane, "-o", `jsonpath={.data.ca\.crt}`)
+		return strings.Count(anchors, "BEGIN CERTIFICATE")
+	}
+	before := roots() // an upgrade may have added one
 	c.dapr(t, "mtls", "renew-certificate", "-k", "--valid-until", "100")
-	anchors := c.kubectl(t, "get", "configmap", "dapr-trust-bundle", "-n", controlPlane, "-o", `jsonpath={.data.ca\.crt}`)
-	require.Equal(t, 2, strings.Count(anchors, "BEGIN CERTIFICATE"), "the old root and the new one")
+	require.Equal(t, before+1, roots(), "the old roots and the new one")
 	watchdogRestarts(t, c) // in the time until the sidecars renew their certificates
 	for _, address := range []string{sidecar, caller.Status.PodIP + ":50002"} {
 		eventually.NoError(t, time.Minute, func() error {
