@@ -30,6 +30,8 @@ import (
 const (
 	maxReplicas = 3
 	cooldown    = 2 * time.Second
+	// wakeBefore exceeds the period of a sidecar's recovery reminder, so an idle app has none.
+	wakeBefore = "4s"
 )
 
 // sleeper is an app of testdata/sleeper.yaml, with its autoscaler.
@@ -50,23 +52,26 @@ func scaleToZero(t *testing.T, c cluster) {
 	manifest, err := os.ReadFile("testdata/sleeper.yaml")
 	require.NoError(t, err)
 
+	run := func(name string, story func(sleeper, *testing.T)) {
+		t.Run(name, func(t *testing.T) {
+			file := filepath.Join(t.TempDir(), "app.yaml")
+			require.NoError(t, os.WriteFile(file, []byte(strings.ReplaceAll(string(manifest), "NAME", name)), 0o600))
+			c.kubectl(t, "apply", "-f", file)
+			defer c.kubectl(t, "delete", "-f", file)
+			s := sleeper{c, name, keda.NewTrigger(conn, name, map[string]string{"targetWork": "4", "wakeBefore": wakeBefore}), caller}
+			defer s.explainFailure(t)
+			story(s, t)
+		})
+	}
 	var all sync.WaitGroup
 	for name, story := range map[string]func(sleeper, *testing.T){
 		"burst": sleeper.burst, "timer": sleeper.timer, "job": sleeper.job, "call": sleeper.call, "actor": sleeper.actor,
 	} {
-		all.Go(func() {
-			t.Run(name, func(t *testing.T) {
-				file := filepath.Join(t.TempDir(), "app.yaml")
-				require.NoError(t, os.WriteFile(file, []byte(strings.ReplaceAll(string(manifest), "NAME", name)), 0o600))
-				c.kubectl(t, "apply", "-f", file)
-				defer c.kubectl(t, "delete", "-f", file)
-				s := sleeper{c, name, keda.NewTrigger(conn, name, map[string]string{"targetWork": "4", "wakeBefore": "2s"}), caller}
-				defer s.explainFailure(t)
-				story(s, t)
-			})
-		})
+		all.Go(func() { run(name, story) })
 	}
 	all.Wait()
+	// This story runs doctor, which would report the pods of the others while they start.
+	run("week", sleeper.week)
 }
 
 // burst sends activities to an app that has never run. Each of three replicas must run some.
@@ -87,18 +92,11 @@ func (s sleeper) burst(t *testing.T) {
 	s.sleep(t)
 }
 
-// timer wakes for one workflow, and then sleeps although another one waits for a week.
+// timer wakes for a workflow that the first replica leaves unfinished.
 func (s sleeper) timer(t *testing.T) {
 	plan := flows.Plan{{Timer: 8 * time.Second}, {Chain: 1}}
 	first := s.runOnce(t)
-	start := func(name string, plan flows.Plan) []string {
-		ids, err := flows.Client{HTTP: httpClient, Sidecars: []string{first}}.Start(limited(t), name, plan)
-		require.NoError(t, err)
-		eventually.True(t, func() bool { return statusOf(t, first, ids) != "PENDING" }, "the workflow has its timer")
-		return ids
-	}
-	start("week", flows.Plan{{Timer: 7 * 24 * time.Hour}})
-	ids := start("soon", plan)
+	ids := startTimer(t, first, plan)
 	s.retire(t, first)
 	s.sleep(t)
 
@@ -107,12 +105,28 @@ func (s sleeper) timer(t *testing.T) {
 	require.Equal(t, "COMPLETED", statusOf(t, sidecar, ids), "the app was reported as idle")
 	require.NoError(t, flows.Client{HTTP: httpClient, Sidecars: []string{sidecar}}.Finish(limited(t), ids, plan))
 	s.sleep(t)
+}
 
-	assert.Regexp(t, `timer +3000 .* Asleep +next job in 6d`, s.dapr(t, "list", "-k"))
-	assert.Regexp(t, `demand +info .*default/timer \(demand: next job in 6d\)`, s.dapr(t, "doctor", "-k", "-o", "table"))
-	assert.Contains(t, s.daprFails(t, "workflow", "list", "-k", "-a", s.name), "the app timer is asleep")
-	s.openDashboard(t).shows("app?id=timer&_wait=1", "timer is asleep", "next job in 6d")
+// week sleeps although a workflow waits for a week. It cannot share the app of timer, whose first replica may stop
+// with unfinished work, which wakes that app again 2 minutes later.
+func (s sleeper) week(t *testing.T) {
+	startTimer(t, s.runOnce(t), flows.Plan{{Timer: 7 * 24 * time.Hour}})
+	eventually.True(t, func() bool { return !s.active(t) }, "%s is idle", s.name)
+	s.sleep(t)
+
+	assert.Regexp(t, `week +3000 .* Asleep +next job in 6d`, s.dapr(t, "list", "-k"))
+	assert.Regexp(t, `demand +info .*default/week \(demand: next job in 6d\)`, s.dapr(t, "doctor", "-k", "-o", "table"))
+	assert.Contains(t, s.daprFails(t, "workflow", "list", "-k", "-a", s.name), "the app week is asleep")
+	s.openDashboard(t).shows("app?id=week&_wait=1", "week is asleep", "next job in 6d")
 	require.False(t, s.active(t))
+}
+
+// startTimer starts a plan that begins with a timer, and returns when the workflow has that timer.
+func startTimer(t *testing.T, sidecar string, plan flows.Plan) []string {
+	ids, err := flows.Client{HTTP: httpClient, Sidecars: []string{sidecar}}.Start(limited(t), "timer", plan)
+	require.NoError(t, err)
+	eventually.True(t, func() bool { return statusOf(t, sidecar, ids) != "PENDING" }, "the workflow has its timer")
+	return ids
 }
 
 func (s sleeper) job(t *testing.T) {
