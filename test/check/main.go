@@ -74,7 +74,7 @@ func checkChanges(tree *tree, base string, slow bool, linter string) error {
 	}
 
 	// The linters run vet. Without -count, the go command repeats only the tests whose inputs have changed.
-	test := []string{"go", "test", "-vet=off", "-timeout=25m"}
+	test := []string{"go", "test", "-vet=off", packageTimeout}
 	var all errgroup.Group
 	all.Go(func() error { return runWith(test, p.full) })
 	all.Go(func() error { return runWith(append(slices.Clone(test), "-short"), p.short) })

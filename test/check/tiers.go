@@ -27,6 +27,9 @@ var (
 // lessGC makes the compiler and the linker faster: they collect their garbage only near a limit.
 const lessGC = "-toolexec=env GOGC=off GOMEMLIMIT=3GiB"
 
+// packageTimeout ends a package that hangs. With both tiers, test/daprd takes over 20 minutes on 2 cores.
+const packageTimeout = "-timeout=40m"
+
 // checkTiers returns an error for each package with tests that is in neither tier.
 func (t *tree) checkTiers() error {
 	var all []error
@@ -154,7 +157,7 @@ func (v variant) compile() error {
 
 func (v variant) test() error {
 	// Many tests wait for timers and servers, so one more package runs at once than there are cores. "make lint" runs vet.
-	return v.goCommand("test", append(relative(v.tests), v.testArgs...), "-vet=off", "-timeout=25m", "-p", strconv.Itoa(runtime.NumCPU()+1))
+	return v.goCommand("test", append(relative(v.tests), v.testArgs...), "-vet=off", packageTimeout, "-p", strconv.Itoa(runtime.NumCPU()+1))
 }
 
 func (v variant) goCommand(verb string, packages []string, flags ...string) error {
