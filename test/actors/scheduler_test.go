@@ -299,7 +299,7 @@ func TestSchedulersWithMTLS(t *testing.T) {
 	}
 	shop, backup := certified(named("shop")), certified(named("dapr-scheduler-backup"))
 	namesake := certified(security.ID{TrustDomain: "localhost", Namespace: "other", AppID: "dapr-scheduler-backup"})
-	scheduler := security.Exactly(named(security.Scheduler))
+	scheduler, follower := security.Exactly(named(security.Scheduler)), certified(named(security.Scheduler))
 
 	for _, r := range all { // one leads, and two forward
 		_, err := r.GetJob(t.Context(), &schedulerv1.GetJobRequest{Name: "a", Metadata: shopJob("a").Metadata()})
@@ -322,6 +322,14 @@ func TestSchedulersWithMTLS(t *testing.T) {
 		require.Equal(t, codes.PermissionDenied, status.Code(err))
 		require.NoError(t, r.schedule(shopJob("a"), "1h", 0))
 		require.Contains(t, r.names(), "a")
+
+		// A follower may not yet know that its leader has restarted at the same address. Its callers must try again.
+		forwarded := r.dial(r.address, follower.ClientCredentials(scheduler))
+		stale := metadata.AppendToOutgoingContext(t.Context(), "dapr-scheduler-caller", named("shop").String(), "dapr-scheduler-secret", "former")
+		_, err = schedulerv1.NewSchedulerClient(forwarded).GetJob(stale, &schedulerv1.GetJobRequest{Name: "a", Metadata: shopJob("a").Metadata()})
+		require.ErrorContains(t, err, "code = Unavailable desc = the scheduler's leader has changed")
+		_, err = schedulerapi.NewAdminClient(forwarded).List(stale, schedulerapi.ListRequest{})
+		require.ErrorContains(t, err, "code = Unavailable desc = the scheduler's leader has changed")
 
 		// KEDA needs no certificate, and an app cannot read the demand of others on its own port.
 		trigger := keda.NewTrigger(r.dial(r.logged("for KEDA is listening on"), insecure.NewCredentials()), "shop", map[string]string{"wakeBefore": "2h"})

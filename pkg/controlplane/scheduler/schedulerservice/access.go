@@ -42,6 +42,12 @@ func (r *router) fromReplica(ctx context.Context) bool {
 	return r.identity == nil || peer == r.identity.ID()
 }
 
+// forFormerLeader reports whether the call in ctx was forwarded to an earlier process at this address. A follower does
+// that until it learns of the restart.
+func (r *router) forFormerLeader(ctx context.Context) bool {
+	return strings.Join(metadata.ValueFromIncomingContext(ctx, secretHeader), "") != "" && !r.fromReplica(ctx)
+}
+
 // authorize lets an app act only as itself. Without TLS, nobody has an identity.
 func (r *router) authorize(ctx context.Context, namespace, appID string) error {
 	if r.identity == nil {
@@ -79,6 +85,9 @@ func (r *router) guardAdmin(ctx context.Context, req any, info *grpc.UnaryServer
 	service := schedulerext.ServiceOf(info.FullMethod)
 	if service != schedulerext.AdminService && service != schedulerext.DemandService {
 		return handler(ctx, req)
+	}
+	if r.forFormerLeader(ctx) {
+		return nil, errLeaderChanged
 	}
 	permitted := r.fromReplica(ctx) || info.FullMethod == schedulerext.AdminList.FullName() && r.isBackup(ctx)
 	if !permitted {

@@ -35,8 +35,9 @@ const (
 )
 
 var (
-	errStopping = status.Error(codes.Unavailable, "this scheduler is stopping; try again")
-	errDeposed  = status.Error(codes.Unavailable, "this scheduler's term has ended; try again")
+	errStopping      = status.Error(codes.Unavailable, "this scheduler is stopping; try again")
+	errDeposed       = status.Error(codes.Unavailable, "this scheduler's term has ended; try again")
+	errLeaderChanged = status.Error(codes.Unavailable, "the scheduler's leader has changed; try again")
 )
 
 // A router takes each call to the leader, which may be this replica.
@@ -129,6 +130,9 @@ func (r *router) stop() { close(r.stopped) }
 
 // find waits for a leader. A call that was forwarded waits for this replica to lead, so that it cannot go in circles.
 func (r *router) find(ctx context.Context) (*route, error) {
+	if r.forFormerLeader(ctx) {
+		return nil, errLeaderChanged
+	}
 	var timeout <-chan time.Time
 	for {
 		route := r.current.Load()
@@ -180,7 +184,7 @@ func (r *route) explain(err error) error {
 	select {
 	case <-r.ended:
 		if status.Code(err) == codes.Canceled {
-			return status.Error(codes.Unavailable, "the scheduler's leader has changed; try again")
+			return errLeaderChanged
 		}
 	default:
 	}
