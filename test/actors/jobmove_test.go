@@ -9,12 +9,17 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/resolver"
+	"google.golang.org/grpc/resolver/manual"
 
 	"github.com/hyperdapr/dapr/test/helpers/rig"
 	"github.com/hyperdapr/dapr/test/helpers/servers"
@@ -22,6 +27,9 @@ import (
 )
 
 const moveToPostgreSQL, moveToEtcd = "--move-jobs-to=postgresql", "--move-jobs-to=etcd"
+
+// outdated is a part of the error with which a scheduler refuses a store that the jobs have left.
+const outdated = "only an outdated or incomplete copy"
 
 // databaseFlag returns the scheduler's flag for a connection string.
 func databaseFlag(t *testing.T, address string) string {
@@ -56,16 +64,36 @@ func (r *replica) unschedule(name string) error {
 	})
 }
 
+// dialAll gives fixed ports to schedulers that have not started, and returns a client that uses any of them, as a sidecar does.
+func dialAll(t *testing.T, all []*replica) schedulerv1.SchedulerClient {
+	t.Helper()
+	var state resolver.State
+	for _, r := range all {
+		port := servers.FreePort(t)
+		r.args = r.with("--port=" + port)
+		state.Addresses = append(state.Addresses, resolver.Address{Addr: "127.0.0.1:" + port})
+	}
+	addresses := manual.NewBuilderWithScheme("schedulers")
+	addresses.InitialState(state)
+	conn, err := grpc.NewClient("schedulers:///", grpc.WithResolvers(addresses), grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"round_robin": {}}]}`))
+	require.NoError(t, err)
+	t.Cleanup(func() { conn.Close() })
+	return schedulerv1.NewSchedulerClient(conn)
+}
+
 func TestJobsMoveInRollingUpdatesUnderWrites(t *testing.T) {
 	tier.Second(t, "restarts schedulers many times")
 	t.Parallel()
 	database := databaseFlag(t, servers.Postgres(t))
 	all := newReplicas(t, 3, "http")
+	client := dialAll(t, all)
 	startReplicas(t, all...)
+	through := &replica{Process: all[0].Process, SchedulerClient: client}
 	var want []string
 	var made int
 	// write creates two jobs, and deletes the oldest.
-	write := func(through *replica) error {
+	write := func() error {
 		for range 2 {
 			made++
 			want = append(want, fmt.Sprintf("job%06d", made))
@@ -78,18 +106,26 @@ func TestJobsMoveInRollingUpdatesUnderWrites(t *testing.T) {
 		return through.unschedule(oldest)
 	}
 	roll := func(args ...string) {
-		for i, r := range all {
+		for _, r := range all {
 			restarting, done := context.WithCancel(t.Context())
 			result := make(chan error, 1)
 			go func() {
 				var err error
 				for err == nil && restarting.Err() == nil {
-					err = write(all[(i+1)%len(all)])
+					err = write()
 					time.Sleep(10 * time.Millisecond)
 				}
 				result <- err
 			}()
-			r.relaunch(t, args...)
+			// The move begins when a restarted replica is elected, which need not be after the last restart. A replica
+			// without the flag that is elected afterward ends by itself.
+			_ = r.Cmd.Process.Signal(syscall.SIGTERM)
+			if code := r.Wait(); code != 0 {
+				require.Contains(t, args, moveToPostgreSQL, "exit code %d", code)
+				require.Contains(t, r.Log(), outdated)
+			}
+			r.launch(t, args...)
+			r.waitHealth("ok\n")
 			done()
 			require.NoError(t, <-result)
 		}
@@ -103,14 +139,13 @@ func TestJobsMoveInRollingUpdatesUnderWrites(t *testing.T) {
 		r.Stop()
 		r.launch(t, database, moveToEtcd)
 	}
-	require.NoError(t, write(all[0]))
+	require.NoError(t, write())
 	roll()
 }
 
 func TestAKilledMoveIsRepeatedAndOldStoresAreRefused(t *testing.T) {
 	tier.Second(t, "restarts a scheduler many times")
 	t.Parallel()
-	const outdated = "only an outdated or incomplete copy"
 	address := servers.Postgres(t)
 	database := databaseFlag(t, address)
 	conn, err := pgx.Connect(t.Context(), address)
