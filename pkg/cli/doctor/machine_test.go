@@ -230,8 +230,9 @@ func TestEveryCheckFindsItsFault(t *testing.T) {
 			m.Abandoned = func(i instances.Instance) bool { return i.PID == 7 }
 		}, Warning, "the sidecar of orders (process 7) still runs", "dapr stop --app-id orders", false},
 		{"a sidecar nobody knows", "processes", func(m testMachine) {
-			m.Processes = func(string) ([]int, error) { return []int{4242}, nil }
-		}, Warning, "process 4242 is a sidecar of ", "end process 4242", false},
+			// The check reads the command line of this process, so no system may have one of this ID.
+			m.Processes = func(string) ([]int, error) { return []int{777777777}, nil }
+		}, Warning, "process 777777777 is a sidecar of ", "end process 777777777", false},
 		{"a taken port", "ports", func(m testMachine) {
 			m.Dial = dialAll
 			m.PortOwner = func(port int) (string, int, bool) { return "nginx", 12, port == 3500 }
