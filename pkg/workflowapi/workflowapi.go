@@ -280,6 +280,8 @@ type Attempt struct {
 	LastFailed    time.Time `json:"lastFailed,omitzero"`
 	// Next is when the attempt is due. It is zero once the attempt has been sent.
 	Next time.Time `json:"next,omitzero"`
+	// Postponed says that the activity had lost a race at the last retry. The attempt is sent once the workflow waits for it, or else at Next.
+	Postponed bool `json:"postponed,omitempty"`
 }
 
 // StartRequest starts a workflow. The response comes after its first turn, unless StartTime is set or the app has no worker.

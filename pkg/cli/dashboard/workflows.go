@@ -150,9 +150,9 @@ func (w workflowCourse) CanRerunFromFailure() bool {
 	return w.Status == "FAILED" && w.Parent == "" && w.EventsOf == "" && onlyIDIsRefused
 }
 
-// Pauses reports whether an activity waits for the sidecar's next attempt.
+// Pauses reports whether an activity has a pause that a retry would end.
 func (w workflowCourse) Pauses() bool {
-	return w.Status == "RUNNING" && slices.ContainsFunc(w.Waits, func(one wait) bool { return !one.Attempt.Next.IsZero() })
+	return w.Status == "RUNNING" && slices.ContainsFunc(w.Waits, func(one wait) bool { return !one.Attempt.Next.IsZero() && !one.Attempt.Postponed })
 }
 
 // wait has the command with which a remedy ends apart from its text.

@@ -60,7 +60,9 @@ func (b *Block) attemptsOf(instance *record.Instance) map[int32]workflowapi.Atte
 		if !ok || e.GetTaskScheduled() == nil {
 			continue
 		}
-		shown := workflowapi.Attempt{Number: a.Failed + 1, LastErrorType: a.ErrorType, LastError: a.Error, LastFailed: a.FailedAt, Next: a.Due}
+		shown := workflowapi.Attempt{
+			Number: a.Failed + 1, LastErrorType: a.ErrorType, LastError: a.Error, LastFailed: a.FailedAt, Next: a.Due, Postponed: a.Postponed(),
+		}
 		if limit := b.failurePolicy().MaxAttempts(e.GetTaskScheduled().GetName()); limit > 0 {
 			shown.Max = max(a.Exempt+limit, shown.Number)
 		}

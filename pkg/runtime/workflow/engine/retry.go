@@ -270,6 +270,13 @@ func (in *instance) commitRetry(r *reopen.Commit) error {
 	return in.committer.commit(c)
 }
 
+// awaitsPostponed reports whether the code waits for a postponed activity after a turn. Any goroutine may call it.
+func (e *Engine) awaitsPostponed(ctx context.Context, req *protos.WorkflowRequest, attempts failures.Attempts) (bool, error) {
+	return reopen.AwaitsPostponed(reopen.Instance{
+		History: req.GetPastEvents(), Inbox: req.GetNewEvents()[1:], Attempts: attempts, Now: e.opts.Clock.Now(), Replay: e.replayOf(ctx, req),
+	})
+}
+
 // serveRetry serves methodRetry. Only an older sidecar calls it without giveUp.
 func (e *Engine) serveRetry(ctx context.Context, id string, giveUp bool) (proto.Message, error) {
 	if !giveUp {

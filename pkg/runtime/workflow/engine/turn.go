@@ -50,6 +50,8 @@ type turn struct {
 	receipts    []workflowhistory.Receipt
 	// overtakes says that the response is the same as with the backlog that its results have overtaken.
 	overtakes bool
+	// awaitsPostponed says that the code has come to wait for an activity that a retry has postponed.
+	awaitsPostponed bool
 	// discarded are the starting events that the executions in continued have neither consumed nor carried over.
 	discarded []*event
 }
@@ -122,6 +124,7 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 	t.hasStarting = t.past.hasStarting || slices.ContainsFunc(events, raised.IsStarting)
 	customStatus := r.data.rec.CustomStatus.GetValue()
 	workflow := nameOf(t.started)
+	attempts := r.data.attempts
 	r.engine.openTurns.Add(1)
 	r.engine.goroutines.Go(func() {
 		goroutine.GrowStack()
@@ -136,11 +139,16 @@ func (r *turnRunner) send(t *turn, past, events []*event, received *protos.Propa
 		if err == nil && t.hasStarting {
 			receipts, err = r.engine.findReceipts(t.ctx, workflow, ran)
 		}
+		var awaitsPostponed bool
+		if err == nil && len(t.continued) == 0 {
+			awaitsPostponed, err = r.engine.awaitsPostponed(t.ctx, t.request, attempts)
+		}
 		r.mailbox.post(func() {
 			t.ready = true
 			t.response = response
 			t.receipts = receipts
 			t.overtakes = overtakes
+			t.awaitsPostponed = awaitsPostponed
 			t.err = err
 		})
 	})
@@ -315,6 +323,9 @@ func (r *turnRunner) commit(t *turn, c record.Change, received *protos.Propagate
 	}
 	next := take(t.offer)
 	next.Change = c
+	if t.awaitsPostponed {
+		next.sent = r.data.attempts.EndPostponements()
+	}
 	err := r.committer.commit(next)
 	if permanent.FromStore(err) && len(r.data.unsaved) == 0 {
 		// All events from outside are stored already, so the worker's response is what the store refuses.

@@ -34,6 +34,9 @@ func (f *Facts) ofAttempt(w wait, a workflowapi.Attempt, stalled bool) wait {
 	} else if !a.Next.IsZero() {
 		w.Until = a.Next
 		w.Remedy = "the sidecar starts it by itself; to start it now: " + Command("retry", f.ID)
+		if a.Postponed {
+			w.Remedy = "it had lost a race at the last retry; the sidecar starts it by itself, and earlier if the workflow comes to wait for it"
+		}
 		w = f.checkReminder(w)
 	}
 	if text := cmp.Or(a.LastError, a.LastErrorType); text != "" {

@@ -22,6 +22,15 @@ func TestAnActivityThatARetryLeftOutSaysSo(t *testing.T) {
 	assert.NotContains(t, waits[0].What, "left it out")
 }
 
+func TestOnlyAPauseThatARetryEndsRecommendsOne(t *testing.T) {
+	history := stepstest.History(t, `workflowStarted{}`, `executionStarted{name:"order"}`, `eventId:0 taskScheduled{name:"ship"}`)
+	for postponed, want := range map[bool]string{false: "now: dapr workflow retry i$", true: "^it had lost a race[^:]*$"} {
+		attempt := workflowapi.Attempt{Number: 2, Next: stepstest.Minute(10), Postponed: postponed}
+		waits, _ := explain.Waits(explain.Facts{ID: "i", History: history, Attempts: map[int32]workflowapi.Attempt{0: attempt}})
+		assert.Regexp(t, want, waits[0].Remedy)
+	}
+}
+
 func TestARemedyRecommendsOnlyWhatWillWork(t *testing.T) {
 	const (
 		fails  = `executionCompleted{workflowStatus:ORCHESTRATION_STATUS_FAILED failureDetails{errorMessage:"down"}}`

@@ -37,6 +37,9 @@ type Attempt struct {
 // Paused reports whether the attempt waits for its time.
 func (a Attempt) Paused() bool { return !a.Due.IsZero() }
 
+// Postponed reports whether a manual retry has prolonged the pause. Any other pause follows a failure since that retry.
+func (a Attempt) Postponed() bool { return a.Paused() && a.Exempt == a.Failed }
+
 // Next returns the attempt that follows a TaskFailed, without a pause.
 func (a Attempt) Next(failed *protos.HistoryEvent) Attempt {
 	details := detailsOf(failed)
@@ -69,6 +72,13 @@ func (all Attempts) EndPauses(hasCome func(time.Time) bool) Attempts {
 		}
 	}
 	return ended
+}
+
+// EndPostponements returns the postponed attempts, without their pauses.
+func (all Attempts) EndPostponements() Attempts {
+	ended := maps.Clone(all)
+	maps.DeleteFunc(ended, func(_ int32, a Attempt) bool { return !a.Postponed() })
+	return ended.EndPauses(func(time.Time) bool { return true })
 }
 
 // Renew grants each activity all its attempts again.

@@ -26,6 +26,9 @@ const maxRecordedSteps, maxRecordedText = 20, 300
 // maxBriefReplays limits a visit for an explanation, because the instance serves nothing else meanwhile.
 const maxBriefReplays = 50
 
+// maxPostponement limits the pause of a postponed activity, because a replay does not show every wait for it.
+const maxPostponement = 10 * time.Minute
+
 // Owner is the sidecar that owns the instance of a request.
 type Owner interface {
 	// Visit calls visit while nothing else changes the instance, and commits the result unless it is nil. It calls visit
@@ -53,7 +56,7 @@ type Commit struct {
 	// replaces all waiting events.
 	Reopening      *protos.HistoryEvent
 	History, Inbox []*protos.HistoryEvent
-	// Attempts are those that begin.
+	// Attempts are those that begin, or are postponed.
 	Attempts failures.Attempts
 }
 
@@ -210,11 +213,11 @@ func (o *operation) isCommitted(rec Record, now state) bool {
 		return o.commit != nil && now.retries > o.state.retries
 	}
 	for id, a := range o.commit.Attempts {
-		if rec.Attempts[id].Failed < a.Failed {
+		if stored := rec.Attempts[id]; stored.Failed < a.Failed || stored.Failed == a.Failed && stored.Paused() {
 			return false
 		}
 	}
-	return rec.Attempts.FirstDue().IsZero()
+	return true
 }
 
 // plan is Decide for an instance in any state.
@@ -257,10 +260,19 @@ func (o *operation) commitOf(rec Record, progress workflowhistory.Progress, p Pl
 	}
 	sent := maps.Clone(c.Attempts)
 	for _, s := range p.Open {
-		if s.Abandoned {
-			delete(sent, s.Begun.GetEventId())
-		} else if progress.Ended != nil {
-			sent[s.Begun.GetEventId()] = failures.Attempt{}
+		switch id := s.Begun.GetEventId(); {
+		case s.Postponed && !o.state.hasError:
+			delete(c.Attempts, id) // The request may only repeat the one that has postponed it.
+			delete(sent, id)
+		case s.Postponed:
+			a := rec.Attempts[id]
+			a.Due = rec.Now.Add(maxPostponement).Truncate(time.Millisecond)
+			c.Attempts[id] = a
+			delete(sent, id)
+		case s.Abandoned:
+			delete(sent, id)
+		case progress.Ended != nil:
+			sent[id] = failures.Attempt{}
 		}
 	}
 	for _, e := range rec.History {

@@ -59,6 +59,9 @@ type Step struct {
 	Begun, Failure *protos.HistoryEvent
 	// Abandoned marks an open step for which the workflow may no longer wait. It must not run again.
 	Abandoned bool
+	// Postponed takes the place of Abandoned for a paused activity. Its attempts would have gone on without the failure, and
+	// the code may come back to it, so its pause is only prolonged. See AwaitsPostponed.
+	Postponed bool
 }
 
 // Name returns the name of the activity or of the child's workflow.
@@ -127,7 +130,8 @@ func Decide(in Instance) (Plan, error) {
 func (t *timeline) planWithout(removed []call) Plan {
 	p := Plan{Ahead: t.ahead}
 	for _, s := range t.open {
-		s.Abandoned = t.left[s.Begun]
+		isPaused := t.Attempts[s.Begun.GetEventId()].Paused()
+		s.Abandoned, s.Postponed = t.left[s.Begun] && !isPaused, t.left[s.Begun] && isPaused
 		if !t.isPause(s.Begun) {
 			p.Open = append(p.Open, s.Step)
 		}

@@ -106,7 +106,7 @@ func start(t *testing.T, c code, stalls bool, script string) *run {
 }
 
 // retry returns the reason of the refusal, or else applies the plan and returns the numbers of its failed steps and of
-// the first abandoned one.
+// the first abandoned or postponed one.
 func (r *run) retry(t *testing.T) string {
 	t.Helper()
 	p, err := reopen.Decide(r.Instance)
@@ -124,6 +124,9 @@ func (r *run) retry(t *testing.T) string {
 	for _, s := range p.Open {
 		if s.Abandoned {
 			return fmt.Sprint(result, " without ", s.Begun.GetEventId())
+		}
+		if s.Postponed {
+			return fmt.Sprint(result, " before ", s.Begun.GetEventId())
 		}
 	}
 	return result
@@ -370,16 +373,16 @@ func TestAFailureStaysUntilTheCodeWaitsForItsStep(t *testing.T) {
 	}
 }
 
-func TestAPausedActivityThatTheCodeHasLeftGetsNoAttempt(t *testing.T) {
+func TestAPausedActivityThatTheCodeHasLeftIsPostponed(t *testing.T) {
 	for name, c := range map[string]struct {
 		code                  code
 		script, want, stalled string
 	}{
-		"a deadline":             {code: race(charge, sleep, refund), script: "t1 -2", want: "[2] without 0"},
-		"a cancellation":         {code: race(charge, wait("cancel"), refund), script: "cancel -1", want: "[1] without 0"},
-		"a refund":               {code: saga(failFast(charge, check), refund), script: "-1 -2", want: "[2] without 0"},
-		"a fallback":             {code: during(charge, catch(check, ship)), script: "-1 -2", want: "[2] without 0", stalled: "[2]"},
-		"a hedge":                {code: race(charge, charge, ship), script: "+1 -2", want: "[2] without 0"},
+		"a deadline":             {code: race(charge, sleep, refund), script: "t1 -2", want: "[2] before 0"},
+		"a cancellation":         {code: race(charge, wait("cancel"), refund), script: "cancel -1", want: "[1] before 0"},
+		"a refund":               {code: saga(failFast(charge, check), refund), script: "-1 -2", want: "[2] before 0"},
+		"a fallback":             {code: during(charge, catch(check, ship)), script: "-1 -2", want: "[2] before 0", stalled: "[2]"},
+		"a hedge":                {code: race(charge, charge, ship), script: "+1 -2", want: "[2] before 0"},
 		"a fan-out":              {code: failFast(charge, sequence(check, ship)), script: "+1 -2", want: "[2]"},
 		"a branch that catches":  {code: during(catch(charge, refund), check, ship), script: "+1 -2", want: "[2]"},
 		"a background step":      {code: during(charge, check, ship), script: "+1 -2", want: "[2]"},
@@ -401,6 +404,9 @@ func TestJavaScriptRefundsAfterAFanOut(t *testing.T) {
 	rejects := func(*dotnet.Context) error { return errors.New("Task is already completed") }
 	for _, script := range []string{"-0 -2", "-0 -2 +1", "-0 -2 -1"} {
 		r := start(t, race(catch(charge, refund), charge, rejects), false, script)
+		if strings.HasSuffix(script, "+1") { // An attempt that has timed out has succeeded during the pause.
+			r.Attempts = failures.Attempts{1: {Failed: 1, Due: r.Now.Add(time.Hour)}}
+		}
 		require.Equal(t, "[2] without 1", r.retry(t), script)
 		r.play(t, "+2")
 		assert.True(t, r.hasCompleted())

@@ -16,6 +16,7 @@ import (
 // No SDK records what its code waits for. So a replay gives the code the failure of a call, and shows whether it reacts.
 // It never invents a success, because an impossible result may crash a worker. Thus it cannot tell a call that the code has
 // abandoned from one that it would await after another success. Neither runs again until a later retry finds it awaited.
+// A paused activity is only postponed, and each later turn tests it.
 
 // probe asks which of some calls the code waits for, after events that have no results of them.
 type probe struct {
@@ -59,13 +60,13 @@ func (t *timeline) failuresOf(calls ...call) (all []*event) {
 	return all
 }
 
-// waitsFor reports whether the code reacts to the failure of a call, alone or as the last one of a fan-out.
-func (p *probe) waitsFor(c call) (bool, error) {
+// waitsFor reports whether the code reacts to the failures of some calls, alone or as the last ones of a fan-out.
+func (p *probe) waitsFor(calls ...call) (bool, error) {
 	if p.idle.ends {
 		return false, nil
 	}
-	alone, err := p.failing(c)
-	if reacts := p.reacts(p.idle, alone); err != nil || reacts || len(p.calls) == 1 {
+	alone, err := p.failing(calls...)
+	if reacts := p.reacts(p.idle, alone); err != nil || reacts || len(p.calls) == len(calls) {
 		return reacts, err
 	}
 	if p.allFailed == nil {
@@ -75,7 +76,7 @@ func (p *probe) waitsFor(c call) (bool, error) {
 		}
 		p.allFailed = &all
 	}
-	others, err := p.failing(slices.DeleteFunc(slices.Clone(p.calls), func(other call) bool { return other == c })...)
+	others, err := p.failing(slices.DeleteFunc(slices.Clone(p.calls), func(other call) bool { return slices.Contains(calls, other) })...)
 	return p.reacts(others, *p.allFailed), err
 }
 
@@ -118,6 +119,10 @@ func (t *timeline) withoutRejected() (*timeline, error) {
 		_, isRejected := rejected[id]
 		return isResult && isRejected
 	})
+	in.Attempts = maps.Clone(in.Attempts)
+	for id := range rejected {
+		delete(in.Attempts, id) // An attempt that has timed out may have succeeded during the pause.
+	}
 	maps.Copy(rejected, t.abandoned)
 	rest := newTimeline(in)
 	rest.fence, rest.ahead, rest.abandoned = t.fence, t.ahead, rejected
@@ -153,15 +158,16 @@ func (t *timeline) keepUnawaited() (*probe, error) {
 	return p, nil
 }
 
-// abandons reports whether an open call must not run again. It refuses if the code may either need or have left the call.
+// abandons reports whether a retry must not run an open call. It refuses if the code may either need or have left the call.
 func (p *probe) abandons(c call) (bool, error) {
 	_, wasAbandoned := p.abandoned[c.Begun.GetEventId()]
+	wasAbandoned = wasAbandoned || p.Attempts[c.Begun.GetEventId()].Postponed()
 	rival := p.rivalOf(c)
 	isStalled, isPaused := p.progress.Ended == nil, p.Attempts[c.Begun.GetEventId()].Paused()
 	if !wasAbandoned && (p.stillRuns(c) || !p.mayHaveLeft(c)) {
 		return false, nil
 	}
-	// Any other end of the stall would end the pause too, so only a lost race stops the attempts.
+	// Any other end of the stall would end the pause too, so only a lost race postpones the attempt.
 	goesOnInDoubt := isStalled && isPaused
 	inDoubt := func() error {
 		if goesOnInDoubt {
@@ -213,8 +219,22 @@ func (p *probe) hasLostToSuccess(c call) (bool, error) {
 	return after.actions == p.idle.actions, err
 }
 
+// AwaitsPostponed reports whether the code of a running instance waits for one of its postponed activities, once it has the
+// events of its inbox. That takes at most four replays, and none without such activities.
+func AwaitsPostponed(in Instance) (bool, error) {
+	if len(in.Attempts.EndPostponements()) == 0 {
+		return false, nil
+	}
+	p, err := newTimeline(in).probeWithout(nil)
+	if err != nil {
+		return false, err
+	}
+	return p.waitsFor(slices.DeleteFunc(slices.Clone(p.open), func(c call) bool { return !in.Attempts[c.Begun.GetEventId()].Postponed() })...)
+}
+
 // planRunning returns the plan for an instance without an uncaught error, and looks only at the steps that match. Open has its
-// children, and Resumed the activities that an earlier retry has abandoned although the code has come to wait for them.
+// children and the activities that stay postponed. Resumed has the activities that an earlier retry has abandoned although the
+// code has come to wait for them.
 func planRunning(in Instance, matches func(Step) bool) (plan Plan) {
 	t := newTimeline(in)
 	ask := sync.OnceValues(func() (*probe, error) { return t.probeWithout(nil) })
@@ -231,6 +251,9 @@ func planRunning(in Instance, matches func(Step) bool) (plan Plan) {
 		case !matches(c.Step):
 		case c.isChild():
 			c.Abandoned = t.rivalOf(c) >= 0 && (t.progress.Ended != nil || !isAwaited(c))
+			plan.Open = append(plan.Open, c.Step)
+		case t.Attempts[c.Begun.GetEventId()].Postponed() && !isAwaited(c):
+			c.Postponed = true
 			plan.Open = append(plan.Open, c.Step)
 		case wasAbandoned && isAwaited(c):
 			plan.Resumed = append(plan.Resumed, c.Step)
