@@ -402,12 +402,15 @@ func TestAPausedActivityThatTheCodeHasLeftIsPostponed(t *testing.T) {
 func TestJavaScriptRefundsAfterAFanOut(t *testing.T) {
 	// Its SDK fails at any further result of a fan-out that has failed.
 	rejects := func(*dotnet.Context) error { return errors.New("Task is already completed") }
-	for _, script := range []string{"-0 -2", "-0 -2 +1", "-0 -2 -1"} {
-		r := start(t, race(catch(charge, refund), charge, rejects), false, script)
-		if strings.HasSuffix(script, "+1") { // An attempt that has timed out has succeeded during the pause.
+	for _, c := range []struct {
+		script   string
+		isPaused bool // An attempt that has timed out has succeeded during the pause.
+	}{{"-0 -2", false}, {"-0 -2 +1", false}, {"-0 -2 +1", true}, {"-0 -2 -1", false}} {
+		r := start(t, race(catch(charge, refund), charge, rejects), false, c.script)
+		if c.isPaused {
 			r.Attempts = failures.Attempts{1: {Failed: 1, Due: r.Now.Add(time.Hour)}}
 		}
-		require.Equal(t, "[2] without 1", r.retry(t), script)
+		require.Equal(t, "[2] without 1", r.retry(t), c)
 		r.play(t, "+2")
 		assert.True(t, r.hasCompleted())
 	}
