@@ -163,7 +163,7 @@ func TestAPausedLoserOfARaceSurvivesEveryFault(t *testing.T) {
 			env.failBesidePausedCharge("stall")
 			env.retry("i")
 			arm(env)
-			assert.Equal(t, "COMPLETED", env.status("i", 15*time.Minute))
+			assert.Equal(t, "COMPLETED", env.status("i", 5*time.Minute), "the postponement must not run to its limit")
 		})
 	})
 }
