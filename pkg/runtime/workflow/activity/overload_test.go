@@ -78,7 +78,9 @@ func TestAnErrorThatForbidsRetriesIsNotRepeatedAfterARefusal(t *testing.T) {
 		{ErrorMessage: "declined", IsNonRetriable: true}:           nil,
 		{ErrorMessage: "declined", ErrorType: "Declined"}:          {{Except: []string{"Declined"}}},
 		{ErrorMessage: "declined"}:                                 {{MaxAttempts: new(1)}},
-		// The app has wrapped the refusal, because its charge came before it.
+		// The app reports the refusal, although its charge came before it.
+		{ErrorMessage: `{"errorCode":"ERR_OVERLOADED"}`}:                 {{MaxAttempts: new(1)}},
+		{ErrorMessage: "HTTP Error 429: Too Many Requests"}:              {{MaxAttempts: new(1)}},
 		{ErrorMessage: "ERR_OVERLOADED", ErrorType: "NonRetryableError"}: {{MaxAttempts: new(1)}},
 		{ErrorMessage: "ERR_OVERLOADED", ErrorType: "Charged"}:           {{Except: []string{"Charged"}}},
 	} {
@@ -100,32 +102,36 @@ func TestAnErrorThatForbidsRetriesIsNotRepeatedAfterARefusal(t *testing.T) {
 	}
 }
 
-func TestAQuotedRefusalDoesNotUseTheOnlyAttempt(t *testing.T) {
-	for _, text := range []string{
-		`details = "the sidecar is overloaded: the component store has 6 calls in flight"`,
-		`{"errorCode":"ERR_OVERLOADED"}`,
-		"no response within 1s, while the sidecar was overloaded",
-		"HTTP Error 429: Too Many Requests",
-		"Request failed with status code 429",
-		"8 RESOURCE_EXHAUSTED",
+// The replica "b" belongs to another app, which has no activityRetries and is overloaded.
+func TestAnotherAppsOverloadObeysTheCallersSettings(t *testing.T) {
+	for name, given := range map[string]struct {
+		retries []resource.ActivityRetry
+		runs    int64
+	}{
+		"no setting":      {runs: 6},
+		"several retries": {[]resource.ActivityRetry{{MaxAttempts: new(3)}}, 6},
+		"one attempt":     {[]resource.ActivityRetry{{MaxAttempts: new(1)}}, 1},
+		"an exception":    {[]resource.ActivityRetry{{Except: []string{"declined"}}}, 1},
 	} {
 		withCluster(t, func(t *testing.T, c *cluster) {
-			var o activity.Options
+			var bank activity.Options
 			var runs atomic.Int64
-			o = c.alone(func(*protos.ActivityRequest) *protos.ActivityResponse {
-				if runs.Add(1) > 1 {
-					return &protos.ActivityResponse{Result: wrapperspb.String("saved")}
-				}
-				_ = o.Load.NewRequest(t.Context()).End(new(admission.BusyError))
-				return &protos.ActivityResponse{FailureDetails: &protos.TaskFailureDetails{ErrorMessage: text}}
+			bank = c.alone(func(*protos.ActivityRequest) *protos.ActivityResponse {
+				runs.Add(1)
+				_ = bank.Load.NewRequest(t.Context()).End(new(admission.BusyError))
+				return &protos.ActivityResponse{FailureDetails: &protos.TaskFailureDetails{ErrorMessage: "declined"}}
 			})
-			o.Failures = func() failures.Policy {
-				return failures.Policy{Retries: []resource.ActivityRetry{{MaxAttempts: new(1)}}}
-			}
-			r := activity.New(o)
+			shop := c.alone(nil)
+			shop.Failures = func() failures.Policy { return failures.Policy{Retries: given.retries} }
+			bank.AppID = "bank"
+			c.placed, c.hosts = "b", []string{"b"}
+			c.runners["b"] = activity.New(bank)
+			defer c.runners["b"].Close()
+			r := activity.New(shop)
 			defer r.Close()
 			r.Start(task("e", 0, false))
-			assert.Equal(t, "shop x::1 e: saved", <-c.results, text)
+			assert.Equal(t, "shop x::1 e: declined", <-c.results, name)
+			assert.Equal(t, given.runs, runs.Load(), name)
 		})
 	}
 }

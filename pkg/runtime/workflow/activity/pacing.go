@@ -73,8 +73,9 @@ func (e *executor) awaitPace(ctx context.Context, name string) (leave func(succe
 }
 
 // runObserved runs an activity on a worker, and records the sizes of its input and result in its pace. A failure that this
-// sidecar's overload may have caused becomes a temporary error.
-func (e *executor) runObserved(ctx context.Context, appID string, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
+// sidecar's overload may have caused becomes a temporary error, unless the user forbids a repetition. callerAllows says that
+// the settings of the workflow's app do not.
+func (e *executor) runObserved(ctx context.Context, appID string, callerAllows bool, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
 	p := e.paceOf(req.GetName())
 	p.input.observe(len(req.GetInput().GetValue()) + proto.Size(req.GetPropagatedHistory()))
 	run := e.o.Load.WatchWithoutOutages()
@@ -83,10 +84,13 @@ func (e *executor) runObserved(ctx context.Context, appID string, req *protos.Ac
 		return nil, err
 	}
 	p.result.observe(len(res.GetResult().GetValue()))
-	if failure := res.GetFailureDetails(); failure != nil && e.o.Failures != nil && e.o.Failures().Forbids(req.GetName(), failure) {
-		run = admission.Watch{} // No overload excuses it.
+	task := taskRef{appID, req.GetWorkflowInstance().GetInstanceId(), req.GetTaskId()}
+	failure := res.GetFailureDetails()
+	if failure != nil && run.Overloaded() && callerAllows && !e.o.Failures().Forbids(req.GetName(), failure) {
+		return res, e.excuse(ctx, task, failure)
 	}
-	return res, e.excuse(ctx, taskRef{appID, req.GetWorkflowInstance().GetInstanceId(), req.GetTaskId()}, run, res.GetFailureDetails())
+	e.excused.Remove(task)
+	return res, nil
 }
 
 // taskRef names a task for its excuses.
@@ -95,20 +99,18 @@ type taskRef struct {
 	id                int32
 }
 
-// excuse returns a temporary error in place of a failure, which may be nil, if this sidecar has refused a request during
-// the run. The owner then repeats the activity, and the workflow sees nothing. The failure's text does not matter,
-// because SDKs replace it. The task keeps its slot until the overload has passed, so that no other begins in vain.
-func (e *executor) excuse(ctx context.Context, task taskRef, run admission.Watch, failure *protos.TaskFailureDetails) error {
-	if failure != nil && run.Overloaded() {
-		known, _ := e.excused.Get(task)
-		excuses, _ := known.(admission.Excuses)
-		err := fmt.Errorf("the activity has failed with %.300q; %w", workflowhistory.FailureText(failure), admission.ErrOverloaded)
-		if excuses.Cover(err) {
-			e.excused.Add(task, excuses)
-			excuses.Pause(ctx, e.o.Load)
-			return err
-		}
+// excuse returns a temporary error in place of a failure during an overload, or nil if the task has no excuse left. The
+// owner then repeats the activity, and the workflow sees nothing. The task keeps its slot until the overload has passed, so
+// that no other begins in vain.
+func (e *executor) excuse(ctx context.Context, task taskRef, failure *protos.TaskFailureDetails) error {
+	known, _ := e.excused.Get(task)
+	excuses, _ := known.(admission.Excuses)
+	err := fmt.Errorf("the activity has failed with %.300q; %w", workflowhistory.FailureText(failure), admission.ErrOverloaded)
+	if !excuses.Cover(err) {
+		e.excused.Remove(task)
+		return nil
 	}
-	e.excused.Remove(task)
-	return nil
+	e.excused.Add(task, excuses)
+	excuses.Pause(ctx, e.o.Load)
+	return err
 }

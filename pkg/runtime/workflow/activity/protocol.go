@@ -45,6 +45,9 @@ const (
 	// withdrawHeader makes findMethod also decline the task if that waits for a slot. With it, executeMethod only joins a
 	// run, and declines a task that has none. Older sidecars ignore it.
 	withdrawHeader = "Dapr-Workflow-Withdraw"
+	// repeatableHeader says that the caller's activityRetries forbid no repetition of the task. Another app does not know
+	// those settings, so its overload repeats only such a task. Older sidecars neither send nor read it.
+	repeatableHeader = "Dapr-Workflow-Repeatable"
 )
 
 // slotActor is the actor of the calls about slots. It has the form that older sidecars expect of findMethod.

@@ -125,6 +125,9 @@ func (r *remoteReplica) execute(ctx context.Context, k key, t *Task, slotID stri
 	call := r.taskCall(k, executeMethod, body)
 	call.Request.Header.Set(slotHeader, slotID)
 	setKey(call, t.Key)
+	if !r.local.o.Failures().MayForbid(t.name()) {
+		call.Request.Header.Set(repeatableHeader, yes)
+	}
 	if onlyJoins {
 		// The withdrawal may arrive first and end the run that this call is to join.
 		call.Request.Header.Set(withdrawHeader, yes)

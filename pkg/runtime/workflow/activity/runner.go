@@ -14,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory/budget"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/failures"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/slots"
 )
 
@@ -54,6 +55,9 @@ func New(o Options) *Runner {
 	if o.Limits == nil {
 		o.Limits = func(string) []slots.Limit { return nil }
 		o.Reports = func(context.Context, string) []slots.Report { return nil }
+	}
+	if o.Failures == nil {
+		o.Failures = func() failures.Policy { return failures.Policy{} }
 	}
 	o.Hooks = testhooks.Or(o.Hooks, o.Test)
 	transferBytes := o.Load.Share(memory.ActivityResults)

@@ -68,6 +68,7 @@ func (e *executor) serveExecute(ctx context.Context, c *host.Call) (*app.Respons
 		}
 		return nil, err
 	}
+	entry.repeatable = c.Request.Header.Get(repeatableHeader) == yes
 	entry.onlyJoins = c.Request.Header.Get(withdrawHeader) != ""
 	finished, err := e.execute(ctx, k, &Task{
 		InstanceID: k.instanceID, ExecutionID: k.executionID, Generation: k.generation, Event: event, PropagatedHistory: invocation.GetPropagatedHistory(),

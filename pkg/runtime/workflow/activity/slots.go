@@ -66,6 +66,8 @@ type entrance struct {
 	key                string
 	// onlyJoins says that the task is withdrawn: the call may wait for an existing run, but must not begin one.
 	onlyJoins bool
+	// repeatable says that the call had the repeatableHeader.
+	repeatable bool
 }
 
 func (e *executor) hashed(name string) bool { return e.o.Hashed != nil && e.o.Hashed(name) }
@@ -147,7 +149,7 @@ func (e *executor) runInSlot(ctx context.Context, appID string, entry entrance, 
 	}
 	e.executing.Add(1)
 	defer e.executing.Add(-1)
-	res, err := e.runObserved(ctx, appID, req)
+	res, err := e.runObserved(ctx, appID, appID == e.o.AppID || entry.repeatable, req)
 	entry.succeeded = err == nil && res.GetFailureDetails() == nil
 	return res, err
 }

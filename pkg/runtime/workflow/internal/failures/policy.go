@@ -4,7 +4,6 @@ package failures
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 	"time"
 	"unicode"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 )
 
 // The defaults of an entry of activityRetries.
@@ -77,28 +75,20 @@ func (p Policy) Pause(activity string, failed int, failure *protos.TaskFailureDe
 }
 
 // Forbids reports whether the error of an activity or its entry says "do not retry". Python's NonRetryableError says so only by its type.
-// The flag means nothing in the error of a workflow, where the .NET SDK always sets it. An error that quotes an overload
-// of the sidecar does not use up an activity's only attempt.
+// The flag means nothing in the error of a workflow, where the .NET SDK always sets it.
 func (p Policy) Forbids(activity string, failure *protos.TaskFailureDetails) bool {
 	if r := p.retryOf(activity); r != nil {
-		if isNamed(failure, r.Except) || p.MaxAttempts(activity) == 1 && !quotesOverload(failure) {
+		if p.MaxAttempts(activity) == 1 || isNamed(failure, r.Except) {
 			return true
 		}
 	}
 	return failure.GetIsNonRetriable() || hasName(failure.GetErrorType(), "NonRetryable")
 }
 
-// overloadText matches the sidecar's errors for an overload, and their statuses, because HTTP clients often report only those.
-var overloadText = regexp.MustCompile(`(?i)` + admission.Code + `|` + admission.ErrBusy.Error() + `|` + admission.ErrOverloaded.Error() +
-	`|resource_?exhausted|too ?many ?requests|\b429\b`)
-
-func quotesOverload(failure *protos.TaskFailureDetails) bool {
-	for f := failure; f != nil; f = f.GetInnerFailure() {
-		if overloadText.MatchString(f.GetErrorType()) || overloadText.MatchString(f.GetErrorMessage()) {
-			return true
-		}
-	}
-	return false
+// MayForbid reports whether the entry of an activity says "do not retry" for any error.
+func (p Policy) MayForbid(activity string) bool {
+	r := p.retryOf(activity)
+	return r != nil && (p.MaxAttempts(activity) == 1 || len(r.Except) > 0)
 }
 
 // Stalls reports whether an uncaught error stalls an instance of a workflow. events are the instance's events, oldest
