@@ -54,10 +54,25 @@ spec:
   policies:
     circuitBreakers:
       DefaultCircuitBreakerPolicy: {trip: consecutiveFailures >= 1, timeout: 1h}
+    retries:
+      never: {maxRetries: 0}
+  targets:
+    components:
+      payments: {inbound: {retry: never}}
+---
+apiVersion: dapr.io/v1alpha1
+kind: Component
+metadata: {name: payments}
+spec: {type: pubsub.in-memory, version: v1}
+---
+apiVersion: dapr.io/v2alpha1
+kind: Subscription
+metadata: {name: charges}
+spec: {pubsubname: payments, topic: charges, deadLetterTopic: dead, routes: {default: /charge}}
 `
 
-// The app's handlers each archive a report while the archive's queue is full. None of them has a retry, and one counted
-// failure would open a circuit breaker for an hour.
+// The app's handlers each archive a report while the archive's queue is full. A counted failure would postpone a job or a
+// reminder for an hour, make a dead letter, or open a circuit breaker. Those that also charge forbid a retry.
 func TestRefusedRequestsLoseNoStoredWork(t *testing.T) {
 	t.Parallel()
 	var archived atomic.Int64
@@ -76,6 +91,7 @@ func TestRefusedRequestsLoseNoStoredWork(t *testing.T) {
 		return response
 	}
 	var statuses sync.Map // of each handler's last request
+	var charges atomic.Int64
 	app := rig.ServeApp(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path == "/dapr/config":
@@ -85,6 +101,9 @@ func TestRefusedRequestsLoseNoStoredWork(t *testing.T) {
 		case r.Method == "POST" || r.Method == "PUT":
 			code := send(60_000).Status
 			statuses.Store(r.URL.Path, code)
+			if strings.Contains(r.URL.Path, "charge") {
+				charges.Add(1)
+			}
 			if code != http.StatusOK && code != http.StatusNoContent {
 				w.WriteHeader(http.StatusInternalServerError)
 			}
@@ -115,12 +134,20 @@ func TestRefusedRequestsLoseNoStoredWork(t *testing.T) {
 	s.WaitMetric(`dapr_component_calls_refused_total{app_id="shop",component="archive"} 2`)
 	assert.Contains(t, s.Call("GET", "/v1.0-alpha1/symptoms", "").Body, `"kind":"saturated","name":"archive"`)
 
-	s.Call("POST", "/v1.0-alpha1/jobs/report", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`).Is(t, 204, "")
-	s.Call("POST", carts+"a/reminders/report", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`).Is(t, 204, "")
+	const (
+		retriedLate = `{"dueTime":"0s","failurePolicy":{"constant":{"interval":"3600s","maxRetries":1}}}`
+		dropped     = `{"dueTime":"0s","failurePolicy":{"drop":{}}}`
+		notRetried  = `{"dueTime":"0s","failurePolicy":{"constant":{"interval":"1s","maxRetries":0}}}`
+	)
+	for name, policy := range map[string]string{"report": retriedLate, "charge1": dropped, "charge2": notRetried} {
+		s.Call("POST", "/v1.0-alpha1/jobs/"+name, policy).Is(t, 204, "")
+		s.Call("POST", carts+name+"/reminders/"+name, policy).Is(t, 204, "")
+	}
+	s.Call("POST", "/v1.0/publish/payments/charges", `{}`).Is(t, 204, "")
 	s.Call("POST", carts+"b/timers/report", `{"dueTime":"0s"}`).Is(t, 204, "")
 	s.Call("POST", "/v1.0/publish/events/orders", `{}`).Is(t, 204, "")
 	awaitHandlers := func(want int) {
-		for _, path := range []string{"/job/report", "/actors/Cart/a/method/remind/report", "/actors/Cart/b/method/timer/report", "/orders"} {
+		for _, path := range []string{"/job/report", "/actors/Cart/report/method/remind/report", "/actors/Cart/b/method/timer/report", "/orders"} {
 			s.Await(fmt.Sprintf("the handler of %s gets %d", path, want), func() bool {
 				got, _ := statuses.Load(path)
 				return got == want
@@ -128,12 +155,18 @@ func TestRefusedRequestsLoseNoStoredWork(t *testing.T) {
 		}
 	}
 	awaitHandlers(http.StatusTooManyRequests)
+	s.Await("each charge has run", func() bool { return charges.Load() >= 5 })
 	require.Equal(t, admitted, archived.Load(), "a refused request has no effect")
 	close(release)
 	accepted := rig.Next(t, held).Status
 	require.Less(t, accepted, 300)
 	awaitHandlers(accepted)
 	assert.Equal(t, admitted+4, archived.Load())
+	for _, path := range []string{"/v1.0-alpha1/jobs/charge1", "/v1.0-alpha1/jobs/charge2", carts + "charge1/reminders/charge1", carts + "charge2/reminders/charge2"} {
+		s.Await(path+" has ended", func() bool { return s.Call("GET", path, "").Status != http.StatusOK })
+	}
+	s.WaitLog("dead-letter topic")
+	assert.EqualValues(t, 5, charges.Load(), "no charge is repeated")
 }
 
 func TestOutageRepeatsNoJobThatDropsItsFailures(t *testing.T) {

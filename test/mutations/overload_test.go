@@ -38,8 +38,8 @@ var overloadBugs = []bug{
 		old: "err != nil && overload.Overloaded()", new: "err != nil && overload.Overloaded() && !BUG",
 	},
 	{
-		name: "overload: a reminder uses up a retry", file: "runtime/actor/host/turn.go", flags: onlyBursts,
-		old: "return nil, overload.Excuse(err)", new: "if BUG {\nreturn nil, err\n}\nreturn nil, overload.Excuse(err)",
+		name: "overload: a reminder uses up a retry", file: "runtime/actor/host/pace.go", flags: onlyBursts,
+		old: "return overload.Excuse(err)", new: "if BUG {\nreturn err\n}\nreturn overload.Excuse(err)",
 	},
 	{
 		name: "overload: an event becomes a dead letter", file: "runtime/pubsub/internal/delivery/attempt.go", flags: onlyBursts,

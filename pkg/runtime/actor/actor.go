@@ -170,6 +170,7 @@ func New(o Options) *Block {
 	b.host = host.New(host.Options{
 		AppID: o.AppID, Namespace: o.Namespace, Placement: refreshingPlacement{b.placement, b}, State: b.store, Peers: o.Peers, Registry: o.Registry,
 		Authorize: b.authorize, ForgetsOutlived: b.forgetsOutlived, Unanswered: b.suspectPeer, Rules: o.Rules, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,
+		AllowsRetry: b.allowsRetry,
 	})
 	o.Work.AddSource(b.load)
 	o.Symptoms.AddSource(b.host.Symptoms)

@@ -211,5 +211,19 @@ func (b *Block) withdrawn(ctx context.Context, r *internalsv1.Reminder) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	return b.o.Scheduler.Outdated(ctx, &schedulerv1.GetJobRequest{Name: r.GetName(), Metadata: b.o.Scheduler.ReminderMetadata(r.GetActorType(), r.GetActorId())}, stamp)
+	return b.o.Scheduler.Outdated(ctx, b.requestFor(r), stamp)
+}
+
+// allowsRetry implements host.Options.AllowsRetry.
+func (b *Block) allowsRetry(ctx context.Context, c *host.Call) bool {
+	if b.o.Scheduler == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	return b.o.Scheduler.AllowsRetry(ctx, b.requestFor(c.Reminder))
+}
+
+func (b *Block) requestFor(r *internalsv1.Reminder) *schedulerv1.GetJobRequest {
+	return &schedulerv1.GetJobRequest{Name: r.GetName(), Metadata: b.o.Scheduler.ReminderMetadata(r.GetActorType(), r.GetActorId())}
 }

@@ -223,7 +223,7 @@ func (r *receiver) callApp(ctx, eventCtx context.Context, send func(context.Cont
 		})
 		pass.Leave(err != nil)
 		unseen := app.NotSent(err) || errors.Is(err, resiliency.ErrRefused)
-		overloaded := err != nil && !unseen && pass.Overloaded() && excuses.Cover(admission.ErrOverloaded) // in any declared attempt
+		overloaded := err != nil && !unseen && pass.Overloaded() && r.allowsRetry(err) && excuses.Cover(admission.ErrOverloaded) // in any declared attempt
 		if unseen && isJob {
 			return nil, fmt.Errorf("%w: %w", schedulerclient.ErrNotDelivered, err)
 		}
@@ -240,6 +240,12 @@ func (r *receiver) callApp(ctx, eventCtx context.Context, send func(context.Cont
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// allowsRetry reports whether the binding's retry policy, if it has one, allows any retry after an error.
+func (r *receiver) allowsRetry(err error) bool {
+	declared := r.in.events.Declared()
+	return declared == nil || !declared.Retry.Forbids(err)
 }
 
 // sessionTarget has only the declared retries: a breakpoint must not run into a time-out, or open the circuit

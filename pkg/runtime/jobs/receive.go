@@ -86,7 +86,7 @@ func (b *Block) Receive(ctx context.Context) {
 }
 
 // fireWhenRoom passes a firing to the app when the components have room for its work, and again if it fails during an
-// overload. A firing that still waits when receiving ends goes back to the scheduler.
+// overload and its failure policy allows retries. A firing that still waits when receiving ends goes back to the scheduler.
 func (b *Block) fireWhenRoom(ctx, receiving context.Context, firing *schedulerv1.WatchJobsResponse) error {
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -113,7 +113,7 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 	attempt := func(ctx context.Context) error {
 		return send(app.WithCheck(ctx, func() error { return b.confirm(ctx, firing) }), name, firing.GetData(), link)
 	}
-	overload, withoutOutages := b.o.Load.Watch(), b.o.Load.WatchWithoutOutages()
+	overload := b.o.Load.Watch()
 	err := b.deliver(ctx, name, func(ctx context.Context) error { return outbound.Do(ctx, &target, 0, attempt) })
 	if errors.Is(err, errWithdrawn) {
 		tracing.End(span, nil)
@@ -128,16 +128,12 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 		return schedulerclient.ErrNotDelivered
 	}
 	b.metrics.record(start, err == nil)
-	onlyOutage := overload.Overloaded() && !withoutOutages.Overloaded()
-	if err != nil && onlyOutage && b.dropsFailures(ctx, name) {
-		overload = withoutOutages
-	}
 	switch {
 	case errors.Is(err, errNoHandler):
 		b.log.Warn(fmt.Sprintf("a firing of the job %q is dropped, because %v", name, err))
 		b.recordDrop(name, err)
 		return nil
-	case err != nil && overload.Overloaded():
+	case err != nil && overload.Overloaded() && b.allowsRetry(ctx, name):
 		b.warnWaiting.Do(func() {
 			b.log.Warn(fmt.Sprintf("the job %q has failed during an overload, so it runs again a few times before its failure policy applies: %v", name, err))
 		})
@@ -149,12 +145,10 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 	return err
 }
 
-// dropsFailures reports whether a job is known to have the failure policy "drop". A firing does not carry its policy.
-func (b *Block) dropsFailures(ctx context.Context, name string) bool {
+func (b *Block) allowsRetry(ctx context.Context, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	job, err := b.o.Scheduler.Get(ctx, &schedulerv1.GetJobRequest{Name: name, Metadata: b.o.Scheduler.JobMetadata()})
-	return err == nil && job.GetFailurePolicy().GetDrop() != nil
+	return b.o.Scheduler.AllowsRetry(ctx, &schedulerv1.GetJobRequest{Name: name, Metadata: b.o.Scheduler.JobMetadata()})
 }
 
 // deliver calls send for the session of "dapr run --join" that receives all traffic, or else for the sidecar's own app.

@@ -100,6 +100,9 @@ func RetryAfter(err error) time.Duration {
 	return 0
 }
 
+// Forbids reports whether the policy allows not even one retry after an error. A nil policy forbids nothing.
+func (p *Policy) Forbids(err error) bool { return p != nil && !p.allows(0, err) }
+
 // allows reports whether another retry may follow after the given number of retries.
 func (p *Policy) allows(retries int, err error) bool {
 	return (p.MaxRetries < 0 || retries < p.MaxRetries) && (p.Retryable == nil || p.Retryable(err))

@@ -62,6 +62,17 @@ func (c *Client) Get(ctx context.Context, req *schedulerv1.GetJobRequest) (job *
 	return job, err
 }
 
+// AllowsRetry reports whether the failure policy of a job or reminder allows any retry. A firing does not carry its policy.
+// The result is false if the scheduler does not respond before ctx ends, so that the scheduler itself applies the policy.
+func (c *Client) AllowsRetry(ctx context.Context, req *schedulerv1.GetJobRequest) bool {
+	job, err := c.Get(ctx, req)
+	if err != nil || job.GetFailurePolicy().GetDrop() != nil {
+		return false
+	}
+	constant := job.GetFailurePolicy().GetConstant()
+	return constant == nil || constant.MaxRetries == nil || constant.GetMaxRetries() > 0
+}
+
 // Outdated reports whether a job or reminder was deleted or replaced after it had a stamp of schedulerext.StampOf. If the
 // scheduler does not say so before ctx ends, it is false. Callers hold up an actor, so it does not wait at all
 // without a connection, or while an earlier caller's response is overdue.

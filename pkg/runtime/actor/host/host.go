@@ -141,6 +141,8 @@ type Options struct {
 	ForgetsOutlived func(actorType string) bool
 	// Unanswered is called when a call of another sidecar has ended without a response. It must not block, and may be nil.
 	Unanswered func(placementclient.Host)
+	// AllowsRetry reports whether the failure policy of a call's reminder allows any retry. It may block, and nil means yes.
+	AllowsRetry func(ctx context.Context, c *Call) bool
 	// Rules are the declared policies. They may be nil.
 	Rules *resiliency.Rules
 	// MaxActive limits the active actors, and MaxWaiting the calls in one mailbox. 0 means 1,000,000 and 10,000.

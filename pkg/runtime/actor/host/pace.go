@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/http"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
 )
@@ -18,6 +19,15 @@ func (h *Host) runFiring(ctx context.Context, c *Call) (resp *app.Response, err 
 		return err
 	})
 	return resp, err
+}
+
+// excuse marks the failure of a turn that an overload may have caused, unless it is that of a reminder without retries.
+func (h *Host) excuse(ctx context.Context, c *Call, overload admission.Watch, err error) error {
+	hasPolicy := c.Reminder != nil && !c.Reminder.GetIsTimer() && !reservedactor.Is(c.Type) && h.o.AllowsRetry != nil
+	if hasPolicy && (!overload.Overloaded() || !h.o.AllowsRetry(ctx, c)) {
+		return err
+	}
+	return overload.Excuse(err)
 }
 
 func (h *Host) windowOf(actorType string) *admission.Window {

@@ -107,7 +107,7 @@ func (h *Host) runTurn(ctx context.Context, c *Call) (*app.Response, error) {
 	if isFinal(err) {
 		return nil, err
 	}
-	return nil, overload.Excuse(err)
+	return nil, h.excuse(ctx, c, overload, err)
 }
 
 // mayContinue returns nil while running turns may go on: with valid tables, or after a planned shutdown of placement.

@@ -157,7 +157,8 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) out
 		f := newFailure(c.broker, s, err, failures+1)
 		f.rejectable = e.delivery.Reject != nil
 		f.fromDeadLetterTopic = e.Topic == s.DeadLetterTopic
-		f.excused = !AppUnavailable(err) && e.excuses.Cover(err)
+		mayRepeat := errors.Is(err, admission.ErrBusy) || !f.declared.Forbids(err) // a refused event has not reached its handler
+		f.excused = !AppUnavailable(err) && mayRepeat && e.excuses.Cover(err)
 		next, declared := decide(f)
 		if next != waitForApp {
 			e.leaveQueue()
