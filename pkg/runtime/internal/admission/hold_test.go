@@ -102,6 +102,22 @@ func TestWaitingBodyGoesOnWhenMemoryIsFree(t *testing.T) {
 	})
 }
 
+func TestHangingComponentsLeaveAPartOfTheShare(t *testing.T) {
+	load := admission.NewLoad(256<<20, nil)
+	load.Memory().Measure = func() memory.Usage { return memory.Usage{Allocated: 130 << 20, Live: 130 << 20} }
+	atOnce, cancel := context.WithCancel(t.Context())
+	cancel()
+	var uploads []int
+	for _, component := range []string{"a", "b", "c", "d", "e", "f"} {
+		n := 0
+		for admission.Receive(load.NewRequest(atOnce), memory.Requests, component, 1<<20, func() int64 { return 1 << 20 }) == nil {
+			n++
+		}
+		uploads = append(uploads, n)
+	}
+	require.Equal(t, []int{12, 4, 4, 4, 2, 1}, uploads, "the share is 12.8 MiB")
+}
+
 func TestWaitsAndRefusalsForMemoryAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		load := admission.NewLoad(256<<20, nil)

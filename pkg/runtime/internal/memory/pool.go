@@ -18,6 +18,11 @@ const LargeBody = 64 << 10
 const (
 	// While the process uses less than amplePercent of its limit, a body needs no room in its share.
 	amplePercent = 45
+	// Each kind of request is sure of 1/guaranteedParts of a share, so a component that hangs does not serialize the others.
+	// That ends when all together have overdraft times the share.
+	guaranteedParts, overdraft = 4, 2
+	// Up to roomPercent of its limit, a process has room for work that would otherwise wait for work that hangs.
+	roomPercent = 80
 	// recheckEvery is how often a waiting body looks whether memory has become ample.
 	recheckEvery = 250 * time.Millisecond
 )
@@ -46,10 +51,12 @@ type Pool struct {
 
 // NewPool returns the pool of a sidecar that may use limit bytes. 0 means that it has no limit.
 func NewPool(limit int64) *Pool {
-	return &Pool{Measure: Measure, limit: limit, byTarget: make(map[string]int64), budgets: map[Share]*budget.Budget{
-		Requests:  budget.New(Requests.Of(limit), 0),
-		Responses: budget.New(Responses.Of(limit), 0),
-	}}
+	p := &Pool{Measure: Measure, limit: limit, byTarget: make(map[string]int64), budgets: make(map[Share]*budget.Budget)}
+	for _, share := range []Share{Requests, Responses} {
+		bytes := share.Of(limit)
+		p.budgets[share] = budget.New(bytes, bytes/guaranteedParts).WithCeiling(overdraft * bytes)
+	}
+	return p
 }
 
 // Limit returns the sidecar's memory limit in bytes, or 0.
@@ -78,6 +85,12 @@ func (p *Pool) Count(target string, bytes int64) (fits bool) {
 	p.byTarget[target] = own
 	share := Calls.Of(p.limit)
 	return bytes < 0 || p.total <= share || own <= share/int64(len(p.byTarget)) || !p.Measure().Scarce(p.limit)
+}
+
+// HasRoom reports whether the process is far enough from its limit for so many more bytes of a share, whether or not that
+// share is full. It is false for a nil Pool.
+func (p *Pool) HasRoom(share Share, bytes int64) bool {
+	return p != nil && p.Measure().Allocated+bytes*shares[share].copies <= p.limit/100*roomPercent
 }
 
 // expect announces bytes that no measurement shows yet, if memory is ample even with them. Negative bytes reverse that.
@@ -113,7 +126,7 @@ func (p *Pool) await(ctx context.Context, share Share, class budget.Class, bytes
 		case <-granted:
 		case <-ctx.Done():
 		case <-time.After(recheckEvery):
-			p.collectGarbage()
+			p.CollectGarbage()
 			if p.expect(withCopies) {
 				permit.Release()
 				return nil, withCopies
@@ -123,8 +136,9 @@ func (p *Pool) await(ctx context.Context, share Share, class budget.Class, bytes
 	return permit, 0
 }
 
-// collectGarbage keeps bodies from waiting for garbage, which a process that only waits would not collect for minutes.
-func (p *Pool) collectGarbage() {
+// CollectGarbage keeps work from waiting for garbage, which a process that only waits would not collect for minutes. It
+// collects at most once a second. p must not be nil.
+func (p *Pool) CollectGarbage() {
 	now, last := time.Now().Unix(), p.collected.Load()
 	if p.limit > 0 && now != last && p.collected.CompareAndSwap(last, now) {
 		runtime.GC()

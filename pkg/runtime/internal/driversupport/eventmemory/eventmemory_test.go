@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/eventmemory"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 )
 
 const share, large, small = 20 << 20, 1_000_000, 100
@@ -23,7 +24,10 @@ type topic struct {
 
 // subscribe reads events of a size, 20 at a time, and handles each in a second unless the topic hangs.
 func subscribe(ctx context.Context, pool *eventmemory.Pool, size int, hangs bool) *topic {
-	s := new(topic)
+	return new(topic).subscribe(ctx, pool, size, hangs)
+}
+
+func (s *topic) subscribe(ctx context.Context, pool *eventmemory.Pool, size int, hangs bool) *topic {
 	_, s.Account = pool.Open(ctx, func() { s.warnings.Add(1) })
 	go func() {
 		for ctx.Err() == nil {
@@ -52,7 +56,7 @@ func subscribe(ctx context.Context, pool *eventmemory.Pool, size int, hangs bool
 
 func TestAnyNumberOfTopicsTakeTurnsWithinTheOverdraft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		pool := eventmemory.NewPool(share)
+		pool := eventmemory.NewPool(share, nil)
 		var topics []*topic
 		for range 300 {
 			topics = append(topics, subscribe(t.Context(), pool, large, false))
@@ -78,7 +82,7 @@ func TestHangingTopicsStarveNoOther(t *testing.T) {
 		"events above the pool":          {3, large, 10 * share, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			pool := eventmemory.NewPool(share)
+			pool := eventmemory.NewPool(share, nil)
 			for range c.hanging {
 				subscribe(t.Context(), pool, c.theirSize, true)
 			}
@@ -91,9 +95,42 @@ func TestHangingTopicsStarveNoOther(t *testing.T) {
 	}
 }
 
+func TestTopicsBeyondTheOverdraftReadWhileTheProcessHasRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 256 << 20
+		var others atomic.Int64
+		var hanging []*topic
+		process := memory.NewPool(limit)
+		inMemory := func() (bytes int64) {
+			for _, s := range hanging {
+				bytes += 2 * large * s.read.Load()
+			}
+			return bytes + others.Load()
+		}
+		process.Measure = func() memory.Usage { return memory.Usage{Allocated: inMemory()} }
+		pool := eventmemory.NewPool(share, process)
+		others.Store(limit / 4)
+		for range 300 {
+			s := new(topic)
+			hanging = append(hanging, s)
+			s.subscribe(t.Context(), pool, large, true)
+		}
+		assert.LessOrEqual(t, inMemory(), int64(limit*8/10))
+
+		late := subscribe(t.Context(), pool, small, false)
+		time.Sleep(time.Minute)
+		require.Zero(t, late.read.Load())
+		others.Store(-limit * 2) // there is room for the topics that wait before it, too
+		time.Sleep(3 * time.Second)
+		assert.Positive(t, late.handled.Load())
+		_, idle := pool.Open(t.Context(), nil)
+		assert.Equal(t, eventmemory.Full, idle.Level(), "a driver that reads by size may read one event")
+	})
+}
+
 func TestOneLargeEventDoesNotStopItsTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, account := eventmemory.NewPool(share).Open(t.Context(), func() {})
+		ctx, account := eventmemory.NewPool(share, nil).Open(t.Context(), func() {})
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
 		for _, size := range []int{share / 2, small, small} {
@@ -109,7 +146,7 @@ func TestOneLargeEventDoesNotStopItsTopic(t *testing.T) {
 
 func TestAWaitIsReportedAndEndsWithAnotherSubscription(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		pool := eventmemory.NewPool(share)
+		pool := eventmemory.NewPool(share, nil)
 		ctx, unsubscribe := context.WithCancel(t.Context())
 		first := subscribe(ctx, pool, share, true)
 		subscribe(ctx, pool, share, true)
@@ -127,7 +164,7 @@ func TestAWaitIsReportedAndEndsWithAnotherSubscription(t *testing.T) {
 }
 
 func TestWindowFollowsTheSizesOfEvents(t *testing.T) {
-	pool := eventmemory.NewPool(share)
+	pool := eventmemory.NewPool(share, nil)
 	var account *eventmemory.Account
 	for range 10 {
 		_, account = pool.Open(t.Context(), nil)

@@ -3,7 +3,7 @@
 //
 // An account may use two thirds of what the others leave of the share, so one that hangs never takes it all. When the
 // share is used up, each account still gets a small part or one event, until all together have three times the share.
-// After that, only small events go on.
+// After that, small events go on, and an account without events may read one while the process has room for it.
 package eventmemory
 
 import (
@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/memory"
 )
 
 const (
@@ -24,16 +26,20 @@ const (
 	eventOverhead = 10 << 10
 	// blockedAfter is how long a subscription waits for memory before that is reported.
 	blockedAfter = 5 * time.Second
+	// recheckEvery is how often a waiting subscription looks whether the process has room.
+	recheckEvery = time.Second
 )
 
 // Pool has the memory of all accounts. It is safe for concurrent use. A nil *Pool has no limit.
 type Pool struct {
-	share int64
+	share   int64
+	process *memory.Pool
 
-	mu       sync.Mutex // also protects the accounts
-	used     int64
-	accounts int64
-	waiting  []*waiter // in the order of arrival
+	mu sync.Mutex // also protects the accounts
+	// reserved is the part of used that belongs to running reads, which no measurement shows yet.
+	used, reserved int64
+	accounts       int64
+	waiting        []*waiter // in the order of arrival
 }
 
 type waiter struct {
@@ -41,12 +47,12 @@ type waiter struct {
 	granted chan struct{}
 }
 
-// NewPool returns a pool for a share in bytes, or nil if that is 0.
-func NewPool(share int64) *Pool {
+// NewPool returns a pool for a share in bytes, or nil if that is 0. Without process, the overdraft is a strict limit.
+func NewPool(share int64, process *memory.Pool) *Pool {
 	if share == 0 {
 		return nil
 	}
-	return &Pool{share: share}
+	return &Pool{share: share, process: process}
 }
 
 // update calls change with the lock held, and then gives the free memory to those who wait.
@@ -77,10 +83,14 @@ func (a *Account) await(ctx context.Context, try func() bool) error {
 
 	end := a.BeginWait()
 	defer end()
-	select {
-	case <-w.granted:
-		return nil
-	case <-ctx.Done():
+	for ctx.Err() == nil {
+		select {
+		case <-w.granted:
+			return nil
+		case <-ctx.Done():
+		case <-time.After(recheckEvery):
+			a.recheck()
+		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,6 +100,22 @@ func (a *Account) await(ctx context.Context, try func() bool) error {
 	}
 	p.waiting = slices.Delete(p.waiting, i, i+1)
 	return ctx.Err()
+}
+
+// recheck lets an account without events use memory that other work has freed, of which the pool is not told.
+func (a *Account) recheck() {
+	a.pool.mu.Lock()
+	isEmpty := a.used == 0
+	a.pool.mu.Unlock()
+	if isEmpty && a.pool.process != nil {
+		a.pool.process.CollectGarbage()
+		a.pool.update(func() {})
+	}
+}
+
+// mayReadOne reports whether the account has no event, and the process has room for one. The caller holds the lock.
+func (a *Account) mayReadOne() bool {
+	return a.used == 0 && a.pool.process.HasRoom(memory.Events, a.pool.reserved+a.expectedSize())
 }
 
 // allowance returns how many bytes the account may use at present. The caller holds the lock.

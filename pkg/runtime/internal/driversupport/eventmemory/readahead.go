@@ -30,15 +30,21 @@ func (a *Account) Reserve(ctx context.Context, most int) (count int, done func()
 		room := a.allowance() - a.used
 		// The next event may be small, so only the events that are really there can block a topic.
 		mayOverdraw := room > 0 && a.pool.overdraftLeft() > 0
-		if room < a.expectedSize() && !mayOverdraw {
+		if room < a.expectedSize() && !mayOverdraw && !a.mayReadOne() {
 			return false
 		}
 		count = a.eventsIn(room, most)
 		bytes = int64(count) * a.expectedSize()
-		a.add(bytes)
+		a.reserve(bytes)
 		return true
 	})
-	return count, sync.OnceFunc(func() { a.pool.update(func() { a.add(-bytes) }) }), err
+	return count, sync.OnceFunc(func() { a.pool.update(func() { a.reserve(-bytes) }) }), err
+}
+
+// reserve changes the bytes that the account's running reads expect. The caller holds the lock.
+func (a *Account) reserve(bytes int64) {
+	a.pool.reserved += bytes
+	a.add(bytes)
 }
 
 // Window returns how many events, from 1 to most, the broker may send at any later time. Nothing is reserved for them,
@@ -114,6 +120,8 @@ func (a *Account) Level() Level {
 	a.pool.mu.Lock()
 	defer a.pool.mu.Unlock()
 	switch {
+	case a.pool.overdraftLeft() <= 0 && a.mayReadOne():
+		return Full
 	case 2*a.used >= a.pool.overdraftLeft():
 		return Exhausted
 	case a.used >= a.allowance():

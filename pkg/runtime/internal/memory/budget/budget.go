@@ -5,6 +5,7 @@ package budget
 import (
 	"container/list"
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,7 +20,7 @@ type Class struct {
 
 // Budget grants permits. It is safe for concurrent use.
 type Budget struct {
-	limit, guaranteed int64
+	limit, guaranteed, ceiling int64
 
 	mu     sync.Mutex
 	used   int64
@@ -50,7 +51,14 @@ type Permit struct {
 // New returns a Budget whose permits weigh at most limit together. A class that holds no more than guaranteed gets its
 // next permit regardless, so every class makes progress, also with a permit that is heavier than the limit.
 func New(limit, guaranteed int64) *Budget {
-	return &Budget{limit: limit, guaranteed: guaranteed, queues: make(map[Class]*queue)}
+	return &Budget{limit: limit, guaranteed: guaranteed, ceiling: math.MaxInt64, queues: make(map[Class]*queue)}
+}
+
+// WithCeiling reduces the guarantee to one permit for each class while all permits weigh ceiling or more. It returns b, which
+// must not be in use yet.
+func (b *Budget) WithCeiling(ceiling int64) *Budget {
+	b.ceiling = ceiling
+	return b
 }
 
 // Request returns a permit for the work with an ID, without blocking. weight must be positive. If the permit is not
@@ -149,7 +157,8 @@ func (b *Budget) newPermit(c Class, weight int64) *Permit {
 }
 
 func (b *Budget) fits(p *Permit) bool {
-	return b.used+p.weight <= b.limit || p.queue.used <= b.guaranteed
+	isGuaranteed := p.queue.used <= b.guaranteed && b.used < b.ceiling
+	return b.used+p.weight <= b.limit || isGuaranteed || p.queue.used == 0
 }
 
 func (b *Budget) grant(p *Permit) {

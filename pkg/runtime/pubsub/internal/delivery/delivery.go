@@ -85,7 +85,7 @@ func NewManager(o Options) *Manager {
 	}
 	return &Manager{
 		o: o, caller: newAppCaller(o.App, o.Report.Log), spelling: nearmiss.New(o.Report.Log, subscription.MetadataNames),
-		memory: eventmemory.NewPool(o.Load.Share(memory.Events)), broadcasts: broadcasts{all: make(map[broadcastKey]*broadcast)},
+		memory: eventmemory.NewPool(o.Load.Share(memory.Events), o.Load.Memory()), broadcasts: broadcasts{all: make(map[broadcastKey]*broadcast)},
 	}
 }
 
