@@ -395,24 +395,21 @@ func TestALoweredLimitOutlastsALull(t *testing.T) {
 	})
 }
 
-// All calls of a burst time out together, so the component is idle while their handlers pause.
-func TestALoweredLimitAwaitsRepeatedHandlers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		d := newDatabase(0)
-		var runs atomic.Int64
-		assert.Equal(t, 800, successes(offer(t.Context(), 800, 0, func(ctx context.Context) error {
-			var excuses admission.Excuses
-			for run := 1; ; run++ {
-				runs.Store(max(runs.Load(), int64(run)))
-				watch := d.load.Watch()
-				if err := watch.Excuse(d.save(ctx)); !excuses.Cover(err) {
-					return err
-				}
-				excuses.Pause(ctx, d.load)
-			}
-		})))
-		assert.EqualValues(t, 2, runs.Load())
-	})
+// Two customers pay at once, and the bank needs nearly all of the time for one, and too long for the other.
+func TestOnlyAWaitInTheQueueExcusesHandlers(t *testing.T) {
+	for declared, excused := range map[int]bool{0: false, 2: false, 1: true} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newComponent("bindings.http", declared)
+			d.declareTimeout(t, 4*time.Second)
+			handler := d.load.Watch()
+			go d.takes(t.Context(), 3600*time.Millisecond)
+			synctest.Wait()
+			err := d.takes(t.Context(), 6*time.Second)
+			require.ErrorIs(t, err, outbound.ErrTimeout)
+			assert.Equal(t, excused, handler.Overloaded(), "with %d connections", declared)
+			assert.Equal(t, excused, errors.Is(err, admission.ErrOverloaded), "with %d connections", declared)
+		})
+	}
 }
 
 // A workflow's commit has a deadline, and the loads before it have none.

@@ -62,9 +62,14 @@ func (d *database) declareTimeout(t *testing.T, timeout time.Duration) {
 
 // takes is a request whose call needs some time, however many others there are.
 func (d *database) takes(ctx context.Context, duration time.Duration) error {
+	return d.takesFromItsStart(ctx, func() time.Duration { return duration })
+}
+
+// takesFromItsStart is takes for a duration that depends on when the call leaves the queue.
+func (d *database) takesFromItsStart(ctx context.Context, duration func() time.Duration) error {
 	request := d.load.NewRequest(ctx)
 	return request.End(outbound.Do(request, d.target, 0, func(ctx context.Context) error {
-		backoff.Sleep(ctx, duration)
+		backoff.Sleep(ctx, duration())
 		return ctx.Err()
 	}))
 }

@@ -12,7 +12,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/admission"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
 // fire runs count handlers that are due together in one window, as the sidecar does with reminders.
@@ -34,10 +36,9 @@ func TestHandlersSlowDownToWhatTheStoreCarries(t *testing.T) {
 		declared, saves int
 		thinks          time.Duration
 	}{
-		"one save each":            {declared: 4, saves: 1},
-		"ten saves each":           {declared: 4, saves: 10},
-		"the driver declares none": {saves: 1},
-		"slow handlers that save":  {declared: 4, saves: 1, thinks: 2 * time.Second},
+		"one save each":           {declared: 4, saves: 1},
+		"ten saves each":          {declared: 4, saves: 10},
+		"slow handlers that save": {declared: 4, saves: 1, thinks: 2 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -69,6 +70,46 @@ func TestHandlersSlowDownToWhatTheStoreCarries(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Only timeouts show the capacity of a server whose driver declares none. They use up a retry of their handlers.
+func TestFewHandlersFailAtAServerWithoutALimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDatabase(0)
+		start := time.Now()
+		assert.Greater(t, successes(d.fire(t.Context(), 3000, d.save)), 2500, "about 200 are in flight when the first times out")
+		assert.Less(t, time.Since(start), 90*time.Second, "the store needs 76 s")
+	})
+}
+
+// The model takes any number of calls, at first in half a second and then in three.
+func TestASlowerServerDelaysNoHandlers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newComponent("bindings.http", 0)
+		d.declareTimeout(t, time.Minute)
+		var busy sync.WaitGroup
+		defer busy.Wait()
+		busy.Go(func() { // Later, the requests for another component wait.
+			time.Sleep(30 * time.Second)
+			store := newDatabase(4)
+			store.load = d.load
+			store.target = outbound.ToComponent(d.rules, resource.ResolvedComponent{Name: "carts", Type: "state.redis"}, true, nil).WithDriver(store)
+			defer store.keepBusy(t.Context(), 40)()
+			time.Sleep(30 * time.Second)
+		})
+		window, began := d.load.NewWindow(), time.Now()
+		results := offer(t.Context(), 1200, 50*time.Millisecond, func(ctx context.Context) error {
+			return window.Run(ctx, context.Canceled, func() error {
+				if time.Since(began) < 4*time.Second {
+					return d.takes(ctx, 500*time.Millisecond)
+				}
+				return d.takes(ctx, 3*time.Second)
+			})
+		})
+		for _, r := range results {
+			require.Less(t, r.took, 4500*time.Millisecond, "after %s", r.sent)
+		}
+	})
 }
 
 func TestHandlersThatPileUpSlowlyArePaced(t *testing.T) {

@@ -48,7 +48,7 @@ func (l *Load) WatchWithoutOutages() Watch {
 	return Watch{&l.lastOverload, l.lastOverload.Load()}
 }
 
-// Overloaded reports whether a request was refused, or has timed out behind others, since the watch began. That must
+// Overloaded reports whether a request was refused, or has run out of time in a queue, since the watch began. That must
 // be recent: a job that fails an hour later has another cause.
 func (w Watch) Overloaded() bool {
 	return w.harm != nil && w.harm.Load() != w.before && time.Since(*w.harm.Load()) < MaxWait
@@ -81,10 +81,6 @@ func (e *Excuses) Cover(err error) bool {
 // Pause waits until the overload has passed, or for about MaxWait, so that a few excuses outlast a long overload. It
 // reports false if ctx ends first.
 func (e *Excuses) Pause(ctx context.Context, l *Load) bool {
-	if l != nil {
-		l.pausing.Add(1)
-		defer l.pausing.Add(-1)
-	}
 	for end := time.Now().Add(MaxWait); ; {
 		watch := l.Watch()
 		if !backoff.Sleep(ctx, backoff.Jitter(RetryAfter<<e.used)) {

@@ -22,15 +22,16 @@ type Adaptive interface {
 // leastGrowth is how much even a slow response raises a lowered limit, so that a mistaken limit cannot last.
 const leastGrowth = 1.0 / 64
 
-// loweredLimit limits the calls in flight after some have timed out behind others in the driver or the server. The zero
-// value limits nothing.
+// loweredLimit limits the calls in flight after some have timed out behind others in the driver or the server. Until the
+// server responds again, it gets only a few calls and regular probes. The zero value limits nothing.
 type loweredLimit struct {
 	calls float64
 	// since is when the limit began, and drained when the server had finished the calls from before.
 	since, drained time.Time
-	// first is the limit at its beginning, and usual the longest duration of a call among so few.
-	first int
-	usual time.Duration
+	// resumed is the limit from then on, and usual the longest duration of a call among at most few.
+	resumed, few int
+	usual        time.Duration
+	probeEvery   time.Duration
 }
 
 // raise notes a response. The limit doubles in each round trip until that makes the calls slower, because the server may
@@ -40,8 +41,9 @@ func (l *loweredLimit) raise(s Slot, took time.Duration) {
 	case l.calls == 0 || s.Start.Before(l.since) || s.Start.Before(l.drained):
 	case l.drained.IsZero():
 		l.drained = s.Start.Add(took)
+		l.calls = float64(l.resumed)
 	case l.isUnused(s.inFlight):
-	case s.inFlight <= l.first:
+	case s.inFlight <= l.few:
 		l.usual = max(l.usual, took)
 		l.calls++
 	case took <= l.usual+l.usual/8:
@@ -55,21 +57,30 @@ func (l *loweredLimit) raise(s Slot, took time.Duration) {
 func (l *loweredLimit) isUnused(inFlight int) bool { return inFlight < int(l.calls)/2 }
 
 // endUnusedLimit ends a lowered limit once the load has dropped. Soon after the timeouts, a drop may only mean that
-// windows have shrunk, or that the handlers pause before their repetition. The caller holds q.mu.
+// windows have shrunk. The caller holds q.mu.
 func (q *Queue) endUnusedLimit(now time.Time) {
-	isIdle := q.inFlight == 0 && (q.load == nil || q.load.pausing.Load() == 0)
-	if isIdle || q.lowered.isUnused(q.inFlight) && q.length() == 0 && now.Sub(q.lowered.since) > MaxWait {
+	hasDropped := q.lowered.isUnused(q.inFlight) && q.length() == 0 && now.Sub(q.lowered.since) > MaxWait
+	if q.inFlight == 0 || hasDropped {
 		q.lowered.calls = 0
 	}
 }
 
+// needsProbe reports whether a new call passes the queue, to find out whether the server has recovered. The caller holds q.mu.
+func (q *Queue) needsProbe(now time.Time) bool {
+	isDue := q.lowered.calls > 0 && q.lowered.drained.IsZero() && now.Sub(q.lastStart) >= q.lowered.probeEvery
+	return isDue && (q.declared() == 0 || q.inFlight < q.declared())
+}
+
+func (q *Queue) declared() int {
+	if q.driver == nil {
+		return 0
+	}
+	return q.driver.MaxInFlight()
+}
+
 // limit returns how many calls may be in flight, or 0 for any number. The caller holds q.mu.
 func (q *Queue) limit() int {
-	lowered := int(q.lowered.calls)
-	if q.driver == nil {
-		return lowered
-	}
-	declared := q.driver.MaxInFlight()
+	lowered, declared := int(q.lowered.calls), q.declared()
 	if _, adapts := q.driver.(Adaptive); adapts || lowered == 0 || declared > 0 && declared < lowered {
 		return declared
 	}
@@ -82,8 +93,8 @@ func (q *Queue) fits(calls int) bool {
 	return limit == 0 || calls <= limit
 }
 
-// wasCrowded is for a call without a response. If the server has just served calls, but none that is much newer, this one
-// has waited behind them. Otherwise the cause is an outage, or the call's own, such as a locked row. The caller holds q.mu.
+// wasCrowded guesses whether a call without a response has waited behind others: the server has just served calls, but none
+// that is much newer. Otherwise the cause is an outage, or the call's own, such as a locked row. The caller holds q.mu.
 func (q *Queue) wasCrowded(s Slot, now time.Time) bool {
 	took, silence := now.Sub(s.Start), now.Sub(q.lastProgress)
 	crowded := silence < took/4 && q.newestServed.Sub(s.Start) < took/8
@@ -103,9 +114,11 @@ func (q *Queue) lowerLimit(s Slot, crowded bool, now time.Time) {
 	switch {
 	case !s.Start.After(q.lowered.since):
 	case q.quickest < took/2, q.quickest < took && served < s.inFlight/4:
-		// A server that has served 200 calls during this one's 5 s gets 25 at a time.
-		first := max(fewCalls, served/8)
-		q.lowered = loweredLimit{calls: float64(first), first: first, since: now}
+		// A server that has served 240 calls during this one's 5 s gets a probe every 5/30 s. Once it responds, it gets three times
+		// the calls that its quickest response of 1 s needs for that rate: 144. More than 160 would come too close to a timeout.
+		few, share := max(fewCalls, served/8), min(3*q.quickest.Seconds()/took.Seconds(), 2.0/3)
+		q.lowered = loweredLimit{calls: fewCalls, since: now, few: few, resumed: max(few, int(share*float64(served))), probeEvery: took / time.Duration(few)}
+		q.overtake(took/2, now) // the others would begin too late
 	case crowded:
 		q.lastSpared = now
 	}

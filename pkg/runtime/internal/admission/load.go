@@ -21,11 +21,9 @@ type Load struct {
 	memory *memory.Pool
 	log    *slog.Logger
 
-	// lastHarm is when a request was last refused, or has timed out behind others. lastOverload leaves out the timeouts
+	// lastHarm is when a request was last refused, or has run out of time in a queue. lastOverload leaves out the timeouts
 	// behind a silent server, and callers that leave within a timeout. Each may be nil.
 	lastHarm, lastOverload atomic.Pointer[time.Time]
-	// pausing counts the handlers that wait for their repetition after an overload.
-	pausing atomic.Int64
 
 	mu     sync.RWMutex
 	queues map[string]*Queue // by the name of the component
@@ -96,22 +94,17 @@ func (l *Load) eachQueue(f func(*Queue)) {
 type pressure struct {
 	requests                  int
 	lastRequest, lastLongWait time.Time
-	// inQueue is the longest current wait. inServer is how long even the quickest recent call of a component has taken.
-	inQueue, inServer time.Duration
+	inQueue                   time.Duration // the longest current wait
 }
 
 func (l *Load) pressure(now time.Time) (p pressure) {
 	l.eachQueue(func(q *Queue) {
 		p.lastRequest = later(p.lastRequest, q.lastRequest)
 		p.lastLongWait = later(p.lastLongWait, q.lastLongWait)
-		if q.timedRequests == 0 {
-			return
-		}
 		p.requests += q.timedRequests
-		if oldest := q.oldestRequest(); oldest != nil {
+		if oldest := q.oldestRequest(); oldest != nil && q.timedRequests > 0 {
 			p.inQueue = max(p.inQueue, now.Sub(oldest.Value.(*waiter).arrived))
 		}
-		p.inServer = max(p.inServer, slices.Min(q.durations[:]))
 	})
 	return p
 }

@@ -60,9 +60,9 @@ type Queue struct {
 	lastRequest, lastLongWait time.Time
 
 	// lastProgress is when the component last served a call, or got one while it had none. newestServed is the latest start
-	// of a served call.
-	lastProgress, newestServed time.Time
-	served, unansweredInARow   int
+	// of a served call, and lastStart that of any call.
+	lastProgress, newestServed, lastStart time.Time
+	served, unansweredInARow              int
 	// durations has those of the last served calls, by their number.
 	durations [initialWindow / 2]time.Duration
 	// quickest is the shortest duration of a served call since the component was last idle.
@@ -150,7 +150,8 @@ func (q *Queue) Acquire(ctx context.Context, call Call) (Slot, error) {
 	}
 	q.endUnusedLimit(now)
 	q.admit(now) // the driver's limit may have grown
-	if q.length() == 0 && q.fits(q.inFlight+1) {
+	hasRoom := q.length() == 0 && q.fits(q.inFlight+1)
+	if hasRoom || q.needsProbe(now) {
 		defer q.mu.Unlock()
 		if q.inFlight == 0 {
 			q.lastProgress = now
@@ -203,8 +204,8 @@ func (q *Queue) Check(ctx context.Context, call Call) error {
 }
 
 // Release frees the slot. responded is false if the call has timed out or was canceled. The result says that such a
-// call was the victim of an overload, and not of an outage: the server has served other calls, and this one has lost
-// much of its time behind them.
+// call was the victim of an overload, and not of an outage: the server has served other calls, and this one has spent
+// most of its time in the queue, or was one of more than the server carries. Only the former excuses a handler.
 func (s Slot) Release(responded bool) (crowdedOut bool) {
 	q, now := s.queue, time.Now()
 	took := now.Sub(s.Start)
@@ -229,10 +230,11 @@ func (s Slot) Release(responded bool) (crowdedOut bool) {
 		if isRepeated && beganTooLate && s.Fresh { // also if the server seems silent, which late calls alone can cause
 			q.overtake(s.waited/2, now)
 		}
-		crowdedOut = works && s.timeout > 0 && (crowded || beganTooLate && s.waited > took || !q.fits(s.inFlight))
-	}
-	if crowdedOut && s.request != nil {
-		s.request.noteTimeout(s.waited+took >= s.timeout)
+		waitedOut := beganTooLate && s.waited > took
+		crowdedOut = works && s.timeout > 0 && (waitedOut || !q.fits(s.inFlight))
+		if works && waitedOut && s.hasWaitedLong() {
+			s.request.noteTimeout(s.waited+took >= s.timeout)
+		}
 	}
 	q.free(s, now)
 	return crowdedOut
@@ -363,6 +365,7 @@ func (q *Queue) start(slot *Slot, now time.Time) error {
 		return err
 	}
 	q.inFlight++
+	q.lastStart = now
 	slot.Start = now
 	slot.inFlight = q.inFlight
 	slot.servedBefore = q.served

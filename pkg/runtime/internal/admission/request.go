@@ -30,7 +30,7 @@ type Request struct {
 	first   *Queue // the queue that has admitted the request's first call
 	refusal *BusyError
 	ended   bool
-	// timedOut says that a call has timed out behind others, and overloaded that their server was working.
+	// timedOut says that a call has run out of time in a queue, and overloaded that their server was working.
 	timedOut, overloaded bool
 }
 
@@ -108,7 +108,7 @@ func AddBody(ctx context.Context, bytes int) {
 // its calls from then on.
 func Begin(ctx context.Context) { _ = requestOf(ctx).begin(nil) }
 
-// noteTimeout records that a call has timed out behind others. That excuses no handler if a retry succeeds.
+// noteTimeout records that a call has run out of time in a queue. That excuses no handler if a retry succeeds.
 func (r *Request) noteTimeout(byOverload bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

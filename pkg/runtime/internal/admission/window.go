@@ -23,8 +23,8 @@ const (
 // Window limits how many handlers the app runs for one source of stored work, such as a subscription or the reminders
 // of an actor type, so that their requests do not run out of time. It only ever delays work.
 //
-// The sidecar cannot tell which handler has sent a request. So a window shrinks only if the waiting requests have
-// increased with its handlers, and if those handlers have become slower. Otherwise it grows.
+// The sidecar cannot tell which handler has sent a request. So a window shrinks only if the requests that wait in a queue
+// have increased with its handlers, and if those handlers have become slower. Otherwise it grows, however slow a server is.
 //
 // A Window is safe for concurrent use. A nil *Window never waits.
 type Window struct {
@@ -36,7 +36,7 @@ type Window struct {
 	waiting list.List // of *Pass
 	// foreign is the number of requests at the components that do not come from these handlers.
 	foreign int
-	// usual is how long a handler takes that no component delays, or 0.
+	// usual is how long a handler takes whose requests wait in no queue, or 0.
 	usual time.Duration
 	// ended counts the handlers since the last call of check.
 	ended                int
@@ -50,7 +50,6 @@ type Pass struct {
 	granted chan struct{}
 	start   time.Time
 	watch   Watch
-	among   int // the running handlers at the start
 }
 
 // NewWindow returns the window for one source of work. It needs no cleanup.
@@ -112,12 +111,11 @@ func (p *Pass) Leave(failed bool) {
 	involved, delay := w.involvement(load)
 	switch {
 	case failed:
-	case w.usual == 0 && (took-load.inQueue).Abs() < took/2: // the wait in the queue explains this duration
-		w.usual = max(took-load.inQueue, 1)
+	case w.usual == 0 && (took-delay).Abs() < took/2: // the wait in the queue explains this duration
+		w.usual = max(took-delay, 1)
 	case w.usual == 0:
 		w.usual = took
-	case load.lastLongWait.After(p.start):
-	case !involved && delay <= targetDelay, max(p.among, w.running) <= fewCalls: // a server that is slow for a few is not busy
+	case delay <= targetDelay && !load.lastLongWait.After(p.start):
 		w.usual += (took - w.usual) / fewCalls
 	}
 	// While each handler runs once, the window loses the part of their time that they wait too long, or grows by half.
@@ -161,15 +159,11 @@ func (w *Window) Run(ctx context.Context, notRun error, handle func() error) err
 	}
 }
 
-// involvement reports whether an eighth of the handlers may be waiting for components, and by how much those
+// involvement reports whether an eighth of the handlers may be waiting for components, and by how much the queues
 // delay a request. The caller holds w.mu.
 func (w *Window) involvement(p pressure) (involved bool, delay time.Duration) {
 	w.foreign = min(w.foreign, p.requests)
-	involved = p.requests-w.foreign > w.running/8
-	if w.usual > 0 && p.inServer > w.usual+slowHandler/2 { // a driver without a limit lets its calls wait in the server
-		return involved, max(p.inQueue, p.inServer)
-	}
-	return involved, p.inQueue
+	return p.requests-w.foreign > w.running/8, p.inQueue
 }
 
 // admit starts waiting handlers while the window has room. The caller holds w.mu.
@@ -179,7 +173,6 @@ func (w *Window) admit(now time.Time) {
 		w.running++
 		p.start = now
 		p.watch = w.load.Watch()
-		p.among = w.running
 		close(p.granted)
 	}
 	if w.waiting.Len() > 0 && !w.checking {
