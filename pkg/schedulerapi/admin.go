@@ -86,7 +86,7 @@ type ListRequest struct {
 	Limit int `json:"limit,omitempty"`
 	// WithData keeps the data of the jobs, as an export needs it.
 	WithData bool `json:"withData,omitempty"`
-	// Export requests Page.Lineage for a listing of all jobs. The scheduler then stores that it was exported.
+	// Export requests Page.SchedulerID.
 	Export bool `json:"export,omitempty"`
 }
 
@@ -97,8 +97,10 @@ type Page struct {
 	Damaged []string `json:"damaged,omitempty"`
 	// Next is empty on the last page.
 	Next string `json:"next,omitempty"`
-	// Lineage lets a later export prove that the scheduler has lost nothing since this one. Only the first page for
+	// SchedulerID changes when the scheduler's data is created anew or restored. Only the first page for
 	// ListRequest.Export has it, and none of an older scheduler.
+	SchedulerID string `json:"schedulerId,omitempty"`
+	// Deprecated: only an older scheduler sets Lineage. Compare SchedulerID.
 	Lineage string `json:"lineage,omitempty"`
 }
 

@@ -414,3 +414,32 @@ func TestARestoreChangesOnlyWhatIsItsOwn(t *testing.T) {
 	restore(own, 0, "--allow-other-namespace")
 	require.False(t, has("items"))
 }
+
+func TestABackupAfterALostDatabaseKeepsTheFormerOne(t *testing.T) {
+	tier.Second(t, "starts ten sidecars")
+	t.Parallel()
+	m, resources := rig.NewMachine(t), t.TempDir()
+	database, file := filepath.Join(m.Home, "shop.db"), filepath.Join(m.Home, "shop.state")
+	replaceFile(t, filepath.Join(resources, "store.yaml"), rig.ActorStore("sqlite", "connectionString", database))
+	own := place{m, []string{"--resources-path", resources}}
+	backUpAfter := func(method, path, body string) string {
+		s := m.Start("shop", rig.Given{Args: own.flags})
+		s.Call(method, "/v1.0/state/store"+path, body).Is(t, http.StatusNoContent, "")
+		s.Stop()
+		return exits(own.transfer("export", "-o", file), 0)
+	}
+	const orders = `[{"key":"a","value":1},{"key":"b","value":1},{"key":"c","value":1}]`
+	require.NotContains(t, backUpAfter(http.MethodPost, "", orders), "kept")
+	require.NotContains(t, backUpAfter(http.MethodDelete, "/a", ""), "kept")
+
+	good, err := os.ReadFile(file)
+	require.NoError(t, err)
+	require.NoError(t, os.Remove(database))
+	assert.Contains(t, backUpAfter(http.MethodPost, "", orders), "is from another table of the store store, so it is kept as "+file+".previous")
+	kept, err := os.ReadFile(file + ".previous")
+	require.NoError(t, err)
+	assert.Equal(t, good, kept)
+
+	const deletions = `{"operations":[{"operation":"delete","request":{"key":"a"}},{"operation":"delete","request":{"key":"b"}}]}`
+	assert.Contains(t, backUpAfter(http.MethodPost, "/transaction", deletions), "more rows of the store store than this one (3 and 1)")
+}

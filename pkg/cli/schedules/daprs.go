@@ -35,8 +35,8 @@ const daprsJobs, daprsCounters = "dapr/jobs/", "dapr/counters/"
 
 type daprsFile struct {
 	Jobs, Counters map[string][]byte
-	// Lineage is our addition. Like any reader of gob, Dapr's CLI skips a field that it does not know.
-	Lineage string
+	// These are our additions, and only older releases write Lineage. Like any reader of gob, Dapr's CLI skips unknown fields.
+	SchedulerID, Lineage string
 }
 
 func readDaprs(in io.Reader) (Backup, error) {
@@ -45,7 +45,7 @@ func readDaprs(in io.Reader) (Backup, error) {
 	if err := gob.NewDecoder(in).Decode(&file); err != nil {
 		return Backup{}, fmt.Errorf("%w (%w)", errNoExport, err)
 	}
-	backup := Backup{Lineage: file.Lineage}
+	backup := Backup{SchedulerID: file.SchedulerID, Lineage: file.Lineage}
 	for _, path := range slices.Sorted(maps.Keys(file.Jobs)) {
 		key := strings.TrimPrefix(path, daprsJobs)
 		r, err := daprsRecord(key, file.Jobs[path], file.Counters[daprsCounters+key])

@@ -36,7 +36,9 @@ type Backup struct {
 	Records []schedulerapi.Record
 	// Unreadable has an error for each job that the file has and Records lacks.
 	Unreadable []error
-	// Lineage has the scheduler's counts of exports when the file was written, or is empty if they are unknown.
+	// SchedulerID identifies the exported data, or is empty if the file does not.
+	SchedulerID string
+	// Deprecated: only the files of older releases have a Lineage. Compare SchedulerID.
 	Lineage string
 }
 
@@ -97,7 +99,7 @@ func readOurs(in io.Reader) (Backup, error) {
 		case l.Total == nil || *l.Total != len(records) || lines.More():
 			return Backup{}, fmt.Errorf("line %d must be the last one and have the number of jobs before it: {\"total\":%d}", len(records)+2, len(records))
 		default:
-			return Backup{Records: records, Lineage: h.Lineage}, nil
+			return Backup{Records: records, SchedulerID: h.SchedulerID, Lineage: h.Lineage}, nil
 		}
 	}
 }

@@ -29,7 +29,7 @@ import (
 func (s Scheduler) ExportForDapr(ctx context.Context, w io.Writer) (int, error) {
 	file := daprsFile{Jobs: map[string][]byte{}, Counters: map[string][]byte{}}
 	events := make(map[schedulerapi.Key]int) // by a key without a name, which identifies a topic
-	for r, err := range schedulerapi.All(ctx, keepLineage{s.admin, &file}, schedulerapi.ListRequest{WithData: true, Export: true}) {
+	for r, err := range schedulerapi.All(ctx, keepID{s.admin, &file}, schedulerapi.ListRequest{WithData: true, Export: true}) {
 		if err != nil {
 			return 0, explain(err)
 		}
@@ -61,17 +61,17 @@ func (s Scheduler) ExportForDapr(ctx context.Context, w io.Writer) (int, error) 
 	return len(file.Jobs), gob.NewEncoder(w).Encode(file)
 }
 
-// keepLineage copies the lineage of a listing to a file.
-type keepLineage struct {
+// keepID copies the scheduler's ID from a listing to a file.
+type keepID struct {
 	schedulerapi.Admin
 
 	file *daprsFile
 }
 
-func (k keepLineage) List(ctx context.Context, req schedulerapi.ListRequest) (schedulerapi.Page, error) {
+func (k keepID) List(ctx context.Context, req schedulerapi.ListRequest) (schedulerapi.Page, error) {
 	page, err := k.Admin.List(ctx, req)
 	if req.After == "" {
-		k.file.Lineage = page.Lineage
+		k.file.SchedulerID = page.SchedulerID
 	}
 	return page, err
 }

@@ -40,8 +40,8 @@ func (a admin) List(ctx context.Context, req schedulerapi.ListRequest) (schedule
 	}
 	limit := min(cmp.Or(max(req.Limit, 0), schedulerapi.MaxPageJobs), schedulerapi.MaxPageJobs)
 	var page schedulerapi.Page
-	if req.Export && req.Prefix == "" && req.After == "" {
-		page.Lineage = e.countExport(ctx, wholeExportsNote, "")
+	if req.Export && req.After == "" {
+		page.SchedulerID = e.dataID(ctx)
 	}
 	var last string
 	size := 0
@@ -105,9 +105,6 @@ func (a admin) Delete(ctx context.Context, req schedulerapi.DeleteRequest) (int,
 			return 0, status.Error(codes.InvalidArgument, err.Error())
 		}
 		keys[i] = key.String()
-	}
-	if err := e.endNamespaceLineages(ctx, req.Prefixes); err != nil {
-		return 0, err
 	}
 	deleted, err := e.deleteKeys(ctx, keys...)
 	for i := 0; err == nil && i < len(req.Prefixes); i++ {

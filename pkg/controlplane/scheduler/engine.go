@@ -15,7 +15,6 @@ import (
 	"k8s.io/utils/third_party/forked/golang/btree"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/lineage"
 	"github.com/hyperdapr/dapr/pkg/internal/system/goroutine"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -69,7 +68,6 @@ type engine struct {
 	swept    time.Time
 	hostApps hostApps
 	restored restored
-	leader   string // names this engine in the lineages of exports
 
 	writes     []*write
 	writesSize usage
@@ -87,7 +85,7 @@ func newEngine(store Store, o Options, m *metrics) *engine {
 		jobs:   btree.New(32, func(a, b *entry) bool { return a.key < b.key }),
 		routes: map[string]*route{}, schedules: map[string]schedule.Schedule{}, unstored: map[string]struct{}{},
 		apps: map[appKey]*app{}, queried: map[appKey]time.Time{},
-		restored: restored{wakeFor: o.WakeAfterRestore}, leader: lineage.NewLeader(),
+		restored: restored{wakeFor: o.WakeAfterRestore},
 		hostApps: hostApps{ids: map[string]map[string]string{}, unstored: map[string]string{}},
 	}
 	e.permits.Clock = o.Clock

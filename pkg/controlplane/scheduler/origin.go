@@ -19,7 +19,23 @@ const (
 	sinceNotes = "since-v1/"
 	// importNote has the time of the last Admin.Import. recovery.RestoredNote would not do, because an outage changes it too.
 	importNote = "last-import-v1"
+	// exportNotes begins the keys of notes that only older releases write. They are deleted with their namespace.
+	exportNotes = "exports-v1/"
 )
+
+// dataID identifies the scheduler's data by the time of its creation or last restore. It is "" if that is unknown, because
+// a failed read must not stop a backup.
+func (e *engine) dataID(ctx context.Context) string {
+	if e.notes == nil {
+		return ""
+	}
+	created, createdErr := e.readTime(ctx, recovery.CreatedNote)
+	restored, restoredErr := e.readTime(ctx, recovery.RestoredNote)
+	if createdErr != nil || restoredErr != nil {
+		return ""
+	}
+	return slices.MaxFunc([]time.Time{created, restored}, time.Time.Compare).Format(time.RFC3339Nano)
+}
 
 func (e *engine) noteImport(ctx context.Context) error {
 	if e.notes == nil {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/jobexport"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/lineage"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
@@ -45,45 +44,27 @@ func TestTheOriginOfAnAppLastsAsLongAsItsEntries(t *testing.T) {
 	}
 }
 
-func TestAnExportProvesThatNothingWasLostSinceTheLast(t *testing.T) {
+func TestTheIDOfAnExportChangesOnlyWithTheData(t *testing.T) {
+	setNote := func(key string) func(*world, *memoryNotes) {
+		return func(_ *world, notes *memoryNotes) {
+			require.NoError(t, notes.SetNote(t.Context(), key, recovery.Now()))
+		}
+	}
 	for name, c := range map[string]struct {
-		event     func(w *world, notes *memoryNotes, dump map[string]string)
-		continues bool
+		event func(*world, *memoryNotes)
+		same  bool
 	}{
-		"nothing":                       {func(*world, *memoryNotes, map[string]string) {}, true},
-		"a restart":                     {func(w *world, notes *memoryNotes, _ map[string]string) { restartWith(w, notes, notes.values) }, true},
-		"a dump of a stopped scheduler": {restartWith, false},
-		"a known restore": {func(_ *world, notes *memoryNotes, _ map[string]string) {
-			require.NoError(t, notes.SetNote(t.Context(), recovery.RestoredNote, recovery.Now()))
-		}, false},
-		"a deleted namespace": {func(w *world, _ *memoryNotes, _ map[string]string) {
-			require.NoError(t, w.DeleteNamespace(t.Context(), "default"))
-		}, false},
-		"a deleted namespace without jobs": {func(w *world, _ *memoryNotes, _ map[string]string) {
-			require.NoError(t, w.DeleteNamespace(t.Context(), "other"))
+		"a restart": {func(w *world, _ *memoryNotes) {
+			require.NoError(t, w.stop())
+			w.run()
 		}, true},
-		"the deletion of all jobs of a namespace": {func(w *world, _ *memoryNotes, _ map[string]string) {
-			require.Equal(t, 1, deleteBelow(w, "default"))
-		}, false},
-		"the deletion of one app's jobs, as at a deployment": {func(w *world, _ *memoryNotes, _ map[string]string) {
-			require.Equal(t, 1, deleteBelow(w, "default", "shop"))
-		}, true},
-		"an import that deletes a job": {func(w *world, _ *memoryNotes, _ map[string]string) {
-			call := statetransfer.DeleteCall{Owner: shopWith(""), Keys: []schedulerapi.Key{job("report")}}
-			_, err := tryEntries[struct{}](w, schedulerext.EntriesDelete, call)
-			require.NoError(t, err)
-		}, false},
-		"an import that overwrites a job": {func(w *world, _ *memoryNotes, _ map[string]string) {
-			importChanged(w, func(e *statetransfer.Entry) { e.Job.DueTime = new("2h") })
-		}, false},
-		"an import that adds a job": {func(w *world, _ *memoryNotes, _ map[string]string) {
-			importChanged(w, func(e *statetransfer.Entry) { e.Key.Name = "another" })
-		}, true},
+		"a deleted namespace": {func(w *world, _ *memoryNotes) { require.NoError(t, w.DeleteNamespace(t.Context(), "default")) }, true},
+		"new data":            {setNote(recovery.CreatedNote), false},
+		"a restore":           {setNote(recovery.RestoredNote), false},
 	} {
-		notes := &memoryNotes{values: map[string]string{}}
+		notes := &memoryNotes{values: map[string]string{recovery.CreatedNote: "2020-01-02T03:04:05Z"}}
 		w := start(t, newStore(), scheduler.Options{Notes: notes})
-		w.schedule(job("report"), in("1h"))
-		export := func() (ofAll, ofApp string) {
+		export := func() string {
 			var file bytes.Buffer
 			_, err := jobexport.Write(t.Context(), w.Admin(), &file)
 			require.NoError(t, err)
@@ -92,41 +73,13 @@ func TestAnExportProvesThatNothingWasLostSinceTheLast(t *testing.T) {
 			call := statetransfer.ListCall{Owner: shopWith(""), EntriesQuery: statetransfer.EntriesQuery{Export: true}}
 			page, err := tryEntries[statetransfer.EntriesPage](w, schedulerext.EntriesList, call)
 			require.NoError(t, err)
-			return header.Lineage, page.Lineage
+			require.Equal(t, header.SchedulerID, page.SchedulerID)
+			return page.SchedulerID
 		}
-		export()
-		dump, _ := notes.Notes(t.Context(), "")
-		formerOfAll, formerOfApp := export()
-		c.event(w, notes, dump)
-		for range 2 {
-			ofAll, ofApp := export()
-			require.Equal(t, c.continues, lineage.Continues(ofAll, formerOfAll), name)
-			require.Equal(t, c.continues, lineage.Continues(ofApp, formerOfApp), name)
-		}
+		former := export()
+		c.event(w, notes)
+		require.Equal(t, c.same, export() == former, name)
 	}
-}
-
-// deleteBelow deletes the jobs whose keys have these first parts, and counts them.
-func deleteBelow(w *world, parts ...string) int {
-	n, err := w.Admin().Delete(w.t.Context(), schedulerapi.DeleteRequest{Prefixes: []string{schedulerapi.Prefix(schedulerapi.Job, parts...)}})
-	require.NoError(w.t, err)
-	return n
-}
-
-// importChanged imports a variant of the shop's first entry, and may overwrite.
-func importChanged(w *world, change func(*statetransfer.Entry)) {
-	entries, _ := w.export(shopWith(""))
-	change(&entries[0])
-	call := putOf(shopWith(""), entries[0])
-	call.Overwrite = true
-	require.Equal(w.t, 1, w.put(call).Written)
-}
-
-// restartWith restarts the scheduler with other notes.
-func restartWith(w *world, notes *memoryNotes, values map[string]string) {
-	require.NoError(w.t, w.stop())
-	notes.values = values
-	w.run()
 }
 
 func TestTheOriginSaysThatTheDataMayBeABackupUntilAnImport(t *testing.T) {

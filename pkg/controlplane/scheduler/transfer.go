@@ -112,11 +112,7 @@ func (s *Scheduler) listEntries(ctx context.Context, call statetransfer.ListCall
 		return page, nil
 	}
 	if call.Export {
-		var store string
-		if a.Scoped {
-			store = a.StoreID
-		}
-		page.Lineage = a.engine.countExport(ctx, a.exportsNote(), store)
+		page.SchedulerID = a.engine.dataID(ctx)
 	}
 	for _, prefix := range a.prefixes() {
 		if len(a.engine.unreadableKeys(prefix)) > 0 {
@@ -239,7 +235,7 @@ func (s *Scheduler) putEntries(ctx context.Context, call statetransfer.PutCall) 
 		}
 	}
 	result.Written = len(writes)
-	return result, a.commitImport(ctx, writes)
+	return result, a.engine.commitAll(ctx, writes)
 }
 
 // commitAll returns the first error of any write.

@@ -35,5 +35,5 @@ func (s *Scheduler) deleteEntries(ctx context.Context, call statetransfer.Delete
 			writes = append(writes, &write{key: stored.key})
 		}
 	}
-	return none, a.commitImport(ctx, writes)
+	return none, a.engine.commitAll(ctx, writes)
 }

@@ -79,8 +79,13 @@ func (opts *options) export(ctx context.Context, export func(context.Context, io
 
 // keepFormer copies the export at path if the next one must not replace it.
 func (opts *options) keepFormer(path string, next []byte) error {
-	read := func(former *os.File) (formerbackup.Jobs, error) { return formerbackup.OfExport(former), nil }
-	return formerbackup.Keep(path, new(formerbackup.OfExport(bytes.NewReader(next))), read, func(format string, args ...any) {
+	contents := formerbackup.NewContents(opts.Now())
+	contents.AddExport(bytes.NewReader(next))
+	read := func(file *os.File, former *formerbackup.Contents) error {
+		former.AddExport(file)
+		return nil
+	}
+	return formerbackup.Keep(path, contents, read, func(format string, args ...any) {
 		opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, format, args...)
 	})
 }

@@ -39,23 +39,24 @@ func TestAnEmptyExportOfTheBuiltInSchedulerWarns(t *testing.T) {
 	}
 }
 
+// The files are those of an older release, which have a lineage and no ID.
 func TestAnExportWithoutRemindersKeepsTheFormerOne(t *testing.T) {
 	streams, _, _, errOut := iostreams.Test()
 	opts := options{Factory: cmdutil.NewFactory(nil, streams)}
 	path := filepath.Join(t.TempDir(), "jobs.backup")
-	export := func(actorType, lineage string) {
+	export := func(actorType string) {
 		record := schedulerapi.Record{Key: schedulerapi.Key{ActorType: actorType}, Job: new(schedulerv1.Job)}
 		require.NoError(t, opts.export(t.Context(), func(_ context.Context, w io.Writer) (int, error) {
 			write := json.NewEncoder(w).Encode
-			header := jobexport.Header{Format: jobexport.Format, Version: jobexport.Version, Lineage: lineage}
+			header := jobexport.Header{Format: jobexport.Format, Version: jobexport.Version, Lineage: "a:1"}
 			return 1, errors.Join(write(header), write(jobexport.Line{Record: &record}), write(jobexport.Line{Total: new(1)}))
 		}, path))
 	}
-	export("Cart", "a:1")
-	export("Account", "a:2")
+	export("Cart")
+	export("Account")
 	require.NoFileExists(t, path+".previous")
 	for range 2 {
-		export("dapr.internal.default.shop.workflow", "a:1 b:1")
+		export("dapr.internal.default.shop.workflow")
 		kept, err := os.ReadFile(path + ".previous")
 		require.NoError(t, err)
 		require.Contains(t, string(kept), "Account")

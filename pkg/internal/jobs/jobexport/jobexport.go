@@ -27,7 +27,9 @@ const BackupAppID = "dapr-scheduler-backup"
 type Header struct {
 	Format  string `json:"format"`
 	Version int    `json:"version"`
-	// Lineage has the scheduler's counts of exports, including this one. Older releases neither write nor read it.
+	// SchedulerID identifies the exported data. Older releases neither write nor read it.
+	SchedulerID string `json:"schedulerId,omitempty"`
+	// Lineage is only in the files of older releases.
 	Lineage string `json:"lineage,omitempty"`
 }
 
@@ -46,7 +48,7 @@ func Write(ctx context.Context, admin schedulerapi.Admin, w io.Writer) (int, err
 	for req := (schedulerapi.ListRequest{WithData: true, Export: true}); ; {
 		page, err := admin.List(ctx, req)
 		if err == nil && req.After == "" {
-			err = lines.Encode(Header{Format, Version, page.Lineage})
+			err = lines.Encode(Header{Format: Format, Version: Version, SchedulerID: page.SchedulerID})
 		}
 		for i := 0; err == nil && i < len(page.Records); i++ {
 			err = lines.Encode(Line{Record: &page.Records[i]})

@@ -78,7 +78,7 @@ const (
 type EntriesQuery struct {
 	// After is Next of the previous page.
 	After string `json:"after,omitempty"`
-	// Export requests EntriesPage.Lineage. The scheduler then stores that the app was exported.
+	// Export requests EntriesPage.SchedulerID.
 	Export bool `json:"export,omitempty"`
 }
 
@@ -90,8 +90,9 @@ type EntriesPage struct {
 	// UnknownStore is set on the first page if the scheduler keeps the reminders of another actor store. For CLIs
 	// without MatchSchedulerPath, a sidecar also sets it if the scheduler lacks entries.
 	UnknownStore bool `json:"unknownStore,omitempty"`
-	// Lineage has the scheduler's counts of the app's exports. Only the first page has it, and none of an older release.
-	Lineage string `json:"lineage,omitempty"`
+	// SchedulerID changes when the scheduler's data is created anew or restored. Only the first page has it, and none of an
+	// older release.
+	SchedulerID string `json:"schedulerId,omitempty"`
 	// Next is empty on the last page.
 	Next string `json:"next,omitempty"`
 }

@@ -118,9 +118,14 @@ func (opts *options) save(ctx context.Context, cluster clusterbackup.Cluster, h 
 	if jobs, err = cluster.Save(ctx, h, io.MultiWriter(w, &compressed)); err != nil {
 		return 0, err
 	}
-	read := func(former *os.File) (formerbackup.Jobs, error) { return clusterbackup.JobsOf(former), nil }
+	contents := formerbackup.NewContents(opts.Now())
+	clusterbackup.Describe(&compressed, contents)
+	read := func(file *os.File, former *formerbackup.Contents) error {
+		clusterbackup.Describe(file, former)
+		return nil
+	}
 	warn := func(format string, args ...any) { opts.say(cmdutil.Warning, format, args...) }
-	return jobs, formerbackup.Keep(opts.path, new(clusterbackup.JobsOf(&compressed)), read, warn)
+	return jobs, formerbackup.Keep(opts.path, contents, read, warn)
 }
 
 func (opts *options) report(h *clusterbackup.Header, jobs int, missing []string) {

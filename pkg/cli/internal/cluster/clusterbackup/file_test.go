@@ -5,10 +5,12 @@ import (
 	"compress/gzip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/clusterbackup"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/formerbackup"
 )
 
 // Every later release must read these texts of version 1.
@@ -81,10 +83,15 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-func TestJobsOfReadsTheExportInABackup(t *testing.T) {
-	text := strings.Replace(withJobs, `"version":1}`, `"version":1,"lineage":"a:1"}`+"\n"+`{"record":{"key":{"name":"bill"}}}`, 1)
-	jobs := clusterbackup.JobsOf(bytes.NewReader(compress(text)))
-	require.Equal(t, "a:1", jobs.Lineage)
-	require.Zero(t, clusterbackup.JobsOf(bytes.NewReader(compress(withoutJobs))))
-	require.Zero(t, clusterbackup.JobsOf(strings.NewReader(text)))
+func TestDescribeReadsTheExportInABackup(t *testing.T) {
+	describe := func(file []byte) *formerbackup.Contents {
+		contents := formerbackup.NewContents(time.Now())
+		clusterbackup.Describe(bytes.NewReader(file), contents)
+		return contents
+	}
+	text := strings.Replace(withJobs, `"version":1}`, `"version":1,"schedulerId":"a"}`+"\n"+`{"record":{"key":{"actorType":"Cart"}}}`, 1)
+	require.Equal(t, "a", describe(compress(text)).IDs[formerbackup.Scheduler])
+	require.Equal(t, 1, describe(compress(text)).Counts["reminders"])
+	require.Empty(t, describe(compress(withoutJobs)).Counts)
+	require.Empty(t, describe([]byte(text)).Counts)
 }

@@ -119,15 +119,14 @@ func (r *Restore) reportSurvival(ctx context.Context, admin schedulerapi.Admin, 
 	return nil
 }
 
-// JobsOf identifies the jobs of a backup, without holding them in memory. Any other file has none.
-func JobsOf(backup io.Reader) formerbackup.Jobs {
+// Describe adds the jobs of a backup to contents, without holding them in memory. Any other file has none.
+func Describe(backup io.Reader, contents *formerbackup.Contents) {
 	plain, err := gzip.NewReader(backup)
 	if err != nil {
-		return formerbackup.Jobs{}
+		return
 	}
 	start := bufio.NewReader(io.LimitReader(plain, maxHeader))
-	if _, err := start.ReadBytes('\n'); err != nil {
-		return formerbackup.Jobs{}
+	if _, err := start.ReadBytes('\n'); err == nil {
+		contents.AddExport(io.MultiReader(start, plain))
 	}
-	return formerbackup.OfExport(io.MultiReader(start, plain))
 }

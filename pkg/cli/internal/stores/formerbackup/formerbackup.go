@@ -1,7 +1,7 @@
-// Package formerbackup keeps a backup from replacing the only file that has some jobs or reminders. It has the one rule
-// of "dapr state export", "dapr scheduler export" and "dapr backup".
+// Package formerbackup keeps a backup from replacing the only file that has lost data. It has the one rule of
+// "dapr state export", "dapr scheduler export" and "dapr backup", which compares the two files and nothing else.
 //
-// The former file is copied, and the new one is still written, so that a loss in the scheduler stops no nightly backup.
+// The former file is copied, and the new one is still written, so that a loss stops no nightly backup.
 package formerbackup
 
 import (
@@ -11,32 +11,31 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/lineage"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
 const suffix = ".previous"
 
-// Keep copies the backup at path if it has jobs that next lacks, unless the scheduler proves that it has lost none since.
-// read returns the jobs of that backup. Call Keep when the next backup is complete, and before it replaces the file.
-func Keep(path string, next *Jobs, read func(*os.File) (Jobs, error), warn func(format string, args ...any)) error {
+// Keep copies the backup at path if it is from another source than next, or has more than twice as much of anything. read
+// adds that backup to empty Contents. Call Keep when the next backup is complete, and before it replaces the file.
+func Keep(path string, next *Contents, read func(*os.File, *Contents) error, warn func(format string, args ...any)) error {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() { // Opening a pipe would block.
 		return nil // There is no backup to keep.
 	}
 	file, err := os.Open(path)
 	if err != nil {
-		warn("The earlier backup is replaced without a comparison of its jobs: %v", err)
+		warn("The earlier backup is replaced without a comparison: %v", err)
 		return nil
 	}
 	defer file.Close()
-	former, err := read(file)
-	if err != nil {
+	former := NewContents(next.now)
+	if err := read(file, former); err != nil {
 		return err
 	}
-	missing := former.countMissingIn(next)
-	if missing == 0 || lineage.Continues(next.Lineage, former.Lineage) {
+	why := former.whyKeep(next)
+	if why == "" {
 		return nil
 	}
 	kept := freeName(path + suffix)
@@ -45,10 +44,9 @@ func Keep(path string, next *Jobs, read func(*os.File) (Jobs, error), warn func(
 		return err
 	}, 0o600)
 	if err != nil {
-		return fmt.Errorf("keep the earlier backup, which has jobs or reminders that this one lacks: %w", err)
+		return fmt.Errorf("keep the earlier backup, which %s: %w", why, err)
 	}
-	warn("This backup lacks %s of the earlier one, counting reminders and delayed events, and the scheduler may have lost data or be another one. "+
-		"The earlier backup is kept as %s: restore from it, or delete it%s", quantity.Count(missing, "job"), kept, describeCopies(path+suffix))
+	warn("The earlier backup %s, so it is kept as %s: restore from it, or delete it%s", why, kept, describeCopies(path+suffix))
 	return nil
 }
 

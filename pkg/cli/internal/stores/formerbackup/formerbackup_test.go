@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"github.com/stretchr/testify/require"
@@ -17,31 +18,45 @@ import (
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
-// reminders takes ACTOR-TYPE or ACTOR-TYPE=DUE-TIME for each.
-func reminders(lineage string, all ...string) formerbackup.Jobs {
-	j := formerbackup.Jobs{Lineage: lineage}
-	for _, one := range all {
-		actorType, due, _ := strings.Cut(one, "=")
-		j.Add(&schedulerapi.Record{Key: schedulerapi.Key{ActorType: actorType}, Job: &schedulerv1.Job{DueTime: &due}})
+var now = time.Date(2027, 1, 2, 3, 0, 0, 0, time.UTC)
+
+// backup has the ID of a scheduler, and a job for each letter of jobs: a future job (j), a job that was due (d), an overdue
+// job that repeats (s), a reminder (r), a delayed event (e), or the timer of a workflow (w).
+type backup struct{ id, jobs string }
+
+func (b backup) addTo(c *formerbackup.Contents) *formerbackup.Contents {
+	c.IDs[formerbackup.Scheduler] = b.id
+	for _, kind := range b.jobs {
+		r := &schedulerapi.Record{Job: new(schedulerv1.Job), Next: now.Add(time.Hour)}
+		r.Key.ActorType = map[rune]string{'r': "Cart", 'e': "dapr.internal.default.shop.delayed", 'w': "dapr.internal.default.shop.workflow"}[kind]
+		if kind == 'd' || kind == 's' {
+			r.Next = now.Add(-time.Hour)
+		}
+		if kind == 's' {
+			r.Job.Schedule = new("@daily")
+		}
+		c.AddJob(r)
 	}
-	return j
+	return c
 }
 
 func TestWhichBackupIsKept(t *testing.T) {
-	const unknown, before, after, restored = "", "a:2", "a:2 b:1", "a:1 c:1"
 	for name, c := range map[string]struct {
-		former, next formerbackup.Jobs
+		former, next backup
 		kept         bool
 	}{
-		"all jobs have fired":          {reminders(before, "a"), reminders(after), false},
-		"some are created again":       {reminders(before, "a", "b"), reminders(restored, "a", "c"), true},
-		"a change is lost":             {reminders(before, "a=2h"), reminders(restored, "a=1h"), true},
-		"the scheduler is an old one":  {reminders(after, "a"), reminders(before, "b"), true},
-		"all are restored":             {reminders(before, "a"), reminders(restored, "a", "b"), false},
-		"only timers are lost":         {reminders(before, "dapr.internal.default.shop.workflow"), reminders(restored), false},
-		"the file proves nothing":      {reminders(unknown, "a"), reminders(before, "b"), true},
-		"the scheduler proves nothing": {reminders(before, "a"), reminders(unknown, "b"), true},
-		"both are older":               {reminders(unknown, "a"), reminders(unknown, "b"), true},
+		"nothing has changed":          {backup{"a", "jre"}, backup{"a", "jre"}, false},
+		"half are left":                {backup{"a", "jjrr"}, backup{"a", "jr"}, false},
+		"fewer jobs are left":          {backup{"a", "jjjr"}, backup{"a", "jrrr"}, true},
+		"the only reminder is gone":    {backup{"a", "jr"}, backup{"a", "jj"}, true},
+		"the delayed events are gone":  {backup{"a", "e"}, backup{"a", ""}, true},
+		"a repeating job is gone":      {backup{"a", "s"}, backup{"a", ""}, true},
+		"all jobs have fired":          {backup{"a", "ddd"}, backup{"a", ""}, false},
+		"only timers are gone":         {backup{"a", "www"}, backup{"a", ""}, false},
+		"the scheduler is another one": {backup{"a", "j"}, backup{"b", "jj"}, true},
+		"the file is older":            {backup{"", "j"}, backup{"a", "j"}, false},
+		"the scheduler is older":       {backup{"a", "j"}, backup{"", "j"}, false},
+		"both are older, after a loss": {backup{"", "j"}, backup{"", ""}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "backup")
@@ -49,8 +64,12 @@ func TestWhichBackupIsKept(t *testing.T) {
 			for i, content := range copies {
 				require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
 				var warning string
-				read := func(*os.File) (formerbackup.Jobs, error) { return c.former, nil }
-				require.NoError(t, formerbackup.Keep(path, &c.next, read, func(format string, args ...any) { warning = fmt.Sprintf(format, args...) }))
+				read := func(_ *os.File, former *formerbackup.Contents) error {
+					c.former.addTo(former)
+					return nil
+				}
+				next := c.next.addTo(formerbackup.NewContents(now))
+				require.NoError(t, formerbackup.Keep(path, next, read, func(format string, args ...any) { warning = fmt.Sprintf(format, args...) }))
 				require.Equal(t, c.kept, warning != "")
 				require.Equal(t, c.kept && i == 1, strings.Contains(warning, "now 2 such copies"))
 			}
@@ -62,19 +81,21 @@ func TestWhichBackupIsKept(t *testing.T) {
 	}
 }
 
-// twoPages is a scheduler that has counted an export.
+// twoPages is a scheduler with an ID.
 type twoPages struct{ schedulerapi.Admin }
 
 func (twoPages) List(_ context.Context, req schedulerapi.ListRequest) (page schedulerapi.Page, _ error) {
 	if req.Export && req.After == "" {
-		page = schedulerapi.Page{Lineage: "a:2", Next: "more"}
+		page = schedulerapi.Page{SchedulerID: "a", Next: "more"}
 	}
 	return page, nil
 }
 
-func TestAnExportInDaprsFormatHasItsProof(t *testing.T) {
+func TestAnExportInDaprsFormatHasTheSchedulersID(t *testing.T) {
 	var file bytes.Buffer
 	_, err := schedules.Of(twoPages{}).ExportForDapr(t.Context(), &file)
 	require.NoError(t, err)
-	require.Equal(t, "a:2", formerbackup.OfExport(&file).Lineage)
+	contents := formerbackup.NewContents(now)
+	contents.AddExport(&file)
+	require.Equal(t, "a", contents.IDs[formerbackup.Scheduler])
 }

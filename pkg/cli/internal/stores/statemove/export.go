@@ -27,6 +27,7 @@ type ExportOptions struct {
 // import at the other end of a pipe writes nothing.
 func Export(ctx context.Context, site Site, to io.Writer, now time.Time, o ExportOptions) (Summary, error) {
 	e := &exporter{summary: Summary{AppID: o.AppID, Namespace: o.Namespace, Exported: now.UTC().Truncate(time.Second), Scheduler: new(EntryCounts)}}
+	e.contents = formerbackup.NewContents(now)
 	e.summary.Live = o.Live
 	e.summary.Torn = o.Force && !o.Live
 	if o.Live {
@@ -44,14 +45,11 @@ func Export(ctx context.Context, site Site, to io.Writer, now time.Time, o Expor
 		if err := s.withoutWriters(ctx, e.chosen, e.export); err != nil {
 			return err
 		}
-		if err := e.keepFormer(o.Replaces); err != nil {
-			return err
-		}
-		if err := e.keepFormerEntries(ctx, o.Replaces); err != nil {
-			return err
-		}
 		e.summary.Warnings = s.warned
 		s.recordTables(ctx, &e.summary)
+		if err := e.keepFormer(ctx, o.Replaces); err != nil {
+			return err
+		}
 		return e.out.writeJSON(summaryFrame, e.summary)
 	})
 	return e.summary, err
@@ -66,8 +64,8 @@ type exporter struct {
 	skippedActorRows int
 	// entries has the entries that a live export has written.
 	entries entrySet
-	// jobs identifies the written entries, for the comparison with the former file.
-	jobs formerbackup.Jobs
+	// contents is for the comparison with the former file.
+	contents *formerbackup.Contents
 	// unknownStore is true if the scheduler keeps the reminders of another actor store.
 	unknownStore bool
 	// relation compares the scheduler with the one that the actor store remembers.
@@ -163,14 +161,14 @@ func (e *exporter) exportEntries(ctx context.Context) error {
 		}
 		if query.After == "" {
 			e.unknownStore = page.UnknownStore
-			e.summary.Lineage = page.Lineage
+			e.summary.SchedulerID = page.SchedulerID
 		}
 		if e.summary.Live {
 			page.Entries = slices.DeleteFunc(page.Entries, e.entries.repeats)
 		}
 		for i := range page.Entries {
 			e.summary.Scheduler.add(&page.Entries[i])
-			e.jobs.Add(&page.Entries[i])
+			e.contents.AddJob(&page.Entries[i])
 		}
 		if len(page.Entries) > 0 {
 			if err := e.out.writeJSON(entriesFrame, statetransfer.EntriesBatch{Entries: page.Entries}); err != nil {

@@ -215,7 +215,7 @@ func (im *importer) chooseTargets() error {
 	im.result.Summary = im.file.summary
 	im.result.Namespace = im.Namespace
 	im.result.Origin = statetransfer.Origin{}
-	im.result.Lineage = ""
+	im.result.SchedulerID = ""
 	im.result.DryRun = im.o.DryRun
 	im.result.Stores = []StoreSummary{}
 	for i, source := range im.file.summary.Stores {

@@ -3,9 +3,7 @@ package statemove
 import (
 	"context"
 	"errors"
-	"os"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/stores/formerbackup"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/statetransfer"
 )
@@ -41,33 +39,6 @@ func (e *exporter) checkScheduler(ctx context.Context) error {
 		e.note("The app has not run with this scheduler yet, so the export has only the reminders and jobs that were imported into it")
 	}
 	return nil
-}
-
-// keepFormerEntries copies the export at path if this one must not replace it.
-func (e *exporter) keepFormerEntries(ctx context.Context, path string) error {
-	if !hasFrame(path, entriesFrame) {
-		return nil
-	}
-	e.jobs.Lineage = e.summary.Lineage
-	return formerbackup.Keep(path, &e.jobs, func(in *os.File) (formerbackup.Jobs, error) {
-		former := file{data: in}
-		isWhole := former.verify(ctx, in, new(Progress)) == nil
-		if !isWhole || former.summary.AppID != e.AppID {
-			return formerbackup.Jobs{}, context.Cause(ctx) // An interrupted read proves nothing.
-		}
-		return former.jobs(ctx)
-	}, e.Warn)
-}
-
-func (f *file) jobs(ctx context.Context) (formerbackup.Jobs, error) {
-	jobs := formerbackup.Jobs{Lineage: f.summary.Lineage}
-	err := f.eachEntries(ctx, func(_ context.Context, batch statetransfer.EntriesBatch) error {
-		for i := range batch.Entries {
-			jobs.Add(&batch.Entries[i])
-		}
-		return nil
-	})
-	return jobs, err
 }
 
 // checkScheduler only warns, because a recovery from a disaster has another scheduler too.

@@ -23,31 +23,30 @@ func hasOrigin(r *http.Request) bool { return r.ContentLength > int64(len("{}"))
 func TestAnExportOfAnotherSchedulerReplacesNoGoodOne(t *testing.T) {
 	source := newFakeSite(t)
 	page := source.responses["entries/read"].(statetransfer.EntriesPage)
-	page.Lineage = "a:2"
+	page.SchedulerID = "a"
 	source.responses["entries/read"] = page
 	good, err := source.export(source.options())
 	require.NoError(t, err)
 	require.JSONEq(t, `{"export": true}`, string(source.bodies["entries/read"]))
 	const refusal = "remembers another scheduler"
 	for _, c := range []struct {
-		toStore          statetransfer.Relation
-		force, kept      bool
-		lineage, failure string
+		toStore     statetransfer.Relation
+		force, kept bool
+		id, failure string
 	}{
-		{toStore: statetransfer.SameScheduler, lineage: "a:3"},
-		{toStore: statetransfer.SameScheduler, lineage: "a:1 b:1", kept: true},
+		{toStore: statetransfer.SameScheduler, id: "a"},
+		{toStore: statetransfer.SameScheduler, id: "restored", kept: true},
 		{toStore: statetransfer.OtherScheduler, failure: refusal},
 		{toStore: statetransfer.SplitScheduler, failure: refusal},
-		{toStore: statetransfer.OtherScheduler, lineage: "b:1", force: true, kept: true},
-		{toStore: statetransfer.SplitScheduler, lineage: "a:1 b:1", force: true, kept: true},
-		{toStore: statetransfer.RestoredScheduler, lineage: "b:1", kept: true},
-		{lineage: "a:2 b:1"},
-		{lineage: "b:1", kept: true},
+		{toStore: statetransfer.OtherScheduler, id: "b", force: true, kept: true},
+		{toStore: statetransfer.RestoredScheduler, id: "b", kept: true},
+		{id: "b", kept: true},
 	} {
 		path := filepath.Join(t.TempDir(), "shop.state")
 		require.NoError(t, os.WriteFile(path, good, 0o600))
 		site := newFakeSite(t)
-		site.responses["entries/read"] = statetransfer.EntriesPage{Lineage: c.lineage}
+		page.SchedulerID = c.id
+		site.responses["entries/read"] = page
 		site.responses["scheduler"] = statetransfer.SchedulerMatch{Relation: c.toStore}
 		o := ExportOptions{Options: site.options(), Replaces: path}
 		o.Force = c.force

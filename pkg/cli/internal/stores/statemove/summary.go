@@ -17,8 +17,8 @@ type Summary struct {
 	Scheduler *EntryCounts `json:"scheduler,omitempty"`
 	// Origin identifies the data of the exported scheduler. It is zero in a Result.
 	Origin statetransfer.Origin `json:"schedulerOrigin,omitzero"`
-	// Lineage lets a later export prove that the scheduler has lost nothing since. It is empty in a Result.
-	Lineage string `json:"schedulerLineage,omitempty"`
+	// SchedulerID changes when the scheduler's data is created anew or restored. It is empty in a Result.
+	SchedulerID string `json:"schedulerId,omitempty"`
 	// Live is true if the rows of each store are from a snapshot.
 	Live bool `json:"live,omitempty"`
 	// Torn is true if the app may have written while the rows were read.

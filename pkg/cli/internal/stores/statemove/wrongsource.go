@@ -1,7 +1,6 @@
 package statemove
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -82,34 +81,4 @@ func (m *Machine) relativePaths(c *resource.Component) (paths []string) {
 		}
 	}
 	return paths
-}
-
-// keepFormer returns an error if an export without rows would replace one with rows.
-func (e *exporter) keepFormer(path string) error {
-	if e.summary.Rows() > 0 || !hasFrame(path, rowsFrame) {
-		return nil
-	}
-	return fmt.Errorf("the stores have no values, actors or workflows of the app %s, but the export in %s has some: "+
-		"check the app ID, the namespace, the resources and the working directory. If the app is empty, remove that file or name another", e.AppID, path)
-}
-
-// hasFrame reads an export up to its first row at most.
-func hasFrame(path string, wanted byte) bool {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // Opening a pipe would block.
-		return false
-	}
-	former, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer former.Close()
-	var (
-		kind    byte
-		payload bytes.Buffer
-	)
-	r, err := newFrameReader(former)
-	for err == nil && kind != wanted && kind != rowsFrame {
-		kind, err = r.next(&payload)
-	}
-	return err == nil && kind == wanted
 }
